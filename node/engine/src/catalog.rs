@@ -33,25 +33,25 @@ pub(crate) struct Catalog<'a> {
     pub planner: &'a Planner,
     pub planning: &'a Arc<dyn Planning>,
     store: Option<Arc<dyn TableStore>>,
-    seen: Mutex<HashMap<String, Option<Entry>>>,
+    seen: Mutex<HashMap<String, Option<CatalogEntry>>>,
     seen_live: Mutex<HashMap<String, Option<Arc<Live>>>>,
 }
 
 #[derive(Clone)]
-pub(crate) enum Entry {
-    Table(Table),
+pub(crate) enum CatalogEntry {
+    Table(CatalogTable),
     View(Arc<ViewDefinition>, Box<StoredFile>),
     Live(Arc<Live>),
 }
 
 /// A Delta table at its latest version.
 #[derive(Clone)]
-pub(crate) struct Table {
+pub(crate) struct CatalogTable {
     pub log: DeltaLog,
     pub snapshot: Arc<Snapshot>,
 }
 
-impl Entry {
+impl CatalogEntry {
     /// The word for it in messages and in `SHOW TABLES`.
     pub(crate) fn kind(&self) -> &'static str {
         match self {
@@ -106,9 +106,9 @@ impl<'a> Catalog<'a> {
     }
 
     /// Returns the table or view in a folder, or what lives under its name.
-    pub(crate) async fn entry(&self, folder: &str) -> Result<Option<Entry>> {
+    pub(crate) async fn entry(&self, folder: &str) -> Result<Option<CatalogEntry>> {
         if let Some(live) = self.live(folder).await? {
-            return Ok(Some(Entry::Live(live)));
+            return Ok(Some(CatalogEntry::Live(live)));
         }
         let Some(store) = &self.store else { return Ok(None) };
         let seen = || self.seen.lock().unwrap_or_else(PoisonError::into_inner);
@@ -117,18 +117,18 @@ impl<'a> Catalog<'a> {
         }
         let log = self.log(folder)?;
         let entry = match log.latest(&self.planner.delta_snapshots).await? {
-            Some(snapshot) => Some(Entry::Table(Table { log, snapshot })),
+            Some(snapshot) => Some(CatalogEntry::Table(CatalogTable { log, snapshot })),
             // Views are not read from other stores: their writers must not decide what a query here reads.
             None if is_remote_url(folder) => None,
-            None => {
-                ViewDefinition::read(store, folder).await?.map(|(view, file)| Entry::View(view.into(), file.into()))
-            }
+            None => ViewDefinition::read(store, folder)
+                .await?
+                .map(|(view, file)| CatalogEntry::View(view.into(), file.into())),
         };
         Ok(seen().entry(folder.to_owned()).or_insert(entry).clone())
     }
 
     /// Returns the table or view that a statement names, or says why there is none.
-    pub(crate) async fn require(&self, name: &TableName) -> Result<Entry> {
+    pub(crate) async fn require(&self, name: &TableName) -> Result<CatalogEntry> {
         if let Some(entry) = self.entry(&name.folder).await? {
             return Ok(entry);
         }
@@ -142,14 +142,14 @@ impl<'a> Catalog<'a> {
     }
 
     /// Like [`Catalog::require`], for a statement that a view cannot have.
-    pub(crate) async fn table(&self, name: &TableName) -> Result<Table> {
+    pub(crate) async fn table(&self, name: &TableName) -> Result<CatalogTable> {
         match self.require(name).await? {
-            Entry::Table(table) => Ok(table),
-            live @ Entry::Live(_) => Err(Error::invalid(
+            CatalogEntry::Table(table) => Ok(table),
+            live @ CatalogEntry::Live(_) => Err(Error::invalid(
                 format!("the {} {name} is no table, and has no such statement", live.kind()),
                 "a source only grows, by INSERT INTO or shoal append, and its views follow by themselves",
             )),
-            view @ Entry::View(..) => Err(Error::invalid(
+            view @ CatalogEntry::View(..) => Err(Error::invalid(
                 format!("the {} {name} has no rows or versions of its own", view.kind()),
                 format!("see what it reads with: SHOW CREATE TABLE {name}"),
             )),
@@ -177,8 +177,8 @@ impl<'a> Catalog<'a> {
             return Box::pin(information_schema::rows(self, table)).await.map(Some);
         }
         Ok(match self.entry(folder).await? {
-            Some(Entry::View(view, _)) => Some(ViewBody::Definition(view.statement.clone())),
-            Some(Entry::Table(_) | Entry::Live(_)) | None => None,
+            Some(CatalogEntry::View(view, _)) => Some(ViewBody::Definition(view.statement.clone())),
+            Some(CatalogEntry::Table(_) | CatalogEntry::Live(_)) | None => None,
         })
     }
 
@@ -201,7 +201,7 @@ impl<'a> Catalog<'a> {
 
     /// Returns the tables and views directly in a folder, by the last part of their names. One that cannot be read
     /// is left out, so that it does not hide the others.
-    pub(crate) async fn entries_in(&self, folder: &str) -> Result<Vec<(String, Entry)>> {
+    pub(crate) async fn entries_in(&self, folder: &str) -> Result<Vec<(String, CatalogEntry)>> {
         let look_up = async |name: String| {
             let whole = if folder.is_empty() { name.clone() } else { format!("{folder}/{name}") };
             match self.entry(&whole).await {

@@ -10,7 +10,7 @@ use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use datafusion::execution::cache::default_cache::DefaultCache;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
-use shoal_exec::exchange::{Outputs, Selection, SpillDir, is_quick_to_serve, output_frames};
+use shoal_exec::exchange::{OutputSelection, SpillDir, TaskOutputs, is_quick_to_serve, output_frames};
 use shoal_exec::operators::Cancellation;
 use shoal_ports::{
     Compute, Cutter, DescriptionDetail, FrameStream, Intake, LiveCompute, Merge, Planning, Records, RemoteStores, Rows,
@@ -31,10 +31,10 @@ use tokio::task::JoinHandle;
 use crate::config::EngineConfig;
 use crate::front_end::{FrontEnd, FrontEnds, SqlQuery};
 use crate::live;
-use crate::planner::{Fragment, PlanCache, PlanIdentity, Planner, Sessions, cancellable, check_reading};
+use crate::planner::{Fragment, PlanCache, PlanIdentity, Planner, SessionPool, cancellable, check_reading};
 use crate::session::{SessionResources, running_state, runtime_env};
 use crate::statements::{CatalogChange, plan_delivery, plan_source};
-use crate::task::{Budget, BuildSides, PerStage, TaskRunner, WorkerContext};
+use crate::task::{BuildSides, MemoryBudget, PerStage, TaskRunner, WorkerContext};
 
 /// The number of an output's frames that are encoded ahead of the transport.
 const FRAMES_AHEAD: usize = 4;
@@ -101,9 +101,9 @@ impl Engine {
         let resources =
             SessionResources { store: nothing, footers: Arc::clone(&footers), config: &config, memory: None };
         let env = runtime_env(&resources).map_err(|error| Error::bug(error.strip_backtrace()))?;
-        let outputs = Arc::new(Outputs::new(config.exchange_memory_bytes));
+        let outputs = Arc::new(TaskOutputs::new(config.exchange_memory_bytes));
         let columns = Arc::new(ColumnCache::new(config.column_cache_bytes));
-        let budget = Arc::new(Budget::new(peer, config.working_memory_bytes, Arc::clone(&columns)));
+        let budget = Arc::new(MemoryBudget::new(peer, config.working_memory_bytes, Arc::clone(&columns)));
         let planner = Planner {
             config,
             footers,
@@ -115,7 +115,7 @@ impl Engine {
             answers: Default::default(),
             delta_snapshots: Default::default(),
             iceberg_scans: Default::default(),
-            sessions: Sessions::default(),
+            sessions: SessionPool::default(),
             remote,
         };
         let worker = WorkerContext {
@@ -163,7 +163,7 @@ impl Engine {
 
     /// Streams what a bucket's number selects of a local output.
     fn frames(&self, output: OutputId, bucket: u32, compression: Option<CompressionType>) -> Result<FrameStream> {
-        let kept = self.worker.outputs.get(output, &Selection::of_number(bucket));
+        let kept = self.worker.outputs.get(output, &OutputSelection::of_number(bucket));
         let (kept, buckets) = kept.ok_or(Error::OutputLost { output, holder: self.peer })?;
         let Some(threads) = &self.threads else {
             return Err(Error::NotReady { peer: self.peer, why: "the engine stops".into() });

@@ -27,10 +27,10 @@ pub use self::functions::FrontEndFunctions;
 pub(crate) use self::functions::FunctionTables;
 pub(crate) use self::iceberg_options::IcebergOptions;
 pub(crate) use self::registry::FrontEnds;
-pub(crate) use self::sql::{Derivation, SqlQuery};
+pub(crate) use self::sql::{QueryDerivation, SqlQuery};
 pub(crate) use self::table_request::{DeclaredSchemas, OptionalTable, TableFiles};
-pub use self::table_request::{Listing, TableRequest, declared_schema, table_files};
-pub use self::write_request::{Codec, WriteFormat, WriteMode, WriteRequest};
+pub use self::table_request::{FileChooser, TableRequest, declared_schema, table_files};
+pub use self::write_request::{WriteCodec, WriteFormat, WriteMode, WriteRequest};
 
 /// Parses the queries of one language. See [`Engine::with_front_ends`](crate::Engine::with_front_ends).
 pub trait FrontEnd: Send + Sync {
@@ -76,14 +76,14 @@ pub trait ParsedQuery: Send + Sync {
 
     /// Finds out what the plan depends on and only data can tell, such as an inferred schema. Returns the source
     /// of the same query with that filled in, which is planned in its place; `None` if nothing is missing.
-    async fn settle(&self, _: &dyn Evaluator) -> Result<Option<QuerySource>> {
+    async fn settle(&self, _: &dyn QueryEvaluator) -> Result<Option<QuerySource>> {
         Ok(None)
     }
 }
 
 /// Runs the small queries with which a front end [settles](ParsedQuery::settle) another.
 #[async_trait]
-pub trait Evaluator: Sync {
+pub trait QueryEvaluator: Sync {
     /// Returns the answer of a query, which is not settled first. It is cached while its tables do not change.
     async fn evaluate(&self, source: QuerySource) -> Result<Vec<RecordBatch>>;
 }

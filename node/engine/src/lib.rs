@@ -59,17 +59,29 @@ mod writer;
 pub use config::EngineConfig;
 pub use engine::Engine;
 pub use front_end::{
-    Codec, Evaluator, FrontEnd, FrontEndFunctions, Listing, ParsedQuery, TableRequest, WriteFormat, WriteMode,
-    WriteRequest, declared_schema, table_files,
+    FileChooser, FrontEnd, FrontEndFunctions, ParsedQuery, QueryEvaluator, TableRequest, WriteCodec, WriteFormat,
+    WriteMode, WriteRequest, declared_schema, table_files,
 };
 pub use planner::{lines_above_rows, pipe_through};
 pub use session::{PlainSession, plain_query, plain_session};
 pub use shoal_arrow::answer_reader::{AnswerReader, read_frames};
 pub use shoal_arrow::fingerprint::fingerprint;
 pub use shoal_exec::programs::{Pipe, PipeMode};
-pub use shoal_sql::{Copied, Export, Named, NamedQueries, ScriptStatement, TableVersion, is_ended, statements};
+pub use shoal_sql::{Copied, Export, NamedQueries, NamingOutcome, ScriptStatement, TableVersion, is_ended, statements};
 pub use shoal_tables::chunker::{CutLimits, cutter};
 pub use shoal_tables::scan::{Encoding, RecordEnd, RecordSyntax, arrow_batches, arrow_schema};
 pub use shoal_tables::table::{ReadOptions, partition_pairs};
 pub use statements::{CatalogChange, catalog_folder};
 pub use tpch::{TPCH_TABLES, tpch_query};
+
+/// The former name of [`NamingOutcome`].
+pub type Named = NamingOutcome;
+
+/// The former name of [`QueryEvaluator`].
+pub use self::QueryEvaluator as Evaluator;
+
+/// The former name of [`FileChooser`].
+pub use self::FileChooser as Listing;
+
+/// The former name of [`WriteCodec`].
+pub type Codec = WriteCodec;

@@ -28,10 +28,10 @@ mod step;
 
 pub(crate) use self::blocks::{RowsWriter, concat, intake, stamp};
 pub(crate) use self::define::define_view;
-pub(crate) use self::facts::{Facts, columns_of, set_columns};
+pub(crate) use self::facts::{LiveFacts, columns_of, set_columns};
 pub(crate) use self::provider::{LiveRows, expand};
 pub(crate) use self::rows::plan_rows;
-pub(crate) use self::snapshot::{LiveSnapshot, Lookup};
+pub(crate) use self::snapshot::{LiveLookup, LiveSnapshot};
 pub(crate) use self::step::{merge, step};
 
 /// The hidden column with the watermark before a row's append.

@@ -39,6 +39,7 @@ mod pipe;
 mod plan_cache;
 mod prepared_query;
 mod program;
+mod program_chain;
 mod range_sort;
 mod reuse_stages;
 mod roundtrip_check;
@@ -53,7 +54,6 @@ mod state;
 mod stored_options;
 mod text_columns;
 mod top_k_threshold;
-mod works;
 
 use std::sync::Arc;
 
@@ -69,6 +69,7 @@ use shoal_types::{Error, FragmentId, JobPlan, Result};
 pub(crate) use balancing::{BalancedInput, Balancing};
 pub(crate) use cancellable_rules::{CancellableRule, cancellable, check_cancelled};
 pub(crate) use codec::{ShoalCodec, decode_plan};
+pub(crate) use context::PlannedJob;
 pub(crate) use delta_table::FileSelection;
 pub(crate) use fragment::{Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment};
 pub(crate) use logical_plan::TableOpener;
@@ -76,30 +77,22 @@ pub(crate) use oversized_broadcasts::PlanIdentity;
 pub(crate) use pipe::PipePlanner;
 pub use pipe::pipe_through;
 pub(crate) use plan_cache::PlanCache;
-pub(crate) use prepared_query::{PreparedQuery, Target};
-pub(crate) use session_pool::{Sessions, settle_types};
+pub(crate) use prepared_query::{PreparedQuery, TargetFiles};
+pub(crate) use session_pool::{SessionPool, settle_types};
 pub(crate) use sink::Sink;
+pub(crate) use state::Planner;
 pub(crate) use stored_options::check_reading;
 pub use stored_options::lines_above_rows;
-pub(crate) use state::Planner;
-pub(crate) use context::Planned;
-pub(crate) use works::Works;
 
+use self::context::{PlanningContext, title_of};
+use self::fallback::Fallback;
 use self::partition_counts::shuffle_partitions;
+use self::physical_rules::finish_physical_plan;
 use self::reuse_stages::ReusedStages;
 use crate::session::set_broadcast_by_estimate;
-use self::fallback::Fallback;
-use self::context::{PlanningContext, title_of};
-use self::physical_rules::finish_physical_plan;
 
 /// Workers take no longer fragment.
 const FRAGMENT_BYTES_MAX: usize = 128 << 20;
-
-
-
-
-
-
 
 impl Planner {
     /// Plans a query, or returns its cached plan if its tables have not changed.
@@ -127,7 +120,7 @@ impl Planner {
         task_memory_bytes: u64,
         planning: &Arc<dyn Planning>,
         sink: Sink,
-    ) -> Result<Planned> {
+    ) -> Result<PlannedJob> {
         let key = matches!(sink, Sink::Write(_)).then(|| query.cache_key(task_memory_bytes)).transpose()?;
         self.plan_keyed(query, key, task_memory_bytes, planning, sink).await
     }
@@ -146,7 +139,7 @@ impl Planner {
         task_memory_bytes: u64,
         planning: &Arc<dyn Planning>,
         sink: Sink,
-    ) -> Result<Planned> {
+    ) -> Result<PlannedJob> {
         let identity = key.map(|key| PlanIdentity::new(&query.source, key));
         let planned = match Box::pin(self.plan_stages(query, identity, task_memory_bytes, planning, &sink)).await {
             Ok(planned) => planned,
@@ -167,7 +160,7 @@ impl Planner {
         task_memory_bytes: u64,
         planning: &Arc<dyn Planning>,
         sink: &Sink,
-    ) -> Result<Planned, Fallback> {
+    ) -> Result<PlannedJob, Fallback> {
         let source = ByteSource::Planning(Arc::clone(planning));
         let (mut state, store, logical) = self.logical_plan(query, source, None).await?;
         check_cancelled()?;
@@ -198,13 +191,13 @@ impl Planner {
             Some(plan) => context.cut_into_job(plan, true)?,
             None => context.cut_into_job(sink.over(plan, None).map_err(planning_error)?, is_unordered)?,
         };
-        Ok(Planned { is_time_independent, ..planned })
+        Ok(PlannedJob { is_time_independent, ..planned })
     }
 }
 
 impl PlanningContext<'_> {
     /// Plans a job for the logical plan of a query or a subquery.
-    async fn job(&self, logical: LogicalPlan) -> Result<Planned, Fallback> {
+    async fn job(&self, logical: LogicalPlan) -> Result<PlannedJob, Fallback> {
         self.cut_into_job(self.physical_plan(logical).await?, false)
     }
 
@@ -216,7 +209,7 @@ impl PlanningContext<'_> {
     }
 
     /// Cuts a physical plan into the stages of a job.
-    fn cut_into_job(&self, plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Planned, Fallback> {
+    fn cut_into_job(&self, plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<PlannedJob, Fallback> {
         let may_balance = !balancing::has_programs(&plan);
         let mut drafts = cut_into_stages::stages(plan, is_in_order).map_err(Fallback::SingleTask)?;
         if may_balance {
@@ -232,14 +225,16 @@ impl PlanningContext<'_> {
             }
         }
         let (engine, stages) = (self.planner.version.clone(), distinct.stages);
-        Ok(Planned { job: JobPlan { title: self.title.clone(), stages, engine }, displays, is_time_independent: false })
+        Ok(PlannedJob {
+            job: JobPlan { title: self.title.clone(), stages, engine },
+            displays,
+            is_time_independent: false,
+        })
     }
 }
-
 
 /// Whether a query has windows and asks for no order. Its partitions are then sorted, but need not be merged.
 fn is_sorted_only_for_windows(plan: &LogicalPlan) -> DfResult<bool> {
     let is_sort = |node: &LogicalPlan| matches!(node, LogicalPlan::Sort(_) | LogicalPlan::Distinct(Distinct::On(_)));
     Ok(plan.exists(|node| Ok(matches!(node, LogicalPlan::Window(_))))? && !plan.exists(|node| Ok(is_sort(node)))?)
 }
-

@@ -31,7 +31,7 @@ use shoal_sql::{Parameters, StatementKind, parse_table_statement};
 use shoal_types::{JobPlan, QuerySource, Result};
 
 use crate::catalog::Catalog;
-use crate::front_end::{Derivation, SqlQuery};
+use crate::front_end::{QueryDerivation, SqlQuery};
 use crate::planner::Planner;
 
 pub use catalog_change::{CatalogChange, catalog_folder};
@@ -78,7 +78,7 @@ async fn plan_statement(
     if let Some(statement) = parse_table_statement(&text, &parameters)? {
         return Box::pin(table_statement::plan(&catalog, &source, &text, &statement, task_memory_bytes)).await;
     }
-    let (query, kind) = catalog.prepare_sql(&source, Derivation::default(), None).await?;
+    let (query, kind) = catalog.prepare_sql(&source, QueryDerivation::default(), None).await?;
     match kind {
         StatementKind::Query | StatementKind::Summarize => {
             planner.plan_cached(&query, task_memory_bytes, planning).await

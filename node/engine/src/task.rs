@@ -8,7 +8,7 @@ mod memory;
 mod per_stage;
 pub(crate) mod windows;
 
-pub(crate) use budget::Budget;
+pub(crate) use budget::MemoryBudget;
 pub(crate) use build_sides::BuildSides;
 pub(crate) use memory::TaskMemory;
 pub(crate) use per_stage::PerStage;
@@ -29,12 +29,12 @@ use futures::stream::{BoxStream, StreamExt};
 use shoal_arrow::bloom::{BloomFilter, RuntimeFilter};
 use shoal_arrow::error::execution_error;
 use shoal_arrow::fingerprint::Fingerprinter;
-use shoal_exec::exchange::{BucketWriter, Fetcher, Gatherer, Outputs, Portion, SpillDir, TaskInputs};
+use shoal_exec::exchange::{BucketWriter, Fetcher, Gatherer, InputPortion, SpillDir, TaskInputs, TaskOutputs};
 use shoal_exec::operators::{
     Cancellation, Partitioner, plain_batches, plain_schema, with_cancellation, with_grace_joins, with_hash_aggregates,
     with_stable_sorts,
 };
-use shoal_exec::programs::{PipeExec, ProgramExec, Runner};
+use shoal_exec::programs::{PipeExec, ProgramExec, ProgramRunner};
 use shoal_optimizer::volatile;
 use shoal_ports::{Planning, TaskIo};
 use shoal_tables::parquet_scan::{ColumnCache, with_cached_columns};
@@ -46,7 +46,7 @@ use crate::planner::{
     StageFragment, decode_plan,
 };
 use crate::session::{SessionResources, runtime_env};
-use budget::Account;
+use budget::MemoryAccount;
 use build_sides::{Built, is_shared, with_build_sides};
 use join_keys::{KeyWriter, in_scan, published};
 
@@ -55,15 +55,15 @@ pub(crate) struct WorkerContext {
     pub planner: Planner,
     pub functions: SessionState,
     pub columns: Arc<ColumnCache>,
-    pub budget: Arc<Budget>,
+    pub budget: Arc<MemoryBudget>,
     pub build_sides: BuildSides,
     /// The Bloom filters of the join keys that stages have published.
     pub blooms: PerStage<Option<Arc<BloomFilter>>>,
     /// The portions of the tasks of balanced stages.
-    pub portions: PerStage<Vec<Portion>>,
+    pub portions: PerStage<Vec<InputPortion>>,
     /// The threads that send and receive outputs.
     pub transfers: tokio::runtime::Handle,
-    pub outputs: Arc<Outputs>,
+    pub outputs: Arc<TaskOutputs>,
     pub spill_dir: Arc<SpillDir>,
 }
 
@@ -84,7 +84,7 @@ impl WorkerContext {
         let failed = |error| execution_error(error, "the input of a materialized view");
         let (store, plan) =
             Box::pin(self.planner.plan_in_place(query, ByteSource::Planning(Arc::clone(planning)))).await?;
-        let memory = Some(Arc::new(TaskMemory::new(Query::TASK_MEMORY_BYTES, Account::new(&self.budget))));
+        let memory = Some(Arc::new(TaskMemory::new(Query::TASK_MEMORY_BYTES, MemoryAccount::new(&self.budget))));
         let (footers, config) = (Arc::clone(&self.planner.footers), &self.planner.config);
         let env = runtime_env(&SessionResources { store, footers, config, memory }).map_err(failed)?;
         let rows = plan.execute(0, Arc::new(self.context(env)?)).map_err(failed)?;
@@ -101,11 +101,11 @@ pub(crate) struct TaskRunner {
 }
 
 /// A task's plan, bound to its inputs.
-struct Bound {
+struct BoundPlan {
     plan: Arc<dyn ExecutionPlan>,
     partition: usize,
     context: Arc<TaskContext>,
-    account: Arc<Account>,
+    account: Arc<MemoryAccount>,
     store: Arc<SnapshotStore>,
     inputs: Arc<TaskInputs>,
     /// Assigns rows to buckets, starting at `bucket_offset`.
@@ -113,7 +113,7 @@ struct Bound {
     bucket_offset: usize,
     buckets: usize,
     answer: bool,
-    joins: Joins,
+    joins: JoinBuilds,
     join_keys: JoinKeys,
     balancing: Option<Balancing>,
     reports_sizes: bool,
@@ -123,7 +123,7 @@ struct Bound {
 
 /// How the joins of a plan get their hash tables.
 #[derive(Clone, Copy)]
-enum Joins {
+enum JoinBuilds {
     /// They share their hash tables with the other tasks of the stage. One that is too large refutes the plan, if that
     /// is named.
     Shared(Option<PlanIdentity>),
@@ -159,20 +159,20 @@ impl TaskRunner {
     }
 
     /// Runs the task once. Returns `None` if the peer ran out of memory.
-    async fn within_budget(&self, bound: Bound) -> Result<Option<TaskReport>> {
+    async fn within_budget(&self, bound: BoundPlan) -> Result<Option<TaskReport>> {
         let account = Arc::clone(&bound.account);
         let report = self.execute(bound).await;
         if account.is_refused() { Ok(None) } else { report.map(Some) }
     }
 
-    async fn bind(&self, part: &FragmentBody) -> Result<Bound> {
+    async fn bind(&self, part: &FragmentBody) -> Result<BoundPlan> {
         match part {
             FragmentBody::Stage(stage) => self.bind_stage(stage),
             FragmentBody::SingleTask(whole) => self.bind_whole(whole).await,
         }
     }
 
-    fn bind_stage(&self, stage: &StageFragment) -> Result<Bound> {
+    fn bind_stage(&self, stage: &StageFragment) -> Result<BoundPlan> {
         let worker = &self.worker;
         let partition = self.task.output.task.partition as usize;
         let store =
@@ -197,7 +197,7 @@ impl TaskRunner {
             let (asked, planned) = (self.task.buckets, stage.buckets);
             return Err(Error::bug(format!("a task was asked for {asked} buckets, its stage has {planned}")));
         }
-        Ok(Bound {
+        Ok(BoundPlan {
             plan,
             partition,
             context: Arc::new(context),
@@ -211,12 +211,12 @@ impl TaskRunner {
             join_keys: stage.join_keys,
             balancing: stage.balancing.clone(),
             reports_sizes: stage.reports_sizes,
-            joins: if codec.has_drawn() { Joins::Own } else { Joins::Shared(stage.refutable) },
+            joins: if codec.has_drawn() { JoinBuilds::Own } else { JoinBuilds::Shared(stage.refutable) },
             reads: names(&stage.snapshots),
         })
     }
 
-    async fn bind_whole(&self, whole: &SingleTaskFragment) -> Result<Bound> {
+    async fn bind_whole(&self, whole: &SingleTaskFragment) -> Result<BoundPlan> {
         let source = ByteSource::Task(Arc::clone(&self.io));
         let seed = volatile::seed(self.task.output.task);
         let planner = &self.worker.planner;
@@ -227,7 +227,7 @@ impl TaskRunner {
             .map_err(|error| execution_error(error, "a plan"))?;
         let plan = whole.sink.over(plan, Some(&self.runner())).map_err(|error| execution_error(error, "a plan"))?;
         let snapshots: Vec<_> = whole.tables.iter().flat_map(|table| table.snapshots.iter().cloned()).collect();
-        Ok(Bound {
+        Ok(BoundPlan {
             plan,
             partition: 0,
             context: state.task_ctx(),
@@ -241,19 +241,19 @@ impl TaskRunner {
             join_keys: JoinKeys::Unused,
             balancing: None,
             reports_sizes: false,
-            joins: Joins::AsPlanned,
+            joins: JoinBuilds::AsPlanned,
             reads: names(&snapshots),
         })
     }
 
-    fn memory(&self) -> (Arc<TaskMemory>, Arc<Account>) {
-        let account = Account::new(&self.worker.budget);
+    fn memory(&self) -> (Arc<TaskMemory>, Arc<MemoryAccount>) {
+        let account = MemoryAccount::new(&self.worker.budget);
         (Arc::new(TaskMemory::new(self.task.memory_bytes, Arc::clone(&account))), account)
     }
 
-    fn runner(&self) -> Arc<Runner> {
+    fn runner(&self) -> Arc<ProgramRunner> {
         let programs = self.worker.planner.config.programs.clone();
-        Arc::new(Runner { programs, io: Arc::clone(&self.io), output: self.task.output })
+        Arc::new(ProgramRunner { programs, io: Arc::clone(&self.io), output: self.task.output })
     }
 
     fn inputs(&self) -> Arc<TaskInputs> {
@@ -268,7 +268,7 @@ impl TaskRunner {
     }
 
     /// Gives a task of a balanced stage its portion. Returns how many tasks of its size the stage would have.
-    async fn take_portion(&self, bound: &Bound) -> DfResult<usize> {
+    async fn take_portion(&self, bound: &BoundPlan) -> DfResult<usize> {
         let tasks = bound.plan.properties().partitioning.partition_count();
         let Some(balancing) = &bound.balancing else { return Ok(tasks) };
         let input = balancing.inputs.first().map_or(0, |balanced| balanced.input);
@@ -282,17 +282,17 @@ impl TaskRunner {
     async fn with_own_operators(
         &self,
         plan: Arc<dyn ExecutionPlan>,
-        joins: Joins,
+        joins: JoinBuilds,
         context: &Arc<TaskContext>,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         let WorkerContext { build_sides, outputs, spill_dir, .. } = &*self.worker;
         let plan = match joins {
-            Joins::Shared(refutable) => {
+            JoinBuilds::Shared(refutable) => {
                 let built = build_sides.of(&self.task, &plan, refutable, context).await?;
                 with_build_sides(plan, &built)?
             }
-            Joins::Own => with_build_sides(plan, &Built::new())?,
-            Joins::AsPlanned => plan,
+            JoinBuilds::Own => with_build_sides(plan, &Built::new())?,
+            JoinBuilds::AsPlanned => plan,
         };
         let plan = with_grace_joins(
             with_cancellation(plan, &self.cancellation)?,
@@ -306,7 +306,7 @@ impl TaskRunner {
         with_stable_sorts(plan, self.task.memory_bytes, outputs, spill_dir)
     }
 
-    async fn execute(&self, mut bound: Bound) -> Result<TaskReport> {
+    async fn execute(&self, mut bound: BoundPlan) -> Result<TaskReport> {
         let failed = |error| execution_error(error, &bound.reads);
         let schema = plain_schema(&bound.plan.schema(), bound.answer);
         let (outputs, spill_dir) = (Arc::clone(&self.worker.outputs), Arc::clone(&self.worker.spill_dir));

@@ -33,7 +33,7 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use serde::{Deserialize, Serialize};
 use shoal_delta::Transaction;
-use shoal_exec::programs::Runner;
+use shoal_exec::programs::ProgramRunner;
 
 pub(crate) use self::assign::{assign, assign_function};
 pub(crate) use self::commit::{RowCounts, change_summary};
@@ -46,9 +46,9 @@ const PARTITIONED_WRITERS_MAX: usize = 64;
 
 /// All that a job needs to write its rows.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Write {
+pub(crate) struct WritePlan {
     pub files: FileLayout,
-    pub destination: Destination,
+    pub destination: WriteDestination,
     /// Whether one task writes all rows of a table without partitions.
     pub is_gathered: bool,
 }
@@ -84,7 +84,7 @@ pub(crate) enum FileNames {
 
 /// What makes the files visible.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) enum Destination {
+pub(crate) enum WriteDestination {
     Table {
         name: String,
         transaction: Box<Transaction>,
@@ -99,12 +99,12 @@ pub(crate) enum Destination {
     Folder(FolderMode),
 }
 
-impl Write {
+impl WritePlan {
     /// Puts the writing operators on top of a query's plan. `runner` is given where the plan runs as it is.
     pub(crate) fn over(
         &self,
         mut plan: Arc<dyn ExecutionPlan>,
-        runner: Option<&Arc<Runner>>,
+        runner: Option<&Arc<ProgramRunner>>,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         let (schema, partitions) = (plan.schema(), plan.output_partitioning().partition_count());
         let sources = self.files.partition_columns.iter().filter_map(|at| self.files.sources[*at]);

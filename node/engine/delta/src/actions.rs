@@ -15,7 +15,7 @@ pub(crate) struct Actions {
     pub changes_metadata: bool,
     pub added: Vec<FileAction>,
     pub removed: Vec<FileAction>,
-    pub progress: Vec<Progress>,
+    pub progress: Vec<StreamProgress>,
 }
 
 /// Who committed a version, and why. Writers may put any JSON here.
@@ -50,19 +50,19 @@ pub(crate) struct DeletionVector {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Line {
+struct ActionLine {
     commit_info: Option<CommitInfo>,
     protocol: Option<Protocol>,
     meta_data: Option<serde::de::IgnoredAny>,
     add: Option<FileAction>,
     remove: Option<FileAction>,
-    txn: Option<Progress>,
+    txn: Option<StreamProgress>,
 }
 
 /// A place in an application's stream. It is committed together with the rows up to there.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
-pub struct Progress {
+pub struct StreamProgress {
     pub app_id: String,
     pub version: i64,
 }
@@ -71,7 +71,7 @@ impl Actions {
     /// Parses JSON lines. Actions of other kinds are ignored.
     pub(crate) fn parse(json: &[u8]) -> serde_json::Result<Self> {
         let mut actions = Self::default();
-        for line in serde_json::Deserializer::from_slice(json).into_iter::<Line>() {
+        for line in serde_json::Deserializer::from_slice(json).into_iter::<ActionLine>() {
             let line = line?;
             actions.info = line.commit_info.unwrap_or(actions.info);
             actions.protocol = line.protocol.or(actions.protocol);

@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use shoal_types::{Error, Result};
 
-use crate::log::Entry;
+use crate::log::VersionEntry;
 use crate::{DeltaLog, NewFile, Transaction};
 
 impl DeltaLog {
@@ -107,7 +107,7 @@ impl DeltaLog {
         }
     }
 
-    fn conflict(&self, what: &str, winner: Option<&Entry>) -> Error {
+    fn conflict(&self, what: &str, winner: Option<&VersionEntry>) -> Error {
         let winner = winner.map(|entry| match entry.actions.info.operation() {
             Some(operation) => format!(" ({operation}, version {})", entry.version),
             None => format!(" (version {})", entry.version),

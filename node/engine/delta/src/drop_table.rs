@@ -8,7 +8,7 @@ use shoal_ports::StoredFile;
 use shoal_types::{Error, Result};
 
 use crate::commit::now_ms;
-use crate::log::{Anchor, CONCURRENT_CALLS, Entry, LOG_FOLDER, Listing};
+use crate::log::{CONCURRENT_CALLS, LOG_FOLDER, LogAnchor, LogListing, VersionEntry};
 use crate::protocol::Protocol;
 use crate::transaction::json_lines;
 use crate::vacuum::is_named_like_data;
@@ -57,7 +57,7 @@ impl DeltaLog {
             Err(error) => return Err(error),
         };
         // No new table can begin while the tombstone exists, so all that was listed is the old one's.
-        if !self.exists(&Anchor::of(&tombstone.file)).await? {
+        if !self.exists(&LogAnchor::of(&tombstone.file)).await? {
             return Ok(());
         }
         let is_data = |file: &&StoredFile| {
@@ -70,14 +70,14 @@ impl DeltaLog {
         let is_entry = |file: &StoredFile| entries.binary_search_by(|at| at.file.name.cmp(&file.file.name)).is_ok();
         let in_log = stored.iter().filter(|file| self.path_of(file).split('/').next() == Some(LOG_FOLDER));
         self.remove_all(in_log.filter(|file| !is_entry(file)).cloned().collect()).await?;
-        // One by one and oldest first, as `Anchor` requires.
+        // One by one and oldest first, as `LogAnchor` requires.
         for entry in &entries {
             self.store.remove(entry).await?;
         }
         Ok(())
     }
 
-    pub(crate) async fn find_tombstone(&self, listing: &Listing) -> Result<Option<Entry>> {
+    pub(crate) async fn find_tombstone(&self, listing: &LogListing) -> Result<Option<VersionEntry>> {
         let Some((version, file)) = listing.entries().next_back() else { return Ok(None) };
         let last = self.read_entry_unless_deleted(version, file.clone()).await?;
         Ok(last.filter(|entry| entry.actions.drops_table()))

@@ -7,7 +7,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
 
-use crate::log::{CONCURRENT_CALLS, Entry, Listing};
+use crate::log::{CONCURRENT_CALLS, LogListing, VersionEntry};
 use crate::{DeltaLog, Snapshot, SnapshotCache};
 
 const HISTORY_HINT: &str = "DESCRIBE HISTORY lists the versions of a table";
@@ -94,7 +94,7 @@ impl DeltaLog {
     }
 
     /// Bisects the entries, whose times rise with their versions.
-    async fn version_at(&self, listing: &Listing, time_ms: i64) -> Result<u64> {
+    async fn version_at(&self, listing: &LogListing, time_ms: i64) -> Result<u64> {
         let entries: Vec<_> = listing.entries().collect();
         let (mut low, mut high, mut later_ms) = (0, entries.len(), None);
         while low < high {
@@ -114,7 +114,7 @@ impl DeltaLog {
     }
 }
 
-fn describe(entry: Entry) -> HistoryEntry {
+fn describe(entry: VersionEntry) -> HistoryEntry {
     let info = &entry.actions.info;
     let object = |key: &str| info.0.get(key).filter(|value| !value.is_null()).map_or("{}".into(), ToString::to_string);
     HistoryEntry {

@@ -35,9 +35,9 @@ pub(crate) const ROOT: &str = "shoal://store/table/";
 
 /// The kernel's engine for one piece of work. Its methods block.
 #[derive(Clone)]
-pub(crate) struct Kernel(Arc<State>);
+pub(crate) struct Kernel(Arc<KernelState>);
 
-struct State {
+struct KernelState {
     log: DeltaLog,
     runtime: Handle,
     /// All that the kernel can list, so that it sees the log as of one time.
@@ -56,7 +56,7 @@ impl DeltaLog {
         work: impl FnOnce(&Kernel) -> KernelResult<T> + Send + 'static,
     ) -> Result<T> {
         let (contents, failure) = Default::default();
-        let state = Arc::new(State { log: self.clone(), runtime: Handle::current(), listed, contents, failure });
+        let state = Arc::new(KernelState { log: self.clone(), runtime: Handle::current(), listed, contents, failure });
         let kernel = Kernel(state.clone());
         let done = tokio::task::spawn_blocking(move || work(&kernel)).await;
         let done = done.map_err(|error| if error.is_panic() { self.damaged(error) } else { Error::Cancelled })?;
@@ -97,7 +97,7 @@ impl Kernel {
     }
 
     async fn fetch(&self, name: String) -> Result<Option<Bytes>> {
-        let State { log, listed, contents, .. } = &*self.0;
+        let KernelState { log, listed, contents, .. } = &*self.0;
         let known = contents.lock().unwrap_or_else(PoisonError::into_inner).get(&name).cloned();
         if known.is_some() {
             return Ok(known);

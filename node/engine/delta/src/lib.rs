@@ -39,7 +39,7 @@ mod tests;
 mod transaction;
 mod vacuum;
 
-pub use actions::Progress;
+pub use actions::StreamProgress;
 pub use cache::SnapshotCache;
 pub use data_file::{DataFile, NewFile};
 pub use history::{AsOf, HistoryEntry};
@@ -51,3 +51,7 @@ pub use schema::storable_type;
 pub use snapshot::Snapshot;
 pub use statistics::file_statistics;
 pub use transaction::{Isolation, Transaction};
+
+/// The former name of [`StreamProgress`].
+#[deprecated(note = "use `StreamProgress`")]
+pub type Progress = StreamProgress;

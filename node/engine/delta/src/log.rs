@@ -23,7 +23,7 @@ pub struct DeltaLog {
 }
 
 /// One committed version.
-pub(crate) struct Entry {
+pub(crate) struct VersionEntry {
     pub version: u64,
     pub file: StoredFile,
     pub actions: Actions,
@@ -34,14 +34,14 @@ pub(crate) struct Entry {
 /// A drop deletes entries oldest first. So while the anchor exists, every later entry
 /// belongs to the same table, and none of them has been deleted.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
-pub(crate) struct Anchor {
+pub(crate) struct LogAnchor {
     name: String,
     etag: String,
 }
 
 /// The files of a log at one time, sorted by name.
 #[derive(Clone, PartialEq)]
-pub(crate) struct Listing {
+pub(crate) struct LogListing {
     pub files: Arc<[StoredFile]>,
     /// The length of the names up to and including `_delta_log/`.
     prefix_bytes: usize,
@@ -71,38 +71,42 @@ impl DeltaLog {
         self.name_of(&format!("{LOG_FOLDER}/{version:020}.json"))
     }
 
-    pub(crate) async fn list(&self) -> Result<Listing> {
+    pub(crate) async fn list(&self) -> Result<LogListing> {
         let folder = self.name_of(LOG_FOLDER);
-        Ok(Listing { files: self.store.list(&folder, None).await?.into(), prefix_bytes: folder.len() + 1 })
+        Ok(LogListing { files: self.store.list(&folder, None).await?.into(), prefix_bytes: folder.len() + 1 })
     }
 
-    pub(crate) async fn find_entry(&self, version: u64) -> Result<Option<Entry>> {
+    pub(crate) async fn find_entry(&self, version: u64) -> Result<Option<VersionEntry>> {
         let Some(file) = self.store.find(&self.entry_name(version)).await? else { return Ok(None) };
         self.read_entry_unless_deleted(version, file).await
     }
 
     /// Reads an entry that a drop may have deleted since it was found.
-    pub(crate) async fn read_entry_unless_deleted(&self, version: u64, file: StoredFile) -> Result<Option<Entry>> {
-        let anchor = Anchor::of(&file);
+    pub(crate) async fn read_entry_unless_deleted(
+        &self,
+        version: u64,
+        file: StoredFile,
+    ) -> Result<Option<VersionEntry>> {
+        let anchor = LogAnchor::of(&file);
         match self.read_entry(version, file).await {
             Err(_) if !self.exists(&anchor).await? => Ok(None),
             read => read.map(Some),
         }
     }
 
-    pub(crate) async fn read_entry(&self, version: u64, file: StoredFile) -> Result<Entry> {
+    pub(crate) async fn read_entry(&self, version: u64, file: StoredFile) -> Result<VersionEntry> {
         let json = self.store.read(&file).await?;
         let actions = Actions::parse(&json).map_err(|error| self.damaged(format!("version {version}: {error}")))?;
-        Ok(Entry { version, file, actions })
+        Ok(VersionEntry { version, file, actions })
     }
 
     /// Reads all listed entries, oldest first.
-    pub(crate) fn read_entries(&self, listing: &Listing) -> impl Stream<Item = Result<Entry>> + Send + '_ {
+    pub(crate) fn read_entries(&self, listing: &LogListing) -> impl Stream<Item = Result<VersionEntry>> + Send + '_ {
         let reads: Vec<_> = listing.entries().map(|(version, file)| self.read_entry(version, file.clone())).collect();
         stream::iter(reads).buffered(CONCURRENT_CALLS)
     }
 
-    pub(crate) async fn exists(&self, anchor: &Anchor) -> Result<bool> {
+    pub(crate) async fn exists(&self, anchor: &LogAnchor) -> Result<bool> {
         Ok(self.store.find(&anchor.name).await?.is_some_and(|file| file.etag == anchor.etag))
     }
 
@@ -115,20 +119,20 @@ impl DeltaLog {
     }
 }
 
-impl Entry {
+impl VersionEntry {
     /// When it was committed. The file's own time is the last resort, since copying changes it.
     pub(crate) fn timestamp_ms(&self) -> i64 {
         self.actions.info.timestamp_ms().unwrap_or(self.file.modified_ms as i64)
     }
 }
 
-impl Anchor {
+impl LogAnchor {
     pub(crate) fn of(file: &StoredFile) -> Self {
         Self { name: file.file.name.clone(), etag: file.etag.clone() }
     }
 }
 
-impl Listing {
+impl LogListing {
     /// The commits with their versions, oldest first.
     pub(crate) fn entries(&self) -> impl DoubleEndedIterator<Item = (u64, &StoredFile)> {
         self.versioned(|kind| kind == "json")

@@ -9,7 +9,7 @@ use crate::{DeltaLog, Snapshot};
 const RECENT_ENTRIES: u64 = 4;
 
 impl DeltaLog {
-    /// The last [`Progress::version`] of an application as of a snapshot; `None` if it wrote nothing.
+    /// The version of an application's last `txn` action as of a snapshot; `None` if it wrote nothing.
     pub async fn progress(&self, snapshot: &Snapshot, app_id: &str) -> Result<Option<i64>> {
         let latest = snapshot.version;
         for version in (latest.saturating_sub(RECENT_ENTRIES - 1)..=latest).rev() {

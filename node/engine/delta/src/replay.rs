@@ -10,7 +10,7 @@ use shoal_types::Result;
 
 use crate::actions::{Actions, FileAction};
 use crate::kernel::{Kernel, ROOT};
-use crate::log::{Anchor, LOG_FOLDER, Listing};
+use crate::log::{LOG_FOLDER, LogAnchor, LogListing};
 use crate::protocol::Protocol;
 use crate::{DeltaLog, Snapshot, TableMetadata};
 
@@ -31,7 +31,7 @@ struct FileConstants {
 
 impl DeltaLog {
     /// Builds the snapshot of a version. Returns `None` if that version dropped the table.
-    pub(crate) async fn replay(&self, listing: &Listing, version: u64) -> Result<Option<Snapshot>> {
+    pub(crate) async fn replay(&self, listing: &LogListing, version: u64) -> Result<Option<Snapshot>> {
         let (file, timestamp_ms) = match listing.entries().rfind(|(at, _)| *at == version) {
             Some((_, file)) => match self.read_entry(version, file.clone()).await? {
                 entry if entry.actions.drops_table() => return Ok(None),
@@ -45,11 +45,11 @@ impl DeltaLog {
         let (protocol, metadata, added) =
             self.with_kernel(listing.files.clone(), move |kernel| read_state(kernel, version)).await?;
         let files = added.into_iter().map(|add| self.data_file(add)).collect::<Result<_>>()?;
-        Ok(Some(Snapshot::new(self.folder(), (version, Anchor::of(file), timestamp_ms), protocol, metadata, files)))
+        Ok(Some(Snapshot::new(self.folder(), (version, LogAnchor::of(file), timestamp_ms), protocol, metadata, files)))
     }
 
     /// The adds and removes in the last checkpoint up to `version`, and in the entries after it.
-    pub(crate) async fn file_actions(&self, listing: &Listing, version: u64) -> Result<Actions> {
+    pub(crate) async fn file_actions(&self, listing: &LogListing, version: u64) -> Result<Actions> {
         self.with_kernel(listing.files.clone(), move |kernel| {
             let (snapshot, schema) = (open(kernel, version)?, get_commit_schema().project(&["add", "remove"])?);
             let batches = snapshot.log_segment().read_actions(kernel, schema)?;
@@ -60,7 +60,7 @@ impl DeltaLog {
     }
 
     /// Writes the checkpoint of a version that follows `anchor`, and `_last_checkpoint`.
-    pub(crate) async fn write_checkpoint(&self, version: u64, anchor: &Anchor) -> Result<()> {
+    pub(crate) async fn write_checkpoint(&self, version: u64, anchor: &LogAnchor) -> Result<()> {
         let write = move |kernel: &Kernel| open(kernel, version)?.checkpoint(kernel, None).map(drop);
         let written = self.with_kernel(self.list().await?.files, write).await;
         if !self.exists(anchor).await? {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use shoal_ports::StoredFile;
 use shoal_types::{Error, Result};
 
-use crate::log::{Anchor, Entry};
+use crate::log::{LogAnchor, VersionEntry};
 use crate::protocol::Protocol;
 use crate::{ColumnMapping, DataFile, DeltaLog, TableMetadata};
 
@@ -20,7 +20,7 @@ pub struct Snapshot {
     /// When this version was committed, in ms since the epoch.
     pub timestamp_ms: i64,
     pub(crate) protocol: Protocol,
-    pub(crate) anchor: Anchor,
+    pub(crate) anchor: LogAnchor,
     /// The data files found in the store so far, by path; later versions share them. `None` for
     /// an old version, whose files `VACUUM` may delete at any time.
     pub(crate) located: Option<Arc<Mutex<HashMap<String, StoredFile>>>>,
@@ -30,7 +30,7 @@ pub struct Snapshot {
 impl Snapshot {
     pub(crate) fn new(
         folder: &str,
-        (version, anchor, timestamp_ms): (u64, Anchor, i64),
+        (version, anchor, timestamp_ms): (u64, LogAnchor, i64),
         protocol: Protocol,
         metadata: TableMetadata,
         files: Vec<DataFile>,
@@ -58,13 +58,13 @@ impl Snapshot {
     }
 
     /// Applies the entries that follow this version. They change neither metadata nor protocol.
-    pub(crate) fn advance(&self, log: &DeltaLog, entries: Vec<Entry>) -> Result<Self> {
+    pub(crate) fn advance(&self, log: &DeltaLog, entries: Vec<VersionEntry>) -> Result<Self> {
         let mut next = self.clone();
         // The last action on a file decides.
         let (mut added, mut replaced) = (HashMap::new(), HashSet::new());
         for entry in entries {
             (next.version, next.timestamp_ms) = (entry.version, entry.timestamp_ms());
-            next.anchor = Anchor::of(&entry.file);
+            next.anchor = LogAnchor::of(&entry.file);
             for remove in entry.actions.removed {
                 let key = (log.decode_path(&remove.path)?, remove.deletion_vector);
                 added.remove(&key);

@@ -21,7 +21,7 @@ const TEXT_BYTES_MAX: usize = 128;
 const DECIMAL_MAX: u128 = 10u128.pow(15);
 
 #[derive(Clone, Copy, PartialEq)]
-enum Bound {
+enum BoundSide {
     Lower,
     Upper,
 }
@@ -49,8 +49,8 @@ pub fn file_statistics(footer: &ParquetMetaData, schema: &Schema) -> String {
         if field.data_type().is_floating() && !has_no_nan() {
             continue;
         }
-        let lower = column.row_group_mins(groups()).ok().and_then(|all| bound(&all, Bound::Lower));
-        let upper = column.row_group_maxes(groups()).ok().and_then(|all| bound(&all, Bound::Upper));
+        let lower = column.row_group_mins(groups()).ok().and_then(|all| bound(&all, BoundSide::Lower));
+        let upper = column.row_group_maxes(groups()).ok().and_then(|all| bound(&all, BoundSide::Upper));
         if let Some((lower, upper)) = lower.zip(upper) {
             minimums.push(format!("{name}:{lower}"));
             maximums.push(format!("{name}:{upper}"));
@@ -64,11 +64,11 @@ pub fn file_statistics(footer: &ParquetMetaData, schema: &Schema) -> String {
 }
 
 /// The outermost of the row groups' bounds, as JSON.
-fn bound(of_groups: &ArrayRef, side: Bound) -> Option<String> {
+fn bound(of_groups: &ArrayRef, side: BoundSide) -> Option<String> {
     if of_groups.is_empty() || of_groups.null_count() > 0 {
         return None;
     }
-    let order = SortOptions { descending: side == Bound::Upper, nulls_first: false };
+    let order = SortOptions { descending: side == BoundSide::Upper, nulls_first: false };
     let value = sort_limit(of_groups, Some(order), Some(1)).ok()?;
     let text = || array_value_to_string(&value, 0).ok();
     let quoted = |text: String| json!(text).to_string();
@@ -89,7 +89,7 @@ fn bound(of_groups: &ArrayRef, side: Bound) -> Option<String> {
         }
         DataType::Timestamp(_, zone) => {
             let micros = value.as_primitive_opt::<TimestampMicrosecondType>()?.value(0);
-            let millis = micros.div_euclid(1000) + i64::from(side == Bound::Upper && micros % 1000 != 0);
+            let millis = micros.div_euclid(1000) + i64::from(side == BoundSide::Upper && micros % 1000 != 0);
             let pattern = if zone.is_some() { "%Y-%m-%dT%H:%M:%S%.3fZ" } else { "%Y-%m-%dT%H:%M:%S%.3f" };
             format_time(timestamp_ms_to_datetime(millis), pattern).map(quoted)
         }

@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use shoal_types::Result;
 
 use crate::actions::Actions;
-use crate::log::Anchor;
+use crate::log::LogAnchor;
 use crate::protocol::Protocol;
-use crate::{DataFile, DeltaLog, NewFile, Progress, Snapshot, TableMetadata};
+use crate::{DataFile, DeltaLog, NewFile, Snapshot, StreamProgress, TableMetadata};
 
 /// All of a commit that is known before its files are written.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -24,7 +24,7 @@ pub struct Transaction {
     pub removed: Vec<DataFile>,
     pub isolation: Isolation,
     /// How far a stream is with this commit. Another commit of the same stream rules this one out.
-    pub progress: Option<Progress>,
+    pub progress: Option<StreamProgress>,
     /// `None` if it creates the table.
     pub(crate) read: Option<ReadVersion>,
 }
@@ -46,7 +46,7 @@ pub enum Isolation {
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 pub(crate) struct ReadVersion {
     pub version: u64,
-    pub anchor: Anchor,
+    pub anchor: LogAnchor,
     /// The latest time of its commit and of its files.
     pub latest_ms: i64,
     pub checkpoint_interval: u64,
@@ -127,7 +127,7 @@ impl Transaction {
             action["id"] = json!(self.read.as_ref().map_or(&metadata.id, |read| &read.table_id));
             lines.push(json!({ "metaData": action }));
         }
-        if let Some(Progress { app_id, version }) = &self.progress {
+        if let Some(StreamProgress { app_id, version }) = &self.progress {
             lines.push(json!({ "txn": { "appId": app_id, "version": version, "lastUpdated": timestamp_ms } }));
         }
         let removes = self.removed.iter().map(|file| {

@@ -8,7 +8,7 @@ use shoal_ports::{STAGING_FOLDER, StoredFile, TableFile};
 use shoal_types::Result;
 
 use crate::actions::{Actions, DeletionVector};
-use crate::log::{LOG_FOLDER, Listing};
+use crate::log::{LOG_FOLDER, LogListing};
 use crate::{DeltaLog, Snapshot};
 
 impl DeltaLog {
@@ -53,7 +53,7 @@ impl DeltaLog {
     /// The path of every file that the log mentions, with the time of its last removal.
     pub(crate) async fn mentioned_files(
         &self,
-        listing: &Listing,
+        listing: &LogListing,
         version: u64,
     ) -> Result<HashMap<String, Option<u64>>> {
         let mut mentioned = HashMap::<String, Option<u64>>::new();

@@ -1,9 +1,9 @@
 //! The exchange keeps a task's output until its consumers have read it.
 //!
 //! ```text
-//!  producer task                      consumer task
-//!  plan ─▶ BucketWriter ─▶ Outputs ─▶ (same peer: by reference) ─▶ ExchangeReadExec ─▶ plan
-//!             └ spill file    └─ frames ─▶ transport ─▶ frames ──┘
+//!  producer task                          consumer task
+//!  plan ─▶ BucketWriter ─▶ TaskOutputs ─▶ (same peer: by reference) ─▶ ExchangeReadExec ─▶ plan
+//!             └ spill file        └─ frames ─▶ transport ─▶ frames ──┘
 //! ```
 
 mod bucket;
@@ -30,13 +30,37 @@ pub use fetch::Fetcher;
 pub use frames::FrameEncoder;
 pub use gatherer::Gatherer;
 pub(crate) use inputs::read_local;
-pub use inputs::{Portion, Slice, TaskInputs};
-pub use outputs::{Output, Outputs};
+pub use inputs::{InputPortion, ProducerSlice, TaskInputs};
+pub use outputs::{TaskOutput, TaskOutputs};
 pub(crate) use read::limit_stream;
-pub use read::{ExchangeReadExec, Gather};
-pub use selection::{BUCKETS_AT_ONCE_MAX, Selection};
+pub use read::{ExchangeReadExec, GatherOrder};
+pub use selection::{BUCKETS_AT_ONCE_MAX, OutputSelection};
 pub use serve::{is_quick_to_serve, output_frames};
 pub use size::VIEW_BYTES;
 pub(crate) use size::{row_bytes, value_bytes};
 pub use sizes::bucket_sizes;
 pub use spill::SpillDir;
+
+/// The former name of [`InputPortion`].
+#[deprecated(note = "use `InputPortion`")]
+pub type Portion = InputPortion;
+
+/// The former name of [`ProducerSlice`].
+#[deprecated(note = "use `ProducerSlice`")]
+pub type Slice = ProducerSlice;
+
+/// The former name of [`TaskOutputs`].
+#[deprecated(note = "use `TaskOutputs`")]
+pub type Outputs = TaskOutputs;
+
+/// The former name of [`TaskOutput`].
+#[deprecated(note = "use `TaskOutput`")]
+pub type Output = TaskOutput;
+
+/// The former name of [`GatherOrder`].
+#[deprecated(note = "use `GatherOrder`")]
+pub type Gather = GatherOrder;
+
+/// The former name of [`OutputSelection`].
+#[deprecated(note = "use `OutputSelection`")]
+pub type Selection = OutputSelection;

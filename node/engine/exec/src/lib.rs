@@ -6,7 +6,7 @@
 //! `shoal-engine` puts its parts into plans. See `docs/design/execution.md`.
 //!
 //! ```text
-//! TaskInputs ─▶ ExchangeReadExec ─▶ operators ─▶ Partitioner ─▶ BucketWriter ─▶ Outputs
+//! TaskInputs ─▶ ExchangeReadExec ─▶ operators ─▶ Partitioner ─▶ BucketWriter ─▶ TaskOutputs
 //! ```
 //!
 //! - [`exchange`] keeps, spills, sends and reads the outputs of tasks.

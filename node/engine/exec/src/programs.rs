@@ -28,7 +28,31 @@ mod text;
 pub use arguments::{ArgumentList, ArgumentsExec};
 pub use exec::ProgramExec;
 pub use pipe::{Pipe, PipeExec, PipeMode};
-pub use placeholders::Template;
+pub use placeholders::CommandTemplate;
 pub use records::records_schema;
-pub use runner::Runner;
-pub use step::{Feed, OutputNames, Role, Step, StepOutput, Work};
+pub use runner::ProgramRunner;
+pub use step::{OutputNames, ProgramFeed, ProgramRole, ProgramStep, ProgramWork, StepOutput};
+
+/// The former name of [`CommandTemplate`].
+#[deprecated(note = "use `CommandTemplate`")]
+pub type Template = CommandTemplate;
+
+/// The former name of [`ProgramRunner`].
+#[deprecated(note = "use `ProgramRunner`")]
+pub type Runner = ProgramRunner;
+
+/// The former name of [`ProgramWork`].
+#[deprecated(note = "use `ProgramWork`")]
+pub type Work = ProgramWork;
+
+/// The former name of [`ProgramStep`].
+#[deprecated(note = "use `ProgramStep`")]
+pub type Step = ProgramStep;
+
+/// The former name of [`ProgramRole`].
+#[deprecated(note = "use `ProgramRole`")]
+pub type Role = ProgramRole;
+
+/// The former name of [`ProgramFeed`].
+#[deprecated(note = "use `ProgramFeed`")]
+pub type Feed = ProgramFeed;

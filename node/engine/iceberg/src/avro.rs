@@ -8,8 +8,8 @@ mod value;
 use std::collections::HashMap;
 use std::io::Read;
 
-pub(crate) use self::value::Value;
-use self::value::{Input, Shape};
+pub(crate) use self::value::AvroValue;
+use self::value::{AvroInput, AvroShape};
 
 /// A block may unpack to this many bytes.
 const BLOCK_BYTES_MAX: usize = 256 << 20;
@@ -17,26 +17,26 @@ const BLOCK_BYTES_MAX: usize = 256 << 20;
 const SYNC_MARKER_BYTES: usize = 16;
 
 /// The error says what is wrong with the bytes.
-pub(crate) type Decoded<T> = Result<T, String>;
+pub(crate) type DecodeResult<T> = Result<T, String>;
 
 /// An Avro object container file.
 pub(crate) struct AvroFile<'a> {
     properties: HashMap<&'a [u8], &'a [u8]>,
-    shape: Shape,
+    shape: AvroShape,
     marker: &'a [u8],
     blocks: &'a [u8],
 }
 
 impl<'a> AvroFile<'a> {
-    pub(crate) fn open(bytes: &'a [u8]) -> Decoded<Self> {
-        let mut input = Input::new(bytes.strip_prefix(b"Obj\x01").ok_or("it is not an Avro file")?);
+    pub(crate) fn open(bytes: &'a [u8]) -> DecodeResult<Self> {
+        let mut input = AvroInput::new(bytes.strip_prefix(b"Obj\x01").ok_or("it is not an Avro file")?);
         let mut properties = HashMap::new();
         while let count @ 1.. = input.item_count()? {
             for _ in 0..count {
                 properties.insert(input.bytes()?, input.bytes()?);
             }
         }
-        let shape = Shape::parse(properties.get(&b"avro.schema"[..]).ok_or("it has no schema")?)?;
+        let shape = AvroShape::parse(properties.get(&b"avro.schema"[..]).ok_or("it has no schema")?)?;
         let marker = input.take(SYNC_MARKER_BYTES)?;
         Ok(Self { properties, shape, marker, blocks: input.rest })
     }
@@ -47,15 +47,15 @@ impl<'a> AvroFile<'a> {
     }
 
     /// Calls `visit` with each record, in order.
-    pub(crate) fn for_each(&self, mut visit: impl FnMut(&Value<'_>) -> Decoded<()>) -> Decoded<()> {
-        let mut blocks = Input::new(self.blocks);
+    pub(crate) fn for_each(&self, mut visit: impl FnMut(&AvroValue<'_>) -> DecodeResult<()>) -> DecodeResult<()> {
+        let mut blocks = AvroInput::new(self.blocks);
         while !blocks.rest.is_empty() {
             let (count, packed) = (blocks.long()?, blocks.bytes()?);
             if blocks.take(SYNC_MARKER_BYTES)? != self.marker {
                 return Err("a block does not end with the file's sync marker".into());
             }
             let block = unpack(self.property("avro.codec").unwrap_or("null"), packed)?;
-            let mut records = Input::new(&block);
+            let mut records = AvroInput::new(&block);
             for _ in 0..count {
                 visit(&records.record(&self.shape)?)?;
             }
@@ -67,7 +67,7 @@ impl<'a> AvroFile<'a> {
     }
 }
 
-fn unpack(codec: &str, packed: &[u8]) -> Decoded<Vec<u8>> {
+fn unpack(codec: &str, packed: &[u8]) -> DecodeResult<Vec<u8>> {
     match codec {
         "null" => Ok(packed.to_vec()),
         "deflate" => read_at_most(flate2::bufread::DeflateDecoder::new(packed), BLOCK_BYTES_MAX),
@@ -91,7 +91,7 @@ fn unpack(codec: &str, packed: &[u8]) -> Decoded<Vec<u8>> {
 }
 
 /// Reads all that a decompressor gives, unless that is more than `bytes_max`.
-pub(crate) fn read_at_most(decoder: impl Read, bytes_max: usize) -> Decoded<Vec<u8>> {
+pub(crate) fn read_at_most(decoder: impl Read, bytes_max: usize) -> DecodeResult<Vec<u8>> {
     let mut bytes = Vec::new();
     decoder.take(bytes_max as u64 + 1).read_to_end(&mut bytes).map_err(undecodable)?;
     if bytes.len() > bytes_max { Err(too_large(bytes_max)) } else { Ok(bytes) }
@@ -147,10 +147,10 @@ mod tests {
         [long(*id), path, offsets.collect(), long(0)].concat()
     }
 
-    fn decode(bytes: &[u8]) -> Decoded<Vec<Entry>> {
+    fn decode(bytes: &[u8]) -> DecodeResult<Vec<Entry>> {
         let mut entries = Vec::new();
         AvroFile::open(bytes)?.for_each(|record| {
-            let offsets = record.field("offsets").items().iter().filter_map(Value::integer).collect();
+            let offsets = record.field("offsets").items().iter().filter_map(AvroValue::integer).collect();
             let path = record.field("path").text().map(str::to_owned);
             entries.push((record.field("id").integer().unwrap_or_default(), path, offsets));
             Ok(())

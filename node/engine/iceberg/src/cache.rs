@@ -8,7 +8,7 @@ use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 use shoal_types::Result;
 
 use crate::metadata::AsOf;
-use crate::scan::{DataFile, Scan, ScanOptions};
+use crate::scan::{DataFile, ScanOptions, SnapshotScan};
 use crate::table::IcebergTable;
 
 /// The cache holds about this many bytes at most.
@@ -18,13 +18,13 @@ const BYTES_MAX: u64 = 128 << 20;
 type Key = (blake3::Hash, String, AsOf, ScanOptions);
 
 /// The scans that a peer has planned.
-pub struct ScanCache(Option<Cache<Key, Arc<Scan>, ScanWeighter>>);
+pub struct ScanCache(Option<Cache<Key, Arc<SnapshotScan>, ScanWeighter>>);
 
 #[derive(Clone)]
 struct ScanWeighter;
 
-impl Weighter<Key, Arc<Scan>> for ScanWeighter {
-    fn weight(&self, _: &Key, scan: &Arc<Scan>) -> u64 {
+impl Weighter<Key, Arc<SnapshotScan>> for ScanWeighter {
+    fn weight(&self, _: &Key, scan: &Arc<SnapshotScan>) -> u64 {
         let bytes = |file: &DataFile| {
             256 + file.name.len() + file.statistics.len() + file.deleted_rows.len() * size_of::<Range<u64>>()
         };
@@ -43,7 +43,7 @@ impl Default for ScanCache {
 
 impl ScanCache {
     /// Returns the columns and files of a table in some state.
-    pub async fn scan(&self, table: &IcebergTable, as_of: AsOf, options: ScanOptions) -> Result<Arc<Scan>> {
+    pub async fn scan(&self, table: &IcebergTable, as_of: AsOf, options: ScanOptions) -> Result<Arc<SnapshotScan>> {
         let key = (table.digest, table.folder.clone(), as_of, options);
         if let Some(scan) = self.0.as_ref().and_then(|cache| cache.get(&key)) {
             return Ok(scan);

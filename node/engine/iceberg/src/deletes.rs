@@ -10,7 +10,7 @@ use bytes::Bytes;
 use parquet::arrow::ProjectionMask;
 use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
 
-use crate::avro::Decoded;
+use crate::avro::DecodeResult;
 
 /// Runs of deleted positions, for each data file that a delete file names.
 pub(crate) type Positions = Vec<(String, Vec<Range<u64>>)>;
@@ -55,7 +55,7 @@ impl DeletedRows {
 }
 
 /// Reads a position delete file. Returns `None` if it has more than `runs_max` runs.
-pub(crate) fn parse_positions(bytes: Bytes, runs_max: usize) -> Decoded<Option<Positions>> {
+pub(crate) fn parse_positions(bytes: Bytes, runs_max: usize) -> DecodeResult<Option<Positions>> {
     let builder = ParquetRecordBatchReaderBuilder::try_new(bytes).map_err(|error| error.to_string())?;
     let columns = ProjectionMask::columns(builder.parquet_schema(), ["file_path", "pos"]);
     let (mut positions, mut count) = (Positions::new(), 0);
@@ -69,7 +69,7 @@ pub(crate) fn parse_positions(bytes: Bytes, runs_max: usize) -> Decoded<Option<P
 }
 
 /// Returns the number of new runs.
-fn add_batch(positions: &mut Positions, batch: &RecordBatch) -> Decoded<usize> {
+fn add_batch(positions: &mut Positions, batch: &RecordBatch) -> DecodeResult<usize> {
     let column = |name: &str, data_type: DataType| {
         let values = batch.column_by_name(name).and_then(|values| cast(values, &data_type).ok());
         values.filter(|values| values.null_count() == 0).ok_or_else(|| format!("its column {name} is not complete"))

@@ -1,6 +1,6 @@
 //! The metadata of an Iceberg table: snapshots, manifests and position deletes.
 //!
-//! An [`IcebergTable`] is one metadata file. It turns a snapshot into a [`Scan`]: columns, data
+//! An [`IcebergTable`] is one metadata file. It turns a snapshot into a [`SnapshotScan`]: columns, data
 //! files and their deleted rows. It never reads a data file, and writes nothing.
 //! `docs/design/iceberg.md` describes the design.
 //!
@@ -38,5 +38,9 @@ pub use folder::is_metadata_file;
 pub use literal::IdentityValue;
 pub use metadata::AsOf;
 pub use rest::RestCatalog;
-pub use scan::{DataFile, Scan, ScanOptions};
+pub use scan::{DataFile, ScanOptions, SnapshotScan};
 pub use table::IcebergTable;
+
+/// The former name of [`SnapshotScan`].
+#[deprecated(note = "use `SnapshotScan`")]
+pub type Scan = SnapshotScan;

@@ -3,7 +3,7 @@
 use arrow::datatypes::DataType;
 use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime};
 
-use crate::avro::Value;
+use crate::avro::AvroValue;
 
 const HOUR_US: i64 = 3_600_000_000;
 const DAY_US: i64 = 24 * HOUR_US;
@@ -18,10 +18,10 @@ pub enum IdentityValue {
 }
 
 impl IdentityValue {
-    pub(crate) fn of(value: &Value<'_>, data_type: &DataType) -> Self {
+    pub(crate) fn of(value: &AvroValue<'_>, data_type: &DataType) -> Self {
         match (value, data_type) {
-            (Value::Null, _) => Self::Null,
-            (Value::Bytes(bytes), DataType::Binary | DataType::FixedSizeBinary(_) | DataType::Utf8)
+            (AvroValue::Null, _) => Self::Null,
+            (AvroValue::Bytes(bytes), DataType::Binary | DataType::FixedSizeBinary(_) | DataType::Utf8)
                 if value_text(value, data_type).is_none() =>
             {
                 Self::Bytes(bytes.to_vec())
@@ -34,16 +34,16 @@ impl IdentityValue {
 }
 
 /// Returns `None` for a value that is not of the type, or that no text stands for.
-pub(crate) fn value_text(value: &Value<'_>, data_type: &DataType) -> Option<String> {
+pub(crate) fn value_text(value: &AvroValue<'_>, data_type: &DataType) -> Option<String> {
     Some(match (value, data_type) {
-        (Value::Boolean(truth), DataType::Boolean) => truth.to_string(),
+        (AvroValue::Boolean(truth), DataType::Boolean) => truth.to_string(),
         (_, DataType::Int32 | DataType::Int64) => value.integer()?.to_string(),
-        (Value::Float(number), DataType::Float32) => (*number as f32).to_string(),
-        (Value::Float(number), DataType::Float64) => number.to_string(),
-        (Value::Int(days), DataType::Date32) => time_text(i64::from(*days).checked_mul(DAY_US)?, data_type)?,
-        (Value::Long(us), DataType::Time64(_) | DataType::Timestamp(..)) => time_text(*us, data_type)?,
+        (AvroValue::Float(number), DataType::Float32) => (*number as f32).to_string(),
+        (AvroValue::Float(number), DataType::Float64) => number.to_string(),
+        (AvroValue::Int(days), DataType::Date32) => time_text(i64::from(*days).checked_mul(DAY_US)?, data_type)?,
+        (AvroValue::Long(us), DataType::Time64(_) | DataType::Timestamp(..)) => time_text(*us, data_type)?,
         (_, DataType::Utf8) => value.text()?.to_owned(),
-        (Value::Bytes(bytes), DataType::Decimal128(_, scale)) => decimal_text(bytes, scale.unsigned_abs().into())?,
+        (AvroValue::Bytes(bytes), DataType::Decimal128(_, scale)) => decimal_text(bytes, scale.unsigned_abs().into())?,
         _ => return None,
     })
 }
@@ -51,10 +51,10 @@ pub(crate) fn value_text(value: &Value<'_>, data_type: &DataType) -> Option<Stri
 /// Decodes a column's bound. It has the type that the column had when the file was written.
 pub(crate) fn bound_text(bytes: &[u8], data_type: &DataType) -> Option<String> {
     let value = match data_type {
-        DataType::Utf8 | DataType::Decimal128(..) => Value::Bytes(bytes),
+        DataType::Utf8 | DataType::Decimal128(..) => AvroValue::Bytes(bytes),
         _ if !data_type.is_integer() && !data_type.is_temporal() => return None,
-        _ if bytes.len() == 4 => Value::Int(i32::from_le_bytes(bytes.try_into().ok()?)),
-        _ => Value::Long(i64::from_le_bytes(bytes.try_into().ok()?)),
+        _ if bytes.len() == 4 => AvroValue::Int(i32::from_le_bytes(bytes.try_into().ok()?)),
+        _ => AvroValue::Long(i64::from_le_bytes(bytes.try_into().ok()?)),
     };
     value_text(&value, data_type)
 }

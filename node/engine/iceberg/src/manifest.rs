@@ -2,10 +2,10 @@
 
 use std::collections::HashMap;
 
-use crate::avro::{AvroFile, Decoded, Value};
+use crate::avro::{AvroFile, AvroValue, DecodeResult};
 use crate::literal::IdentityValue;
 use crate::metadata::PartitionField;
-use crate::summary::Columns;
+use crate::summary::SummaryColumns;
 
 /// The status of an entry that only records that its file has left the table.
 const DELETED: i64 = 2;
@@ -24,8 +24,8 @@ pub(crate) struct Manifest {
 
 /// A live file of a snapshot.
 #[derive(Default)]
-pub(crate) struct Entry {
-    pub content: Content,
+pub(crate) struct ManifestEntry {
+    pub content: FileContent,
     /// As its writer has spelled it.
     pub path: String,
     /// In capitals.
@@ -38,7 +38,7 @@ pub(crate) struct Entry {
 }
 
 #[derive(Default, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Content {
+pub(crate) enum FileContent {
     #[default]
     Data,
     PositionDeletes,
@@ -47,11 +47,11 @@ pub(crate) enum Content {
 
 /// Parses the manifests of one table, for one of its schemas.
 pub(crate) struct ManifestParser {
-    pub columns: Columns,
+    pub columns: SummaryColumns,
     pub specs: HashMap<i64, Vec<PartitionField>>,
 }
 
-pub(crate) fn parse_manifest_list(bytes: &[u8]) -> Decoded<Vec<Manifest>> {
+pub(crate) fn parse_manifest_list(bytes: &[u8]) -> DecodeResult<Vec<Manifest>> {
     let mut manifests = Vec::new();
     AvroFile::open(bytes)?.for_each(|record| {
         // Old writers have other names for the counts.
@@ -59,7 +59,7 @@ pub(crate) fn parse_manifest_list(bytes: &[u8]) -> Decoded<Vec<Manifest>> {
         let added = count(["added_files_count", "added_data_files_count"]);
         let existing = count(["existing_files_count", "existing_data_files_count"]);
         manifests.push(Manifest {
-            path: required(record, "manifest_path", Value::text)?.to_owned(),
+            path: required(record, "manifest_path", AvroValue::text)?.to_owned(),
             spec_id: record.field("partition_spec_id").integer(),
             sequence_number: record.field("sequence_number").integer().unwrap_or(0),
             is_encrypted: has_key(record),
@@ -72,13 +72,18 @@ pub(crate) fn parse_manifest_list(bytes: &[u8]) -> Decoded<Vec<Manifest>> {
 
 impl ManifestParser {
     /// Returns a manifest's live entries. Past `entries_max` it returns only one more.
-    pub(crate) fn parse(&self, manifest: &Manifest, bytes: &[u8], entries_max: usize) -> Decoded<Vec<Entry>> {
+    pub(crate) fn parse(
+        &self,
+        manifest: &Manifest,
+        bytes: &[u8],
+        entries_max: usize,
+    ) -> DecodeResult<Vec<ManifestEntry>> {
         let avro = AvroFile::open(bytes)?;
         let spec_id = manifest.spec_id.or_else(|| avro.property("partition-spec-id")?.parse().ok()).unwrap_or(0);
         let spec = self.specs.get(&spec_id).ok_or_else(|| format!("the table has no partition spec {spec_id}"))?;
         let mut entries = Vec::new();
         avro.for_each(|record| {
-            if required(record, "status", Value::integer)? != DELETED && entries.len() <= entries_max {
+            if required(record, "status", AvroValue::integer)? != DELETED && entries.len() <= entries_max {
                 let sequence_number = record.field("sequence_number").integer().unwrap_or(manifest.sequence_number);
                 entries.push(self.entry(record.field("data_file"), spec, sequence_number)?);
             }
@@ -93,23 +98,28 @@ impl ManifestParser {
         }
     }
 
-    fn entry(&self, file: &Value<'_>, spec: &[PartitionField], sequence_number: i64) -> Decoded<Entry> {
+    fn entry(
+        &self,
+        file: &AvroValue<'_>,
+        spec: &[PartitionField],
+        sequence_number: i64,
+    ) -> DecodeResult<ManifestEntry> {
         let content = match file.field("content").integer().unwrap_or(0) {
-            0 => Content::Data,
-            1 => Content::PositionDeletes,
-            2 => Content::EqualityDeletes,
+            0 => FileContent::Data,
+            1 => FileContent::PositionDeletes,
+            2 => FileContent::EqualityDeletes,
             other => return Err(format!("a file has the unknown content {other}")),
         };
-        let mut entry = Entry {
+        let mut entry = ManifestEntry {
             content,
-            path: required(file, "file_path", Value::text)?.to_owned(),
-            format: required(file, "file_format", Value::text)?.to_ascii_uppercase(),
+            path: required(file, "file_path", AvroValue::text)?.to_owned(),
+            format: required(file, "file_format", AvroValue::text)?.to_ascii_uppercase(),
             sequence_number,
             is_encrypted: has_key(file),
             rows: required(file, "record_count", |count| u64::try_from(count.integer()?).ok())?,
-            ..Entry::default()
+            ..ManifestEntry::default()
         };
-        if content == Content::Data {
+        if content == FileContent::Data {
             let values = file.field("partition").fields();
             if values.len() != spec.len() {
                 return Err(format!("a partition has {} values, and its spec {}", values.len(), spec.len()));
@@ -122,10 +132,10 @@ impl ManifestParser {
     }
 }
 
-fn required<'a, T>(record: &Value<'a>, name: &str, read: impl Fn(&Value<'a>) -> Option<T>) -> Decoded<T> {
+fn required<'a, T>(record: &AvroValue<'a>, name: &str, read: impl Fn(&AvroValue<'a>) -> Option<T>) -> DecodeResult<T> {
     read(record.field(name)).ok_or_else(|| format!("an entry has no valid {name}"))
 }
 
-fn has_key(record: &Value<'_>) -> bool {
+fn has_key(record: &AvroValue<'_>) -> bool {
     record.field("key_metadata").bytes().is_some_and(|key| !key.is_empty())
 }

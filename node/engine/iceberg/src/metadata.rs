@@ -6,7 +6,7 @@ use chrono::DateTime;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use crate::avro::{Decoded, read_at_most};
+use crate::avro::{DecodeResult, read_at_most};
 
 /// A compressed metadata file may unpack to this many bytes.
 const METADATA_BYTES_MAX: usize = 256 << 20;
@@ -75,7 +75,7 @@ struct LogEntry {
 
 impl Metadata {
     /// Parses JSON, which may be compressed with gzip whatever its file is named.
-    pub(crate) fn parse(bytes: &[u8]) -> Decoded<Self> {
+    pub(crate) fn parse(bytes: &[u8]) -> DecodeResult<Self> {
         let parsed = match bytes {
             [0x1f, 0x8b, ..] => {
                 serde_json::from_slice(&read_at_most(flate2::bufread::MultiGzDecoder::new(bytes), METADATA_BYTES_MAX)?)

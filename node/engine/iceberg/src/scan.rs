@@ -9,10 +9,10 @@ use shoal_types::{Error, Result};
 
 use crate::deletes::{DeletedRows, parse_positions};
 use crate::literal::IdentityValue;
-use crate::manifest::{Content, Entry, Manifest, ManifestParser, parse_manifest_list};
+use crate::manifest::{FileContent, Manifest, ManifestEntry, ManifestParser, parse_manifest_list};
 use crate::metadata::{AsOf, Snapshot};
 use crate::schema::{SchemaConverter, SchemaError};
-use crate::summary::Columns;
+use crate::summary::SummaryColumns;
 use crate::table::{CONCURRENT_CALLS, IcebergTable, damaged};
 
 const FORMAT_VERSION_MAX: u32 = 3;
@@ -32,14 +32,14 @@ pub struct ScanOptions {
 
 /// All that is needed to read one snapshot.
 #[derive(Debug)]
-pub struct Scan {
+pub struct SnapshotScan {
     /// Columns and the fields of structs have their Parquet field ids.
     pub schema: Schema,
     /// The oldest first.
     pub files: Vec<DataFile>,
 }
 
-/// A Parquet file of a [`Scan`].
+/// A Parquet file of a [`SnapshotScan`].
 #[derive(Debug)]
 pub struct DataFile {
     /// Its name in the store.
@@ -53,7 +53,7 @@ pub struct DataFile {
 }
 
 impl IcebergTable {
-    pub(crate) async fn scan(&self, as_of: AsOf, options: ScanOptions) -> Result<Scan> {
+    pub(crate) async fn scan(&self, as_of: AsOf, options: ScanOptions) -> Result<SnapshotScan> {
         let version = self.metadata.format_version;
         if !(1..=FORMAT_VERSION_MAX).contains(&version) {
             return Err(self.unread(&format!("format version {version}"), EXPORT));
@@ -64,27 +64,27 @@ impl IcebergTable {
         })?;
         // A change of columns makes no snapshot, so the current one may have an older schema than the table.
         let schema = self.schema(snapshot.filter(|_| as_of != AsOf::Current), options)?;
-        let Some(snapshot) = snapshot else { return Ok(Scan { schema, files: Vec::new() }) };
+        let Some(snapshot) = snapshot else { return Ok(SnapshotScan { schema, files: Vec::new() }) };
 
         let entries = self.entries(snapshot, &schema, options.files_max).await?;
         let (mut data, mut deletes): (Vec<_>, Vec<_>) =
-            entries.into_iter().partition(|entry| entry.content == Content::Data);
+            entries.into_iter().partition(|entry| entry.content == FileContent::Data);
         data.sort_by_key(|entry| entry.sequence_number);
         // Compaction leaves delete files behind that are older than all rows.
         let oldest = data.first().map_or(i64::MAX, |entry| entry.sequence_number);
         deletes.retain(|entry| match entry.content {
-            Content::EqualityDeletes => entry.sequence_number > oldest,
-            Content::Data | Content::PositionDeletes => entry.sequence_number >= oldest,
+            FileContent::EqualityDeletes => entry.sequence_number > oldest,
+            FileContent::Data | FileContent::PositionDeletes => entry.sequence_number >= oldest,
         });
         data.iter().chain(&deletes).try_for_each(|entry| self.refuse_unread(entry))?;
 
         let deleted = self.deleted_rows(&data, &deletes, options.deleted_runs_max).await?;
-        let file = |entry: Entry| {
+        let file = |entry: ManifestEntry| {
             let name = self.resolve(&entry.path);
             let deleted_rows = deleted.of(&name, entry.rows);
             DataFile { name, identity_values: entry.identity_values, statistics: entry.statistics.into(), deleted_rows }
         };
-        Ok(Scan { schema, files: data.into_iter().map(file).collect() })
+        Ok(SnapshotScan { schema, files: data.into_iter().map(file).collect() })
     }
 
     fn schema(&self, snapshot: Option<&Snapshot>, options: ScanOptions) -> Result<Schema> {
@@ -98,7 +98,7 @@ impl IcebergTable {
     }
 
     /// Reads the live entries of all manifests, the oldest manifest first.
-    async fn entries(&self, snapshot: &Snapshot, schema: &Schema, files_max: usize) -> Result<Vec<Entry>> {
+    async fn entries(&self, snapshot: &Snapshot, schema: &Schema, files_max: usize) -> Result<Vec<ManifestEntry>> {
         let mut manifests: Vec<Manifest> = match (&snapshot.manifest_list, &snapshot.manifests) {
             _ if snapshot.key_id.is_some() => return Err(self.unread("encrypted files", EXPORT)),
             (Some(list), _) => self.read(list, |bytes| parse_manifest_list(&bytes)).await?,
@@ -111,7 +111,8 @@ impl IcebergTable {
             return Err(self.unread("encrypted files", EXPORT));
         }
         manifests.reverse();
-        let parser = Arc::new(ManifestParser { columns: Columns::of(schema), specs: self.metadata.partition_specs() });
+        let parser =
+            Arc::new(ManifestParser { columns: SummaryColumns::of(schema), specs: self.metadata.partition_specs() });
         let mut reads = Vec::with_capacity(manifests.len());
         for manifest in &manifests {
             let (parser, listed) = (Arc::clone(&parser), manifest.clone());
@@ -128,17 +129,22 @@ impl IcebergTable {
         Ok(entries)
     }
 
-    fn refuse_unread(&self, entry: &Entry) -> Result<()> {
+    fn refuse_unread(&self, entry: &ManifestEntry) -> Result<()> {
         match (entry.content, entry.format.as_str()) {
             _ if entry.is_encrypted => Err(self.unread("encrypted files", EXPORT)),
-            (Content::EqualityDeletes, _) => Err(self.unread("equality deletes", COMPACT)),
-            (Content::PositionDeletes, "PUFFIN") => Err(self.unread("deletion vectors", COMPACT)),
+            (FileContent::EqualityDeletes, _) => Err(self.unread("equality deletes", COMPACT)),
+            (FileContent::PositionDeletes, "PUFFIN") => Err(self.unread("deletion vectors", COMPACT)),
             (_, "PARQUET") => Ok(()),
             (_, format) => Err(self.unread(&format!("files in the format {format}"), EXPORT)),
         }
     }
 
-    async fn deleted_rows(&self, data: &[Entry], deletes: &[Entry], runs_max: usize) -> Result<DeletedRows> {
+    async fn deleted_rows(
+        &self,
+        data: &[ManifestEntry],
+        deletes: &[ManifestEntry],
+        runs_max: usize,
+    ) -> Result<DeletedRows> {
         let too_many = || {
             let what =
                 format!("the delete files of the Iceberg table '{}' hide more than {runs_max} runs of rows", self.name);

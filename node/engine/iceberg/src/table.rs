@@ -9,9 +9,9 @@ use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use shoal_ports::{StoredFile, TableStore};
 use shoal_types::{Error, Result, is_web_url, shown_url};
 
-use crate::avro::Decoded;
+use crate::avro::DecodeResult;
 use crate::metadata::Metadata;
-use crate::scan::Scan;
+use crate::scan::SnapshotScan;
 
 /// How many calls to the store one operation has under way at most.
 pub(crate) const CONCURRENT_CALLS: usize = 16;
@@ -45,7 +45,7 @@ impl IcebergTable {
     }
 
     /// Finds the data files of a scan in the store, in their order.
-    pub async fn locate(&self, scan: &Scan) -> Result<Vec<StoredFile>> {
+    pub async fn locate(&self, scan: &SnapshotScan) -> Result<Vec<StoredFile>> {
         // One listing is cheaper than many lookups. They remain for other folders, and for a store that refuses it.
         let listed = match scan.files.len() > CONCURRENT_CALLS {
             true => self.store.list(&format!("{}/data", self.folder), None).await.unwrap_or_default(),
@@ -73,7 +73,7 @@ impl IcebergTable {
     pub(crate) async fn read<T: Send + 'static>(
         &self,
         path: &str,
-        parse: impl FnOnce(Bytes) -> Decoded<T> + Send + 'static,
+        parse: impl FnOnce(Bytes) -> DecodeResult<T> + Send + 'static,
     ) -> Result<T> {
         let name = self.resolve(path);
         let file = self.find(&name, None).await?;
@@ -99,7 +99,7 @@ impl IcebergTable {
 }
 
 /// Parses a file on a blocking thread, where a decoder's panic is only an error.
-async fn decode<T: Send + 'static>(name: &str, parse: impl FnOnce() -> Decoded<T> + Send + 'static) -> Result<T> {
+async fn decode<T: Send + 'static>(name: &str, parse: impl FnOnce() -> DecodeResult<T> + Send + 'static) -> Result<T> {
     let parsed = tokio::task::spawn_blocking(parse).await.unwrap_or_else(|error| Err(error.to_string()));
     parsed.map_err(|why| damaged(name, &why))
 }

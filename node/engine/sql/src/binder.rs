@@ -38,8 +38,8 @@ use crate::{limits, time_windows, tree};
 pub(crate) use columns_expression::has_columns;
 pub use grouping::IsAggregate;
 pub(crate) use scope::normalize_name;
-use scope::{Column, Relation, Scope, preserve_case};
-use shadowed::Shadows;
+use scope::{Relation, Scope, ScopeColumn, preserve_case};
+use shadowed::ShadowingAliases;
 
 /// The schemas of a statement's tables, keyed by the parts of each table's name.
 pub type ColumnsByTable = HashMap<Vec<String>, SchemaRef>;
@@ -181,7 +181,7 @@ impl Binder<'_> {
             grouping::expand_group_by_all(select, is_aggregate);
         }
         if select.having.is_some() || select.qualify.is_some() {
-            let shadows = Shadows::of(select, self.scope(), is_aggregate);
+            let shadows = ShadowingAliases::of(select, self.scope(), is_aggregate);
             for condition in select.having.iter_mut().chain(&mut select.qualify) {
                 self.expr(condition, NamePriority::Inputs)?;
                 shadows.replace_ungrouped(condition, is_aggregate)?;
@@ -223,7 +223,7 @@ impl Binder<'_> {
                         limits::check_columns(&format!("the table {name}"), schema.fields().len())?;
                         let hidden = schema.fields().iter().filter(|field| field.metadata().get(HIDDEN_KEY).is_some());
                         let hidden = hidden.map(|field| field.name().clone()).collect();
-                        Relation { hidden, ..Relation::of(schema.fields().iter().map(Column::of).collect()) }
+                        Relation { hidden, ..Relation::of(schema.fields().iter().map(ScopeColumn::of).collect()) }
                     }
                     (None, None) => Relation::unknown(),
                 };
@@ -238,7 +238,7 @@ impl Binder<'_> {
                 (columns?, alias)
             }
             TableFactor::Table { name, alias, .. } if series(name).is_some() => {
-                (Relation::of(vec![Column::named(SERIES_COLUMN)]), alias)
+                (Relation::of(vec![ScopeColumn::named(SERIES_COLUMN)]), alias)
             }
             TableFactor::Table { alias, .. }
             | TableFactor::Function { alias, .. }
@@ -317,8 +317,8 @@ impl Binder<'_> {
         relation
     }
 
-    fn column(&self, name: String, expr: &Expr) -> Column {
-        Column { name, data_type: nested_types::type_of(&self.scopes, expr) }
+    fn column(&self, name: String, expr: &Expr) -> ScopeColumn {
+        ScopeColumn { name, data_type: nested_types::type_of(&self.scopes, expr) }
     }
 
     fn scope(&mut self) -> &mut Scope {

@@ -75,7 +75,7 @@ pub(crate) fn balance_unions(query: &mut Query) {
 
 /// The type of a literal.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Literal {
+enum LiteralType {
     Null,
     Boolean,
     Integer,
@@ -91,7 +91,8 @@ fn gather_constant_rows(branches: Vec<SetExpr>) -> Vec<SetExpr> {
     for branch in branches {
         let row = constant_row(&branch);
         let fits = row.as_ref().is_some_and(|(_, its)| {
-            let agree = |(one, other): (&Literal, &Literal)| one == other || [one, other].contains(&&Literal::Null);
+            let agree =
+                |(one, other): (&LiteralType, &LiteralType)| one == other || [one, other].contains(&&LiteralType::Null);
             its.len() == types.len() && its.iter().zip(&types).all(agree)
         });
         if !fits && !rows.is_empty() {
@@ -104,7 +105,11 @@ fn gather_constant_rows(branches: Vec<SetExpr>) -> Vec<SetExpr> {
         if rows.is_empty() {
             types = its;
         } else {
-            types.iter_mut().zip(its).filter(|(_, its)| *its != Literal::Null).for_each(|(known, its)| *known = its);
+            types
+                .iter_mut()
+                .zip(its)
+                .filter(|(_, its)| *its != LiteralType::Null)
+                .for_each(|(known, its)| *known = its);
         }
         rows.push(row);
     }
@@ -113,22 +118,22 @@ fn gather_constant_rows(branches: Vec<SetExpr>) -> Vec<SetExpr> {
 }
 
 /// Returns the values of a SELECT that has literals and no other clause.
-fn constant_row(branch: &SetExpr) -> Option<(Vec<Expr>, Vec<Literal>)> {
+fn constant_row(branch: &SetExpr) -> Option<(Vec<Expr>, Vec<LiteralType>)> {
     let select = branch.as_select().filter(|select| !select.projection.is_empty())?;
     let row: Vec<&Expr> = select.projection.iter().map(tree::expression_of).collect::<Option<_>>()?;
     let types = row.iter().map(|expr| literal(expr)).collect::<Option<_>>()?;
     (*select == tree::select(select.projection.clone(), None)).then(|| (row.into_iter().cloned().collect(), types))
 }
 
-fn literal(expr: &Expr) -> Option<Literal> {
+fn literal(expr: &Expr) -> Option<LiteralType> {
     let expr = if let Expr::UnaryOp { op: UnaryOperator::Minus, expr } = expr { expr.as_ref() } else { expr };
     let Expr::Value(value) = expr else { return None };
     match &value.value {
-        Value::Null => Some(Literal::Null),
-        Value::Boolean(_) => Some(Literal::Boolean),
-        Value::Number(digits, _) if digits.parse::<i64>().is_ok() => Some(Literal::Integer),
-        Value::Number(digits, _) if digits.contains('.') => Some(Literal::Float),
-        Value::SingleQuotedString(_) => Some(Literal::Text),
+        Value::Null => Some(LiteralType::Null),
+        Value::Boolean(_) => Some(LiteralType::Boolean),
+        Value::Number(digits, _) if digits.parse::<i64>().is_ok() => Some(LiteralType::Integer),
+        Value::Number(digits, _) if digits.contains('.') => Some(LiteralType::Float),
+        Value::SingleQuotedString(_) => Some(LiteralType::Text),
         _ => None,
     }
 }

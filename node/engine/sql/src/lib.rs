@@ -62,14 +62,22 @@ pub use duration::duration_us;
 pub use hidden_columns::{APPEND_COLUMN, AT_COLUMN, HIDDEN_KEY, HiddenColumns};
 pub use limits::STACK_BYTES;
 pub use parameters::Parameters;
-pub use script::{Copied, Export, Named, NamedQueries, ScriptStatement, is_ended, statements};
+pub use script::{Copied, Export, NamedQueries, NamingOutcome, ScriptStatement, is_ended, statements};
 pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, parse_with};
 pub use statement_tables::tables_of;
 pub use table_name::{CATALOG, INFORMATION_SCHEMA, TableName, quoted_name, quoted_text, table_folder};
 pub use table_refs::{TableRef, table_refs};
 pub use table_statement::{
-    Columns, CopyTo, CreateLive, CreateTable, CreateView, DropKind, IfExists, Insert, InsertColumns, LiveBody,
+    CopyTo, CreateLive, CreateTable, CreateView, DeclaredColumns, DropKind, IfExists, Insert, InsertColumns, LiveBody,
     QueryPart, RowAction, RowChange, TARGET_TABLE, TableAction, TableStatement, may_write, parse_table_statement,
 };
 pub use time_travel::TableVersion;
 pub use views::{ViewBody, Views, inline_views};
+
+/// The former name of [`NamingOutcome`].
+#[deprecated(note = "use `NamingOutcome`")]
+pub type Named = NamingOutcome;
+
+/// The former name of [`DeclaredColumns`].
+#[deprecated(note = "use `DeclaredColumns`")]
+pub type Columns = DeclaredColumns;

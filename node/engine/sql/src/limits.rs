@@ -81,7 +81,7 @@ pub(crate) fn check_tokens(tokens: &[TokenWithSpan]) -> Result<(), ParserError> 
 
 /// Balances the long chains of a tree, and refuses it if it is still too deep or too large.
 pub(crate) fn check(node: &mut impl VisitMut) -> Result<()> {
-    walk(node, &mut Measure::default())
+    walk(node, &mut SizeMeter::default())
 }
 
 /// Like [`check`], for a part of a statement that the parser has just returned.
@@ -128,7 +128,7 @@ pub(crate) fn parser_error(error: &DataFusionError, sql: &str) -> Error {
 
 /// What a query amounts to when its CTEs are written out.
 #[derive(Clone, Copy, Default)]
-struct Size {
+struct QuerySize {
     depth: usize,
     merged_depth: usize,
     selects: usize,
@@ -137,22 +137,22 @@ struct Size {
 }
 
 #[derive(Default)]
-struct Measure {
-    size: Size,
+struct SizeMeter {
+    size: QuerySize,
     expression_depth: usize,
     /// The depth within each open query, SELECT and table.
     depths: Vec<usize>,
     /// For each open SELECT, the depth of its own expressions and the merged depth of what it reads.
     selects: Vec<(usize, usize)>,
     /// The CTEs in scope, innermost last.
-    ctes: Vec<(String, Size)>,
+    ctes: Vec<(String, QuerySize)>,
     /// The WITH of each open query. It is measured first, and then set aside so that the walk skips it.
     withs: Vec<Option<With>>,
 }
 
-impl Measure {
+impl SizeMeter {
     /// Descends by `part.depth` levels, and counts the part.
-    fn enter(&mut self, part: Size) -> Result<()> {
+    fn enter(&mut self, part: QuerySize) -> Result<()> {
         let depth = self.depths.last().unwrap_or(&0) + part.depth;
         self.depths.push(depth);
         self.size.depth = self.size.depth.max(depth);
@@ -205,7 +205,7 @@ impl Measure {
             (self.size, self.depths, self.selects) = around;
         }
         chains::balance_unions(query);
-        self.enter(Size { depth: height(&query.body) + query.pipe_operators.len(), ..Size::default() })?;
+        self.enter(QuerySize { depth: height(&query.body) + query.pipe_operators.len(), ..QuerySize::default() })?;
         self.withs.push(query.with.take());
         Ok(())
     }
@@ -233,7 +233,7 @@ impl Measure {
     }
 }
 
-impl VisitorMut for Measure {
+impl VisitorMut for SizeMeter {
     type Break = Error;
 
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
@@ -250,7 +250,7 @@ impl VisitorMut for Measure {
         flow(check_columns("a SELECT", select.projection.len()))?;
         let tables: usize = select.from.iter().map(|from| 1 + from.joins.len()).sum();
         self.selects.push((0, 0));
-        flow(self.enter(Size { depth: tables.saturating_sub(1), selects: 1, ..Size::default() }))
+        flow(self.enter(QuerySize { depth: tables.saturating_sub(1), selects: 1, ..QuerySize::default() }))
     }
 
     fn post_visit_select(&mut self, _: &mut Select) -> ControlFlow<Error> {
@@ -266,11 +266,11 @@ impl VisitorMut for Measure {
                 let cte = self.ctes.iter().rev().find(|(known, _)| Some(known) == name.as_ref());
                 cte.map(|(_, size)| *size).unwrap_or_default()
             }
-            TableFactor::Derived { .. } => Size::default(),
+            TableFactor::Derived { .. } => QuerySize::default(),
             TableFactor::NestedJoin { table_with_joins, .. } => {
-                Size { depth: table_with_joins.joins.len(), ..Size::default() }
+                QuerySize { depth: table_with_joins.joins.len(), ..QuerySize::default() }
             }
-            _ => Size { depth: 1, ..Size::default() },
+            _ => QuerySize { depth: 1, ..QuerySize::default() },
         };
         flow(self.enter(part))
     }

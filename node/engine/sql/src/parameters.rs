@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use shoal_types::{Error, QuerySource, Result};
 
-use self::literal::Literal;
+use self::literal::ParameterValue;
 use crate::dialect::ShoalDialect;
 
 /// The most bytes of values in a statement. A value counts each time that it is used.
@@ -29,17 +29,17 @@ const BOUND_BYTES_MAX: usize = 4 << 20;
 
 /// The values of a statement's placeholders.
 #[derive(Debug, Default)]
-pub struct Parameters(Values);
+pub struct Parameters(ParameterValues);
 
 #[derive(Debug, Default)]
-enum Values {
+enum ParameterValues {
     /// The statement came without any; it is parsed as it is.
     #[default]
     None,
     /// They are not known: each placeholder is a text that holds its own name.
     Unknown,
     /// By name or by position from 1, each with its size in bytes.
-    Given(BTreeMap<String, (Literal, usize)>),
+    Given(BTreeMap<String, (ParameterValue, usize)>),
 }
 
 /// The bytes of a source of [`Parameters::FRONT_END`].
@@ -70,7 +70,7 @@ impl Parameters {
         if let Ok(tokens) = Tokenizer::new(&ShoalDialect, &sql).tokenize_with_location() {
             check_names(&placeholders(&tokens), &values)?;
         }
-        Ok((sql, Self(Values::Given(values))))
+        Ok((sql, Self(ParameterValues::Given(values))))
     }
 
     /// Returns the text alone, without looking at the values; `None` if the source is malformed.
@@ -83,21 +83,21 @@ impl Parameters {
 
     /// Stand-ins that let a statement parse without its values: `$name` is the text `'$name'`.
     pub(crate) fn unknown() -> Self {
-        Self(Values::Unknown)
+        Self(ParameterValues::Unknown)
     }
 
     /// Returns the text that a placeholder such as `$name` stands for.
     pub(crate) fn text(&self, placeholder: &str) -> Option<&str> {
-        let Values::Given(values) = &self.0 else { return None };
+        let ParameterValues::Given(values) = &self.0 else { return None };
         match values.get(placeholder.strip_prefix('$')?)? {
-            (Literal::Text(text), _) => Some(text),
+            (ParameterValue::Text(text), _) => Some(text),
             _ => None,
         }
     }
 
     /// Replaces each placeholder that has a value. The literal has the placeholder's position.
     pub(crate) fn bind(&self, tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
-        if matches!(self.0, Values::None) {
+        if matches!(self.0, ParameterValues::None) {
             return tokens;
         }
         let mut placeholders = placeholders(&tokens).into_iter().peekable();
@@ -105,12 +105,13 @@ impl Parameters {
         for (at, token) in tokens.iter().enumerate() {
             let mut literal = Vec::new();
             match (placeholders.next_if(|(place, _)| *place == at), &self.0) {
-                (Some((_, name)), Values::Given(values)) if values.contains_key(&name) => {
-                    values[&name].0.write(Place::of(&tokens, at), &mut literal);
+                (Some((_, name)), ParameterValues::Given(values)) if values.contains_key(&name) => {
+                    values[&name].0.write(PlaceholderSite::of(&tokens, at), &mut literal);
                 }
-                (Some((_, name)), Values::Unknown) => {
-                    let (text, place) = (Literal::Text(format!("${name}")), Place::of(&tokens, at));
-                    let stand_in = if place == Place::AfterIn { Literal::List(vec![text]) } else { text };
+                (Some((_, name)), ParameterValues::Unknown) => {
+                    let (text, place) = (ParameterValue::Text(format!("${name}")), PlaceholderSite::of(&tokens, at));
+                    let stand_in =
+                        if place == PlaceholderSite::AfterIn { ParameterValue::List(vec![text]) } else { text };
                     stand_in.write(place, &mut literal);
                 }
                 _ => literal.push(token.token.clone()),
@@ -123,7 +124,7 @@ impl Parameters {
 
 /// The syntax around a placeholder, which decides how a list is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum PlaceholderSite {
     /// `IN $x`, `VALUES $x`: the values in parentheses.
     AfterIn,
     /// `IN ($x)`: the bare values.
@@ -133,7 +134,7 @@ enum Place {
     Other,
 }
 
-impl Place {
+impl PlaceholderSite {
     fn of(tokens: &[TokenWithSpan], at: usize) -> Self {
         let is_syntax = |token: &&Token| !matches!(token, Token::Whitespace(_));
         let mut before = tokens[..at].iter().rev().map(|token| &token.token).filter(is_syntax);
@@ -158,7 +159,7 @@ fn request(source: &QuerySource) -> Result<Request<'_>> {
     })
 }
 
-fn values(params: &RawValue) -> Result<BTreeMap<String, (Literal, usize)>> {
+fn values(params: &RawValue) -> Result<BTreeMap<String, (ParameterValue, usize)>> {
     let named: BTreeMap<String, &RawValue> = match serde_json::from_str::<Vec<&RawValue>>(params.get()) {
         Ok(list) => (1..).map(|position: usize| position.to_string()).zip(list).collect(),
         Err(_) => serde_json::from_str(params.get()).map_err(|_| {
@@ -166,7 +167,7 @@ fn values(params: &RawValue) -> Result<BTreeMap<String, (Literal, usize)>> {
         })?,
     };
     let decode = |(name, json): (String, &RawValue)| {
-        let literal = Literal::decode(json, &name)?;
+        let literal = ParameterValue::decode(json, &name)?;
         Ok((name, (literal, json.get().len())))
     };
     named.into_iter().map(decode).collect()
@@ -186,7 +187,7 @@ fn placeholders(tokens: &[TokenWithSpan]) -> Vec<(usize, String)> {
     named.collect()
 }
 
-fn check_names(placeholders: &[(usize, String)], values: &BTreeMap<String, (Literal, usize)>) -> Result<()> {
+fn check_names(placeholders: &[(usize, String)], values: &BTreeMap<String, (ParameterValue, usize)>) -> Result<()> {
     let mut bytes = 0;
     for (_, name) in placeholders {
         let Some((_, size)) = values.get(name) else {

@@ -13,7 +13,7 @@ use crate::table_statement::is_for_script;
 use crate::words::{blank, leading_words};
 
 pub use copy::{Copied, Export};
-pub use named_queries::{Named, NamedQueries};
+pub use named_queries::{NamedQueries, NamingOutcome};
 
 /// One statement of a script.
 #[derive(Debug, Clone, PartialEq, Eq)]

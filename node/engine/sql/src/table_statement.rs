@@ -22,7 +22,7 @@ use datafusion::sql::sqlparser::ast::{self, Query};
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, LiveKind, Result};
 
-pub use self::columns::Columns;
+pub use self::columns::DeclaredColumns;
 pub use self::live::{CreateLive, LiveBody};
 pub use self::may_write::may_write;
 pub(crate) use self::parser::is_for_script;
@@ -52,7 +52,7 @@ pub enum TableAction {
     /// DELETE, TRUNCATE, UPDATE and MERGE.
     ChangeRows(Box<RowChange>),
     AddColumns {
-        columns: Columns,
+        columns: DeclaredColumns,
         if_not_exists: bool,
     },
     /// COMMENT ON. `None` as the text removes the comment.
@@ -102,7 +102,7 @@ pub enum IfExists {
 #[derive(Debug, Clone, PartialEq)]
 pub struct CreateTable {
     pub if_exists: IfExists,
-    pub columns: Option<Columns>,
+    pub columns: Option<DeclaredColumns>,
     pub partition_columns: Vec<String>,
     pub comment: Option<String>,
     pub properties: BTreeMap<String, String>,
@@ -166,7 +166,9 @@ impl TableStatement {
     pub fn query(&self, part: &QueryPart) -> Result<Statement> {
         let query = match (&self.action, part) {
             (TableAction::CreateTable(create), QueryPart::Rows) => create.query.clone(),
-            (TableAction::CreateTable(create), QueryPart::Columns) => create.columns.as_ref().map(Columns::query),
+            (TableAction::CreateTable(create), QueryPart::Columns) => {
+                create.columns.as_ref().map(DeclaredColumns::query)
+            }
             (TableAction::AddColumns { columns, .. }, QueryPart::Columns) => Some(columns.query()),
             (TableAction::CreateView(view), QueryPart::Rows) => Some(view.query.clone()),
             (TableAction::CreateLive(create), _) => match (&create.body, part) {

@@ -5,8 +5,8 @@ use shoal_arrow::type_names::sql_type_name;
 use shoal_sql::{CATALOG, ViewBody};
 use shoal_types::{Error, ErrorClass, QuerySource, Result};
 
-use super::{Catalog, Entry, SCHEMA_FILE};
-use crate::front_end::Derivation;
+use super::{Catalog, CatalogEntry, SCHEMA_FILE};
+use crate::front_end::QueryDerivation;
 
 type Row = Vec<Option<String>>;
 
@@ -29,8 +29,8 @@ pub(super) async fn rows(catalog: &Catalog<'_>, table: &str) -> Result<ViewBody>
             let tails = match (table, &entry) {
                 ("tables", _) => vec![table_row(&entry)],
                 ("columns", _) => column_rows(catalog, &entry).await?,
-                (_, Entry::View(view, _)) if !view.is_external => vec![vec![Some(view.statement.clone())]],
-                (_, Entry::Live(live)) if live.definition.mode.is_some() => {
+                (_, CatalogEntry::View(view, _)) if !view.is_external => vec![vec![Some(view.statement.clone())]],
+                (_, CatalogEntry::Live(live)) if live.definition.mode.is_some() => {
                     vec![vec![Some(live.definition.statement.clone())]]
                 }
                 _ => Vec::new(),
@@ -56,16 +56,16 @@ async fn schemata(catalog: &Catalog<'_>) -> Result<ViewBody> {
     Ok(ViewBody::Rows { columns: vec![("catalog_name".into(), false), ("schema_name".into(), false)], rows })
 }
 
-fn table_row(entry: &Entry) -> Row {
+fn table_row(entry: &CatalogEntry) -> Row {
     let (kind, comment) = match entry {
-        Entry::Table(table) => ("BASE TABLE", &table.snapshot.metadata.comment),
-        Entry::View(view, _) => (if view.is_external { "EXTERNAL" } else { "VIEW" }, &view.comment),
-        Entry::Live(live) => (live.definition.kind.keywords(), &None),
+        CatalogEntry::Table(table) => ("BASE TABLE", &table.snapshot.metadata.comment),
+        CatalogEntry::View(view, _) => (if view.is_external { "EXTERNAL" } else { "VIEW" }, &view.comment),
+        CatalogEntry::Live(live) => (live.definition.kind.keywords(), &None),
     };
     vec![Some(kind.to_owned()), comment.clone()]
 }
 
-async fn column_rows(catalog: &Catalog<'_>, entry: &Entry) -> Result<Vec<Row>> {
+async fn column_rows(catalog: &Catalog<'_>, entry: &CatalogEntry) -> Result<Vec<Row>> {
     let schema = match columns_of(catalog, entry).await {
         Ok(schema) => schema,
         // A view whose tables are gone has no columns.
@@ -74,9 +74,9 @@ async fn column_rows(catalog: &Catalog<'_>, entry: &Entry) -> Result<Vec<Row>> {
     };
     let row = |(at, field): (usize, &arrow::datatypes::FieldRef)| {
         let comment = match entry {
-            Entry::Table(_) => field.metadata().get("comment"),
-            Entry::View(view, _) => view.column_comments.get(field.name()),
-            Entry::Live(_) => None,
+            CatalogEntry::Table(_) => field.metadata().get("comment"),
+            CatalogEntry::View(view, _) => view.column_comments.get(field.name()),
+            CatalogEntry::Live(_) => None,
         };
         let is_nullable = if field.is_nullable() { "YES" } else { "NO" };
         let known = [field.name().clone(), (at + 1).to_string(), sql_type_name(field.data_type()), is_nullable.into()];
@@ -85,17 +85,17 @@ async fn column_rows(catalog: &Catalog<'_>, entry: &Entry) -> Result<Vec<Row>> {
     Ok(schema.fields().iter().enumerate().map(row).collect())
 }
 
-async fn columns_of(catalog: &Catalog<'_>, entry: &Entry) -> Result<SchemaRef> {
+async fn columns_of(catalog: &Catalog<'_>, entry: &CatalogEntry) -> Result<SchemaRef> {
     match entry {
-        Entry::Table(table) => table.snapshot.metadata.schema(),
-        Entry::Live(live) => crate::live::columns_of(&live.definition),
+        CatalogEntry::Table(table) => table.snapshot.metadata.schema(),
+        CatalogEntry::Live(live) => crate::live::columns_of(&live.definition),
         // Planning a view of information_schema would come back here.
-        Entry::View(view, _) if view.statement.to_lowercase().contains(shoal_sql::INFORMATION_SCHEMA) => {
+        CatalogEntry::View(view, _) if view.statement.to_lowercase().contains(shoal_sql::INFORMATION_SCHEMA) => {
             Err(Error::invalid("a view of information_schema", ""))
         }
-        Entry::View(view, _) => {
+        CatalogEntry::View(view, _) => {
             let source = QuerySource::sql(&view.statement);
-            let (query, _) = catalog.prepare_sql(&source, Derivation::rows(), None).await?;
+            let (query, _) = catalog.prepare_sql(&source, QueryDerivation::rows(), None).await?;
             catalog.schema_of(&query).await
         }
     }

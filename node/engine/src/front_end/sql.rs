@@ -16,7 +16,7 @@ use shoal_sql::{
     ColumnsByTable, HiddenColumns, Parameters, ParsedStatement, QueryPart, StatementKind, TableRef, Views, bind_names,
     desugar, inline_views, parse_table_statement, parse_with, table_refs,
 };
-use shoal_tables::table::{ReadOptions, Reference};
+use shoal_tables::table::{PathReference, ReadOptions};
 use shoal_types::{Error, QuerySource, Result};
 
 use super::{FrontEnd, IcebergOptions, ParsedQuery, TableRequest};
@@ -33,7 +33,7 @@ impl FrontEnd for SqlFrontEnd {
 
     fn parse(&self, bytes: &[u8]) -> Result<Box<dyn ParsedQuery>> {
         let source = QuerySource { front_end: self.0.into(), bytes: bytes.to_vec().into() };
-        match SqlQuery::derive(&source, &Derivation::default())? {
+        match SqlQuery::derive(&source, &QueryDerivation::default())? {
             (query, StatementKind::Query | StatementKind::Summarize) => Ok(query),
             _ => Err(Error::invalid("the statement is not a query", "for example SELECT * FROM 'trips/*.csv'")),
         }
@@ -42,13 +42,13 @@ impl FrontEnd for SqlFrontEnd {
 
 /// What turns an SQL source into a query, besides its text. A task that plans the query again gets it too.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Derivation {
+pub(crate) struct QueryDerivation {
     /// Which query of a statement about a table it is.
     pub part: Option<QueryPart>,
     pub views: Views,
 }
 
-impl Derivation {
+impl QueryDerivation {
     pub(crate) fn of(part: QueryPart) -> Self {
         Self { part: Some(part), views: Views::new() }
     }
@@ -72,7 +72,7 @@ impl SqlQuery {
     pub(crate) const FRONT_ENDS: [&str; 2] = [QuerySource::SQL, Parameters::FRONT_END];
 
     /// Parses a statement and binds its parameters. Returns the query inside it, and the kind of statement.
-    pub(crate) fn derive(source: &QuerySource, derivation: &Derivation) -> Result<(Box<Self>, StatementKind)> {
+    pub(crate) fn derive(source: &QuerySource, derivation: &QueryDerivation) -> Result<(Box<Self>, StatementKind)> {
         let (text, parameters) = Parameters::decode(source)?;
         let ParsedStatement { mut statement, kind } = match &derivation.part {
             None => parse_with(&text, &parameters)?,
@@ -133,7 +133,7 @@ fn table_request(table: TableRef, hidden: HiddenColumns) -> Result<TableRequest>
         None => ReadOptions::from_arguments(kind, &function, &options)?,
     };
     Ok(TableRequest {
-        reference: Reference { path, patterns, kind, options },
+        reference: PathReference { path, patterns, kind, options },
         fallback: spelling,
         folder,
         version,

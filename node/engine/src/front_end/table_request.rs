@@ -10,7 +10,7 @@ use datafusion::execution::session_state::SessionState;
 use shoal_arrow::schema_codec::decode_schema;
 use shoal_arrow::table_kind::TableKind;
 use shoal_sql::{HiddenColumns, TableVersion, table_folder};
-use shoal_tables::table::{ReadOptions, Reference, TableSnapshot};
+use shoal_tables::table::{PathReference, ReadOptions, TableSnapshot};
 use shoal_types::{Error, Result};
 
 use super::IcebergOptions;
@@ -18,7 +18,7 @@ use super::IcebergOptions;
 /// A table that a query asks for.
 #[derive(Debug, Clone)]
 pub struct TableRequest {
-    pub(crate) reference: Reference,
+    pub(crate) reference: PathReference,
     /// Another name to try if nothing matches the first.
     pub(crate) fallback: Option<String>,
     /// The folder in which the name would be a stored table or view.
@@ -37,13 +37,13 @@ pub struct TableRequest {
 
 #[derive(Debug, Clone)]
 pub(crate) enum OptionalTable {
-    Files(Arc<dyn Listing>),
+    Files(Arc<dyn FileChooser>),
     Stored,
     Columns,
 }
 
 /// Chooses the files of a table among those that its patterns find.
-pub trait Listing: Debug + Send + Sync {
+pub trait FileChooser: Debug + Send + Sync {
     /// Whether a file is read. It matches `pattern`, or lies at any depth in a folder that does.
     fn selects(&self, pattern: &str, file: &str) -> bool;
 
@@ -56,7 +56,7 @@ impl TableRequest {
     pub fn new(name: impl Into<String>, patterns: Vec<String>) -> Self {
         let (path, options) = (vec![name.into()], ReadOptions::default());
         let folder = if patterns.len() == 1 { table_folder(&patterns) } else { None };
-        let reference = Reference { path, patterns, kind: TableKind::ByName, options };
+        let reference = PathReference { path, patterns, kind: TableKind::ByName, options };
         let (fallback, version, is_delta, iceberg, is_late, hidden, optional) = Default::default();
         Self { reference, fallback, folder, version, is_delta, iceberg, is_late, hidden, optional }
     }
@@ -66,7 +66,7 @@ impl TableRequest {
         name: impl Into<String>,
         patterns: Vec<String>,
         (kind, options): (TableKind, ReadOptions),
-        listing: Arc<dyn Listing>,
+        listing: Arc<dyn FileChooser>,
     ) -> Self {
         let mut request = Self::new(name, patterns);
         (request.reference.kind, request.reference.options) = (kind, options);

@@ -28,19 +28,19 @@ pub enum WriteFormat {
         /// Whether the table gets the columns that it lacks.
         adds_columns: bool,
     },
-    Parquet(Codec),
+    Parquet(WriteCodec),
     /// Text files. The one column that names no folder has the lines, and its name is the header.
     Lines {
         ending: String,
         has_header: bool,
         separator: String,
-        codec: Codec,
+        codec: WriteCodec,
     },
 }
 
 /// Lines take only `None`, `Gzip` and `Zstd`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub enum Codec {
+pub enum WriteCodec {
     None,
     Snappy,
     Gzip,

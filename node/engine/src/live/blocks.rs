@@ -15,11 +15,11 @@ use shoal_arrow::batches::BATCH_ROWS;
 use shoal_exec::operators::{plain_batches, plain_schema};
 use shoal_ports::{Intake, Records, Rows};
 use shoal_sql::APPEND_COLUMN;
-use shoal_tables::intake::{Horizon, Taken, Target};
+use shoal_tables::intake::{Horizon, IntakeRows, IntakeTarget};
 use shoal_types::{Error, LiveDefinition, Result, Segment};
 
 use super::columns::stored_fields;
-use super::facts::{Facts, columns_of};
+use super::facts::{LiveFacts, columns_of};
 use super::{HIDDEN_COLUMNS, WATERMARK_COLUMN};
 
 /// The type of `_at` and `_watermark`.
@@ -83,14 +83,14 @@ impl RowsWriter {
 
 /// Turns records into rows of a source.
 pub(crate) fn intake(name: &str, source: &LiveDefinition, records: &Records) -> Result<Intake> {
-    let (schema, facts) = (plain_schema(&columns_of(source)?, true), Facts::of(source)?);
+    let (schema, facts) = (plain_schema(&columns_of(source)?, true), LiveFacts::of(source)?);
     let horizon = source.watermark.as_ref().zip(facts.max_ahead_us).map(|(rule, ahead_us)| Horizon {
         column: rule.column.clone(),
         time_us: Utc::now().timestamp_micros().saturating_add(ahead_us),
     });
     let (mut writer, mut latest_us) = (RowsWriter::new(&schema)?, None);
-    let target = Target { name: name.to_owned(), schema, ignores_unknown: facts.ignores_unknown, horizon };
-    let Taken { batches, rejected } = target.take_in(records)?;
+    let target = IntakeTarget { name: name.to_owned(), schema, ignores_unknown: facts.ignores_unknown, horizon };
+    let IntakeRows { batches, rejected } = target.take_in(records)?;
     for batch in batches {
         if let Some(times) = source.watermark.as_ref().and_then(|rule| batch.column_by_name(&rule.column)) {
             latest_us = latest_us.max(latest(times).map_err(failed)?);

@@ -15,10 +15,10 @@ use shoal_tables::table::TableSnapshot;
 use shoal_types::{Error, LiveDefinition, LiveRef, ObjectName, Result, ViewMode, WatermarkRule};
 
 use super::columns::stored_fields;
-use super::facts::{Facts, SESSION_ENDS, names_and_types, set_columns};
-use super::keep::{Followed, KeptQuery, Role, roles, timed_windows};
-use super::snapshot::{LiveSnapshot, Work};
-use crate::catalog::{Catalog, Entry};
+use super::facts::{LiveFacts, SESSION_ENDS, names_and_types, set_columns};
+use super::keep::{FollowedInputs, KeptQuery, TimeRole, roles, timed_windows};
+use super::snapshot::{LiveSnapshot, WantedRows};
+use crate::catalog::{Catalog, CatalogEntry};
 use crate::planner::{PreparedQuery, settle_types};
 
 /// Completes the definition of a view from its query.
@@ -28,7 +28,7 @@ pub(crate) async fn define_view(
     emits_on_close: bool,
     view: &mut LiveDefinition,
 ) -> Result<()> {
-    let mut facts = Facts { views: query.derivation.views.clone().into_iter().collect(), ..Facts::default() };
+    let mut facts = LiveFacts { views: query.derivation.views.clone().into_iter().collect(), ..LiveFacts::default() };
     note_inputs(catalog, query, view, &mut facts).await?;
     let source = ByteSource::Planning(Arc::clone(catalog.planning));
     let (session, _, plan) = Box::pin(catalog.planner.marked_plan(query, source, None)).await?;
@@ -39,7 +39,7 @@ pub(crate) async fn define_view(
             "call it in the query that reads the view; _at is the time at which a row was appended",
         ));
     }
-    let followed = Followed::new(view, &facts, query.parsed.tables(), &query.live)?;
+    let followed = FollowedInputs::new(view, &facts, query.parsed.tables(), &query.live)?;
     let mode = match query.live.iter().find(|live| !is_log(live)) {
         Some(other) => Err(format!("it reads '{}', whose rows are not only appended", other.name)),
         None if view.inputs.is_empty() && facts.tables.is_empty() => {
@@ -73,7 +73,7 @@ pub(crate) async fn define_view(
 }
 
 fn is_log(live: &LiveSnapshot) -> bool {
-    live.work == Work::Read && live.definition.is_append_only()
+    live.work == WantedRows::Read && live.definition.is_append_only()
 }
 
 /// Lists what the view reads. Only a view without live inputs follows its Delta tables.
@@ -81,7 +81,7 @@ async fn note_inputs(
     catalog: &Catalog<'_>,
     query: &PreparedQuery,
     view: &mut LiveDefinition,
-    facts: &mut Facts,
+    facts: &mut LiveFacts,
 ) -> Result<()> {
     let names: BTreeSet<&str> = query.live.iter().filter(|live| is_log(live)).map(|live| live.name.as_str()).collect();
     for name in names {
@@ -96,7 +96,7 @@ async fn note_inputs(
         if let (Some(request), Some(folder)) = (request, folder)
             && request.is_latest_of(folder)
             && query.live.is_empty()
-            && matches!(catalog.entry(folder).await?, Some(Entry::Table(_)))
+            && matches!(catalog.entry(folder).await?, Some(CatalogEntry::Table(_)))
         {
             bytes_by_folder.insert(folder.clone(), bytes_of(table));
         }
@@ -113,9 +113,9 @@ fn bytes_of(table: &TableSnapshot) -> u64 {
 }
 
 /// Lets an appended view hand on the watermark of a column that it passes on. Event time comes before `_at`.
-fn pass_on_time(plan: &LogicalPlan, followed: &Followed, facts: &mut Facts) {
+fn pass_on_time(plan: &LogicalPlan, followed: &FollowedInputs, facts: &mut LiveFacts) {
     let times = roles(plan, followed).into_iter().zip(plan.schema().fields()).filter_map(|(role, field)| match role {
-        Some(Role::Time(clocks)) => Some((clocks, field.name().clone())),
+        Some(TimeRole::Time(clocks)) => Some((clocks, field.name().clone())),
         _ => None,
     });
     if let Some((clocks, column)) = times.min_by_key(|(clocks, _)| clocks.iter().any(|clock| clock.is_arrival)) {
@@ -126,10 +126,10 @@ fn pass_on_time(plan: &LogicalPlan, followed: &Followed, facts: &mut Facts) {
 /// The inner error says why the query cannot be kept in runs.
 fn keep(
     plan: &LogicalPlan,
-    followed: &Followed,
+    followed: &FollowedInputs,
     is_closing: bool,
     session: &SessionState,
-    facts: &mut Facts,
+    facts: &mut LiveFacts,
 ) -> DfResult<Result<ViewMode, String>> {
     let kept = match KeptQuery::new(plan.clone(), followed.clone(), is_closing, session)? {
         Ok(kept) => kept,
@@ -152,13 +152,13 @@ fn keep(
     }
     // No tumbling window that is still to come starts before the end of one that was emitted.
     let roles = roles(plan, followed);
-    let named = |is_wanted: fn(&Role) -> bool| {
+    let named = |is_wanted: fn(&TimeRole) -> bool| {
         let columns = roles.iter().zip(plan.schema().fields());
         columns.filter(move |(role, _)| role.as_ref().is_some_and(is_wanted)).map(|(_, field)| field.name().clone())
     };
-    let starts: Vec<String> = named(|role| matches!(role, Role::Start(_))).filter(|_| are_tumbling).collect();
+    let starts: Vec<String> = named(|role| matches!(role, TimeRole::Start(_))).filter(|_| are_tumbling).collect();
     facts.hands_on_starts = !starts.is_empty();
-    facts.time_columns = named(|role| *role == Role::End).chain(starts).collect();
+    facts.time_columns = named(|role| *role == TimeRole::End).chain(starts).collect();
     Ok(Ok(ViewMode::Closing))
 }
 

@@ -9,12 +9,12 @@ use shoal_sql::ViewBody;
 use shoal_types::{Error, LiveDefinition, Mark, QuerySource, Result, ViewMode};
 
 use super::HIDDEN_COLUMNS;
-use crate::front_end::{Derivation, SqlQuery};
+use crate::front_end::{QueryDerivation, SqlQuery};
 
 /// The content of [`LiveDefinition::engine`], as JSON. Later releases may add keys.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Facts {
+pub(crate) struct LiveFacts {
     /// Whether a source leaves out the fields that none of its columns has.
     pub ignores_unknown: bool,
     /// How far the column of a source's watermark may be ahead of the clock; `None` is without a bound.
@@ -28,19 +28,19 @@ pub(crate) struct Facts {
     /// The name and the type of each column of its runs.
     pub state: Vec<(String, String)>,
     /// The least of these is the view's own time.
-    pub clocks: Vec<Clock>,
+    pub clocks: Vec<InputClock>,
     /// Its windows end at `offset + n * step`, for some `(step, offset)` of these.
     pub window_ends: Vec<(i64, i64)>,
     /// The Delta tables that the view follows. It takes in new files of the first; other changes recompute it.
     pub tables: Vec<String>,
 }
 
-/// The entry of [`Facts::window_ends`] for sessions, which may end at any time.
+/// The entry of [`LiveFacts::window_ends`] for sessions, which may end at any time.
 pub(super) const SESSION_ENDS: (i64, i64) = (1, 0);
 
 /// The time of one input of a view.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Clock {
+pub(crate) struct InputClock {
     /// Its place in [`LiveDefinition::inputs`].
     pub input: usize,
     /// Whether it is the time of the last append. Otherwise it is the watermark.
@@ -54,7 +54,7 @@ pub(crate) struct WindowEnds {
     pub until: Option<i64>,
 }
 
-impl Facts {
+impl LiveFacts {
     pub(crate) fn of(definition: &LiveDefinition) -> Result<Self> {
         if definition.engine.is_empty() {
             return Ok(Self::default());
@@ -70,13 +70,13 @@ impl Facts {
 
     /// Parses the query of a view.
     pub(super) fn query(&self, definition: &LiveDefinition) -> Result<Box<SqlQuery>> {
-        let derivation = Derivation { views: self.views.iter().cloned().collect(), ..Derivation::rows() };
+        let derivation = QueryDerivation { views: self.views.iter().cloned().collect(), ..QueryDerivation::rows() };
         Ok(SqlQuery::derive(&QuerySource::sql(&definition.statement), &derivation)?.0)
     }
 
     /// The view's time when its inputs are at these marks; `None` until all of them have a time.
     pub(super) fn time_at(&self, marks: &[Mark]) -> Option<i64> {
-        let time = |clock: &Clock| {
+        let time = |clock: &InputClock| {
             let mark = marks.get(clock.input)?;
             if clock.is_arrival { Some(mark.at_us) } else { mark.watermark_us }
         };

@@ -6,29 +6,29 @@ use bytes::Bytes;
 use shoal_delta::{AsOf, DataFile};
 use shoal_types::{Error, ErrorClass, Result};
 
-use super::facts::Facts;
-use crate::catalog::{Catalog, Entry, Table};
+use super::facts::LiveFacts;
+use crate::catalog::{Catalog, CatalogEntry, CatalogTable};
 
 /// The id and the version of each table, by its folder. As JSON it is a view's memo.
 type Versions = BTreeMap<String, (String, u64)>;
 
 /// How the followed tables have changed since a view's last step.
 #[derive(Default)]
-pub(super) struct Growth {
+pub(super) struct TableGrowth {
     /// The memo for the tables as they are now.
     pub memo: Bytes,
     /// Whether more has happened than appends, so that the view's runs no longer count.
     pub starts_anew: bool,
     /// Otherwise the table that grows, with the files that were added.
-    pub added: Option<(Table, Vec<DataFile>)>,
+    pub added: Option<(CatalogTable, Vec<DataFile>)>,
 }
 
 impl Catalog<'_> {
-    pub(super) async fn growth(&self, facts: &Facts, memo: &Bytes) -> Result<Growth> {
-        let Some(grown) = facts.tables.first() else { return Ok(Growth::default()) };
+    pub(super) async fn growth(&self, facts: &LiveFacts, memo: &Bytes) -> Result<TableGrowth> {
+        let Some(grown) = facts.tables.first() else { return Ok(TableGrowth::default()) };
         let (mut now, mut growing) = (Versions::new(), None);
         for folder in &facts.tables {
-            let Some(Entry::Table(table)) = self.entry(folder).await? else {
+            let Some(CatalogEntry::Table(table)) = self.entry(folder).await? else {
                 let what = format!("the table '{folder}', which a materialized view reads, is gone");
                 return Err(Error::not_found(what, "create the table again, or drop the view"));
             };
@@ -44,11 +44,11 @@ impl Catalog<'_> {
             _ => None,
         };
         let memo = serde_json::to_vec(&now).map_err(|error| Error::bug(format!("writing a memo: {error}")))?.into();
-        Ok(Growth { memo, starts_anew: added.is_none(), added })
+        Ok(TableGrowth { memo, starts_anew: added.is_none(), added })
     }
 
     /// `None` if the table has lost or changed anything since that version, or no longer tells.
-    async fn added_files(&self, table: &Table, since: u64) -> Result<Option<Vec<DataFile>>> {
+    async fn added_files(&self, table: &CatalogTable, since: u64) -> Result<Option<Vec<DataFile>>> {
         let now = &table.snapshot;
         if since == now.version {
             return Ok(Some(Vec::new()));

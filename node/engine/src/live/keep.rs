@@ -28,13 +28,13 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{LogicalPlan, ident, lit};
 use shoal_optimizer::with_columns;
 
-pub(super) use self::followed::Followed;
+pub(super) use self::followed::FollowedInputs;
 pub(super) use self::late::with_watermark;
-pub(super) use self::roles::{Role, roles, timed_windows};
+pub(super) use self::roles::{TimeRole, roles, timed_windows};
 
-use self::groups::Functions;
-use self::part::Part;
-use self::split::Splitter;
+use self::groups::MergeFunctions;
+use self::part::KeptPart;
+use self::split::PlanSplitter;
 use super::columns::{
     all_columns, column_named, conform, filter, project, rename, stored_fields, union_all, union_by_name,
 };
@@ -48,19 +48,20 @@ const IS_MERGED: &str = "__is_merged";
 /// A query of which the costly parts can be kept.
 pub(super) struct KeptQuery {
     plan: LogicalPlan,
-    splitter: Splitter,
-    parts: Vec<Part>,
+    splitter: PlanSplitter,
+    parts: Vec<KeptPart>,
 }
 
 impl KeptQuery {
     /// The inner error says in words why the query cannot be kept.
     pub(super) fn new(
         plan: LogicalPlan,
-        followed: Followed,
+        followed: FollowedInputs,
         is_closing: bool,
         session: &SessionState,
     ) -> DfResult<Result<Self, String>> {
-        let (splitter, mut parts) = (Splitter { followed, is_closing, functions: Functions::of(session)? }, Vec::new());
+        let (splitter, mut parts) =
+            (PlanSplitter { followed, is_closing, functions: MergeFunctions::of(session)? }, Vec::new());
         let split = splitter.split(plan.clone(), &mut |part| {
             let node = part.node.clone();
             if !parts.contains(&part) {
@@ -73,7 +74,7 @@ impl KeptQuery {
 
     /// Whether everything that is kept belongs to a window that ends.
     pub(super) fn is_in_windows(&self) -> bool {
-        self.parts.iter().all(Part::is_in_windows)
+        self.parts.iter().all(KeptPart::is_in_windows)
     }
 
     /// The columns of a run.
@@ -119,14 +120,14 @@ impl KeptQuery {
         late::late_rows(&self.plan, &self.splitter.followed)
     }
 
-    fn keep(&self, part: &Part) -> DfResult<LogicalPlan> {
+    fn keep(&self, part: &KeptPart) -> DfResult<LogicalPlan> {
         let rows = part.rows.clone();
         part.keep(if self.splitter.is_closing { late::on_time(rows, &self.splitter.followed)? } else { rows })
     }
 
     /// Puts the rows of all parts into one table.
-    fn pack(&self, state: impl Fn(usize, &Part) -> DfResult<LogicalPlan>) -> DfResult<LogicalPlan> {
-        let packed = |(at, part): (usize, &Part)| {
+    fn pack(&self, state: impl Fn(usize, &KeptPart) -> DfResult<LogicalPlan>) -> DfResult<LogicalPlan> {
+        let packed = |(at, part): (usize, &KeptPart)| {
             let state = state(at, part)?;
             let own = all_columns(&state).into_iter().zip(&part.fields);
             let own = own.map(|(column, field)| column.alias(stored_name(at, field.name())));

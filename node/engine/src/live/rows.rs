@@ -11,16 +11,16 @@ use futures::future::{BoxFuture, FutureExt};
 use shoal_arrow::error::{external, planning_error};
 use shoal_optimizer::with_columns;
 use shoal_sql::{APPEND_COLUMN, AT_COLUMN, TableName};
-use shoal_tables::table::StreamFile;
+use shoal_tables::table::IpcStreamFile;
 use shoal_types::{Error, Result, ViewMode};
 
 use super::WATERMARK_COLUMN;
 use super::blocks::TIME;
 use super::columns::{all_columns, column_named, conform, filter, project, union_all};
-use super::facts::{Facts, columns_of, names_and_types, stores_watermarks};
-use super::keep::{Followed, KeptQuery, with_watermark};
+use super::facts::{LiveFacts, columns_of, names_and_types, stores_watermarks};
+use super::keep::{FollowedInputs, KeptQuery, with_watermark};
 use super::provider::{LiveRows, WATERMARK, expand};
-use super::snapshot::{LiveSnapshot, RECREATE, Work};
+use super::snapshot::{LiveSnapshot, RECREATE, WantedRows};
 use crate::front_end::ParsedQuery;
 use crate::planner::TableOpener;
 
@@ -31,12 +31,12 @@ pub(crate) fn plan_rows<'a>(
     snapshot: &'a LiveSnapshot,
 ) -> BoxFuture<'a, Result<LiveRows>> {
     async move {
-        let facts = Facts::of(&snapshot.definition)?;
+        let facts = LiveFacts::of(&snapshot.definition)?;
         let mut query = None;
         if let Some(read) = &snapshot.query {
             let parsed = facts.query(&snapshot.definition)?;
             let plan = opener.plan_apart(session, parsed.as_ref(), &read.tables, &read.live).await?;
-            query = Some((plan, Followed::new(&snapshot.definition, &facts, parsed.tables(), &read.live)?));
+            query = Some((plan, FollowedInputs::new(&snapshot.definition, &facts, parsed.tables(), &read.live)?));
         }
         let rows = RowsPlanner { opener, session, snapshot, facts, columns: columns_of(&snapshot.definition)? };
         let plan = rows.plan(query).and_then(expand).map_err(planning_error)?;
@@ -51,16 +51,16 @@ struct RowsPlanner<'a> {
     opener: &'a TableOpener<'a>,
     session: &'a SessionState,
     snapshot: &'a LiveSnapshot,
-    facts: Facts,
+    facts: LiveFacts,
     columns: SchemaRef,
 }
 
 impl RowsPlanner<'_> {
-    fn plan(&self, query: Option<(LogicalPlan, Followed)>) -> DfResult<LogicalPlan> {
+    fn plan(&self, query: Option<(LogicalPlan, FollowedInputs)>) -> DfResult<LogicalPlan> {
         let LiveSnapshot { definition, work, ends, runs, other_runs, .. } = self.snapshot;
         let Some((plan, followed)) = query else { return self.log(None) };
         let is_closing = match (definition.mode, work) {
-            (Some(ViewMode::Appended), Work::Read) => return self.log(Some(plan)),
+            (Some(ViewMode::Appended), WantedRows::Read) => return self.log(Some(plan)),
             _ if stores_watermarks(definition) => return self.output_with_watermark(plan, &followed),
             (Some(ViewMode::Merged), _) => false,
             (Some(ViewMode::Closing), _) => true,
@@ -74,13 +74,15 @@ impl RowsPlanner<'_> {
         let runs = self.scan("runs", state.clone(), runs)?;
         let has_new_rows = self.snapshot.query.as_ref().is_some_and(|query| query.has_new_rows);
         match work {
-            Work::Read if is_closing => self.log(Some(self.by_time(kept.answer(&runs, has_new_rows, *ends)?)?)),
-            Work::Read => self.output(kept.answer(&runs, has_new_rows, *ends)?),
-            Work::Keep => kept.new_run(),
-            Work::Close => self.by_time(kept.answer(&runs, false, *ends)?),
-            Work::Merge => kept.merged(&runs, &self.scan("other runs", state, other_runs)?, *ends),
-            Work::Late => kept.late_rows(),
-            Work::CountLate => project(kept.late_rows()?, vec![lit(true).alias("is_late")]),
+            WantedRows::Read if is_closing => {
+                self.log(Some(self.by_time(kept.answer(&runs, has_new_rows, *ends)?)?))
+            }
+            WantedRows::Read => self.output(kept.answer(&runs, has_new_rows, *ends)?),
+            WantedRows::Keep => kept.new_run(),
+            WantedRows::Close => self.by_time(kept.answer(&runs, false, *ends)?),
+            WantedRows::Merge => kept.merged(&runs, &self.scan("other runs", state, other_runs)?, *ends),
+            WantedRows::Late => kept.late_rows(),
+            WantedRows::CountLate => project(kept.late_rows()?, vec![lit(true).alias("is_late")]),
         }
     }
 
@@ -110,7 +112,7 @@ impl RowsPlanner<'_> {
     }
 
     /// DataFusion takes scans of one name and schema for equal, so the name tells the files too.
-    fn scan(&self, what: &str, fields: Fields, files: &[StreamFile]) -> DfResult<LogicalPlan> {
+    fn scan(&self, what: &str, fields: Fields, files: &[IpcStreamFile]) -> DfResult<LogicalPlan> {
         let first = files.first().map_or("", |file| &file.snapshot.key[..8]);
         let name = TableReference::bare(format!("{} {what} {first}+{}", self.snapshot.name, files.len()));
         let table = self.opener.streams(Arc::new(Schema::new(fields)), files);
@@ -123,7 +125,7 @@ impl RowsPlanner<'_> {
     }
 
     /// Like [`RowsPlanner::output`], with the watermark that each row had in its input. By `_at` no row is late.
-    fn output_with_watermark(&self, plan: LogicalPlan, followed: &Followed) -> DfResult<LogicalPlan> {
+    fn output_with_watermark(&self, plan: LogicalPlan, followed: &FollowedInputs) -> DfResult<LogicalPlan> {
         let (rows, watermark) = if self.facts.clocks.iter().any(|clock| clock.is_arrival) {
             (plan, lit(ScalarValue::Int64(None)))
         } else {

@@ -8,11 +8,11 @@ use serde::{Deserialize, Serialize};
 use shoal_ports::StepInput;
 use shoal_sql::{APPEND_COLUMN, AT_COLUMN, HiddenColumns, TableName};
 use shoal_tables::snapshot::FileSnapshot;
-use shoal_tables::table::{Reference, SchemaCorrection, StreamFile, TableSnapshot};
+use shoal_tables::table::{IpcStreamFile, PathReference, SchemaCorrection, TableSnapshot};
 use shoal_types::{Block, Error, Live, LiveDefinition, LiveKind, Mark, Result, Segment, ViewMode};
 
-use super::facts::{Facts, WindowEnds, stores_watermarks};
-use super::growth::Growth;
+use super::facts::{LiveFacts, WindowEnds, stores_watermarks};
+use super::growth::TableGrowth;
 use crate::catalog::Catalog;
 use crate::front_end::{ParsedQuery, TableRequest};
 use crate::planner::FileSelection;
@@ -23,25 +23,25 @@ const VIEWS_MAX: usize = 64;
 /// A live name as one query reads it. It holds all that the plan depends on.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct LiveSnapshot {
-    pub reference: Reference,
+    pub reference: PathReference,
     pub name: String,
     pub definition: LiveDefinition,
-    pub work: Work,
+    pub work: WantedRows,
     /// The hidden columns that the query names.
     pub hidden: Vec<String>,
-    pub segments: Vec<StreamFile>,
+    pub segments: Vec<IpcStreamFile>,
     /// The first segment also has rows of appends up to this one, which do not count.
     pub after: Option<u64>,
-    pub runs: Vec<StreamFile>,
+    pub runs: Vec<IpcStreamFile>,
     /// In a merge, the runs that are not merged.
-    pub other_runs: Vec<StreamFile>,
+    pub other_runs: Vec<IpcStreamFile>,
     pub ends: WindowEnds,
     pub query: Option<ViewQuery>,
 }
 
 /// Which rows of a live name are wanted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Work {
+pub(crate) enum WantedRows {
     Read,
     /// What a view keeps of its new rows, or appends for them.
     Keep,
@@ -61,12 +61,12 @@ pub(crate) struct ViewQuery {
 }
 
 /// What all lookups of one query share.
-pub(crate) struct Lookup {
+pub(crate) struct LiveLookup {
     pub corrections: Vec<SchemaCorrection>,
     views: AtomicUsize,
 }
 
-impl Lookup {
+impl LiveLookup {
     pub(crate) fn new(corrections: Vec<SchemaCorrection>) -> Self {
         Self { corrections, views: AtomicUsize::new(0) }
     }
@@ -75,14 +75,14 @@ impl Lookup {
 /// The new rows of a view.
 pub(super) struct NewRows<'a> {
     pub inputs: &'a [StepInput],
-    pub growth: &'a Growth,
+    pub growth: &'a TableGrowth,
     /// Whether the rows count that an input, being a view, has not committed yet.
     pub with_tails: bool,
 }
 
 impl LiveSnapshot {
     /// Reads no rows so far.
-    pub(super) fn new(reference: Reference, name: &str, live: &Live, work: Work) -> Self {
+    pub(super) fn new(reference: PathReference, name: &str, live: &Live, work: WantedRows) -> Self {
         let (name, definition) = (name.to_owned(), live.definition.clone());
         let (hidden, segments, after, runs, other_runs, ends, query) = Default::default();
         Self { reference, name, definition, work, hidden, segments, after, runs, other_runs, ends, query }
@@ -95,7 +95,7 @@ impl LiveSnapshot {
         let file = |segment: &&Segment| {
             let watermark = (!stores_watermarks(&live.definition)).then_some(segment.before.watermark_us);
             let hidden = watermark.into_iter().chain([Some(segment.end.at_us), Some(segment.end.append.cast_signed())]);
-            StreamFile::new(name, &segment.block, if segment.is_joined { Vec::new() } else { hidden.collect() })
+            IpcStreamFile::new(name, &segment.block, if segment.is_joined { Vec::new() } else { hidden.collect() })
         };
         let has_at = wanted.names_at && live.definition.kind == LiveKind::Source;
         let hidden = [(has_at, AT_COLUMN), (wanted.names_append, APPEND_COLUMN)];
@@ -103,7 +103,7 @@ impl LiveSnapshot {
             hidden: hidden.into_iter().filter(|(is_named, _)| *is_named).map(|(_, name)| name.to_owned()).collect(),
             after: segments.first().filter(|first| first.before.append < wanted.after).map(|_| wanted.after),
             segments: segments.iter().map(file).collect(),
-            ..Self::new(request.reference.clone(), name, live, Work::Read)
+            ..Self::new(request.reference.clone(), name, live, WantedRows::Read)
         }
     }
 
@@ -133,13 +133,13 @@ impl LiveSnapshot {
     }
 }
 
-pub(super) fn run_files<'b>(name: &str, blocks: impl IntoIterator<Item = &'b Block>) -> Vec<StreamFile> {
-    blocks.into_iter().map(|block| StreamFile::new(name, block, Vec::new())).collect()
+pub(super) fn run_files<'b>(name: &str, blocks: impl IntoIterator<Item = &'b Block>) -> Vec<IpcStreamFile> {
+    blocks.into_iter().map(|block| IpcStreamFile::new(name, block, Vec::new())).collect()
 }
 
 impl Catalog<'_> {
     /// Returns what a request reads if it names a source or a materialized view.
-    pub(crate) async fn live_table(&self, request: &TableRequest, lookup: &Lookup) -> Result<Option<LiveSnapshot>> {
+    pub(crate) async fn live_table(&self, request: &TableRequest, lookup: &LiveLookup) -> Result<Option<LiveSnapshot>> {
         let folder = self.folder_of(request).filter(|_| !request.is_delta && request.iceberg.is_none());
         let name = folder.unwrap_or_default();
         let live = self.live(&name).await?;
@@ -161,7 +161,7 @@ impl Catalog<'_> {
         name: &'a str,
         live: Arc<Live>,
         wanted: HiddenColumns,
-        lookup: &'a Lookup,
+        lookup: &'a LiveLookup,
     ) -> BoxFuture<'a, Result<LiveSnapshot>> {
         async move {
             // Rows that a view has not committed have no number yet.
@@ -173,15 +173,15 @@ impl Catalog<'_> {
                 ViewMode::Recomputed => (live, Vec::new()),
                 _ => self.with_inputs(name, live).await?,
             };
-            let facts = Facts::of(&view.definition)?;
+            let facts = LiveFacts::of(&view.definition)?;
             let now = facts.time_at(&inputs.iter().map(|input| input.to).collect::<Vec<_>>());
             let mut snapshot = match view.definition.is_append_only() && !request.is_late {
                 true => LiveSnapshot::of_log(request, name, &view, wanted),
-                false => LiveSnapshot::new(request.reference.clone(), name, &view, Work::Read),
+                false => LiveSnapshot::new(request.reference.clone(), name, &view, WantedRows::Read),
             };
             let growth = self.growth(&facts, &view.memo).await?;
             if request.is_late {
-                snapshot.work = Work::Late;
+                snapshot.work = WantedRows::Late;
                 inputs.iter_mut().for_each(|input| input.from = Mark::default());
             } else if mode == ViewMode::Closing {
                 snapshot.ends = WindowEnds { after: facts.time_at(&view.read), until: now };
@@ -207,9 +207,9 @@ impl Catalog<'_> {
     pub(super) async fn view_query(
         &self,
         view: &LiveDefinition,
-        facts: &Facts,
+        facts: &LiveFacts,
         new: &NewRows<'_>,
-        lookup: &Lookup,
+        lookup: &LiveLookup,
     ) -> Result<ViewQuery> {
         if lookup.views.fetch_add(1, Ordering::Relaxed) >= VIEWS_MAX {
             let what = format!("a statement may read {VIEWS_MAX} materialized views, with all that those read");

@@ -9,11 +9,11 @@ use shoal_ports::{Merge, Planning, Step, StepInput, StepIo, Stepped};
 use shoal_types::{Block, Error, Live, Mark, Query, QuerySource, Result, Run, ViewMode};
 
 use super::blocks::RowsWriter;
-use super::facts::{Facts, WindowEnds};
-use super::growth::Growth;
-use super::snapshot::{LiveSnapshot, Lookup, NewRows, Work, expired, run_files};
+use super::facts::{LiveFacts, WindowEnds};
+use super::growth::TableGrowth;
+use super::snapshot::{LiveLookup, LiveSnapshot, NewRows, WantedRows, expired, run_files};
 use crate::catalog::Catalog;
-use crate::front_end::{Derivation, SqlQuery, TableRequest};
+use crate::front_end::{QueryDerivation, SqlQuery, TableRequest};
 use crate::planner::{PreparedQuery, Sink};
 use crate::task::WorkerContext;
 
@@ -40,7 +40,7 @@ pub(crate) async fn step(worker: &WorkerContext, step: &Step, io: &dyn StepIo) -
     let ends = WindowEnds { after: time(|input| input.from), until: time(|input| input.to) };
     let mut snapshot = stepper.snapshot(&catalog, inputs, &growth).await?;
     let has_new_rows = snapshot.query.as_ref().is_some_and(|query| query.has_new_rows);
-    let blocks = if has_new_rows { stepper.store(&snapshot, Work::Keep).await? } else { Vec::new() };
+    let blocks = if has_new_rows { stepper.store(&snapshot, WantedRows::Keep).await? } else { Vec::new() };
     let mut stepped = Stepped {
         replaces_runs: growth.starts_anew,
         watermark_us: ends.until.filter(|_| view.definition.watermark.is_some()).map(|now| facts.watermark_at(now)),
@@ -55,13 +55,13 @@ pub(crate) async fn step(worker: &WorkerContext, step: &Step, io: &dyn StepIo) -
         return Ok(Some(stepped));
     }
     if has_new_rows && facts.clocks.iter().any(|clock| !clock.is_arrival) {
-        stepped.late_rows = stepper.count(&snapshot, Work::CountLate).await?;
+        stepped.late_rows = stepper.count(&snapshot, WantedRows::CountLate).await?;
     }
     if facts.has_window_end(ends.after, ends.until) {
         snapshot.runs = run_files(name.as_str(), view.runs.iter().flat_map(|run| &run.blocks));
         snapshot.runs.extend(run_files(name.as_str(), &stepped.run.blocks));
         snapshot.ends = ends;
-        stepped.output = stepper.store(&snapshot, Work::Close).await?;
+        stepped.output = stepper.store(&snapshot, WantedRows::Close).await?;
     }
     Ok(Some(stepped))
 }
@@ -82,7 +82,7 @@ pub(crate) async fn merge(worker: &WorkerContext, merge: &Merge, io: &dyn StepIo
         let others = view.runs.iter().filter(|run| !runs.contains(run));
         snapshot.other_runs = run_files(name.as_str(), others.flat_map(|run| &run.blocks));
     }
-    Ok(Run { blocks: stepper.store(&snapshot, Work::Merge).await? })
+    Ok(Run { blocks: stepper.store(&snapshot, WantedRows::Merge).await? })
 }
 
 /// Runs the queries of one step or merge.
@@ -92,27 +92,32 @@ struct Stepper<'a> {
     planning: Arc<dyn Planning>,
     name: &'a str,
     view: &'a Live,
-    facts: Facts,
+    facts: LiveFacts,
     /// What is learned about the types of the view's tables is learned of this text.
     statement: QuerySource,
 }
 
 impl<'a> Stepper<'a> {
     fn new(worker: &'a WorkerContext, io: &'a dyn StepIo, name: &'a str, view: &'a Live) -> Result<Self> {
-        let (facts, statement) = (Facts::of(&view.definition)?, QuerySource::sql(&view.definition.statement));
+        let (facts, statement) = (LiveFacts::of(&view.definition)?, QuerySource::sql(&view.definition.statement));
         Ok(Self { worker, io, planning: io.planning(), name, view, facts, statement })
     }
 
-    async fn snapshot(&self, catalog: &Catalog<'_>, inputs: &[StepInput], growth: &Growth) -> Result<LiveSnapshot> {
-        let lookup = Lookup::new(self.worker.planner.corrections.of(&self.statement));
+    async fn snapshot(
+        &self,
+        catalog: &Catalog<'_>,
+        inputs: &[StepInput],
+        growth: &TableGrowth,
+    ) -> Result<LiveSnapshot> {
+        let lookup = LiveLookup::new(self.worker.planner.corrections.of(&self.statement));
         let new = NewRows { inputs, growth, with_tails: false };
         let query = Box::pin(catalog.view_query(&self.view.definition, &self.facts, &new, &lookup)).await?;
         let reference = TableRequest::new(TABLE, Vec::new()).reference;
-        Ok(LiveSnapshot { query: Some(query), ..LiveSnapshot::new(reference, self.name, self.view, Work::Keep) })
+        Ok(LiveSnapshot { query: Some(query), ..LiveSnapshot::new(reference, self.name, self.view, WantedRows::Keep) })
     }
 
     /// Stores the rows of some work, in as many blocks as they need.
-    async fn store(&self, snapshot: &LiveSnapshot, work: Work) -> Result<Vec<Block>> {
+    async fn store(&self, snapshot: &LiveSnapshot, work: WantedRows) -> Result<Vec<Block>> {
         let (mut batches, mut blocks, mut open) = (Box::pin(self.run(snapshot, work)).await?, Vec::new(), None);
         while let Some(batch) = batches.try_next().await.map_err(|error| self.learn(error))? {
             if batch.num_rows() == 0 {
@@ -131,7 +136,7 @@ impl<'a> Stepper<'a> {
         Ok(blocks)
     }
 
-    async fn count(&self, snapshot: &LiveSnapshot, work: Work) -> Result<u64> {
+    async fn count(&self, snapshot: &LiveSnapshot, work: WantedRows) -> Result<u64> {
         let (mut batches, mut rows) = (Box::pin(self.run(snapshot, work)).await?, 0);
         while let Some(batch) = batches.try_next().await.map_err(|error| self.learn(error))? {
             rows += batch.num_rows() as u64;
@@ -139,8 +144,8 @@ impl<'a> Stepper<'a> {
         Ok(rows)
     }
 
-    async fn run(&self, snapshot: &LiveSnapshot, work: Work) -> Result<BoxStream<'static, Result<RecordBatch>>> {
-        let (source, derivation) = (QuerySource::sql(QUERY), Derivation::default());
+    async fn run(&self, snapshot: &LiveSnapshot, work: WantedRows) -> Result<BoxStream<'static, Result<RecordBatch>>> {
+        let (source, derivation) = (QuerySource::sql(QUERY), QueryDerivation::default());
         let (parsed, _) = SqlQuery::derive(&source, &derivation)?;
         let live = vec![LiveSnapshot { work, ..snapshot.clone() }];
         let query =

@@ -41,7 +41,7 @@ pub(super) struct AssignedStage {
 
 /// The partitions of the stage that run a node.
 #[derive(Clone, Copy)]
-enum Assignment {
+enum PartitionAssignment {
     /// Partition `offset + p` of the stage runs the node's partition `p`.
     At(usize),
     /// Every partition of the stage runs the node's only partition.
@@ -54,7 +54,7 @@ pub(super) fn assign_leaves(plan: &Arc<dyn ExecutionPlan>) -> Result<AssignedSta
     let total = partitions(plan);
     let mut assigner =
         LeafAssigner { total, inputs: Vec::new(), reads: vec![Vec::new(); total], producer_buckets: Vec::new() };
-    let plan = assigner.node(plan, Assignment::At(0))?;
+    let plan = assigner.node(plan, PartitionAssignment::At(0))?;
     Ok(AssignedStage {
         plan,
         inputs: assigner.inputs,
@@ -74,7 +74,7 @@ impl LeafAssigner {
     fn node(
         &mut self,
         plan: &Arc<dyn ExecutionPlan>,
-        assignment: Assignment,
+        assignment: PartitionAssignment,
     ) -> Result<Arc<dyn ExecutionPlan>, String> {
         if let Some(reader) = plan.downcast_ref::<ExchangeReadExec>() {
             return self.reader(reader, assignment);
@@ -89,14 +89,14 @@ impl LeafAssigner {
         let mut before = 0;
         for (child, whole) in plan.children().into_iter().zip(whole) {
             let assignment = match assignment {
-                Assignment::Everywhere => Assignment::Everywhere,
-                Assignment::At(_) if whole && self.total > 1 => Assignment::Everywhere,
-                Assignment::At(offset) if union => Assignment::At(offset + before),
-                Assignment::At(offset) => {
+                PartitionAssignment::Everywhere => PartitionAssignment::Everywhere,
+                PartitionAssignment::At(_) if whole && self.total > 1 => PartitionAssignment::Everywhere,
+                PartitionAssignment::At(offset) if union => PartitionAssignment::At(offset + before),
+                PartitionAssignment::At(offset) => {
                     if partitions(child) != partitions(plan) && !whole {
                         return Err(format!("{} has other partitions than its input", plan.name()));
                     }
-                    Assignment::At(offset)
+                    PartitionAssignment::At(offset)
                 }
             };
             before += partitions(child);
@@ -105,26 +105,30 @@ impl LeafAssigner {
         replace_children_if_necessary(Arc::clone(plan), children).map_err(|error| error.strip_backtrace())
     }
 
-    fn reader(&mut self, reader: &ExchangeReadExec, assignment: Assignment) -> Result<Arc<dyn ExecutionPlan>, String> {
+    fn reader(
+        &mut self,
+        reader: &ExchangeReadExec,
+        assignment: PartitionAssignment,
+    ) -> Result<Arc<dyn ExecutionPlan>, String> {
         let mut reader = reader.clone();
         reader.input = self.inputs.len();
         match assignment {
-            Assignment::Everywhere if reader.partitions() != 1 => {
+            PartitionAssignment::Everywhere if reader.partitions() != 1 => {
                 return Err("a broadcast of several partitions".into());
             }
-            Assignment::Everywhere => {
+            PartitionAssignment::Everywhere => {
                 reader.broadcast = true;
                 self.inputs.push(StageInput::Broadcast(reader.producer));
                 self.producer_buckets.push((reader.producer, 0, 1));
             }
-            Assignment::At(offset) if offset + reader.partitions() > self.total => {
+            PartitionAssignment::At(offset) if offset + reader.partitions() > self.total => {
                 return Err("an exchange with more partitions than its stage".into());
             }
-            Assignment::At(_) if reader.share.is_some() => {
+            PartitionAssignment::At(_) if reader.share.is_some() => {
                 self.inputs.push(StageInput::Broadcast(reader.producer));
                 self.producer_buckets.push((reader.producer, 0, 1));
             }
-            Assignment::At(offset) => {
+            PartitionAssignment::At(offset) => {
                 reader.offset = offset;
                 self.inputs.push(StageInput::Partitioned(reader.producer));
                 self.producer_buckets.push((reader.producer, offset, self.total));
@@ -133,12 +137,12 @@ impl LeafAssigner {
         Ok(Arc::new(reader))
     }
 
-    fn scan(&mut self, leaf: &Arc<dyn ExecutionPlan>, assignment: Assignment) -> Result<(), String> {
+    fn scan(&mut self, leaf: &Arc<dyn ExecutionPlan>, assignment: PartitionAssignment) -> Result<(), String> {
         let groups = file_ranges(leaf.as_ref());
         if groups.is_empty() {
             return Ok(());
         }
-        let Assignment::At(offset) = assignment else {
+        let PartitionAssignment::At(offset) = assignment else {
             return Err("a scan that every task would repeat".into());
         };
         for (at, group) in groups.into_iter().enumerate() {
@@ -155,14 +159,14 @@ impl LeafAssigner {
 pub(super) fn file_ranges(leaf: &dyn ExecutionPlan) -> Vec<Vec<FileRange>> {
     if let Some(scan) = leaf.downcast_ref::<RecordScanExec>() {
         let scan = &scan.scan;
-        let range = |slice: &shoal_tables::scan::Slice| {
+        let range = |slice: &shoal_tables::scan::ScanSlice| {
             let key = scan.files.get(slice.file as usize).map(|file| file.key.clone()).unwrap_or_default();
             FileRange { key, start: slice.start, end: slice.end }
         };
         return scan.partitions.iter().map(|slices| slices.iter().map(range).collect()).collect();
     }
     if let Some(DeltaScanExec { scan, .. }) = leaf.downcast_ref() {
-        let range = |slice: &shoal_tables::scan::Slice| {
+        let range = |slice: &shoal_tables::scan::ScanSlice| {
             let key = scan.files.get(slice.file as usize).map(|file| file.key.clone()).unwrap_or_default();
             FileRange { key, start: slice.start, end: slice.end }
         };

@@ -13,7 +13,7 @@ use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use serde::{Deserialize, Serialize};
-use shoal_exec::exchange::{ExchangeReadExec, Gather};
+use shoal_exec::exchange::{ExchangeReadExec, GatherOrder};
 use shoal_exec::operators::may_broadcast;
 use shoal_exec::programs::{PipeExec, ProgramExec};
 use shoal_types::StageInput;
@@ -125,7 +125,7 @@ fn find_inputs(
         }
         inputs.push(BalancedInput { input: reader.input, is_splittable });
         return matches!(node.output_partitioning(), Partitioning::Hash(_, count) if *count == tasks)
-            && matches!(reader.gather, Gather::InOrder)
+            && matches!(reader.gather, GatherOrder::InOrder)
             && reader.share.is_none()
             && node.output_ordering().is_none();
     }

@@ -59,7 +59,7 @@ const COUNTED_PARTITIONS_MIN: u64 = 16;
 type Plan = Arc<dyn ExecutionPlan>;
 
 /// A shuffled join that may be a broadcast join instead. The sides are without their repartitions.
-struct Candidate {
+struct BroadcastCandidate {
     join: Plan,
     small: Plan,
     large: Plan,
@@ -86,9 +86,9 @@ pub(super) async fn broadcast_small_sides(context: &PlanningContext<'_>, plan: P
 }
 
 /// Collects the candidates below a node. `is_free` says that nothing above relies on how its rows are partitioned.
-fn find_candidates(node: &Plan, is_free: bool, candidates: &mut Vec<Candidate>) {
+fn find_candidates(node: &Plan, is_free: bool, candidates: &mut Vec<BroadcastCandidate>) {
     if is_free {
-        candidates.extend(Candidate::of(node));
+        candidates.extend(BroadcastCandidate::of(node));
     }
     let ends_stage =
         node.is::<RepartitionExec>() || node.is::<CoalescePartitionsExec>() || node.is::<SortPreservingMergeExec>();
@@ -98,7 +98,7 @@ fn find_candidates(node: &Plan, is_free: bool, candidates: &mut Vec<Candidate>) 
     }
 }
 
-impl Candidate {
+impl BroadcastCandidate {
     fn of(node: &Plan) -> Option<Self> {
         let join = node.downcast_ref::<HashJoinExec>()?;
         if *join.partition_mode() != PartitionMode::Partitioned || join.null_aware || node.output_ordering().is_some() {

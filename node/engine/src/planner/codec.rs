@@ -22,9 +22,9 @@ use prost::Message;
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_arrow::schema_codec::{decode_error, decode_schema, encode_schema};
-use shoal_exec::exchange::{ExchangeReadExec, Gather, TaskInputs};
+use shoal_exec::exchange::{ExchangeReadExec, GatherOrder, TaskInputs};
 use shoal_exec::operators::{ClearEquivalencesExec, GroupTop, GroupTopExec, RollupExec};
-use shoal_exec::programs::{ArgumentList, ArgumentsExec, Pipe, PipeExec, ProgramExec, Runner, Work};
+use shoal_exec::programs::{ArgumentList, ArgumentsExec, Pipe, PipeExec, ProgramExec, ProgramRunner, ProgramWork};
 use shoal_optimizer::{ExplicitWindowFunction, FilteredAggregate, fail_on_overflow, volatile};
 use shoal_tables::delta_scan::{DeltaScan, DeltaScanExec};
 use shoal_tables::scan::{RecordScan, RecordScanExec};
@@ -46,7 +46,7 @@ const WRAPPED: u8 = 3;
 pub(crate) struct ShoalCodec {
     store: Arc<SnapshotStore>,
     inputs: Option<Arc<TaskInputs>>,
-    runner: Option<Arc<Runner>>,
+    runner: Option<Arc<ProgramRunner>>,
     seed: u64,
     partition: u32,
     /// The number of volatile function calls decoded so far. Each gets its own seed.
@@ -73,7 +73,7 @@ impl ShoalCodec {
     pub(crate) fn for_task(
         store: Arc<SnapshotStore>,
         inputs: Arc<TaskInputs>,
-        runner: Arc<Runner>,
+        runner: Arc<ProgramRunner>,
         task: TaskId,
     ) -> Self {
         Self {
@@ -144,11 +144,11 @@ impl PhysicalProtoConverterExtension for CheckedArithmeticDecoder {
 
 /// The encoding of one of Shoal's own nodes.
 #[derive(Serialize, Deserialize)]
-enum Node {
-    Read(Read),
+enum EncodedNode {
+    Read(EncodedRead),
     Scan { scan: RecordScan, table: Vec<u8> },
     ClearEquivalences,
-    Work(Work),
+    Work(ProgramWork),
     Arguments(ArgumentList),
     Rollup,
     DeltaScan(DeltaScan),
@@ -158,7 +158,7 @@ enum Node {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Read {
+struct EncodedRead {
     producer: StageId,
     input: u32,
     offset: u32,
@@ -181,31 +181,31 @@ impl PhysicalExtensionCodec for ShoalCodec {
         proto: &dyn PhysicalProtoConverterExtension,
     ) -> DfResult<()> {
         let node = if let Some(scan) = node.downcast_ref::<RecordScanExec>() {
-            Node::Scan { scan: RecordScan::clone(&scan.scan), table: encode_schema(&scan.table)? }
+            EncodedNode::Scan { scan: RecordScan::clone(&scan.scan), table: encode_schema(&scan.table)? }
         } else if let Some(exec) = node.downcast_ref::<DeltaScanExec>() {
-            Node::DeltaScan(DeltaScan::clone(&exec.scan))
+            EncodedNode::DeltaScan(DeltaScan::clone(&exec.scan))
         } else if let Some(read) = node.downcast_ref::<ExchangeReadExec>() {
-            Node::Read(self.encode_read(read, proto)?)
+            EncodedNode::Read(self.encode_read(read, proto)?)
         } else if node.downcast_ref::<ClearEquivalencesExec>().is_some() {
-            Node::ClearEquivalences
+            EncodedNode::ClearEquivalences
         } else if node.downcast_ref::<RollupExec>().is_some() {
-            Node::Rollup
+            EncodedNode::Rollup
         } else if let Some(GroupTopExec { top, .. }) = node.downcast_ref() {
             let expr = |expr: &_| Ok(proto.physical_expr_to_proto(expr, self)?.encode_to_vec());
             let groups = top.groups.iter().map(expr).collect::<DfResult<_>>()?;
             let order = EncodedOrdering::encode(&[top.order.clone()].into(), &expr)?;
-            Node::GroupTop { groups, order, ranks: top.ranks as u32, is_dense: top.is_dense }
+            EncodedNode::GroupTop { groups, order, ranks: top.ranks as u32, is_dense: top.is_dense }
         } else if let Some(exec) = node.downcast_ref::<ProgramExec>() {
             self.is_once.store(true, Ordering::Relaxed);
-            Node::Work(Work::clone(&exec.work))
+            EncodedNode::Work(ProgramWork::clone(&exec.work))
         } else if let Some(exec) = node.downcast_ref::<WriteExec>() {
             self.is_once.store(true, Ordering::Relaxed);
-            Node::Write(Box::new(WriteStep::clone(&exec.step)))
+            EncodedNode::Write(Box::new(WriteStep::clone(&exec.step)))
         } else if let Some(exec) = node.downcast_ref::<PipeExec>() {
             self.is_once.store(true, Ordering::Relaxed);
-            Node::Pipe { pipe: Pipe::clone(&exec.pipe), answer: encode_schema(&exec.answer)? }
+            EncodedNode::Pipe { pipe: Pipe::clone(&exec.pipe), answer: encode_schema(&exec.answer)? }
         } else if let Some(exec) = node.downcast_ref::<ArgumentsExec>() {
-            Node::Arguments(exec.list.clone())
+            EncodedNode::Arguments(exec.list.clone())
         } else {
             return internal_err!("{} has no encoding", node.name());
         };
@@ -221,22 +221,22 @@ impl PhysicalExtensionCodec for ShoalCodec {
         proto: &dyn PhysicalProtoConverterExtension,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         match wire::decode(buf).map_err(external)? {
-            Node::Scan { scan, table } => {
+            EncodedNode::Scan { scan, table } => {
                 let table = decode_schema(&table)?;
                 let statistics = Statistics::new_unknown(&table.project(&scan.projection)?);
                 Ok(Arc::new(RecordScanExec::new(scan, table, statistics, Arc::clone(&self.store))?))
             }
-            Node::DeltaScan(scan) => Ok(Arc::new(DeltaScanExec::new(scan, None, Arc::clone(&self.store))?)),
-            Node::Read(read) => self.decode_read(&read, context, proto),
-            Node::ClearEquivalences => match inputs {
+            EncodedNode::DeltaScan(scan) => Ok(Arc::new(DeltaScanExec::new(scan, None, Arc::clone(&self.store))?)),
+            EncodedNode::Read(read) => self.decode_read(&read, context, proto),
+            EncodedNode::ClearEquivalences => match inputs {
                 [input] => Ok(Arc::new(ClearEquivalencesExec::new(Arc::clone(input)))),
                 _ => internal_err!("ClearEquivalencesExec has one input"),
             },
-            Node::Rollup => match inputs.first().and_then(RollupExec::over) {
+            EncodedNode::Rollup => match inputs.first().and_then(RollupExec::over) {
                 Some(rollup) => Ok(Arc::new(rollup)),
                 None => internal_err!("RollupExec has one input, an aggregate of grouping sets"),
             },
-            Node::GroupTop { groups, order, ranks, is_dense } => {
+            EncodedNode::GroupTop { groups, order, ranks, is_dense } => {
                 let [input] = inputs else { return internal_err!("GroupTopExec has one input") };
                 let (schema, decode) = (input.schema(), PhysicalPlanDecodeContext::new(context, self));
                 let expr = |bytes: &[u8]| {
@@ -251,12 +251,12 @@ impl PhysicalExtensionCodec for ShoalCodec {
                     None => internal_err!("GroupTopExec cannot compare its keys"),
                 }
             }
-            Node::Arguments(list) => Ok(Arc::new(ArgumentsExec::new(list))),
-            Node::Write(step) => match inputs {
+            EncodedNode::Arguments(list) => Ok(Arc::new(ArgumentsExec::new(list))),
+            EncodedNode::Write(step) => match inputs {
                 [input] => Ok(Arc::new(WriteExec::new(step.into(), Arc::clone(input), self.runner.clone()))),
                 _ => internal_err!("a write has one input"),
             },
-            Node::Pipe { pipe, answer } => match inputs {
+            EncodedNode::Pipe { pipe, answer } => match inputs {
                 [input] => Ok(Arc::new(PipeExec::try_new(
                     pipe.into(),
                     decode_schema(&answer)?,
@@ -265,7 +265,7 @@ impl PhysicalExtensionCodec for ShoalCodec {
                 )?)),
                 _ => internal_err!("a pipe has one input"),
             },
-            Node::Work(work) => match inputs {
+            EncodedNode::Work(work) => match inputs {
                 [input] => Ok(Arc::new(ProgramExec::new(Arc::new(work), Arc::clone(input), self.runner.clone()))),
                 _ => internal_err!("a program has one input"),
             },
@@ -344,7 +344,11 @@ impl ShoalCodec {
         self.calls.load(Ordering::Relaxed) > 0
     }
 
-    fn encode_read(&self, read: &ExchangeReadExec, proto: &dyn PhysicalProtoConverterExtension) -> DfResult<Read> {
+    fn encode_read(
+        &self,
+        read: &ExchangeReadExec,
+        proto: &dyn PhysicalProtoConverterExtension,
+    ) -> DfResult<EncodedRead> {
         let expr = |expr: &Arc<dyn PhysicalExpr>| -> DfResult<Vec<u8>> {
             Ok(proto.physical_expr_to_proto(expr, self)?.encode_to_vec())
         };
@@ -352,7 +356,7 @@ impl ShoalCodec {
             Partitioning::Hash(exprs, _) => Some(exprs.iter().map(expr).collect::<DfResult<_>>()?),
             _ => None,
         };
-        Ok(Read {
+        Ok(EncodedRead {
             producer: read.producer,
             input: read.input as u32,
             offset: read.offset as u32,
@@ -364,15 +368,15 @@ impl ShoalCodec {
             hash,
             equivalences: EncodedEquivalences::encode(&read.properties.eq_properties, &expr)?,
             merge: match &read.gather {
-                Gather::InOrder => None,
-                Gather::Merge(ordering) => Some(EncodedOrdering::encode(ordering, &expr)?),
+                GatherOrder::InOrder => None,
+                GatherOrder::Merge(ordering) => Some(EncodedOrdering::encode(ordering, &expr)?),
             },
         })
     }
 
     fn decode_read(
         &self,
-        read: &Read,
+        read: &EncodedRead,
         context: &TaskContext,
         proto: &dyn PhysicalProtoConverterExtension,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
@@ -392,8 +396,8 @@ impl ShoalCodec {
         };
         let equivalences = read.equivalences.decode(Arc::clone(&schema), &expr)?;
         let gather = match &read.merge {
-            Some(ordering) => Gather::Merge(ordering.decode(&expr)?),
-            None => Gather::InOrder,
+            Some(ordering) => GatherOrder::Merge(ordering.decode(&expr)?),
+            None => GatherOrder::InOrder,
         };
         Ok(Arc::new(ExchangeReadExec {
             producer: read.producer,

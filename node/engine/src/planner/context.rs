@@ -7,14 +7,14 @@ use shoal_tables::snapshot::{FileSnapshot, SnapshotStore};
 use shoal_types::JobPlan;
 
 use super::oversized_broadcasts::PlanIdentity;
-use super::session_pool::Session;
+use super::session_pool::PooledSession;
 use super::state::Planner;
 
 /// A job's title keeps this many characters of its query.
 const TITLE_CHARS_MAX: usize = 200;
 
 /// A job, and a readable text of each stage.
-pub(crate) struct Planned {
+pub(crate) struct PlannedJob {
     pub job: JobPlan,
     pub displays: Vec<String>,
     /// Whether the same query has the same plan while its tables do not change.
@@ -24,7 +24,7 @@ pub(crate) struct Planned {
 /// The state that all steps of planning one query share.
 pub(super) struct PlanningContext<'a> {
     pub planner: &'a Planner,
-    pub state: Session,
+    pub state: PooledSession,
     pub store: Arc<SnapshotStore>,
     pub snapshots: Vec<FileSnapshot>,
     pub planning: Arc<dyn Planning>,

@@ -20,7 +20,7 @@ use datafusion::physical_plan::materialized_cte::{MaterializedCteExec, Materiali
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, PlanProperties};
-use shoal_exec::exchange::{ExchangeReadExec, Gather};
+use shoal_exec::exchange::{ExchangeReadExec, GatherOrder};
 use shoal_types::{StageId, StageInput};
 
 use super::assign_partitions::{self, AssignedStage, read_whole};
@@ -46,7 +46,7 @@ pub(super) fn stages(plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<
         && let Some(ordering) = root.output_ordering().cloned()
     {
         let properties = Arc::clone(root.properties());
-        root = cutter.gather(root, Gather::Merge(ordering), None, &properties)?;
+        root = cutter.gather(root, GatherOrder::Merge(ordering), None, &properties)?;
     }
     cutter.finish(root, None)?;
     Ok(cutter.drafts)
@@ -85,12 +85,16 @@ impl StageCutter {
             && partitions(child) > 1
         {
             let fetch = coalesce.fetch();
-            return self.gather(with_local_limit(child, fetch), Gather::InOrder, fetch, plan.properties());
+            return self.gather(with_local_limit(child, fetch), GatherOrder::InOrder, fetch, plan.properties());
         }
         if let (Some(merge), [child]) = (plan.downcast_ref::<SortPreservingMergeExec>(), &children[..])
             && partitions(child) > 1
         {
-            let gather = if has_ranges_in_order(merge) { Gather::InOrder } else { Gather::Merge(merge.expr().clone()) };
+            let gather = if has_ranges_in_order(merge) {
+                GatherOrder::InOrder
+            } else {
+                GatherOrder::Merge(merge.expr().clone())
+            };
             let fetch = merge.fetch();
             return self.gather(with_local_limit(child, fetch), gather, fetch, plan.properties());
         }
@@ -111,7 +115,7 @@ impl StageCutter {
             }
         };
         self.ctes.insert(id, CteBody::Stage { producer, partitions: count });
-        let all = reader(producer, Gather::InOrder, None, Arc::clone(scan.properties()));
+        let all = reader(producer, GatherOrder::InOrder, None, Arc::clone(scan.properties()));
         Ok(Arc::new(ExchangeReadExec { share: Some(count.div_ceil(partitions(scan))), ..all }))
     }
 
@@ -140,9 +144,9 @@ impl StageCutter {
         }
         let sorted = repartition.preserve_order() && partitions(child) > 1;
         let gather = match child.output_ordering() {
-            Some(ordering) if sorted => Gather::Merge(ordering.clone()),
+            Some(ordering) if sorted => GatherOrder::Merge(ordering.clone()),
             None if sorted => return Err("a repartition that keeps an order that is not known".into()),
-            _ => Gather::InOrder,
+            _ => GatherOrder::InOrder,
         };
         let producer = self.finish(Arc::clone(child), Some(partitioning.clone()))?;
         Ok(read(producer, gather, None, Arc::clone(repartition.properties())))
@@ -163,7 +167,7 @@ impl StageCutter {
                 return Err("a build side in several partitions".into());
             }
             let properties = Arc::clone(child.properties());
-            *child = self.gather(Arc::clone(child), Gather::InOrder, None, &properties)?;
+            *child = self.gather(Arc::clone(child), GatherOrder::InOrder, None, &properties)?;
         }
         replace_children_if_necessary(node, children).map_err(error_text)
     }
@@ -172,7 +176,7 @@ impl StageCutter {
     fn gather(
         &mut self,
         child: Arc<dyn ExecutionPlan>,
-        gather: Gather,
+        gather: GatherOrder,
         fetch: Option<usize>,
         like: &Arc<PlanProperties>,
     ) -> Result<Arc<dyn ExecutionPlan>, String> {
@@ -180,7 +184,7 @@ impl StageCutter {
         let mut producer = self.finish(child, None)?;
         let properties =
             |count| Arc::new(PlanProperties::clone(like).with_partitioning(Partitioning::UnknownPartitioning(count)));
-        while matches!(gather, Gather::Merge(_)) && count > MERGE_WIDTH {
+        while matches!(gather, GatherOrder::Merge(_)) && count > MERGE_WIDTH {
             count = count.div_ceil(MERGE_WIDTH);
             let some = ExchangeReadExec {
                 share: Some(MERGE_WIDTH),
@@ -225,7 +229,7 @@ fn with_local_limit(plan: &Arc<dyn ExecutionPlan>, fetch: Option<usize>) -> Arc<
 
 fn read(
     producer: StageId,
-    gather: Gather,
+    gather: GatherOrder,
     fetch: Option<usize>,
     properties: Arc<PlanProperties>,
 ) -> Arc<dyn ExecutionPlan> {
@@ -234,7 +238,7 @@ fn read(
 
 fn reader(
     producer: StageId,
-    gather: Gather,
+    gather: GatherOrder,
     fetch: Option<usize>,
     properties: Arc<PlanProperties>,
 ) -> ExchangeReadExec {

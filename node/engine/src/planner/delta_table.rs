@@ -9,7 +9,7 @@ use shoal_arrow::schema_codec::encode_schema;
 use shoal_delta::{ColumnMapping, DataFile, DeltaLog, Snapshot};
 use shoal_ports::{Planning, TableFile};
 use shoal_tables::snapshot::FileSnapshot;
-use shoal_tables::table::{DeltaFile, DeltaTable, Reference, TABLE_FILES_MAX, TableSnapshot};
+use shoal_tables::table::{DeltaFile, DeltaTable, PathReference, TABLE_FILES_MAX, TableSnapshot};
 use shoal_types::{Error, Result};
 
 /// Deleted rows travel in the plan, in runs of adjacent rows of about eight bytes each.
@@ -31,7 +31,7 @@ pub(crate) struct FileSelection<'a> {
 pub(crate) async fn delta_table_snapshot(
     log: &DeltaLog,
     snapshot: &Snapshot,
-    reference: Reference,
+    reference: PathReference,
     selection: FileSelection<'_>,
     planning: &Arc<dyn Planning>,
 ) -> Result<TableSnapshot> {

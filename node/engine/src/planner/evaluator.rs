@@ -9,7 +9,7 @@ use shoal_types::{Query, QuerySource, Result};
 use super::answer_cache::ANSWER_BYTES_MAX;
 use super::{PreparedQuery, Sink};
 use crate::catalog::Catalog;
-use crate::front_end::{Evaluator, ParsedQuery};
+use crate::front_end::{ParsedQuery, QueryEvaluator};
 
 impl Catalog<'_> {
     /// Lets a query [settle](ParsedQuery::settle), and takes snapshots of its tables.
@@ -26,7 +26,7 @@ impl Catalog<'_> {
 }
 
 #[async_trait]
-impl Evaluator for Catalog<'_> {
+impl QueryEvaluator for Catalog<'_> {
     async fn evaluate(&self, source: QuerySource) -> Result<Vec<RecordBatch>> {
         let (planner, memory) = (self.planner, Query::TASK_MEMORY_BYTES);
         // Taking the snapshots checks the caller's rights, so the cache tells nobody more than the files would.

@@ -19,7 +19,7 @@ use super::reuse_stages::EncodedStage;
 use super::roundtrip_check::find_difference;
 use super::stage_draft::StageDraft;
 use super::{Balancing, PlanIdentity, Sink, distributable};
-use crate::front_end::Derivation;
+use crate::front_end::QueryDerivation;
 use crate::live::LiveSnapshot;
 
 /// With fewer tasks, joining an oversized broadcast side in each costs less than starting again.
@@ -72,7 +72,7 @@ pub(crate) enum JoinKeys {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct SingleTaskFragment {
     pub source: QuerySource,
-    pub derivation: Derivation,
+    pub derivation: QueryDerivation,
     pub tables: Vec<TableSnapshot>,
     pub live: Vec<LiveSnapshot>,
     pub views: Vec<ViewSnapshot>,

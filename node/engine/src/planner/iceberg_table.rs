@@ -2,7 +2,7 @@
 
 use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::encode_schema;
-use shoal_iceberg::{AsOf, DataFile, IcebergTable, IdentityValue, Scan, ScanOptions, is_metadata_file};
+use shoal_iceberg::{AsOf, DataFile, IcebergTable, IdentityValue, ScanOptions, SnapshotScan, is_metadata_file};
 use shoal_sql::TableVersion;
 use shoal_tables::delta_scan::MAPPED_NAMES_KEY;
 use shoal_tables::snapshot::FileSnapshot;
@@ -80,7 +80,7 @@ impl Catalog<'_> {
 
 /// A partition column is one that is fixed in every file, to text or NULL. Other fixed values serve the files that lack
 /// their column.
-fn as_delta_table(scan: &Scan) -> Result<DeltaTable> {
+fn as_delta_table(scan: &SnapshotScan) -> Result<DeltaTable> {
     let value = |file: &DataFile, column: usize| match &file.identity_values.iter().find(|(its, _)| *its == column)?.1 {
         IdentityValue::Null => Some(None),
         IdentityValue::Text(text) => Some(Some(text.clone())),

@@ -12,14 +12,14 @@ use shoal_arrow::error::planning_error;
 use shoal_optimizer::volatile;
 use shoal_sql::ONLY_QUERIES;
 use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
-use shoal_tables::table::{MeshTable, OpenTable, StreamFile, TableSnapshot, open_streams, open_table};
+use shoal_tables::table::{IpcStreamFile, MeshTable, OpenTable, TableSnapshot, open_streams, open_table};
 use shoal_types::{Error, Result};
 
 use super::optional_table::ViewSnapshot;
 use super::prepared_query::several_at_once;
-use super::session_pool::{Session, register, settle_types};
+use super::session_pool::{PooledSession, register, settle_types};
 use super::state::Planner;
-use super::text_columns::{Findings, TextColumns};
+use super::text_columns::{TextColumns, TextFindings};
 use super::{PreparedQuery, infer_missing_columns, shuffle_partitions};
 use crate::front_end::{DeclaredSchemas, ParsedQuery, SqlQuery, TableFiles};
 use crate::live::{LiveRows, LiveSnapshot, expand, plan_rows};
@@ -35,7 +35,7 @@ impl Planner {
         query: &PreparedQuery,
         source: ByteSource,
         task: Option<(&Arc<TaskMemory>, u64)>,
-    ) -> Result<(Session, Arc<SnapshotStore>, LogicalPlan)> {
+    ) -> Result<(PooledSession, Arc<SnapshotStore>, LogicalPlan)> {
         let (state, store, plan) = Box::pin(self.marked_plan(query, source, task)).await?;
         Ok((state, store, expand(plan).map_err(planning_error)?))
     }
@@ -46,7 +46,7 @@ impl Planner {
         query: &PreparedQuery,
         source: ByteSource,
         task: Option<(&Arc<TaskMemory>, u64)>,
-    ) -> Result<(Session, Arc<SnapshotStore>, LogicalPlan)> {
+    ) -> Result<(PooledSession, Arc<SnapshotStore>, LogicalPlan)> {
         let (mut failure, mut missing) = (None, Vec::new());
         // Columns without any value are tried as text first, then as integers.
         for unseen in [DataType::Utf8View, DataType::Int64] {
@@ -89,7 +89,7 @@ impl Planner {
         memory: Option<Arc<TaskMemory>>,
         now_us: i64,
         unseen: &DataType,
-    ) -> Result<(Session, Arc<SnapshotStore>, TextColumns, bool)> {
+    ) -> Result<(PooledSession, Arc<SnapshotStore>, TextColumns, bool)> {
         let whole = memory.is_some();
         let mut files: Vec<FileSnapshot> = live.iter().flat_map(LiveSnapshot::files).cloned().collect();
         files.extend(views.iter().flat_map(ViewSnapshot::files).cloned());
@@ -154,7 +154,7 @@ impl TableOpener<'_> {
     }
 
     /// Opens segments or runs as one table.
-    pub(crate) fn streams(&self, schema: SchemaRef, files: &[StreamFile]) -> Arc<dyn TableProvider> {
+    pub(crate) fn streams(&self, schema: SchemaRef, files: &[IpcStreamFile]) -> Arc<dyn TableProvider> {
         Arc::new(self.provider(open_streams(schema, files)))
     }
 
@@ -178,7 +178,7 @@ impl TableOpener<'_> {
         let (mut texts, mut has_unseen) = (TextColumns::default(), false);
         for (snapshot, mut open) in tables.iter().zip(opened) {
             let reference = snapshot.reference.table_reference();
-            let findings = Findings::take_from(&mut open.guesses);
+            let findings = TextFindings::take_from(&mut open.guesses);
             has_unseen |= !open.guesses.unseen.is_empty();
             open.take_unseen_as(self.unseen);
             let table = self.provider(open).opened_from(snapshot);

@@ -3,21 +3,21 @@
 use serde::{Deserialize, Serialize};
 use shoal_ports::TableFile;
 use shoal_tables::snapshot::FileSnapshot;
-use shoal_tables::table::{Reference, TableSnapshot};
+use shoal_tables::table::{PathReference, TableSnapshot};
 use shoal_types::{Error, QuerySource, Result, is_remote_url, is_web_url};
 
 use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder};
 use super::prepared_query::check_file_count;
-use crate::catalog::{Catalog, Entry, Table};
-use crate::front_end::{Derivation, Listing, OptionalTable, TableRequest};
+use crate::catalog::{Catalog, CatalogEntry, CatalogTable};
+use crate::front_end::{FileChooser, OptionalTable, QueryDerivation, TableRequest};
 use crate::live::LiveSnapshot;
 
 /// A view of SQL as the query of another front end reads it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct ViewSnapshot {
-    pub reference: Reference,
+    pub reference: PathReference,
     pub source: QuerySource,
-    pub derivation: Derivation,
+    pub derivation: QueryDerivation,
     pub tables: Vec<TableSnapshot>,
     pub live: Vec<LiveSnapshot>,
 }
@@ -40,7 +40,9 @@ impl Catalog<'_> {
             OptionalTable::Columns => Some(&[]),
         };
         let Some(folder) = &request.folder else { return Ok(None) };
-        let Some(Table { log, snapshot }) = self.table_in(folder, request.version).await? else { return Ok(None) };
+        let Some(CatalogTable { log, snapshot }) = self.table_in(folder, request.version).await? else {
+            return Ok(None);
+        };
         let files = FileSelection { only, with_row_ids: false };
         delta_table_snapshot(&log, &snapshot, request.reference.clone(), files, self.planning).await.map(Some)
     }
@@ -49,14 +51,18 @@ impl Catalog<'_> {
     pub(super) async fn optional_view(&self, request: &TableRequest) -> Result<Option<ViewSnapshot>> {
         let may_be_view = matches!(request.optional, Some(OptionalTable::Stored)) && !request.is_delta;
         let Some(folder) = request.folder.as_ref().filter(|_| may_be_view) else { return Ok(None) };
-        let Some(Entry::View(view, _)) = self.entry(folder).await? else { return Ok(None) };
+        let Some(CatalogEntry::View(view, _)) = self.entry(folder).await? else { return Ok(None) };
         let source = QuerySource::sql(&view.statement);
-        let (query, _) = self.prepare_sql(&source, Derivation::rows(), None).await?;
+        let (query, _) = self.prepare_sql(&source, QueryDerivation::rows(), None).await?;
         let (reference, derivation) = (request.reference.clone(), query.derivation);
         Ok(Some(ViewSnapshot { reference, source, derivation, tables: query.tables, live: query.live }))
     }
 
-    async fn listed_files(&self, reference: &Reference, listing: &dyn Listing) -> Result<Option<TableSnapshot>> {
+    async fn listed_files(
+        &self,
+        reference: &PathReference,
+        listing: &dyn FileChooser,
+    ) -> Result<Option<TableSnapshot>> {
         let mut files = Vec::new();
         for pattern in &reference.patterns {
             let mut found = match self.files_at_or_below(pattern).await {

@@ -12,7 +12,7 @@ use shoal_ports::{Planning, TableFile};
 use shoal_sql::{StatementKind, TARGET_TABLE, TableVersion, table_folder};
 use shoal_tables::snapshot::{ByteSource, FileSnapshot};
 use shoal_tables::table::{
-    Reference, SchemaCorrection, TABLE_FILES_MAX, TableSnapshot, expand_archives, split_archive_path,
+    PathReference, SchemaCorrection, TABLE_FILES_MAX, TableSnapshot, expand_archives, split_archive_path,
 };
 use shoal_types::{Error, Format, FragmentId, QuerySource, Result, wire};
 
@@ -20,9 +20,9 @@ use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder
 use super::optional_table::ViewSnapshot;
 use super::session_pool::settle_types;
 use super::stored_options::apply_stored_options;
-use crate::catalog::{Catalog, Entry, Table};
-use crate::front_end::{Derivation, ParsedQuery, SqlQuery, TableRequest};
-use crate::live::{LiveSnapshot, Lookup};
+use crate::catalog::{Catalog, CatalogEntry, CatalogTable};
+use crate::front_end::{ParsedQuery, QueryDerivation, SqlQuery, TableRequest};
+use crate::live::{LiveLookup, LiveSnapshot};
 
 /// The tables of a query that are looked up or opened at the same time.
 const TABLES_AT_ONCE: usize = 8;
@@ -31,7 +31,7 @@ const TABLES_AT_ONCE: usize = 8;
 pub(crate) struct PreparedQuery {
     pub source: QuerySource,
     /// How the query follows from an SQL source.
-    pub derivation: Derivation,
+    pub derivation: QueryDerivation,
     pub parsed: Box<dyn ParsedQuery>,
     pub tables: Vec<TableSnapshot>,
     /// The sources and materialized views among its tables.
@@ -57,13 +57,13 @@ impl PreparedQuery {
 }
 
 /// The files that [`TARGET_TABLE`] stands for.
-pub(crate) type Target<'a> = (&'a Table, FileSelection<'a>);
+pub(crate) type TargetFiles<'a> = (&'a CatalogTable, FileSelection<'a>);
 
 impl Catalog<'_> {
     /// Parses a query of any front end, and takes snapshots of its tables.
     pub(crate) async fn prepare_source(&self, source: &QuerySource) -> Result<PreparedQuery> {
         match SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) {
-            true => Ok(self.prepare_sql(source, Derivation::default(), None).await?.0),
+            true => Ok(self.prepare_sql(source, QueryDerivation::default(), None).await?.0),
             false => self.prepare_settled(source, self.planner.front_ends.parse(source)?).await,
         }
     }
@@ -72,8 +72,8 @@ impl Catalog<'_> {
     pub(crate) async fn prepare_sql(
         &self,
         source: &QuerySource,
-        mut derivation: Derivation,
-        target: Option<Target<'_>>,
+        mut derivation: QueryDerivation,
+        target: Option<TargetFiles<'_>>,
     ) -> Result<(PreparedQuery, StatementKind)> {
         // Each round finds the views that those of the last one read. Inlining bounds their depth.
         loop {
@@ -97,10 +97,10 @@ impl Catalog<'_> {
         &self,
         source: &QuerySource,
         parsed: Box<dyn ParsedQuery>,
-        mut target: Option<Target<'_>>,
+        mut target: Option<TargetFiles<'_>>,
     ) -> Result<PreparedQuery> {
         refuse_unknown_schemes(parsed.tables().iter().flat_map(|table| &table.reference.patterns).map(String::as_str))?;
-        let lookup = Lookup::new(self.planner.corrections.of(source));
+        let lookup = LiveLookup::new(self.planner.corrections.of(source));
         let lookups = parsed.tables().iter().map(|request| Box::pin(self.live_table(request, &lookup))).collect();
         let live = several_at_once(lookups).await?;
         let mut lookups = Vec::with_capacity(parsed.tables().len());
@@ -119,7 +119,7 @@ impl Catalog<'_> {
         }
         let tables = several_at_once(lookups).await?.into_iter().flatten().collect();
         let views = self.views_among(parsed.tables()).await?;
-        let (source, derivation) = (source.clone(), Derivation::default());
+        let (source, derivation) = (source.clone(), QueryDerivation::default());
         let (live, now_us) = (live.into_iter().flatten().collect(), Utc::now().timestamp_micros());
         let mut query = PreparedQuery { source, derivation, parsed, tables, live, views, now_us };
         Box::pin(self.planner.skip_remote_partitions(&mut query, self.planning)).await;
@@ -134,7 +134,7 @@ impl Catalog<'_> {
     pub(crate) async fn table_snapshot(
         &self,
         request: &TableRequest,
-        target: Option<Target<'_>>,
+        target: Option<TargetFiles<'_>>,
         corrections: &[SchemaCorrection],
     ) -> Result<TableSnapshot> {
         let stored = match target {
@@ -142,7 +142,7 @@ impl Catalog<'_> {
             None => self.stored_table(request).await?.map(|table| (table, FileSelection::default())),
         };
         match stored {
-            Some((Table { log, snapshot }, files)) => {
+            Some((CatalogTable { log, snapshot }, files)) => {
                 delta_table_snapshot(&log, &snapshot, request.reference.clone(), files, self.planning).await
             }
             None => match Box::pin(self.iceberg_table(request)).await? {
@@ -172,7 +172,7 @@ impl Catalog<'_> {
     }
 
     /// Returns the Delta table that a request names, in the version that it asks for.
-    async fn stored_table(&self, request: &TableRequest) -> Result<Option<Table>> {
+    async fn stored_table(&self, request: &TableRequest) -> Result<Option<CatalogTable>> {
         let table = match self.folder_of(request).filter(|_| request.iceberg.is_none()) {
             Some(folder) => self.table_in(&folder, request.version).await?,
             None => None,
@@ -187,19 +187,19 @@ impl Catalog<'_> {
         Ok(table)
     }
 
-    pub(super) async fn table_in(&self, folder: &str, version: Option<TableVersion>) -> Result<Option<Table>> {
+    pub(super) async fn table_in(&self, folder: &str, version: Option<TableVersion>) -> Result<Option<CatalogTable>> {
         let as_of = match version {
             Some(TableVersion::Number(number)) => AsOf::Version(number),
             Some(TableVersion::Time(ms)) => AsOf::TimestampMs(ms),
             None => {
                 return Ok(match self.entry(folder).await? {
-                    Some(Entry::Table(table)) => Some(table),
-                    Some(Entry::View(..) | Entry::Live(_)) | None => None,
+                    Some(CatalogEntry::Table(table)) => Some(table),
+                    Some(CatalogEntry::View(..) | CatalogEntry::Live(_)) | None => None,
                 });
             }
         };
         let log = self.log(folder)?;
-        Ok(log.as_of(&self.planner.delta_snapshots, as_of).await?.map(|snapshot| Table { log, snapshot }))
+        Ok(log.as_of(&self.planner.delta_snapshots, as_of).await?.map(|snapshot| CatalogTable { log, snapshot }))
     }
 }
 
@@ -264,7 +264,7 @@ async fn snapshot_files(
     Ok(TableSnapshot { reference, snapshots, corrections, delta: None, skipped: Vec::new() })
 }
 
-pub(super) fn check_file_count(reference: &Reference, count: usize) -> Result<()> {
+pub(super) fn check_file_count(reference: &PathReference, count: usize) -> Result<()> {
     if count > TABLE_FILES_MAX {
         let patterns = reference.patterns.join(", ");
         return Err(Error::invalid(

@@ -16,7 +16,9 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use shoal_arrow::error::planning_error;
-use shoal_exec::programs::{Feed, OutputNames, Role, Step, StepOutput, Work, records_schema};
+use shoal_exec::programs::{
+    OutputNames, ProgramFeed, ProgramRole, ProgramStep, ProgramWork, StepOutput, records_schema,
+};
 use shoal_ports::Planning;
 use shoal_sql::StatementKind;
 use shoal_types::{Error, JobPlan, ProgramInput, ProgramJob, ProgramOptions, ProgramReport, QuerySource, Result};
@@ -24,17 +26,17 @@ use shoal_types::{Error, JobPlan, ProgramInput, ProgramJob, ProgramOptions, Prog
 use self::input::MapInput;
 use self::resume::ExistingOutput;
 use super::Sink;
-use super::context::{Planned, PlanningContext, title_of};
+use super::context::{PlannedJob, PlanningContext, title_of};
 use super::fallback::Fallback;
+use super::program_chain::ProgramChain;
 use super::state::Planner;
-use super::works::Works;
 use crate::catalog::Catalog;
-use crate::front_end::Derivation;
+use crate::front_end::QueryDerivation;
 use crate::session::SessionResources;
 
 /// A job with its options.
 #[derive(Clone, Copy)]
-struct Request<'a> {
+struct ProgramRequest<'a> {
     job: &'a ProgramJob,
     options: &'a ProgramOptions,
 }
@@ -48,7 +50,7 @@ impl Planner {
         planning: Arc<dyn Planning>,
     ) -> Result<JobPlan> {
         options.check(job)?;
-        let request = Request { job, options };
+        let request = ProgramRequest { job, options };
         let existing = ExistingOutput::list(request, &planning).await?;
         let mut planned = match &job.input {
             ProgramInput::Query(sql) => self.over_query(request, sql, planning).await?,
@@ -58,9 +60,15 @@ impl Planner {
         Ok(planned.job)
     }
 
-    async fn over_query(&self, request: Request<'_>, sql: &str, planning: Arc<dyn Planning>) -> Result<Planned> {
+    async fn over_query(
+        &self,
+        request: ProgramRequest<'_>,
+        sql: &str,
+        planning: Arc<dyn Planning>,
+    ) -> Result<PlannedJob> {
         let (catalog, source) = (Catalog::new(self, &planning), QuerySource::sql(sql));
-        let (query, StatementKind::Query) = catalog.prepare_sql(&source, Derivation::default(), None).await? else {
+        let (query, StatementKind::Query) = catalog.prepare_sql(&source, QueryDerivation::default(), None).await?
+        else {
             return Err(Error::invalid("the input of a program is a query", "for example SELECT * FROM 'trips/*.csv'"));
         };
         self.plan_job(&query, request.job.task_memory_bytes, &planning, Sink::Programs(request.map_rows())).await
@@ -68,10 +76,10 @@ impl Planner {
 
     async fn over_pieces(
         &self,
-        request: Request<'_>,
+        request: ProgramRequest<'_>,
         existing: &ExistingOutput,
         planning: Arc<dyn Planning>,
-    ) -> Result<Planned> {
+    ) -> Result<PlannedJob> {
         let input = MapInput::plan(request, existing, self.config.scan_bytes_target, &planning).await?;
         let (snapshots, store) = (input.snapshots.clone(), Arc::clone(&input.store));
         let resources = SessionResources {
@@ -103,37 +111,39 @@ impl Planner {
     }
 }
 
-impl Request<'_> {
+impl ProgramRequest<'_> {
     /// The plan from the input to the output.
     fn steps(self, input: MapInput, reducers: usize) -> DfResult<Arc<dyn ExecutionPlan>> {
         let MapInput { leaf, feed, names, report, .. } = input;
-        if feed == Feed::Rows {
+        if feed == ProgramFeed::Rows {
             return Ok(self.map_rows().over(leaf));
         }
-        let map = Step { planner_report: report, ..self.step(Role::Map, &self.job.map, feed) };
+        let map = ProgramStep { planner_report: report, ..self.step(ProgramRole::Map, &self.job.map, feed) };
         let Some(reduce) = &self.job.reduce else {
             return Ok(self.last(map, StepOutput::Pieces(names)).over(leaf));
         };
-        let mut plan = Works(vec![Work::Program(Box::new(map))]).over(leaf);
+        let mut plan = ProgramChain(vec![ProgramWork::Program(Box::new(map))]).over(leaf);
         if let Some(combine) = &self.job.combine {
-            let combine = self.step(Role::Combine, combine, Feed::Records);
-            plan = Works(vec![Work::Program(Box::new(combine))]).over(sort_records(plan)?);
+            let combine = self.step(ProgramRole::Combine, combine, ProgramFeed::Records);
+            plan = ProgramChain(vec![ProgramWork::Program(Box::new(combine))]).over(sort_records(plan)?);
         }
         let key = col("key", &records_schema())?;
         let shuffled = RepartitionExec::try_new(plan, Partitioning::Hash(vec![key], reducers))?;
         let parts = StepOutput::Pieces(OutputNames::Parts(self.ending().to_owned()));
-        Ok(self.last(self.step(Role::Reduce, reduce, Feed::Records), parts).over(sort_records(Arc::new(shuffled))?))
+        Ok(self
+            .last(self.step(ProgramRole::Reduce, reduce, ProgramFeed::Records), parts)
+            .over(sort_records(Arc::new(shuffled))?))
     }
 
     /// The works of a program that reads rows as Arrow.
-    fn map_rows(self) -> Works {
+    fn map_rows(self) -> ProgramChain {
         let output = if self.job.output.is_some() { StepOutput::Parquet } else { StepOutput::Streams };
-        self.last(self.step(Role::Map, &self.job.map, Feed::Rows), output)
+        self.last(self.step(ProgramRole::Map, &self.job.map, ProgramFeed::Rows), output)
     }
 
     /// A step that gives records to a later one.
-    fn step(self, role: Role, command: &str, feed: Feed) -> Step {
-        Step {
+    fn step(self, role: ProgramRole, command: &str, feed: ProgramFeed) -> ProgramStep {
+        ProgramStep {
             role,
             command: command.into(),
             files: self.job.files.clone(),
@@ -149,17 +159,17 @@ impl Request<'_> {
     }
 
     /// The step that gives the output of the job, and the works that store it.
-    fn last(self, step: Step, output: StepOutput) -> Works {
+    fn last(self, step: ProgramStep, output: StepOutput) -> ProgramChain {
         let (collect, publishes_early) = (self.options.collect.clone(), self.options.publishes_early(self.job));
-        let mut works = vec![Work::Program(Box::new(Step { output, collect, publishes_early, ..step }))];
+        let mut works = vec![ProgramWork::Program(Box::new(ProgramStep { output, collect, publishes_early, ..step }))];
         if let Some(output) = &self.job.output {
             let folder = output.folder.clone();
             match publishes_early {
-                true => works.push(Work::PublishEach { folder }),
-                false => works.extend([Work::Store { folder }, Work::Publish(output.clone())]),
+                true => works.push(ProgramWork::PublishEach { folder }),
+                false => works.extend([ProgramWork::Store { folder }, ProgramWork::Publish(output.clone())]),
             }
         }
-        Works(works)
+        ProgramChain(works)
     }
 
     /// The ending of the output's names.

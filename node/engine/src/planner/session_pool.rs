@@ -24,23 +24,23 @@ const IDLE_MAX: usize = 8;
 
 /// The pool of idle sessions.
 #[derive(Clone, Default)]
-pub(crate) struct Sessions(Arc<Mutex<Vec<SessionState>>>);
+pub(crate) struct SessionPool(Arc<Mutex<Vec<SessionState>>>);
 
 /// The session of one query.
-pub(crate) struct Session {
+pub(crate) struct PooledSession {
     state: SessionState,
     /// The pool that the session returns to. A task's session is not pooled, since it holds the task's memory.
-    home: Option<Sessions>,
+    home: Option<SessionPool>,
 }
 
-impl Sessions {
+impl SessionPool {
     /// Returns a session without tables, set to `partitions` partitions and the time `now`.
     pub(super) fn open(
         &self,
         resources: &SessionResources<'_>,
         partitions: usize,
         now: DateTime<Utc>,
-    ) -> DfResult<Session> {
+    ) -> DfResult<PooledSession> {
         let home = resources.memory.is_none().then(|| self.clone());
         let idle = home.as_ref().and_then(|home| home.idle().pop());
         let mut state = match idle {
@@ -51,7 +51,7 @@ impl Sessions {
         state.config_mut().options_mut().execution.target_partitions = partitions;
         set_broadcast_by_estimate(state.config_mut(), true);
         *state.execution_props_mut() = ExecutionProps::new().with_query_execution_start_time(now);
-        Ok(Session { state, home })
+        Ok(PooledSession { state, home })
     }
 
     fn idle(&self) -> MutexGuard<'_, Vec<SessionState>> {
@@ -59,7 +59,7 @@ impl Sessions {
     }
 }
 
-impl Drop for Session {
+impl Drop for PooledSession {
     fn drop(&mut self) {
         let Some(home) = &self.home else { return };
         self.state.register_catalog_list(Arc::new(MemoryCatalogProviderList::new()));
@@ -74,7 +74,7 @@ impl Drop for Session {
     }
 }
 
-impl Deref for Session {
+impl Deref for PooledSession {
     type Target = SessionState;
 
     fn deref(&self) -> &SessionState {
@@ -82,7 +82,7 @@ impl Deref for Session {
     }
 }
 
-impl DerefMut for Session {
+impl DerefMut for PooledSession {
     fn deref_mut(&mut self) -> &mut SessionState {
         &mut self.state
     }
@@ -129,7 +129,7 @@ mod tests {
 
     #[test]
     fn a_session_keeps_nothing_of_the_query_before() {
-        let (sessions, config) = (Sessions::default(), EngineConfig::new(1, "spill"));
+        let (sessions, config) = (SessionPool::default(), EngineConfig::new(1, "spill"));
         let store: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
         let open = |partitions, now| {
             let footers = Arc::new(DefaultCache::new(0));

@@ -10,17 +10,17 @@ use shoal_optimizer::check_arithmetic;
 use shoal_tables::snapshot::{ByteSource, SnapshotStore};
 use shoal_types::{JobPlan, Result, StagePlan, wire};
 
-use super::context::{Planned, title_of};
+use super::context::{PlannedJob, title_of};
 use super::fragment::{Fragment, FragmentBody, SingleTaskFragment};
-use super::session_pool::Session;
+use super::session_pool::PooledSession;
 use super::state::Planner;
 use super::{PreparedQuery, Sink, physical_rules};
-use crate::front_end::{Derivation, SqlQuery};
+use crate::front_end::{QueryDerivation, SqlQuery};
 use crate::task::TaskMemory;
 
 impl Planner {
     /// Returns a job of one task, whose fragment carries the query's source. `EXPLAIN` shows `why`.
-    pub(super) fn single_task_job(&self, query: &PreparedQuery, why: &str, sink: Sink) -> Result<Planned> {
+    pub(super) fn single_task_job(&self, query: &PreparedQuery, why: &str, sink: Sink) -> Result<PlannedJob> {
         tracing::debug!(why, "query runs whole");
         let mut chunks: Vec<_> = query.snapshots().flat_map(|snapshot| snapshot.chunks(0, snapshot.bytes)).collect();
         chunks.sort_unstable();
@@ -39,7 +39,11 @@ impl Planner {
             chunks: vec![chunks],
         };
         let job = JobPlan { title: title_of(query.parsed.text()), stages: vec![stage], engine: self.version.clone() };
-        Ok(Planned { job, displays: vec![format!("the whole query in one task: {why}")], is_time_independent: false })
+        Ok(PlannedJob {
+            job,
+            displays: vec![format!("the whole query in one task: {why}")],
+            is_time_independent: false,
+        })
     }
 
     /// Makes the physical plan of such a job, in the task that runs it.
@@ -49,9 +53,9 @@ impl Planner {
         bytes: ByteSource,
         memory: &Arc<TaskMemory>,
         seed: u64,
-    ) -> Result<(Session, Arc<SnapshotStore>, Arc<dyn ExecutionPlan>)> {
+    ) -> Result<(PooledSession, Arc<SnapshotStore>, Arc<dyn ExecutionPlan>)> {
         let SingleTaskFragment { source, derivation, tables, live, views, now_us, .. } = whole.clone();
-        let parsed = match derivation == Derivation::default() {
+        let parsed = match derivation == QueryDerivation::default() {
             true => self.front_ends.parse(&source)?,
             false => SqlQuery::derive(&source, &derivation)?.0,
         };

@@ -5,17 +5,17 @@ use std::sync::Arc;
 use datafusion::common::Result as DfResult;
 use datafusion::physical_plan::ExecutionPlan;
 use serde::{Deserialize, Serialize};
-use shoal_exec::programs::Runner;
+use shoal_exec::programs::ProgramRunner;
 
-use super::Works;
-use crate::writer::Write;
+use super::program_chain::ProgramChain;
+use crate::writer::WritePlan;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Sink {
     /// They are the job's answer.
     Answer,
-    Programs(Works),
-    Write(Box<Write>),
+    Programs(ProgramChain),
+    Write(Box<WritePlan>),
 }
 
 impl Sink {
@@ -23,7 +23,7 @@ impl Sink {
     pub(crate) fn over(
         &self,
         plan: Arc<dyn ExecutionPlan>,
-        runner: Option<&Arc<Runner>>,
+        runner: Option<&Arc<ProgramRunner>>,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         match self {
             Self::Answer => Ok(plan),

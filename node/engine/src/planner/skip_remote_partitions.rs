@@ -28,7 +28,7 @@ use super::state::Planner;
 const ROUNDS_MAX: usize = 3;
 
 /// A remote table with partition folders.
-struct Partitioned {
+struct PartitionedTable {
     /// Its place among the query's tables.
     at: usize,
     files: Vec<FileSnapshot>,
@@ -40,7 +40,7 @@ impl Planner {
     pub(super) async fn skip_remote_partitions(&self, query: &mut PreparedQuery, planning: &Arc<dyn Planning>) {
         let text = query.parsed.text().to_owned();
         let mut tables: Vec<_> =
-            query.tables.iter().enumerate().filter_map(|(at, table)| Partitioned::of(at, table, &text)).collect();
+            query.tables.iter().enumerate().filter_map(|(at, table)| PartitionedTable::of(at, table, &text)).collect();
         for round in 0..ROUNDS_MAX {
             if tables.iter().all(|table| !table.is_open.contains(&false)) {
                 break;
@@ -70,7 +70,7 @@ impl Planner {
     async fn selected_files(
         &self,
         query: &PreparedQuery,
-        tables: &[Partitioned],
+        tables: &[PartitionedTable],
         planning: &Arc<dyn Planning>,
     ) -> Option<Vec<Vec<bool>>> {
         let (state, _, plan) = self.logical_plan(query, ByteSource::Planning(Arc::clone(planning)), None).await.ok()?;
@@ -88,7 +88,7 @@ impl Planner {
         if scans.iter().any(|(provider, _)| provider.get_logical_plan().is_some()) {
             return None;
         }
-        let of_table = |table: &Partitioned| {
+        let of_table = |table: &PartitionedTable| {
             let (mut selected, mut is_scanned) = (vec![false; table.files.len()], false);
             for (provider, filters) in &scans {
                 let scanned = provider.downcast_ref::<MeshTable>();
@@ -103,7 +103,7 @@ impl Planner {
     }
 }
 
-impl Partitioned {
+impl PartitionedTable {
     /// Starts with the last of the files whose partition values occur most in the query's text.
     fn of(at: usize, table: &TableSnapshot, text: &str) -> Option<Self> {
         let files = &table.snapshots;

@@ -8,7 +8,7 @@ use shoal_tables::table::SchemaCorrections;
 use super::answer_cache::AnswerCache;
 use super::oversized_broadcasts::OversizedBroadcasts;
 use super::plan_cache::PlanCache;
-use super::session_pool::Sessions;
+use super::session_pool::SessionPool;
 use crate::config::EngineConfig;
 use crate::front_end::FrontEnds;
 
@@ -25,7 +25,7 @@ pub(crate) struct Planner {
     pub answers: AnswerCache,
     pub delta_snapshots: shoal_delta::SnapshotCache,
     pub iceberg_scans: shoal_iceberg::ScanCache,
-    pub sessions: Sessions,
+    pub sessions: SessionPool,
     /// The stores outside the mesh, if the engine reaches any.
     pub remote: Option<Arc<dyn shoal_ports::RemoteStores>>,
 }

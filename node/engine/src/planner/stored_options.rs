@@ -9,7 +9,7 @@ use shoal_arrow::table_kind::TableKind;
 use shoal_ports::{TableFile, TableSource};
 use shoal_sql::ShoalDialect;
 use shoal_tables::scan::Compression;
-use shoal_tables::table::{ReadOptions, Reference};
+use shoal_tables::table::{PathReference, ReadOptions};
 use shoal_types::{Error, Format, Manifest, Result};
 
 /// Checks that the options are valid for a file of this name and format.
@@ -62,7 +62,7 @@ fn parse_options(kind: TableKind, text: &str) -> Result<ReadOptions> {
 }
 
 /// Gives a table the options of its files, if the query gives none.
-pub(super) fn apply_stored_options(reference: &mut Reference, files: &[TableFile]) -> Result<()> {
+pub(super) fn apply_stored_options(reference: &mut PathReference, files: &[TableFile]) -> Result<()> {
     let takes_options =
         matches!(reference.kind, TableKind::ByName | TableKind::Csv | TableKind::Json | TableKind::Text);
     if !takes_options || reference.options != ReadOptions::default() {

@@ -24,7 +24,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan, cast, ident};
 use shoal_arrow::error::external;
 use shoal_tables::snapshot::SnapshotStore;
 use shoal_tables::spelling::SpelledColumn;
-use shoal_tables::table::{ComputedColumns, Guesses, TextFallback};
+use shoal_tables::table::{ComputedColumns, TextFallback, TypeGuesses};
 use shoal_types::Error;
 
 use super::session_pool::register;
@@ -36,28 +36,28 @@ const SUSPECTS_MAX: usize = 32;
 /// The tables of a session, and what sampling found out about their text columns.
 #[derive(Default)]
 pub(super) struct TextColumns {
-    tables: Vec<Table>,
-    spelled: Vec<Spelled>,
+    tables: Vec<TextTable>,
+    spelled: Vec<SpelledOrigin>,
     /// Each with the index of its table.
     fallbacks: Vec<(usize, TextFallback)>,
 }
 
-struct Table {
+struct TextTable {
     name: TableReference,
     files: Arc<dyn TableProvider>,
     computed: ComputedColumns,
 }
 
-struct Spelled {
+struct SpelledOrigin {
     table: TableReference,
     column: SpelledColumn,
 }
 
 /// What [`TextColumns::register`] needs of a table's guesses.
-pub(super) struct Findings(ComputedColumns, Vec<SpelledColumn>, Vec<TextFallback>);
+pub(super) struct TextFindings(ComputedColumns, Vec<SpelledColumn>, Vec<TextFallback>);
 
-impl Findings {
-    pub(super) fn take_from(guesses: &mut Guesses) -> Self {
+impl TextFindings {
+    pub(super) fn take_from(guesses: &mut TypeGuesses) -> Self {
         use std::mem::take;
         Self(take(&mut guesses.computed), take(&mut guesses.spelled), take(&mut guesses.text_fallbacks))
     }
@@ -70,12 +70,12 @@ impl TextColumns {
         state: &SessionState,
         name: TableReference,
         files: Arc<dyn TableProvider>,
-        Findings(computed, spelled, fallbacks): Findings,
+        TextFindings(computed, spelled, fallbacks): TextFindings,
     ) -> DfResult<()> {
         register(state, name.clone(), computed.over(&name, Arc::clone(&files), |_| None)?)?;
-        self.spelled.extend(spelled.into_iter().map(|column| Spelled { table: name.clone(), column }));
+        self.spelled.extend(spelled.into_iter().map(|column| SpelledOrigin { table: name.clone(), column }));
         self.fallbacks.extend(fallbacks.into_iter().map(|fallback| (self.tables.len(), fallback)));
-        self.tables.push(Table { name, files, computed });
+        self.tables.push(TextTable { name, files, computed });
         Ok(())
     }
 
@@ -98,7 +98,7 @@ impl TextColumns {
         };
         let (rewritten, uses) = uses::rewrite(plan, &self.spelled)?;
         let required = typed.len();
-        for (at, (Spelled { column, .. }, used)) in self.spelled.iter().zip(uses).enumerate() {
+        for (at, (SpelledOrigin { column, .. }, used)) in self.spelled.iter().zip(uses).enumerate() {
             let is_typed = typed.contains(&at);
             if is_typed || used.as_value {
                 column.check().map_err(external)?;
@@ -212,7 +212,7 @@ impl TextColumns {
 
     /// Registers all tables again. `convert` gives the expression for a column of a table, unless it stays text.
     fn replace_tables(&self, state: &SessionState, convert: impl Fn(usize, &str) -> Option<Expr>) -> DfResult<()> {
-        for (at, Table { name, files, computed }) in self.tables.iter().enumerate() {
+        for (at, TextTable { name, files, computed }) in self.tables.iter().enumerate() {
             state.schema_for_ref(name.clone())?.deregister_table(name.table())?;
             register(state, name.clone(), computed.over(name, Arc::clone(files), |column| convert(at, column))?)?;
         }

@@ -2,15 +2,19 @@
 
 use arrow::datatypes::{Field, Schema};
 use shoal_delta::{Isolation, TableMetadata};
-use shoal_sql::Columns;
+use shoal_sql::DeclaredColumns;
 use shoal_types::{Error, JobPlan, QuerySource, Result};
 
 use super::create_table::declared_fields;
-use super::request::{Request, find_column};
-use crate::catalog::{Entry, Table, ViewDefinition};
-use crate::front_end::Derivation;
+use super::request::{StatementRequest, find_column};
+use crate::catalog::{CatalogEntry, CatalogTable, ViewDefinition};
+use crate::front_end::QueryDerivation;
 
-pub(super) async fn add_columns(request: &Request<'_>, columns: &Columns, if_not_exists: bool) -> Result<JobPlan> {
+pub(super) async fn add_columns(
+    request: &StatementRequest<'_>,
+    columns: &DeclaredColumns,
+    if_not_exists: bool,
+) -> Result<JobPlan> {
     let table = request.catalog.table(request.name).await?;
     let schema = table.snapshot.metadata.schema()?;
     let mut fields = fields_of(&schema);
@@ -39,15 +43,19 @@ pub(super) async fn add_columns(request: &Request<'_>, columns: &Columns, if_not
     commit(request, &table, "ADD COLUMNS", table.snapshot.metadata.with_schema(&Schema::new(fields))?).await
 }
 
-pub(super) async fn comment(request: &Request<'_>, column: Option<&str>, text: Option<&str>) -> Result<JobPlan> {
+pub(super) async fn comment(
+    request: &StatementRequest<'_>,
+    column: Option<&str>,
+    text: Option<&str>,
+) -> Result<JobPlan> {
     let text = text.map(str::to_owned);
     match (request.catalog.require(request.name).await?, column) {
-        (Entry::Table(table), None) => {
+        (CatalogEntry::Table(table), None) => {
             let mut metadata = table.snapshot.metadata.clone();
             metadata.comment = text;
             commit(request, &table, "SET TBLPROPERTIES", metadata).await
         }
-        (Entry::Table(table), Some(column)) => {
+        (CatalogEntry::Table(table), Some(column)) => {
             let schema = table.snapshot.metadata.schema()?;
             let (mut fields, at) = (fields_of(&schema), request.column(&schema, column)?);
             let comment: std::collections::HashMap<_, _> =
@@ -55,15 +63,15 @@ pub(super) async fn comment(request: &Request<'_>, column: Option<&str>, text: O
             fields[at].set_metadata(comment);
             commit(request, &table, "CHANGE COLUMN", table.snapshot.metadata.with_schema(&Schema::new(fields))?).await
         }
-        (entry @ Entry::Live(_), _) => {
+        (entry @ CatalogEntry::Live(_), _) => {
             let what = format!("the {} {} has no comments", entry.kind(), request.name);
             Err(Error::invalid(what, "write them into its statement with --, and SHOW CREATE shows them"))
         }
-        (Entry::View(view, file), column) => {
+        (CatalogEntry::View(view, file), column) => {
             let mut view = ViewDefinition::clone(&view);
             if let Some(column) = column {
                 let source = QuerySource::sql(&view.statement);
-                let (query, _) = request.catalog.prepare_sql(&source, Derivation::rows(), None).await?;
+                let (query, _) = request.catalog.prepare_sql(&source, QueryDerivation::rows(), None).await?;
                 let schema = request.schema_of(&query).await?;
                 let column = schema.field(request.column(&schema, column)?).name();
                 view.column_comments.remove(column);
@@ -81,7 +89,12 @@ fn fields_of(schema: &Schema) -> Vec<Field> {
     schema.fields().iter().map(|field| Field::clone(field)).collect()
 }
 
-async fn commit(request: &Request<'_>, table: &Table, operation: &str, metadata: TableMetadata) -> Result<JobPlan> {
+async fn commit(
+    request: &StatementRequest<'_>,
+    table: &CatalogTable,
+    operation: &str,
+    metadata: TableMetadata,
+) -> Result<JobPlan> {
     table.snapshot.check_writable(false)?;
     let mut transaction = request.begin(operation, Some(&table.snapshot), Isolation::BlindAppend);
     transaction.metadata = Some(metadata);

@@ -9,8 +9,8 @@ use shoal_delta::{DataFile, Isolation};
 use shoal_sql::{QueryPart, RowChange};
 use shoal_types::{Error, JobPlan, Result};
 
-use super::request::{ColumnMapping, Request};
-use crate::catalog::Table;
+use super::request::{ColumnMapping, StatementRequest};
+use crate::catalog::CatalogTable;
 use crate::planner::{FileSelection, PreparedQuery, Sink};
 
 /// A file of the table in which rows match.
@@ -21,7 +21,7 @@ struct TouchedFile {
     matches: i64,
 }
 
-pub(super) async fn plan(request: &Request<'_>, change: &RowChange) -> Result<JobPlan> {
+pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> Result<JobPlan> {
     let table = request.catalog.table(request.name).await?;
     let snapshot = &table.snapshot;
     snapshot.check_writable(change.removes_rows())?;
@@ -89,7 +89,7 @@ fn without_own_columns(error: Error) -> Error {
 }
 
 /// Runs the job that searches the table, and returns its files in their order.
-async fn touched_files(request: &Request<'_>, table: &Table, now_us: i64) -> Result<Vec<TouchedFile>> {
+async fn touched_files(request: &StatementRequest<'_>, table: &CatalogTable, now_us: i64) -> Result<Vec<TouchedFile>> {
     let target = (table, FileSelection { only: None, with_row_ids: true });
     let query = PreparedQuery { now_us, ..request.prepare(QueryPart::TouchedFiles, Some(target)).await? };
     let job = request.job(&query, Sink::Answer).await?;

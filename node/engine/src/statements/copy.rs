@@ -8,15 +8,15 @@ use shoal_ports::{STAGING_FOLDER, StoredFile};
 use shoal_sql::{CopyTo, QueryPart};
 use shoal_types::{Error, Format, JobPlan, Result};
 
-use super::request::{ColumnMapping, Request};
+use super::request::{ColumnMapping, StatementRequest};
 use crate::planner::Sink;
-use crate::writer::{Destination, FileFormat, FileLayout, FileNames, Write};
+use crate::writer::{FileFormat, FileLayout, FileNames, WriteDestination, WritePlan};
 
 const OPTIONS: &str = "it takes FORMAT (parquet, csv or json), PARTITION_BY and OVERWRITE; HEADER and DELIMITER for CSV; \
                        COMPRESSION for Parquet";
 
-pub(super) async fn plan(request: &Request<'_>, copy: &CopyTo) -> Result<JobPlan> {
-    let (target, mut options) = (request.name.folder.as_str(), Options(copy.options.clone()));
+pub(super) async fn plan(request: &StatementRequest<'_>, copy: &CopyTo) -> Result<JobPlan> {
+    let (target, mut options) = (request.name.folder.as_str(), UnusedOptions(copy.options.clone()));
     let (parent, last) = target.rsplit_once('/').unwrap_or((".", target));
     let partition_by = options.0.remove("partition_by").unwrap_or_default();
     let is_bucket = parent.ends_with(":/");
@@ -59,12 +59,16 @@ pub(super) async fn plan(request: &Request<'_>, copy: &CopyTo) -> Result<JobPlan
         names,
         rows_max: None,
     };
-    let write = Write { files, destination: Destination::Files { overwrites }, is_gathered: is_one_file };
+    let write = WritePlan { files, destination: WriteDestination::Files { overwrites }, is_gathered: is_one_file };
     request.job(&query, Sink::Write(write.into())).await
 }
 
 /// Refuses plain files for the folder of a table, and for one whose `replaced` files include a table's.
-pub(super) async fn refuse_table_folder(request: &Request<'_>, folder: &str, replaced: &[StoredFile]) -> Result<()> {
+pub(super) async fn refuse_table_folder(
+    request: &StatementRequest<'_>,
+    folder: &str,
+    replaced: &[StoredFile],
+) -> Result<()> {
     if let Some(entry) = request.catalog.entry(folder).await? {
         let what = format!("'{folder}' is the folder of a {}, which plain files do not change", entry.kind());
         return Err(Error::invalid(what, "use INSERT, or name another folder"));
@@ -90,9 +94,9 @@ fn table_of(file: &str) -> Option<&str> {
 }
 
 /// The options that have not been used yet.
-struct Options(std::collections::BTreeMap<String, Vec<String>>);
+struct UnusedOptions(std::collections::BTreeMap<String, Vec<String>>);
 
-impl Options {
+impl UnusedOptions {
     fn format(&mut self, file: Option<&str>) -> Result<FileFormat> {
         let ending = file.and_then(|file| file.rsplit('.').next()).map(str::to_ascii_lowercase);
         let said = self.text("format").map(|format| format.to_ascii_lowercase());

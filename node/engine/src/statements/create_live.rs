@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use arrow::datatypes::{DataType, Field, Schema};
 use shoal_arrow::type_names::sql_type_name;
-use shoal_sql::{Columns, CreateLive, IfExists, LiveBody, QueryPart, TableName, ViewBody, duration_us, quoted_text};
+use shoal_sql::{
+    CreateLive, DeclaredColumns, IfExists, LiveBody, QueryPart, TableName, ViewBody, duration_us, quoted_text,
+};
 use shoal_tables::intake::can_take;
 use shoal_types::{
     Error, ErrorClass, Format, JobPlan, LiveDefinition, LiveKind, LiveRef, ObjectName, QuerySource, Result,
@@ -13,16 +15,16 @@ use shoal_types::{
 
 use super::create_table::{claim_folder, name_is_taken};
 use super::create_view::refuse_aliases;
-use super::request::Request;
-use crate::catalog::Entry;
-use crate::live::{Facts, define_view, set_columns};
+use super::request::StatementRequest;
+use crate::catalog::CatalogEntry;
+use crate::live::{LiveFacts, define_view, set_columns};
 
 type Options = BTreeMap<String, String>;
 
 /// The default of the option `max_ahead`: a day, which is more than a wrong time zone adds.
 const MAX_AHEAD_US: i64 = 86_400_000_000;
 
-pub(super) async fn plan(request: &Request<'_>, create: &CreateLive) -> Result<JobPlan> {
+pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateLive) -> Result<JobPlan> {
     let (name, store) = (request.name, request.catalog.live_store()?);
     let kind = match create.body {
         LiveBody::Source { .. } => LiveKind::Source,
@@ -32,10 +34,14 @@ pub(super) async fn plan(request: &Request<'_>, create: &CreateLive) -> Result<J
     check_statement(request, kind, create.if_exists)?;
     let mut definition = LiveDefinition::new(kind, request.text.trim());
     let replaces = match (request.catalog.entry(&name.folder).await?, create.if_exists) {
-        (Some(Entry::Live(live)), IfExists::Keep) if live.definition.kind == kind => return request.summary(None),
+        (Some(CatalogEntry::Live(live)), IfExists::Keep) if live.definition.kind == kind => {
+            return request.summary(None);
+        }
         // It may be this statement's own: the store tells.
-        (Some(Entry::Live(live)), IfExists::Fail) if live.definition.kind == kind && request.is_repeated() => false,
-        (Some(Entry::Live(live)), IfExists::Replace) if live.definition.kind == kind => {
+        (Some(CatalogEntry::Live(live)), IfExists::Fail) if live.definition.kind == kind && request.is_repeated() => {
+            false
+        }
+        (Some(CatalogEntry::Live(live)), IfExists::Replace) if live.definition.kind == kind => {
             if request.is_repeated() && live.definition.statement == definition.statement {
                 return request.summary(None);
             }
@@ -73,7 +79,7 @@ pub(super) async fn plan(request: &Request<'_>, create: &CreateLive) -> Result<J
     }
 }
 
-fn check_statement(request: &Request<'_>, kind: LiveKind, if_exists: IfExists) -> Result<()> {
+fn check_statement(request: &StatementRequest<'_>, kind: LiveKind, if_exists: IfExists) -> Result<()> {
     let folder = &request.name.folder;
     if is_remote_url(folder) || !folder.contains('/') || Format::of_name(folder) != Format::Bytes {
         let hint = "call it SCHEMA.NAME, as in live.bids, or 'live/bids', without the ending of a file";
@@ -90,8 +96,8 @@ fn check_statement(request: &Request<'_>, kind: LiveKind, if_exists: IfExists) -
 }
 
 async fn source(
-    request: &Request<'_>,
-    columns: &Columns,
+    request: &StatementRequest<'_>,
+    columns: &DeclaredColumns,
     watermark: Option<&WatermarkRule>,
     mut options: Options,
     source: &mut LiveDefinition,
@@ -133,7 +139,7 @@ async fn source(
     }
     set_columns(source, &Schema::new(fields))?;
     let time_columns = source.watermark.iter().map(|rule| rule.column.clone()).collect();
-    Facts { ignores_unknown, max_ahead_us, time_columns, ..Facts::default() }.write_into(source)
+    LiveFacts { ignores_unknown, max_ahead_us, time_columns, ..LiveFacts::default() }.write_into(source)
 }
 
 /// Defines the source that takes the bad records of a connector.
@@ -147,7 +153,7 @@ fn errors_source(name: &str, of: &LiveDefinition) -> Result<LiveDefinition> {
 }
 
 async fn view(
-    request: &Request<'_>,
+    request: &StatementRequest<'_>,
     emits_on_close: bool,
     mut options: Options,
     view: &mut LiveDefinition,
@@ -165,10 +171,15 @@ async fn view(
     Box::pin(define_view(request.catalog, &query, emits_on_close, view)).await
 }
 
-async fn sink(request: &Request<'_>, input: &TableName, options: Options, sink: &mut LiveDefinition) -> Result<()> {
+async fn sink(
+    request: &StatementRequest<'_>,
+    input: &TableName,
+    options: Options,
+    sink: &mut LiveDefinition,
+) -> Result<()> {
     let entry = request.catalog.require(input).await?;
     let live = match &entry {
-        Entry::Live(live) if live.definition.is_append_only() => live,
+        CatalogEntry::Live(live) if live.definition.is_append_only() => live,
         _ => {
             let what = format!("a sink cannot read the {} {input}: its rows are not only appended", entry.kind());
             return Err(Error::invalid(

@@ -5,21 +5,21 @@ use std::collections::HashMap;
 use arrow::datatypes::{Field, Schema};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_delta::{Isolation, TableMetadata, storable_type};
-use shoal_sql::{Columns, CreateTable, IfExists, QueryPart};
+use shoal_sql::{CreateTable, DeclaredColumns, IfExists, QueryPart};
 use shoal_types::{Error, JobPlan, Result};
 
-use super::request::{ColumnMapping, Request, names, rows_in};
-use crate::catalog::Entry;
+use super::request::{ColumnMapping, StatementRequest, names, rows_in};
+use crate::catalog::CatalogEntry;
 use crate::planner::Sink;
 use crate::writer::{RowCounts, change_summary};
 
 /// The properties of the Delta format that a new table may set. The others need features that Shoal does not write.
 const DELTA_PROPERTIES: [&str; 3] = ["delta.appendOnly", "delta.checkpointInterval", super::vacuum::RETENTION];
 
-pub(super) async fn plan(request: &Request<'_>, create: &CreateTable) -> Result<JobPlan> {
+pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -> Result<JobPlan> {
     let replaced = match (request.catalog.entry(&request.name.folder).await?, create.if_exists) {
-        (Some(Entry::Table(table)), IfExists::Keep) => return request.summary(Some(table.snapshot.version)),
-        (Some(Entry::Table(table)), IfExists::Replace) => Some(table.snapshot),
+        (Some(CatalogEntry::Table(table)), IfExists::Keep) => return request.summary(Some(table.snapshot.version)),
+        (Some(CatalogEntry::Table(table)), IfExists::Replace) => Some(table.snapshot),
         (Some(entry), _) => return Err(name_is_taken(request, &entry)),
         (None, _) => {
             claim_folder(request).await?;
@@ -62,7 +62,7 @@ pub(super) async fn plan(request: &Request<'_>, create: &CreateTable) -> Result<
     request.job(&query, Sink::Write(write.into())).await
 }
 
-fn metadata(request: &Request<'_>, create: &CreateTable, schema: &Schema) -> Result<TableMetadata> {
+fn metadata(request: &StatementRequest<'_>, create: &CreateTable, schema: &Schema) -> Result<TableMetadata> {
     let is_refused =
         |key: &&String| key.to_lowercase().starts_with("delta.") && !DELTA_PROPERTIES.contains(&key.as_str());
     if let Some(key) = create.properties.keys().find(is_refused) {
@@ -78,7 +78,7 @@ fn metadata(request: &Request<'_>, create: &CreateTable, schema: &Schema) -> Res
 }
 
 /// Returns the columns that a statement declares.
-pub(super) async fn declared_fields(request: &Request<'_>, columns: &Columns) -> Result<Vec<Field>> {
+pub(super) async fn declared_fields(request: &StatementRequest<'_>, columns: &DeclaredColumns) -> Result<Vec<Field>> {
     let schema = request.schema_of(&request.prepare(QueryPart::Columns, None).await?).await?;
     let declared = schema.fields().iter().zip(&columns.is_nullable).zip(&columns.comments);
     declared
@@ -99,10 +99,10 @@ pub(super) fn storable_field(field: &Field) -> Result<Field> {
     })
 }
 
-pub(super) fn name_is_taken(request: &Request<'_>, by: &Entry) -> Error {
+pub(super) fn name_is_taken(request: &StatementRequest<'_>, by: &CatalogEntry) -> Error {
     let (name, kind) = (request.name, by.kind());
     let hint = match by {
-        Entry::Live(live) if live.definition.mode.is_none() => format!("remove it with DROP {}", by.keywords()),
+        CatalogEntry::Live(live) if live.definition.mode.is_none() => format!("remove it with DROP {}", by.keywords()),
         _ => format!(
             "replace it with CREATE OR REPLACE {}, or remove it with DROP {}",
             kind.to_uppercase(),
@@ -113,7 +113,7 @@ pub(super) fn name_is_taken(request: &Request<'_>, by: &Entry) -> Error {
 }
 
 /// Makes sure that a new table or view hides no files, and meets no rest of a dropped table.
-pub(super) async fn claim_folder(request: &Request<'_>) -> Result<()> {
+pub(super) async fn claim_folder(request: &StatementRequest<'_>) -> Result<()> {
     let folder = &request.name.folder;
     request.catalog.log(folder)?.finish_drop().await?;
     if request.catalog.has_plain_files(folder).await? {

@@ -8,11 +8,11 @@ use shoal_types::{Error, JobPlan, QuerySource, Result, is_remote_url};
 
 use super::create_table::{claim_folder, name_is_taken};
 use super::repeated::is_written;
-use super::request::Request;
-use crate::catalog::{Entry, SCHEMA_FILE, ViewDefinition};
+use super::request::StatementRequest;
+use crate::catalog::{CatalogEntry, SCHEMA_FILE, ViewDefinition};
 use crate::planner::PreparedQuery;
 
-pub(super) async fn view(request: &Request<'_>, create: &CreateView) -> Result<JobPlan> {
+pub(super) async fn view(request: &StatementRequest<'_>, create: &CreateView) -> Result<JobPlan> {
     let (name, store) = (request.name, request.catalog.store()?);
     if is_remote_url(&name.folder) {
         let hint = "call it SCHEMA.NAME; its query or LOCATION may name URLs";
@@ -22,11 +22,11 @@ pub(super) async fn view(request: &Request<'_>, create: &CreateView) -> Result<J
         return Err(Error::invalid("a view cannot have parameters", "write the values into its query"));
     }
     match (request.catalog.entry(&name.folder).await?, create.if_exists) {
-        (Some(Entry::View(view, _)), _) if view.created_by.as_ref() == Some(&request.id) => {
+        (Some(CatalogEntry::View(view, _)), _) if view.created_by.as_ref() == Some(&request.id) => {
             return request.summary(None);
         }
-        (Some(Entry::View(..)), IfExists::Keep) => return request.summary(None),
-        (Some(Entry::View(..)), IfExists::Replace) => {}
+        (Some(CatalogEntry::View(..)), IfExists::Keep) => return request.summary(None),
+        (Some(CatalogEntry::View(..)), IfExists::Replace) => {}
         (Some(entry), _) => return Err(name_is_taken(request, &entry)),
         (None, _) => claim_folder(request).await?,
     }
@@ -59,7 +59,7 @@ pub(super) async fn view(request: &Request<'_>, create: &CreateView) -> Result<J
 }
 
 /// Refuses a query that is to be stored, and reads a table that only this statement has.
-pub(super) fn refuse_aliases(request: &Request<'_>, query: &PreparedQuery) -> Result<()> {
+pub(super) fn refuse_aliases(request: &StatementRequest<'_>, query: &PreparedQuery) -> Result<()> {
     let mut tables = query.parsed.tables().iter().flat_map(|table| &table.reference.patterns);
     match tables.find(|table| request.catalog.planning.alias_target(table).is_some()) {
         Some(table) => {
@@ -69,7 +69,7 @@ pub(super) fn refuse_aliases(request: &Request<'_>, query: &PreparedQuery) -> Re
     }
 }
 
-pub(super) async fn schema(request: &Request<'_>, if_not_exists: bool) -> Result<JobPlan> {
+pub(super) async fn schema(request: &StatementRequest<'_>, if_not_exists: bool) -> Result<JobPlan> {
     let name = request.name;
     let has_tables = !request.catalog.entries_in(&name.folder).await?.is_empty();
     let file = format!("{}/{SCHEMA_FILE}", name.folder);

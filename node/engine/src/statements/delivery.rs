@@ -6,15 +6,15 @@
 use std::sync::Arc;
 
 use serde_json::json;
-use shoal_delta::Progress;
+use shoal_delta::StreamProgress;
 use shoal_ports::{Planning, TableDelivery};
 use shoal_sql::{Parameters, TableAction, TableStatement, parse_table_statement};
 use shoal_types::{Error, JobPlan, Query, QuerySource, Result};
 use uuid::Uuid;
 
-use super::request::Request;
+use super::request::StatementRequest;
 use super::{create_table, insert, lossless};
-use crate::catalog::{Catalog, Entry};
+use crate::catalog::{Catalog, CatalogEntry};
 use crate::live::columns_of;
 use crate::planner::Planner;
 use crate::writer::{RowCounts, change_summary};
@@ -30,7 +30,7 @@ pub(crate) async fn plan_delivery(
     // The catalogue looks a name up once, so the commit builds on the version that is read here.
     let catalog = Catalog::new(planner, planning);
     let (mut text, mut stored) = (CREATE, None);
-    if let Some(Entry::Table(table)) = catalog.entry(&delivery.table).await? {
+    if let Some(CatalogEntry::Table(table)) = catalog.entry(&delivery.table).await? {
         let written = table.log.progress(&table.snapshot, &delivery.sink).await?;
         delivery.after = delivery.after.max(written.unwrap_or(0).cast_unsigned());
         (text, stored) = (INSERT, Some(table.snapshot.metadata.schema()?));
@@ -39,18 +39,18 @@ pub(crate) async fn plan_delivery(
             return planner.constant_job(text, &summary, planning);
         }
     }
-    if let Some(Entry::Live(input)) = catalog.entry(&delivery.input).await? {
+    if let Some(CatalogEntry::Live(input)) = catalog.entry(&delivery.input).await? {
         lossless::check_columns(columns_of(&input.definition)?.as_ref(), stored.as_deref())?;
     }
     let (source, statement) = bind(text, &delivery)?;
-    let request = &Request {
+    let request = &StatementRequest {
         catalog: &catalog,
         source: &source,
         text,
         name: &statement.name,
         task_memory_bytes: Query::TASK_MEMORY_BYTES,
         id: Uuid::new_v4().to_string(),
-        progress: Some(Progress { app_id: delivery.sink, version: delivery.until.cast_signed() }),
+        progress: Some(StreamProgress { app_id: delivery.sink, version: delivery.until.cast_signed() }),
     };
     match &statement.action {
         TableAction::CreateTable(create) => Box::pin(create_table::plan(request, create)).await,

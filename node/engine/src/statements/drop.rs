@@ -5,11 +5,11 @@ use arrow::datatypes::DataType;
 use shoal_sql::DropKind;
 use shoal_types::{Error, JobPlan, LiveKind, Result};
 
-use super::request::{Request, rows_in};
-use crate::catalog::{Entry, SCHEMA_FILE};
+use super::request::{StatementRequest, rows_in};
+use crate::catalog::{CatalogEntry, SCHEMA_FILE};
 use crate::writer::{RowCounts, change_summary};
 
-pub(super) async fn plan(request: &Request<'_>, kind: DropKind, if_exists: bool) -> Result<JobPlan> {
+pub(super) async fn plan(request: &StatementRequest<'_>, kind: DropKind, if_exists: bool) -> Result<JobPlan> {
     let (name, catalog) = (request.name, request.catalog);
     if kind == DropKind::Schema {
         return schema(request, if_exists).await;
@@ -30,12 +30,12 @@ pub(super) async fn plan(request: &Request<'_>, kind: DropKind, if_exists: bool)
         entry => entry?,
     };
     match (&entry, kind) {
-        (Entry::Table(table), DropKind::Table) => {
+        (CatalogEntry::Table(table), DropKind::Table) => {
             table.log.drop_table(&table.snapshot, &request.id).await?;
             let counts = RowCounts { deleted: rows_in(&table.snapshot.files), ..RowCounts::default() };
             request.answer(&change_summary(&name.shown, None, counts)?)
         }
-        (Entry::View(view, file), _) if view.is_external == (kind == DropKind::Table) => {
+        (CatalogEntry::View(view, file), _) if view.is_external == (kind == DropKind::Table) => {
             catalog.store()?.remove(file).await?;
             request.summary(None)
         }
@@ -44,10 +44,17 @@ pub(super) async fn plan(request: &Request<'_>, kind: DropKind, if_exists: bool)
 }
 
 /// Drops a source, a materialized view or a sink.
-pub(super) async fn live(request: &Request<'_>, kind: LiveKind, if_exists: bool, cascades: bool) -> Result<JobPlan> {
+pub(super) async fn live(
+    request: &StatementRequest<'_>,
+    kind: LiveKind,
+    if_exists: bool,
+    cascades: bool,
+) -> Result<JobPlan> {
     let (name, store) = (request.name, request.catalog.live_store()?);
     let was_there = match request.catalog.entry(&name.folder).await? {
-        Some(Entry::Live(live)) if live.definition.kind == kind => store.remove(&name.folder, kind, cascades).await?,
+        Some(CatalogEntry::Live(live)) if live.definition.kind == kind => {
+            store.remove(&name.folder, kind, cascades).await?
+        }
         Some(entry) => return Err(other_kind(request, &entry, &kind.to_string())),
         None => false,
     };
@@ -57,24 +64,24 @@ pub(super) async fn live(request: &Request<'_>, kind: LiveKind, if_exists: bool,
     request.summary(None)
 }
 
-fn other_kind(request: &Request<'_>, entry: &Entry, said: &str) -> Error {
+fn other_kind(request: &StatementRequest<'_>, entry: &CatalogEntry, said: &str) -> Error {
     let (name, kind) = (request.name, entry.kind());
     let what = match entry {
-        Entry::Live(_) if said == "view" => format!("the {kind} {name} is no plain view"),
+        CatalogEntry::Live(_) if said == "view" => format!("the {kind} {name} is no plain view"),
         _ => format!("the {kind} {name} is no {said}"),
     };
     Error::invalid(what, format!("say DROP {} {}", entry.keywords(), name.as_sql()))
 }
 
 /// Answers that the table is gone, and with NULL for the rows that it had.
-fn without_count(request: &Request<'_>) -> Result<JobPlan> {
+fn without_count(request: &StatementRequest<'_>) -> Result<JobPlan> {
     let (schema, mut columns, _) = change_summary(&request.name.shown, None, RowCounts::default())?.into_parts();
     let failed = |error| Error::bug(format!("summing up a drop: {error}"));
     columns[schema.index_of("deleted").map_err(failed)?] = new_null_array(&DataType::Int64, 1);
     request.answer(&RecordBatch::try_new(schema, columns).map_err(failed)?)
 }
 
-async fn schema(request: &Request<'_>, if_exists: bool) -> Result<JobPlan> {
+async fn schema(request: &StatementRequest<'_>, if_exists: bool) -> Result<JobPlan> {
     let (name, store) = (request.name, request.catalog.store()?);
     if let Some((first, entry)) = request.catalog.entries_in(&name.folder).await?.first() {
         return Err(Error::invalid(

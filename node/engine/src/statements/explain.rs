@@ -8,7 +8,7 @@ use shoal_ports::Planning;
 use shoal_types::{Error, JobPlan, Result, StageInput, StagePlan};
 
 use crate::live::LiveSnapshot;
-use crate::planner::{Planned, Planner, PreparedQuery, Sink};
+use crate::planner::{PlannedJob, Planner, PreparedQuery, Sink};
 
 pub(super) async fn plan(
     planner: &Planner,
@@ -24,7 +24,7 @@ pub(super) async fn plan(
 /// Formats a job's plan as one row for each line, with its stage number. `notes` come first.
 ///
 /// Scalar subqueries have already run, so the plan shows their values.
-fn plan_rows(notes: Vec<String>, planned: &Planned) -> Result<RecordBatch> {
+fn plan_rows(notes: Vec<String>, planned: &PlannedJob) -> Result<RecordBatch> {
     let mut numbers = vec![0; notes.len()];
     let mut lines = notes;
     for (at, text) in stage_texts(planned).iter().enumerate() {
@@ -40,7 +40,7 @@ fn plan_rows(notes: Vec<String>, planned: &Planned) -> Result<RecordBatch> {
 }
 
 /// Returns for each stage its heading, and its operators below that.
-pub(crate) fn stage_texts(planned: &Planned) -> Vec<String> {
+pub(crate) fn stage_texts(planned: &PlannedJob) -> Vec<String> {
     let text = |(at, (stage, display)): (usize, (&StagePlan, &String))| {
         let heading = heading(&planned.job, stage, at + 1 == planned.job.stages.len());
         display.lines().fold(heading, |text, line| text + "\n  " + line)

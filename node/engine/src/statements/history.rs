@@ -5,9 +5,9 @@ use std::sync::Arc;
 use arrow::array::{Int64Array, StringArray, TimestampMillisecondArray};
 use shoal_types::{JobPlan, Result};
 
-use super::request::{Request, batch};
+use super::request::{StatementRequest, batch};
 
-pub(super) async fn plan(request: &Request<'_>, limit: Option<u64>) -> Result<JobPlan> {
+pub(super) async fn plan(request: &StatementRequest<'_>, limit: Option<u64>) -> Result<JobPlan> {
     let mut commits = request.catalog.table(request.name).await?.log.history().await?;
     commits.truncate(limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX));
     let commits = || commits.iter();

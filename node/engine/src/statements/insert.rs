@@ -8,14 +8,14 @@ use shoal_ports::Records;
 use shoal_sql::{Insert, InsertColumns, QueryPart};
 use shoal_types::{Error, Format, JobPlan, LiveDefinition, LiveKind, Result};
 
-use super::request::{ColumnMapping, Request, names, rows_in};
-use crate::catalog::Entry;
+use super::request::{ColumnMapping, StatementRequest, names, rows_in};
+use crate::catalog::CatalogEntry;
 use crate::live::{RowsWriter, columns_of, intake};
 use crate::planner::Sink;
 use crate::writer::{RowCounts, assign, change_summary};
 
-pub(super) async fn plan(request: &Request<'_>, insert: &Insert) -> Result<JobPlan> {
-    if let Some(Entry::Live(live)) = request.catalog.entry(&request.name.folder).await?
+pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Result<JobPlan> {
+    if let Some(CatalogEntry::Live(live)) = request.catalog.entry(&request.name.folder).await?
         && live.definition.kind == LiveKind::Source
         && !insert.overwrites
     {
@@ -40,7 +40,7 @@ pub(super) async fn plan(request: &Request<'_>, insert: &Insert) -> Result<JobPl
 }
 
 /// Appends the rows to a source. They pass through the planner, so they must be few.
-async fn append(request: &Request<'_>, insert: &Insert, source: &LiveDefinition) -> Result<JobPlan> {
+async fn append(request: &StatementRequest<'_>, insert: &Insert, source: &LiveDefinition) -> Result<JobPlan> {
     let (query, schema) = (request.prepare(QueryPart::Rows, None).await?, columns_of(source)?);
     let mapping = map_columns(request, &insert.columns, request.schema_of(&query).await?.as_ref(), &schema)?;
     let answer = request.catalog.planning.evaluate(request.job(&query, Sink::Answer).await?).await;
@@ -68,7 +68,7 @@ async fn append(request: &Request<'_>, insert: &Insert, source: &LiveDefinition)
 }
 
 fn map_columns(
-    request: &Request<'_>,
+    request: &StatementRequest<'_>,
     columns: &InsertColumns,
     given: &Schema,
     table: &Schema,

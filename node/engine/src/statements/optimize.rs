@@ -6,9 +6,9 @@ use shoal_delta::{DataFile, Isolation};
 use shoal_sql::QueryPart;
 use shoal_types::{JobPlan, Result};
 
-use super::request::{ColumnMapping, Request};
+use super::request::{ColumnMapping, StatementRequest};
 use crate::planner::{FileSelection, Sink};
-use crate::writer::Write;
+use crate::writer::WritePlan;
 
 /// A file of this size is left alone.
 const SMALL_FILE_BYTES: u64 = 16 << 20;
@@ -16,7 +16,7 @@ const SMALL_FILE_BYTES: u64 = 16 << 20;
 /// Up to this many bytes of a table without partitions are written by one task, so that they make few files.
 const GATHERED_BYTES_MAX: u64 = 512 << 20;
 
-pub(super) async fn plan(request: &Request<'_>) -> Result<JobPlan> {
+pub(super) async fn plan(request: &StatementRequest<'_>) -> Result<JobPlan> {
     let table = request.catalog.table(request.name).await?;
     let snapshot = &table.snapshot;
     snapshot.check_writable(false)?;
@@ -34,6 +34,6 @@ pub(super) async fn plan(request: &Request<'_>) -> Result<JobPlan> {
     transaction.removed = files;
     let columns = snapshot.metadata.schema()?.fields().len();
     let mapping = ColumnMapping { action: Some(columns), ..ColumnMapping::in_order(columns) };
-    let write = Write { is_gathered, ..request.table_write(&snapshot.metadata, mapping, transaction, 0)? };
+    let write = WritePlan { is_gathered, ..request.table_write(&snapshot.metadata, mapping, transaction, 0)? };
     request.job(&query, Sink::Write(write.into())).await
 }

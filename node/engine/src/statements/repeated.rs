@@ -11,8 +11,8 @@ use shoal_sql::TableAction;
 use shoal_types::{JobPlan, Result};
 use uuid::{Builder, Uuid};
 
-use super::request::Request;
-use crate::catalog::Entry;
+use super::request::StatementRequest;
+use crate::catalog::CatalogEntry;
 use crate::writer::{RowCounts, change_summary};
 
 /// Returns the id of a statement's transaction: that of its job as a UUID, or a random one without a job.
@@ -24,17 +24,17 @@ pub(super) fn transaction_id(planning: &Arc<dyn Planning>) -> String {
 }
 
 /// Returns the job that answers with what an earlier plan of the statement has committed, if one has.
-pub(super) async fn earlier_commit(request: &Request<'_>, action: &TableAction) -> Result<Option<JobPlan>> {
+pub(super) async fn earlier_commit(request: &StatementRequest<'_>, action: &TableAction) -> Result<Option<JobPlan>> {
     if commits(action) { own_commit(request).await } else { Ok(None) }
 }
 
 /// Finds this job's commit, for statements that always commit.
-pub(super) async fn own_commit(request: &Request<'_>) -> Result<Option<JobPlan>> {
+pub(super) async fn own_commit(request: &StatementRequest<'_>) -> Result<Option<JobPlan>> {
     if !request.is_repeated() {
         return Ok(None);
     }
     // The statement goes on from this version. Its commit finds the id in any later one.
-    let Some(Entry::Table(table)) = request.catalog.entry(&request.name.folder).await? else { return Ok(None) };
+    let Some(CatalogEntry::Table(table)) = request.catalog.entry(&request.name.folder).await? else { return Ok(None) };
     let Some(commit) = table.log.find_transaction(&request.id).await? else { return Ok(None) };
     let metrics: Value = serde_json::from_str(&commit.metrics).unwrap_or_default();
     let [inserted, updated, deleted] =
@@ -57,7 +57,7 @@ fn commits(action: &TableAction) -> bool {
 }
 
 /// Whether a file exists with this content. Content with the statement's id is the statement's own.
-pub(super) async fn is_written(request: &Request<'_>, name: &str, content: &Bytes) -> Result<bool> {
+pub(super) async fn is_written(request: &StatementRequest<'_>, name: &str, content: &Bytes) -> Result<bool> {
     let store = request.catalog.store()?;
     match store.find(name).await? {
         Some(file) => Ok(store.read(&file).await? == *content),

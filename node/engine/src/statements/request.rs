@@ -4,17 +4,17 @@ use arrow::array::{ArrayRef, RecordBatch};
 use arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::encode_schema;
-use shoal_delta::{DataFile, Isolation, Progress, Snapshot, TableMetadata, Transaction};
+use shoal_delta::{DataFile, Isolation, Snapshot, StreamProgress, TableMetadata, Transaction};
 use shoal_sql::{QueryPart, TableName};
 use shoal_types::{Error, JobPlan, QuerySource, Result};
 
 use crate::catalog::Catalog;
-use crate::front_end::Derivation;
-use crate::planner::{PreparedQuery, Sink, Target};
-use crate::writer::{Destination, FileFormat, FileLayout, FileNames, RowCounts, Write, change_summary};
+use crate::front_end::QueryDerivation;
+use crate::planner::{PreparedQuery, Sink, TargetFiles};
+use crate::writer::{FileFormat, FileLayout, FileNames, RowCounts, WriteDestination, WritePlan, change_summary};
 
 /// A statement about one table, while it is planned.
-pub(super) struct Request<'a> {
+pub(super) struct StatementRequest<'a> {
     pub catalog: &'a Catalog<'a>,
     pub source: &'a QuerySource,
     pub text: &'a str,
@@ -23,7 +23,7 @@ pub(super) struct Request<'a> {
     /// The id of its transaction.
     pub id: String,
     /// What its commit records of a sink.
-    pub progress: Option<Progress>,
+    pub progress: Option<StreamProgress>,
 }
 
 /// Which of a query's columns go into which of a table's.
@@ -38,7 +38,7 @@ impl ColumnMapping {
     }
 }
 
-impl Request<'_> {
+impl StatementRequest<'_> {
     /// Whether an earlier coordinator may have planned the statement.
     pub(super) fn is_repeated(&self) -> bool {
         self.catalog.planning.is_repeated()
@@ -52,8 +52,8 @@ impl Request<'_> {
     }
 
     /// Prepares one of the statement's queries.
-    pub(super) async fn prepare(&self, part: QueryPart, target: Option<Target<'_>>) -> Result<PreparedQuery> {
-        Ok(Box::pin(self.catalog.prepare_sql(self.source, Derivation::of(part), target)).await?.0)
+    pub(super) async fn prepare(&self, part: QueryPart, target: Option<TargetFiles<'_>>) -> Result<PreparedQuery> {
+        Ok(Box::pin(self.catalog.prepare_sql(self.source, QueryDerivation::of(part), target)).await?.0)
     }
 
     pub(super) async fn schema_of(&self, query: &PreparedQuery) -> Result<SchemaRef> {
@@ -83,7 +83,7 @@ impl Request<'_> {
         columns: ColumnMapping,
         transaction: Transaction,
         deleted: i64,
-    ) -> Result<Write> {
+    ) -> Result<WritePlan> {
         let schema = metadata.schema()?;
         let partition_columns = metadata.partition_columns.iter().map(|name| self.column(&schema, name));
         let files = FileLayout {
@@ -96,13 +96,13 @@ impl Request<'_> {
             names: FileNames::Unique(transaction.id.replace('-', "")),
             rows_max: None,
         };
-        let destination = Destination::Table {
+        let destination = WriteDestination::Table {
             name: self.name.shown.clone(),
             transaction: transaction.into(),
             deleted,
             keeps_other_partitions: false,
         };
-        Ok(Write { files, destination, is_gathered: false })
+        Ok(WritePlan { files, destination, is_gathered: false })
     }
 
     /// Finds a column of the table, whatever its capitals.

@@ -11,11 +11,11 @@ use shoal_types::{Error, JobPlan, QuerySource, Result, shown_url};
 use super::copy::{has_output, refuse_table_folder};
 use super::create_table::{claim_folder, storable_field};
 use super::repeated;
-use super::request::{ColumnMapping, Request, find_column, rows_in};
-use crate::catalog::{Catalog, Entry};
+use super::request::{ColumnMapping, StatementRequest, find_column, rows_in};
+use crate::catalog::{Catalog, CatalogEntry};
 use crate::front_end::{OptionalTable, ParsedQuery, WriteFormat, WriteMode, WriteRequest};
 use crate::planner::{PreparedQuery, Sink};
-use crate::writer::{Destination, FileFormat, FileLayout, FileNames, FolderMode, Write};
+use crate::writer::{FileFormat, FileLayout, FileNames, FolderMode, WriteDestination, WritePlan};
 
 pub(crate) async fn plan_requested_write(
     catalog: &Catalog<'_>,
@@ -30,7 +30,8 @@ pub(crate) async fn plan_requested_write(
     catalog.planning.check_write(&folder)?;
     let query = &Box::pin(catalog.prepare_settled(source, parsed)).await?;
     let (name, id) = (&TableName::of_folder(&folder), repeated::transaction_id(catalog.planning));
-    let request = &Request { catalog, source, text: query.parsed.text(), name, task_memory_bytes, id, progress: None };
+    let request =
+        &StatementRequest { catalog, source, text: query.parsed.text(), name, task_memory_bytes, id, progress: None };
     let files = match &write.format {
         WriteFormat::Table { if_missing, adds_columns } => {
             return Box::pin(plan_table(request, query, write, if_missing.as_ref(), *adds_columns)).await;
@@ -44,7 +45,7 @@ pub(crate) async fn plan_requested_write(
 }
 
 async fn plan_files(
-    request: &Request<'_>,
+    request: &StatementRequest<'_>,
     query: &PreparedQuery,
     write: &WriteRequest,
     format: FileFormat,
@@ -75,12 +76,12 @@ async fn plan_files(
     let (folder, names) = (folder.clone(), FileNames::Hadoop(request.id.clone()));
     let files =
         FileLayout { folder, schema, sources, action, partition_columns, format, names, rows_max: write.file_rows_max };
-    let write = Write { files, destination: Destination::Folder(mode), is_gathered: write.is_gathered };
+    let write = WritePlan { files, destination: WriteDestination::Folder(mode), is_gathered: write.is_gathered };
     request.job(query, Sink::Write(write.into())).await
 }
 
 async fn plan_table(
-    request: &Request<'_>,
+    request: &StatementRequest<'_>,
     query: &PreparedQuery,
     write: &WriteRequest,
     if_missing: Option<&Error>,
@@ -93,7 +94,7 @@ async fn plan_table(
         (None, _, Some(error)) | (Some(_), WriteMode::Fail(error), _) => return Err(error.clone()),
         (None, ..) => claim_folder(request).await.map(|()| None)?,
         (Some(_), WriteMode::Skip, _) => return request.summary(None),
-        (Some(Entry::Table(table)), ..) => Some(table.snapshot),
+        (Some(CatalogEntry::Table(table)), ..) => Some(table.snapshot),
         (Some(entry), ..) => {
             let what = format!("the {} {} is no table, and cannot be written", entry.kind(), request.name);
             return Err(Error::invalid(what, "write to another name"));
@@ -134,13 +135,13 @@ async fn plan_table(
     let mut rows = request.table_write(&metadata, ColumnMapping { sources, action: None }, transaction, deleted)?;
     rows.is_gathered = write.is_gathered;
     rows.files.rows_max = write.file_rows_max;
-    if let Destination::Table { keeps_other_partitions, .. } = &mut rows.destination {
+    if let WriteDestination::Table { keeps_other_partitions, .. } = &mut rows.destination {
         *keeps_other_partitions = by_partition;
     }
     request.job(query, Sink::Write(rows.into())).await
 }
 
-fn new_metadata(request: &Request<'_>, write: &WriteRequest, given: &Schema) -> Result<TableMetadata> {
+fn new_metadata(request: &StatementRequest<'_>, write: &WriteRequest, given: &Schema) -> Result<TableMetadata> {
     let schema = Schema::new(given.fields().iter().map(|field| new_column(field)).collect::<Result<Vec<_>>>()?);
     let as_declared = |name: &String| Ok(schema.field(request.column(&schema, name)?).name().clone());
     TableMetadata::new(&request.id, &schema, write.partition_by.iter().map(as_declared).collect::<Result<_>>()?)
@@ -153,7 +154,7 @@ fn new_column(field: &Field) -> Result<Field> {
 
 /// Returns the definition of a table, with those of `added` that it lacks.
 fn kept_metadata(
-    request: &Request<'_>,
+    request: &StatementRequest<'_>,
     snapshot: &Snapshot,
     write: &WriteRequest,
     added: Option<&Schema>,
@@ -179,7 +180,7 @@ fn kept_metadata(
 }
 
 /// Refuses partition columns whose values writers spell differently, since partitions are matched by that text.
-fn check_comparable(request: &Request<'_>, metadata: &TableMetadata, schema: &Schema) -> Result<()> {
+fn check_comparable(request: &StatementRequest<'_>, metadata: &TableMetadata, schema: &Schema) -> Result<()> {
     for name in &metadata.partition_columns {
         let of = schema.field(request.column(schema, name)?).data_type();
         if !of.is_string() && !of.is_integer() && !matches!(of, DataType::Date32 | DataType::Boolean) {

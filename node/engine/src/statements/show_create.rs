@@ -9,14 +9,14 @@ use shoal_delta::TableMetadata;
 use shoal_sql::{quoted_name, quoted_text};
 use shoal_types::{JobPlan, Result};
 
-use super::request::{Request, batch};
-use crate::catalog::Entry;
+use super::request::{StatementRequest, batch};
+use crate::catalog::CatalogEntry;
 
-pub(super) async fn plan(request: &Request<'_>) -> Result<JobPlan> {
+pub(super) async fn plan(request: &StatementRequest<'_>) -> Result<JobPlan> {
     let statement = match request.catalog.require(request.name).await? {
-        Entry::Table(table) => create_table(&request.name.as_sql(), &table.snapshot.metadata)?,
-        Entry::View(view, _) => view.statement.clone(),
-        Entry::Live(live) => live.definition.statement.clone(),
+        CatalogEntry::Table(table) => create_table(&request.name.as_sql(), &table.snapshot.metadata)?,
+        CatalogEntry::View(view, _) => view.statement.clone(),
+        CatalogEntry::Live(live) => live.definition.statement.clone(),
     };
     request.answer(&batch([("statement", Arc::new(StringArray::from(vec![statement])))])?)
 }

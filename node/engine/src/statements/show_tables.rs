@@ -10,7 +10,7 @@ use shoal_sql::TableName;
 use shoal_types::{Error, Format, Result};
 
 use super::request::batch;
-use crate::catalog::{Catalog, Entry};
+use crate::catalog::{Catalog, CatalogEntry};
 
 /// Lists the tables below a prefix whose names match a `LIKE` pattern.
 pub(super) async fn rows(below: Option<&str>, pattern: Option<&str>, catalog: &Catalog<'_>) -> Result<RecordBatch> {
@@ -50,9 +50,9 @@ async fn stored_tables(below: Option<&str>, catalog: &Catalog<'_>) -> Result<BTr
     for folder in folders {
         for (name, entry) in catalog.entries_in(&folder).await? {
             let (format, files) = match &entry {
-                Entry::Table(table) => ("delta", &table.snapshot.files[..]),
-                Entry::View(view, _) => (if view.is_external { "external" } else { "view" }, &[][..]),
-                Entry::Live(live) => {
+                CatalogEntry::Table(table) => ("delta", &table.snapshot.files[..]),
+                CatalogEntry::View(view, _) => (if view.is_external { "external" } else { "view" }, &[][..]),
+                CatalogEntry::Live(live) => {
                     let (files, bytes) = (live.contents().count() as i64, live.stand_in().bytes.cast_signed());
                     listed.insert(format!("{folder}/{name}"), TableEntry { formats: vec![entry.kind()], files, bytes });
                     continue;

@@ -3,7 +3,7 @@
 use shoal_sql::{TableAction, TableStatement};
 use shoal_types::{JobPlan, QuerySource, Result};
 
-use super::request::Request;
+use super::request::StatementRequest;
 use super::{
     alter, change_rows, copy, create_live, create_table, create_view, drop, history, insert, optimize, repeated,
     show_create, vacuum,
@@ -26,7 +26,8 @@ pub(super) async fn plan(
         catalog.planning.check_write(&statement.name.folder)?;
     }
     let id = repeated::transaction_id(catalog.planning);
-    let request = &Request { catalog, source, text, name: &statement.name, task_memory_bytes, id, progress: None };
+    let request =
+        &StatementRequest { catalog, source, text, name: &statement.name, task_memory_bytes, id, progress: None };
     if let Some(answer) = Box::pin(repeated::earlier_commit(request, &statement.action)).await? {
         return Ok(answer);
     }

@@ -7,7 +7,7 @@ use chrono::Utc;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_types::{Error, JobPlan, Result};
 
-use super::request::{Request, batch};
+use super::request::{StatementRequest, batch};
 
 /// The table property that says how long removed files stay.
 pub(super) const RETENTION: &str = "delta.deletedFileRetentionDuration";
@@ -18,7 +18,11 @@ const RETAIN_HOURS: u64 = 7 * 24;
 /// The files that are removed at the same time.
 const REMOVALS_AT_ONCE: usize = 16;
 
-pub(super) async fn plan(request: &Request<'_>, retain_hours: Option<u64>, is_dry_run: bool) -> Result<JobPlan> {
+pub(super) async fn plan(
+    request: &StatementRequest<'_>,
+    retain_hours: Option<u64>,
+    is_dry_run: bool,
+) -> Result<JobPlan> {
     let table = request.catalog.table(request.name).await?;
     let hours = match (retain_hours, table.snapshot.metadata.properties.get(RETENTION)) {
         (Some(hours), _) => hours,

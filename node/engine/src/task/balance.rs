@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use datafusion::common::Result as DfResult;
 use futures::future::try_join_all;
-use shoal_exec::exchange::{BUCKETS_AT_ONCE_MAX, Portion, Slice, TaskInputs, bucket_sizes};
+use shoal_exec::exchange::{BUCKETS_AT_ONCE_MAX, InputPortion, ProducerSlice, TaskInputs, bucket_sizes};
 
 use crate::planner::{BalancedInput, Balancing};
 
@@ -26,7 +26,11 @@ struct InputSizes {
 }
 
 /// Asks the producers for their sizes, and returns the portions of the tasks that are needed.
-pub(super) async fn portions(balancing: &Balancing, inputs: &Arc<TaskInputs>, tasks: usize) -> DfResult<Vec<Portion>> {
+pub(super) async fn portions(
+    balancing: &Balancing,
+    inputs: &Arc<TaskInputs>,
+    tasks: usize,
+) -> DfResult<Vec<InputPortion>> {
     let sizes = balancing.inputs.iter().map(|input| sizes_of(*input, inputs, tasks));
     let portions = divide(&try_join_all(sizes).await?, tasks, balancing.task_bytes_min);
     let slices = portions.iter().filter(|portion| portion.slice.is_some()).count();
@@ -41,7 +45,7 @@ async fn sizes_of(balanced: BalancedInput, inputs: &Arc<TaskInputs>, tasks: usiz
 }
 
 /// Returns at most `tasks` portions that are as small as possible. The largest come first, so that they start first.
-fn divide(sizes: &[InputSizes], tasks: usize, task_bytes_min: u64) -> Vec<Portion> {
+fn divide(sizes: &[InputSizes], tasks: usize, task_bytes_min: u64) -> Vec<InputPortion> {
     let total = sum(sizes.iter().flat_map(|input| &input.buckets).copied());
     // With a limit of `total` no bucket is split, so there are enough tasks.
     let (mut low, mut high) = (total.div_ceil(tasks as u64).max(task_bytes_min).max(1), total);
@@ -56,13 +60,13 @@ fn divide(sizes: &[InputSizes], tasks: usize, task_bytes_min: u64) -> Vec<Portio
 }
 
 /// Returns portions of about `limit` bytes, each with its size.
-fn portions_within(sizes: &[InputSizes], buckets: usize, limit: u64) -> Vec<(u64, Portion)> {
-    let mut portions: Vec<(u64, Portion)> = Vec::new();
+fn portions_within(sizes: &[InputSizes], buckets: usize, limit: u64) -> Vec<(u64, InputPortion)> {
+    let mut portions: Vec<(u64, InputPortion)> = Vec::new();
     for (at, bucket) in (0..buckets).zip(0u32..) {
         let bytes = sum(sizes.iter().map(|input| input.buckets[at]));
-        let portion = |slice| Portion { buckets: bucket..bucket + 1, slice };
+        let portion = |slice| InputPortion { buckets: bucket..bucket + 1, slice };
         if let Some((input, count)) = slices_of(sizes, at, bytes, limit) {
-            let slice = |index| (bytes / count as u64, portion(Some(Slice { input, index, count })));
+            let slice = |index| (bytes / count as u64, portion(Some(ProducerSlice { input, index, count })));
             portions.extend((0..count).map(slice));
         } else if let Some((filled, last)) = portions.last_mut()
             && last.slice.is_none()
@@ -106,8 +110,8 @@ mod tests {
     }
 
     /// Returns each portion's first bucket, its number of buckets, and the number of tasks that share them.
-    fn shape(portions: &[Portion]) -> Vec<(u32, usize, usize)> {
-        let shape = |it: &Portion| (it.buckets.start, it.buckets.len(), it.slice.map_or(1, |slice| slice.count));
+    fn shape(portions: &[InputPortion]) -> Vec<(u32, usize, usize)> {
+        let shape = |it: &InputPortion| (it.buckets.start, it.buckets.len(), it.slice.map_or(1, |slice| slice.count));
         portions.iter().map(shape).collect()
     }
 
@@ -136,8 +140,8 @@ mod tests {
             let portions = divide(&join(&build, &probe, producers), build.len(), task_bytes_min);
             prop_assert!(portions.len() <= build.len());
             for (bucket, producer) in (0..build.len() as u32).flat_map(|it| (0..producers).map(move |n| (it, n))) {
-                let has_producer = |slice: Slice| slice.input == 1 && producer % slice.count == slice.index;
-                let reads = |it: &&Portion| it.buckets.contains(&bucket) && it.slice.is_none_or(has_producer);
+                let has_producer = |slice: ProducerSlice| slice.input == 1 && producer % slice.count == slice.index;
+                let reads = |it: &&InputPortion| it.buckets.contains(&bucket) && it.slice.is_none_or(has_producer);
                 prop_assert_eq!(portions.iter().filter(reads).count(), 1);
             }
         }

@@ -14,7 +14,7 @@ use datafusion::physical_plan::joins::HashJoinExec;
 use futures::TryStreamExt;
 use shoal_arrow::bloom::{BLOOM_KEYS_MAX, BloomFilter, key_hashes};
 use shoal_arrow::error::external;
-use shoal_exec::exchange::{BucketWriter, Output, Outputs, Selection, SpillDir, TaskInputs};
+use shoal_exec::exchange::{BucketWriter, OutputSelection, SpillDir, TaskInputs, TaskOutput, TaskOutputs};
 use shoal_tables::parquet_scan::{KeyRange, narrowed};
 
 /// A task publishes at most this many times its even share of a filter's keys.
@@ -49,7 +49,7 @@ impl KeyWriter {
         Ok(())
     }
 
-    pub(super) fn finish(self, outputs: &Arc<Outputs>, spill_dir: &Arc<SpillDir>) -> DfResult<Arc<Output>> {
+    pub(super) fn finish(self, outputs: &Arc<TaskOutputs>, spill_dir: &Arc<SpillDir>) -> DfResult<Arc<TaskOutput>> {
         let hashes = self.hashes.map_or_else(|| UInt32Array::new_null(1), UInt32Array::from);
         let mut writer = BucketWriter::new(schema(), 1, Arc::clone(outputs), Arc::clone(spill_dir));
         writer.push(0, RecordBatch::try_new(schema(), vec![Arc::new(hashes)])?).map_err(external)?;
@@ -59,7 +59,7 @@ impl KeyWriter {
 
 /// Builds a Bloom filter of the keys that an input has published. Returns `None` if there are too many.
 pub(super) async fn published(inputs: &Arc<TaskInputs>, input: usize) -> DfResult<Option<Arc<BloomFilter>>> {
-    let mut batches = inputs.in_order(inputs.producers(input)?, Selection::Keys, &schema());
+    let mut batches = inputs.in_order(inputs.producers(input)?, OutputSelection::Keys, &schema());
     let mut hashes = Vec::new();
     while let Some(batch) = batches.try_next().await? {
         let more = batch.column(0).as_primitive::<UInt32Type>();

@@ -8,7 +8,7 @@ use datafusion::execution::memory_pool::{
     MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation, human_readable_size,
 };
 
-use super::budget::Account;
+use super::budget::MemoryAccount;
 
 /// Limits the memory that the operators of one task use.
 ///
@@ -18,7 +18,7 @@ use super::budget::Account;
 pub(crate) struct TaskMemory {
     bytes: usize,
     used: Mutex<BytesInUse>,
-    account: Arc<Account>,
+    account: Arc<MemoryAccount>,
 }
 
 #[derive(Debug, Default)]
@@ -35,7 +35,7 @@ impl BytesInUse {
 }
 
 impl TaskMemory {
-    pub(super) fn new(bytes: u64, account: Arc<Account>) -> Self {
+    pub(super) fn new(bytes: u64, account: Arc<MemoryAccount>) -> Self {
         Self { bytes: usize::try_from(bytes).unwrap_or(usize::MAX), used: Mutex::default(), account }
     }
 
@@ -114,15 +114,15 @@ mod tests {
     use shoal_types::PeerId;
 
     use super::*;
-    use crate::task::budget::Budget;
+    use crate::task::budget::MemoryBudget;
     use shoal_tables::parquet_scan::ColumnCache;
 
-    fn budget(bytes: u64) -> Arc<Budget> {
-        Arc::new(Budget::new(PeerId::from_bytes([1; 32]), bytes, Arc::new(ColumnCache::new(0))))
+    fn budget(bytes: u64) -> Arc<MemoryBudget> {
+        Arc::new(MemoryBudget::new(PeerId::from_bytes([1; 32]), bytes, Arc::new(ColumnCache::new(0))))
     }
 
-    fn pool(budget: &Arc<Budget>) -> Arc<dyn MemoryPool> {
-        Arc::new(TaskMemory::new(1_000, Account::new(budget)))
+    fn pool(budget: &Arc<MemoryBudget>) -> Arc<dyn MemoryPool> {
+        Arc::new(TaskMemory::new(1_000, MemoryAccount::new(budget)))
     }
 
     #[test]

@@ -12,9 +12,9 @@ const KEPT_MAX: usize = 64;
 
 /// Caches one value for each input of a stage.
 #[derive(Debug)]
-pub(crate) struct PerStage<T>(Mutex<VecDeque<Entry<T>>>);
+pub(crate) struct PerStage<T>(Mutex<VecDeque<StageEntry<T>>>);
 
-type Entry<T> = (StageInputKey, Arc<OnceCell<Arc<T>>>);
+type StageEntry<T> = (StageInputKey, Arc<OnceCell<Arc<T>>>);
 
 #[derive(Debug, PartialEq)]
 struct StageInputKey {
@@ -67,7 +67,7 @@ impl<T> PerStage<T> {
         cell
     }
 
-    fn lock(&self) -> MutexGuard<'_, VecDeque<Entry<T>>> {
+    fn lock(&self) -> MutexGuard<'_, VecDeque<StageEntry<T>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

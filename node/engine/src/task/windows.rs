@@ -24,14 +24,14 @@ use datafusion::physical_expr::window::{
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec, WindowUDFExpr};
 use datafusion::physical_plan::{ExecutionPlan, InputOrderMode};
 use shoal_arrow::batches::has_dictionary;
-use shoal_exec::exchange::{Outputs, SpillDir};
+use shoal_exec::exchange::{SpillDir, TaskOutputs};
 use shoal_exec::operators::{Frame, FrameAggregate, FrameEdge, FrameValue, WindowExec, WindowFunction};
 use shoal_optimizer::{ExplicitWindowFunction, FilteredAggregate, FrameAggregator};
 
 pub(super) fn with_own_windows(
     plan: Arc<dyn ExecutionPlan>,
     context: &TaskContext,
-    outputs: &Arc<Outputs>,
+    outputs: &Arc<TaskOutputs>,
     spill_dir: &Arc<SpillDir>,
 ) -> DfResult<Arc<dyn ExecutionPlan>> {
     let own = |node: &Arc<dyn ExecutionPlan>| {

@@ -12,13 +12,13 @@ use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_delta::{DeltaLog, NewFile, Transaction};
-use shoal_exec::programs::Runner;
+use shoal_exec::programs::ProgramRunner;
 use shoal_ports::TableStore;
 use shoal_types::{Error, JobId, ProgramOutput, Result, wire};
 
-use super::files::{FileWriter, REST, Written, WrittenFile};
+use super::files::{FileWriter, REST, WriteReport, WrittenFile};
 use super::folder::publish_in_folder;
-use super::{Destination, FileLayout, FileNames, Write};
+use super::{FileLayout, FileNames, WriteDestination, WritePlan};
 
 /// The files that get their names, or lose them, at the same time.
 pub(super) const FILES_AT_ONCE: usize = 16;
@@ -51,10 +51,10 @@ fn summary_schema() -> SchemaRef {
     schema_of("table", &["version", "inserted", "updated", "deleted"])
 }
 
-pub(super) fn answer_schema(destination: &Destination) -> SchemaRef {
+pub(super) fn answer_schema(destination: &WriteDestination) -> SchemaRef {
     match destination {
-        Destination::Table { .. } => summary_schema(),
-        Destination::Files { .. } | Destination::Folder(_) => schema_of("file", &["rows", "bytes"]),
+        WriteDestination::Table { .. } => summary_schema(),
+        WriteDestination::Files { .. } | WriteDestination::Folder(_) => schema_of("file", &["rows", "bytes"]),
     }
 }
 
@@ -65,16 +65,16 @@ fn schema_of(text: &str, numbers: &[&str]) -> SchemaRef {
 
 /// Commits what the writing tasks report, and returns the statement's answer. It may run more than once.
 pub(super) async fn commit(
-    write: &Write,
-    runner: &Runner,
+    write: &WritePlan,
+    runner: &ProgramRunner,
     reports: SendableRecordBatchStream,
 ) -> DfResult<RecordBatch> {
-    let is_plain = !matches!(write.destination, Destination::Table { .. });
+    let is_plain = !matches!(write.destination, WriteDestination::Table { .. });
     let (files, mut counts) = collect_files(&write.files, runner, reports, is_plain).await?;
     let store = runner.io.table_store().ok_or_else(|| external(Error::bug("a task has no store for tables")))?;
     let folder = &write.files.folder;
     match &write.destination {
-        Destination::Table { name, transaction, deleted, keeps_other_partitions } => {
+        WriteDestination::Table { name, transaction, deleted, keeps_other_partitions } => {
             let narrowed = keeps_other_partitions.then(|| within_partitions(transaction, &files));
             let removed_rows = |it: &Transaction| it.removed.iter().filter_map(|file| file.live_rows).sum::<u64>();
             counts.deleted += narrowed.as_ref().map_or(*deleted, |it| removed_rows(it).cast_signed());
@@ -83,7 +83,7 @@ pub(super) async fn commit(
             let version = table.commit(runner, files).await.map_err(external)?;
             change_summary(name, Some(version), counts).map_err(external)
         }
-        Destination::Files { overwrites } => {
+        WriteDestination::Files { overwrites } => {
             let answer = file_rows(write, &files)?;
             let job = runner.output.task.job;
             let published = match write.files.names {
@@ -99,7 +99,7 @@ pub(super) async fn commit(
             };
             published.map(|()| answer).map_err(external)
         }
-        Destination::Folder(mode) => {
+        WriteDestination::Folder(mode) => {
             publish_in_folder(&write.files, *mode, (runner, &store), &files).await.map_err(external)?;
             file_rows(write, &files)
         }
@@ -107,7 +107,7 @@ pub(super) async fn commit(
 }
 
 /// The answer of a write of plain files: a row for each.
-fn file_rows(write: &Write, files: &[WrittenFile]) -> DfResult<RecordBatch> {
+fn file_rows(write: &WritePlan, files: &[WrittenFile]) -> DfResult<RecordBatch> {
     let names =
         StringArray::from_iter_values(files.iter().map(|it| format!("{}/{}", write.files.folder, it.file.path)));
     let rows = Int64Array::from_iter_values(files.iter().map(|it| it.rows.cast_signed()));
@@ -132,7 +132,7 @@ fn within_partitions(transaction: &Transaction, files: &[WrittenFile]) -> Transa
 /// Reads the reports of the writing tasks, and writes the rows that they have left over.
 async fn collect_files(
     layout: &FileLayout,
-    runner: &Runner,
+    runner: &ProgramRunner,
     mut reports: SendableRecordBatchStream,
     needs_file: bool,
 ) -> DfResult<(Vec<WrittenFile>, RowCounts)> {
@@ -141,9 +141,9 @@ async fn collect_files(
     while let Some(batch) = reports.try_next().await? {
         for report in batch.column(0).as_binary::<i32>().iter().flatten() {
             match wire::decode(report).map_err(external)? {
-                Written::File(file) => files.push(*file),
-                Written::Counts(more) => counts.add(more),
-                Written::FewRows(bytes) => {
+                WriteReport::File(file) => files.push(*file),
+                WriteReport::Counts(more) => counts.add(more),
+                WriteReport::FewRows(bytes) => {
                     for rows in StreamReader::try_new(bytes.as_ref(), None)? {
                         rest.write(&rows?).await?;
                     }
@@ -178,7 +178,7 @@ struct TableCommit<'a> {
 
 impl TableCommit<'_> {
     /// Returns the version that holds the transaction.
-    async fn commit(&self, runner: &Runner, files: Vec<WrittenFile>) -> Result<u64> {
+    async fn commit(&self, runner: &ProgramRunner, files: Vec<WrittenFile>) -> Result<u64> {
         if runner.output.attempt > 0
             && let Some(version) = self.log.find_commit(self.transaction).await?
         {

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
 
 use super::lines::LinesEncoder;
-use crate::front_end::Codec;
+use crate::front_end::WriteCodec;
 
 /// A row group ends at the first of these. It is the unit of a scan, and what a writer holds in memory.
 const ROW_GROUP_ROWS: usize = 256 << 10;
@@ -31,13 +31,13 @@ pub(crate) enum FileFormat {
     },
     Json,
     /// Parquet whose files have the codec in their names.
-    NamedParquet(Codec),
+    NamedParquet(WriteCodec),
     /// See [`WriteFormat::Lines`](crate::WriteFormat::Lines).
     Lines {
         ending: String,
         has_header: bool,
         separator: String,
-        codec: Codec,
+        codec: WriteCodec,
     },
 }
 
@@ -47,8 +47,8 @@ impl FileFormat {
         Self::Parquet { compression: "snappy".into() }
     }
 
-    pub(crate) fn lines(ending: &str, has_header: bool, separator: &str, codec: Codec) -> Result<Self> {
-        if !matches!(codec, Codec::None | Codec::Gzip | Codec::Zstd) {
+    pub(crate) fn lines(ending: &str, has_header: bool, separator: &str, codec: WriteCodec) -> Result<Self> {
+        if !matches!(codec, WriteCodec::None | WriteCodec::Gzip | WriteCodec::Zstd) {
             return Err(Error::invalid(format!("text files are not compressed with {codec:?}"), "take gzip or zstd"));
         }
         Ok(Self::Lines { ending: ending.into(), has_header, separator: separator.into(), codec })
@@ -56,38 +56,38 @@ impl FileFormat {
 
     pub(crate) fn ending(&self) -> String {
         match self {
-            Self::Parquet { .. } | Self::NamedParquet(Codec::None) => "parquet".into(),
+            Self::Parquet { .. } | Self::NamedParquet(WriteCodec::None) => "parquet".into(),
             Self::NamedParquet(codec) => format!("{}.parquet", names_of(*codec).0),
             Self::Csv { delimiter: b'\t', .. } => "tsv".into(),
             Self::Csv { .. } => "csv".into(),
             Self::Json => "jsonl".into(),
-            Self::Lines { ending, codec: Codec::Gzip, .. } => format!("{ending}.gz"),
-            Self::Lines { ending, codec: Codec::Zstd, .. } => format!("{ending}.zst"),
+            Self::Lines { ending, codec: WriteCodec::Gzip, .. } => format!("{ending}.gz"),
+            Self::Lines { ending, codec: WriteCodec::Zstd, .. } => format!("{ending}.zst"),
             Self::Lines { ending, .. } => ending.clone(),
         }
     }
 }
 
 /// Returns a codec as the name of a Parquet file spells it, and as the `parquet` crate does.
-fn names_of(codec: Codec) -> (&'static str, &'static str) {
+fn names_of(codec: WriteCodec) -> (&'static str, &'static str) {
     match codec {
-        Codec::None => ("", "uncompressed"),
-        Codec::Snappy => ("snappy", "snappy"),
-        Codec::Gzip => ("gz", "gzip(6)"),
-        Codec::Zstd => ("zstd", "zstd(3)"),
-        Codec::Lz4 => ("lz4raw", "lz4_raw"),
-        Codec::Brotli => ("br", "brotli(1)"),
+        WriteCodec::None => ("", "uncompressed"),
+        WriteCodec::Snappy => ("snappy", "snappy"),
+        WriteCodec::Gzip => ("gz", "gzip(6)"),
+        WriteCodec::Zstd => ("zstd", "zstd(3)"),
+        WriteCodec::Lz4 => ("lz4raw", "lz4_raw"),
+        WriteCodec::Brotli => ("br", "brotli(1)"),
     }
 }
 
-pub(super) enum Encoder {
+pub(super) enum FileEncoder {
     Parquet(Box<ArrowWriter<Vec<u8>>>),
     Csv { delimiter: u8, is_header_due: bool },
     Json,
     Lines(Box<LinesEncoder>),
 }
 
-impl Encoder {
+impl FileEncoder {
     pub(super) fn new(format: &FileFormat, schema: SchemaRef) -> DfResult<Self> {
         Ok(match format {
             FileFormat::Parquet { compression } => {

@@ -16,17 +16,17 @@ use datafusion::physical_plan::{
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_arrow::single_input_plan_methods;
-use shoal_exec::programs::Runner;
+use shoal_exec::programs::ProgramRunner;
 use shoal_types::{Result, wire};
 
 use super::commit::{answer_schema, commit};
 use super::files::write_partition;
-use super::{FileLayout, Write};
+use super::{FileLayout, WritePlan};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum WriteStep {
     Files(FileLayout),
-    Commit(Write),
+    Commit(WritePlan),
 }
 
 /// Performs one step of a write on each partition of its input.
@@ -35,12 +35,12 @@ pub(crate) struct WriteExec {
     pub step: Arc<WriteStep>,
     input: Arc<dyn ExecutionPlan>,
     /// `None` while it is planned.
-    runner: Option<Arc<Runner>>,
+    runner: Option<Arc<ProgramRunner>>,
     properties: Arc<PlanProperties>,
 }
 
 impl WriteExec {
-    pub(crate) fn new(step: Arc<WriteStep>, input: Arc<dyn ExecutionPlan>, runner: Option<Arc<Runner>>) -> Self {
+    pub(crate) fn new(step: Arc<WriteStep>, input: Arc<dyn ExecutionPlan>, runner: Option<Arc<ProgramRunner>>) -> Self {
         let schema = match step.as_ref() {
             WriteStep::Files(_) => reports_schema(),
             WriteStep::Commit(write) => answer_schema(&write.destination),
@@ -55,14 +55,14 @@ impl WriteExec {
     }
 }
 
-/// One column of encoded [`Written`](super::files::Written) values.
+/// One column of encoded [`WriteReport`](super::files::WriteReport) values.
 fn reports_schema() -> SchemaRef {
     Arc::new(Schema::new(vec![Field::new("written", DataType::Binary, false)]))
 }
 
 impl DisplayAs for WriteExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (WriteStep::Files(files) | WriteStep::Commit(Write { files, .. })) = self.step.as_ref();
+        let (WriteStep::Files(files) | WriteStep::Commit(WritePlan { files, .. })) = self.step.as_ref();
         write!(f, "{}: {:?}", self.name(), files.folder)
     }
 }

@@ -19,13 +19,13 @@ use shoal_arrow::schema_codec::decode_schema;
 use shoal_delta::{
     NewFile, file_statistics, partition_folder, partition_value, plain_partition_folder, plain_partition_value,
 };
-use shoal_exec::programs::Runner;
+use shoal_exec::programs::ProgramRunner;
 use shoal_sql::RowAction;
 use shoal_types::{Error, Manifest, Result, is_remote_url};
 
 use super::assign::assign;
 use super::commit::RowCounts;
-use super::encoder::Encoder;
+use super::encoder::FileEncoder;
 use super::folder::hive_folder;
 use super::{FileLayout, FileNames};
 
@@ -44,7 +44,7 @@ pub(super) const REST: &str = "rest";
 
 /// What a writing task tells the committing one.
 #[derive(Serialize, Deserialize)]
-pub(super) enum Written {
+pub(super) enum WriteReport {
     File(Box<WrittenFile>),
     /// Rows that are not in a file yet, as an Arrow stream.
     FewRows(Bytes),
@@ -62,10 +62,10 @@ pub(super) struct WrittenFile {
 /// Writes the rows of one partition of a query.
 pub(super) async fn write_partition(
     layout: &FileLayout,
-    runner: &Runner,
+    runner: &ProgramRunner,
     (partition, partitions): (usize, usize),
     mut input: SendableRecordBatchStream,
-) -> DfResult<Vec<Written>> {
+) -> DfResult<Vec<WriteReport>> {
     let mut files = FileWriter::new(layout, runner, format!("{partition:05}"))?;
     let (mut counts, mut few, mut few_bytes) = (RowCounts::default(), Vec::new(), 0);
     let mut has_few = layout.partition_columns.is_empty();
@@ -82,13 +82,13 @@ pub(super) async fn write_partition(
             }
         }
     }
-    let mut written = vec![Written::Counts(counts)];
+    let mut written = vec![WriteReport::Counts(counts)];
     if !few.is_empty() {
         let mut stream = StreamWriter::try_new(Vec::new(), &files.schema)?;
         few.iter().try_for_each(|rows| stream.write(rows))?;
-        written.push(Written::FewRows(stream.into_inner()?.into()));
+        written.push(WriteReport::FewRows(stream.into_inner()?.into()));
     }
-    written.extend(files.finish().await?.into_iter().map(|file| Written::File(Box::new(file))));
+    written.extend(files.finish().await?.into_iter().map(|file| WriteReport::File(Box::new(file))));
     Ok(written)
 }
 
@@ -127,7 +127,7 @@ fn conform(rows: &RecordBatch, layout: &FileLayout, schema: &SchemaRef) -> DfRes
 /// Writes rows into one file after the other. A new one begins where the partition values change.
 pub(super) struct FileWriter<'a> {
     layout: &'a FileLayout,
-    runner: &'a Runner,
+    runner: &'a ProgramRunner,
     /// Tells this writer's files from those of other tasks.
     label: String,
     pub schema: SchemaRef,
@@ -141,7 +141,7 @@ struct OpenFile {
     path: String,
     partition_values: Vec<Option<String>>,
     schema: SchemaRef,
-    encoder: Encoder,
+    encoder: FileEncoder,
     rows: u64,
     bytes: u64,
     body: mpsc::Sender<Result<Bytes>>,
@@ -151,7 +151,7 @@ struct OpenFile {
 }
 
 impl<'a> FileWriter<'a> {
-    pub(super) fn new(layout: &'a FileLayout, runner: &'a Runner, label: String) -> DfResult<Self> {
+    pub(super) fn new(layout: &'a FileLayout, runner: &'a ProgramRunner, label: String) -> DfResult<Self> {
         let schema = decode_schema(&layout.schema)?;
         let stored_columns = (0..schema.fields().len()).filter(|at| !layout.partition_columns.contains(at)).collect();
         Ok(Self { layout, runner, label, schema, stored_columns, open: None, finished: Vec::new() })
@@ -253,7 +253,7 @@ impl<'a> FileWriter<'a> {
             FileNames::One(_) if is_remote_url(target) => self.runner.io.upload(format!("{target}/{path}"), pieces),
             _ => self.runner.io.store(output.task.job, target.clone(), path.clone(), pieces),
         };
-        let encoder = Encoder::new(&self.layout.format, Arc::clone(&schema))?;
+        let encoder = FileEncoder::new(&self.layout.format, Arc::clone(&schema))?;
         Ok(OpenFile {
             path,
             partition_values,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
-use shoal_exec::programs::Runner;
+use shoal_exec::programs::ProgramRunner;
 use shoal_ports::TableStore;
 use shoal_types::{ProgramOutput, Result};
 
@@ -33,7 +33,7 @@ pub(crate) enum FolderMode {
 pub(super) async fn publish_in_folder(
     layout: &FileLayout,
     mode: FolderMode,
-    (runner, store): (&Runner, &Arc<dyn TableStore>),
+    (runner, store): (&ProgramRunner, &Arc<dyn TableStore>),
     files: &[WrittenFile],
 ) -> Result<()> {
     let (job, folder) = (runner.output.task.job, &layout.folder);

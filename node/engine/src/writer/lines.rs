@@ -8,7 +8,7 @@ use arrow::datatypes::DataType;
 use datafusion::common::Result as DfResult;
 use flate2::write::GzEncoder;
 
-use crate::front_end::Codec;
+use crate::front_end::WriteCodec;
 
 pub(super) struct LinesEncoder {
     /// `None` once it is written.
@@ -24,10 +24,10 @@ enum Compressor {
 }
 
 impl LinesEncoder {
-    pub(super) fn new(header: Option<String>, separator: String, codec: Codec) -> io::Result<Self> {
+    pub(super) fn new(header: Option<String>, separator: String, codec: WriteCodec) -> io::Result<Self> {
         let compressor = match codec {
-            Codec::Gzip => Compressor::Gzip(GzEncoder::new(Vec::new(), flate2::Compression::default())),
-            Codec::Zstd => Compressor::Zstd(zstd::Encoder::new(Vec::new(), 0)?),
+            WriteCodec::Gzip => Compressor::Gzip(GzEncoder::new(Vec::new(), flate2::Compression::default())),
+            WriteCodec::Zstd => Compressor::Zstd(zstd::Encoder::new(Vec::new(), 0)?),
             _ => Compressor::None,
         };
         Ok(Self { header, separator, compressor })

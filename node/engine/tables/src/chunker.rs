@@ -37,11 +37,11 @@ pub(crate) use quotes::Quotes;
 
 use crate::csv::separator;
 use records::RecordCutter;
-use scan::{Rule, Scan};
+use scan::{BoundaryRule, BoundaryScan};
 #[cfg(feature = "avro")]
 pub(crate) use units::avro_block;
 pub(crate) use units::avro_bytes;
-use units::{UnitScan, Units};
+use units::{UnitScan, UnitWalker};
 
 /// Makes a cutter for the object `name`. A CSV's delimiter is sniffed from its first bytes; the name breaks ties.
 pub fn cutter(name: &str, format: Format, limits: CutLimits) -> Box<dyn Cutter> {
@@ -51,8 +51,8 @@ pub fn cutter(name: &str, format: Format, limits: CutLimits) -> Box<dyn Cutter> 
     match format {
         Format::Parquet => Box::new(parquet::ParquetCutter::new(name, limits)),
         Format::Csv => Box::new(RecordCutter::new(csv::CsvScan::new(name, limits), limits)),
-        Format::Json | Format::Text => by_records(Rule::Lines, limits),
-        Format::Bytes => by_records(Rule::Anywhere, limits),
+        Format::Json | Format::Text => by_records(BoundaryRule::Lines, limits),
+        Format::Bytes => by_records(BoundaryRule::Anywhere, limits),
         Format::Avro => by_units(units::Avro::default(), limits),
         Format::Arrow => by_units(units::Arrow::default(), limits),
         Format::Gzip => by_units(units::Bgzf, limits),
@@ -61,11 +61,11 @@ pub fn cutter(name: &str, format: Format, limits: CutLimits) -> Box<dyn Cutter> 
     }
 }
 
-fn by_records(rule: Rule, limits: CutLimits) -> Box<dyn Cutter> {
-    Box::new(RecordCutter::new(Scan::new(rule, limits), limits))
+fn by_records(rule: BoundaryRule, limits: CutLimits) -> Box<dyn Cutter> {
+    Box::new(RecordCutter::new(BoundaryScan::new(rule, limits), limits))
 }
 
-fn by_units(units: impl Units + 'static, limits: CutLimits) -> Box<dyn Cutter> {
+fn by_units(units: impl UnitWalker + 'static, limits: CutLimits) -> Box<dyn Cutter> {
     Box::new(RecordCutter::new(UnitScan::new(units, limits), limits))
 }
 
@@ -73,8 +73,8 @@ fn by_units(units: impl Units + 'static, limits: CutLimits) -> Box<dyn Cutter> {
 pub fn ends_record(name: &str, format: Format, bytes: &[u8]) -> bool {
     match format {
         Format::Bytes => true,
-        Format::Json | Format::Text => scan::ends_record(Rule::Lines, bytes),
-        Format::Csv => scan::ends_record(Rule::Csv { delimiter: separator(name, bytes, true) }, bytes),
+        Format::Json | Format::Text => scan::ends_record(BoundaryRule::Lines, bytes),
+        Format::Csv => scan::ends_record(BoundaryRule::Csv { delimiter: separator(name, bytes, true) }, bytes),
         Format::Parquet | Format::Avro | Format::Arrow | Format::Gzip | Format::Zstd | Format::Bzip2 => false,
     }
 }

@@ -1,8 +1,8 @@
 //! Parses CSV as people, spreadsheets and programs write it.
 //!
 //! ```text
-//! first bytes ─▶ sniffer: delimiter, header, preamble ─▶ Dialect
-//! bytes ─▶ Records ─▶ values: fields parsed as their column's type
+//! first bytes ─▶ sniffer: delimiter, header, preamble ─▶ CsvDialect
+//! bytes ─▶ RecordParser ─▶ values: fields parsed as their column's type
 //! ```
 
 mod columns;
@@ -15,16 +15,16 @@ pub(crate) mod values;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use columns::{Column, column};
+pub(crate) use columns::{ParsedColumn, column};
 pub(crate) use options::ColumnRef;
-pub use options::Options;
-pub(crate) use records::{Records, line_of};
+pub use options::CsvOptions;
+pub(crate) use records::{RecordParser, line_of};
 pub use sniffer::{HEAD_BYTES, SniffError, SniffedHeader, separator};
 pub(crate) use values::{ValueFormats, shorten_value, type_name};
 
 /// The CSV dialect of one file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Dialect {
+pub struct CsvDialect {
     pub delimiter: u8,
     pub quote: Option<u8>,
     /// The character that escapes a quote inside quotes. Doubling the quote works too.
@@ -44,7 +44,7 @@ pub struct Dialect {
     pub drops: bool,
 }
 
-impl Dialect {
+impl CsvDialect {
     pub fn new(delimiter: u8) -> Self {
         Self {
             delimiter,
@@ -76,3 +76,11 @@ impl Dialect {
         text.is_empty() || self.nulls.iter().any(|null| null == text)
     }
 }
+
+/// The former name of [`CsvDialect`].
+#[deprecated(note = "use `CsvDialect`")]
+pub type Dialect = CsvDialect;
+
+/// The former name of [`CsvOptions`].
+#[deprecated(note = "use `CsvOptions`")]
+pub type Options = CsvOptions;

@@ -27,7 +27,7 @@ use shoal_arrow::schema_codec::decode_schema;
 
 pub use self::columns::MAPPED_NAMES_KEY;
 pub(crate) use self::columns::{file_schema, find_field};
-use crate::scan::Slice;
+use crate::scan::ScanSlice;
 use crate::snapshot::SnapshotStore;
 
 /// All that a task needs for a scan with column mapping, deletion vectors or row positions.
@@ -41,7 +41,7 @@ pub struct DeltaScan {
     pub(crate) sources: Vec<ColumnSource>,
     pub files: Vec<DeltaScanFile>,
     /// A slice stands for the row groups that start in it.
-    pub partitions: Vec<Vec<Slice>>,
+    pub partitions: Vec<Vec<ScanSlice>>,
 }
 
 /// One file of a [`DeltaScan`].

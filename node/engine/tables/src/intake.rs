@@ -28,7 +28,7 @@ use shoal_arrow::batches::BATCH_ROWS;
 use shoal_ports::{Records, Rejected};
 use shoal_types::{Error, Format, Result};
 
-use self::values::{Faults, Text};
+use self::values::{RowFaults, ValueText};
 
 pub use self::horizon::Horizon;
 pub use self::values::can_take;
@@ -44,7 +44,7 @@ const RECORD_BYTES_KEPT: usize = 16 << 10;
 
 /// The source that takes the records.
 #[derive(Debug, Clone)]
-pub struct Target {
+pub struct IntakeTarget {
     pub name: String,
     pub schema: SchemaRef,
     /// Whether a field that no column has is left out. Otherwise its record is bad.
@@ -54,15 +54,15 @@ pub struct Target {
 
 /// The good records as rows, and the bad ones in their order.
 #[derive(Debug, Default)]
-pub struct Taken {
+pub struct IntakeRows {
     pub batches: Vec<RecordBatch>,
     pub rejected: Vec<Rejected>,
 }
 
-impl Target {
+impl IntakeTarget {
     /// # Errors
     /// [`Error::BadData`] if the bytes are not of their format, or for the first bad record of [`Records::Pushed`].
-    pub fn take_in(&self, records: &Records) -> Result<Taken> {
+    pub fn take_in(&self, records: &Records) -> Result<IntakeRows> {
         match records {
             Records::Pushed { format, bytes } => {
                 let (taken, place) = self.take_file(*format, bytes, 0)?;
@@ -72,7 +72,7 @@ impl Target {
                 }
             }
             Records::File { format, bytes } => match self.take_file(*format, bytes, REJECTED_MAX)? {
-                (Taken { rejected, .. }, place) if rejected.len() > REJECTED_MAX => {
+                (IntakeRows { rejected, .. }, place) if rejected.len() > REJECTED_MAX => {
                     let Rejected { place: first, reason, .. } = &rejected[0];
                     let what = format!("more than {REJECTED_MAX} records are bad; {place} {first}: {reason}");
                     Err(self.bad(what, "compare the file with the source's columns"))
@@ -80,7 +80,7 @@ impl Target {
                 (taken, _) => Ok(taken),
             },
             Records::Messages { format, messages } => {
-                let mut rows = Collector::new(self, usize::MAX);
+                let mut rows = RecordCollector::new(self, usize::MAX);
                 for (message, place) in messages.iter().zip(0..) {
                     match format {
                         Format::Csv => csv::read_message(&mut rows, message, place)?,
@@ -93,10 +93,10 @@ impl Target {
     }
 
     /// Stops after more than `rejected_max` bad records. Also returns what the place of a record counts.
-    fn take_file(&self, format: Format, bytes: &Bytes, rejected_max: usize) -> Result<(Taken, &'static str)> {
+    fn take_file(&self, format: Format, bytes: &Bytes, rejected_max: usize) -> Result<(IntakeRows, &'static str)> {
         let bytes = self.unpacked(bytes)?;
         let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes);
-        let mut rows = Collector::new(self, rejected_max);
+        let mut rows = RecordCollector::new(self, rejected_max);
         let format = match format {
             Format::Bytes | Format::Text | Format::Gzip => sniff(text),
             told => told,
@@ -148,21 +148,21 @@ fn sniff(bytes: &[u8]) -> Format {
 }
 
 /// Collects records, and converts them a batch at a time.
-struct Collector<'a> {
-    target: &'a Target,
+struct RecordCollector<'a> {
+    target: &'a IntakeTarget,
     /// For each column, the texts of the records that wait.
-    texts: Vec<Vec<Text<'a>>>,
+    texts: Vec<Vec<ValueText<'a>>>,
     /// The place and the bytes of each record that waits.
     origins: Vec<(u64, &'a [u8])>,
-    taken: Taken,
+    taken: IntakeRows,
     bytes: usize,
     rejected_max: usize,
 }
 
-impl<'a> Collector<'a> {
-    fn new(target: &'a Target, rejected_max: usize) -> Self {
+impl<'a> RecordCollector<'a> {
+    fn new(target: &'a IntakeTarget, rejected_max: usize) -> Self {
         let texts = vec![Vec::new(); target.schema.fields().len()];
-        Self { target, texts, origins: Vec::new(), taken: Taken::default(), bytes: 0, rejected_max }
+        Self { target, texts, origins: Vec::new(), taken: IntakeRows::default(), bytes: 0, rejected_max }
     }
 
     fn wants_more(&self) -> bool {
@@ -170,7 +170,7 @@ impl<'a> Collector<'a> {
     }
 
     /// Adds a record: a text for each column, or what is wrong with it.
-    fn push(&mut self, place: u64, record: &'a [u8], row: Result<Vec<Text<'a>>, String>) -> Result<()> {
+    fn push(&mut self, place: u64, record: &'a [u8], row: Result<Vec<ValueText<'a>>, String>) -> Result<()> {
         match row {
             Ok(row) => {
                 self.texts.iter_mut().zip(row).for_each(|(column, text)| column.push(text));
@@ -182,8 +182,8 @@ impl<'a> Collector<'a> {
     }
 
     fn convert(&mut self) -> Result<()> {
-        let (target, origins, mut faults) = (self.target, std::mem::take(&mut self.origins), Faults::new());
-        let column = |(field, texts): (&FieldRef, &mut Vec<Text<'a>>)| {
+        let (target, origins, mut faults) = (self.target, std::mem::take(&mut self.origins), RowFaults::new());
+        let column = |(field, texts): (&FieldRef, &mut Vec<ValueText<'a>>)| {
             values::parse_column(&std::mem::take(texts), field, target.ignores_unknown, &mut faults)
         };
         let columns = target.schema.fields().iter().zip(&mut self.texts).map(column).collect::<Result<_, _>>();
@@ -194,7 +194,7 @@ impl<'a> Collector<'a> {
     fn accept(
         &mut self,
         mut columns: Vec<ArrayRef>,
-        mut faults: Faults,
+        mut faults: RowFaults,
         origin: impl Fn(usize) -> (u64, String),
     ) -> Result<()> {
         let schema = SchemaRef::clone(&self.target.schema);
@@ -226,7 +226,7 @@ impl<'a> Collector<'a> {
         Ok(())
     }
 
-    fn finish(mut self) -> Result<Taken> {
+    fn finish(mut self) -> Result<IntakeRows> {
         self.convert()?;
         self.taken.rejected.sort_by_key(|rejected| rejected.place);
         Ok(self.taken)
@@ -240,3 +240,11 @@ fn kept_text(record: &[u8]) -> String {
 fn bug(error: ArrowError) -> Error {
     Error::bug(format!("making rows of records: {error}"))
 }
+
+/// The former name of [`IntakeTarget`].
+#[deprecated(note = "use `IntakeTarget`")]
+pub type Target = IntakeTarget;
+
+/// The former name of [`IntakeRows`].
+#[deprecated(note = "use `IntakeRows`")]
+pub type Taken = IntakeRows;

@@ -17,7 +17,7 @@ pub use column::NewMembers;
 pub use functions::functions;
 pub(crate) use kind::{InferredType, complete, has_lines, infer_sample};
 pub(crate) use objects::{ObjectFinder, line_end, may_be_cut};
-pub(crate) use text::{JsonParser, Peek};
+pub(crate) use text::{JsonParser, JsonType};
 
 /// The reason why an object cannot be read.
 #[derive(Debug, Clone, PartialEq)]

@@ -7,7 +7,7 @@
 //!
 //! ```text
 //! put:   bytes ─▶ chunker ─▶ chunks that end at record boundaries
-//! plan:  Reference ─▶ FileSnapshot ─▶ OpenTable (schema, statistics, splits) ─▶ MeshTable
+//! plan:  PathReference ─▶ FileSnapshot ─▶ OpenTable (schema, statistics, splits) ─▶ MeshTable
 //! run:   splits ─▶ SnapshotStore ─▶ scan, or parquet_scan ─▶ batches
 //! ```
 //!

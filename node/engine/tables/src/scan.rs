@@ -23,9 +23,9 @@ mod text;
 
 use serde::{Deserialize, Serialize};
 
-use crate::csv::Dialect;
+use crate::csv::CsvDialect;
 use crate::json::NewMembers;
-use crate::workbook::Region;
+use crate::workbook::SheetRegion;
 
 pub(crate) use avro::avro_schema;
 pub use bytes::{Compression, MAGIC_BYTES, read_prefix};
@@ -39,9 +39,9 @@ pub use records::{RecordEnd, RecordSyntax};
 /// The serializable description of a scan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordScan {
-    pub reader: Reader,
+    pub reader: RecordFormat,
     pub files: Vec<ScanFile>,
-    pub partitions: Vec<Vec<Slice>>,
+    pub partitions: Vec<Vec<ScanSlice>>,
     /// The table columns to return, in this order.
     pub projection: Vec<usize>,
     /// Rows after which a partition may stop.
@@ -56,7 +56,7 @@ pub struct RecordScan {
 
 /// The format by which bytes are decoded into rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Reader {
+pub enum RecordFormat {
     /// Uses each file's own dialect.
     Csv,
     Json,
@@ -87,25 +87,25 @@ pub struct ScanFile {
     pub key: String,
     /// The column names of a CSV file, in file order.
     pub columns: Vec<String>,
-    pub dialect: Dialect,
+    pub dialect: CsvDialect,
     pub compression: Compression,
     pub encoding: Encoding,
     /// The values, as text, that the file's path gives the table's last columns.
     pub path_values: Vec<Option<String>>,
     /// The place of the table in a workbook.
-    pub region: Option<Region>,
+    pub region: Option<SheetRegion>,
 }
 
 /// A range of a file's bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Slice {
+pub struct ScanSlice {
     pub file: u32,
     pub start: u64,
     pub end: u64,
 }
 
 /// Decodes a byte stream into batches, however the stream is divided.
-pub(crate) trait Decode: Send {
+pub(crate) trait BatchDecoder: Send {
     /// Takes the next bytes; complete batches go to `out`.
     fn push(&mut self, bytes: &[u8], out: &mut Vec<arrow::array::RecordBatch>) -> Result<(), arrow::error::ArrowError>;
 
@@ -126,3 +126,11 @@ pub(crate) trait Decode: Send {
     /// Ends the input and appends the remaining rows to `out`.
     fn finish(&mut self, out: &mut Vec<arrow::array::RecordBatch>) -> Result<(), arrow::error::ArrowError>;
 }
+
+/// The former name of [`RecordFormat`].
+#[deprecated(note = "use `RecordFormat`")]
+pub type Reader = RecordFormat;
+
+/// The former name of [`ScanSlice`].
+#[deprecated(note = "use `ScanSlice`")]
+pub type Slice = ScanSlice;

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use shoal_ports::{TableFile, TableSource};
 use shoal_types::{ChunkId, Error, Manifest, RemoteFile, Result};
 
-pub use member::Member;
+pub use member::ZipMember;
 pub use source::{ByteSource, ScanCounters};
 pub use store::{STORE_URL, SnapshotStore};
 
@@ -33,7 +33,7 @@ pub enum SnapshotSource {
         modified_ns: u128,
     },
     /// A file in a zip archive.
-    Member(Box<Member>),
+    Member(Box<ZipMember>),
     Remote(RemoteFile),
 }
 
@@ -106,3 +106,7 @@ pub(crate) fn modified_ns(path: &str) -> Result<u128> {
     let modified = std::fs::metadata(path).and_then(|meta| meta.modified()).map_err(complain)?;
     Ok(modified.duration_since(std::time::UNIX_EPOCH).map_or(0, |since| since.as_nanos()))
 }
+
+/// The former name of [`ZipMember`].
+#[deprecated(note = "use `ZipMember`")]
+pub type Member = ZipMember;

@@ -13,8 +13,8 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{Expr, lit};
 
 use crate::csv::shorten_value;
-use crate::csv::values::Decimal;
-use function::Target;
+use crate::csv::values::DecimalMark;
+use function::SpelledType;
 pub(crate) use function::functions;
 pub use function::is_reader;
 pub(crate) use refusal::reader_of;
@@ -59,7 +59,7 @@ pub struct SpelledColumn {
     pub name: String,
     /// The name of the file in which `example` stands.
     file: String,
-    target: Target,
+    target: SpelledType,
     /// The spellings that fit all values.
     spellings: Vec<Spelling>,
     /// The spelling that the query gave, or that the file's other columns have. It decides where several fit.
@@ -85,7 +85,7 @@ pub(crate) struct SpellingSniffer {
 
 impl SpellingSniffer {
     /// `date_format` is the one that the query gave; `decimal` is the file's mark, if that is known.
-    pub(crate) fn new(date_format: Option<&str>, decimal: Option<Decimal>) -> Self {
+    pub(crate) fn new(date_format: Option<&str>, decimal: Option<DecimalMark>) -> Self {
         let column = |target, spellings: &[Spelling], preferred| SpelledColumn {
             name: String::new(),
             file: String::new(),
@@ -98,15 +98,15 @@ impl SpellingSniffer {
             lead: 0,
         };
         let mark = decimal.and_then(|decimal| match decimal {
-            Decimal::Point => Some(Spelling::DecimalPoint),
-            Decimal::Comma => Some(Spelling::DecimalComma),
-            Decimal::CommaUnlessThousands => None,
+            DecimalMark::Point => Some(Spelling::DecimalPoint),
+            DecimalMark::Comma => Some(Spelling::DecimalComma),
+            DecimalMark::CommaUnlessThousands => None,
         });
         let order = date_format.and_then(date::order_of_format);
         Self {
-            dates: column(Target::Date, order.as_ref().map_or(&Spelling::DATES[..], std::slice::from_ref), order),
-            numbers: column(Target::Number, &Spelling::NUMBERS, mark),
-            has_points: matches!(decimal, None | Some(Decimal::Point)),
+            dates: column(SpelledType::Date, order.as_ref().map_or(&Spelling::DATES[..], std::slice::from_ref), order),
+            numbers: column(SpelledType::Number, &Spelling::NUMBERS, mark),
+            has_points: matches!(decimal, None | Some(DecimalMark::Point)),
         }
     }
 
@@ -120,7 +120,7 @@ impl SpellingSniffer {
             if self.dates.see(text, &Spelling::DATES, fits, date.as_ref().is_some_and(|date| !date.is_iso))
                 && let Some(date) = date.filter(|date| date.time.is_some())
             {
-                self.dates.target = Target::Timestamp;
+                self.dates.target = SpelledType::Timestamp;
                 if date.has_more {
                     self.dates.with_unit.get_or_insert_with(|| shorten_value(text));
                 }
@@ -164,15 +164,15 @@ pub(crate) fn merge_evidence(known: &mut Vec<SpelledColumn>, more: impl IntoIter
         column.example.iter().for_each(|example| known.take_example(example));
         known.misfit = known.misfit.take().or(column.misfit);
         known.with_unit = known.with_unit.take().or(column.with_unit);
-        if column.target == Target::Timestamp {
-            known.target = Target::Timestamp;
+        if column.target == SpelledType::Timestamp {
+            known.target = SpelledType::Timestamp;
         }
     }
 }
 
 impl SpelledColumn {
     pub fn is_dates(&self) -> bool {
-        self.target != Target::Number
+        self.target != SpelledType::Number
     }
 
     /// Whether values of this type are what the column spells.

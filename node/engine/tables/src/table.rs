@@ -13,6 +13,7 @@ mod csv;
 mod delta;
 mod group;
 mod hive_partitions;
+mod ipc_streams;
 mod json;
 mod nested;
 mod open;
@@ -22,7 +23,6 @@ mod provider;
 mod records;
 mod reference;
 mod schema_corrections;
-mod streams;
 mod supertype;
 mod text_fallback;
 mod types;
@@ -38,7 +38,7 @@ use datafusion::common::{ColumnStatistics, Statistics};
 use serde::{Deserialize, Serialize};
 use shoal_types::Format;
 
-use crate::scan::{Compression, Reader, ScanFile};
+use crate::scan::{Compression, RecordFormat, ScanFile};
 use crate::snapshot::FileSnapshot;
 use crate::spelling::SpelledColumn;
 
@@ -50,14 +50,14 @@ pub use delta::{DeltaFile, DeltaTable, FILE_ID_COLUMN, ROW_ID_COLUMN};
 pub use group::Split;
 pub(crate) use hive_partitions::PathColumns;
 pub use hive_partitions::partition_pairs;
+pub use ipc_streams::{IpcStreamFile, open_streams};
 pub use open::open_table;
 pub use options::ReadOptions;
 pub(crate) use parquet::SanitizingReaderFactory;
 pub use parquet::with_sanitized_statistics;
 pub use provider::MeshTable;
-pub use reference::Reference;
+pub use reference::PathReference;
 pub use schema_corrections::{SchemaCorrection, SchemaCorrections};
-pub use streams::{StreamFile, open_streams};
 pub use text_fallback::TextFallback;
 pub(crate) use types::{table_type, widen};
 pub(crate) use unions::flatten_unions;
@@ -70,7 +70,7 @@ pub const TABLE_FILES_MAX: usize = 100_000;
 /// A table reference in a query, and the snapshots of its files.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct TableSnapshot {
-    pub reference: Reference,
+    pub reference: PathReference,
     pub snapshots: Vec<FileSnapshot>,
     /// The schema corrections from earlier runs of the query.
     pub corrections: Vec<SchemaCorrection>,
@@ -96,7 +96,7 @@ pub struct OpenTable {
     pub snapshots: Vec<FileSnapshot>,
     /// The splits, ordered by file and offset.
     pub splits: Vec<Split>,
-    pub guesses: Guesses,
+    pub guesses: TypeGuesses,
     /// The table's last columns, whose values come from each file's path.
     pub(crate) paths: PathColumns,
 }
@@ -146,7 +146,7 @@ impl OpenTable {
 
 /// Records how certain a table's column types are.
 #[derive(Debug, Default)]
-pub struct Guesses {
+pub struct TypeGuesses {
     /// The columns whose types the query gave.
     pub told: Vec<String>,
     /// The CSV columns in which no value was seen. They are text until a value appears.
@@ -160,7 +160,7 @@ pub struct Guesses {
     pub computed: ComputedColumns,
 }
 
-impl Guesses {
+impl TypeGuesses {
     /// Forgets the spelling of columns that are not text, or that the query wants as text.
     fn keep_spelled_texts(&mut self, schema: &Schema, told: &ReadOptions) {
         let is_text = |name: &str| schema.field_with_name(name).is_ok_and(|field| field.data_type().is_string());
@@ -174,7 +174,7 @@ impl Guesses {
 pub(crate) enum ScanFormat {
     Parquet,
     Delta(Box<delta::OpenDelta>),
-    Records { reader: Reader, files: Vec<ScanFile> },
+    Records { reader: RecordFormat, files: Vec<ScanFile> },
 }
 
 /// Returns the format of a file for a query that does not give one.
@@ -192,3 +192,15 @@ fn format_of(snapshot: &FileSnapshot) -> Format {
         _ => by_name,
     }
 }
+
+/// The former name of [`TypeGuesses`].
+#[deprecated(note = "use `TypeGuesses`")]
+pub type Guesses = TypeGuesses;
+
+/// The former name of [`PathReference`].
+#[deprecated(note = "use `PathReference`")]
+pub type Reference = PathReference;
+
+/// The former name of [`IpcStreamFile`].
+#[deprecated(note = "use `IpcStreamFile`")]
+pub type StreamFile = IpcStreamFile;

@@ -1,7 +1,7 @@
 //! Reads a sheet of a workbook as a table: xlsx, xlsm, xlsb, xls and ods.
 //!
 //! ```text
-//! plan:  cells ─▶ survey ─▶ Region (sheet, rows, columns) and types
+//! plan:  cells ─▶ summary ─▶ SheetRegion (sheet, rows, columns) and types
 //! run:   cells ─▶ rows of the region ─▶ batches
 //! ```
 //!
@@ -12,17 +12,17 @@ mod limits;
 mod range;
 mod rows;
 mod sheet;
-mod survey;
+mod summary;
 
 use serde::{Deserialize, Serialize};
 
 pub(crate) use range::CellRange;
 pub(crate) use rows::read_region;
-pub(crate) use survey::{Survey, survey};
+pub(crate) use summary::{SheetSummary, summarize};
 
 /// The place of a table in a workbook.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Region {
+pub struct SheetRegion {
     sheet: String,
     /// The cells below the header.
     cells: CellRange,
@@ -49,3 +49,7 @@ pub(crate) fn has_magic(start: &[u8]) -> bool {
 pub(crate) fn is_main_part(name: &str) -> bool {
     [sheet::XLSX_PART, sheet::XLSB_PART, sheet::ODS_PART].contains(&name)
 }
+
+/// The former name of [`SheetRegion`].
+#[deprecated(note = "use `SheetRegion`")]
+pub type Region = SheetRegion;

@@ -166,7 +166,7 @@ async fn the_life_of_a_table_runs_in_a_spawned_task() {
 async fn a_stream_is_written_by_one_at_a_time_and_its_progress_outlives_checkpoints() {
     let table = Table::with_files(&[]).await;
     let begin = async |id: &str, app_id: &str, version| Transaction {
-        progress: Some(Progress { app_id: app_id.into(), version }),
+        progress: Some(StreamProgress { app_id: app_id.into(), version }),
         ..table.begin(id, Isolation::BlindAppend, &[]).await
     };
     let (first, rival, other) =

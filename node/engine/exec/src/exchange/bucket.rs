@@ -9,8 +9,8 @@ use shoal_types::{Error, Result};
 
 use super::compact::concat_compacted;
 use super::frames::{FrameEncoder, frames_of};
-use super::outputs::{Bucket, MemoryShare, Output, Outputs};
-use super::parts::Part;
+use super::outputs::{Bucket, MemoryShare, TaskOutput, TaskOutputs};
+use super::parts::BatchPart;
 use super::size::row_bytes;
 use super::sizes::sizes_of;
 use super::spill::{SpillDir, SpillWriter};
@@ -32,7 +32,7 @@ pub struct BucketWriter {
     schema: SchemaRef,
     buckets: Vec<OpenBucket>,
     memory: MemoryShare,
-    outputs: Arc<Outputs>,
+    outputs: Arc<TaskOutputs>,
     spill_dir: Arc<SpillDir>,
     spill: Option<SpillWriter>,
     /// Set for an answer, which is spilled as the frames that its client gets.
@@ -55,7 +55,7 @@ struct OpenBucket {
 }
 
 impl BucketWriter {
-    pub fn new(schema: SchemaRef, buckets: usize, outputs: Arc<Outputs>, spill_dir: Arc<SpillDir>) -> Self {
+    pub fn new(schema: SchemaRef, buckets: usize, outputs: Arc<TaskOutputs>, spill_dir: Arc<SpillDir>) -> Self {
         let memory = outputs.memory().add(0);
         let buckets = (0..buckets).map(|_| OpenBucket::default()).collect();
         Self { schema, buckets, memory, outputs, spill_dir, spill: None, answer_encoder: None }
@@ -106,14 +106,14 @@ impl BucketWriter {
     }
 
     /// Returns the finished output, with the rows and bytes of each bucket.
-    pub fn finish(mut self) -> Result<(Output, Vec<u64>, Vec<u64>)> {
+    pub fn finish(mut self) -> Result<(TaskOutput, Vec<u64>, Vec<u64>)> {
         for bucket in 0..self.buckets.len() {
             self.end_batch(bucket)?;
         }
         let is_wide = self.buckets.len() >= INDEXED_BUCKETS_MIN;
         if is_wide {
             let list_bytes = |bucket: &Bucket| {
-                size_of::<Bucket>() + bucket.parts.capacity() * size_of::<Part>() + size_of_val(&bucket.spans[..])
+                size_of::<Bucket>() + bucket.parts.capacity() * size_of::<BatchPart>() + size_of_val(&bucket.spans[..])
             };
             self.memory.grow(self.buckets.iter().map(|open| list_bytes(&open.bucket) as u64).sum());
         }
@@ -130,7 +130,7 @@ impl BucketWriter {
             let writer = self.spill_dir.writer_in(&mut self.spill)?;
             index = Some(SpillIndex::write(&std::mem::take(&mut buckets), &sizes, writer)?);
         }
-        let output = Output {
+        let output = TaskOutput {
             schema: self.schema,
             buckets,
             index,
@@ -163,7 +163,7 @@ impl BucketWriter {
         open.bucket.rows += batch.num_rows() as u64;
         open.bucket.bytes += piece_bytes as u64;
         open.memory_bytes += bytes;
-        open.bucket.parts.push(Part { rows: batch, starts_batch: !open.is_split });
+        open.bucket.parts.push(BatchPart { rows: batch, starts_batch: !open.is_split });
         open.is_split = true;
         self.memory.shrink(piece_bytes as u64);
         self.memory.grow(bytes);
@@ -206,7 +206,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let spill_dir = Arc::new(SpillDir::new(dir.path().join("outputs"), PeerId::from_bytes([1; 32])).unwrap());
         let schema = Arc::new(Schema::new(vec![Field::new("line", DataType::Utf8View, false)]));
-        let outputs = Arc::new(Outputs::new(1 << 20));
+        let outputs = Arc::new(TaskOutputs::new(1 << 20));
         let mut writer = BucketWriter::new(Arc::clone(&schema), BUCKETS, outputs, spill_dir);
 
         let lines: Vec<String> = (0..BUCKETS * 10).map(|n| format!("{n:0>LINE_BYTES$}")).collect();

@@ -17,7 +17,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::AbortHandle;
 
-use super::outputs::{MemoryShare, Outputs};
+use super::outputs::{MemoryShare, TaskOutputs};
 use super::spill::{FrameSpan, SpillDir, SpillFile, SpillWriter};
 
 /// A reader has at most this many flows open.
@@ -33,7 +33,7 @@ const AHEAD_BYTES: usize = 16 << 20;
 #[derive(Clone)]
 pub struct Fetcher {
     pub io: Arc<dyn TaskIo>,
-    pub outputs: Arc<Outputs>,
+    pub outputs: Arc<TaskOutputs>,
     pub spill_dir: Arc<SpillDir>,
     /// The threads that receive frames while the task computes.
     pub threads: Handle,
@@ -48,9 +48,9 @@ pub(super) enum ReadOrder {
 }
 
 /// The outputs of one flow, each with the queue of its frames.
-type Flow = Vec<(OutputId, UnboundedSender<Arrival>)>;
+type Flow = Vec<(OutputId, UnboundedSender<FlowEvent>)>;
 
-enum Arrival {
+enum FlowEvent {
     Frame { frame: Bytes, _memory: MemoryShare, _credit: Option<OwnedSemaphorePermit> },
     Spilled(Arc<SpillFile>, FrameSpan),
     End,
@@ -58,7 +58,7 @@ enum Arrival {
 }
 
 /// Where the frames of a flow wait for their reader.
-enum Buffer {
+enum FlowBuffer {
     /// The bytes by which the flow may still run ahead.
     Credit(Arc<Semaphore>),
     Spool(Arc<Mutex<Option<SpillWriter>>>),
@@ -101,8 +101,8 @@ impl Fetcher {
         // A flow that waits for the reader must not keep back a frame that the reader waits for.
         let spool = (count > FLOWS_AT_ONCE || order == ReadOrder::Interleaved).then(Arc::default);
         let buffer = move || match &spool {
-            Some(spool) => Buffer::Spool(Arc::clone(spool)),
-            None => Buffer::Credit(Arc::new(Semaphore::new(AHEAD_BYTES / count))),
+            Some(spool) => FlowBuffer::Spool(Arc::clone(spool)),
+            None => FlowBuffer::Credit(Arc::new(Semaphore::new(AHEAD_BYTES / count))),
         };
         let this = self.clone();
         let receive = move |(holder, flow)| this.clone().receive(holder, flow, bucket, buffer());
@@ -112,7 +112,7 @@ impl Fetcher {
     }
 
     /// Passes the frames of a flow to the queues of its outputs. An empty frame ends each output.
-    async fn receive(self, holder: PeerId, flow: Flow, bucket: u32, buffer: Buffer) {
+    async fn receive(self, holder: PeerId, flow: Flow, bucket: u32, buffer: FlowBuffer) {
         let (outputs, queues): (Vec<_>, Vec<_>) = flow.into_iter().unzip();
         let frames = stream::once(self.io.fetch_several(holder, outputs, bucket)).try_flatten();
         let (mut frames, mut at) = (frames.chain(stream::iter([Ok(Bytes::new())])), 0);
@@ -121,49 +121,49 @@ impl Fetcher {
             && let Some(frame) = frames.next().await
         {
             let arrival = match frame {
-                Ok(frame) if frame.is_empty() => Ok(Arrival::End),
+                Ok(frame) if frame.is_empty() => Ok(FlowEvent::End),
                 Ok(frame) => self.keep(frame, &buffer).await,
                 Err(error) => Err(error),
             };
             match arrival {
                 Ok(arrival) => {
-                    at += usize::from(matches!(arrival, Arrival::End));
+                    at += usize::from(matches!(arrival, FlowEvent::End));
                     let _ = queue.unbounded_send(arrival);
                 }
                 Err(error) => {
-                    queues[at..].iter().for_each(|queue| _ = queue.unbounded_send(Arrival::Failed(error.clone())));
+                    queues[at..].iter().for_each(|queue| _ = queue.unbounded_send(FlowEvent::Failed(error.clone())));
                     return;
                 }
             }
         }
     }
 
-    async fn keep(&self, frame: Bytes, buffer: &Buffer) -> Result<Arrival> {
+    async fn keep(&self, frame: Bytes, buffer: &FlowBuffer) -> Result<FlowEvent> {
         self.fetched_bytes.fetch_add(frame.len() as u64, Ordering::Relaxed);
         let memory = self.outputs.memory();
         let credit = match buffer {
-            Buffer::Credit(credit) => {
+            FlowBuffer::Credit(credit) => {
                 let bytes = frame.len().min(AHEAD_BYTES / FLOWS_AT_ONCE) as u32;
                 Arc::clone(credit).acquire_many_owned(bytes).await.ok()
             }
-            Buffer::Spool(spool) if memory.is_over() => {
+            FlowBuffer::Spool(spool) if memory.is_over() => {
                 let mut spool = spool.lock().unwrap_or_else(PoisonError::into_inner);
                 let writer = self.spill_dir.writer_in(&mut spool)?;
-                return Ok(Arrival::Spilled(writer.file(), writer.append(&frame)?));
+                return Ok(FlowEvent::Spilled(writer.file(), writer.append(&frame)?));
             }
-            Buffer::Spool(_) => None,
+            FlowBuffer::Spool(_) => None,
         };
-        Ok(Arrival::Frame { _memory: memory.add(frame.len() as u64), frame, _credit: credit })
+        Ok(FlowEvent::Frame { _memory: memory.add(frame.len() as u64), frame, _credit: credit })
     }
 }
 
-fn frames_of(queue: UnboundedReceiver<Arrival>, receiving: Arc<AbortOnDrop>) -> FrameStream {
+fn frames_of(queue: UnboundedReceiver<FlowEvent>, receiving: Arc<AbortOnDrop>) -> FrameStream {
     let frames = stream::try_unfold((queue, receiving), |(mut queue, receiving)| async move {
         let frame = match queue.next().await {
-            Some(Arrival::Frame { frame, .. }) => frame,
-            Some(Arrival::Spilled(file, span)) => file.read(span)?,
-            Some(Arrival::End) => return Ok(None),
-            Some(Arrival::Failed(error)) => return Err(error),
+            Some(FlowEvent::Frame { frame, .. }) => frame,
+            Some(FlowEvent::Spilled(file, span)) => file.read(span)?,
+            Some(FlowEvent::End) => return Ok(None),
+            Some(FlowEvent::Failed(error)) => return Err(error),
             None => return Err(Error::BadFrame { what: "an exchange ended before its last output".into() }),
         };
         Ok(Some((frame, (queue, receiving))))

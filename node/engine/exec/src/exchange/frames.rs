@@ -12,7 +12,7 @@ use shoal_arrow::answer_reader::AnswerReader;
 use shoal_types::{Error, Result, wire};
 
 use super::compact::compact;
-use super::outputs::Output;
+use super::outputs::TaskOutput;
 use super::size::row_bytes;
 
 /// Batches are cut into messages of about this many bytes of values, so that
@@ -81,7 +81,10 @@ pub(crate) fn frames_of(message: Bytes) -> Vec<Bytes> {
 }
 
 /// Returns the frames of a bucket's spilled rows.
-pub(super) fn spilled_frames(output: &Arc<Output>, bucket: u32) -> impl Iterator<Item = Result<Bytes>> + Send + use<> {
+pub(super) fn spilled_frames(
+    output: &Arc<TaskOutput>,
+    bucket: u32,
+) -> impl Iterator<Item = Result<Bytes>> + Send + use<> {
     let output = Arc::clone(output);
     let spans = output.buckets.get(bucket as usize).map(|bucket| bucket.spans.clone()).unwrap_or_default();
     spans.into_iter().map(move |span| match &output.spilled {
@@ -93,7 +96,7 @@ pub(super) fn spilled_frames(output: &Arc<Output>, bucket: u32) -> impl Iterator
 /// Returns all frames of an answer, the schema first, and encodes them lazily. They are the same whether it was spilled
 /// or not.
 pub(super) fn answer_frames(
-    output: &Arc<Output>,
+    output: &Arc<TaskOutput>,
     bucket: u32,
     compression: Option<CompressionType>,
 ) -> Result<impl Iterator<Item = Result<Bytes>> + Send + use<>> {

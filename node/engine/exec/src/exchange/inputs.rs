@@ -19,9 +19,9 @@ use shoal_types::{Error, InputPin};
 
 use super::fetch::{Fetcher, ReadOrder};
 use super::frames::spilled_frames;
-use super::outputs::Output;
+use super::outputs::TaskOutput;
 use super::parts::{decode_parts, whole_batches};
-use super::selection::Selection;
+use super::selection::OutputSelection;
 
 /// A merge of at most this many producers has a flow for each, and so needs no spool.
 const MERGE_FLOWS_MAX: usize = 32;
@@ -32,21 +32,21 @@ const MERGE_FLOWS_MAX: usize = 32;
 pub struct TaskInputs {
     pub pins: Vec<Vec<InputPin>>,
     /// What the task reads in place of its own bucket, if the tasks of its stage are balanced.
-    pub portion: OnceLock<Portion>,
+    pub portion: OnceLock<InputPortion>,
     fetcher: Fetcher,
 }
 
 /// The rows that one task of a balanced stage reads of its partitioned inputs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Portion {
+pub struct InputPortion {
     /// The same buckets of every input; none for a task that is not needed.
     pub buckets: Range<u32>,
-    pub slice: Option<Slice>,
+    pub slice: Option<ProducerSlice>,
 }
 
 /// Of one input, a task reads only every `count`th producer, starting at `index`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Slice {
+pub struct ProducerSlice {
     pub input: usize,
     pub index: usize,
     pub count: usize,
@@ -75,7 +75,12 @@ impl TaskInputs {
     }
 
     /// Reads the same selection of each producer in turn. Nothing is fetched until the stream is polled.
-    pub fn in_order(self: &Arc<Self>, pins: &[InputPin], selection: Selection, schema: &SchemaRef) -> BatchStream {
+    pub fn in_order(
+        self: &Arc<Self>,
+        pins: &[InputPin],
+        selection: OutputSelection,
+        schema: &SchemaRef,
+    ) -> BatchStream {
         let (this, pins, schema) = (Arc::clone(self), pins.to_vec(), Arc::clone(schema));
         let open = lazy(move |_| {
             let fetched = this.fetcher.start(&pins, selection.number(), ReadOrder::OneByOne);
@@ -92,7 +97,7 @@ impl TaskInputs {
         bucket: u32,
         schema: &SchemaRef,
     ) -> DfResult<Vec<BatchStream>> {
-        let selection = Selection::bucket(bucket);
+        let selection = OutputSelection::bucket(bucket);
         if pins.len() <= MERGE_FLOWS_MAX {
             return Ok(pins.iter().map(|pin| self.in_order(&[*pin], selection.clone(), schema)).collect());
         }
@@ -105,7 +110,7 @@ impl TaskInputs {
         &self,
         pin: InputPin,
         frames: Option<FrameStream>,
-        selection: &Selection,
+        selection: &OutputSelection,
         schema: &SchemaRef,
     ) -> DfResult<BatchStream> {
         if let Some(frames) = frames {
@@ -122,7 +127,7 @@ impl TaskInputs {
 }
 
 /// Reads one bucket of a local output. Batches in memory are not copied.
-pub(crate) fn read_local(output: Arc<Output>, bucket: u32, schema: &SchemaRef) -> DfResult<BatchStream> {
+pub(crate) fn read_local(output: Arc<TaskOutput>, bucket: u32, schema: &SchemaRef) -> DfResult<BatchStream> {
     let kept = output.bucket(bucket).map_err(external)?;
     // The output's memory is counted for as long as it is read.
     let held = Arc::clone(&output);

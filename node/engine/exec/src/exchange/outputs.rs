@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use arrow::datatypes::SchemaRef;
 use shoal_types::{Error, JobId, OutputId, Result};
 
-use super::parts::Part;
-use super::selection::Selection;
+use super::parts::BatchPart;
+use super::selection::OutputSelection;
 use super::sizes::{sizes_of, sizes_output};
 use super::spill::{FrameSpan, SpillFile};
 use super::spill_index::SpillIndex;
@@ -20,14 +20,14 @@ const RELEASED_JOBS_REMEMBERED: usize = 1024;
 
 /// Holds the outputs of this peer's tasks until their jobs are released.
 #[derive(Debug)]
-pub struct Outputs {
+pub struct TaskOutputs {
     kept: Mutex<OutputsByJob>,
     memory: Arc<MemoryUse>,
 }
 
 #[derive(Debug, Default)]
 struct OutputsByJob {
-    jobs: HashMap<JobId, HashMap<OutputId, Arc<Output>>>,
+    jobs: HashMap<JobId, HashMap<OutputId, Arc<TaskOutput>>>,
     released: VecDeque<JobId>,
 }
 
@@ -90,7 +90,7 @@ impl Drop for MemoryShare {
 
 /// One task's output: rows by bucket.
 #[derive(Debug)]
-pub struct Output {
+pub struct TaskOutput {
     pub schema: SchemaRef,
     /// Empty if there is an `index`.
     pub(crate) buckets: Vec<Bucket>,
@@ -101,11 +101,11 @@ pub struct Output {
     /// Whether clients read this output, rather than tasks.
     pub(crate) is_answer: bool,
     /// The hashes of its join keys, in one bucket, if its stage publishes them.
-    pub keys: Option<Arc<Output>>,
+    pub keys: Option<Arc<TaskOutput>>,
     pub(crate) memory: MemoryShare,
 }
 
-impl Output {
+impl TaskOutput {
     /// Returns an output that lives for one read of this one.
     pub(super) fn derived(&self, schema: SchemaRef, buckets: Vec<Bucket>) -> Arc<Self> {
         let (spilled, memory) = (self.spilled.clone(), self.memory.none());
@@ -122,13 +122,13 @@ impl Output {
 #[derive(Debug, Default)]
 pub(crate) struct Bucket {
     pub spans: Vec<FrameSpan>,
-    pub parts: Vec<Part>,
+    pub parts: Vec<BatchPart>,
     pub rows: u64,
     /// The bytes of the rows' values; see [`super::size`].
     pub bytes: u64,
 }
 
-impl Outputs {
+impl TaskOutputs {
     pub fn new(memory_limit_bytes: u64) -> Self {
         let memory = Arc::new(MemoryUse { used: AtomicU64::new(0), limit: memory_limit_bytes });
         Self { kept: Mutex::default(), memory }
@@ -138,7 +138,7 @@ impl Outputs {
         &self.memory
     }
 
-    pub fn put(&self, id: OutputId, output: Output) {
+    pub fn put(&self, id: OutputId, output: TaskOutput) {
         let mut kept = self.lock();
         if !kept.released.contains(&id.task.job) {
             kept.jobs.entry(id.task.job).or_default().insert(id, Arc::new(output));
@@ -147,14 +147,16 @@ impl Outputs {
 
     /// Returns the output that holds a selection, and the buckets of it to read. An output whose index cannot be read
     /// is lost.
-    pub fn get(&self, id: OutputId, selection: &Selection) -> Option<(Arc<Output>, Range<u32>)> {
+    pub fn get(&self, id: OutputId, selection: &OutputSelection) -> Option<(Arc<TaskOutput>, Range<u32>)> {
         let output = self.lock().jobs.get(&id.task.job)?.get(&id).cloned()?;
         match (selection, output.index.zip(output.spilled.clone())) {
-            (Selection::Keys, _) => Some((output.keys.clone()?, 0..1)),
-            (Selection::Sizes, None) => Some((sizes_output(&output, sizes_of(&output.buckets))?, 0..1)),
-            (Selection::Sizes, Some((index, file))) => Some((sizes_output(&output, index.sizes(&file).ok()?)?, 0..1)),
-            (Selection::Buckets(buckets), None) => Some((output, buckets.clone())),
-            (Selection::Buckets(buckets), Some((index, file))) => {
+            (OutputSelection::Keys, _) => Some((output.keys.clone()?, 0..1)),
+            (OutputSelection::Sizes, None) => Some((sizes_output(&output, sizes_of(&output.buckets))?, 0..1)),
+            (OutputSelection::Sizes, Some((index, file))) => {
+                Some((sizes_output(&output, index.sizes(&file).ok()?)?, 0..1))
+            }
+            (OutputSelection::Buckets(buckets), None) => Some((output, buckets.clone())),
+            (OutputSelection::Buckets(buckets), Some((index, file))) => {
                 let selected = output.derived(Arc::clone(&output.schema), index.buckets(&file, buckets).ok()?);
                 Some((selected, 0..buckets.end - buckets.start))
             }

@@ -30,7 +30,7 @@ use shoal_arrow::answer_reader::read_frames;
 type Result<T> = std::result::Result<T, ArrowError>;
 
 /// How the values of a type are packed.
-enum Layout {
+enum PackingLayout {
     Bits,
     /// Integers of this many bytes.
     Integers(usize),
@@ -41,7 +41,7 @@ enum Layout {
     Ipc,
 }
 
-impl Layout {
+impl PackingLayout {
     fn of(data_type: &DataType) -> Self {
         match (data_type, data_type.primitive_width()) {
             (DataType::Boolean, _) => Self::Bits,
@@ -63,7 +63,7 @@ pub(super) fn pack(batch: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
 
 /// Unpacks a batch. Any other bytes give an error, or rows that are valid for the schema.
 pub(super) fn unpack(bytes: Bytes, schema: &SchemaRef) -> Result<RecordBatch> {
-    let mut packed = Packed(bytes);
+    let mut packed = PackedBytes(bytes);
     let rows = packed.count()?;
     let columns = schema.fields().iter().map(|field| unpack_column(&mut packed, field.data_type(), rows));
     let columns = columns.collect::<Result<_>>()?;
@@ -78,24 +78,24 @@ pub(super) fn unpack(bytes: Bytes, schema: &SchemaRef) -> Result<RecordBatch> {
 }
 
 fn pack_column(column: &ArrayRef, out: &mut Vec<u8>) -> Result<()> {
-    let (layout, rows) = (Layout::of(column.data_type()), column.len());
-    let nulls = column.nulls().filter(|nulls| nulls.null_count() > 0 && !matches!(layout, Layout::Ipc));
+    let (layout, rows) = (PackingLayout::of(column.data_type()), column.len());
+    let nulls = column.nulls().filter(|nulls| nulls.null_count() > 0 && !matches!(layout, PackingLayout::Ipc));
     out.push(nulls.is_some().into());
     if let Some(nulls) = nulls {
         put_bits(&!nulls.inner(), out);
     }
     match layout {
-        Layout::Bits => put_bits(column.as_boolean().values(), out),
-        Layout::Integers(4) => integers::pack(&column.to_data().buffer::<i32>(0)[..rows], out),
-        Layout::Integers(8) => integers::pack(&column.to_data().buffer::<i64>(0)[..rows], out),
-        Layout::Integers(_) => integers::pack(&column.to_data().buffer::<i128>(0)[..rows], out),
-        Layout::Fixed(width) => {
+        PackingLayout::Bits => put_bits(column.as_boolean().values(), out),
+        PackingLayout::Integers(4) => integers::pack(&column.to_data().buffer::<i32>(0)[..rows], out),
+        PackingLayout::Integers(8) => integers::pack(&column.to_data().buffer::<i64>(0)[..rows], out),
+        PackingLayout::Integers(_) => integers::pack(&column.to_data().buffer::<i128>(0)[..rows], out),
+        PackingLayout::Fixed(width) => {
             let data = column.to_data();
             out.extend_from_slice(&data.buffers()[0][data.offset() * width..][..rows * width]);
         }
-        Layout::Texts => texts::pack(column.as_string(), out),
-        Layout::TextViews => texts::pack_views(column.as_string_view(), out),
-        Layout::Ipc => {
+        PackingLayout::Texts => texts::pack(column.as_string(), out),
+        PackingLayout::TextViews => texts::pack_views(column.as_string_view(), out),
+        PackingLayout::Ipc => {
             let batch = RecordBatch::try_from_iter([("", Arc::clone(column))])?;
             let mut writer = StreamWriter::try_new(Vec::new(), batch.schema_ref())?;
             put_sized(&std::mem::take(writer.get_mut()), out);
@@ -106,23 +106,23 @@ fn pack_column(column: &ArrayRef, out: &mut Vec<u8>) -> Result<()> {
     Ok(())
 }
 
-fn unpack_column(packed: &mut Packed, data_type: &DataType, rows: usize) -> Result<ArrayRef> {
+fn unpack_column(packed: &mut PackedBytes, data_type: &DataType, rows: usize) -> Result<ArrayRef> {
     let nulls = if packed.byte()? == 0 { None } else { Some(packed.bits(rows)?) };
     let primitive =
         |values: Buffer| ArrayData::builder(data_type.clone()).len(rows).add_buffer(values).build().map(make_array);
-    let values: ArrayRef = match Layout::of(data_type) {
-        Layout::Bits => Arc::new(packed.bits(rows)?),
-        Layout::Integers(4) => primitive(integers::unpack::<i32>(packed, rows)?.into_inner())?,
-        Layout::Integers(8) => primitive(integers::unpack::<i64>(packed, rows)?.into_inner())?,
-        Layout::Integers(_) => primitive(integers::unpack::<i128>(packed, rows)?.into_inner())?,
-        Layout::Fixed(width) => primitive(packed.aligned(rows, width)?)?,
-        Layout::Texts => Arc::new(texts::unpack::<i32>(packed, rows)?),
-        Layout::TextViews => {
+    let values: ArrayRef = match PackingLayout::of(data_type) {
+        PackingLayout::Bits => Arc::new(packed.bits(rows)?),
+        PackingLayout::Integers(4) => primitive(integers::unpack::<i32>(packed, rows)?.into_inner())?,
+        PackingLayout::Integers(8) => primitive(integers::unpack::<i64>(packed, rows)?.into_inner())?,
+        PackingLayout::Integers(_) => primitive(integers::unpack::<i128>(packed, rows)?.into_inner())?,
+        PackingLayout::Fixed(width) => primitive(packed.aligned(rows, width)?)?,
+        PackingLayout::Texts => Arc::new(texts::unpack::<i32>(packed, rows)?),
+        PackingLayout::TextViews => {
             let views = StringViewArray::from(&texts::unpack::<i64>(packed, rows)?);
             // Kernels are faster on views without a buffer.
             Arc::new(if views.total_buffer_bytes_used() == 0 { views.gc() } else { views })
         }
-        Layout::Ipc => {
+        PackingLayout::Ipc => {
             let read = read_frames([packed.sized()?, packed.sized()?]).map_err(|error| invalid(&error.to_string()))?;
             let column = read.1.first().and_then(|batch| batch.columns().first());
             return column.cloned().ok_or_else(|| invalid("a column without values"));
@@ -148,9 +148,9 @@ fn put_bits(bits: &BooleanBuffer, out: &mut Vec<u8>) {
 }
 
 /// The bytes that are not unpacked yet.
-struct Packed(Bytes);
+struct PackedBytes(Bytes);
 
-impl Packed {
+impl PackedBytes {
     /// Takes `count` values of `width` bytes.
     fn take(&mut self, count: usize, width: usize) -> Result<Bytes> {
         let bytes = count.checked_mul(width).filter(|bytes| *bytes <= self.0.len());

@@ -33,12 +33,12 @@ const LZ4_RATIO_MAX: usize = 255;
 
 /// A batch, or a part of one.
 #[derive(Debug, Clone)]
-pub(crate) struct Part {
+pub(crate) struct BatchPart {
     pub rows: RecordBatch,
     pub starts_batch: bool,
 }
 
-impl Part {
+impl BatchPart {
     /// Encodes the part as a message. It is compressed only if that is asked for and saves an eighth.
     pub(super) fn encode(&self, may_compress: bool) -> Result<Bytes> {
         let mut message = Vec::with_capacity(HEAD_BYTES + self.rows.get_array_memory_size());
@@ -69,7 +69,7 @@ impl Part {
 }
 
 /// Decodes the messages in these frames.
-pub(super) fn decode_parts(frames: FrameStream, schema: &SchemaRef) -> BoxStream<'static, Result<Part>> {
+pub(super) fn decode_parts(frames: FrameStream, schema: &SchemaRef) -> BoxStream<'static, Result<BatchPart>> {
     let schema = Arc::clone(schema);
     let messages = stream::try_unfold((frames, Bytes::new()), |(mut frames, mut rest)| async move {
         let mut begun = Vec::new();
@@ -89,11 +89,11 @@ pub(super) fn decode_parts(frames: FrameStream, schema: &SchemaRef) -> BoxStream
             }
         }
     });
-    messages.map(move |message| Part::decode(&message?, &schema)).boxed()
+    messages.map(move |message| BatchPart::decode(&message?, &schema)).boxed()
 }
 
 /// Joins parts into the batches that their producer made.
-pub(super) fn whole_batches(parts: BoxStream<'static, Result<Part>>, schema: &SchemaRef) -> BatchStream {
+pub(super) fn whole_batches(parts: BoxStream<'static, Result<BatchPart>>, schema: &SchemaRef) -> BatchStream {
     let (schema, mut begun) = (Arc::clone(schema), Vec::new());
     // `None` marks the end.
     let parts = parts.map_ok(Some).chain(stream::iter([Ok(None)]));
@@ -134,7 +134,7 @@ mod tests {
         let all = RecordBatch::try_from_iter([("text", Arc::new(texts) as ArrayRef)]).unwrap();
         let parts = [(0, 40, true), (40, 1, false), (41, 9, false), (50, 39, true), (89, 1, true)];
         let messages = parts.map(|(start, rows, starts_batch)| {
-            Part { rows: all.slice(start, rows), starts_batch }.encode(start > 0).unwrap()
+            BatchPart { rows: all.slice(start, rows), starts_batch }.encode(start > 0).unwrap()
         });
         assert_eq!(messages[3][LENGTH_BYTES], STARTS_BATCH | COMPRESSED);
         let (bytes, schema) = (messages.concat(), all.schema());

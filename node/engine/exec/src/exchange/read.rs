@@ -20,8 +20,8 @@ use shoal_arrow::leaf_plan_methods;
 use shoal_types::{InputPin, StageId};
 
 use super::gatherer::gather_batches;
-use super::inputs::{Portion, TaskInputs};
-use super::selection::Selection;
+use super::inputs::{InputPortion, TaskInputs};
+use super::selection::OutputSelection;
 
 /// Rows that come from more buckets than this are gathered into batches of a good size.
 const GATHERED_BUCKETS_MIN: usize = 16;
@@ -29,7 +29,8 @@ const GATHERED_BUCKETS_MIN: usize = 16;
 /// Reads the outputs of another stage's tasks. This leaf is the consumer's end of an exchange.
 ///
 /// Partition `p` reads bucket `offset + p` of every producer, or bucket 0 of a broadcast. Producers are read in
-/// partition order, so the rows come in the same order every time. A task of a balanced stage reads its [`Portion`].
+/// partition order, so the rows come in the same order every time. A task of a balanced stage reads its
+/// [`InputPortion`].
 #[derive(Debug, Clone)]
 pub struct ExchangeReadExec {
     /// The producing stage. The planner uses it while it cuts the plan into stages.
@@ -42,7 +43,7 @@ pub struct ExchangeReadExec {
     /// Set where tasks divide the producers among them. Partition `p` then reads bucket 0 of `share` producers, starting
     /// at producer `p * share`.
     pub share: Option<usize>,
-    pub gather: Gather,
+    pub gather: GatherOrder,
     /// The row limit.
     pub fetch: Option<usize>,
     pub properties: Arc<PlanProperties>,
@@ -52,7 +53,7 @@ pub struct ExchangeReadExec {
 
 /// The order in which the rows of several producers are combined.
 #[derive(Debug, Clone)]
-pub enum Gather {
+pub enum GatherOrder {
     /// Producer after producer.
     InOrder,
     /// A merge of producers that are each sorted by this ordering. The earlier producer wins a tie.
@@ -76,15 +77,15 @@ impl ExchangeReadExec {
     }
 
     fn in_order(&self, inputs: &Arc<TaskInputs>, partition: usize, bucket: u32) -> DfResult<BatchStream> {
-        let own = Portion { buckets: bucket..bucket + 1, slice: None };
-        let Portion { buckets, slice } = inputs.portion.get().filter(|_| !self.broadcast).unwrap_or(&own);
+        let own = InputPortion { buckets: bucket..bucket + 1, slice: None };
+        let InputPortion { buckets, slice } = inputs.portion.get().filter(|_| !self.broadcast).unwrap_or(&own);
         if buckets.is_empty() {
             return Ok(stream::empty().boxed());
         }
         let (first, step) = slice.filter(|it| it.input == self.input).map_or((0, 1), |it| (it.index, it.count));
         let pins: Vec<InputPin> =
             self.producers(inputs, partition)?.iter().copied().skip(first).step_by(step).collect();
-        let batches = inputs.in_order(&pins, Selection::Buckets(buckets.clone()), &self.schema());
+        let batches = inputs.in_order(&pins, OutputSelection::Buckets(buckets.clone()), &self.schema());
         Ok(if pins.len() * buckets.len() > GATHERED_BUCKETS_MIN { gather_batches(batches) } else { batches })
     }
 
@@ -140,7 +141,7 @@ impl DisplayAs for ExchangeReadExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let how = if self.broadcast { "all of" } else { "bucket of" };
         write!(f, "ExchangeReadExec: {how} stage {}, partitions={}", self.producer, self.partitions())?;
-        if let Gather::Merge(ordering) = &self.gather {
+        if let GatherOrder::Merge(ordering) = &self.gather {
             write!(f, ", merged by [{ordering}]")?;
         }
         if let Some(share) = self.share {
@@ -170,8 +171,8 @@ impl ExecutionPlan for ExchangeReadExec {
         };
         let bucket = if self.broadcast || self.share.is_some() { 0 } else { (self.offset + partition) as u32 };
         match &self.gather {
-            Gather::Merge(ordering) => self.merge(ordering, inputs, partition, bucket, &context),
-            Gather::InOrder => {
+            GatherOrder::Merge(ordering) => self.merge(ordering, inputs, partition, bucket, &context),
+            GatherOrder::InOrder => {
                 let schema = self.schema();
                 let batches = self.in_order(inputs, partition, bucket)?;
                 let batches: SendableRecordBatchStream = Box::pin(RecordBatchStreamAdapter::new(schema, batches));

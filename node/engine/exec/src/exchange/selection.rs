@@ -14,7 +14,7 @@ const SIZES: u32 = BUCKETS_AT_ONCE_MAX << FIRST_BITS;
 
 /// A part of an output.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Selection {
+pub enum OutputSelection {
     /// The rows of 1 to [`BUCKETS_AT_ONCE_MAX`] buckets, one bucket after the other.
     Buckets(Range<u32>),
     /// The hashes of its join keys, if its stage publishes them.
@@ -23,7 +23,7 @@ pub enum Selection {
     Sizes,
 }
 
-impl Selection {
+impl OutputSelection {
     pub fn bucket(bucket: u32) -> Self {
         Self::Buckets(bucket..bucket + 1)
     }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use shoal_types::Result;
 
 use super::frames::{answer_frames, frames_of, spilled_frames};
-use super::outputs::Output;
+use super::outputs::TaskOutput;
 
 /// Smaller frames are sent together, since each frame is a write to a socket.
 const SMALL_BYTES: usize = 64 << 10;
@@ -18,7 +18,7 @@ type Frames = Box<dyn Iterator<Item = Result<Bytes>> + Send>;
 /// Returns the frames of these buckets, and encodes them lazily: Arrow IPC for an answer, and else
 /// [parts](super::parts). An empty bucket of parts has no frames.
 pub fn output_frames(
-    output: &Arc<Output>,
+    output: &Arc<TaskOutput>,
     buckets: Range<u32>,
     compression: Option<CompressionType>,
 ) -> Result<Frames> {
@@ -39,7 +39,7 @@ pub fn output_frames(
 }
 
 /// Whether the frames of these buckets take less time to make than to get from another thread.
-pub fn is_quick_to_serve(output: &Output, buckets: Range<u32>) -> bool {
+pub fn is_quick_to_serve(output: &TaskOutput, buckets: Range<u32>) -> bool {
     let buckets = output.buckets.get(buckets.start as usize..buckets.end as usize).unwrap_or_default();
     !output.is_answer
         && buckets.iter().all(|bucket| bucket.spans.is_empty())

@@ -8,9 +8,9 @@ use datafusion::common::Result as DfResult;
 use futures::TryStreamExt;
 
 use super::inputs::TaskInputs;
-use super::outputs::{Bucket, Output};
-use super::parts::Part;
-use super::selection::Selection;
+use super::outputs::{Bucket, TaskOutput};
+use super::parts::BatchPart;
+use super::selection::OutputSelection;
 
 /// A narrower row counts as this many bytes: each row costs time.
 const ROW_BYTES_MIN: u64 = 16;
@@ -30,16 +30,16 @@ pub(super) fn sizes_of(buckets: &[Bucket]) -> Vec<u64> {
 }
 
 /// Returns an output whose only bucket has the sizes of another's buckets.
-pub(super) fn sizes_output(of: &Output, sizes: Vec<u64>) -> Option<Arc<Output>> {
+pub(super) fn sizes_output(of: &TaskOutput, sizes: Vec<u64>) -> Option<Arc<TaskOutput>> {
     let (count, bytes) = (sizes.len() as u64, size_of_val(&sizes[..]) as u64);
     let rows = RecordBatch::try_new(schema(), vec![Arc::new(UInt64Array::from(sizes))]).ok()?;
-    let parts = vec![Part { rows, starts_batch: true }];
+    let parts = vec![BatchPart { rows, starts_batch: true }];
     Some(of.derived(schema(), vec![Bucket { spans: Vec::new(), parts, rows: count, bytes }]))
 }
 
 /// Returns the approximate bytes of each of an input's `buckets` buckets, over all producers.
 pub async fn bucket_sizes(inputs: &Arc<TaskInputs>, input: usize, buckets: usize) -> DfResult<Vec<u64>> {
-    let mut batches = inputs.in_order(inputs.producers(input)?, Selection::Sizes, &schema());
+    let mut batches = inputs.in_order(inputs.producers(input)?, OutputSelection::Sizes, &schema());
     let mut totals = vec![0u64; buckets];
     let mut cycle = (0..buckets).cycle();
     while let Some(batch) = batches.try_next().await? {

@@ -42,12 +42,12 @@ use shoal_arrow::replacing_plan_methods;
 use self::partial::aggregate_partially;
 use self::table::GroupTable;
 use super::streamed_input::StreamedInput;
-use crate::exchange::{BucketWriter, Outputs, SpillDir, read_local};
+use crate::exchange::{BucketWriter, SpillDir, TaskOutputs, read_local};
 
 /// Replaces aggregates by integers, decimals, times and texts. Those with grouping sets, a limit or sorted input stay.
 pub fn with_hash_aggregates(
     plan: Arc<dyn ExecutionPlan>,
-    outputs: &Arc<Outputs>,
+    outputs: &Arc<TaskOutputs>,
     spill_dir: &Arc<SpillDir>,
 ) -> DfResult<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|planned| {
@@ -74,7 +74,7 @@ fn may_replace(aggregate: &AggregateExec) -> bool {
 #[derive(Debug, Clone)]
 struct HashAggregateExec {
     planned: Arc<dyn ExecutionPlan>,
-    outputs: Arc<Outputs>,
+    outputs: Arc<TaskOutputs>,
     spill_dir: Arc<SpillDir>,
 }
 

@@ -34,7 +34,7 @@ use shoal_arrow::single_input_plan_methods;
 
 use super::demote_broadcast::may_broadcast;
 use super::streamed_input::StreamedInput;
-use crate::exchange::{BucketWriter, ExchangeReadExec, Outputs, SpillDir, limit_stream, read_local, row_bytes};
+use crate::exchange::{BucketWriter, ExchangeReadExec, SpillDir, TaskOutputs, limit_stream, read_local, row_bytes};
 
 /// A build side takes at most the task's memory divided by this. It is copied once, and a task may have several
 /// joins.
@@ -60,7 +60,7 @@ pub fn with_grace_joins(
     plan: Arc<dyn ExecutionPlan>,
     is_shared: fn(&HashJoinExec) -> bool,
     task_memory_bytes: u64,
-    outputs: &Arc<Outputs>,
+    outputs: &Arc<TaskOutputs>,
     spill_dir: &Arc<SpillDir>,
 ) -> DfResult<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|join| {
@@ -92,7 +92,7 @@ fn is_broadcast(join: &HashJoinExec) -> bool {
 struct GraceJoinExec {
     join: Arc<dyn ExecutionPlan>,
     build_bytes_max: u64,
-    outputs: Arc<Outputs>,
+    outputs: Arc<TaskOutputs>,
     spill_dir: Arc<SpillDir>,
 }
 

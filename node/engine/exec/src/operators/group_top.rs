@@ -21,7 +21,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_arrow::single_input_plan_methods;
 
-use super::aggregate::group_keys::{GroupKeys, Lookup};
+use super::aggregate::group_keys::{GroupKeys, KeyLookup};
 use super::aggregate::key_column::stored_type;
 use super::key_words::{has_words, read_first_words};
 use crate::exchange::row_bytes;
@@ -67,7 +67,7 @@ impl GroupTopExec {
 }
 
 /// The smallest keys of each group so far, and the rows that wait to be compared with them.
-struct Selection {
+struct SmallestKeys {
     top: GroupTop,
     /// `None` if all rows are one group.
     groups: Option<GroupKeys>,
@@ -81,10 +81,10 @@ struct Selection {
     bytes_max: usize,
 }
 
-impl Selection {
+impl SmallestKeys {
     fn new(top: GroupTop, schema: &Schema, context: &TaskContext) -> DfResult<Self> {
         let types = top.groups.iter().map(|key| key.data_type(schema)).collect::<DfResult<Vec<_>>>()?;
-        let groups = (!types.is_empty()).then(|| GroupKeys::new(types, Lookup::Groups)).transpose()?;
+        let groups = (!types.is_empty()).then(|| GroupKeys::new(types, KeyLookup::Groups)).transpose()?;
         let bytes_max = match context.memory_pool().memory_limit() {
             MemoryLimit::Finite(bytes) => BYTES_MAX.min(bytes / 8),
             MemoryLimit::Infinite | MemoryLimit::Unknown => BYTES_MAX,
@@ -95,11 +95,11 @@ impl Selection {
     }
 
     /// Reads rows until its memory is full. Returns those that pass.
-    async fn select(mut self, input: &mut SendableRecordBatchStream) -> DfResult<(Vec<RecordBatch>, Next)> {
+    async fn select(mut self, input: &mut SendableRecordBatchStream) -> DfResult<(Vec<RecordBatch>, RemainingInput)> {
         while let Some(batch) = input.try_next().await? {
             let ends_sample = self.rows < SAMPLED_ROWS && self.rows + batch.num_rows() >= SAMPLED_ROWS;
             if !self.push(batch)? {
-                return Ok((self.waiting.into_iter().map(|(batch, ..)| batch).collect(), Next::PassAll));
+                return Ok((self.waiting.into_iter().map(|(batch, ..)| batch).collect(), RemainingInput::PassAll));
             }
             let table_bytes = self.groups.as_ref().map_or(0, GroupKeys::bytes) + size_of_val(&self.smallest[..]);
             let has_memory = match self.memory.try_resize(table_bytes + self.waiting_bytes) {
@@ -108,16 +108,19 @@ impl Selection {
             };
             let has_single_rows = ends_sample && self.smallest.len() / self.top.ranks > self.rows / 100 * 98;
             if !has_memory || has_single_rows || table_bytes > self.bytes_max / 2 {
-                return Ok((self.take_passing()?, Next::PassAll));
+                return Ok((self.take_passing()?, RemainingInput::PassAll));
             }
             if self.waiting_bytes > self.bytes_max / 2 {
                 let waiting: usize = self.waiting.iter().map(|(batch, ..)| batch.num_rows()).sum();
                 let passing = self.take_passing()?;
                 let pays = passing.iter().map(RecordBatch::num_rows).sum::<usize>() <= waiting / 4 * 3;
-                return Ok((passing, if pays { Next::Select(Box::new(self)) } else { Next::PassAll }));
+                return Ok((
+                    passing,
+                    if pays { RemainingInput::Select(Box::new(self)) } else { RemainingInput::PassAll },
+                ));
             }
         }
-        Ok((self.take_passing()?, Next::End))
+        Ok((self.take_passing()?, RemainingInput::End))
     }
 
     /// Adds a batch to those that wait. Returns whether its groups had room.
@@ -175,19 +178,19 @@ fn keep_smallest(smallest: &mut [u64], mut word: u64, is_distinct: bool) {
 }
 
 /// What happens to the rest of the input.
-enum Next {
-    Select(Box<Selection>),
+enum RemainingInput {
+    Select(Box<SmallestKeys>),
     PassAll,
     End,
 }
 
-type Round = (Next, SendableRecordBatchStream);
+type Round = (RemainingInput, SendableRecordBatchStream);
 
 async fn next_round((next, mut input): Round) -> DfResult<Option<(Vec<RecordBatch>, Round)>> {
     let round = match next {
-        Next::Select(selection) => Some(selection.select(&mut input).await?),
-        Next::PassAll => input.try_next().await?.map(|batch| (vec![batch], Next::PassAll)),
-        Next::End => None,
+        RemainingInput::Select(selection) => Some(selection.select(&mut input).await?),
+        RemainingInput::PassAll => input.try_next().await?.map(|batch| (vec![batch], RemainingInput::PassAll)),
+        RemainingInput::End => None,
     };
     Ok(round.map(|(batches, next)| (batches, (next, input))))
 }
@@ -212,7 +215,7 @@ impl ExecutionPlan for GroupTopExec {
     single_input_plan_methods!(input, |this, input| Ok(Arc::new(Self { top: this.top.clone(), input })));
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
-        let first = Next::Select(Box::new(Selection::new(self.top.clone(), &self.schema(), &context)?));
+        let first = RemainingInput::Select(Box::new(SmallestKeys::new(self.top.clone(), &self.schema(), &context)?));
         let input = self.input.execute(partition, context)?;
         let rounds = stream::try_unfold((first, input), next_round);
         let rows = rounds.map_ok(|batches| stream::iter(batches).map(Ok)).try_flatten().boxed();

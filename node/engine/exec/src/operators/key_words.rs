@@ -14,7 +14,7 @@ const SIGN: u64 = 1 << 63;
 
 /// One part of a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Word {
+pub(super) enum KeyWord {
     /// 1 for a value and 0 for NULL.
     Validity,
     /// A number, or the nth eight bytes of a text.
@@ -36,7 +36,7 @@ pub(super) fn is_text(data_type: &DataType) -> bool {
     matches!(data_type, DataType::Utf8 | DataType::Utf8View | DataType::BinaryView)
 }
 
-/// Returns the number of [`Word::Value`]s that tell all of these values apart, if there are so many.
+/// Returns the number of [`KeyWord::Value`]s that tell all of these values apart, if there are so many.
 pub(super) fn value_words(values: &dyn Array) -> Option<usize> {
     let of_text = |longest: Option<usize>| {
         Some(longest.unwrap_or(0)).filter(|bytes| *bytes <= TEXT_BYTES_MAX).map(|bytes| bytes.div_ceil(8))
@@ -54,30 +54,30 @@ pub(super) fn value_words(values: &dyn Array) -> Option<usize> {
 
 /// Replaces `words` with the first word of each value. In this order, a later value never has a smaller one.
 pub(super) fn read_first_words(values: &dyn Array, order: SortOptions, words: &mut Vec<u64>) {
-    read_words(values, Word::Value(0), words);
+    read_words(values, KeyWord::Value(0), words);
     if order.descending {
         words.iter_mut().for_each(|word| *word = !*word);
     }
     fill_nulls(values, if order.nulls_first { 0 } else { u64::MAX }, words);
 }
 
-/// Replaces `words` with one word of each value, for ascending order. Only [`Word::Validity`] is defined for NULL.
-pub(super) fn read_words(values: &dyn Array, word: Word, words: &mut Vec<u64>) {
+/// Replaces `words` with one word of each value, for ascending order. Only [`KeyWord::Validity`] is defined for NULL.
+pub(super) fn read_words(values: &dyn Array, word: KeyWord, words: &mut Vec<u64>) {
     words.clear();
     match (word, values.data_type()) {
-        (Word::Validity, _) => match values.nulls() {
+        (KeyWord::Validity, _) => match values.nulls() {
             Some(nulls) => words.extend(nulls.iter().map(u64::from)),
             None => words.resize(values.len(), 1),
         },
-        (Word::Length, DataType::Utf8) => {
+        (KeyWord::Length, DataType::Utf8) => {
             words.extend(values.as_string::<i32>().offsets().lengths().map(|len| len as u64));
         }
-        (Word::Length, _) => words.extend(views_of(values).lengths().map(u64::from)),
-        (Word::Value(nth), DataType::Utf8) => {
+        (KeyWord::Length, _) => words.extend(views_of(values).lengths().map(u64::from)),
+        (KeyWord::Value(nth), DataType::Utf8) => {
             let texts = values.as_string::<i32>();
             words.extend((0..texts.len()).map(|row| text_word(texts.value(row).as_bytes(), nth)));
         }
-        (Word::Value(nth), DataType::Utf8View | DataType::BinaryView) => {
+        (KeyWord::Value(nth), DataType::Utf8View | DataType::BinaryView) => {
             let texts = views_of(values);
             words.extend(texts.views().iter().enumerate().map(|(row, view)| match nth {
                 _ if *view as u32 > INLINE_BYTES_MAX => text_word(texts.value(row), nth),
@@ -86,7 +86,7 @@ pub(super) fn read_words(values: &dyn Array, word: Word, words: &mut Vec<u64>) {
                 _ => 0,
             }));
         }
-        (Word::Value(_), _) => read_numbers(values, words),
+        (KeyWord::Value(_), _) => read_numbers(values, words),
     }
 }
 

@@ -18,7 +18,7 @@ use crate::exchange::BucketWriter;
 /// Assigns each row to a bucket.
 pub enum Partitioner {
     Hash(BatchPartitioner, Vec<Arc<dyn PhysicalExpr>>),
-    Ranges(Ranges),
+    Ranges(BucketRanges),
 }
 
 impl Partitioner {
@@ -29,7 +29,7 @@ impl Partitioner {
                 BatchPartitioner::new_hash_partitioner(exprs.clone(), *count, Time::new())?,
                 exprs.clone(),
             )),
-            Partitioning::Range(ranges) => Some(Self::Ranges(Ranges::new(ranges, input)?)),
+            Partitioning::Range(ranges) => Some(Self::Ranges(BucketRanges::new(ranges, input)?)),
             Partitioning::RoundRobinBatch(_) | Partitioning::UnknownPartitioning(_) => None,
         })
     }
@@ -37,7 +37,7 @@ impl Partitioner {
     /// Returns the partitioning keys.
     pub fn keys(&self) -> Vec<Arc<dyn PhysicalExpr>> {
         match self {
-            Self::Hash(_, keys) | Self::Ranges(Ranges { keys, .. }) => keys.clone(),
+            Self::Hash(_, keys) | Self::Ranges(BucketRanges { keys, .. }) => keys.clone(),
         }
     }
 
@@ -57,7 +57,7 @@ impl Partitioner {
 }
 
 /// Partitions by range. Bucket `n` gets the rows from the `n`th bound up to the next.
-pub struct Ranges {
+pub struct BucketRanges {
     keys: Vec<Arc<dyn PhysicalExpr>>,
     converter: RowConverter,
     bounds: Vec<OwnedRow>,
@@ -67,7 +67,7 @@ pub struct Ranges {
     rows: Vec<Vec<u32>>,
 }
 
-impl Ranges {
+impl BucketRanges {
     fn new(ranges: &RangePartitioning, input: &arrow::datatypes::Schema) -> DfResult<Self> {
         let ordering = ranges.ordering();
         let (converter, first_order) = (RowConverter::new(sort_fields(ordering, input)?)?, ordering.first().options);

@@ -36,7 +36,7 @@ pub use self::buffer::SORTED_ROW_BYTES;
 pub(super) use self::buffer::sort_fields;
 
 use self::buffer::SortBuffer;
-use crate::exchange::{BATCH_BYTES_TARGET, BucketWriter, Outputs, SpillDir, read_local, row_bytes};
+use crate::exchange::{BATCH_BYTES_TARGET, BucketWriter, SpillDir, TaskOutputs, read_local, row_bytes};
 
 /// The memory that a merge holds for each run: two batches and their keys.
 const MERGED_RUN_BYTES: usize = 4 * BATCH_BYTES_TARGET;
@@ -48,7 +48,7 @@ const MERGE_WIDTH_MAX: usize = 64;
 pub fn with_stable_sorts(
     plan: Arc<dyn ExecutionPlan>,
     task_memory_bytes: u64,
-    outputs: &Arc<Outputs>,
+    outputs: &Arc<TaskOutputs>,
     spill_dir: &Arc<SpillDir>,
 ) -> DfResult<Arc<dyn ExecutionPlan>> {
     plan.transform_up(|node| match node.downcast_ref::<SortExec>() {
@@ -80,7 +80,7 @@ struct StableSortExec {
     ordering: LexOrdering,
     properties: Arc<PlanProperties>,
     merge_bytes_max: usize,
-    outputs: Arc<Outputs>,
+    outputs: Arc<TaskOutputs>,
     spill_dir: Arc<SpillDir>,
 }
 

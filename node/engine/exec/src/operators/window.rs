@@ -5,9 +5,9 @@
 //! partitions, and the results do not depend on where batches end.
 //!
 //! ```text
-//! batches ─┬▶ Runs: where partitions and peers begin ─▶ frames ─┐
-//!          ├▶ arguments ────────────────────────────────────────┴▶ Evaluator ─┐
-//!          └▶ WaitingRows ────────────────────────────────────────────────────┴▶ batch with new columns
+//! batches ─┬▶ KeyRuns: where partitions and peers begin ─▶ frames ─┐
+//!          ├▶ arguments ───────────────────────────────────────────┴▶ WindowEvaluator ─┐
+//!          └▶ WaitingRows ─────────────────────────────────────────────────────────────┴▶ batch with new columns
 //! ```
 
 mod frames;
@@ -33,10 +33,10 @@ pub use self::frames::{Frame, FrameEdge};
 pub use self::functions::{FrameAggregate, WindowFunction};
 pub use self::values::FrameValue;
 
-use self::frames::{Places, Runs};
-use self::functions::Evaluator;
+use self::frames::{KeyRuns, RowPlaces};
+use self::functions::WindowEvaluator;
 use self::waiting::WaitingRows;
-use crate::exchange::{Outputs, SpillDir};
+use crate::exchange::{SpillDir, TaskOutputs};
 
 /// Adds a column for each window function. The input is sorted by the partition keys, and then by the order keys.
 #[derive(Debug, Clone)]
@@ -46,7 +46,7 @@ pub struct WindowExec {
     pub order_keys: Vec<Arc<dyn PhysicalExpr>>,
     pub functions: Vec<WindowFunction>,
     pub properties: Arc<PlanProperties>,
-    pub outputs: Arc<Outputs>,
+    pub outputs: Arc<TaskOutputs>,
     pub spill_dir: Arc<SpillDir>,
 }
 
@@ -55,12 +55,12 @@ struct WindowStream {
     schema: SchemaRef,
     /// `None` after its last row.
     input: Option<SendableRecordBatchStream>,
-    partitions: Runs,
+    partitions: KeyRuns,
     /// The runs of rows with equal order keys, if a function needs them.
-    peers: Option<Runs>,
+    peers: Option<KeyRuns>,
     /// The edges that must be known of a row before its functions are computed.
     edges: Vec<FrameEdge>,
-    evaluators: Vec<Evaluator>,
+    evaluators: Vec<WindowEvaluator>,
     waiting: WaitingRows,
     rows_read: usize,
     rows_returned: usize,
@@ -109,7 +109,7 @@ impl WindowStream {
     fn evaluate(&mut self, batch: &RecordBatch) -> DfResult<RecordBatch> {
         let rows = self.rows_returned..self.rows_returned + batch.num_rows();
         self.rows_returned = rows.end;
-        let places = Places {
+        let places = RowPlaces {
             partitions: self.partitions.take(rows.clone(), self.rows_read),
             peers: self.peers.as_mut().map(|peers| peers.take(rows.clone(), self.rows_read)).unwrap_or_default(),
             rows,
@@ -144,10 +144,10 @@ impl ExecutionPlan for WindowExec {
         let needs_peers = edges.iter().any(|edge| matches!(edge, FrameEdge::PeersStart | FrameEdge::PeersEnd));
         let window = WindowStream {
             schema: self.schema(),
-            partitions: Runs::new(self.partition_keys.clone()),
-            peers: needs_peers.then(|| Runs::new([&self.partition_keys[..], &self.order_keys].concat())),
+            partitions: KeyRuns::new(self.partition_keys.clone()),
+            peers: needs_peers.then(|| KeyRuns::new([&self.partition_keys[..], &self.order_keys].concat())),
             edges,
-            evaluators: self.functions.iter().map(Evaluator::new).collect(),
+            evaluators: self.functions.iter().map(WindowEvaluator::new).collect(),
             waiting: WaitingRows::new(self, &context),
             input: Some(self.input.execute(partition, context)?),
             rows_read: 0,

@@ -13,7 +13,7 @@ use datafusion::physical_plan::{
 use shoal_arrow::object_pieces::pieces_schema;
 use shoal_arrow::single_input_plan_methods;
 
-use super::{Feed, Role, Runner, StepOutput, Work, output, records_schema, rows, text};
+use super::{ProgramFeed, ProgramRole, ProgramRunner, ProgramWork, StepOutput, output, records_schema, rows, text};
 
 /// Batches that wait for the next operator.
 const BATCHES_AHEAD: usize = 2;
@@ -21,15 +21,15 @@ const BATCHES_AHEAD: usize = 2;
 /// Runs a program over each partition of its input, or stores what a program wrote.
 #[derive(Debug)]
 pub struct ProgramExec {
-    pub work: Arc<Work>,
+    pub work: Arc<ProgramWork>,
     input: Arc<dyn ExecutionPlan>,
     /// `None` while it is planned.
-    runner: Option<Arc<Runner>>,
+    runner: Option<Arc<ProgramRunner>>,
     properties: Arc<PlanProperties>,
 }
 
 impl ProgramExec {
-    pub fn new(work: Arc<Work>, input: Arc<dyn ExecutionPlan>, runner: Option<Arc<Runner>>) -> Self {
+    pub fn new(work: Arc<ProgramWork>, input: Arc<dyn ExecutionPlan>, runner: Option<Arc<ProgramRunner>>) -> Self {
         let properties = Arc::new(PlanProperties::new(
             EquivalenceProperties::new(decode_schema(&work)),
             Partitioning::UnknownPartitioning(input.output_partitioning().partition_count()),
@@ -40,25 +40,25 @@ impl ProgramExec {
     }
 }
 
-fn decode_schema(work: &Work) -> SchemaRef {
+fn decode_schema(work: &ProgramWork) -> SchemaRef {
     match work {
-        Work::Program(step) => match step.output {
+        ProgramWork::Program(step) => match step.output {
             StepOutput::Records => records_schema(),
             StepOutput::Pieces(_) | StepOutput::Parquet => pieces_schema(),
             StepOutput::Streams => rows::streams_schema(),
         },
-        Work::Store { .. } => output::stored_schema(),
-        Work::Publish(_) | Work::PublishEach { .. } => output::published_schema(),
+        ProgramWork::Store { .. } => output::stored_schema(),
+        ProgramWork::Publish(_) | ProgramWork::PublishEach { .. } => output::published_schema(),
     }
 }
 
 impl DisplayAs for ProgramExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.work.as_ref() {
-            Work::Program(step) => write!(f, "ProgramExec: {} {:?}", step.role.as_str(), step.command),
-            Work::Store { folder } => write!(f, "StoreExec: {folder:?}"),
-            Work::Publish(output) => write!(f, "PublishExec: {:?}", output.folder),
-            Work::PublishEach { folder } => write!(f, "PublishExec: each into {folder:?}"),
+            ProgramWork::Program(step) => write!(f, "ProgramExec: {} {:?}", step.role.as_str(), step.command),
+            ProgramWork::Store { folder } => write!(f, "StoreExec: {folder:?}"),
+            ProgramWork::Publish(output) => write!(f, "PublishExec: {:?}", output.folder),
+            ProgramWork::PublishEach { folder } => write!(f, "PublishExec: each into {folder:?}"),
         }
     }
 }
@@ -66,13 +66,13 @@ impl DisplayAs for ProgramExec {
 impl ExecutionPlan for ProgramExec {
     fn name(&self) -> &'static str {
         match self.work.as_ref() {
-            Work::Program(step) => match step.role {
-                Role::Map => "ProgramExec(map)",
-                Role::Combine => "ProgramExec(combine)",
-                Role::Reduce => "ProgramExec(reduce)",
+            ProgramWork::Program(step) => match step.role {
+                ProgramRole::Map => "ProgramExec(map)",
+                ProgramRole::Combine => "ProgramExec(combine)",
+                ProgramRole::Reduce => "ProgramExec(reduce)",
             },
-            Work::Store { .. } => "StoreExec",
-            Work::Publish(_) | Work::PublishEach { .. } => "PublishExec",
+            ProgramWork::Store { .. } => "StoreExec",
+            ProgramWork::Publish(_) | ProgramWork::PublishEach { .. } => "PublishExec",
         }
     }
 
@@ -94,13 +94,13 @@ impl ExecutionPlan for ProgramExec {
             let execute = || input.execute(partition, Arc::clone(&context));
             let errors = out.clone();
             let done = match work.as_ref() {
-                Work::Program(step) if step.feed == Feed::Rows => {
+                ProgramWork::Program(step) if step.feed == ProgramFeed::Rows => {
                     rows::run(step, &runner, partition, execute, out).await
                 }
-                Work::Program(step) => text::run(step, &runner, partition, execute()?, out).await,
-                Work::Store { folder } => output::store(folder, &runner, execute()?, out).await,
-                Work::Publish(output) => output::publish(output, &runner, execute()?, out).await,
-                Work::PublishEach { folder } => output::publish_each(folder, &runner, execute()?, out).await,
+                ProgramWork::Program(step) => text::run(step, &runner, partition, execute()?, out).await,
+                ProgramWork::Store { folder } => output::store(folder, &runner, execute()?, out).await,
+                ProgramWork::Publish(output) => output::publish(output, &runner, execute()?, out).await,
+                ProgramWork::PublishEach { folder } => output::publish_each(folder, &runner, execute()?, out).await,
             };
             if let Err(error) = done {
                 // Behind its rows, so that what was finished before is still published. The reader may be gone.

@@ -10,8 +10,8 @@ use futures::TryStreamExt;
 use shoal_arrow::error::external;
 use shoal_types::{Manifest, ProgramOutput, wire};
 
-use super::Runner;
-use super::pieces::{Out, Pieces, channel, column, send};
+use super::ProgramRunner;
+use super::pieces::{Out, PieceReader, channel, column, send};
 
 /// Columns `object` and `manifest`.
 pub(super) fn stored_schema() -> SchemaRef {
@@ -26,8 +26,13 @@ pub(super) fn published_schema() -> SchemaRef {
 }
 
 /// Stores the bytes of each object, without a name yet.
-pub(super) async fn store(folder: &str, runner: &Runner, input: SendableRecordBatchStream, out: Out) -> DfResult<()> {
-    let mut pieces = Pieces::new(input);
+pub(super) async fn store(
+    folder: &str,
+    runner: &ProgramRunner,
+    input: SendableRecordBatchStream,
+    out: Out,
+) -> DfResult<()> {
+    let mut pieces = PieceReader::new(input);
     while let Some(object) = pieces.object().await? {
         let manifest = store_object(folder, &object, runner, &mut pieces).await?;
         let manifest = wire::encode(&manifest).map_err(external)?;
@@ -41,7 +46,7 @@ pub(super) async fn store(folder: &str, runner: &Runner, input: SendableRecordBa
 /// Gives all stored objects their names.
 pub(super) async fn publish(
     output: &ProgramOutput,
-    runner: &Runner,
+    runner: &ProgramRunner,
     mut input: SendableRecordBatchStream,
     out: Out,
 ) -> DfResult<()> {
@@ -65,11 +70,11 @@ pub(super) async fn publish(
 /// Stores each object, and gives it its name at once.
 pub(super) async fn publish_each(
     folder: &str,
-    runner: &Runner,
+    runner: &ProgramRunner,
     input: SendableRecordBatchStream,
     out: Out,
 ) -> DfResult<()> {
-    let mut pieces = Pieces::new(input);
+    let mut pieces = PieceReader::new(input);
     while let Some(object) = pieces.object().await? {
         let manifest = store_object(folder, &object, runner, &mut pieces).await?;
         let published = published(folder, &[(object.clone(), manifest.clone())])?;
@@ -79,7 +84,12 @@ pub(super) async fn publish_each(
     Ok(())
 }
 
-async fn store_object(folder: &str, object: &str, runner: &Runner, pieces: &mut Pieces) -> DfResult<Manifest> {
+async fn store_object(
+    folder: &str,
+    object: &str,
+    runner: &ProgramRunner,
+    pieces: &mut PieceReader,
+) -> DfResult<Manifest> {
     let (to_store, body) = channel();
     let feed = async move {
         while let Some(piece) = pieces.next_of(object).await? {

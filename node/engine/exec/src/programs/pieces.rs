@@ -23,12 +23,12 @@ const PIECE_BYTES_TARGET: usize = 1 << 20;
 const PIECES_AHEAD: usize = 2;
 
 /// Reads pieces, object by object.
-pub(super) struct Pieces {
+pub(super) struct PieceReader {
     batches: SendableRecordBatchStream,
     rows: VecDeque<(String, Bytes)>,
 }
 
-impl Pieces {
+impl PieceReader {
     pub(super) fn new(batches: SendableRecordBatchStream) -> Self {
         Self { batches, rows: VecDeque::new() }
     }
@@ -62,12 +62,12 @@ pub(super) fn shared(array: &BinaryArray, at: usize) -> Bytes {
     if start == end {
         return Bytes::new();
     }
-    Bytes::from_owner(Shared(array.values().slice_with_length(start, end - start)))
+    Bytes::from_owner(SharedBuffer(array.values().slice_with_length(start, end - start)))
 }
 
-struct Shared(Buffer);
+struct SharedBuffer(Buffer);
 
-impl AsRef<[u8]> for Shared {
+impl AsRef<[u8]> for SharedBuffer {
     fn as_ref(&self) -> &[u8] {
         self.0.as_slice()
     }

@@ -35,7 +35,7 @@ use serde::{Deserialize, Serialize};
 use shoal_arrow::single_input_plan_methods;
 
 use self::conversation::Conversation;
-use super::Runner;
+use super::ProgramRunner;
 
 /// Batches that wait for the next operator.
 const BATCHES_AHEAD: usize = 2;
@@ -81,7 +81,7 @@ pub struct PipeExec {
     sent: Vec<usize>,
     input: Arc<dyn ExecutionPlan>,
     /// `None` while it is planned.
-    runner: Option<Arc<Runner>>,
+    runner: Option<Arc<ProgramRunner>>,
     properties: Arc<PlanProperties>,
 }
 
@@ -90,7 +90,7 @@ impl PipeExec {
         pipe: Arc<Pipe>,
         answer: SchemaRef,
         input: Arc<dyn ExecutionPlan>,
-        runner: Option<Arc<Runner>>,
+        runner: Option<Arc<ProgramRunner>>,
     ) -> DfResult<Self> {
         let given = input.schema();
         let sent = pipe.sent.iter().map(|name| given.index_of(name)).collect::<Result<_, _>>()?;
@@ -107,7 +107,7 @@ impl PipeExec {
     }
 
     /// Lets the pipes of a plan that was made in its task start programs.
-    pub fn bind_all(plan: Arc<dyn ExecutionPlan>, runner: &Arc<Runner>) -> DfResult<Arc<dyn ExecutionPlan>> {
+    pub fn bind_all(plan: Arc<dyn ExecutionPlan>, runner: &Arc<ProgramRunner>) -> DfResult<Arc<dyn ExecutionPlan>> {
         let bind = |node: Arc<dyn ExecutionPlan>| match node.downcast_ref::<Self>() {
             Some(exec) => exec.over(Arc::clone(&exec.input), Some(Arc::clone(runner))).map(Transformed::yes),
             None => Ok(Transformed::no(node)),
@@ -115,7 +115,11 @@ impl PipeExec {
         plan.transform_up(bind).data()
     }
 
-    fn over(&self, input: Arc<dyn ExecutionPlan>, runner: Option<Arc<Runner>>) -> DfResult<Arc<dyn ExecutionPlan>> {
+    fn over(
+        &self,
+        input: Arc<dyn ExecutionPlan>,
+        runner: Option<Arc<ProgramRunner>>,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
         Ok(Arc::new(Self::try_new(Arc::clone(&self.pipe), Arc::clone(&self.answer), input, runner)?))
     }
 

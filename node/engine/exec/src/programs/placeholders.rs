@@ -10,7 +10,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
 
-use super::shell::{Document, Outline, Quoting};
+use super::shell::{CommandOutline, HereDocument, Quoting};
 
 /// Scripts in scripts are followed this deep.
 const SCRIPTS_DEPTH_MAX: usize = 4;
@@ -20,7 +20,7 @@ const PLACEHOLDER_BYTES_MAX: usize = 8;
 
 /// A command whose placeholders have become variables.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Template {
+pub struct CommandTemplate {
     script: String,
     used: BTreeSet<Placeholder>,
     /// Those in arithmetic, where a shell evaluates what a variable holds.
@@ -47,13 +47,13 @@ enum Placeholder {
 /// A part of a command, and what takes its place.
 type Edit = (Range<usize>, String);
 
-impl Template {
+impl CommandTemplate {
     /// Parses a command. One without a placeholder gets the line as its last argument.
     ///
     /// # Errors
     /// It has a placeholder that is not known, or no place for the line.
     pub fn parse(command: &str) -> Result<Self> {
-        let (mut template, outline) = (Self::default(), Outline::of(command));
+        let (mut template, outline) = (Self::default(), CommandOutline::of(command));
         let mut edits = template.edits(command, &outline, 0)?;
         if template.used.is_empty() {
             let end = outline.last_word_end.ok_or_else(|| {
@@ -93,7 +93,7 @@ impl Template {
         (script + &self.script, variables)
     }
 
-    fn edits(&mut self, command: &str, outline: &Outline, depth: usize) -> Result<Vec<Edit>> {
+    fn edits(&mut self, command: &str, outline: &CommandOutline, depth: usize) -> Result<Vec<Edit>> {
         if outline.is_too_deep || depth > SCRIPTS_DEPTH_MAX {
             return Err(Error::invalid("the command is nested too deeply", "put it into a script: './script.sh {}'"));
         }
@@ -149,7 +149,7 @@ impl Template {
             true => text.chars().flat_map(|c| "$`\"\\".contains(c).then_some('\\').into_iter().chain([c])).collect(),
             false => text.replace('\'', r"'\''"),
         };
-        let edits = self.edits(&script, &Outline::of(&script), depth + 1)?.into_iter().map(|(range, text)| {
+        let edits = self.edits(&script, &CommandOutline::of(&script), depth + 1)?.into_iter().map(|(range, text)| {
             // A lone backslash before it must not escape what is put in.
             let start = positions[range.start];
             let is_lone =
@@ -161,7 +161,7 @@ impl Template {
 }
 
 /// The edits that make the shell expand a literal here-document, and keep its text as it is.
-fn expanding_edits(command: &str, document: &Document) -> Result<Vec<Edit>> {
+fn expanding_edits(command: &str, document: &HereDocument) -> Result<Vec<Edit>> {
     let delimiter = &document.delimiter;
     if delimiter.is_empty() || !delimiter.chars().all(|c| c.is_ascii_alphanumeric() || c == '_') {
         let what = format!("a placeholder cannot stand in a here-document that ends at '{delimiter}'");

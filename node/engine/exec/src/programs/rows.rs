@@ -20,7 +20,7 @@ use tokio::sync::mpsc;
 use super::arrow_end::ArrowEnd;
 use super::pieces::{Out, PieceWriter, channel, column, send};
 use super::step::part;
-use super::{Runner, Step, StepOutput};
+use super::{ProgramRunner, ProgramStep, StepOutput};
 use crate::operators::{plain_batches, plain_schema};
 
 /// Rows of an answer are put together into streams of about this many bytes.
@@ -34,8 +34,8 @@ pub(super) fn streams_schema() -> SchemaRef {
 
 /// Asks a program about one partition of its input, which may be read twice.
 pub(super) async fn run(
-    step: &Step,
-    runner: &Runner,
+    step: &ProgramStep,
+    runner: &ProgramRunner,
     partition: usize,
     input: impl Fn() -> DfResult<SendableRecordBatchStream>,
     out: Out,
@@ -50,8 +50,8 @@ pub(super) async fn run(
 }
 
 async fn ask(
-    step: &Step,
-    runner: &Runner,
+    step: &ProgramStep,
+    runner: &ProgramRunner,
     partition: usize,
     input: SendableRecordBatchStream,
     out: &Out,
@@ -64,7 +64,7 @@ async fn ask(
     let is_whole = Box::new(move |bytes: &[u8]| end.push(bytes));
     let mut answer = programs.ask(program, is_fresh, runner.io.clone(), fed, is_whole);
     let read = async {
-        let mut sink = Sink::new(&step.output, partition, out.clone());
+        let mut sink = RowSink::new(&step.output, partition, out.clone());
         let mut decoder = StreamDecoder::new();
         while let Some(piece) = answer.next().await {
             let mut piece = Buffer::from(piece.map_err(external)?);
@@ -100,12 +100,12 @@ async fn feed(mut input: SendableRecordBatchStream, to_program: mpsc::Sender<Res
 }
 
 /// Where the rows that a program answers with go.
-enum Sink {
+enum RowSink {
     Streams { out: Out, writer: Option<StreamWriter<Vec<u8>>>, is_begun: bool },
     Parquet { pieces: PieceWriter, writer: Option<ArrowWriter<Vec<u8>>>, partition: usize },
 }
 
-impl Sink {
+impl RowSink {
     fn new(output: &StepOutput, partition: usize, out: Out) -> Self {
         match output {
             StepOutput::Parquet => Self::Parquet { pieces: PieceWriter::new(out), writer: None, partition },

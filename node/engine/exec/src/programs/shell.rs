@@ -21,17 +21,17 @@ pub(super) enum Quoting {
     /// Double quotes, or a here-document that is expanded.
     Double,
     Arithmetic,
-    /// A here-document with a quoted delimiter, by its index in [`Outline::literal_documents`].
+    /// A here-document with a quoted delimiter, by its index in [`CommandOutline::literal_documents`].
     LiteralDocument(usize),
     Comment,
 }
 
 /// The parts of a command that matter for placeholders. Positions are in bytes.
 #[derive(Debug, Default)]
-pub(super) struct Outline {
+pub(super) struct CommandOutline {
     /// Each `{` that is neither escaped nor part of `${`.
     pub(super) braces: Vec<(usize, Quoting)>,
-    pub(super) literal_documents: Vec<Document>,
+    pub(super) literal_documents: Vec<HereDocument>,
     /// The quoted arguments of `sh -c` and `eval`, with their quotes.
     pub(super) scripts: Vec<Range<usize>>,
     /// Where another argument can be added to the last command, if it can.
@@ -41,7 +41,7 @@ pub(super) struct Outline {
 
 /// A here-document.
 #[derive(Debug, Clone)]
-pub(super) struct Document {
+pub(super) struct HereDocument {
     /// The word behind `<<`, as written.
     pub(super) word: Range<usize>,
     /// That word without its quotes.
@@ -50,7 +50,7 @@ pub(super) struct Document {
     strips_tabs: bool,
 }
 
-impl Outline {
+impl CommandOutline {
     pub(super) fn of(command: &str) -> Self {
         let mut lexer = Lexer { text: command, at: 0, depth: 0, pending: Vec::new(), outline: Self::default() };
         lexer.commands(None);
@@ -63,8 +63,8 @@ struct Lexer<'a> {
     at: usize,
     depth: usize,
     /// Here-documents whose bodies begin on the next line.
-    pending: Vec<Document>,
-    outline: Outline,
+    pending: Vec<HereDocument>,
+    outline: CommandOutline,
 }
 
 impl<'a> Lexer<'a> {
@@ -184,7 +184,7 @@ impl<'a> Lexer<'a> {
         let word = self.word(end);
         self.outline.braces.truncate(braces);
         let delimiter = self.text[word.clone()].replace(['\'', '"', '\\'], "");
-        self.pending.push(Document { word, delimiter, body: 0..0, strips_tabs });
+        self.pending.push(HereDocument { word, delimiter, body: 0..0, strips_tabs });
         self.outline.last_word_end = Some(self.at);
     }
 

@@ -4,12 +4,12 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use shoal_types::{ProgramFile, ProgramLimits, ProgramOutput, ProgramReport};
 
-use super::placeholders::Template;
+use super::placeholders::CommandTemplate;
 
 /// What a [`ProgramExec`](super::ProgramExec) does with its input.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Work {
-    Program(Box<Step>),
+pub enum ProgramWork {
+    Program(Box<ProgramStep>),
     /// Stores pieces as objects for this folder, without names.
     Store {
         folder: String,
@@ -24,12 +24,12 @@ pub enum Work {
 
 /// A program in a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Step {
-    pub role: Role,
+pub struct ProgramStep {
+    pub role: ProgramRole,
     pub command: String,
     pub files: Vec<ProgramFile>,
     pub limits: ProgramLimits,
-    pub feed: Feed,
+    pub feed: ProgramFeed,
     pub output: StepOutput,
     pub retries: u32,
     pub keeps_going: bool,
@@ -42,13 +42,13 @@ pub struct Step {
 
 /// What a program does in its job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Role {
+pub enum ProgramRole {
     Map,
     Combine,
     Reduce,
 }
 
-impl Role {
+impl ProgramRole {
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Map => "map",
@@ -60,7 +60,7 @@ impl Role {
 
 /// How a program gets its input.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Feed {
+pub enum ProgramFeed {
     /// The lines of each split go to a process of their own.
     Lines {
         /// The distinct headers of split files.
@@ -73,12 +73,12 @@ pub enum Feed {
     /// Keys and values go to one process as lines, with a tab between.
     Records,
     /// Each piece is the line for the placeholders of one process.
-    Arguments(Template),
+    Arguments(CommandTemplate),
     /// Rows go to a long-lived process, as an Arrow stream.
     Rows,
 }
 
-impl Feed {
+impl ProgramFeed {
     pub fn header(&self, partition: usize, process: usize) -> Option<Bytes> {
         let Self::Lines { headers, header_of } = self else { return None };
         headers.get((*header_of.get(partition)?.get(process)?)? as usize).cloned()

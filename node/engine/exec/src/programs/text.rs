@@ -9,46 +9,48 @@ use shoal_ports::{ByteStream, Launch, ProgramEvent};
 use shoal_types::ProgramReport;
 
 use super::line_end::LineEnd;
-use super::pieces::{Out, PieceWriter, Pieces, channel};
-use super::placeholders::Template;
+use super::pieces::{Out, PieceReader, PieceWriter, channel};
+use super::placeholders::CommandTemplate;
 use super::records::{RecordWriter, lines};
-use super::{Feed, OutputNames, Runner, Step, StepOutput};
+use super::{OutputNames, ProgramFeed, ProgramRunner, ProgramStep, StepOutput};
 
 /// Runs a step over one partition of its input.
 pub(super) async fn run(
-    step: &Step,
-    runner: &Runner,
+    step: &ProgramStep,
+    runner: &ProgramRunner,
     partition: usize,
     input: SendableRecordBatchStream,
     out: Out,
 ) -> DfResult<()> {
     let sink = match &step.output {
-        StepOutput::Pieces(names) => Sink::Pieces(PieceWriter::new(out), names),
-        StepOutput::Records | StepOutput::Streams | StepOutput::Parquet => Sink::Records(RecordWriter::new(out)),
+        StepOutput::Pieces(names) => TextSink::Pieces(PieceWriter::new(out), names),
+        StepOutput::Records | StepOutput::Streams | StepOutput::Parquet => TextSink::Records(RecordWriter::new(out)),
     };
     let report = if partition == 0 { step.planner_report.clone() } else { ProgramReport::default() };
-    let mut task = Task { step, runner, partition, processes: 0, sink, report };
+    let mut task = ProgramTask { step, runner, partition, processes: 0, sink, report };
     match &step.feed {
-        Feed::Records => task.over_records(input).await?,
-        Feed::Arguments(template) => task.over_arguments(template, Pieces::new(input)).await?,
-        Feed::Lines { .. } | Feed::Objects | Feed::Rows => task.over_objects(Pieces::new(input)).await?,
+        ProgramFeed::Records => task.over_records(input).await?,
+        ProgramFeed::Arguments(template) => task.over_arguments(template, PieceReader::new(input)).await?,
+        ProgramFeed::Lines { .. } | ProgramFeed::Objects | ProgramFeed::Rows => {
+            task.over_objects(PieceReader::new(input)).await?
+        }
     }
     runner.io.report_programs(step.role.as_str(), task.report);
     task.sink.flush().await
 }
 
 /// The processes of one step and partition, which run one after the other.
-struct Task<'a> {
-    step: &'a Step,
-    runner: &'a Runner,
+struct ProgramTask<'a> {
+    step: &'a ProgramStep,
+    runner: &'a ProgramRunner,
     partition: usize,
     /// How many have ended.
     processes: usize,
-    sink: Sink<'a>,
+    sink: TextSink<'a>,
     report: ProgramReport,
 }
 
-impl Task<'_> {
+impl ProgramTask<'_> {
     async fn over_records(&mut self, input: SendableRecordBatchStream) -> DfResult<()> {
         let mut input = input.try_filter(|batch| std::future::ready(batch.num_rows() > 0));
         // As in Hadoop, no process starts without input: many reducers print their last key in any case.
@@ -70,7 +72,7 @@ impl Task<'_> {
         tokio::try_join!(feed, self.run_process(launch, "", fed)).map(drop)
     }
 
-    async fn over_arguments(&mut self, template: &Template, mut pieces: Pieces) -> DfResult<()> {
+    async fn over_arguments(&mut self, template: &CommandTemplate, mut pieces: PieceReader) -> DfResult<()> {
         while let Some(object) = pieces.object().await? {
             let line = pieces.next_of(&object).await?.unwrap_or_default();
             let number = object.parse().map_err(|_| internal_datafusion_err!("a line has the number '{object}'"))?;
@@ -83,8 +85,8 @@ impl Task<'_> {
         Ok(())
     }
 
-    async fn over_objects(&mut self, mut pieces: Pieces) -> DfResult<()> {
-        let is_text = matches!(self.step.feed, Feed::Lines { .. });
+    async fn over_objects(&mut self, mut pieces: PieceReader) -> DfResult<()> {
+        let is_text = matches!(self.step.feed, ProgramFeed::Lines { .. });
         while let Some(object) = pieces.object().await? {
             let header = self.step.feed.header(self.partition, self.processes);
             let (to_program, fed) = channel();
@@ -141,7 +143,7 @@ impl Task<'_> {
                     self.report.merge(&report);
                     self.sink.begin(&name).await?;
                     // The next output must not continue its last line. Whole files and arguments give bytes.
-                    if end.is_missing() && matches!(self.step.feed, Feed::Lines { .. } | Feed::Records) {
+                    if end.is_missing() && matches!(self.step.feed, ProgramFeed::Lines { .. } | ProgramFeed::Records) {
                         self.sink.push(b"\n").await?;
                     }
                     return self.sink.end_process(self.step.publishes_early).await;
@@ -154,19 +156,19 @@ impl Task<'_> {
     /// What the output of the next process is called.
     fn output_name(&self, object: &str) -> String {
         match &self.sink {
-            Sink::Records(_) => String::new(),
-            Sink::Pieces(_, names) => names.of(object, self.partition, self.processes),
+            TextSink::Records(_) => String::new(),
+            TextSink::Pieces(_, names) => names.of(object, self.partition, self.processes),
         }
     }
 }
 
 /// Where the output of programs goes.
-enum Sink<'a> {
+enum TextSink<'a> {
     Records(RecordWriter),
     Pieces(PieceWriter, &'a OutputNames),
 }
 
-impl Sink<'_> {
+impl TextSink<'_> {
     /// The next bytes belong to this object, as the last ones may.
     async fn begin(&mut self, object: &str) -> DfResult<()> {
         match self {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
-use super::Decoded;
+use super::DecodeResult;
 
 /// A record may hold this many values. One with bounds for 10,000 columns has 180,000.
 const RECORD_VALUES_MAX: usize = 1 << 20;
@@ -20,7 +20,7 @@ const DEPTH_MAX: usize = 32;
 
 /// An Avro schema without its logical types.
 #[derive(Clone)]
-pub(super) enum Shape {
+pub(super) enum AvroShape {
     Null,
     Boolean,
     Int,
@@ -29,34 +29,34 @@ pub(super) enum Shape {
     Double,
     Bytes,
     Fixed(usize),
-    Record(Arc<[(String, Shape)]>),
-    Array(Arc<Shape>),
-    Map(Arc<Shape>),
-    Union(Arc<[Shape]>),
+    Record(Arc<[(String, AvroShape)]>),
+    Array(Arc<AvroShape>),
+    Map(Arc<AvroShape>),
+    Union(Arc<[AvroShape]>),
 }
 
 /// A decoded value. Strings are bytes, and a map is the list of its values.
 #[derive(Debug)]
-pub(crate) enum Value<'a> {
+pub(crate) enum AvroValue<'a> {
     Null,
     Boolean(bool),
     Int(i32),
     Long(i64),
     Float(f64),
     Bytes(&'a [u8]),
-    Record(Vec<(&'a str, Value<'a>)>),
-    List(Vec<Value<'a>>),
+    Record(Vec<(&'a str, AvroValue<'a>)>),
+    List(Vec<AvroValue<'a>>),
 }
 
 /// Bytes that are not decoded yet.
-pub(super) struct Input<'a> {
+pub(super) struct AvroInput<'a> {
     pub rest: &'a [u8],
     /// The number of values in the current record so far.
     values: usize,
 }
 
-impl Shape {
-    pub(super) fn parse(json: &[u8]) -> Decoded<Self> {
+impl AvroShape {
+    pub(super) fn parse(json: &[u8]) -> DecodeResult<Self> {
         let shape = serde_json::from_slice::<Json>(json).ok().and_then(|json| Self::of(&json, &mut HashMap::new()));
         shape.ok_or_else(|| "its Avro schema is not that of a manifest".to_owned())
     }
@@ -91,18 +91,18 @@ impl Shape {
     }
 }
 
-impl<'a> Value<'a> {
+impl<'a> AvroValue<'a> {
     /// Returns a field of a record; `Null` if there is none.
-    pub(crate) fn field(&self, name: &str) -> &Value<'a> {
-        static NULL: Value<'static> = Value::Null;
+    pub(crate) fn field(&self, name: &str) -> &AvroValue<'a> {
+        static NULL: AvroValue<'static> = AvroValue::Null;
         self.fields().iter().find(|(its, _)| *its == name).map_or(&NULL, |(_, value)| value)
     }
 
-    pub(crate) fn fields(&self) -> &[(&'a str, Value<'a>)] {
+    pub(crate) fn fields(&self) -> &[(&'a str, AvroValue<'a>)] {
         if let Self::Record(fields) = self { fields } else { &[] }
     }
 
-    pub(crate) fn items(&self) -> &[Value<'a>] {
+    pub(crate) fn items(&self) -> &[AvroValue<'a>] {
         if let Self::List(items) = self { items } else { &[] }
     }
 
@@ -123,13 +123,13 @@ impl<'a> Value<'a> {
     }
 }
 
-impl<'a> Input<'a> {
+impl<'a> AvroInput<'a> {
     pub(super) fn new(rest: &'a [u8]) -> Self {
         Self { rest, values: 0 }
     }
 
     /// Decodes one of a block's records.
-    pub(super) fn record(&mut self, shape: &'a Shape) -> Decoded<Value<'a>> {
+    pub(super) fn record(&mut self, shape: &'a AvroShape) -> DecodeResult<AvroValue<'a>> {
         let before = self.rest.len();
         self.values = 0;
         let record = self.value(shape, 0)?;
@@ -137,40 +137,40 @@ impl<'a> Input<'a> {
         if is_plausible { Ok(record) } else { Err("its records are all but empty".into()) }
     }
 
-    fn value(&mut self, shape: &'a Shape, depth: usize) -> Decoded<Value<'a>> {
+    fn value(&mut self, shape: &'a AvroShape, depth: usize) -> DecodeResult<AvroValue<'a>> {
         self.values += 1;
         if self.values > RECORD_VALUES_MAX || depth > DEPTH_MAX {
             return Err("a record is too large or too deep".into());
         }
         Ok(match shape {
-            Shape::Null => Value::Null,
-            Shape::Boolean => Value::Boolean(self.array::<1>()? != [0]),
-            Shape::Int => Value::Int(i32::try_from(self.long()?).map_err(|_| "an int is out of range")?),
-            Shape::Long => Value::Long(self.long()?),
-            Shape::Float => Value::Float(f32::from_le_bytes(self.array()?).into()),
-            Shape::Double => Value::Float(f64::from_le_bytes(self.array()?)),
-            Shape::Bytes => Value::Bytes(self.bytes()?),
-            Shape::Fixed(size) => Value::Bytes(self.take(*size)?),
-            Shape::Record(fields) => {
+            AvroShape::Null => AvroValue::Null,
+            AvroShape::Boolean => AvroValue::Boolean(self.array::<1>()? != [0]),
+            AvroShape::Int => AvroValue::Int(i32::try_from(self.long()?).map_err(|_| "an int is out of range")?),
+            AvroShape::Long => AvroValue::Long(self.long()?),
+            AvroShape::Float => AvroValue::Float(f32::from_le_bytes(self.array()?).into()),
+            AvroShape::Double => AvroValue::Float(f64::from_le_bytes(self.array()?)),
+            AvroShape::Bytes => AvroValue::Bytes(self.bytes()?),
+            AvroShape::Fixed(size) => AvroValue::Bytes(self.take(*size)?),
+            AvroShape::Record(fields) => {
                 let mut values = Vec::with_capacity(fields.len());
                 for (name, shape) in fields.iter() {
                     values.push((name.as_str(), self.value(shape, depth + 1)?));
                 }
-                Value::Record(values)
+                AvroValue::Record(values)
             }
-            Shape::Array(item) | Shape::Map(item) => {
+            AvroShape::Array(item) | AvroShape::Map(item) => {
                 let mut items = Vec::new();
                 while let count @ 1.. = self.item_count()? {
                     for _ in 0..count {
-                        if matches!(shape, Shape::Map(_)) {
+                        if matches!(shape, AvroShape::Map(_)) {
                             self.bytes()?;
                         }
                         items.push(self.value(item, depth + 1)?);
                     }
                 }
-                Value::List(items)
+                AvroValue::List(items)
             }
-            Shape::Union(branches) => {
+            AvroShape::Union(branches) => {
                 let branch = usize::try_from(self.long()?).ok().and_then(|at| branches.get(at));
                 self.value(branch.ok_or("a union has no such branch")?, depth + 1)?
             }
@@ -178,7 +178,7 @@ impl<'a> Input<'a> {
     }
 
     /// Decodes how many items of an array or map follow; 0 at its end.
-    pub(super) fn item_count(&mut self) -> Decoded<u64> {
+    pub(super) fn item_count(&mut self) -> DecodeResult<u64> {
         let count = self.long()?;
         if count < 0 {
             // Their size in bytes.
@@ -188,7 +188,7 @@ impl<'a> Input<'a> {
     }
 
     /// Decodes a zigzag varint.
-    pub(super) fn long(&mut self) -> Decoded<i64> {
+    pub(super) fn long(&mut self) -> DecodeResult<i64> {
         let mut zigzag = 0u64;
         for shift in (0..64).step_by(7) {
             let [byte] = self.array::<1>()?;
@@ -200,18 +200,18 @@ impl<'a> Input<'a> {
         Err("a number is too long".into())
     }
 
-    pub(super) fn bytes(&mut self) -> Decoded<&'a [u8]> {
+    pub(super) fn bytes(&mut self) -> DecodeResult<&'a [u8]> {
         let length = usize::try_from(self.long()?).map_err(|_| "a length is negative")?;
         self.take(length)
     }
 
-    pub(super) fn take(&mut self, length: usize) -> Decoded<&'a [u8]> {
+    pub(super) fn take(&mut self, length: usize) -> DecodeResult<&'a [u8]> {
         let (taken, rest) = self.rest.split_at_checked(length).ok_or("it ends too early")?;
         self.rest = rest;
         Ok(taken)
     }
 
-    fn array<const N: usize>(&mut self) -> Decoded<[u8; N]> {
+    fn array<const N: usize>(&mut self) -> DecodeResult<[u8; N]> {
         let (taken, rest) = self.rest.split_first_chunk::<N>().ok_or("it ends too early")?;
         self.rest = rest;
         Ok(*taken)

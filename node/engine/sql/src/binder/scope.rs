@@ -18,14 +18,14 @@ use shoal_types::{Error, Result};
 use crate::tree::quoted;
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Column {
+pub(super) struct ScopeColumn {
     /// The name as the table spells it; empty for an unnamed expression.
     pub name: String,
     /// The type, where `nested_types` knows it. It resolves the fields of structs.
     pub data_type: Option<DataType>,
 }
 
-impl Column {
+impl ScopeColumn {
     pub(super) fn named(name: impl Into<String>) -> Self {
         Self { name: name.into(), data_type: None }
     }
@@ -40,7 +40,7 @@ impl Column {
 pub(super) struct Relation {
     /// The name that qualifies its columns.
     pub path: Vec<String>,
-    pub columns: Vec<Column>,
+    pub columns: Vec<ScopeColumn>,
     /// Whether it may have columns that the binder does not know.
     pub open: bool,
     /// Whether it has the helper column of an ASOF JOIN, which `columns` omits.
@@ -75,13 +75,13 @@ pub(super) struct Scope {
     pub relations: Vec<Relation>,
     pub merged: Vec<MergedColumn>,
     /// The output columns, once the select list is bound.
-    pub outputs: Vec<Column>,
+    pub outputs: Vec<ScopeColumn>,
     /// The aliases defined so far, visible to later select items and to WHERE.
     pub aliases: Vec<(String, Expr)>,
 }
 
 impl Relation {
-    pub(super) fn of(columns: Vec<Column>) -> Self {
+    pub(super) fn of(columns: Vec<ScopeColumn>) -> Self {
         Self { path: Vec::new(), columns, open: false, has_until: false, hidden: Vec::new() }
     }
 
@@ -100,7 +100,7 @@ impl Relation {
             let name = normalize_name(&name.name);
             match self.columns.get_mut(at) {
                 Some(column) => column.name = name,
-                None => self.columns.push(Column::named(name)),
+                None => self.columns.push(ScopeColumn::named(name)),
             }
         }
         if !self.open {
@@ -196,7 +196,8 @@ impl Scope {
             if relation.open {
                 return None;
             }
-            for Column { name, .. } in relation.columns.iter().filter(|column| !relation.hidden.contains(&column.name))
+            for ScopeColumn { name, .. } in
+                relation.columns.iter().filter(|column| !relation.hidden.contains(&column.name))
             {
                 let place = (relation.path.clone(), name.clone());
                 if parts.is_none() && self.merged.iter().any(|merged| merged.hidden.contains(&place)) {
@@ -318,7 +319,7 @@ pub(super) fn resolve_path(scopes: &[Scope], parts: &mut [Ident]) -> Result<Opti
             }
         }
         let structs = scope.relations.iter().flat_map(|relation| &relation.columns);
-        let structs: Vec<Column> =
+        let structs: Vec<ScopeColumn> =
             structs.filter(|column| matches!(column.data_type, Some(DataType::Struct(_)))).cloned().collect();
         if let Some(spelling) = pick(&parts[0], structs.iter().map(|column| column.name.as_str()))? {
             return spell_fields(parts, &spelling, &structs).map(|()| outer(1));
@@ -349,7 +350,7 @@ fn stem(file: &str) -> Option<&str> {
 }
 
 /// Corrects the case of a column name and of the field names after it.
-fn spell_fields(parts: &mut [Ident], spelling: &str, columns: &[Column]) -> Result<()> {
+fn spell_fields(parts: &mut [Ident], spelling: &str, columns: &[ScopeColumn]) -> Result<()> {
     spell(&mut parts[0], spelling);
     let column = columns.iter().find(|column| column.name == spelling);
     let mut within = column.and_then(|column| column.data_type.clone());

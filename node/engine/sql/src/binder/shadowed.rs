@@ -26,13 +26,13 @@ use crate::tree;
 use crate::walk::{any_expression, rewrite_expressions, walk};
 
 /// The aliases of a bound select list that have the name of an input column.
-pub(super) struct Shadows {
+pub(super) struct ShadowingAliases {
     aliases: Vec<(String, Expr)>,
     /// The group keys, if rows are grouped.
     keys: Option<Vec<Expr>>,
 }
 
-impl Shadows {
+impl ShadowingAliases {
     pub(super) fn of(select: &Select, scope: &Scope, is_aggregate: IsAggregate<'_>) -> Self {
         let mut aliases = aliases(select);
         aliases.retain(|(alias, expr)| {
@@ -66,7 +66,7 @@ impl Binder<'_> {
     /// Returns the step that removes the sort keys that it had to add to the select list.
     pub(super) fn order_by(&mut self, select: &mut Select, terms: &mut [OrderByExpr]) -> Result<Option<PipeOperator>> {
         let is_aggregate = self.is_aggregate;
-        let shadows = Shadows::of(select, self.scope(), is_aggregate);
+        let shadows = ShadowingAliases::of(select, self.scope(), is_aggregate);
         let mut hidden = Vec::new();
         for OrderByExpr { expr: term, .. } in terms {
             if matches!(tree::without_parentheses(term), Expr::Identifier(_)) || !shadows.are_in(term) {

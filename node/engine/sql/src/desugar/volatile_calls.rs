@@ -23,13 +23,15 @@ const VOLATILE: [&str; 3] = ["random", "rand", "uuid"];
 
 pub(super) fn desugar(statement: &mut Statement) -> Result<()> {
     match statement {
-        Statement::Statement(statement) if has_volatile_call(statement) => walk(statement, &mut Marker::default()),
+        Statement::Statement(statement) if has_volatile_call(statement) => {
+            walk(statement, &mut VolatileMarker::default())
+        }
         _ => Ok(()),
     }
 }
 
 #[derive(Default)]
-struct Marker {
+struct VolatileMarker {
     marks: u64,
     /// The number of expressions and lateral subqueries around the visited node.
     nesting: usize,
@@ -37,7 +39,7 @@ struct Marker {
     volatile_ctes: Vec<Ident>,
 }
 
-impl Marker {
+impl VolatileMarker {
     fn mark_calls(&mut self, node: &mut impl VisitMut) {
         rewrite_expressions(node, |expr| {
             if is_volatile_call(expr) {
@@ -49,7 +51,7 @@ impl Marker {
     }
 }
 
-impl VisitorMut for Marker {
+impl VisitorMut for VolatileMarker {
     type Break = Error;
 
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {

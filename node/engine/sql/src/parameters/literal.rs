@@ -6,7 +6,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use serde_json::value::RawValue;
 use shoal_types::{Error, Result};
 
-use super::Place;
+use super::PlaceholderSite;
 
 /// How deep lists may nest.
 const NESTING_MAX: usize = 32;
@@ -17,16 +17,16 @@ const TYPES: &str = "a value is null, true, false, a number, a text, an array, o
 
 /// A parameter's value.
 #[derive(Debug)]
-pub(super) enum Literal {
+pub(super) enum ParameterValue {
     Text(String),
     /// Any other single value, as its tokens.
     Scalar(Vec<Token>),
-    List(Vec<Literal>),
+    List(Vec<ParameterValue>),
     /// A tuple: `(1, 'a')`.
-    Row(Vec<Literal>),
+    Row(Vec<ParameterValue>),
 }
 
-impl Literal {
+impl ParameterValue {
     /// Decodes the value of the parameter `name`. Numbers keep all of their digits.
     pub(super) fn decode(json: &RawValue, name: &str) -> Result<Self> {
         Self::decode_nested(json.get(), 0).ok_or_else(|| {
@@ -57,10 +57,12 @@ impl Literal {
     }
 
     /// Appends the tokens of the literal that fits `place`.
-    pub(super) fn write(&self, place: Place, out: &mut Vec<Token>) {
+    pub(super) fn write(&self, place: PlaceholderSite, out: &mut Vec<Token>) {
         match (self, place) {
-            (Self::List(items) | Self::Row(items), Place::WithinIn) => write_values(items, out),
-            (Self::List(_) | Self::Row(_), Place::AfterIn) | (Self::Row(_), Place::Other) => self.write_as_row(out),
+            (Self::List(items) | Self::Row(items), PlaceholderSite::WithinIn) => write_values(items, out),
+            (Self::List(_) | Self::Row(_), PlaceholderSite::AfterIn) | (Self::Row(_), PlaceholderSite::Other) => {
+                self.write_as_row(out)
+            }
             _ => self.write_as_list(out),
         }
     }
@@ -88,14 +90,14 @@ impl Literal {
 }
 
 /// Writes what stands between the parentheses of `IN`. SQL has no empty list there.
-fn write_values(items: &[Literal], out: &mut Vec<Token>) {
+fn write_values(items: &[ParameterValue], out: &mut Vec<Token>) {
     match items {
         [] => out.extend(["SELECT", "NULL", "WHERE", "FALSE"].map(word)),
-        _ => write_separated(items, Literal::write_as_row, out),
+        _ => write_separated(items, ParameterValue::write_as_row, out),
     }
 }
 
-fn write_separated(items: &[Literal], write: fn(&Literal, &mut Vec<Token>), out: &mut Vec<Token>) {
+fn write_separated(items: &[ParameterValue], write: fn(&ParameterValue, &mut Vec<Token>), out: &mut Vec<Token>) {
     for (at, item) in items.iter().enumerate() {
         if at > 0 {
             out.push(Token::Comma);

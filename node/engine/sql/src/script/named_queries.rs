@@ -36,11 +36,11 @@ impl NamedQueries {
     ///
     /// # Errors
     /// The CREATE has no query or its name is taken, or the DROP names an unknown query.
-    pub fn take(&mut self, statement: &ScriptStatement) -> Result<Option<Named>> {
+    pub fn take(&mut self, statement: &ScriptStatement) -> Result<Option<NamingOutcome>> {
         limits::with_stack_for(&statement.sql, || self.apply(statement))
     }
 
-    fn apply(&mut self, statement: &ScriptStatement) -> Result<Option<Named>> {
+    fn apply(&mut self, statement: &ScriptStatement) -> Result<Option<NamingOutcome>> {
         self.refuse_outdated(statement)?;
         if !statement.names_query() {
             self.note_change(statement);
@@ -70,7 +70,7 @@ impl NamedQueries {
                         ));
                     }
                 }
-                return Ok(Some(Named::Dropped));
+                return Ok(Some(NamingOutcome::Dropped));
             }
             Ok(other) => {
                 let words: Vec<String> = other.to_string().split_whitespace().take(2).map(str::to_owned).collect();
@@ -84,7 +84,7 @@ impl NamedQueries {
         let name = plain(&name.to_string());
         if self.all.iter().any(|(known, _)| *known == name) {
             if may_be_there {
-                return Ok(Some(Named::Dropped));
+                return Ok(Some(NamingOutcome::Dropped));
             }
             if !replaces {
                 return Err(Error::invalid(format!("{name} is named already"), "say CREATE OR REPLACE TABLE"));
@@ -96,7 +96,10 @@ impl NamedQueries {
         self.changed_since.remove(&name);
         self.changed_since.extend(is_table.then(|| (name.clone(), None)));
         self.all.push((name, whole.sql.trim().to_owned()));
-        Ok(Some(Named::Query(ScriptStatement { sql: format!("DESCRIBE {}", whole.sql.trim()), line: statement.line })))
+        Ok(Some(NamingOutcome::Query(ScriptStatement {
+            sql: format!("DESCRIBE {}", whole.sql.trim()),
+            line: statement.line,
+        })))
     }
 
     /// Notes the named queries whose rows a statement is about to change.
@@ -194,7 +197,7 @@ impl NamedQueries {
 
 /// The outcome of a CREATE or DROP statement.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Named {
+pub enum NamingOutcome {
     /// A query was named. Running this statement checks that it can be planned.
     Query(ScriptStatement),
     Dropped,

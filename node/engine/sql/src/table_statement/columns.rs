@@ -3,7 +3,7 @@
 use datafusion::sql::sqlparser::ast::{Array, DataType, Expr, Ident, Query, SelectItem, TimezoneInfo};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use super::parser::{Parsed, StatementParser, refuse};
+use super::parser::{ParseResult, StatementParser, refuse};
 use super::tree::{call, cast, named, select, text};
 
 const CONSTRAINTS: &str = "a column can have NOT NULL and COMMENT; keep keys unique with MERGE";
@@ -13,7 +13,7 @@ const DEPTH_MAX: usize = 32;
 
 /// Declared columns. [`QueryPart::Columns`](super::QueryPart) gives their names and types.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Columns {
+pub struct DeclaredColumns {
     pub is_nullable: Vec<bool>,
     pub comments: Vec<Option<String>>,
     names: Vec<Ident>,
@@ -21,7 +21,7 @@ pub struct Columns {
     samples: Vec<Expr>,
 }
 
-impl Columns {
+impl DeclaredColumns {
     /// `SELECT CAST(NULL AS type) AS name, …`: types mean what they mean in a query.
     pub(super) fn query(&self) -> Box<Query> {
         let columns = self.names.iter().zip(&self.samples).map(|(name, sample)| named(sample.clone(), &name.value));
@@ -40,11 +40,11 @@ impl Columns {
 
 impl StatementParser {
     /// `(name type, …)`, if that comes next.
-    pub(super) fn optional_columns(&mut self) -> Parsed<Option<Columns>> {
+    pub(super) fn optional_columns(&mut self) -> ParseResult<Option<DeclaredColumns>> {
         if !self.inner.consume_token(&Token::LParen) {
             return Ok(None);
         }
-        let mut columns = self.column(Columns::default())?;
+        let mut columns = self.column(DeclaredColumns::default())?;
         while self.inner.consume_token(&Token::Comma) && self.inner.peek_token() != Token::RParen {
             columns = self.column(columns)?;
         }
@@ -53,7 +53,7 @@ impl StatementParser {
     }
 
     /// Adds the next column to those before it.
-    pub(super) fn column(&mut self, mut columns: Columns) -> Parsed<Columns> {
+    pub(super) fn column(&mut self, mut columns: DeclaredColumns) -> ParseResult<DeclaredColumns> {
         let constraints = ["PRIMARY KEY", "FOREIGN KEY", "CONSTRAINT"];
         if let Some(constraint) = constraints.into_iter().find(|words| self.take(words)) {
             return refuse(format!("{constraint} is not supported"), CONSTRAINTS);
@@ -88,7 +88,7 @@ impl StatementParser {
     }
 
     /// Parses a type, and returns an expression that has it. CAST knows neither `STRUCT(…)` nor `MAP(…)`.
-    fn sample_of_type(&mut self, depth: usize) -> Parsed<Expr> {
+    fn sample_of_type(&mut self, depth: usize) -> ParseResult<Expr> {
         if depth > DEPTH_MAX {
             return refuse(format!("a type nests more than {DEPTH_MAX} deep"), "flatten it");
         }
@@ -118,7 +118,7 @@ impl StatementParser {
     }
 
     /// Also takes the names that other engines have for our types.
-    fn plain_type(&mut self) -> Parsed<DataType> {
+    fn plain_type(&mut self) -> ParseResult<DataType> {
         let parsed = self.inner.parse_data_type()?;
         Ok(match parsed.to_string().to_ascii_uppercase().as_str() {
             "LONG" => DataType::BigInt(None),

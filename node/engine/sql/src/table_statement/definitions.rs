@@ -8,14 +8,14 @@ use datafusion::sql::sqlparser::ast::{
 use datafusion::sql::sqlparser::parser::IsOptional;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use super::parser::{Parsed, StatementParser, refuse, values_of};
+use super::parser::{ParseResult, StatementParser, refuse, values_of};
 use super::tree::{alias, all_of, alone, argument, derived_table, select, table, text};
-use super::{Columns, CreateTable, CreateView, IfExists, TableAction};
+use super::{CreateTable, CreateView, DeclaredColumns, IfExists, TableAction};
 use crate::limits::checked;
 use crate::table_name::TableName;
 
 impl StatementParser {
-    pub(super) fn create(&mut self) -> Parsed<(TableName, TableAction)> {
+    pub(super) fn create(&mut self) -> ParseResult<(TableName, TableAction)> {
         let replaces = self.take("OR REPLACE");
         if let Some(kind) = self.live_kind() {
             let if_exists = self.if_exists(replaces)?;
@@ -44,7 +44,7 @@ impl StatementParser {
         Ok((name, action))
     }
 
-    fn if_exists(&mut self, replaces: bool) -> Parsed<IfExists> {
+    fn if_exists(&mut self, replaces: bool) -> ParseResult<IfExists> {
         match (replaces, self.take("IF NOT EXISTS")) {
             (true, true) => refuse("OR REPLACE and IF NOT EXISTS contradict each other", "leave one out"),
             (true, false) => Ok(IfExists::Replace),
@@ -53,7 +53,7 @@ impl StatementParser {
         }
     }
 
-    fn table_definition(&mut self, if_exists: IfExists) -> Parsed<CreateTable> {
+    fn table_definition(&mut self, if_exists: IfExists) -> ParseResult<CreateTable> {
         let columns = self.optional_columns()?;
         let (mut partition_columns, mut comment, mut properties) = (Vec::new(), None, BTreeMap::new());
         loop {
@@ -83,7 +83,7 @@ impl StatementParser {
     }
 
     /// `('key' = 'value', …)`.
-    fn properties(&mut self) -> Parsed<BTreeMap<String, String>> {
+    fn properties(&mut self) -> ParseResult<BTreeMap<String, String>> {
         self.inner.expect_token(&Token::LParen)?;
         let properties = self.inner.parse_comma_separated(|parser| {
             let key = parser.parse_object_name(false)?;
@@ -97,18 +97,18 @@ impl StatementParser {
         Ok(properties.into_iter().collect())
     }
 
-    fn view_definition(&mut self, if_exists: IfExists) -> Parsed<CreateView> {
+    fn view_definition(&mut self, if_exists: IfExists) -> ParseResult<CreateView> {
         let names = self.view_columns()?;
         let comment = self.optional_comment()?;
         Ok(CreateView { if_exists, is_external: false, comment, query: self.view_query(names)? })
     }
 
-    pub(super) fn view_columns(&mut self) -> Parsed<Vec<Ident>> {
+    pub(super) fn view_columns(&mut self) -> ParseResult<Vec<Ident>> {
         Ok(self.inner.parse_parenthesized_column_list(IsOptional::Optional, false)?)
     }
 
     /// `AS query`, with its first columns renamed.
-    pub(super) fn view_query(&mut self, names: Vec<Ident>) -> Parsed<Box<Query>> {
+    pub(super) fn view_query(&mut self, names: Vec<Ident>) -> ParseResult<Box<Query>> {
         self.expect("AS")?;
         let mut query = self.query()?;
         if !names.is_empty() {
@@ -118,7 +118,7 @@ impl StatementParser {
         Ok(query)
     }
 
-    fn external_table_definition(&mut self, if_exists: IfExists) -> Parsed<CreateView> {
+    fn external_table_definition(&mut self, if_exists: IfExists) -> ParseResult<CreateView> {
         let columns = self.optional_columns()?;
         if columns.as_ref().is_some_and(|columns| columns.is_nullable.contains(&false)) {
             return refuse("an external table cannot promise NOT NULL", "leave it out: others write its files");
@@ -155,7 +155,7 @@ impl StatementParser {
     }
 
     /// `(delim => ';', header = false, 'quote' '"')`.
-    fn reader_options(&mut self) -> Parsed<Vec<FunctionArg>> {
+    fn reader_options(&mut self) -> ParseResult<Vec<FunctionArg>> {
         self.inner.expect_token(&Token::LParen)?;
         let options = self.inner.parse_comma_separated(|parser| {
             let name = Ident::new(parser.parse_identifier()?.value);
@@ -168,7 +168,7 @@ impl StatementParser {
         Ok(options)
     }
 
-    pub(super) fn alter(&mut self) -> Parsed<(TableName, TableAction)> {
+    pub(super) fn alter(&mut self) -> ParseResult<(TableName, TableAction)> {
         const HINT: &str = "for other changes: CREATE OR REPLACE TABLE shop.t AS SELECT … FROM shop.t";
         if !self.take("TABLE") {
             return refuse(format!("ALTER {} is not supported", self.inner.peek_token()), "use CREATE OR REPLACE");
@@ -181,12 +181,12 @@ impl StatementParser {
         let if_not_exists = self.take("IF NOT EXISTS");
         let columns = match self.optional_columns()? {
             Some(columns) => columns,
-            None => self.column(Columns::default())?,
+            None => self.column(DeclaredColumns::default())?,
         };
         Ok((name, TableAction::AddColumns { columns, if_not_exists }))
     }
 
-    pub(super) fn comment(&mut self) -> Parsed<(TableName, TableAction)> {
+    pub(super) fn comment(&mut self) -> ParseResult<(TableName, TableAction)> {
         self.expect("ON")?;
         let is_column = self.take("COLUMN");
         if !is_column && !self.take("VIEW") {
@@ -199,7 +199,7 @@ impl StatementParser {
         Ok((TableName::of(&name)?, TableAction::Comment { column, text }))
     }
 
-    fn optional_comment(&mut self) -> Parsed<Option<String>> {
+    fn optional_comment(&mut self) -> ParseResult<Option<String>> {
         Ok(if self.take("COMMENT") { Some(self.inner.parse_literal_string()?) } else { None })
     }
 }

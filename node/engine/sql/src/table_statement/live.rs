@@ -6,8 +6,8 @@ use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Query, Value};
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use shoal_types::{LiveKind, WatermarkRule};
 
-use super::parser::{Parsed, StatementParser, refuse};
-use super::{Columns, IfExists};
+use super::parser::{ParseResult, StatementParser, refuse};
+use super::{DeclaredColumns, IfExists};
 use crate::duration::{interval_text, interval_us};
 use crate::limits::checked;
 use crate::table_name::TableName;
@@ -27,7 +27,7 @@ pub struct CreateLive {
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum LiveBody {
-    Source { columns: Columns, watermark: Option<WatermarkRule> },
+    Source { columns: DeclaredColumns, watermark: Option<WatermarkRule> },
     View { query: Box<Query>, emits_on_close: bool },
     Sink { input: TableName },
 }
@@ -38,7 +38,7 @@ impl StatementParser {
         [LiveKind::Source, LiveKind::View, LiveKind::Sink].into_iter().find(|kind| self.take(kind.keywords()))
     }
 
-    pub(super) fn live_definition(&mut self, kind: LiveKind, if_exists: IfExists) -> Parsed<CreateLive> {
+    pub(super) fn live_definition(&mut self, kind: LiveKind, if_exists: IfExists) -> ParseResult<CreateLive> {
         let (body, options) = match kind {
             LiveKind::Source => (self.source_columns()?, self.live_options()?),
             LiveKind::Sink => {
@@ -60,9 +60,9 @@ impl StatementParser {
     }
 
     /// `(name type, …, WATERMARK FOR …)`.
-    fn source_columns(&mut self) -> Parsed<LiveBody> {
+    fn source_columns(&mut self) -> ParseResult<LiveBody> {
         const USAGE: &str = "for example: CREATE SOURCE live.bids (price BIGINT, at TIMESTAMP)";
-        let (mut columns, mut watermark) = (Columns::default(), None);
+        let (mut columns, mut watermark) = (DeclaredColumns::default(), None);
         if !self.inner.consume_token(&Token::LParen) {
             return refuse("a source needs a list of its columns", USAGE);
         }
@@ -84,7 +84,7 @@ impl StatementParser {
     }
 
     /// `at AS at - INTERVAL '4 seconds'`, or `at AS at`.
-    fn watermark(&mut self) -> Parsed<WatermarkRule> {
+    fn watermark(&mut self) -> ParseResult<WatermarkRule> {
         let column = self.inner.parse_identifier()?;
         self.expect("AS")?;
         let rule = checked(self.inner.parse_expr()?)?;
@@ -101,7 +101,7 @@ impl StatementParser {
     }
 
     /// `WITH (name = 'text', other.name = 3)`, if that comes next.
-    fn live_options(&mut self) -> Parsed<BTreeMap<String, String>> {
+    fn live_options(&mut self) -> ParseResult<BTreeMap<String, String>> {
         let mut options = BTreeMap::new();
         if !self.take("WITH") {
             return Ok(options);

@@ -30,27 +30,27 @@ pub(super) const VERBS: [&str; 18] = [
 ];
 
 /// Why a statement is not taken.
-pub(super) enum Fault {
+pub(super) enum ParseFault {
     Syntax(ParserError),
     Refused(Error),
 }
 
-impl From<ParserError> for Fault {
+impl From<ParserError> for ParseFault {
     fn from(error: ParserError) -> Self {
         Self::Syntax(error)
     }
 }
 
-impl From<Error> for Fault {
+impl From<Error> for ParseFault {
     fn from(error: Error) -> Self {
         Self::Refused(error)
     }
 }
 
-pub(super) type Parsed<T> = Result<T, Fault>;
+pub(super) type ParseResult<T> = Result<T, ParseFault>;
 
-pub(super) fn refuse<T>(what: impl Into<String>, hint: &str) -> Parsed<T> {
-    Err(Fault::Refused(Error::invalid(what, hint)))
+pub(super) fn refuse<T>(what: impl Into<String>, hint: &str) -> ParseResult<T> {
+    Err(ParseFault::Refused(Error::invalid(what, hint)))
 }
 
 /// Parses a statement about a table; returns `None` for a query or any other statement.
@@ -67,8 +67,8 @@ pub fn parse_table_statement(sql: &str, parameters: &Parameters) -> Result<Optio
         }
         match StatementParser::new(tokens).statement() {
             Ok(statement) => Ok(Ok(Some(statement))),
-            Err(Fault::Refused(error)) => Ok(Err(error)),
-            Err(Fault::Syntax(error)) => Err(DataFusionError::from(error)),
+            Err(ParseFault::Refused(error)) => Ok(Err(error)),
+            Err(ParseFault::Syntax(error)) => Err(DataFusionError::from(error)),
         }
     };
     limits::with_stack_for(sql, || parse_with_shorthand(sql, parse))
@@ -127,7 +127,7 @@ impl StatementParser {
         Self { inner: parser.with_tokens_with_locations(tokens), with: None, emits_on_close }
     }
 
-    fn statement(&mut self) -> Parsed<TableStatement> {
+    fn statement(&mut self) -> ParseResult<TableStatement> {
         if self.take("WITH") {
             let recursive = self.take("RECURSIVE");
             let cte_tables = checked(self.inner.parse_comma_separated(Parser::parse_cte)?)?;
@@ -171,7 +171,7 @@ impl StatementParser {
         Ok(TableStatement { name, action })
     }
 
-    fn end(&mut self) -> Parsed<()> {
+    fn end(&mut self) -> ParseResult<()> {
         if self.take("ON CONFLICT") || self.take("ON DUPLICATE") {
             return refuse(
                 "INSERT has no ON CONFLICT: tables have no keys",
@@ -192,7 +192,7 @@ impl StatementParser {
         }
     }
 
-    fn insert(&mut self) -> Parsed<(TableName, TableAction)> {
+    fn insert(&mut self) -> ParseResult<(TableName, TableAction)> {
         let overwrites = self.take("OVERWRITE");
         if !self.take("INTO") && !overwrites {
             self.expect("INTO")?;
@@ -217,7 +217,7 @@ impl StatementParser {
         Ok((name, TableAction::Insert(Box::new(Insert { overwrites, columns, query }))))
     }
 
-    fn drop(&mut self) -> Parsed<(TableName, TableAction)> {
+    fn drop(&mut self) -> ParseResult<(TableName, TableAction)> {
         if let Some(kind) = self.live_kind() {
             let if_exists = self.take("IF EXISTS");
             let name = TableName::of(&self.inner.parse_object_name(false)?)?;
@@ -237,7 +237,7 @@ impl StatementParser {
         Ok((name, TableAction::Drop { kind, if_exists }))
     }
 
-    fn vacuum(&mut self) -> Parsed<(TableName, TableAction)> {
+    fn vacuum(&mut self) -> ParseResult<(TableName, TableAction)> {
         let name = self.table_name()?;
         let mut retain_hours = self.number_after("RETAIN")?;
         if let Some(count) = &mut retain_hours {
@@ -250,7 +250,7 @@ impl StatementParser {
         Ok((name, TableAction::Vacuum { retain_hours, is_dry_run: self.take("DRY RUN") }))
     }
 
-    fn copy(&mut self) -> Parsed<(TableName, TableAction)> {
+    fn copy(&mut self) -> ParseResult<(TableName, TableAction)> {
         let query = match self.inner.consume_token(&Token::LParen) {
             true => {
                 let query = self.query()?;
@@ -275,7 +275,7 @@ impl StatementParser {
     }
 
     /// `(FORMAT csv, HEADER, PARTITION_BY (a, b))`.
-    fn copy_options(&mut self) -> Parsed<BTreeMap<String, Vec<String>>> {
+    fn copy_options(&mut self) -> ParseResult<BTreeMap<String, Vec<String>>> {
         if !self.inner.consume_token(&Token::LParen) {
             return Ok(BTreeMap::new());
         }
@@ -307,23 +307,23 @@ impl StatementParser {
         are_next
     }
 
-    pub(super) fn expect(&mut self, words: &str) -> Parsed<()> {
+    pub(super) fn expect(&mut self, words: &str) -> ParseResult<()> {
         if self.take(words) { Ok(()) } else { Ok(self.inner.expected(words, self.inner.peek_token())?) }
     }
 
-    fn number_after(&mut self, word: &str) -> Parsed<Option<u64>> {
+    fn number_after(&mut self, word: &str) -> ParseResult<Option<u64>> {
         Ok(if self.take(word) { Some(self.inner.parse_literal_uint()?) } else { None })
     }
 
     /// A table's name, after the word TABLE if that is there.
-    pub(super) fn table_name(&mut self) -> Parsed<TableName> {
+    pub(super) fn table_name(&mut self) -> ParseResult<TableName> {
         if self.inner.peek_nth_token_ref(1).token != Token::Period {
             self.take("TABLE");
         }
         Ok(TableName::of(&self.inner.parse_object_name(false)?)?)
     }
 
-    pub(super) fn query(&mut self) -> Parsed<Box<Query>> {
+    pub(super) fn query(&mut self) -> ParseResult<Box<Query>> {
         let query = checked(self.inner.parse_query()?)?;
         Ok(under(self.with.as_ref(), query))
     }

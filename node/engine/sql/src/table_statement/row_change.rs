@@ -8,7 +8,7 @@ use datafusion::sql::sqlparser::parser::Parser;
 
 use super::TableAction;
 use super::new_values::prepare_values;
-use super::parser::{Parsed, StatementParser, refuse};
+use super::parser::{ParseResult, StatementParser, refuse};
 use super::tree::{number, select};
 use crate::limits::checked;
 use crate::table_name::TableName;
@@ -24,26 +24,26 @@ pub struct RowChange {
     /// The other rows, and the condition on which they match.
     pub(super) source: Option<(TableFactor, Expr)>,
     /// The first one that applies to a row counts. Without a source, every row is matched.
-    pub(super) clauses: Vec<Clause>,
+    pub(super) clauses: Vec<ChangeClause>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Clause {
-    pub(super) rows: Rows,
+pub(super) struct ChangeClause {
+    pub(super) rows: ClauseRows,
     pub(super) condition: Option<Expr>,
-    pub(super) effect: Effect,
+    pub(super) effect: ClauseEffect,
 }
 
 /// The rows that a clause is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Rows {
+pub(super) enum ClauseRows {
     Matched,
     OnlyInSource,
     OnlyInTarget,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Effect {
+pub(super) enum ClauseEffect {
     Assign(NewValues),
     Delete,
     Nothing,
@@ -60,33 +60,35 @@ pub(super) enum NewValues {
 impl RowChange {
     /// Whether it may remove or replace rows of the table.
     pub fn removes_rows(&self) -> bool {
-        self.clauses.iter().any(|clause| clause.rows != Rows::OnlyInSource && clause.effect != Effect::Nothing)
+        self.clauses
+            .iter()
+            .any(|clause| clause.rows != ClauseRows::OnlyInSource && clause.effect != ClauseEffect::Nothing)
     }
 
     /// Whether it may change rows that match nothing, in any file.
     pub fn changes_unmatched_rows(&self) -> bool {
-        self.has(Rows::OnlyInTarget)
+        self.has(ClauseRows::OnlyInTarget)
     }
 
     /// Whether it adds rows.
     pub fn inserts(&self) -> bool {
-        self.has(Rows::OnlyInSource)
+        self.has(ClauseRows::OnlyInSource)
     }
 
     /// Whether it deletes exactly the rows that [`QueryPart::TouchedFiles`](super::QueryPart) counts.
     pub fn deletes_all_matches(&self) -> bool {
-        self.clauses.iter().find(|clause| clause.rows == Rows::Matched).is_some_and(|clause| {
-            clause.effect == Effect::Delete && (self.source.is_none() || clause.condition.is_none())
+        self.clauses.iter().find(|clause| clause.rows == ClauseRows::Matched).is_some_and(|clause| {
+            clause.effect == ClauseEffect::Delete && (self.source.is_none() || clause.condition.is_none())
         })
     }
 
-    pub(super) fn has(&self, rows: Rows) -> bool {
+    pub(super) fn has(&self, rows: ClauseRows) -> bool {
         self.clauses.iter().any(|clause| clause.rows == rows)
     }
 }
 
 impl StatementParser {
-    pub(super) fn delete(&mut self) -> Parsed<(TableName, TableAction)> {
+    pub(super) fn delete(&mut self) -> ParseResult<(TableName, TableAction)> {
         self.expect("FROM")?;
         let (name, target) = self.target()?;
         let others = if self.take("USING") {
@@ -99,19 +101,19 @@ impl StatementParser {
             let subquery = select(vec![SelectItem::UnnamedExpr(number(1))], others, condition, Vec::new());
             condition = Some(Expr::Exists { subquery, negated: false });
         }
-        let clauses = vec![Clause { rows: Rows::Matched, condition, effect: Effect::Delete }];
+        let clauses = vec![ChangeClause { rows: ClauseRows::Matched, condition, effect: ClauseEffect::Delete }];
         Ok((name, self.row_change("DELETE", target, None, clauses)))
     }
 
-    pub(super) fn truncate(&mut self) -> Parsed<(TableName, TableAction)> {
-        let clauses = vec![Clause { rows: Rows::Matched, condition: None, effect: Effect::Delete }];
+    pub(super) fn truncate(&mut self) -> ParseResult<(TableName, TableAction)> {
+        let clauses = vec![ChangeClause { rows: ClauseRows::Matched, condition: None, effect: ClauseEffect::Delete }];
         Ok((self.table_name()?, self.row_change("TRUNCATE", Ident::new("target"), None, clauses)))
     }
 
-    pub(super) fn update(&mut self) -> Parsed<(TableName, TableAction)> {
+    pub(super) fn update(&mut self) -> ParseResult<(TableName, TableAction)> {
         let (name, target) = self.target()?;
         self.expect("SET")?;
-        let effect = Effect::Assign(assignments(
+        let effect = ClauseEffect::Assign(assignments(
             checked(self.inner.parse_comma_separated(Parser::parse_assignment)?)?,
             &target,
         )?);
@@ -125,10 +127,18 @@ impl StatementParser {
                 return refuse("UPDATE takes one table behind FROM", "join in a subquery: FROM (SELECT …) AS changes");
             }
         };
-        Ok((name, self.row_change("UPDATE", target, source, vec![Clause { rows: Rows::Matched, condition, effect }])))
+        Ok((
+            name,
+            self.row_change(
+                "UPDATE",
+                target,
+                source,
+                vec![ChangeClause { rows: ClauseRows::Matched, condition, effect }],
+            ),
+        ))
     }
 
-    pub(super) fn merge(&mut self) -> Parsed<(TableName, TableAction)> {
+    pub(super) fn merge(&mut self) -> ParseResult<(TableName, TableAction)> {
         let merge = checked(self.inner.parse_merge(self.inner.get_current_token().clone())?)?;
         let TableFactor::Table { name, alias, args: None, .. } = &merge.table else {
             return refuse("MERGE writes into a table", MERGE);
@@ -138,12 +148,13 @@ impl StatementParser {
         }
         let target = alias.as_ref().map_or_else(|| last_part(name), |alias| alias.name.clone());
         let name = TableName::of(name)?;
-        let clauses = merge.clauses.into_iter().map(|clause| merge_clause(clause, &target)).collect::<Parsed<_>>()?;
+        let clauses =
+            merge.clauses.into_iter().map(|clause| merge_clause(clause, &target)).collect::<ParseResult<_>>()?;
         Ok((name, self.row_change("MERGE", target, Some((merge.source, *merge.on)), clauses)))
     }
 
     /// The table that is changed, and its alias.
-    fn target(&mut self) -> Parsed<(TableName, Ident)> {
+    fn target(&mut self) -> ParseResult<(TableName, Ident)> {
         let name = self.inner.parse_object_name(false)?;
         let next = self.inner.peek_token().to_string().to_ascii_uppercase();
         let has_alias = self.take("AS") || !["SET", "WHERE", "USING", "RETURNING", ";", "EOF"].contains(&next.as_str());
@@ -151,7 +162,7 @@ impl StatementParser {
         Ok((TableName::of(&name)?, alias))
     }
 
-    fn condition(&mut self) -> Parsed<Option<Expr>> {
+    fn condition(&mut self) -> ParseResult<Option<Expr>> {
         Ok(if self.take("WHERE") { Some(checked(self.inner.parse_expr()?)?) } else { None })
     }
 
@@ -160,7 +171,7 @@ impl StatementParser {
         operation: &'static str,
         target: Ident,
         source: Option<(TableFactor, Expr)>,
-        clauses: Vec<Clause>,
+        clauses: Vec<ChangeClause>,
     ) -> TableAction {
         TableAction::ChangeRows(Box::new(RowChange { operation, with: self.with.take(), target, source, clauses }))
     }
@@ -178,25 +189,25 @@ pub(super) fn last_part(name: &ObjectName) -> Ident {
     }
 }
 
-fn merge_clause(clause: MergeClause, target: &Ident) -> Parsed<Clause> {
+fn merge_clause(clause: MergeClause, target: &Ident) -> ParseResult<ChangeClause> {
     let rows = match clause.clause_kind {
-        MergeClauseKind::Matched => Rows::Matched,
-        MergeClauseKind::NotMatched | MergeClauseKind::NotMatchedByTarget => Rows::OnlyInSource,
-        MergeClauseKind::NotMatchedBySource => Rows::OnlyInTarget,
+        MergeClauseKind::Matched => ClauseRows::Matched,
+        MergeClauseKind::NotMatched | MergeClauseKind::NotMatchedByTarget => ClauseRows::OnlyInSource,
+        MergeClauseKind::NotMatchedBySource => ClauseRows::OnlyInTarget,
     };
     let effect = match clause.action {
-        MergeAction::Delete { .. } => Effect::Delete,
-        MergeAction::DoNothing { .. } => Effect::Nothing,
+        MergeAction::Delete { .. } => ClauseEffect::Delete,
+        MergeAction::DoNothing { .. } => ClauseEffect::Nothing,
         MergeAction::Update(update) if update.update_predicate.is_none() && update.delete_predicate.is_none() => {
-            Effect::Assign(match update.kind {
+            ClauseEffect::Assign(match update.kind {
                 MergeUpdateKind::Set(set) => assignments(set, target)?,
-                MergeUpdateKind::Wildcard if rows == Rows::Matched => NewValues::FromSource,
+                MergeUpdateKind::Wildcard if rows == ClauseRows::Matched => NewValues::FromSource,
                 MergeUpdateKind::Wildcard => {
                     return refuse("UPDATE SET * needs a row of the source", "name the columns");
                 }
             })
         }
-        MergeAction::Insert(insert) if insert.insert_predicate.is_none() => Effect::Assign(match insert.kind {
+        MergeAction::Insert(insert) if insert.insert_predicate.is_none() => ClauseEffect::Assign(match insert.kind {
             MergeInsertKind::Row | MergeInsertKind::Wildcard => NewValues::FromSource,
             MergeInsertKind::Values(values) => match &values.rows[..] {
                 [row] if insert.columns.is_empty() => {
@@ -210,10 +221,10 @@ fn merge_clause(clause: MergeClause, target: &Ident) -> Parsed<Clause> {
         }),
         _ => return refuse("a clause of MERGE has no WHERE", "write WHEN MATCHED AND condition THEN …"),
     };
-    Ok(Clause { rows, condition: clause.predicate, effect })
+    Ok(ChangeClause { rows, condition: clause.predicate, effect })
 }
 
-fn assignments(set: Vec<Assignment>, target: &Ident) -> Parsed<NewValues> {
+fn assignments(set: Vec<Assignment>, target: &Ident) -> ParseResult<NewValues> {
     let mut all = Vec::new();
     for Assignment { target: columns, value } in set {
         all.extend(match (columns, value) {
@@ -225,7 +236,7 @@ fn assignments(set: Vec<Assignment>, target: &Ident) -> Parsed<NewValues> {
     Ok(NewValues::ByName(all))
 }
 
-fn paired(columns: Vec<ObjectName>, values: Vec<Expr>, target: &Ident) -> Parsed<Vec<(String, Expr)>> {
+fn paired(columns: Vec<ObjectName>, values: Vec<Expr>, target: &Ident) -> ParseResult<Vec<(String, Expr)>> {
     if columns.len() != values.len() {
         return refuse(format!("{} columns get {} values", columns.len(), values.len()), "give one value for each");
     }

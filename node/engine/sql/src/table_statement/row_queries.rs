@@ -20,7 +20,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use shoal_types::{Error, Result};
 
-use super::row_change::{Clause, Effect, NewValues, RowChange, Rows, last_part};
+use super::row_change::{ChangeClause, ClauseEffect, ClauseRows, NewValues, RowChange, last_part};
 use super::tree::{
     alias, all_of, alone, and, call, case, column, derived_table, named, number, quoted, select, table, text, under,
 };
@@ -109,9 +109,11 @@ impl RowChange {
         for clause in &self.clauses {
             all.extend(clause.condition.clone());
             match &clause.effect {
-                Effect::Assign(NewValues::ByPosition(values)) => all.extend(values.iter().cloned()),
-                Effect::Assign(NewValues::ByName(values)) => all.extend(values.iter().map(|(_, value)| value.clone())),
-                Effect::Assign(NewValues::FromSource) | Effect::Delete | Effect::Nothing => {}
+                ClauseEffect::Assign(NewValues::ByPosition(values)) => all.extend(values.iter().cloned()),
+                ClauseEffect::Assign(NewValues::ByName(values)) => {
+                    all.extend(values.iter().map(|(_, value)| value.clone()))
+                }
+                ClauseEffect::Assign(NewValues::FromSource) | ClauseEffect::Delete | ClauseEffect::Nothing => {}
             }
         }
         let from = self.source.iter().map(|(source, _)| alone(source.clone())).collect();
@@ -169,12 +171,12 @@ impl RowChange {
         }
     }
 
-    fn is_among(&self, rows: Rows) -> Expr {
+    fn is_among(&self, rows: ClauseRows) -> Expr {
         let mark = |side: &Ident| Box::new(column(side, IS_THERE));
         match rows {
-            Rows::Matched => and(Expr::IsNotNull(mark(&self.target)), Expr::IsNotNull(mark(&self.source_name()))),
-            Rows::OnlyInSource => Expr::IsNull(mark(&self.target)),
-            Rows::OnlyInTarget => Expr::IsNull(mark(&self.source_name())),
+            ClauseRows::Matched => and(Expr::IsNotNull(mark(&self.target)), Expr::IsNotNull(mark(&self.source_name()))),
+            ClauseRows::OnlyInSource => Expr::IsNull(mark(&self.target)),
+            ClauseRows::OnlyInTarget => Expr::IsNull(mark(&self.source_name())),
         }
     }
 
@@ -182,24 +184,26 @@ impl RowChange {
         let code = |action: RowAction| number(action as usize);
         let unchanged = match (&self.source, self.removes_rows()) {
             (None, _) => code(RowAction::Keep),
-            (Some(_), true) => {
-                case(None, vec![(self.is_among(Rows::OnlyInSource), code(RowAction::Skip))], code(RowAction::Keep))
-            }
+            (Some(_), true) => case(
+                None,
+                vec![(self.is_among(ClauseRows::OnlyInSource), code(RowAction::Skip))],
+                code(RowAction::Keep),
+            ),
             // No file is rewritten.
             (Some(_), false) => code(RowAction::Skip),
         };
-        let arm = |(at, clause): (usize, &Clause)| match (&clause.effect, clause.rows) {
-            (Effect::Nothing, _) => None,
-            (Effect::Delete, _) => Some((number(at), code(RowAction::Delete))),
-            (Effect::Assign(_), Rows::OnlyInSource) => Some((number(at), code(RowAction::Insert))),
-            (Effect::Assign(_), _) => Some((number(at), code(RowAction::Update))),
+        let arm = |(at, clause): (usize, &ChangeClause)| match (&clause.effect, clause.rows) {
+            (ClauseEffect::Nothing, _) => None,
+            (ClauseEffect::Delete, _) => Some((number(at), code(RowAction::Delete))),
+            (ClauseEffect::Assign(_), ClauseRows::OnlyInSource) => Some((number(at), code(RowAction::Insert))),
+            (ClauseEffect::Assign(_), _) => Some((number(at), code(RowAction::Update))),
         };
         case(Some(clause), self.clauses.iter().enumerate().filter_map(arm).collect(), unchanged)
     }
 
     /// Returns the columns that a clause assigns, by index, with their values.
-    fn new_values(&self, clause: &Clause, columns: &[String]) -> Result<Vec<(usize, Expr)>> {
-        let Effect::Assign(values) = &clause.effect else { return Ok(Vec::new()) };
+    fn new_values(&self, clause: &ChangeClause, columns: &[String]) -> Result<Vec<(usize, Expr)>> {
+        let ClauseEffect::Assign(values) = &clause.effect else { return Ok(Vec::new()) };
         let hint = || format!("its columns are: {}", columns.join(", "));
         match values {
             NewValues::FromSource => {
@@ -230,11 +234,11 @@ impl RowChange {
     }
 
     /// In a clause about the rows of one side, a name that both sides may have means that side.
-    fn qualify(&self, expr: &mut Expr, rows: Rows, columns: &[String]) -> Result<()> {
+    fn qualify(&self, expr: &mut Expr, rows: ClauseRows, columns: &[String]) -> Result<()> {
         let side = match rows {
-            Rows::Matched => return Ok(()),
-            Rows::OnlyInSource => self.source_name(),
-            Rows::OnlyInTarget => self.target.clone(),
+            ClauseRows::Matched => return Ok(()),
+            ClauseRows::OnlyInSource => self.source_name(),
+            ClauseRows::OnlyInTarget => self.target.clone(),
         };
         walk(expr, &mut Qualifier { side, columns, subqueries: 0 })
     }

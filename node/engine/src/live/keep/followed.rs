@@ -8,42 +8,44 @@ use shoal_sql::AT_COLUMN;
 use shoal_types::{LiveDefinition, LiveKind, Result};
 
 use crate::front_end::TableRequest;
-use crate::live::facts::{Clock, Facts};
+use crate::live::facts::{InputClock, LiveFacts};
 use crate::live::snapshot::LiveSnapshot;
 
 /// The tables of a view's query whose new rows it takes in. All others count as they are at that moment.
 #[derive(Debug, Clone)]
-pub(crate) struct Followed(Vec<Input>);
+pub(crate) struct FollowedInputs(Vec<FollowedInput>);
 
 #[derive(Debug, Clone)]
-struct Input {
+struct FollowedInput {
     table: TableReference,
     /// Its columns whose values are known not to go far back.
-    times: Vec<(String, Clock)>,
+    times: Vec<(String, InputClock)>,
 }
 
-impl Followed {
+impl FollowedInputs {
     pub(crate) fn new(
         view: &LiveDefinition,
-        facts: &Facts,
+        facts: &LiveFacts,
         requests: &[TableRequest],
         live: &[LiveSnapshot],
     ) -> Result<Self> {
         let grown = requests.iter().filter(|request| facts.tables.first().is_some_and(|it| request.is_latest_of(it)));
-        let mut inputs: Vec<_> =
-            grown.map(|request| Input { table: request.reference.table_reference(), times: Vec::new() }).collect();
+        let mut inputs: Vec<_> = grown
+            .map(|request| FollowedInput { table: request.reference.table_reference(), times: Vec::new() })
+            .collect();
         for log in live {
             let Some(input) = view.inputs.iter().position(|input| input.name.as_str() == log.name) else { continue };
-            let events = Facts::of(&log.definition)?.time_columns.into_iter().map(|name| (name, false));
+            let events = LiveFacts::of(&log.definition)?.time_columns.into_iter().map(|name| (name, false));
             let arrival = (log.definition.kind == LiveKind::Source).then(|| (AT_COLUMN.to_owned(), true));
-            let times = events.chain(arrival).map(|(name, is_arrival)| (name, Clock { input, is_arrival })).collect();
-            inputs.push(Input { table: log.reference.table_reference(), times });
+            let times =
+                events.chain(arrival).map(|(name, is_arrival)| (name, InputClock { input, is_arrival })).collect();
+            inputs.push(FollowedInput { table: log.reference.table_reference(), times });
         }
         Ok(Self(inputs))
     }
 
     /// The clock that a column of a scan keeps to.
-    pub(super) fn clock(&self, scan: &TableScan, column: &str) -> Option<Clock> {
+    pub(super) fn clock(&self, scan: &TableScan, column: &str) -> Option<InputClock> {
         self.input(scan)?.times.iter().find(|(name, _)| name == column).map(|(_, clock)| *clock)
     }
 
@@ -99,7 +101,7 @@ impl Followed {
         other.all_out_ref_exprs().is_empty().then_some(side.as_ref())
     }
 
-    fn input(&self, scan: &TableScan) -> Option<&Input> {
+    fn input(&self, scan: &TableScan) -> Option<&FollowedInput> {
         self.0.iter().find(|input| input.table == scan.table_name)
     }
 }

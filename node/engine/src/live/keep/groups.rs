@@ -29,13 +29,13 @@ const SELF_MERGING: [&str; 8] = ["sum", "min", "max", "bool_and", "bool_or", "bi
 const OF_DISTINCT: [&str; 5] = ["count", "sum", "avg", "min", "max"];
 
 /// The session's functions that merging calls.
-pub(super) struct Functions {
+pub(super) struct MergeFunctions {
     sum: Arc<AggregateUDF>,
     count: Arc<AggregateUDF>,
     quotient: Arc<ScalarUDF>,
 }
 
-impl Functions {
+impl MergeFunctions {
     pub(super) fn of(session: &SessionState) -> DfResult<Self> {
         Ok(Self { sum: session.udaf("sum")?, count: session.udaf("count")?, quotient: session.udf("quotient")? })
     }
@@ -43,7 +43,7 @@ impl Functions {
 
 /// How the groups of one aggregation are kept.
 #[derive(Default, PartialEq)]
-pub(super) struct Groups {
+pub(super) struct KeptGroups {
     keys: Vec<Expr>,
     /// The first so many keys are those of the query. The others tell sessions apart.
     shown: usize,
@@ -57,14 +57,14 @@ pub(super) struct Groups {
     results: Vec<Expr>,
 }
 
-impl Groups {
+impl KeptGroups {
     /// `None` if one of the calls cannot be merged.
     pub(super) fn new(
         keys: Vec<Expr>,
         shown: usize,
         calls: &[Expr],
         rows: &LogicalPlan,
-        with: &Functions,
+        with: &MergeFunctions,
     ) -> Option<Self> {
         let mut groups = Self { keys, shown, ..Self::default() };
         for call in calls {
@@ -74,7 +74,7 @@ impl Groups {
         Some(groups)
     }
 
-    pub(super) fn can_merge(call: &Expr, rows: &LogicalPlan, with: &Functions) -> bool {
+    pub(super) fn can_merge(call: &Expr, rows: &LogicalPlan, with: &MergeFunctions) -> bool {
         Self::default().add(call, rows, with).is_some()
     }
 
@@ -110,7 +110,7 @@ impl Groups {
     }
 
     /// Adds what a call needs to the state, and returns its value.
-    fn add(&mut self, call: &Expr, rows: &LogicalPlan, with: &Functions) -> Option<Expr> {
+    fn add(&mut self, call: &Expr, rows: &LogicalPlan, with: &MergeFunctions) -> Option<Expr> {
         let Expr::AggregateFunction(AggregateFunction { func, params }) = without_alias(call) else { return None };
         let of = |function: &Arc<AggregateUDF>, args: &[Expr]| {
             let params = AggregateFunctionParams { args: args.to_vec(), order_by: Vec::new(), ..params.clone() };

@@ -11,13 +11,13 @@ use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, Tr
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection, cast, lit};
 use shoal_optimizer::{TimeWindow, WindowShape};
 
-use super::followed::Followed;
+use super::followed::FollowedInputs;
 use super::roles::timed_window;
 use crate::live::columns::{all_columns, column_at, column_named, filter, project, union_all, union_by_name};
 use crate::live::provider::{LiveRows, WATERMARK};
 
 /// Leaves each row out of the windows for which it is late.
-pub(super) fn on_time(rows: LogicalPlan, followed: &Followed) -> DfResult<LogicalPlan> {
+pub(super) fn on_time(rows: LogicalPlan, followed: &FollowedInputs) -> DfResult<LogicalPlan> {
     let guard = |node: LogicalPlan| {
         let window = timed_window(&node, followed).filter(|(_, clocks)| clocks.iter().any(|clock| !clock.is_arrival));
         let (Some((window, _)), LogicalPlan::Projection(mark)) = (window, &node) else {
@@ -41,7 +41,7 @@ pub(super) fn on_time(rows: LogicalPlan, followed: &Followed) -> DfResult<Logica
 }
 
 /// Returns the rows that are late for some window of a plan, with the columns that they have before it.
-pub(super) fn late_rows(plan: &LogicalPlan, followed: &Followed) -> DfResult<LogicalPlan> {
+pub(super) fn late_rows(plan: &LogicalPlan, followed: &FollowedInputs) -> DfResult<LogicalPlan> {
     let (mut seen, mut late) = (Vec::<LogicalPlan>::new(), Vec::new());
     plan.apply(|node| {
         if let (Some((window, clocks)), LogicalPlan::Projection(mark)) = (timed_window(node, followed), node)
@@ -68,7 +68,7 @@ fn microseconds(time: Expr) -> Expr {
 }
 
 /// Adds [`WATERMARK`] to the columns of a row-wise plan.
-pub(crate) fn with_watermark(plan: LogicalPlan, followed: &Followed) -> DfResult<LogicalPlan> {
+pub(crate) fn with_watermark(plan: LogicalPlan, followed: &FollowedInputs) -> DfResult<LogicalPlan> {
     let beside = |input: &LogicalPlan, mut exprs: Vec<Expr>| {
         let input = with_watermark(input.clone(), followed)?;
         exprs.push(column_named(&input, WATERMARK)?);

@@ -6,22 +6,22 @@ use datafusion::logical_expr::utils::{conjunction, grouping_set_to_exprlist};
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, cast, ident, lit};
 use shoal_optimizer::{TimeWindow, join_intervals, without_alias};
 
-use super::followed::{Followed, marks_sessions};
-use super::groups::{Functions, Groups, key_name};
-use super::roles::{Role, roles, roles_of};
+use super::followed::{FollowedInputs, marks_sessions};
+use super::groups::{KeptGroups, MergeFunctions, key_name};
+use super::roles::{TimeRole, roles, roles_of};
 use super::top_rows::TopRows;
 use crate::live::columns::{all_columns, column_at, conform, filter, place_of, project_as, rename, stored_fields};
 use crate::live::facts::WindowEnds;
 
 #[derive(PartialEq)]
-pub(super) struct Part {
+pub(super) struct KeptPart {
     /// The node that it stands for.
     pub node: LogicalPlan,
     /// The rows that it takes in.
     pub rows: LogicalPlan,
     /// The columns of its state.
     pub fields: Fields,
-    kind: Kind,
+    kind: PartKind,
     /// The end of the window of a row of the state, in µs since the epoch.
     end: Option<Expr>,
     /// The keys of the state that tell the session of a row.
@@ -29,8 +29,8 @@ pub(super) struct Part {
 }
 
 #[derive(PartialEq)]
-enum Kind {
-    Groups(Groups),
+enum PartKind {
+    Groups(KeptGroups),
     /// The state is the rows themselves, or the first of them.
     Rows(Option<TopRows>),
 }
@@ -45,7 +45,7 @@ pub(super) struct SessionColumns {
 
 impl SessionColumns {
     /// Recognises `SESSION` over single rows.
-    pub(super) fn of(plan: &LogicalPlan, followed: &Followed) -> Option<Self> {
+    pub(super) fn of(plan: &LogicalPlan, followed: &FollowedInputs) -> Option<Self> {
         match plan {
             LogicalPlan::SubqueryAlias(alias) => Self::of(&alias.input, followed),
             LogicalPlan::Projection(projection) if marks_sessions(plan) && followed.is_row_wise(&projection.input) => {
@@ -80,12 +80,12 @@ impl SessionColumns {
     }
 }
 
-impl Part {
+impl KeptPart {
     /// Recognises a GROUP BY or DISTINCT whose groups can be merged. Those of a closing view lie in one window each.
     pub(super) fn of_groups(
         node: &LogicalPlan,
-        followed: &Followed,
-        functions: &Functions,
+        followed: &FollowedInputs,
+        functions: &MergeFunctions,
         is_closing: bool,
     ) -> DfResult<Option<Self>> {
         let (rows, mut keys, calls): (_, Vec<Expr>, _) = match node {
@@ -115,23 +115,23 @@ impl Part {
         if is_closing && !(end.is_some() && is_by_session || window_end(&roles[..shown]).is_some()) {
             return Ok(None);
         }
-        let Some(groups) = Groups::new(keys, shown, calls, rows, functions) else { return Ok(None) };
+        let Some(groups) = KeptGroups::new(keys, shown, calls, rows, functions) else { return Ok(None) };
         let fields = stored_fields(groups.keep(rows.clone())?.schema().fields());
-        Ok(Some(Self { node: node.clone(), rows: rows.clone(), fields, kind: Kind::Groups(groups), end, sessions }))
+        Ok(Some(Self { node: node.clone(), rows: rows.clone(), fields, kind: PartKind::Groups(groups), end, sessions }))
     }
 
     /// Keeps the rows of a node, or only the first ones.
     pub(super) fn of_rows(
         node: LogicalPlan,
         top: Option<TopRows>,
-        followed: &Followed,
+        followed: &FollowedInputs,
         is_closing: bool,
     ) -> DfResult<Self> {
         let sessions = SessionColumns::of(&node, followed);
         // Unless they are chosen window by window, the first rows of one window hide those of another.
         let end = window_end(&roles(&node, followed)).filter(|_| is_closing);
         let fields = stored_fields(as_state(node.clone())?.schema().fields());
-        Ok(Self { rows: node.clone(), node, fields, kind: Kind::Rows(top), end, sessions })
+        Ok(Self { rows: node.clone(), node, fields, kind: PartKind::Rows(top), end, sessions })
     }
 
     pub(super) fn is_in_windows(&self) -> bool {
@@ -142,28 +142,28 @@ impl Part {
         self.sessions.is_some()
     }
 
-    /// Computes the state of some of [`Part::rows`].
+    /// Computes the state of some of [`KeptPart::rows`].
     pub(super) fn keep(&self, rows: LogicalPlan) -> DfResult<LogicalPlan> {
         match &self.kind {
-            Kind::Groups(groups) => groups.keep(rows),
-            Kind::Rows(Some(top)) => as_state(top.choose(rows)?),
-            Kind::Rows(None) => as_state(rows),
+            PartKind::Groups(groups) => groups.keep(rows),
+            PartKind::Rows(Some(top)) => as_state(top.choose(rows)?),
+            PartKind::Rows(None) => as_state(rows),
         }
     }
 
     /// Makes a state smaller without changing what it stands for.
     pub(super) fn merge(&self, state: LogicalPlan) -> DfResult<LogicalPlan> {
         match &self.kind {
-            Kind::Groups(groups) => conform(groups.merge(state)?, &self.fields),
-            Kind::Rows(_) => self.keep(self.finish(state)?),
+            PartKind::Groups(groups) => conform(groups.merge(state)?, &self.fields),
+            PartKind::Rows(_) => self.keep(self.finish(state)?),
         }
     }
 
-    /// Computes the rows of [`Part::node`] from a state.
+    /// Computes the rows of [`KeptPart::node`] from a state.
     pub(super) fn finish(&self, state: LogicalPlan) -> DfResult<LogicalPlan> {
         let (plan, exprs) = match &self.kind {
-            Kind::Groups(groups) => groups.finish(state)?,
-            Kind::Rows(_) => {
+            PartKind::Groups(groups) => groups.finish(state)?,
+            PartKind::Rows(_) => {
                 let columns = all_columns(&state);
                 (state, columns)
             }
@@ -189,7 +189,7 @@ impl Part {
 }
 
 /// Computes the end of a window from the first key of a state that tells it.
-fn window_end(keys: &[Option<Role>]) -> Option<Expr> {
+fn window_end(keys: &[Option<TimeRole>]) -> Option<Expr> {
     let (at, to_end) = keys.iter().enumerate().find_map(|(at, role)| Some((at, role.as_ref()?.to_end()?)))?;
     Some(cast(ident(key_name(at)), DataType::Int64) + lit(to_end))
 }

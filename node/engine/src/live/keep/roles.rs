@@ -6,21 +6,21 @@ use datafusion::logical_expr::utils::{grouping_set_to_exprlist, split_conjunctio
 use datafusion::logical_expr::{BinaryExpr, Distinct, Expr, Join, JoinType, LogicalPlan, Operator, Projection};
 use shoal_optimizer::{TimeWindow, WindowShape, without_alias};
 
-use super::followed::{Followed, marks_sessions};
+use super::followed::{FollowedInputs, marks_sessions};
 use crate::live::columns::place_of;
-use crate::live::facts::Clock;
+use crate::live::facts::InputClock;
 
 /// What a column says about the time of its row.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Role {
+pub(crate) enum TimeRole {
     /// It is a time that keeps to these clocks, all of one kind.
-    Time(Vec<Clock>),
+    Time(Vec<InputClock>),
     /// It is the start of a window over such a time, with this size. Sessions have none.
     Start(Option<i64>),
     End,
 }
 
-impl Role {
+impl TimeRole {
     /// How many µs behind the column's value the window ends, if that is fixed.
     pub(crate) fn to_end(&self) -> Option<i64> {
         match self {
@@ -43,11 +43,11 @@ impl Role {
 }
 
 /// Returns the role of each column of a plan.
-pub(crate) fn roles(plan: &LogicalPlan, followed: &Followed) -> Vec<Option<Role>> {
+pub(crate) fn roles(plan: &LogicalPlan, followed: &FollowedInputs) -> Vec<Option<TimeRole>> {
     let of = |input: &LogicalPlan| roles(input, followed);
     let mut found = match plan {
         LogicalPlan::TableScan(scan) => {
-            let time = |name: &str| followed.clock(scan, name).map(|clock| Role::Time(vec![clock]));
+            let time = |name: &str| followed.clock(scan, name).map(|clock| TimeRole::Time(vec![clock]));
             plan.schema().fields().iter().map(|field| time(field.name())).collect()
         }
         LogicalPlan::Projection(projection) => projection_roles(projection, followed),
@@ -60,7 +60,7 @@ pub(crate) fn roles(plan: &LogicalPlan, followed: &Followed) -> Vec<Option<Role>
             JoinType::Full => Vec::new(),
         },
         LogicalPlan::Union(union) => {
-            let both = |(one, other): (Option<Role>, Option<Role>)| one?.and(other?);
+            let both = |(one, other): (Option<TimeRole>, Option<TimeRole>)| one?.and(other?);
             let inputs = union.inputs.iter().map(|input| of(input));
             inputs.reduce(|one, other| one.into_iter().zip(other).map(both).collect()).unwrap_or_default()
         }
@@ -88,37 +88,43 @@ pub(crate) fn roles(plan: &LogicalPlan, followed: &Followed) -> Vec<Option<Role>
 pub(super) fn roles_of<'e>(
     exprs: impl IntoIterator<Item = &'e Expr>,
     input: &LogicalPlan,
-    followed: &Followed,
-) -> Vec<Option<Role>> {
+    followed: &FollowedInputs,
+) -> Vec<Option<TimeRole>> {
     let below = roles(input, followed);
     exprs.into_iter().map(|expr| below[place_of(expr, input)?].clone()).collect()
 }
 
-fn projection_roles(projection: &Projection, followed: &Followed) -> Vec<Option<Role>> {
+fn projection_roles(projection: &Projection, followed: &FollowedInputs) -> Vec<Option<TimeRole>> {
     let Some(window) = TimeWindow::of(projection) else {
         return roles_of(&projection.expr, &projection.input, followed);
     };
     let mut found = roles_of(projection.expr.iter().chain([window.time]), &projection.input, followed);
-    let is_timed = matches!(found.pop(), Some(Some(Role::Time(_)))) && followed.is_row_wise(&projection.input);
+    let is_timed = matches!(found.pop(), Some(Some(TimeRole::Time(_)))) && followed.is_row_wise(&projection.input);
     // A row is late or not for one window. A second one over its time would not be told.
-    found.iter_mut().filter(|role| matches!(role, Some(Role::Time(_)))).for_each(|role| *role = None);
+    found.iter_mut().filter(|role| matches!(role, Some(TimeRole::Time(_)))).for_each(|role| *role = None);
     if is_timed {
         let size_us = if let WindowShape::Hop { size_us, .. } = window.shape { Some(size_us) } else { None };
-        (found[window.start], found[window.end]) = (Some(Role::Start(size_us)), Some(Role::End));
+        (found[window.start], found[window.end]) = (Some(TimeRole::Start(size_us)), Some(TimeRole::End));
     }
     found
 }
 
 /// Returns the window that a node marks, with its clocks, if those tell when it closes.
-pub(super) fn timed_window<'p>(node: &'p LogicalPlan, followed: &Followed) -> Option<(TimeWindow<'p>, Vec<Clock>)> {
+pub(super) fn timed_window<'p>(
+    node: &'p LogicalPlan,
+    followed: &FollowedInputs,
+) -> Option<(TimeWindow<'p>, Vec<InputClock>)> {
     let LogicalPlan::Projection(projection) = node else { return None };
     let window = TimeWindow::of(projection).filter(|_| followed.is_row_wise(&projection.input))?;
-    let Role::Time(clocks) = roles_of([window.time], &projection.input, followed).pop()?? else { return None };
+    let TimeRole::Time(clocks) = roles_of([window.time], &projection.input, followed).pop()?? else { return None };
     Some((window, clocks))
 }
 
 /// Returns the shape and the clocks of each window in a plan that closes.
-pub(crate) fn timed_windows(plan: &LogicalPlan, followed: &Followed) -> DfResult<Vec<(WindowShape, Vec<Clock>)>> {
+pub(crate) fn timed_windows(
+    plan: &LogicalPlan,
+    followed: &FollowedInputs,
+) -> DfResult<Vec<(WindowShape, Vec<InputClock>)>> {
     let mut found = Vec::new();
     plan.apply_with_subqueries(|node| {
         found.extend(timed_window(node, followed).map(|(window, clocks)| (window.shape, clocks)));
@@ -128,8 +134,8 @@ pub(crate) fn timed_windows(plan: &LogicalPlan, followed: &Followed) -> DfResult
 }
 
 /// Whether each row of a node depends only on rows of windows that end at one time.
-pub(super) fn keeps_windows_apart(node: &LogicalPlan, followed: &Followed) -> bool {
-    let has_end = |roles: Vec<Option<Role>>| roles.iter().flatten().any(|role| role.to_end().is_some());
+pub(super) fn keeps_windows_apart(node: &LogicalPlan, followed: &FollowedInputs) -> bool {
+    let has_end = |roles: Vec<Option<TimeRole>>| roles.iter().flatten().any(|role| role.to_end().is_some());
     let is_right_kind = match node {
         LogicalPlan::Projection(_) => !marks_sessions(node),
         LogicalPlan::Filter(_) | LogicalPlan::SubqueryAlias(_) | LogicalPlan::Unnest(_) => true,
@@ -147,7 +153,7 @@ pub(super) fn keeps_windows_apart(node: &LogicalPlan, followed: &Followed) -> bo
     is_right_kind && followed.stands_alone(node)
 }
 
-fn joins_equal_windows(join: &Join, followed: &Followed) -> bool {
+fn joins_equal_windows(join: &Join, followed: &FollowedInputs) -> bool {
     let (left_roles, right_roles) = (roles(&join.left, followed), roles(&join.right, followed));
     let are_bounds = |left: &Expr, right: &Expr| {
         let left = place_of(left, &join.left).and_then(|at| left_roles[at].as_ref()?.to_end());

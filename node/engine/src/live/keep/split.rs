@@ -5,55 +5,55 @@ use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use shoal_optimizer::{TimeWindow, without_alias};
 
-use super::followed::{Followed, marks_sessions};
-use super::groups::{Functions, Groups};
-use super::part::{Part, SessionColumns};
+use super::followed::{FollowedInputs, marks_sessions};
+use super::groups::{KeptGroups, MergeFunctions};
+use super::part::{KeptPart, SessionColumns};
 use super::roles::{keeps_windows_apart, timed_window};
 use super::top_rows::TopRows;
 
 /// Gives the plan that stands in the place of a part.
-type Replace<'r> = &'r mut dyn FnMut(Part) -> DfResult<LogicalPlan>;
+type Replace<'r> = &'r mut dyn FnMut(KeptPart) -> DfResult<LogicalPlan>;
 
-pub(super) struct Splitter {
-    pub followed: Followed,
+pub(super) struct PlanSplitter {
+    pub followed: FollowedInputs,
     /// Whether each window is emitted once. Rows can then be kept as they are, because they do not stay for long.
     pub is_closing: bool,
-    pub functions: Functions,
+    pub functions: MergeFunctions,
 }
 
 /// One pass over a plan.
-struct Pass<'a> {
-    splitter: &'a Splitter,
+struct SplitPass<'a> {
+    splitter: &'a PlanSplitter,
     replace: Replace<'a>,
     /// The first reason why the plan cannot be kept.
     obstacle: Option<String>,
 }
 
-impl Splitter {
+impl PlanSplitter {
     /// Replaces each part. The inner error says why some rows that grow belong to none.
     pub(super) fn split<'a>(
         &'a self,
         plan: LogicalPlan,
         replace: Replace<'a>,
     ) -> DfResult<Result<LogicalPlan, String>> {
-        let mut pass = Pass { splitter: self, replace, obstacle: None };
+        let mut pass = SplitPass { splitter: self, replace, obstacle: None };
         let plan = pass.visit(plan, None, None)?;
         Ok(pass.obstacle.map_or(Ok(plan), Err))
     }
 }
 
-impl Pass<'_> {
+impl SplitPass<'_> {
     /// `above` is why the parent is no part, and `top` chooses the only rows of a part below that matter.
     fn visit(&mut self, node: LogicalPlan, above: Option<&str>, top: Option<&TopRows>) -> DfResult<LogicalPlan> {
-        let Splitter { followed, is_closing, functions } = self.splitter;
+        let PlanSplitter { followed, is_closing, functions } = self.splitter;
         if self.obstacle.is_some() || !followed.grows(&node) {
             return Ok(node);
         }
-        if let Some(part) = Part::of_groups(&node, followed, functions, *is_closing)? {
+        if let Some(part) = KeptPart::of_groups(&node, followed, functions, *is_closing)? {
             return (self.replace)(part);
         }
         if followed.is_row_wise(&node) || *is_closing && SessionColumns::of(&node, followed).is_some() {
-            let part = Part::of_rows(node, top.cloned(), followed, *is_closing)?;
+            let part = KeptPart::of_rows(node, top.cloned(), followed, *is_closing)?;
             self.obstacle = match is_closing {
                 true => (!part.is_in_windows()).then(|| NO_WINDOW.to_owned()),
                 false => above.filter(|_| top.is_none()).map(str::to_owned),
@@ -79,12 +79,12 @@ impl Pass<'_> {
 const NO_WINDOW: &str = "it reads rows that are in no window of TUMBLE, HOP or SESSION over the column of a \
                          WATERMARK or over _at, or it does not select their window_end";
 
-fn why_no_part(node: &LogicalPlan, followed: &Followed, functions: &Functions) -> String {
+fn why_no_part(node: &LogicalPlan, followed: &FollowedInputs, functions: &MergeFunctions) -> String {
     let why = match node {
         LogicalPlan::Subquery(_) => "a subquery in it reads rows that grow",
         _ if !followed.stands_alone(node) => "a subquery in it reads rows that grow",
         LogicalPlan::Aggregate(aggregate) => {
-            let is_unknown = |call: &&Expr| !Groups::can_merge(call, &aggregate.input, functions);
+            let is_unknown = |call: &&Expr| !KeptGroups::can_merge(call, &aggregate.input, functions);
             match aggregate.aggr_expr.iter().find(is_unknown).map(without_alias) {
                 Some(Expr::AggregateFunction(call)) => {
                     return format!("its aggregate {} cannot be merged from parts", call.func.name());
@@ -106,7 +106,7 @@ fn why_no_part(node: &LogicalPlan, followed: &Followed, functions: &Functions) -
     why.to_owned()
 }
 
-fn why_windows_meet(node: &LogicalPlan, followed: &Followed) -> &'static str {
+fn why_windows_meet(node: &LogicalPlan, followed: &FollowedInputs) -> &'static str {
     match node {
         _ if !followed.stands_alone(node) => "a subquery in it reads the rows of all windows",
         LogicalPlan::Limit(_) | LogicalPlan::Sort(_) => "its LIMIT counts the rows of all windows",
@@ -129,7 +129,7 @@ fn why_windows_meet(node: &LogicalPlan, followed: &Followed) -> &'static str {
 }
 
 /// Whether a plan has a window that never closes, over rows of some kind.
-fn has_untimed_window(plan: &LogicalPlan, followed: &Followed, is_over: impl Fn(&LogicalPlan) -> bool) -> bool {
+fn has_untimed_window(plan: &LogicalPlan, followed: &FollowedInputs, is_over: impl Fn(&LogicalPlan) -> bool) -> bool {
     let is_untimed = |node: &LogicalPlan| {
         matches!(node, LogicalPlan::Projection(mark) if TimeWindow::of(mark).is_some() && is_over(mark.input.as_ref()))
             && timed_window(node, followed).is_none()

@@ -10,7 +10,7 @@ use datafusion::logical_expr::{
 };
 use shoal_optimizer::without_alias;
 
-use super::followed::Followed;
+use super::followed::FollowedInputs;
 use crate::live::columns::{all_columns, filter, place_of, project};
 
 const RANKS: [&str; 3] = ["row_number", "rank", "dense_rank"];
@@ -26,7 +26,7 @@ pub(super) enum TopRows {
 
 impl TopRows {
     /// Recognises a limit or a filter that chooses the first of some row-wise rows below it.
-    pub(super) fn of(node: &LogicalPlan, followed: &Followed) -> Option<Self> {
+    pub(super) fn of(node: &LogicalPlan, followed: &FollowedInputs) -> Option<Self> {
         match node {
             LogicalPlan::Limit(limit) => {
                 let (SkipType::Literal(skip), FetchType::Literal(Some(fetch))) =
@@ -65,7 +65,7 @@ impl TopRows {
     }
 }
 
-fn order_of(plan: &LogicalPlan, followed: &Followed) -> Option<Vec<SortExpr>> {
+fn order_of(plan: &LogicalPlan, followed: &FollowedInputs) -> Option<Vec<SortExpr>> {
     match plan {
         LogicalPlan::Sort(sort) if followed.is_row_wise(&sort.input) && followed.stands_alone(plan) => {
             Some(sort.expr.clone())
@@ -77,7 +77,7 @@ fn order_of(plan: &LogicalPlan, followed: &Followed) -> Option<Vec<SortExpr>> {
 }
 
 /// Returns the call that gives a column, if it is a rank, and the only window function over row-wise rows.
-fn rank_in(plan: &LogicalPlan, column: usize, followed: &Followed) -> Option<Expr> {
+fn rank_in(plan: &LogicalPlan, column: usize, followed: &FollowedInputs) -> Option<Expr> {
     match plan {
         LogicalPlan::Window(window) if followed.is_row_wise(&window.input) && followed.stands_alone(plan) => {
             let [call] = &window.window_expr[..] else { return None };

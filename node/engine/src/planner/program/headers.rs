@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use shoal_exec::programs::Feed;
-use shoal_tables::csv::{HEAD_BYTES, Options, SniffedHeader, separator};
+use shoal_exec::programs::ProgramFeed;
+use shoal_tables::csv::{CsvOptions, HEAD_BYTES, SniffedHeader, separator};
 use shoal_tables::scan::{Compression, read_prefix};
 use shoal_tables::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 use shoal_tables::table::Split;
@@ -22,7 +22,7 @@ pub(super) async fn repeat_headers(
     snapshots: &[FileSnapshot],
     tasks: &[Vec<Split>],
     store: &Arc<SnapshotStore>,
-) -> Result<Feed> {
+) -> Result<ProgramFeed> {
     let (mut headers, mut of_file) = (Vec::<Bytes>::new(), BTreeMap::new());
     for file in split_files(tasks) {
         let header = header(&snapshots[file], store).await?;
@@ -33,7 +33,10 @@ pub(super) async fn repeat_headers(
         of_file.insert(file, index as u32);
     }
     let of_split = |split: &Split| of_file.get(&split.file).copied().filter(|_| split.start > 0);
-    Ok(Feed::Lines { headers, header_of: tasks.iter().map(|splits| splits.iter().map(of_split).collect()).collect() })
+    Ok(ProgramFeed::Lines {
+        headers,
+        header_of: tasks.iter().map(|splits| splits.iter().map(of_split).collect()).collect(),
+    })
 }
 
 /// Warns if a CSV file with a header is split.
@@ -51,7 +54,7 @@ pub(super) async fn warn_of_headers(
     {
         let text = prefix(snapshot, store, HEAD_BYTES).await?;
         let lines = &text[..memchr::memrchr(b'\n', &text).map_or(text.len(), |last| last + 1)];
-        let head = SniffedHeader::of(lines, separator(&snapshot.name, &text, false), &Options::default());
+        let head = SniffedHeader::of(lines, separator(&snapshot.name, &text, false), &CsvOptions::default());
         if head.is_ok_and(|head| head.has_header) {
             report.warn(&format!(
                 "only the first part of a split file has its header; --header gives it to each: '{}' seems to have one",
@@ -84,7 +87,7 @@ fn split_files(tasks: &[Vec<Split>]) -> Vec<usize> {
 async fn header(snapshot: &FileSnapshot, store: &Arc<SnapshotStore>) -> Result<Bytes> {
     for bytes in [HEAD_BYTES, HEADER_BYTES_MAX] {
         let text = prefix(snapshot, store, bytes).await?;
-        let told = Options { header: Some(true), ..Options::default() };
+        let told = CsvOptions { header: Some(true), ..CsvOptions::default() };
         let head = is_csv(snapshot)
             .then(|| SniffedHeader::of(&text, separator(&snapshot.name, &text, false), &told).ok())
             .flatten();

@@ -10,19 +10,19 @@ use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::physical_plan::ExecutionPlan;
 use shoal_arrow::error::{planning_error, refuse_unknown_schemes};
 use shoal_arrow::object_pieces::pieces_schema;
-use shoal_exec::programs::{ArgumentList, ArgumentsExec, Feed, OutputNames, Template};
+use shoal_exec::programs::{ArgumentList, ArgumentsExec, CommandTemplate, OutputNames, ProgramFeed};
 use shoal_ports::Planning;
-use shoal_tables::csv::Dialect;
+use shoal_tables::csv::CsvDialect;
 use shoal_tables::json::NewMembers;
-use shoal_tables::scan::{Compression, Encoding, Reader, RecordScan, RecordScanExec, ScanFile, Slice};
+use shoal_tables::scan::{Compression, Encoding, RecordFormat, RecordScan, RecordScanExec, ScanFile, ScanSlice};
 use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
 use shoal_tables::table::{Split, TABLE_FILES_MAX};
 use shoal_types::{Error, ProgramInput, ProgramReport, Result};
 
-use super::Request;
+use super::ProgramRequest;
 use super::headers::{repeat_headers, warn_of_headers};
 use super::resume::{ExistingOutput, split_id, split_output};
-use super::splits::{Splitter, group_by_count};
+use super::splits::{LineSplitter, group_by_count};
 
 /// The longest line of `--each`. Linux takes no argument or variable of more than 128 KiB.
 const LINE_BYTES_MAX: usize = 127 << 10;
@@ -32,7 +32,7 @@ pub(super) struct MapInput {
     pub(super) snapshots: Vec<FileSnapshot>,
     pub(super) store: Arc<SnapshotStore>,
     pub(super) leaf: Arc<dyn ExecutionPlan>,
-    pub(super) feed: Feed,
+    pub(super) feed: ProgramFeed,
     /// What the output of mappers is called where nothing reduces it.
     pub(super) names: OutputNames,
     pub(super) report: ProgramReport,
@@ -41,7 +41,7 @@ pub(super) struct MapInput {
 impl MapInput {
     /// Plans the items of the input that have no output yet.
     pub(super) async fn plan(
-        request: Request<'_>,
+        request: ProgramRequest<'_>,
         existing: &ExistingOutput,
         task_bytes_max: u64,
         planning: &Arc<dyn Planning>,
@@ -56,7 +56,7 @@ impl MapInput {
             ProgramInput::Lines(_) => planner.lines(task_bytes_max).await?,
             ProgramInput::Objects(patterns) => planner.objects(patterns)?,
             ProgramInput::Each(lines) => planner.arguments(lines)?,
-            ProgramInput::Batches(table) => (batches(table)?, Feed::Rows, OutputNames::Parts("parquet".into())),
+            ProgramInput::Batches(table) => (batches(table)?, ProgramFeed::Rows, OutputNames::Parts("parquet".into())),
             ProgramInput::Query(_) => return Err(Error::bug("a query is planned as one")),
         };
         Ok(Self { snapshots: planner.snapshots, store: planner.store, leaf, feed, names, report: planner.report })
@@ -64,19 +64,19 @@ impl MapInput {
 }
 
 struct InputPlanner<'a> {
-    request: Request<'a>,
+    request: ProgramRequest<'a>,
     existing: &'a ExistingOutput,
     snapshots: Vec<FileSnapshot>,
     store: Arc<SnapshotStore>,
     report: ProgramReport,
 }
 
-type Mapping = (Arc<dyn ExecutionPlan>, Feed, OutputNames);
+type Mapping = (Arc<dyn ExecutionPlan>, ProgramFeed, OutputNames);
 
 impl InputPlanner<'_> {
     async fn lines(&mut self, task_bytes_max: u64) -> Result<Mapping> {
-        let Request { job, options } = self.request;
-        let splitter = Splitter {
+        let ProgramRequest { job, options } = self.request;
+        let splitter = LineSplitter {
             snapshots: &self.snapshots,
             store: &self.store,
             task_bytes_max,
@@ -96,7 +96,7 @@ impl InputPlanner<'_> {
             repeat_headers(&self.snapshots, &tasks, &self.store).await?
         } else {
             warn_of_headers(&self.snapshots, &tasks, &self.store, &mut self.report).await?;
-            Feed::Lines { headers: Vec::new(), header_of: Vec::new() }
+            ProgramFeed::Lines { headers: Vec::new(), header_of: Vec::new() }
         };
         Ok((self.scan(&tasks, true)?, feed, names))
     }
@@ -128,11 +128,11 @@ impl InputPlanner<'_> {
             }
         }
         let tasks = self.tasks_of(missing, self.snapshots.len());
-        Ok((self.scan(&tasks, false)?, Feed::Objects, names))
+        Ok((self.scan(&tasks, false)?, ProgramFeed::Objects, names))
     }
 
     fn arguments(&mut self, lines: &[String]) -> Result<Mapping> {
-        let (template, ending) = (Template::parse(&self.request.job.map)?, self.request.ending().to_owned());
+        let (template, ending) = (CommandTemplate::parse(&self.request.job.map)?, self.request.ending().to_owned());
         let (done, has_byte_lines) = (self.existing.line_numbers(&ending), self.request.options.has_byte_lines);
         if let Some(last) = done.last().filter(|last| **last as usize > lines.len()) {
             return Err(Error::invalid(
@@ -147,7 +147,7 @@ impl InputPlanner<'_> {
         let missing = missing.map(|(number, line)| Ok((number, argument(number, line, has_byte_lines)?)));
         let tasks = self.tasks_of(missing.collect::<Result<_>>()?, lines.len());
         let names = OutputNames::Numbered { digits: lines.len().to_string().len(), ending };
-        Ok((Arc::new(ArgumentsExec::new(ArgumentList::new(&tasks))), Feed::Arguments(template), names))
+        Ok((Arc::new(ArgumentsExec::new(ArgumentList::new(&tasks))), ProgramFeed::Arguments(template), names))
     }
 
     /// Groups the missing ones of so many items into tasks, and reports the others as skipped.
@@ -160,7 +160,7 @@ impl InputPlanner<'_> {
         let file = |snapshot: &FileSnapshot| ScanFile {
             key: snapshot.key.clone(),
             columns: Vec::new(),
-            dialect: Dialect::new(b'\t'),
+            dialect: CsvDialect::new(b'\t'),
             // A file of no bytes is empty, whatever its name.
             compression: if is_lines && snapshot.bytes > 0 {
                 Compression::of_name(&snapshot.name).0
@@ -171,9 +171,9 @@ impl InputPlanner<'_> {
             path_values: Vec::new(),
             region: None,
         };
-        let slice = |split: &Split| Slice { file: split.file as u32, start: split.start, end: split.end };
+        let slice = |split: &Split| ScanSlice { file: split.file as u32, start: split.start, end: split.end };
         let scan = RecordScan {
-            reader: Reader::Pieces { is_lines },
+            reader: RecordFormat::Pieces { is_lines },
             files: self.snapshots.iter().map(file).collect(),
             partitions: tasks.iter().map(|splits| splits.iter().map(slice).collect()).collect(),
             projection: vec![0, 1],

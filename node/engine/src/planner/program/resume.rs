@@ -11,7 +11,7 @@ use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::Split;
 use shoal_types::{Error, Result};
 
-use super::Request;
+use super::ProgramRequest;
 
 /// The hex digits of the hash in the name of a split's output.
 const SPLIT_ID_DIGITS: usize = 12;
@@ -30,7 +30,7 @@ impl ExistingOutput {
     ///
     /// # Errors
     /// It is not empty, and the job neither resumes nor overwrites.
-    pub(super) async fn list(request: Request<'_>, planning: &Arc<dyn Planning>) -> Result<Self> {
+    pub(super) async fn list(request: ProgramRequest<'_>, planning: &Arc<dyn Planning>) -> Result<Self> {
         let Some(output) = request.job.output.as_ref().filter(|output| !output.overwrites) else {
             return Ok(Self::default());
         };

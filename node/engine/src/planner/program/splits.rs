@@ -27,7 +27,7 @@ const START_BYTES: u64 = 1 << 20;
 const TASKS_MAX: usize = 1024;
 
 /// Cuts files at the ends of lines.
-pub(super) struct Splitter<'a> {
+pub(super) struct LineSplitter<'a> {
     pub(super) snapshots: &'a [FileSnapshot],
     pub(super) store: &'a Arc<SnapshotStore>,
     /// The bytes that a task reads at most, while there are few tasks.
@@ -36,7 +36,7 @@ pub(super) struct Splitter<'a> {
     pub(super) respects_quotes: bool,
 }
 
-impl Splitter<'_> {
+impl LineSplitter<'_> {
     /// Tasks of about the same cost.
     pub(super) async fn balanced_tasks(&self) -> Result<Vec<Vec<Split>>> {
         let total = self.snapshots.iter().map(|snapshot| snapshot.bytes + START_BYTES).sum::<u64>();

@@ -6,9 +6,9 @@ use datafusion::logical_expr::type_coercion::functions::fields_with_udf;
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, Subquery, WindowFrameUnits, lit};
 use shoal_tables::spelling::{SpelledColumn, is_reader};
 
-use super::Spelled;
-use super::origins::{Origins, Scope, is_chooser};
-use super::uses::Use;
+use super::SpelledOrigin;
+use super::origins::{OriginScope, Origins, is_chooser};
+use super::uses::ColumnUse;
 
 /// Aggregates whose result depends on the order or the size of their first argument.
 const OF_VALUES: [&str; 9] = [
@@ -25,9 +25,9 @@ const OF_VALUES: [&str; 9] = [
 
 /// Rewrites the operands of expressions, and records the uses of the columns in them.
 pub(super) struct Operands<'a> {
-    pub spelled: &'a [Spelled],
-    pub uses: &'a mut [Use],
-    pub scope: &'a Scope,
+    pub spelled: &'a [SpelledOrigin],
+    pub uses: &'a mut [ColumnUse],
+    pub scope: &'a OriginScope,
 }
 
 impl<'a> Operands<'a> {
@@ -146,7 +146,7 @@ impl<'a> Operands<'a> {
     }
 
     fn require_types(&mut self, origins: &Origins) {
-        origins.iter().for_each(|at| self.uses[*at] = Use { as_value: true, needs_type: true, ..self.uses[*at] });
+        origins.iter().for_each(|at| self.uses[*at] = ColumnUse { as_value: true, needs_type: true, ..self.uses[*at] });
     }
 
     fn arguments(&mut self, call: &mut ScalarFunction) {

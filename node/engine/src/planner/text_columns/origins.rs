@@ -6,7 +6,7 @@ use datafusion::common::{Column, DFSchema};
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, Subquery};
 use shoal_tables::spelling::is_reader;
 
-use super::Spelled;
+use super::SpelledOrigin;
 
 /// The indexes of the spelled columns whose values an expression or a column has.
 pub(super) type Origins = BTreeSet<usize>;
@@ -19,7 +19,7 @@ const PICKERS: [&str; 7] = ["first_value", "last_value", "nth_value", "any_value
 
 /// The columns that the expressions of a node can name.
 #[derive(Clone)]
-pub(super) struct Scope {
+pub(super) struct OriginScope {
     pub schema: DFSchema,
     pub columns: HashMap<Column, Origins>,
     /// The columns of the queries around a subquery.
@@ -28,7 +28,7 @@ pub(super) struct Scope {
     pub subqueries: Vec<(Subquery, Origins)>,
 }
 
-impl Scope {
+impl OriginScope {
     /// `inputs` has the origins of the columns of each of the node's inputs.
     pub(super) fn of(node: &LogicalPlan, inputs: &[Vec<Origins>], outer: &HashMap<Column, Origins>) -> Self {
         let (mut schema, mut columns) = (DFSchema::empty(), HashMap::new());
@@ -75,7 +75,12 @@ impl Scope {
     }
 
     /// Returns the origins of the columns of the node that this is the scope of.
-    pub(super) fn outputs(&self, node: &LogicalPlan, inputs: &[Vec<Origins>], spelled: &[Spelled]) -> Vec<Origins> {
+    pub(super) fn outputs(
+        &self,
+        node: &LogicalPlan,
+        inputs: &[Vec<Origins>],
+        spelled: &[SpelledOrigin],
+    ) -> Vec<Origins> {
         let of_exprs = |exprs: &[Expr]| exprs.iter().map(|expr| self.origins(expr)).collect::<Vec<_>>();
         let columns = node.schema().columns();
         // The last columns are computed, and the others keep the names that they have in the inputs.

@@ -9,13 +9,13 @@ use datafusion::logical_expr::{
     Distinct, Expr, JoinConstraint, LogicalPlan, MaterializedCteId, MaterializedCtePlan, Subquery,
 };
 
-use super::Spelled;
+use super::SpelledOrigin;
 use super::operands::Operands;
-use super::origins::{Origins, Scope};
+use super::origins::{OriginScope, Origins};
 
 /// The ways in which a plan uses a column.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Use {
+pub(super) struct ColumnUse {
     /// It is ordered, compared or computed with as a date or a number.
     pub as_value: bool,
     /// Its spelling matters, as to `LIKE` and `strptime`.
@@ -25,15 +25,15 @@ pub(super) struct Use {
 }
 
 /// Returns the plan with spelled columns read where their values are used, and the uses of each column.
-pub(super) fn rewrite(plan: LogicalPlan, spelled: &[Spelled]) -> DfResult<(LogicalPlan, Vec<Use>)> {
-    let uses = vec![Use::default(); spelled.len()];
+pub(super) fn rewrite(plan: LogicalPlan, spelled: &[SpelledOrigin]) -> DfResult<(LogicalPlan, Vec<ColumnUse>)> {
+    let uses = vec![ColumnUse::default(); spelled.len()];
     let mut rewriter = Rewriter { spelled, uses, done: Vec::new(), outer: HashMap::new(), ctes: Vec::new() };
     Ok((plan.rewrite(&mut rewriter)?.data, rewriter.uses))
 }
 
 struct Rewriter<'a> {
-    spelled: &'a [Spelled],
-    uses: Vec<Use>,
+    spelled: &'a [SpelledOrigin],
+    uses: Vec<ColumnUse>,
     /// The origins of the columns of each node whose parent is still to come.
     done: Vec<Vec<Origins>>,
     outer: HashMap<Column, Origins>,
@@ -53,7 +53,7 @@ impl TreeNodeRewriter for Rewriter<'_> {
 
     fn f_up(&mut self, node: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {
         let mut inputs = self.done.split_off(self.done.len().saturating_sub(node.inputs().len()));
-        let mut scope = Scope::of(&node, &inputs, &self.outer);
+        let mut scope = OriginScope::of(&node, &inputs, &self.outer);
         let names = NamePreserver::new(&node);
         let mut node = node
             .map_expressions(|expr| {
@@ -84,7 +84,7 @@ impl TreeNodeRewriter for Rewriter<'_> {
 
 impl Rewriter<'_> {
     /// Rewrites the subquery of an expression, if it has one, and adds its first column to the scope.
-    fn enter_subquery(&mut self, expr: &mut Expr, scope: &mut Scope) -> DfResult<()> {
+    fn enter_subquery(&mut self, expr: &mut Expr, scope: &mut OriginScope) -> DfResult<()> {
         let subquery: &mut Subquery = match expr {
             Expr::ScalarSubquery(subquery) => subquery,
             Expr::Exists(exists) => &mut exists.subquery,
@@ -102,7 +102,7 @@ impl Rewriter<'_> {
     }
 
     /// Handles what a node itself orders or compares.
-    fn node_operands(&mut self, node: &mut LogicalPlan, inputs: &[Vec<Origins>], scope: &Scope) {
+    fn node_operands(&mut self, node: &mut LogicalPlan, inputs: &[Vec<Origins>], scope: &OriginScope) {
         let mut operands = Operands { spelled: self.spelled, uses: &mut self.uses, scope };
         match node {
             LogicalPlan::Sort(sort) => operands.order(&mut sort.expr),

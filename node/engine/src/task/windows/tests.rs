@@ -60,7 +60,7 @@ async fn check(calls: &[&str], keys: &str, frame: &str, seed: usize) {
     let dir = tempfile::tempdir().unwrap();
     let spill_dir = Arc::new(SpillDir::new(dir.path().join("outputs"), PeerId::from_bytes([1; 32])).unwrap());
     let ours = plan(with_explicit_window_calls(logical).unwrap()).await;
-    let ours = with_own_windows(ours, &session.task_ctx(), &Arc::new(Outputs::new(0)), &spill_dir).unwrap();
+    let ours = with_own_windows(ours, &session.task_ctx(), &Arc::new(TaskOutputs::new(0)), &spill_dir).unwrap();
     let text = displayable(ours.as_ref()).indent(false).to_string();
     assert!(text.contains("WindowExec") && !text.contains("WindowAggExec"), "{text}");
     let ours = run(ours).await;

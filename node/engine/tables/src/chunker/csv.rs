@@ -1,14 +1,14 @@
 //! Finds cuts in CSV files.
 
 use super::limits::CutLimits;
-use super::scan::{FindCut, Rule, Scan};
+use super::scan::{BoundaryRule, BoundaryScan, FindCut};
 use crate::csv::{HEAD_BYTES, separator};
 
 /// Finds cuts in a CSV file, after sniffing the delimiter from its first bytes.
 pub(super) struct CsvScan {
     name: String,
     limits: CutLimits,
-    scan: Option<Scan>,
+    scan: Option<BoundaryScan>,
 }
 
 impl CsvScan {
@@ -20,8 +20,8 @@ impl CsvScan {
 impl FindCut for CsvScan {
     fn cut(&mut self, bytes: &[u8], at_end: bool) -> Option<usize> {
         if self.scan.is_none() && (at_end || bytes.len() >= HEAD_BYTES) {
-            let rule = Rule::Csv { delimiter: separator(&self.name, bytes, at_end) };
-            self.scan = Some(Scan::new(rule, self.limits));
+            let rule = BoundaryRule::Csv { delimiter: separator(&self.name, bytes, at_end) };
+            self.scan = Some(BoundaryScan::new(rule, self.limits));
         }
         self.scan.as_mut()?.cut(bytes, at_end)
     }

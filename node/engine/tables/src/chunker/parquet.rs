@@ -20,10 +20,10 @@ pub(super) struct ParquetCutter {
     name: String,
     limits: CutLimits,
     spool: Spool,
-    state: State,
+    state: CutterState,
 }
 
-enum State {
+enum CutterState {
     TakingIn,
     GivingOut(VecDeque<Range<u64>>),
     /// The file is not Parquet. Its bytes go through another cutter, which has seen them up to `at`.
@@ -54,18 +54,20 @@ impl ParquetCutter {
     }
 
     pub(super) fn with_memory(name: &str, limits: CutLimits, memory_bytes_max: usize) -> Self {
-        Self { name: name.to_owned(), limits, spool: Spool::new(memory_bytes_max), state: State::TakingIn }
+        Self { name: name.to_owned(), limits, spool: Spool::new(memory_bytes_max), state: CutterState::TakingIn }
     }
 
     /// Returns the remaining cuts. The first call plans them, and needs the whole file.
     fn remaining_cuts(&mut self) -> Result<&mut VecDeque<Range<u64>>> {
-        if let State::TakingIn = self.state {
+        if let CutterState::TakingIn = self.state {
             let cuts = if self.spool.len() == 0 { VecDeque::new() } else { self.plan()? };
-            self.state = State::GivingOut(cuts);
+            self.state = CutterState::GivingOut(cuts);
         }
         match &mut self.state {
-            State::GivingOut(cuts) => Ok(cuts),
-            State::TakingIn | State::Plain { .. } => Err(Error::bug("a Parquet file without a plan of its cuts")),
+            CutterState::GivingOut(cuts) => Ok(cuts),
+            CutterState::TakingIn | CutterState::Plain { .. } => {
+                Err(Error::bug("a Parquet file without a plan of its cuts"))
+            }
         }
     }
 
@@ -166,7 +168,7 @@ impl Cutter for ParquetCutter {
     }
 
     fn finish_some(&mut self) -> Result<Vec<Cut>> {
-        if let State::Plain { cutter, at } = &mut self.state {
+        if let CutterState::Plain { cutter, at } = &mut self.state {
             while *at < self.spool.len() {
                 let end = self.spool.len().min(*at + Self::PLAIN_PIECE_BYTES);
                 let cuts = cutter.push(self.spool.read(*at, end)?)?;
@@ -185,9 +187,9 @@ impl Cutter for ParquetCutter {
 
     fn turn_plain(&mut self) -> bool {
         // No chunk is returned before the cuts are planned, so the cutter can start over.
-        if let State::TakingIn = self.state {
-            self.state = State::Plain { cutter: super::cutter(&self.name, Format::Bytes, self.limits), at: 0 };
+        if let CutterState::TakingIn = self.state {
+            self.state = CutterState::Plain { cutter: super::cutter(&self.name, Format::Bytes, self.limits), at: 0 };
         }
-        matches!(self.state, State::Plain { .. })
+        matches!(self.state, CutterState::Plain { .. })
     }
 }

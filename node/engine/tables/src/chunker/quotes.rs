@@ -16,7 +16,7 @@ pub(super) fn is_mark(bytes: &[u8]) -> bool {
     bytes == BYTE_ORDER_MARK
 }
 
-/// Tracks the quote state of a CSV stream by the cutter's rule, [`Rule::Csv`](super::scan::Rule::Csv). The stream must
+/// Tracks the quote state of a CSV stream by [the cutter's rule](super::scan::BoundaryRule::Csv). The stream must
 /// start at a record boundary.
 #[derive(Debug)]
 pub(crate) struct Quotes {
@@ -24,11 +24,11 @@ pub(crate) struct Quotes {
     /// The number of bytes seen, while they may still be a byte order mark.
     mark: Option<usize>,
     before: u8,
-    state: State,
+    state: QuoteState,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum State {
+enum QuoteState {
     Outside,
     Inside,
     /// After a quote that closes the field, unless another quote follows.
@@ -37,7 +37,7 @@ enum State {
 
 impl Quotes {
     pub(crate) fn new(delimiter: u8) -> Self {
-        Self { delimiter, mark: Some(0), before: b'\n', state: State::Outside }
+        Self { delimiter, mark: Some(0), before: b'\n', state: QuoteState::Outside }
     }
 
     /// Consumes the next bytes. Returns the offset after the last record that ends in them, if any.
@@ -46,23 +46,24 @@ impl Quotes {
         while at < bytes.len() {
             let quote = || memchr(b'"', &bytes[at..]).map(|found| at + found);
             match self.state {
-                State::Outside => {
+                QuoteState::Outside => {
                     let found = quote();
                     let to = found.unwrap_or(bytes.len());
                     end = memrchr(b'\n', &bytes[at..to]).map(|newline| at + newline + 1).or(end);
                     self.before = if to > at { bytes[to - 1] } else { self.before };
                     if found.is_some() {
                         let is_open = opens(self.before, self.delimiter);
-                        (self.before, self.state) = (b'"', if is_open { State::Inside } else { State::Outside });
+                        (self.before, self.state) =
+                            (b'"', if is_open { QuoteState::Inside } else { QuoteState::Outside });
                     }
                     at = to + 1;
                 }
-                State::Inside => match quote() {
-                    Some(quote) => (at, self.state) = (quote + 1, State::Closing),
+                QuoteState::Inside => match quote() {
+                    Some(quote) => (at, self.state) = (quote + 1, QuoteState::Closing),
                     None => at = bytes.len(),
                 },
-                State::Closing if bytes[at] == b'"' => (at, self.state) = (at + 1, State::Inside),
-                State::Closing => (self.before, self.state) = (b'"', State::Outside),
+                QuoteState::Closing if bytes[at] == b'"' => (at, self.state) = (at + 1, QuoteState::Inside),
+                QuoteState::Closing => (self.before, self.state) = (b'"', QuoteState::Outside),
             }
         }
         end
@@ -70,7 +71,7 @@ impl Quotes {
 
     /// Whether the bytes so far end inside quotes.
     pub(crate) fn is_open(&self) -> bool {
-        self.state == State::Inside
+        self.state == QuoteState::Inside
     }
 
     fn pass_mark(&mut self, bytes: &[u8]) -> usize {
@@ -89,7 +90,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::chunker::scan::{Rule, ends_record};
+    use crate::chunker::scan::{BoundaryRule, ends_record};
 
     fn ends(text: &[u8], piece: usize) -> (usize, bool) {
         let (mut quotes, mut at, mut end) = (Quotes::new(b','), 0, 0);
@@ -123,7 +124,7 @@ mod tests {
         fn it_is_where_the_cutter_has_it(text in "(\u{feff})?[a,\"\r\n]{0,40}", piece in 1usize..9) {
             let text = text.as_bytes();
             let (end, _) = ends(text, piece);
-            let rule = Rule::Csv { delimiter: b',' };
+            let rule = BoundaryRule::Csv { delimiter: b',' };
             let last = (0..=text.len()).rev().find(|to| *to == 0 || text[to - 1] == b'\n' && ends_record(rule, &text[..*to]));
             prop_assert_eq!(Some(end), last);
         }

@@ -7,7 +7,7 @@ use super::quotes::{is_mark, opens};
 
 /// The rule for where a record may end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Rule {
+pub(super) enum BoundaryRule {
     Anywhere,
     /// After a newline.
     Lines,
@@ -18,13 +18,15 @@ pub(super) enum Rule {
 }
 
 /// Whether `bytes`, which start at a record boundary, also end at one.
-pub(super) fn ends_record(rule: Rule, bytes: &[u8]) -> bool {
+pub(super) fn ends_record(rule: BoundaryRule, bytes: &[u8]) -> bool {
     let all = CutLimits { target_bytes: usize::MAX, max_bytes: usize::MAX, min_bytes: 1 };
-    let mut scan = Scan::new(rule, all);
+    let mut scan = BoundaryScan::new(rule, all);
     scan.advance(bytes);
     match rule {
-        Rule::Anywhere => true,
-        Rule::Lines | Rule::Csv { .. } => !scan.in_quotes && bytes.last().is_none_or(|byte| *byte == b'\n'),
+        BoundaryRule::Anywhere => true,
+        BoundaryRule::Lines | BoundaryRule::Csv { .. } => {
+            !scan.in_quotes && bytes.last().is_none_or(|byte| *byte == b'\n')
+        }
     }
 }
 
@@ -80,8 +82,8 @@ impl NearestBoundaries {
 ///
 /// Reads each byte once, and skips ahead with memchr.
 #[derive(Debug)]
-pub(super) struct Scan {
-    rule: Rule,
+pub(super) struct BoundaryScan {
+    rule: BoundaryRule,
     limits: CutLimits,
     /// No cut was made yet, so the bytes may start with a byte order mark.
     at_start: bool,
@@ -91,7 +93,7 @@ pub(super) struct Scan {
     ends: NearestBoundaries,
 }
 
-impl FindCut for Scan {
+impl FindCut for BoundaryScan {
     fn cut(&mut self, bytes: &[u8], at_end: bool) -> Option<usize> {
         if self.ends.after.is_none() {
             self.advance(bytes);
@@ -108,8 +110,8 @@ impl FindCut for Scan {
     }
 }
 
-impl Scan {
-    pub(super) fn new(rule: Rule, limits: CutLimits) -> Self {
+impl BoundaryScan {
+    pub(super) fn new(rule: BoundaryRule, limits: CutLimits) -> Self {
         Self { rule, limits, at_start: true, seen: 0, in_quotes: false, ends: NearestBoundaries::default() }
     }
 
@@ -117,25 +119,25 @@ impl Scan {
     fn force_cut(&self, bytes: &[u8]) -> usize {
         let max = self.limits.max_bytes.min(bytes.len());
         match self.rule {
-            Rule::Anywhere | Rule::Lines => max,
+            BoundaryRule::Anywhere | BoundaryRule::Lines => max,
             // A quote that never closes: a line's end is a better guess than the middle of one.
-            Rule::Csv { .. } => memrchr(b'\n', &bytes[..max]).map_or(max, |newline| newline + 1),
+            BoundaryRule::Csv { .. } => memrchr(b'\n', &bytes[..max]).map_or(max, |newline| newline + 1),
         }
     }
 
     fn advance(&mut self, bytes: &[u8]) {
         match self.rule {
-            Rule::Anywhere => {
+            BoundaryRule::Anywhere => {
                 if bytes.len() >= self.limits.target_bytes {
                     self.ends.before = Some(self.limits.target_bytes);
                 }
                 self.seen = bytes.len();
             }
-            Rule::Lines => {
+            BoundaryRule::Lines => {
                 self.note(bytes, self.seen, bytes.len());
                 self.seen = bytes.len();
             }
-            Rule::Csv { delimiter } => self.advance_csv(bytes, delimiter),
+            BoundaryRule::Csv { delimiter } => self.advance_csv(bytes, delimiter),
         }
     }
 

@@ -14,18 +14,18 @@ use shoal_types::{Error, Result};
 /// disappears with the process.
 pub(super) struct Spool {
     memory_bytes_max: usize,
-    place: Place,
+    place: SpoolStorage,
     len: u64,
 }
 
-enum Place {
+enum SpoolStorage {
     Memory(BytesMut),
     File(File),
 }
 
 impl Spool {
     pub(super) fn new(memory_bytes_max: usize) -> Self {
-        Self { memory_bytes_max, place: Place::Memory(BytesMut::new()), len: 0 }
+        Self { memory_bytes_max, place: SpoolStorage::Memory(BytesMut::new()), len: 0 }
     }
 
     pub(super) fn len(&self) -> u64 {
@@ -33,16 +33,16 @@ impl Spool {
     }
 
     pub(super) fn push(&mut self, bytes: &[u8]) -> Result<()> {
-        if let Place::Memory(memory) = &mut self.place
+        if let SpoolStorage::Memory(memory) = &mut self.place
             && memory.len() + bytes.len() > self.memory_bytes_max
         {
             let mut file = tempfile::tempfile().map_err(complain)?;
             file.write_all(memory).map_err(complain)?;
-            self.place = Place::File(file);
+            self.place = SpoolStorage::File(file);
         }
         match &mut self.place {
-            Place::Memory(memory) => memory.extend_from_slice(bytes),
-            Place::File(file) => file.write_all(bytes).map_err(complain)?,
+            SpoolStorage::Memory(memory) => memory.extend_from_slice(bytes),
+            SpoolStorage::File(file) => file.write_all(bytes).map_err(complain)?,
         }
         self.len += bytes.len() as u64;
         Ok(())
@@ -51,12 +51,12 @@ impl Spool {
     /// Reads the bytes from `start` up to `end`. Both must lie within the pushed bytes.
     pub(super) fn read(&mut self, start: u64, end: u64) -> Result<Bytes> {
         match &mut self.place {
-            Place::Memory(memory) => {
+            SpoolStorage::Memory(memory) => {
                 // The bytes are in memory, so the offsets fit in usize.
                 let slice = memory.get(start as usize..end as usize);
                 slice.map(Bytes::copy_from_slice).ok_or_else(|| Error::bug("a range outside the spool"))
             }
-            Place::File(file) => {
+            SpoolStorage::File(file) => {
                 let mut bytes = vec![0; end.saturating_sub(start) as usize];
                 file.read_exact_at(&mut bytes, start).map_err(complain)?;
                 Ok(bytes.into())
@@ -68,8 +68,8 @@ impl Spool {
     pub(super) fn parquet_footer(&mut self) -> Result<ParquetMetaData, ParquetError> {
         let reader = ParquetMetaDataReader::new();
         match &mut self.place {
-            Place::Memory(memory) => lend_bytes(memory, |bytes| reader.parse_and_finish(bytes)),
-            Place::File(file) => reader.parse_and_finish(file),
+            SpoolStorage::Memory(memory) => lend_bytes(memory, |bytes| reader.parse_and_finish(bytes)),
+            SpoolStorage::File(file) => reader.parse_and_finish(file),
         }
     }
 }
@@ -99,7 +99,7 @@ mod tests {
     fn a_decoder_that_panics_leaves_the_bytes() {
         let mut spool = Spool::new(100);
         spool.push(b"PAR1 or so").unwrap();
-        let Place::Memory(memory) = &mut spool.place else { panic!("it is small") };
+        let SpoolStorage::Memory(memory) = &mut spool.place else { panic!("it is small") };
         let caught = catch_unwind(AssertUnwindSafe(|| lend_bytes(memory, |_| resume_unwind(Box::new("odd")))));
         assert!(caught.is_err());
         assert_eq!(spool.read(0, 4).unwrap(), "PAR1");

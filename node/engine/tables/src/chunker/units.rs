@@ -21,10 +21,10 @@ pub(super) use self::zstd::Zstd;
 /// The longest unit header (usually a schema) that is parsed. A file with a longer one is cut as plain bytes.
 const HEAD_BYTES_MAX: usize = 1 << 20;
 
-/// Walks through a file unit by unit. The bytes are untrusted: malformed input gives [`Step::Lost`], never an error.
-pub(super) trait Units: Send {
+/// Walks through a file unit by unit. Malformed input gives [`UnitStep::Lost`], never an error.
+pub(super) trait UnitWalker: Send {
     /// Parses the start of `bytes`, which begin where the previous step ended.
-    fn step(&mut self, bytes: &[u8]) -> Step;
+    fn step(&mut self, bytes: &[u8]) -> UnitStep;
 
     /// Resets the walk to the start of a unit.
     fn rewind(&mut self);
@@ -32,7 +32,7 @@ pub(super) trait Units: Send {
 
 /// The result of one step through a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum UnitStep {
     /// This many bytes (at least one) and the byte after them lie inside a unit. They need not have arrived yet.
     Within(u64),
     /// A unit ends after this many bytes (at least one).
@@ -61,7 +61,7 @@ pub(super) struct UnitScan<U> {
     ends: NearestBoundaries,
 }
 
-impl<U: Units> UnitScan<U> {
+impl<U: UnitWalker> UnitScan<U> {
     pub(super) fn new(units: U, limits: CutLimits) -> Self {
         Self {
             units,
@@ -94,19 +94,19 @@ impl<U: Units> UnitScan<U> {
                 return;
             }
             match self.units.step(rest) {
-                Step::Within(bytes) => (self.ahead, self.needed) = (bytes.max(1), 0),
-                Step::End(bytes) => (self.ahead, self.ends_ahead, self.needed) = (bytes.max(1), true, 0),
+                UnitStep::Within(bytes) => (self.ahead, self.needed) = (bytes.max(1), 0),
+                UnitStep::End(bytes) => (self.ahead, self.ends_ahead, self.needed) = (bytes.max(1), true, 0),
                 // The file is truncated: no further unit ends.
-                Step::Need(needed) if at_end && needed <= HEAD_BYTES_MAX => {
+                UnitStep::Need(needed) if at_end && needed <= HEAD_BYTES_MAX => {
                     self.seen = bytes.len();
                     return;
                 }
-                Step::Need(bytes) if bytes <= HEAD_BYTES_MAX => {
+                UnitStep::Need(bytes) if bytes <= HEAD_BYTES_MAX => {
                     // Wait for twice the bytes, so that a header in small pieces is parsed only a few times.
                     self.needed = bytes.max(rest.len() + 1).max((rest.len() * 2).min(HEAD_BYTES_MAX));
                     return;
                 }
-                Step::Need(_) | Step::Lost => self.is_lost = true,
+                UnitStep::Need(_) | UnitStep::Lost => self.is_lost = true,
             }
         }
     }
@@ -135,7 +135,7 @@ impl<U: Units> UnitScan<U> {
     }
 }
 
-impl<U: Units> FindCut for UnitScan<U> {
+impl<U: UnitWalker> FindCut for UnitScan<U> {
     fn cut(&mut self, bytes: &[u8], at_end: bool) -> Option<usize> {
         self.advance(bytes, at_end);
         let mut seen = self.seen;

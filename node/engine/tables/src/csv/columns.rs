@@ -11,31 +11,31 @@ use arrow::datatypes::{
 };
 use arrow::error::ArrowError;
 
-use super::records::Texts;
-use super::{Dialect, values};
+use super::records::TextRecords;
+use super::{CsvDialect, values};
 
 /// A parsed column, or the first row whose value does not fit the column's type.
-pub(crate) enum Column {
+pub(crate) enum ParsedColumn {
     Whole(ArrayRef),
     Misfit { row: usize },
 }
 
 /// Parses field `at` of the records `rows` as a column of `data_type`.
 pub(crate) fn column(
-    texts: &Texts<'_>,
+    texts: &TextRecords<'_>,
     rows: &[usize],
     at: usize,
     data_type: &DataType,
-    dialect: &Dialect,
-) -> Result<Column, ArrowError> {
+    dialect: &CsvDialect,
+) -> Result<ParsedColumn, ArrowError> {
     let fields = Fields { texts, rows, at, dialect };
     let spelling = &dialect.spelling;
     let timestamp = |text: &str, unit| values::timestamp(text, unit, spelling);
     Ok(match data_type {
-        DataType::Utf8View => Column::Whole(Arc::new(fields.texts())),
+        DataType::Utf8View => ParsedColumn::Whole(Arc::new(fields.texts())),
         DataType::Boolean => match fields.values(values::boolean) {
-            Ok(values) => Column::Whole(Arc::new(BooleanArray::from(values))),
-            Err(row) => Column::Misfit { row },
+            Ok(values) => ParsedColumn::Whole(Arc::new(BooleanArray::from(values))),
+            Err(row) => ParsedColumn::Misfit { row },
         },
         DataType::Int64 => {
             fields.primitive::<Int64Type>(data_type, |text| values::integer(&values::strip_thousands(text, spelling)))
@@ -62,18 +62,18 @@ pub(crate) fn column(
             let safe = CastOptions { safe: true, ..CastOptions::default() };
             let values = cast_with_options(&texts, other, &safe)?;
             match (0..texts.len()).find(|row| texts.is_valid(*row) && values.is_null(*row)) {
-                Some(row) => Column::Misfit { row: rows[row] },
-                None => Column::Whole(values),
+                Some(row) => ParsedColumn::Misfit { row: rows[row] },
+                None => ParsedColumn::Whole(values),
             }
         }
     })
 }
 
 struct Fields<'a> {
-    texts: &'a Texts<'a>,
+    texts: &'a TextRecords<'a>,
     rows: &'a [usize],
     at: usize,
-    dialect: &'a Dialect,
+    dialect: &'a CsvDialect,
 }
 
 impl Fields<'_> {
@@ -106,17 +106,17 @@ impl Fields<'_> {
         &self,
         data_type: &DataType,
         parse: impl Fn(&str) -> Option<T::Native>,
-    ) -> Column {
+    ) -> ParsedColumn {
         let (mut values, mut nulls) = (Vec::with_capacity(self.rows.len()), NullBufferBuilder::new(self.rows.len()));
         for row in self.rows {
             let value = match self.get(*row).map(&parse) {
-                Some(None) => return Column::Misfit { row: *row },
+                Some(None) => return ParsedColumn::Misfit { row: *row },
                 value => value.flatten(),
             };
             values.push(value.unwrap_or_default());
             nulls.append(value.is_some());
         }
         let values = PrimitiveArray::<T>::new(values.into(), nulls.finish());
-        Column::Whole(Arc::new(values.with_data_type(data_type.clone())))
+        ParsedColumn::Whole(Arc::new(values.with_data_type(data_type.clone())))
     }
 }

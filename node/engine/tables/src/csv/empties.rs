@@ -2,7 +2,7 @@
 //!
 //! The parser returns both as an empty field, so the raw record is scanned again.
 
-use super::Dialect;
+use super::CsvDialect;
 
 /// The special characters needed to find quoted empty strings.
 #[derive(Debug, Clone, Copy)]
@@ -15,8 +15,8 @@ pub(super) struct QuoteSyntax {
 
 impl QuoteSyntax {
     /// Returns `None` if quoting is off, or if `nullstr` includes the empty string.
-    pub(super) fn of(dialect: &Dialect) -> Option<Self> {
-        let Dialect { quote, escape, delimiter, comment, nulls, .. } = dialect;
+    pub(super) fn of(dialect: &CsvDialect) -> Option<Self> {
+        let CsvDialect { quote, escape, delimiter, comment, nulls, .. } = dialect;
         let quote = quote.filter(|_| !nulls.iter().any(String::is_empty))?;
         Some(Self { quote, escape: *escape, delimiter: *delimiter, comment: *comment })
     }
@@ -70,7 +70,7 @@ mod tests {
 
     fn check(record: &str, expected: &[usize]) {
         let mut found = Vec::new();
-        let dialect = Dialect { comment: Some(b'#'), escape: Some(b'\\'), ..Dialect::new(b',') };
+        let dialect = CsvDialect { comment: Some(b'#'), escape: Some(b'\\'), ..CsvDialect::new(b',') };
         empty_in_quotes(record.as_bytes(), QuoteSyntax::of(&dialect).unwrap(), &mut |field| found.push(field));
         assert_eq!(found, expected, "{record}");
     }

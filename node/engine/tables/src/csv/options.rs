@@ -2,14 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::values::Decimal;
-use super::{Dialect, ValueFormats};
+use super::values::DecimalMark;
+use super::{CsvDialect, ValueFormats};
 
 /// The CSV options that a query gives, as in `read_csv('…', delim => ';')`.
 ///
 /// The others are sniffed from each file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Options {
+pub struct CsvOptions {
     pub delimiter: Option<u8>,
     /// `Some(None)` turns quoting off.
     pub quote: Option<Option<u8>>,
@@ -18,7 +18,7 @@ pub struct Options {
     pub header: Option<bool>,
     /// Lines above the header.
     pub skipped_lines: usize,
-    pub decimal: Option<Decimal>,
+    pub decimal: Option<DecimalMark>,
     pub thousands: Option<char>,
     pub date: Option<String>,
     pub timestamp: Option<String>,
@@ -42,10 +42,10 @@ pub enum ColumnRef {
     At(usize),
 }
 
-impl Options {
+impl CsvOptions {
     /// Builds a dialect from the given options, with defaults for the rest.
-    pub fn dialect(&self, delimiter: u8) -> Dialect {
-        Dialect {
+    pub fn dialect(&self, delimiter: u8) -> CsvDialect {
+        CsvDialect {
             delimiter: self.delimiter.unwrap_or(delimiter),
             quote: self.quote.unwrap_or(Some(b'"')),
             escape: self.escape,

@@ -5,7 +5,7 @@ use std::ops::Range;
 use csv_core::{ReadRecordResult, Reader, ReaderBuilder};
 use shoal_arrow::batches::BATCH_ROWS;
 
-use super::Dialect;
+use super::CsvDialect;
 use super::empties::{QuoteSyntax, empty_in_quotes};
 use super::simple::{Boundary, SimpleSyntax};
 
@@ -17,7 +17,7 @@ const STEP_FIELDS: usize = 1 << 6;
 ///
 /// Skips blank lines and comments. [Simple](super::simple) records are kept as they were written. The general parser
 /// takes the others, the first one, and those that the stream divides.
-pub(crate) struct Records {
+pub(crate) struct RecordParser {
     reader: Reader,
     step_data: Vec<u8>,
     step_ends: Vec<usize>,
@@ -29,7 +29,7 @@ pub(crate) struct Records {
     /// The end of each field in `data`.
     ends: Vec<usize>,
     /// Each complete record, and the next one.
-    starts: Vec<Start>,
+    starts: Vec<RecordOffset>,
     /// Set if quoted empty strings differ from NULL. `quoted` then lists those fields.
     empties: Option<QuoteSyntax>,
     quoted: Vec<usize>,
@@ -39,15 +39,15 @@ pub(crate) struct Records {
 
 /// Where a record begins.
 #[derive(Debug, Clone, Copy, Default)]
-struct Start {
+struct RecordOffset {
     field: usize,
     byte: usize,
     /// Whether it has its delimiters and quotes. Otherwise its fields are unquoted and concatenated.
     is_as_written: bool,
 }
 
-impl Records {
-    pub(crate) fn new(dialect: &Dialect) -> Self {
+impl RecordParser {
+    pub(crate) fn new(dialect: &CsvDialect) -> Self {
         let mut builder = ReaderBuilder::new();
         builder.delimiter(dialect.delimiter).comment(dialect.comment);
         match dialect.quote {
@@ -63,7 +63,7 @@ impl Records {
             is_between_records: false,
             data: Vec::new(),
             ends: Vec::new(),
-            starts: vec![Start::default()],
+            starts: vec![RecordOffset::default()],
             empties: QuoteSyntax::of(dialect),
             quoted: Vec::new(),
             unended: Vec::new(),
@@ -104,7 +104,7 @@ impl Records {
                 Boundary::BlankLine => next.byte = base + at + 1,
                 Boundary::RecordEnd => {
                     ends.push(base + at);
-                    starts.push(Start { is_as_written: true, ..next });
+                    starts.push(RecordOffset { is_as_written: true, ..next });
                     (next.field, next.byte) = (ends.len(), base + at + 1);
                 }
             }
@@ -117,7 +117,7 @@ impl Records {
             self.ends.last().filter(|end| **end >= base && self.starts.last().is_some_and(|last| last.is_as_written));
         let kept = last_end.map_or(0, |end| (end + 1 - base).min(taken));
         self.data.extend_from_slice(&bytes[..kept]);
-        self.starts.push(Start { byte: self.data.len(), ..next });
+        self.starts.push(RecordOffset { byte: self.data.len(), ..next });
         taken
     }
 
@@ -180,7 +180,7 @@ impl Records {
     }
 
     /// Returns the complete records as text. Fails with the first record that is not UTF-8.
-    pub(crate) fn texts(&self) -> Result<Texts<'_>, usize> {
+    pub(crate) fn texts(&self) -> Result<TextRecords<'_>, usize> {
         let bytes = &self.data[..self.bytes()];
         let all = std::str::from_utf8(bytes);
         let up_to = all.map_or_else(|error| error.valid_up_to(), str::len);
@@ -190,7 +190,7 @@ impl Records {
             joined.any(|pair| self.ends[pair[0].field..pair[1].field].iter().any(|end| !text.is_char_boundary(*end)))
         };
         match all {
-            Ok(text) if !torn(text) => Ok(Texts { records: self, text }),
+            Ok(text) if !torn(text) => Ok(TextRecords { records: self, text }),
             _ => {
                 let is_text = |record: &usize| self.fields(*record).all(|field| std::str::from_utf8(field).is_ok());
                 Err((0..self.len()).find(|record| !is_text(record)).unwrap_or(up_to.min(self.len())))
@@ -209,7 +209,7 @@ impl Records {
         self.data.drain(..next.byte);
         self.ends.drain(..next.field);
         self.starts.clear();
-        self.starts.push(Start::default());
+        self.starts.push(RecordOffset::default());
         self.quoted.clear();
     }
 
@@ -223,19 +223,19 @@ impl Records {
             // The parser counts from where the record begins.
             let start = self.starts.last().copied().unwrap_or_default();
             self.ends[start.field..].iter_mut().for_each(|end| *end += start.byte);
-            self.starts.push(Start { field: self.ends.len(), byte: self.data.len(), is_as_written: false });
+            self.starts.push(RecordOffset { field: self.ends.len(), byte: self.data.len(), is_as_written: false });
         }
         read
     }
 }
 
 /// Records that are valid UTF-8.
-pub(crate) struct Texts<'a> {
-    records: &'a Records,
+pub(crate) struct TextRecords<'a> {
+    records: &'a RecordParser,
     text: &'a str,
 }
 
-impl Texts<'_> {
+impl TextRecords<'_> {
     /// Returns a field, which is empty if the record is too short.
     #[inline]
     pub(crate) fn field(&self, record: usize, at: usize) -> &str {
@@ -244,7 +244,7 @@ impl Texts<'_> {
 
     /// Whether an empty field was written as a quoted empty string.
     pub(crate) fn is_empty_text(&self, record: usize, at: usize) -> bool {
-        let Records { quoted, starts, empties, .. } = self.records;
+        let RecordParser { quoted, starts, empties, .. } = self.records;
         if starts[record].is_as_written {
             let (range, is_quoted) = self.records.range(record, at);
             return is_quoted && range.is_empty() && empties.is_some() && self.records.width(record) > 1;
@@ -255,9 +255,9 @@ impl Texts<'_> {
 
 /// Returns the line on which a record starts. `record` counts from 0. A record spans several lines if a quoted value
 /// contains newlines.
-pub(crate) fn line_of(dialect: &Dialect, text: &[u8], begins_file: bool, record: u64) -> Option<usize> {
+pub(crate) fn line_of(dialect: &CsvDialect, text: &[u8], begins_file: bool, record: u64) -> Option<usize> {
     let mut at = if begins_file { usize::try_from(dialect.skipped_bytes).ok()? } else { 0 };
-    let (mut records, mut left) = (Records::new(dialect), record);
+    let (mut records, mut left) = (RecordParser::new(dialect), record);
     while left > 0 {
         at += records.push(text.get(at..)?, usize::try_from(left).unwrap_or(usize::MAX).min(BATCH_ROWS));
         if records.len() == 0 {
@@ -280,9 +280,9 @@ mod tests {
 
     use super::*;
 
-    fn read(text: &str, piece: usize, at_once: usize, dialect: &Dialect) -> Vec<Vec<String>> {
-        let (mut records, mut all) = (Records::new(dialect), Vec::new());
-        let mut take = |records: &mut Records| {
+    fn read(text: &str, piece: usize, at_once: usize, dialect: &CsvDialect) -> Vec<Vec<String>> {
+        let (mut records, mut all) = (RecordParser::new(dialect), Vec::new());
+        let mut take = |records: &mut RecordParser| {
             for record in 0..records.len() {
                 all.push(records.fields(record).map(|field| String::from_utf8_lossy(field).into_owned()).collect());
             }
@@ -303,7 +303,7 @@ mod tests {
     #[test]
     fn records_are_the_same_however_the_bytes_are_cut() {
         let text = "a,b\r\n\r\n\"x\ny\",\"5\"\"\"\r# no, record\n1,,\n\n\"\"\nlast";
-        let dialect = Dialect { comment: Some(b'#'), ..Dialect::new(b',') };
+        let dialect = CsvDialect { comment: Some(b'#'), ..CsvDialect::new(b',') };
         let wanted: [&[&str]; 5] = [&["a", "b"], &["x\ny", "5\""], &["1", "", ""], &[""], &["last"]];
         for piece in 1..=text.len() {
             for at_once in [1, 2, 9] {
@@ -314,15 +314,15 @@ mod tests {
 
     #[test]
     fn quotes_and_escapes_are_those_of_the_dialect() {
-        let dialect = Dialect { quote: Some(b'\''), escape: Some(b'\\'), ..Dialect::new(b';') };
+        let dialect = CsvDialect { quote: Some(b'\''), escape: Some(b'\\'), ..CsvDialect::new(b';') };
         assert_eq!(read(r"'a;\'b';'c''d';", 3, 9, &dialect), [["a;'b", "c'd", ""]]);
-        assert_eq!(read("\"a,b\"", 2, 9, &Dialect { quote: None, ..Dialect::new(b',') }), [["\"a", "b\""]]);
+        assert_eq!(read("\"a,b\"", 2, 9, &CsvDialect { quote: None, ..CsvDialect::new(b',') }), [["\"a", "b\""]]);
     }
 
     #[test]
     fn a_records_line_counts_the_newlines_within_quotes() {
         let text = b"a,b\n1,\"two\nlines\"\r\n\r\n3\n";
-        let dialect = Dialect { skipped_bytes: 4, ..Dialect::new(b',') };
+        let dialect = CsvDialect { skipped_bytes: 4, ..CsvDialect::new(b',') };
         assert_eq!(line_of(&dialect, text, true, 0), Some(2));
         assert_eq!(line_of(&dialect, text, true, 1), Some(5));
         assert_eq!(line_of(&dialect, text, false, 2), Some(5));
@@ -330,9 +330,9 @@ mod tests {
     }
 
     /// Returns each field, and whether it is a quoted empty string.
-    fn parse(mut records: Records, text: &str, piece: usize, at_once: usize) -> Vec<Vec<(String, bool)>> {
+    fn parse(mut records: RecordParser, text: &str, piece: usize, at_once: usize) -> Vec<Vec<(String, bool)>> {
         let mut all = Vec::new();
-        let mut take = |records: &mut Records| {
+        let mut take = |records: &mut RecordParser| {
             let texts = records.texts().unwrap();
             let field = |record, at| (texts.field(record, at).to_owned(), texts.is_empty_text(record, at));
             all.extend(
@@ -363,9 +363,9 @@ mod tests {
             at_once in 1usize..9,
             has_quotes in prop::bool::weighted(0.8),
         ) {
-            let dialect = Dialect { quote: has_quotes.then_some(b'"'), ..Dialect::new(b',') };
-            let general = Records { simple: None, ..Records::new(&dialect) };
-            prop_assert_eq!(parse(Records::new(&dialect), &text, piece, at_once), parse(general, &text, piece, at_once));
+            let dialect = CsvDialect { quote: has_quotes.then_some(b'"'), ..CsvDialect::new(b',') };
+            let general = RecordParser { simple: None, ..RecordParser::new(&dialect) };
+            prop_assert_eq!(parse(RecordParser::new(&dialect), &text, piece, at_once), parse(general, &text, piece, at_once));
         }
 
         #[test]
@@ -373,7 +373,7 @@ mod tests {
             let quoted = |field: &String| format!("\"{}\"", field.replace('"', "\"\""));
             let line = |row: &Vec<String>| row.iter().map(quoted).collect::<Vec<_>>().join(",") + "\n";
             let text: String = rows.iter().map(line).collect();
-            prop_assert_eq!(read(&text, piece, 2, &Dialect::new(b',')), rows);
+            prop_assert_eq!(read(&text, piece, 2, &CsvDialect::new(b',')), rows);
         }
     }
 }

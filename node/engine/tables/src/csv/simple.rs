@@ -3,7 +3,7 @@
 //! A record is simple if each quoted field has no quote inside, and ends at its closing quote. Its fields are then
 //! ranges of its bytes. The method is that of Langdale and Lemire's simdjson: a bit for each byte that matters.
 
-use super::Dialect;
+use super::CsvDialect;
 
 const BLOCK_BYTES: usize = 64;
 
@@ -22,8 +22,8 @@ pub(super) enum Boundary {
 }
 
 impl SimpleSyntax {
-    pub(super) fn of(dialect: &Dialect) -> Option<Self> {
-        let Dialect { delimiter, quote, escape, comment, .. } = *dialect;
+    pub(super) fn of(dialect: &CsvDialect) -> Option<Self> {
+        let CsvDialect { delimiter, quote, escape, comment, .. } = *dialect;
         let is_usual = |byte: u8| byte.is_ascii() && !matches!(byte, 0 | b'\n' | b'\r');
         let is_simple = is_usual(delimiter)
             && quote.is_none_or(|quote| is_usual(quote) && quote != delimiter)

@@ -3,8 +3,8 @@
 use arrow::datatypes::DataType;
 use shoal_types::Format;
 
-use super::values::{Decimal, float, holds, may_be_thousands, widen_to_hold};
-use super::{Dialect, Options, Records, ValueFormats};
+use super::values::{DecimalMark, float, holds, may_be_thousands, widen_to_hold};
+use super::{CsvDialect, CsvOptions, RecordParser, ValueFormats};
 
 /// The delimiter is sniffed from this many bytes. The cutter and the reader sniff the same bytes, so they agree.
 pub const HEAD_BYTES: usize = 64 << 10;
@@ -17,7 +17,7 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 /// A file's sniffed dialect and column names.
 #[derive(Debug, Clone)]
 pub struct SniffedHeader {
-    pub dialect: Dialect,
+    pub dialect: CsvDialect,
     /// The names as written. They are empty strings if the file has no header.
     pub names: Vec<String>,
     pub has_header: bool,
@@ -44,7 +44,7 @@ pub fn separator(name: &str, head: &[u8], is_whole: bool) -> u8 {
 
 impl SniffedHeader {
     /// Sniffs the file whose first (or only) records are `text`. Uses `separator` unless the query gives another.
-    pub fn of(text: &[u8], separator: u8, told: &Options) -> Result<Self, SniffError> {
+    pub fn of(text: &[u8], separator: u8, told: &CsvOptions) -> Result<Self, SniffError> {
         if told.comment.is_some() && text.contains(&b'\r') && !text.contains(&b'\n') {
             // The parser ends a comment only at a newline, so it would drop all rows after one.
             return Err(SniffError {
@@ -143,8 +143,8 @@ fn line(text: &[u8]) -> (&[u8], usize) {
 }
 
 /// Parses the first records, leaving out a truncated one.
-fn first_records(dialect: &Dialect, head: &[u8], is_whole: bool) -> Records {
-    let mut records = Records::new(dialect);
+fn first_records(dialect: &CsvDialect, head: &[u8], is_whole: bool) -> RecordParser {
+    let mut records = RecordParser::new(dialect);
     records.push(head, RECORDS_MAX);
     if is_whole && records.len() < RECORDS_MAX {
         records.finish();
@@ -153,12 +153,12 @@ fn first_records(dialect: &Dialect, head: &[u8], is_whole: bool) -> Records {
 }
 
 /// Parses the first records of a text that ends at a record boundary.
-fn read(dialect: &Dialect, text: &[u8]) -> Records {
+fn read(dialect: &CsvDialect, text: &[u8]) -> RecordParser {
     first_records(dialect, text, true)
 }
 
-fn first_record_bytes(dialect: &Dialect, text: &[u8]) -> usize {
-    let taken = Records::new(dialect).push(text, 1);
+fn first_record_bytes(dialect: &CsvDialect, text: &[u8]) -> usize {
+    let taken = RecordParser::new(dialect).push(text, 1);
     // The `\r` of a `\r\n` has ended the record, so count the `\n` too.
     taken + usize::from(text[..taken].ends_with(b"\r") && text.get(taken) == Some(&b'\n'))
 }
@@ -167,7 +167,7 @@ fn first_record_bytes(dialect: &Dialect, text: &[u8]) -> usize {
 fn guess_delimiter(by_name: u8, text: &[u8], is_whole: bool) -> u8 {
     let mut best = (0, by_name);
     for delimiter in [by_name, b';', b'\t', b'|', b','] {
-        let records = first_records(&Dialect::new(delimiter), text, is_whole);
+        let records = first_records(&CsvDialect::new(delimiter), text, is_whole);
         let width = common_width(&records);
         if width < 2 {
             continue;
@@ -194,7 +194,7 @@ fn has_only_decimal_commas(text: &[u8]) -> bool {
 }
 
 /// Returns the most common number of fields.
-fn common_width(records: &Records) -> usize {
+fn common_width(records: &RecordParser) -> usize {
     let mut widths: Vec<usize> = (0..records.len()).map(|record| records.width(record)).collect();
     widths.sort_unstable();
     let mut runs: Vec<(usize, usize)> = Vec::new();
@@ -212,7 +212,7 @@ fn str_of(field: &[u8]) -> &str {
 }
 
 /// Infers each column's type from the records starting at `from`.
-fn types(records: &Records, from: usize, width: usize, spelling: &ValueFormats) -> Vec<DataType> {
+fn types(records: &RecordParser, from: usize, width: usize, spelling: &ValueFormats) -> Vec<DataType> {
     let mut types = vec![DataType::Null; width];
     for record in from..records.len() {
         for (known, field) in types.iter_mut().zip(records.fields(record)) {
@@ -227,7 +227,7 @@ fn types(records: &Records, from: usize, width: usize, spelling: &ValueFormats) 
 
 /// Whether the first record is data rather than a header: all its values fit their columns, and at least one is not a
 /// plausible name.
-fn is_data(records: &Records, spelling: &ValueFormats) -> bool {
+fn is_data(records: &RecordParser, spelling: &ValueFormats) -> bool {
     if records.len() < 2 {
         return false;
     }
@@ -257,7 +257,7 @@ fn is_data(records: &Records, spelling: &ValueFormats) -> bool {
 
 /// Whether a space follows every delimiter outside quotes. Values that contain the delimiter are exempt: they are
 /// quoted, often with no space before the quote.
-fn is_spaced(records: &Records, delimiter: u8) -> bool {
+fn is_spaced(records: &RecordParser, delimiter: u8) -> bool {
     let from = usize::from(records.len() > 1);
     let fields = || (from..records.len()).flat_map(|record| records.fields(record).skip(1));
     let is_spaced = |field: &[u8]| field.starts_with(b" ") && !field.starts_with(b" \"");
@@ -265,33 +265,33 @@ fn is_spaced(records: &Records, delimiter: u8) -> bool {
 }
 
 /// Sniffs the decimal separator.
-fn decimal(records: &Records, delimiter: u8) -> Decimal {
+fn decimal(records: &RecordParser, delimiter: u8) -> DecimalMark {
     if delimiter == b',' {
-        return Decimal::Point;
+        return DecimalMark::Point;
     }
-    let has = |decimal: Decimal, mark: char| {
+    let has = |decimal: DecimalMark, mark: char| {
         let is_such = |field: &[u8]| {
             let field = str_of(field);
             field.contains(mark) && !may_be_thousands(field, mark) && float(field, decimal).is_some()
         };
         (0..records.len()).any(|record| records.fields(record).any(is_such))
     };
-    if has(Decimal::Comma, ',') {
-        Decimal::Comma
-    } else if delimiter != b';' || has(Decimal::Point, '.') {
-        Decimal::Point
+    if has(DecimalMark::Comma, ',') {
+        DecimalMark::Comma
+    } else if delimiter != b';' || has(DecimalMark::Point, '.') {
+        DecimalMark::Point
     } else {
-        Decimal::CommaUnlessThousands
+        DecimalMark::CommaUnlessThousands
     }
 }
 
 /// Fails if a title line precedes the header and would be mistaken for it.
 fn reject_title(
-    records: &Records,
+    records: &RecordParser,
     width: usize,
     text: &[u8],
     begin: usize,
-    dialect: &Dialect,
+    dialect: &CsvDialect,
 ) -> Result<(), SniffError> {
     let named = |record: usize| records.fields(record).filter(|name| !name.trim_ascii().is_empty()).count();
     let is_narrow = records.width(0) < width && records.width(0) == 1;
@@ -314,7 +314,7 @@ fn reject_title(
             return Ok(());
         }
     }
-    let mut above = begin + Records::new(dialect).push(&text[begin..], header);
+    let mut above = begin + RecordParser::new(dialect).push(&text[begin..], header);
     above += text[above..].iter().take_while(|byte| matches!(byte, b'\n' | b'\r')).count();
     let newlines = memchr::memchr_iter(b'\n', &text[..above]).count();
     let lines = if newlines == 0 { memchr::memchr_iter(b'\r', &text[..above]).count() } else { newlines };
@@ -330,7 +330,7 @@ mod tests {
     use super::*;
 
     fn of(text: &str) -> Result<SniffedHeader, SniffError> {
-        SniffedHeader::of(text.as_bytes(), separator("x.csv", text.as_bytes(), true), &Options::default())
+        SniffedHeader::of(text.as_bytes(), separator("x.csv", text.as_bytes(), true), &CsvOptions::default())
     }
 
     fn check(text: &str, delimiter: char, names: &[&str], rest: &str) {
@@ -366,7 +366,7 @@ mod tests {
 
     #[test]
     fn comments_are_refused_where_they_would_take_the_rows_behind_them() {
-        let told = Options { comment: Some(b'#'), ..Options::default() };
+        let told = CsvOptions { comment: Some(b'#'), ..CsvOptions::default() };
         assert!(SniffedHeader::of(b"a,b\r1,2\r#x\r3,4\r", b',', &told).unwrap_err().what.contains("carriage returns"));
         assert!(SniffedHeader::of(b"a,b\r\n1,2\r\n#x\r\n3,4\r\n", b',', &told).is_ok());
     }
@@ -408,11 +408,11 @@ mod tests {
     #[test]
     fn the_decimal_mark_is_that_of_numbers_that_leave_no_doubt() {
         for (text, decimal) in [
-            ("a;b\n1,5;x\n", Decimal::Comma),
-            ("a;b\n1.5;x\n", Decimal::Point),
-            ("a;b\n1,234;x\n", Decimal::CommaUnlessThousands),
-            ("a;b\n1.234;x\n", Decimal::CommaUnlessThousands),
-            ("a,b\n1.234,x\n", Decimal::Point),
+            ("a;b\n1,5;x\n", DecimalMark::Comma),
+            ("a;b\n1.5;x\n", DecimalMark::Point),
+            ("a;b\n1,234;x\n", DecimalMark::CommaUnlessThousands),
+            ("a;b\n1.234;x\n", DecimalMark::CommaUnlessThousands),
+            ("a,b\n1.234,x\n", DecimalMark::Point),
         ] {
             assert_eq!(of(text).unwrap().dialect.spelling.decimal, decimal, "{text:?}");
         }

@@ -17,7 +17,7 @@ const EXACT_FLOAT_MAX: u64 = 1 << 53;
 /// The formats of numbers, dates and timestamps in a file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ValueFormats {
-    pub decimal: Decimal,
+    pub decimal: DecimalMark,
     /// The thousands separator, such as the point in `1.234,56`.
     pub thousands: Option<char>,
     /// A format such as `%d.%m.%Y`; `None` for ISO 8601.
@@ -27,7 +27,7 @@ pub(crate) struct ValueFormats {
 
 /// The decimal separator.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Decimal {
+pub enum DecimalMark {
     #[default]
     Point,
     Comma,
@@ -35,7 +35,7 @@ pub enum Decimal {
     CommaUnlessThousands,
 }
 
-impl Decimal {
+impl DecimalMark {
     fn byte(self) -> char {
         match self {
             Self::Point => '.',
@@ -168,8 +168,8 @@ fn any_integer(text: &str) -> Option<i64> {
 ///
 /// An exponent needs a sign or a preceding fraction, as programs write it: `12E5` is more likely a code.
 #[inline]
-pub(crate) fn float(text: &str, decimal: Decimal) -> Option<f64> {
-    (decimal == Decimal::Point).then(|| usual_float(text)).flatten().or_else(|| any_float(text, decimal))
+pub(crate) fn float(text: &str, decimal: DecimalMark) -> Option<f64> {
+    (decimal == DecimalMark::Point).then(|| usual_float(text)).flatten().or_else(|| any_float(text, decimal))
 }
 
 /// Parses numbers such as `-12.5`. Returns `None` for all others.
@@ -196,7 +196,7 @@ fn usual_float(text: &str) -> Option<f64> {
     Some(if unsigned.len() < text.len() { -value } else { value })
 }
 
-fn any_float(text: &str, decimal: Decimal) -> Option<f64> {
+fn any_float(text: &str, decimal: DecimalMark) -> Option<f64> {
     let text = text.trim_ascii();
     let unsigned = text.strip_prefix('-').unwrap_or(text);
     if matches!(unsigned, "inf" | "Infinity") || matches!(text, "nan" | "NaN") {
@@ -224,7 +224,7 @@ fn any_float(text: &str, decimal: Decimal) -> Option<f64> {
     if whole.len() > 16 {
         return None;
     }
-    if decimal == Decimal::CommaUnlessThousands && may_be_thousands(text, ',') {
+    if decimal == DecimalMark::CommaUnlessThousands && may_be_thousands(text, ',') {
         return None;
     }
     if let Some(exponent) = exponent {
@@ -363,8 +363,8 @@ mod tests {
             ("1.5", None, None),
             ("7", Some(7.0), Some(7.0)),
         ] {
-            assert_eq!(float(text, Decimal::Comma), surely, "{text}");
-            assert_eq!(float(text, Decimal::CommaUnlessThousands), perhaps, "{text}");
+            assert_eq!(float(text, DecimalMark::Comma), surely, "{text}");
+            assert_eq!(float(text, DecimalMark::CommaUnlessThousands), perhaps, "{text}");
         }
     }
 
@@ -383,7 +383,7 @@ mod tests {
 
     #[test]
     fn thousands_are_grouped_as_was_told() {
-        let spelling = ValueFormats { decimal: Decimal::Comma, thousands: Some('.'), ..ValueFormats::default() };
+        let spelling = ValueFormats { decimal: DecimalMark::Comma, thousands: Some('.'), ..ValueFormats::default() };
         for (text, wanted) in [
             ("1.234,56", Some(1234.56)),
             ("-1.234.567", Some(-1_234_567.0)),
@@ -401,7 +401,7 @@ mod tests {
         #[test]
         fn usual_numbers_are_read_as_any_others(text in "-?[0-9]{0,20}(\\.[0-9]{0,18})?[e .]?|-?[0-9]{1,8}\\.[0-9]{1,9}") {
             prop_assert_eq!(integer(&text), any_integer(&text));
-            let (usual, any) = (float(&text, Decimal::Point), any_float(&text, Decimal::Point));
+            let (usual, any) = (float(&text, DecimalMark::Point), any_float(&text, DecimalMark::Point));
             prop_assert_eq!(usual.map(f64::to_bits), any.map(f64::to_bits));
         }
 
@@ -416,7 +416,7 @@ mod tests {
         fn a_float_that_a_program_writes_is_read_back(value in any::<f64>()) {
             let written = format!("{value:?}");
             if value.is_finite() && value.abs() < EXACT_FLOAT_MAX as f64 {
-                prop_assert_eq!(float(&written, Decimal::Point), Some(value), "{}", written);
+                prop_assert_eq!(float(&written, DecimalMark::Point), Some(value), "{}", written);
             }
         }
 

@@ -25,12 +25,12 @@ use shoal_arrow::error::{execution_error, external};
 
 use super::columns::{check_identified, conform, file_schema, find_field};
 use super::{ColumnSource, DeltaScanExec};
-use crate::scan::Slice;
+use crate::scan::ScanSlice;
 use crate::snapshot::{STORE_URL, SnapshotStore};
 use crate::table::SanitizingReaderFactory;
 
 /// How one output column is made for a particular file.
-enum Values {
+enum ColumnRecipe {
     /// From this column of the decoded batch, which holds this stored field.
     Decoded(usize, FieldRef),
     Constant(ScalarValue),
@@ -38,7 +38,11 @@ enum Values {
     RowPosition,
 }
 
-pub(super) async fn read_slice(exec: DeltaScanExec, slice: Slice, context: Arc<TaskContext>) -> DfResult<BatchStream> {
+pub(super) async fn read_slice(
+    exec: DeltaScanExec,
+    slice: ScanSlice,
+    context: Arc<TaskContext>,
+) -> DfResult<BatchStream> {
     let Some(file) = exec.scan.files.get(slice.file as usize) else {
         return internal_err!("a scan has no file {}", slice.file);
     };
@@ -53,7 +57,7 @@ pub(super) async fn read_slice(exec: DeltaScanExec, slice: Slice, context: Arc<T
 
 async fn read_row_groups(
     exec: DeltaScanExec,
-    slice: Slice,
+    slice: ScanSlice,
     stored: PartitionedFile,
     context: Arc<TaskContext>,
 ) -> DfResult<BatchStream> {
@@ -94,7 +98,7 @@ async fn read_row_groups(
 }
 
 /// Finds the output's columns in a file. Also returns the indexes of the file's columns to decode.
-fn plan_columns(exec: &DeltaScanExec, file: usize, in_file: &Schema) -> DfResult<(Vec<Values>, Vec<usize>)> {
+fn plan_columns(exec: &DeltaScanExec, file: usize, in_file: &Schema) -> DfResult<(Vec<ColumnRecipe>, Vec<usize>)> {
     check_identified(in_file.fields(), exec.stored.fields())?;
     let file = &exec.scan.files[file];
     let root_of = |source: &ColumnSource| match source {
@@ -107,16 +111,16 @@ fn plan_columns(exec: &DeltaScanExec, file: usize, in_file: &Schema) -> DfResult
     let values = |(source, field): (&ColumnSource, &FieldRef)| {
         Ok(match *source {
             ColumnSource::Stored(at) => match root_of(source).and_then(|root| roots.binary_search(&root).ok()) {
-                Some(decoded) => Values::Decoded(decoded, Arc::clone(&exec.stored.fields()[at])),
+                Some(decoded) => ColumnRecipe::Decoded(decoded, Arc::clone(&exec.stored.fields()[at])),
                 None => match file.fallbacks.iter().find(|(column, _)| *column == at) {
                     Some((_, value)) => constant(Some(value.as_slice()), field.data_type())?,
-                    None => Values::Missing,
+                    None => ColumnRecipe::Missing,
                 },
             },
             ColumnSource::Constant(at) => {
                 constant(file.constants[at].as_deref().map(str::as_bytes), field.data_type())?
             }
-            ColumnSource::RowPosition => Values::RowPosition,
+            ColumnSource::RowPosition => ColumnRecipe::RowPosition,
         })
     };
     let values = exec.scan.sources.iter().zip(exec.schema().fields()).map(values).collect::<DfResult<_>>()?;
@@ -124,28 +128,28 @@ fn plan_columns(exec: &DeltaScanExec, file: usize, in_file: &Schema) -> DfResult
 }
 
 /// Casts a value that is text, or else the bytes of a binary column.
-fn constant(value: Option<&[u8]>, data_type: &DataType) -> DfResult<Values> {
+fn constant(value: Option<&[u8]>, data_type: &DataType) -> DfResult<ColumnRecipe> {
     let strict = CastOptions { safe: false, ..Default::default() };
     let mut value: ArrayRef = Arc::new(BinaryArray::from(vec![value]));
     if !matches!(data_type, DataType::BinaryView | DataType::FixedSizeBinary(_)) {
         value = cast_with_options(&value, &DataType::Utf8, &strict)?;
     }
-    Ok(Values::Constant(ScalarValue::try_from_array(&cast_with_options(&value, data_type, &strict)?, 0)?))
+    Ok(ColumnRecipe::Constant(ScalarValue::try_from_array(&cast_with_options(&value, data_type, &strict)?, 0)?))
 }
 
 fn output_batch(
     exec: &DeltaScanExec,
-    values: &[Values],
+    values: &[ColumnRecipe],
     decoded: &RecordBatch,
     positions: &Range<u64>,
 ) -> DfResult<RecordBatch> {
     let (schema, rows) = (exec.schema(), decoded.num_rows());
-    let column = |(values, field): (&Values, &FieldRef)| -> DfResult<ArrayRef> {
+    let column = |(values, field): (&ColumnRecipe, &FieldRef)| -> DfResult<ArrayRef> {
         Ok(match values {
-            Values::Decoded(at, stored) => conform(decoded.column(*at), stored.data_type(), field.data_type())?,
-            Values::Constant(value) => value.to_array_of_size(rows)?,
-            Values::Missing => new_null_array(field.data_type(), rows),
-            Values::RowPosition => Arc::new(Int64Array::from_iter_values(positions.clone().map(|at| at as i64))),
+            ColumnRecipe::Decoded(at, stored) => conform(decoded.column(*at), stored.data_type(), field.data_type())?,
+            ColumnRecipe::Constant(value) => value.to_array_of_size(rows)?,
+            ColumnRecipe::Missing => new_null_array(field.data_type(), rows),
+            ColumnRecipe::RowPosition => Arc::new(Int64Array::from_iter_values(positions.clone().map(|at| at as i64))),
         })
     };
     let columns = values.iter().zip(schema.fields()).map(column).collect::<DfResult<_>>()?;

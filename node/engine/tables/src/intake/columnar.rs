@@ -13,16 +13,16 @@ use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_types::{Error, Result};
 
-use super::members::Names;
-use super::values::{self, Faults, TOO_LARGE, Text, misfit, tick_ns, ticks};
-use super::{BYTES_MAX, Collector, RESEND, kept_text};
+use super::members::ColumnFinder;
+use super::values::{self, RowFaults, TOO_LARGE, ValueText, misfit, tick_ns, ticks};
+use super::{BYTES_MAX, RESEND, RecordCollector, kept_text};
 use crate::scan::arrow_batches;
 
-pub(super) fn read_arrow(rows: &mut Collector<'_>, bytes: &Bytes) -> Result<()> {
+pub(super) fn read_arrow(rows: &mut RecordCollector<'_>, bytes: &Bytes) -> Result<()> {
     read_batches(rows, "Arrow", &mut arrow_batches(bytes.clone()))
 }
 
-pub(super) fn read_parquet(rows: &mut Collector<'_>, bytes: &Bytes) -> Result<()> {
+pub(super) fn read_parquet(rows: &mut RecordCollector<'_>, bytes: &Bytes) -> Result<()> {
     let target = rows.target;
     let unreadable = |error| target.bad(format!("it cannot be read as Parquet: {error}"), RESEND);
     let file = ParquetRecordBatchReaderBuilder::try_new(bytes.clone()).map_err(unreadable)?;
@@ -34,20 +34,20 @@ pub(super) fn read_parquet(rows: &mut Collector<'_>, bytes: &Bytes) -> Result<()
 }
 
 fn read_batches(
-    rows: &mut Collector<'_>,
+    rows: &mut RecordCollector<'_>,
     format: &str,
     batches: &mut dyn Iterator<Item = Result<RecordBatch, ArrowError>>,
 ) -> Result<()> {
     let target = rows.target;
     let unreadable =
         |error: ArrowError| -> Error { target.bad(format!("it cannot be read as {format}: {error}"), RESEND) };
-    let (names, mut before) = (Names::new(target.schema.fields(), target.ignores_unknown), 0);
+    let (names, mut before) = (ColumnFinder::new(target.schema.fields(), target.ignores_unknown), 0);
     for whole in batches {
         let whole = whole.map_err(unreadable)?;
         let places = names.places(whole.schema_ref().fields().iter().map(|field| field.name().as_str()));
         let places = places.map_err(|why| target.bad(why, RESEND))?;
         for start in (0..whole.num_rows()).step_by(BATCH_ROWS) {
-            let (batch, mut faults) = (whole.slice(start, BATCH_ROWS.min(whole.num_rows() - start)), Faults::new());
+            let (batch, mut faults) = (whole.slice(start, BATCH_ROWS.min(whole.num_rows() - start)), RowFaults::new());
             let column = |(field, place): (&FieldRef, &Option<usize>)| match place {
                 Some(at) => convert(batch.column(*at), field, target.ignores_unknown, &mut faults),
                 None => Ok(new_null_array(field.data_type(), batch.num_rows())),
@@ -67,7 +67,7 @@ fn convert(
     given: &ArrayRef,
     field: &Field,
     ignores_unknown: bool,
-    faults: &mut Faults,
+    faults: &mut RowFaults,
 ) -> Result<ArrayRef, ArrowError> {
     let mut fault = |row: usize, why: &str| {
         faults.entry(row).or_insert_with(|| misfit(&array_value_to_string(given, row).unwrap_or_default(), field, why));
@@ -93,7 +93,7 @@ fn convert(
         }
         _ => {
             let texts = texts_of(given)?;
-            let texts: Vec<Text<'_>> = texts.iter().map(|text| text.map(Into::into)).collect();
+            let texts: Vec<ValueText<'_>> = texts.iter().map(|text| text.map(Into::into)).collect();
             values::parse_column(&texts, field, ignores_unknown, faults)
         }
     }

@@ -3,13 +3,13 @@
 use memchr::{memchr, memchr_iter};
 use shoal_types::Result;
 
-use super::Collector;
-use super::members::Names;
-use super::values::Text;
-use crate::csv::{Dialect, Records};
+use super::RecordCollector;
+use super::members::ColumnFinder;
+use super::values::ValueText;
+use crate::csv::{CsvDialect, RecordParser};
 
 /// Reads a text whose first record names its columns. That line also tells the delimiter.
-pub(super) fn read_file<'a>(rows: &mut Collector<'a>, text: &'a [u8]) -> Result<()> {
+pub(super) fn read_file<'a>(rows: &mut RecordCollector<'a>, text: &'a [u8]) -> Result<()> {
     let head = text.trim_ascii_start();
     let head = &head[..memchr(b'\n', head).unwrap_or(head.len())];
     let delimiter = b"|\t;,".iter().copied().max_by_key(|delimiter| memchr_iter(*delimiter, head).count());
@@ -18,47 +18,47 @@ pub(super) fn read_file<'a>(rows: &mut Collector<'a>, text: &'a [u8]) -> Result<
     let target = rows.target;
     let header = fields.and_then(|names| {
         let written = names.iter().map(|name| name.as_deref().unwrap_or_default().trim_ascii());
-        Ok((Names::new(target.schema.fields(), target.ignores_unknown).places(written)?, names.len()))
+        Ok((ColumnFinder::new(target.schema.fields(), target.ignores_unknown).places(written)?, names.len()))
     });
     let (places, width) = header
         .map_err(|why| target.bad(format!("line {line}: {why}"), "CSV begins with a line that names its columns"))?;
     while rows.wants_more()
         && let Some(Record { line, bytes, fields }) = records.next()
     {
-        let spread = |mut fields: Vec<Text<'a>>| places.iter().map(|place| fields[(*place)?].take()).collect();
+        let spread = |mut fields: Vec<ValueText<'a>>| places.iter().map(|place| fields[(*place)?].take()).collect();
         rows.push(line, bytes, fields.and_then(|fields| of_width(fields, width)).map(spread))?;
     }
     Ok(())
 }
 
 /// Reads records that have a field for each column, in their order.
-pub(super) fn read_message<'a>(rows: &mut Collector<'a>, text: &'a [u8], place: u64) -> Result<()> {
+pub(super) fn read_message<'a>(rows: &mut RecordCollector<'a>, text: &'a [u8], place: u64) -> Result<()> {
     let width = rows.target.schema.fields().len();
     RecordReader::new(text, b',').try_for_each(|Record { bytes, fields, .. }| {
         rows.push(place, bytes, fields.and_then(|fields| of_width(fields, width)))
     })
 }
 
-fn of_width(fields: Vec<Text<'_>>, width: usize) -> Result<Vec<Text<'_>>, String> {
+fn of_width(fields: Vec<ValueText<'_>>, width: usize) -> Result<Vec<ValueText<'_>>, String> {
     if fields.len() == width { Ok(fields) } else { Err(format!("it has {} fields instead of {width}", fields.len())) }
 }
 
 struct Record<'a> {
     line: u64,
     bytes: &'a [u8],
-    fields: Result<Vec<Text<'a>>, String>,
+    fields: Result<Vec<ValueText<'a>>, String>,
 }
 
 /// Feeds the parser line by line, so that the place and the bytes of each record are known.
 struct RecordReader<'a> {
-    parser: Records,
+    parser: RecordParser,
     rest: &'a [u8],
     line: u64,
 }
 
 impl<'a> RecordReader<'a> {
     fn new(text: &'a [u8], delimiter: u8) -> Self {
-        Self { parser: Records::new(&Dialect::new(delimiter)), rest: text, line: 1 }
+        Self { parser: RecordParser::new(&CsvDialect::new(delimiter)), rest: text, line: 1 }
     }
 
     fn advance(&mut self, bytes: usize) -> &'a [u8] {
@@ -68,7 +68,7 @@ impl<'a> RecordReader<'a> {
         taken
     }
 
-    fn fields(&self) -> Result<Vec<Text<'a>>, String> {
+    fn fields(&self) -> Result<Vec<ValueText<'a>>, String> {
         if self.parser.len() == 0 {
             return Err("a quote in it never closes".into());
         }

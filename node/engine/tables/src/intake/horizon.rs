@@ -6,7 +6,7 @@ use arrow::datatypes::{DataType, Int64Type, Schema};
 use arrow::error::ArrowError;
 use arrow::util::display::array_value_to_string;
 
-use super::values::{Faults, tick_ns};
+use super::values::{RowFaults, tick_ns};
 
 /// The latest time that a source takes in the column of its watermark.
 #[derive(Debug, Clone)]
@@ -17,7 +17,12 @@ pub struct Horizon {
 
 impl Horizon {
     /// Adds a fault for each row beyond it.
-    pub(super) fn check(&self, schema: &Schema, columns: &[ArrayRef], faults: &mut Faults) -> Result<(), ArrowError> {
+    pub(super) fn check(
+        &self,
+        schema: &Schema,
+        columns: &[ArrayRef],
+        faults: &mut RowFaults,
+    ) -> Result<(), ArrowError> {
         let times = &columns[schema.index_of(&self.column)?];
         let DataType::Timestamp(unit, _) = times.data_type() else { return Ok(()) };
         let last = (i128::from(self.time_us) * 1_000).div_euclid(tick_ns(*unit));

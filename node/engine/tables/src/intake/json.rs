@@ -3,12 +3,12 @@
 use memchr::{memchr_iter, memmem};
 use shoal_types::Result;
 
-use super::Collector;
-use super::members::{Members, Names};
+use super::RecordCollector;
+use super::members::{ColumnFinder, JsonMembers};
 
 /// Reads all objects of a text. Their place is `message`, or else their line.
-pub(super) fn read<'a>(rows: &mut Collector<'a>, text: &'a [u8], message: Option<u64>) -> Result<()> {
-    let names = Names::new(rows.target.schema.fields(), rows.target.ignores_unknown);
+pub(super) fn read<'a>(rows: &mut RecordCollector<'a>, text: &'a [u8], message: Option<u64>) -> Result<()> {
+    let names = ColumnFinder::new(rows.target.schema.fields(), rows.target.ignores_unknown);
     let is_array = text.trim_ascii_start().starts_with(b"[") && text.trim_ascii_end().ends_with(b"]");
     let (mut at, end) = match is_array {
         true => (text.len() - text.trim_ascii_start().len() + 1, text.trim_ascii_end().len() - 1),
@@ -27,7 +27,7 @@ pub(super) fn read<'a>(rows: &mut Collector<'a>, text: &'a [u8], message: Option
         // records would be parsed to the end of the text.
         let next_record = || memmem::find(rest, b"\n{").unwrap_or(rest.len());
         let candidate = if is_damaged { &rest[..next_record()] } else { rest };
-        let mut objects = serde_json::Deserializer::from_slice(candidate).into_iter::<Members<'a>>();
+        let mut objects = serde_json::Deserializer::from_slice(candidate).into_iter::<JsonMembers<'a>>();
         let (length, row) = match objects.next() {
             Some(Ok(members)) => (objects.byte_offset(), names.spread(members)),
             Some(Err(error)) => {

@@ -11,11 +11,11 @@ use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use shoal_types::Result;
 
-use super::values::Text;
+use super::values::ValueText;
 use crate::csv::shorten_value;
 
 /// Returns the content of a string, the JSON of any other value, and `None` for `null`.
-pub(super) fn text_of(value: &RawValue) -> Result<Text<'_>, String> {
+pub(super) fn text_of(value: &RawValue) -> Result<ValueText<'_>, String> {
     let json = value.get();
     match json.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
         Some(content) if !content.contains('\\') => Ok(Some(content.into())),
@@ -28,9 +28,9 @@ pub(super) fn text_of(value: &RawValue) -> Result<Text<'_>, String> {
 }
 
 /// The members of an object in their order, with values that are not parsed yet.
-pub(super) struct Members<'a>(pub Vec<(Cow<'a, str>, &'a RawValue)>);
+pub(super) struct JsonMembers<'a>(pub Vec<(Cow<'a, str>, &'a RawValue)>);
 
-impl<'de> Deserialize<'de> for Members<'de> {
+impl<'de> Deserialize<'de> for JsonMembers<'de> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_map(MembersVisitor)
     }
@@ -42,7 +42,7 @@ struct Key<'a>(#[serde(borrow)] Cow<'a, str>);
 struct MembersVisitor;
 
 impl<'de> Visitor<'de> for MembersVisitor {
-    type Value = Members<'de>;
+    type Value = JsonMembers<'de>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("an object")
@@ -53,18 +53,18 @@ impl<'de> Visitor<'de> for MembersVisitor {
         while let Some((Key(name), value)) = map.next_entry::<Key<'de>, &'de RawValue>()? {
             members.push((name, value));
         }
-        Ok(Members(members))
+        Ok(JsonMembers(members))
     }
 }
 
 /// Finds the column of a field by its name, whatever its capitals.
-pub(super) struct Names<'f> {
+pub(super) struct ColumnFinder<'f> {
     columns: &'f Fields,
     by_lowercase: OnceCell<HashMap<String, usize>>,
     ignores_unknown: bool,
 }
 
-impl<'f> Names<'f> {
+impl<'f> ColumnFinder<'f> {
     pub(super) fn new(columns: &'f Fields, ignores_unknown: bool) -> Self {
         Self { columns, by_lowercase: OnceCell::new(), ignores_unknown }
     }
@@ -91,7 +91,7 @@ impl<'f> Names<'f> {
     }
 
     /// Returns the text of each column.
-    pub(super) fn spread<'a>(&self, Members(members): Members<'a>) -> Result<Vec<Text<'a>>, String> {
+    pub(super) fn spread<'a>(&self, JsonMembers(members): JsonMembers<'a>) -> Result<Vec<ValueText<'a>>, String> {
         let places = self.places(members.iter().map(|(name, _)| name.as_ref()))?;
         places.into_iter().map(|place| place.map_or(Ok(None), |at| text_of(members[at].1))).collect()
     }

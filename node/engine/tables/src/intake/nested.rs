@@ -8,15 +8,15 @@ use arrow::datatypes::{DataType, Field, FieldRef, Fields};
 use arrow::error::ArrowError;
 use serde_json::value::RawValue;
 
-use super::members::{Members, Names, text_of};
-use super::values::{self, Faults, Text, misfit};
+use super::members::{ColumnFinder, JsonMembers, text_of};
+use super::values::{self, RowFaults, ValueText, misfit};
 
 /// Splits each value into rows of its parts, and converts those as columns of their own.
 pub(super) fn parse_column(
-    texts: &[Text<'_>],
+    texts: &[ValueText<'_>],
     field: &Field,
     ignores_unknown: bool,
-    faults: &mut Faults,
+    faults: &mut RowFaults,
 ) -> Result<ArrayRef, ArrowError> {
     let to = field.data_type();
     let parts: Fields = match to {
@@ -25,7 +25,7 @@ pub(super) fn parse_column(
         DataType::Map(entries, _) if let DataType::Struct(fields) = entries.data_type() => fields.clone(),
         other => return Err(ArrowError::SchemaError(format!("{other} has no parts"))),
     };
-    let names = Names::new(&parts, ignores_unknown);
+    let names = ColumnFinder::new(&parts, ignores_unknown);
     // `owners` has the row of the column for each row of the parts.
     let (mut columns, mut owners) = (vec![Vec::new(); parts.len()], Vec::new());
     let (mut lengths, mut is_valid) = (Vec::new(), Vec::new());
@@ -45,8 +45,8 @@ pub(super) fn parse_column(
             owners.push(row);
         }
     }
-    let mut inner = Faults::new();
-    let convert = |(part, texts): (&FieldRef, &Vec<Text<'_>>)| {
+    let mut inner = RowFaults::new();
+    let convert = |(part, texts): (&FieldRef, &Vec<ValueText<'_>>)| {
         let name = if matches!(to, DataType::Struct(_)) {
             format!("{}.{}", field.name(), part.name())
         } else {
@@ -70,12 +70,12 @@ pub(super) fn parse_column(
 }
 
 /// Returns a row for each item of a list and each entry of a map, and one row for a struct.
-fn split<'a>(json: &'a str, of: &DataType, names: &Names<'_>) -> Result<Vec<Vec<Text<'a>>>, String> {
+fn split<'a>(json: &'a str, of: &DataType, names: &ColumnFinder<'_>) -> Result<Vec<Vec<ValueText<'a>>>, String> {
     if let DataType::List(_) = of {
         let items: Vec<&RawValue> = serde_json::from_str(json).map_err(|_| "it is no JSON array")?;
         return items.into_iter().map(|item| Ok(vec![text_of(item)?])).collect();
     }
-    let members: Members<'a> = serde_json::from_str(json).map_err(|_| "it is no JSON object")?;
+    let members: JsonMembers<'a> = serde_json::from_str(json).map_err(|_| "it is no JSON object")?;
     match of {
         DataType::Struct(_) => Ok(vec![names.spread(members)?]),
         _ => members.0.into_iter().map(|(key, value)| Ok(vec![Some(key), text_of(value)?])).collect(),

@@ -13,12 +13,12 @@ use super::*;
 
 const TIME: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
 
-fn target(columns: &[(&str, DataType)]) -> Target {
+fn target(columns: &[(&str, DataType)]) -> IntakeTarget {
     let fields: Vec<_> = columns.iter().map(|(name, of)| Field::new(*name, of.clone(), *name != "at")).collect();
-    Target { name: "live/s".into(), schema: Arc::new(Schema::new(fields)), ignores_unknown: false, horizon: None }
+    IntakeTarget { name: "live/s".into(), schema: Arc::new(Schema::new(fields)), ignores_unknown: false, horizon: None }
 }
 
-fn bids() -> Target {
+fn bids() -> IntakeTarget {
     target(&[("n", DataType::Int32), ("who", DataType::Utf8), ("at", TIME)])
 }
 
@@ -26,7 +26,7 @@ fn file(bytes: impl Into<Bytes>) -> Records {
     Records::File { format: Format::Bytes, bytes: bytes.into() }
 }
 
-fn rows(taken: &Taken) -> Vec<String> {
+fn rows(taken: &IntakeRows) -> Vec<String> {
     let cell = |column: &ArrayRef, row| match column.is_null(row) {
         true => "NULL".to_owned(),
         false => array_value_to_string(column, row).unwrap(),
@@ -35,7 +35,7 @@ fn rows(taken: &Taken) -> Vec<String> {
     taken.batches.iter().flat_map(|batch| (0..batch.num_rows()).map(move |at| row(batch, at).join("|"))).collect()
 }
 
-fn places(taken: &Taken) -> Vec<u64> {
+fn places(taken: &IntakeRows) -> Vec<u64> {
     taken.rejected.iter().map(|rejected| rejected.place).collect()
 }
 
@@ -106,7 +106,7 @@ fn bad_records_are_set_aside_with_their_lines_and_the_first_refuses_a_push() {
         let error = bids().take_in(&Records::Pushed { format: Format::Bytes, bytes: text.into() }).unwrap_err();
         assert!(error.to_string().contains(&format!("line {}: 'x' does not fit the column n", bad[0])), "{error}");
     }
-    let lenient = Target { ignores_unknown: true, ..bids() };
+    let lenient = IntakeTarget { ignores_unknown: true, ..bids() };
     let messages = ["[{\"at\": 0, \"more\": 1}, {\"at\": 1}]", "no\njson", "{\"more\": 1}"].map(Bytes::from).to_vec();
     let taken = lenient.take_in(&Records::Messages { format: Format::Json, messages }).unwrap();
     assert_eq!((rows(&taken).len(), places(&taken)), (2, vec![1, 2]));
@@ -118,7 +118,7 @@ fn a_time_beyond_the_horizon_makes_its_record_bad() {
     for unit in [TimeUnit::Second, TimeUnit::Millisecond, TimeUnit::Microsecond, TimeUnit::Nanosecond] {
         let of = DataType::Timestamp(unit, None);
         let horizon = Some(Horizon { column: "at".into(), time_us: 10_000_000 });
-        let to = Target { horizon, ..target(&[("until", of.clone()), ("at", of)]) };
+        let to = IntakeTarget { horizon, ..target(&[("until", of.clone()), ("at", of)]) };
         let taken = to.take_in(&file("at,until\n11,0\n10,20\n")).unwrap();
         assert_eq!(rows(&taken), ["1970-01-01T00:00:20|1970-01-01T00:00:10"]);
         assert_eq!(places(&taken), [2]);

@@ -37,10 +37,10 @@ const NO_COUNT: Misfit =
 type Misfit = &'static str;
 
 /// A value on its way: the text of a string, or else its JSON.
-pub(super) type Text<'a> = Option<Cow<'a, str>>;
+pub(super) type ValueText<'a> = Option<Cow<'a, str>>;
 
 /// The first thing that is wrong with each bad row of a batch.
-pub(super) type Faults = BTreeMap<usize, String>;
+pub(super) type RowFaults = BTreeMap<usize, String>;
 
 /// Whether records can fill a column of this type.
 pub fn can_take(of: &DataType) -> bool {
@@ -58,13 +58,13 @@ pub fn can_take(of: &DataType) -> bool {
 
 /// Converts the texts of one column. A value that does not fit becomes NULL, and a fault of its row.
 pub(super) fn parse_column(
-    texts: &[Text<'_>],
+    texts: &[ValueText<'_>],
     field: &Field,
     ignores_unknown: bool,
-    faults: &mut Faults,
+    faults: &mut RowFaults,
 ) -> Result<ArrayRef, ArrowError> {
     let to = field.data_type();
-    let mut column = Column { texts, field, faults };
+    let mut column = TextColumn { texts, field, faults };
     let parsed: ArrayRef = match to {
         DataType::List(_) | DataType::Struct(_) | DataType::Map(..) => {
             return nested::parse_column(texts, field, ignores_unknown, column.faults);
@@ -114,13 +114,13 @@ pub(super) fn misfit(text: &str, field: &Field, why: &str) -> String {
     format!("'{value}' does not fit the column {name}, which is {of}{}{why}", if why.is_empty() { "" } else { ": " })
 }
 
-struct Column<'a, 't> {
-    texts: &'a [Text<'t>],
+struct TextColumn<'a, 't> {
+    texts: &'a [ValueText<'t>],
     field: &'a Field,
-    faults: &'a mut Faults,
+    faults: &'a mut RowFaults,
 }
 
-impl<'a> Column<'a, '_> {
+impl<'a> TextColumn<'a, '_> {
     fn each<T>(&mut self, parse: impl Fn(&'a str) -> Result<T, Misfit>) -> Vec<Option<T>> {
         let texts = self.texts;
         let value =

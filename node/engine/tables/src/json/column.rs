@@ -16,7 +16,7 @@ use arrow::datatypes::{DataType, FieldRef, Fields};
 use arrow::error::ArrowError;
 
 use super::kind::float;
-use super::text::Peek;
+use super::text::JsonType;
 use super::{InferredType, JsonParser, JsonReadError, usual};
 
 /// At most this many members may become columns after sampling. A file with more is refused.
@@ -29,14 +29,14 @@ const KNOWN_NAME_BYTES_MAX: usize = 1 << 8;
 /// Builds a column of one type from JSON values.
 ///
 /// A text column accepts any value as written. Other columns accept only values that they can return unchanged.
-struct Column {
+struct JsonColumn {
     /// The validity bitmap: false for null.
     valid: BooleanBufferBuilder,
-    values: Values,
+    values: JsonValues,
     data_type: DataType,
 }
 
-enum Values {
+enum JsonValues {
     /// No value is expected.
     Nulls,
     Bools(BooleanBufferBuilder),
@@ -45,7 +45,7 @@ enum Values {
     Floats(Vec<f64>),
     /// The concatenated bytes of the values, and the end of each.
     Text(Vec<u8>, Vec<i32>),
-    List(FieldRef, Box<Column>, Vec<i32>),
+    List(FieldRef, Box<JsonColumn>, Vec<i32>),
     Struct(Fields, MemberColumns),
 }
 
@@ -53,12 +53,12 @@ enum Values {
 pub(crate) struct MemberColumns {
     names: Vec<String>,
     places: HashMap<String, usize>,
-    columns: Vec<Column>,
+    columns: Vec<JsonColumn>,
     /// The column of the next member, if members come in column order.
     next: usize,
     /// What stood before each value of the last object, such as `,"id":`, and where that value went. Most objects of a
     /// file have the same names in the same order.
-    known: Vec<(Vec<u8>, Place)>,
+    known: Vec<(Vec<u8>, MemberTarget)>,
     others: UnknownMembers,
 }
 
@@ -92,14 +92,14 @@ impl NewMembers {
 
 /// The destination of a member's value.
 #[derive(Clone, Copy)]
-enum Place {
+enum MemberTarget {
     Column(usize),
     New(usize),
     Nowhere,
     Misfit,
 }
 
-impl Column {
+impl JsonColumn {
     fn new(data_type: &DataType) -> Self {
         Self::taking(data_type, data_type)
     }
@@ -107,15 +107,17 @@ impl Column {
     /// Makes a column that accepts values of type `taken` (none if that is `Null`) and returns them as `data_type`.
     fn taking(taken: &DataType, data_type: &DataType) -> Self {
         let values = match taken {
-            DataType::Null => Values::Nulls,
-            DataType::Boolean => Values::Bools(BooleanBufferBuilder::new(0)),
-            DataType::Int64 => Values::Ints(Vec::new()),
-            DataType::Decimal128(digits, 0) => Values::Decimals(Vec::new(), 10i128.pow(u32::from(*digits).min(38))),
-            DataType::Float64 => Values::Floats(Vec::new()),
-            DataType::List(items) => Values::List(Arc::clone(items), Box::new(Self::new(items.data_type())), vec![0]),
-            DataType::Struct(fields) => Values::Struct(fields.clone(), MemberColumns::within(fields)),
+            DataType::Null => JsonValues::Nulls,
+            DataType::Boolean => JsonValues::Bools(BooleanBufferBuilder::new(0)),
+            DataType::Int64 => JsonValues::Ints(Vec::new()),
+            DataType::Decimal128(digits, 0) => JsonValues::Decimals(Vec::new(), 10i128.pow(u32::from(*digits).min(38))),
+            DataType::Float64 => JsonValues::Floats(Vec::new()),
+            DataType::List(items) => {
+                JsonValues::List(Arc::clone(items), Box::new(Self::new(items.data_type())), vec![0])
+            }
+            DataType::Struct(fields) => JsonValues::Struct(fields.clone(), MemberColumns::within(fields)),
             // Other types come from the query, and are cast from text.
-            _ => Values::Text(Vec::new(), vec![0]),
+            _ => JsonValues::Text(Vec::new(), vec![0]),
         };
         Self { valid: BooleanBufferBuilder::new(0), values, data_type: data_type.clone() }
     }
@@ -126,13 +128,15 @@ impl Column {
 
     fn push_null(&mut self) {
         match &mut self.values {
-            Values::Nulls => {}
-            Values::Bools(values) => values.append(false),
-            Values::Ints(values) => values.push(0),
-            Values::Decimals(values, _) => values.push(0),
-            Values::Floats(values) => values.push(0.0),
-            Values::Text(_, ends) | Values::List(_, _, ends) => ends.push(ends.last().copied().unwrap_or_default()),
-            Values::Struct(_, members) => members.columns.iter_mut().for_each(Self::push_null),
+            JsonValues::Nulls => {}
+            JsonValues::Bools(values) => values.append(false),
+            JsonValues::Ints(values) => values.push(0),
+            JsonValues::Decimals(values, _) => values.push(0),
+            JsonValues::Floats(values) => values.push(0.0),
+            JsonValues::Text(_, ends) | JsonValues::List(_, _, ends) => {
+                ends.push(ends.last().copied().unwrap_or_default())
+            }
+            JsonValues::Struct(_, members) => members.columns.iter_mut().for_each(Self::push_null),
         }
         self.valid.append(false);
     }
@@ -141,31 +145,31 @@ impl Column {
     fn truncate(&mut self, len: usize) {
         self.valid.truncate(len);
         match &mut self.values {
-            Values::Nulls => {}
-            Values::Bools(values) => values.truncate(len),
-            Values::Ints(values) => values.truncate(len),
-            Values::Decimals(values, _) => values.truncate(len),
-            Values::Floats(values) => values.truncate(len),
-            Values::Text(bytes, ends) => {
+            JsonValues::Nulls => {}
+            JsonValues::Bools(values) => values.truncate(len),
+            JsonValues::Ints(values) => values.truncate(len),
+            JsonValues::Decimals(values, _) => values.truncate(len),
+            JsonValues::Floats(values) => values.truncate(len),
+            JsonValues::Text(bytes, ends) => {
                 ends.truncate(len + 1);
                 bytes.truncate(ends[len] as usize);
             }
-            Values::List(_, items, ends) => {
+            JsonValues::List(_, items, ends) => {
                 ends.truncate(len + 1);
                 items.truncate(ends[len] as usize);
             }
-            Values::Struct(_, members) => members.truncate(len),
+            JsonValues::Struct(_, members) => members.truncate(len),
         }
     }
 
     /// Appends the next value of `text`. After an error the column may hold part of it, so truncate the column.
     #[inline]
     fn push(&mut self, text: &mut JsonParser<'_>) -> Result<(), JsonReadError> {
-        if let Values::Ints(values) = &mut self.values
+        if let JsonValues::Ints(values) = &mut self.values
             && let Some(value) = text.usual(usual::integer)
         {
             values.push(value);
-        } else if let Values::Text(bytes, ends) = &mut self.values
+        } else if let JsonValues::Text(bytes, ends) = &mut self.values
             && let Some(value) = text.usual(usual::text)
         {
             bytes.extend_from_slice(value);
@@ -178,36 +182,36 @@ impl Column {
         Ok(())
     }
 
-    fn push_at(&mut self, text: &mut JsonParser<'_>, peek: Peek) -> Result<(), JsonReadError> {
-        if peek == Peek::Null {
+    fn push_at(&mut self, text: &mut JsonParser<'_>, peek: JsonType) -> Result<(), JsonReadError> {
+        if peek == JsonType::Null {
             text.null()?;
             self.push_null();
             return Ok(());
         }
         match (&mut self.values, peek) {
-            (Values::Bools(values), Peek::Bool) => values.append(text.bool()?),
-            (Values::Ints(values), Peek::Number) => {
+            (JsonValues::Bools(values), JsonType::Bool) => values.append(text.bool()?),
+            (JsonValues::Ints(values), JsonType::Number) => {
                 let number = text.number()?;
                 values.push(number.parse().map_err(|_| misfit(number))?);
             }
-            (Values::Decimals(values, end), Peek::Number) => {
+            (JsonValues::Decimals(values, end), JsonType::Number) => {
                 let number = text.number()?;
                 let value: i128 = number.parse().map_err(|_| misfit(number))?;
                 values.push(Some(value).filter(|value| value.abs() < *end).ok_or_else(|| misfit(number))?);
             }
-            (Values::Floats(values), Peek::Number) => {
+            (JsonValues::Floats(values), JsonType::Number) => {
                 let number = text.number()?;
                 values.push(float(number).ok_or_else(|| misfit(number))?);
             }
-            (Values::Text(bytes, ends), _) => {
-                if peek == Peek::String {
+            (JsonValues::Text(bytes, ends), _) => {
+                if peek == JsonType::String {
                     bytes.extend_from_slice(text.string()?.as_bytes());
                 } else {
                     bytes.extend_from_slice(text.raw()?.as_bytes());
                 }
                 ends.push(end(bytes.len())?);
             }
-            (Values::List(_, items, ends), Peek::Array) => {
+            (JsonValues::List(_, items, ends), JsonType::Array) => {
                 let mut next = text.array()?;
                 while let Some(peek) = next {
                     items.push_at(text, peek)?;
@@ -215,7 +219,7 @@ impl Column {
                 }
                 ends.push(end(items.len())?);
             }
-            (Values::Struct(_, members), Peek::Object) => members.push(text, self.valid.len())?,
+            (JsonValues::Struct(_, members), JsonType::Object) => members.push(text, self.valid.len())?,
             _ => return Err(misfit(text.raw()?)),
         }
         self.valid.append(true);
@@ -228,23 +232,23 @@ impl Column {
         let valid = NullBuffer::new(self.valid.finish());
         let nulls = (valid.null_count() > 0).then_some(valid);
         let array: ArrayRef = match &mut self.values {
-            Values::Nulls => return Ok(arrow::array::new_null_array(&self.data_type, len)),
-            Values::Bools(values) => Arc::new(BooleanArray::new(values.finish(), nulls)),
-            Values::Ints(values) => Arc::new(Int64Array::new(std::mem::take(values).into(), nulls)),
-            Values::Decimals(values, _) => Arc::new(
+            JsonValues::Nulls => return Ok(arrow::array::new_null_array(&self.data_type, len)),
+            JsonValues::Bools(values) => Arc::new(BooleanArray::new(values.finish(), nulls)),
+            JsonValues::Ints(values) => Arc::new(Int64Array::new(std::mem::take(values).into(), nulls)),
+            JsonValues::Decimals(values, _) => Arc::new(
                 Decimal128Array::new(std::mem::take(values).into(), nulls).with_data_type(self.data_type.clone()),
             ),
-            Values::Floats(values) => Arc::new(Float64Array::new(std::mem::take(values).into(), nulls)),
-            Values::Text(bytes, ends) => {
+            JsonValues::Floats(values) => Arc::new(Float64Array::new(std::mem::take(values).into(), nulls)),
+            JsonValues::Text(bytes, ends) => {
                 let ends = OffsetBuffer::new(std::mem::replace(ends, vec![0]).into());
                 let text = StringArray::try_new(ends, Buffer::from_vec(std::mem::take(bytes)), nulls)?;
                 return cast_with_options(&text, &self.data_type, &CastOptions { safe: false, ..Default::default() });
             }
-            Values::List(field, items, ends) => {
+            JsonValues::List(field, items, ends) => {
                 let ends = OffsetBuffer::new(std::mem::replace(ends, vec![0]).into());
                 Arc::new(ListArray::try_new(Arc::clone(field), ends, items.finish()?, nulls)?)
             }
-            Values::Struct(fields, members) => {
+            JsonValues::Struct(fields, members) => {
                 Arc::new(StructArray::try_new_with_length(fields.clone(), members.finish()?, nulls, len)?)
             }
         };
@@ -267,8 +271,8 @@ impl MemberColumns {
         let names: Vec<String> = fields.iter().map(|field| field.name().clone()).collect();
         let places = names.iter().enumerate().map(|(at, name)| (name.clone(), at)).collect();
         let column = |field: &FieldRef| match is_unseen(field.name()) {
-            true => Column::taking(&DataType::Null, field.data_type()),
-            false => Column::new(field.data_type()),
+            true => JsonColumn::taking(&DataType::Null, field.data_type()),
+            false => JsonColumn::new(field.data_type()),
         };
         Self { names, places, columns: fields.iter().map(column).collect(), next: 0, known: Vec::new(), others }
     }
@@ -282,32 +286,34 @@ impl MemberColumns {
         found.into_iter().flatten().map(|(name, kind)| (name.as_str(), kind))
     }
 
-    fn place(&mut self, name: &str) -> Place {
+    fn place(&mut self, name: &str) -> MemberTarget {
         let at = if self.names.get(self.next).is_some_and(|next| next == name) {
             self.next
         } else if let Some(at) = self.places.get(name) {
             *at
         } else {
             return match &mut self.others {
-                UnknownMembers::Misfit => Place::Misfit,
+                UnknownMembers::Misfit => MemberTarget::Misfit,
                 UnknownMembers::Rows { found, wanted } => match found.get_index_of(name) {
-                    Some(at) => Place::New(at),
-                    None if wanted.has(name) => Place::New(found.insert_full(name.to_owned(), InferredType::Null).0),
-                    None => Place::Nowhere,
+                    Some(at) => MemberTarget::New(at),
+                    None if wanted.has(name) => {
+                        MemberTarget::New(found.insert_full(name.to_owned(), InferredType::Null).0)
+                    }
+                    None => MemberTarget::Nowhere,
                 },
             };
         };
         self.next = at + 1;
-        Place::Column(at)
+        MemberTarget::Column(at)
     }
 
     /// Reads up to the value of the object's member number `member`. Returns `None` at the end of the object.
     #[inline]
-    fn next_place(&mut self, text: &mut JsonParser<'_>, member: usize) -> Result<Option<Place>, JsonReadError> {
+    fn next_place(&mut self, text: &mut JsonParser<'_>, member: usize) -> Result<Option<MemberTarget>, JsonReadError> {
         if let Some((written, place)) = self.known.get(member)
             && text.skip_known(written)
         {
-            if let Place::Column(at) = place {
+            if let MemberTarget::Column(at) = place {
                 self.next = at + 1;
             }
             return Ok(Some(*place));
@@ -334,7 +340,7 @@ impl MemberColumns {
         let mut member = 0;
         while let Some(place) = self.next_place(text, member)? {
             match place {
-                Place::Column(at) => {
+                MemberTarget::Column(at) => {
                     let column = &mut self.columns[at];
                     if column.len() > row {
                         column.truncate(row);
@@ -345,13 +351,13 @@ impl MemberColumns {
                         syntax @ JsonReadError::Syntax { .. } => syntax,
                     })?;
                 }
-                Place::New(at) => self.see_new(at, text)?,
-                Place::Nowhere => text.skip()?,
-                Place::Misfit => return Err(misfit(text.raw()?)),
+                MemberTarget::New(at) => self.see_new(at, text)?,
+                MemberTarget::Nowhere => text.skip()?,
+                MemberTarget::Misfit => return Err(misfit(text.raw()?)),
             }
             member += 1;
         }
-        self.columns.iter_mut().filter(|column| column.len() == row).for_each(Column::push_null);
+        self.columns.iter_mut().filter(|column| column.len() == row).for_each(JsonColumn::push_null);
         Ok(())
     }
 
@@ -374,7 +380,7 @@ impl MemberColumns {
 
     /// Returns all columns as arrays and empties them.
     pub(crate) fn finish(&mut self) -> Result<Vec<ArrayRef>, ArrowError> {
-        self.columns.iter_mut().map(Column::finish).collect()
+        self.columns.iter_mut().map(JsonColumn::finish).collect()
     }
 }
 

@@ -10,7 +10,7 @@ use datafusion::common::{Result as DfResult, ScalarValue, exec_datafusion_err, e
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
 use shoal_arrow::function_names::{JSON_EXTRACT, JSON_EXTRACT_TEXT};
 
-use super::text::Peek;
+use super::text::JsonType;
 use super::{JsonParser, JsonReadError};
 
 /// An error shows at most this many characters of a value.
@@ -163,7 +163,7 @@ fn encode_json(values: &ArrayRef) -> DfResult<ArrayRef> {
 
 fn extract_values(texts: &StringViewArray, paths: &StringViewArray, unquoted: bool) -> DfResult<StringViewArray> {
     let mut values = StringViewBuilder::with_capacity(texts.len());
-    let mut known: Option<(&str, Vec<Step>)> = None;
+    let mut known: Option<(&str, Vec<PathStep>)> = None;
     for (text, path) in texts.iter().zip(paths) {
         let (Some(text), Some(path)) = (text, path) else {
             values.append_null();
@@ -197,20 +197,20 @@ fn no_json(text: &str, read_error: &JsonReadError) -> datafusion::error::DataFus
 
 /// One step of a path.
 #[derive(Debug, PartialEq)]
-enum Step {
+enum PathStep {
     Member(String),
     /// An array index: from 0, or from the end if negative.
     Item(i64),
 }
 
 /// Parses a path: `$.a[0]."b c"`, `/a/0`, or a single name or number.
-fn steps(path: &str) -> DfResult<Vec<Step>> {
+fn steps(path: &str) -> DfResult<Vec<PathStep>> {
     if let Some(rest) = path.strip_prefix('/') {
-        let step = |part: &str| part.parse().map_or_else(|_| Step::Member(part.to_owned()), Step::Item);
+        let step = |part: &str| part.parse().map_or_else(|_| PathStep::Member(part.to_owned()), PathStep::Item);
         return Ok(rest.split('/').map(step).collect());
     }
     let Some(mut rest) = path.strip_prefix('$') else {
-        return Ok(vec![path.parse().map_or_else(|_| Step::Member(path.to_owned()), Step::Item)]);
+        return Ok(vec![path.parse().map_or_else(|_| PathStep::Member(path.to_owned()), PathStep::Item)]);
     };
     let wrong = || exec_datafusion_err!("'{path}' is no path within JSON; for example '$.items[0].name'");
     let mut steps = Vec::new();
@@ -219,21 +219,21 @@ fn steps(path: &str) -> DfResult<Vec<Step>> {
             let (index, behind) = index.split_once(']').ok_or_else(wrong)?;
             let name = index.trim_matches(['\'', '"']);
             let step = match index.replace('#', "").parse() {
-                Ok(at) => Step::Item(at),
-                Err(_) if name.len() < index.len() => Step::Member(name.to_owned()),
+                Ok(at) => PathStep::Item(at),
+                Err(_) if name.len() < index.len() => PathStep::Member(name.to_owned()),
                 Err(_) => return Err(wrong()),
             };
             (step, behind)
         } else if let Some(name) = rest.strip_prefix(".\"") {
             let (name, behind) = name.split_once('"').ok_or_else(wrong)?;
-            (Step::Member(name.to_owned()), behind)
+            (PathStep::Member(name.to_owned()), behind)
         } else {
             let name = rest.strip_prefix('.').ok_or_else(wrong)?;
             let end = name.find(['.', '[']).unwrap_or(name.len());
             if end == 0 {
                 return Err(wrong());
             }
-            (Step::Member(name[..end].to_owned()), &name[end..])
+            (PathStep::Member(name[..end].to_owned()), &name[end..])
         };
         steps.push(step);
         rest = behind;
@@ -242,15 +242,15 @@ fn steps(path: &str) -> DfResult<Vec<Step>> {
 }
 
 /// Returns the raw text of the value at a path.
-fn find_value<'t>(json: &'t str, steps: &[Step]) -> Result<Option<&'t str>, JsonReadError> {
+fn find_value<'t>(json: &'t str, steps: &[PathStep]) -> Result<Option<&'t str>, JsonReadError> {
     let mut value = json.trim();
     for step in steps {
         let mut text = JsonParser::new(value.as_bytes());
         let next = match (text.peek()?, step) {
-            (Peek::Object, Step::Member(wanted)) => member(&mut text, wanted)?,
+            (JsonType::Object, PathStep::Member(wanted)) => member(&mut text, wanted)?,
             // `'$.0'` and `-> '0'` name members too.
-            (Peek::Object, Step::Item(at)) => member(&mut text, &at.to_string())?,
-            (Peek::Array, Step::Item(at)) => {
+            (JsonType::Object, PathStep::Item(at)) => member(&mut text, &at.to_string())?,
+            (JsonType::Array, PathStep::Item(at)) => {
                 let items = items(&mut text)?;
                 let at = if *at < 0 { at + items.len() as i64 } else { *at };
                 usize::try_from(at).ok().and_then(|at| items.get(at).copied())
@@ -291,7 +291,7 @@ fn length(json: &str) -> DfResult<i64> {
     let of = || {
         let mut text = JsonParser::new(json.as_bytes());
         match text.peek()? {
-            Peek::Array => Ok(items(&mut text)?.len() as i64),
+            JsonType::Array => Ok(items(&mut text)?.len() as i64),
             _ => Ok(0),
         }
     };
@@ -302,7 +302,7 @@ fn length(json: &str) -> DfResult<i64> {
 fn names(json: &str) -> DfResult<Option<Vec<String>>> {
     let of = || {
         let mut text = JsonParser::new(json.as_bytes());
-        if text.peek()? != Peek::Object {
+        if text.peek()? != JsonType::Object {
             return Ok(None);
         }
         let (mut names, mut next) = (Vec::new(), text.object()?.map(str::to_owned));

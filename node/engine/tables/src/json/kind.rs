@@ -6,7 +6,7 @@ use arrow::datatypes::{DataType, Field, Schema};
 use indexmap::IndexMap;
 
 use super::objects::{line_end, may_be_cut};
-use super::text::Peek;
+use super::text::JsonType;
 use super::{JsonParser, JsonReadError, ObjectFinder};
 
 /// Integers with more digits than this are read as text.
@@ -45,20 +45,20 @@ impl InferredType {
         self.see_at(text, peek, 0)
     }
 
-    fn see_at(&mut self, text: &mut JsonParser<'_>, peek: Peek, depth: usize) -> Result<(), JsonReadError> {
+    fn see_at(&mut self, text: &mut JsonParser<'_>, peek: JsonType, depth: usize) -> Result<(), JsonReadError> {
         if *self == Self::Null && depth < DEPTH_MAX {
             match peek {
-                Peek::Array => *self = Self::List(Box::default()),
-                Peek::Object => *self = Self::Object(IndexMap::new()),
+                JsonType::Array => *self = Self::List(Box::default()),
+                JsonType::Object => *self = Self::Object(IndexMap::new()),
                 _ => {}
             }
         }
         let seen = match (peek, &mut *self) {
-            (Peek::Null, _) => {
+            (JsonType::Null, _) => {
                 text.null()?;
                 Self::Null
             }
-            (Peek::Array, Self::List(items)) => {
+            (JsonType::Array, Self::List(items)) => {
                 let mut next = text.array()?;
                 while let Some(peek) = next {
                     items.see_at(text, peek, depth + 1)?;
@@ -66,7 +66,7 @@ impl InferredType {
                 }
                 return Ok(());
             }
-            (Peek::Object, Self::Object(members)) => {
+            (JsonType::Object, Self::Object(members)) => {
                 let mut next = text.object()?.map(|name| place_of(members, name));
                 while let Some(at) = next {
                     let peek = text.peek()?;
@@ -78,11 +78,11 @@ impl InferredType {
                 }
                 return Ok(());
             }
-            (Peek::Bool, _) => {
+            (JsonType::Bool, _) => {
                 text.bool()?;
                 Self::Bool
             }
-            (Peek::Number, _) => Self::of_number(text.number()?),
+            (JsonType::Number, _) => Self::of_number(text.number()?),
             _ => {
                 text.skip()?;
                 Self::Text

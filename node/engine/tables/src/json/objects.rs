@@ -9,11 +9,11 @@ const CUT_BYTES: usize = 16;
 /// Finds the start of each top-level object in a stream.
 #[derive(Debug, Default)]
 pub(crate) struct ObjectFinder {
-    place: Place,
+    place: ArrayPosition,
 }
 
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum ArrayPosition {
     #[default]
     Outside,
     /// In an array, before its first item.
@@ -35,15 +35,15 @@ impl ObjectFinder {
         while let Some(byte) = text.get(at) {
             self.place = match (self.place, byte) {
                 (_, b' ' | b'\t' | b'\r' | b'\n') => self.place,
-                (Place::Outside, b'{') => return Ok(Some(at)),
-                (Place::Opened | Place::AfterComma, b'{') => {
-                    self.place = Place::AfterItem;
+                (ArrayPosition::Outside, b'{') => return Ok(Some(at)),
+                (ArrayPosition::Opened | ArrayPosition::AfterComma, b'{') => {
+                    self.place = ArrayPosition::AfterItem;
                     return Ok(Some(at));
                 }
-                (Place::Outside, b'[') => Place::Opened,
-                (Place::Opened | Place::AfterItem, b']') => Place::Outside,
-                (Place::AfterItem, b',') => Place::AfterComma,
-                (Place::AfterItem, _) => return Err(syntax("expected `,` or `]`", at)),
+                (ArrayPosition::Outside, b'[') => ArrayPosition::Opened,
+                (ArrayPosition::Opened | ArrayPosition::AfterItem, b']') => ArrayPosition::Outside,
+                (ArrayPosition::AfterItem, b',') => ArrayPosition::AfterComma,
+                (ArrayPosition::AfterItem, _) => return Err(syntax("expected `,` or `]`", at)),
                 _ => return Err(syntax("a row is an object, and this is none", at)),
             };
             at += 1;
@@ -53,23 +53,23 @@ impl ObjectFinder {
 
     /// Undoes the start of an object that is incomplete and will be read again.
     pub(crate) fn again(&mut self) {
-        if self.place == Place::AfterItem {
-            self.place = Place::AfterComma;
+        if self.place == ArrayPosition::AfterItem {
+            self.place = ArrayPosition::AfterComma;
         }
     }
 
     /// Whether a line without an object can be skipped. Inside an array it cannot, since nothing marks the next object.
     pub(crate) fn pass_line(&mut self) -> bool {
-        if self.place == Place::Opened {
+        if self.place == ArrayPosition::Opened {
             // Log lines also start with `[`.
-            self.place = Place::Outside;
+            self.place = ArrayPosition::Outside;
         }
         self.may_end()
     }
 
     /// Whether the text may end here.
     pub(crate) fn may_end(&self) -> bool {
-        self.place == Place::Outside
+        self.place == ArrayPosition::Outside
     }
 }
 

@@ -20,7 +20,7 @@ pub(crate) struct JsonParser<'t> {
 
 /// The type of a value, judging by its first byte.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Peek {
+pub(crate) enum JsonType {
     Null,
     Bool,
     Number,
@@ -73,14 +73,14 @@ impl<'t> JsonParser<'t> {
 
     /// Returns the type of the next value.
     #[inline]
-    pub(crate) fn peek(&mut self) -> Result<Peek> {
+    pub(crate) fn peek(&mut self) -> Result<JsonType> {
         Ok(match self.byte()? {
-            b'n' => Peek::Null,
-            b't' | b'f' => Peek::Bool,
-            b'"' => Peek::String,
-            b'[' => Peek::Array,
-            b'{' => Peek::Object,
-            b'0'..=b'9' | b'-' | b'N' | b'I' => Peek::Number,
+            b'n' => JsonType::Null,
+            b't' | b'f' => JsonType::Bool,
+            b'"' => JsonType::String,
+            b'[' => JsonType::Array,
+            b'{' => JsonType::Object,
+            b'0'..=b'9' | b'-' | b'N' | b'I' => JsonType::Number,
             _ => return self.expected("a value"),
         })
     }
@@ -156,7 +156,7 @@ impl<'t> JsonParser<'t> {
     }
 
     /// Enters an array. Returns the type of its first item, if any.
-    pub(crate) fn array(&mut self) -> Result<Option<Peek>> {
+    pub(crate) fn array(&mut self) -> Result<Option<JsonType>> {
         self.at += 1;
         if self.byte()? == b']' {
             self.at += 1;
@@ -166,7 +166,7 @@ impl<'t> JsonParser<'t> {
     }
 
     /// Returns the type of the array's next item, if any.
-    pub(crate) fn next_item(&mut self) -> Result<Option<Peek>> {
+    pub(crate) fn next_item(&mut self) -> Result<Option<JsonType>> {
         if self.is_over(b']')? { Ok(None) } else { self.peek().map(Some) }
     }
 
@@ -203,23 +203,23 @@ impl<'t> JsonParser<'t> {
         self.written(start)
     }
 
-    fn skip_at(&mut self, peek: Peek, depth: usize) -> Result<()> {
+    fn skip_at(&mut self, peek: JsonType, depth: usize) -> Result<()> {
         if depth > DEPTH_MAX {
             return self.expected("fewer values within each other");
         }
         match peek {
-            Peek::Null => self.null()?,
-            Peek::Bool => drop(self.bool()?),
-            Peek::Number => drop(self.number()?),
-            Peek::String => drop(self.string()?.len()),
-            Peek::Array => {
+            JsonType::Null => self.null()?,
+            JsonType::Bool => drop(self.bool()?),
+            JsonType::Number => drop(self.number()?),
+            JsonType::String => drop(self.string()?.len()),
+            JsonType::Array => {
                 let mut next = self.array()?;
                 while let Some(peek) = next {
                     self.skip_at(peek, depth + 1)?;
                     next = self.next_item()?;
                 }
             }
-            Peek::Object => {
+            JsonType::Object => {
                 let mut is_more = self.object()?.is_some();
                 while is_more {
                     let peek = self.peek()?;
@@ -329,11 +329,11 @@ mod tests {
     /// Builds the next value from the parser's tokens.
     fn value(text: &mut JsonParser<'_>) -> Result<Value> {
         Ok(match text.peek()? {
-            Peek::Null => text.null().map(|()| Value::Null)?,
-            Peek::Bool => text.bool()?.into(),
-            Peek::Number => serde_json::from_str(text.number()?).unwrap(),
-            Peek::String => text.string()?.into(),
-            Peek::Array => {
+            JsonType::Null => text.null().map(|()| Value::Null)?,
+            JsonType::Bool => text.bool()?.into(),
+            JsonType::Number => serde_json::from_str(text.number()?).unwrap(),
+            JsonType::String => text.string()?.into(),
+            JsonType::Array => {
                 let (mut items, mut next) = (Vec::new(), text.array()?);
                 while next.is_some() {
                     items.push(value(text)?);
@@ -341,7 +341,7 @@ mod tests {
                 }
                 Value::Array(items)
             }
-            Peek::Object => {
+            JsonType::Object => {
                 let (mut members, mut next) = (Map::new(), text.object()?.map(str::to_owned));
                 while let Some(name) = next {
                     members.insert(name, value(text)?);

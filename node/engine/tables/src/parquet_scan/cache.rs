@@ -45,7 +45,7 @@ pub(super) struct DecodedColumn {
 /// Caches decoded columns, up to a number of bytes. It is scan-resistant: columns read once do not evict those read
 /// often.
 pub struct ColumnCache {
-    columns: Option<Cache<ColumnKey, DecodedColumn, Bytes>>,
+    columns: Option<Cache<ColumnKey, DecodedColumn, ColumnWeighter>>,
     /// The hashes of the keys of columns that a scan wanted and did not cache.
     seen: Mutex<HashSet<u64>>,
     hasher: RandomState,
@@ -53,9 +53,9 @@ pub struct ColumnCache {
 }
 
 #[derive(Clone)]
-struct Bytes;
+struct ColumnWeighter;
 
-impl Weighter<ColumnKey, DecodedColumn> for Bytes {
+impl Weighter<ColumnKey, DecodedColumn> for ColumnWeighter {
     fn weight(&self, _: &ColumnKey, column: &DecodedColumn) -> u64 {
         column.bytes.max(1)
     }
@@ -67,8 +67,9 @@ impl ColumnCache {
         // One shard: lookups are few, and a column may be large.
         let options = OptionsBuilder::new().shards(1).weight_capacity(bytes_max).build().ok();
         let options = options.filter(|_| bytes_max > 0);
-        let columns = options
-            .map(|options| Cache::with_options(options, Bytes, DefaultHashBuilder::default(), Default::default()));
+        let columns = options.map(|options| {
+            Cache::with_options(options, ColumnWeighter, DefaultHashBuilder::default(), Default::default())
+        });
         Self { columns, seen: Mutex::default(), hasher: RandomState::new(), bytes_max }
     }
 

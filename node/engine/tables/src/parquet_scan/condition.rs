@@ -13,7 +13,7 @@ use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::utils::collect_columns;
 
 use super::compact::CompactArray;
-use super::selection::Selection;
+use super::selection::SelectedRows;
 
 /// A dictionary is evaluated if it has at most this many entries for each row that one batch needs tested. The later
 /// batches of its row group make up for the rest.
@@ -50,7 +50,7 @@ impl Condition {
     }
 
     /// Narrows a selection to the rows for which the condition is true.
-    pub(super) fn narrow(&mut self, selection: Selection, columns: &[CompactArray]) -> DfResult<Selection> {
+    pub(super) fn narrow(&mut self, selection: SelectedRows, columns: &[CompactArray]) -> DfResult<SelectedRows> {
         let rows = selection.candidates();
         if rows == 0 {
             return Ok(selection);

@@ -14,7 +14,7 @@ use shoal_arrow::bloom::{BloomFilter, RuntimeFilter};
 
 use super::compact::CompactArray;
 use super::condition::Condition;
-use super::selection::Selection;
+use super::selection::SelectedRows;
 
 /// What a scan does to its batches: the Bloom filters of joins, a predicate and a projection, in this order.
 pub(super) struct ScanFilter {
@@ -38,7 +38,7 @@ impl Predicate {
         Self { whole: Condition::new(expr, schema), conditions }
     }
 
-    fn narrow(&mut self, selection: Selection, columns: &[CompactArray]) -> DfResult<Selection> {
+    fn narrow(&mut self, selection: SelectedRows, columns: &[CompactArray]) -> DfResult<SelectedRows> {
         let narrow = |selection, condition: &mut Condition| condition.narrow(selection, columns);
         // A condition may fail on a row that the whole predicate would not have shown it.
         self.conditions
@@ -66,8 +66,8 @@ impl ScanFilter {
     }
 
     /// Returns the rows of a batch that pass.
-    pub(super) fn select(&mut self, columns: &[CompactArray], rows: usize) -> DfResult<Selection> {
-        let mut selection = Selection::All(rows);
+    pub(super) fn select(&mut self, columns: &[CompactArray], rows: usize) -> DfResult<SelectedRows> {
+        let mut selection = SelectedRows::All(rows);
         for (key, bloom) in &mut self.blooms {
             selection = with_partners(selection, &columns[*key], bloom)?;
         }
@@ -78,7 +78,7 @@ impl ScanFilter {
     }
 
     /// Returns the selected rows of the projected columns.
-    pub(super) fn project(&self, selection: &Selection, columns: &[CompactArray]) -> DfResult<RecordBatch> {
+    pub(super) fn project(&self, selection: &SelectedRows, columns: &[CompactArray]) -> DfResult<RecordBatch> {
         if selection.count() == 0 {
             return Ok(RecordBatch::new_empty(Arc::clone(&self.schema)));
         }
@@ -89,9 +89,9 @@ impl ScanFilter {
 }
 
 /// Narrows a selection that is no mask to the rows whose key may have a join partner.
-fn with_partners(selection: Selection, key: &CompactArray, bloom: &mut RuntimeFilter) -> DfResult<Selection> {
+fn with_partners(selection: SelectedRows, key: &CompactArray, bloom: &mut RuntimeFilter) -> DfResult<SelectedRows> {
     let rows = match &selection {
-        Selection::Rows(rows) => rows.clone(),
+        SelectedRows::Rows(rows) => rows.clone(),
         _ => UInt32Array::from((0..selection.candidates() as u32).collect::<Vec<_>>()),
     };
     let keys = [("key", selection.gather(key)?.expand()?), ("row", Arc::new(rows) as ArrayRef)];
@@ -99,7 +99,7 @@ fn with_partners(selection: Selection, key: &CompactArray, bloom: &mut RuntimeFi
     if kept.num_rows() == selection.candidates() {
         return Ok(selection);
     }
-    Ok(Selection::Rows(kept.column(1).as_primitive::<UInt32Type>().clone()))
+    Ok(SelectedRows::Rows(kept.column(1).as_primitive::<UInt32Type>().clone()))
 }
 
 /// Joins small batches into batches of `rows` rows, as DataFusion's filter does.

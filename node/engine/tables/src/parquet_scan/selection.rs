@@ -11,14 +11,14 @@ use super::compact::CompactArray;
 const SPARSE_SHARE: usize = 4;
 
 #[derive(Debug, Clone)]
-pub(super) enum Selection {
+pub(super) enum SelectedRows {
     All(usize),
     /// Most rows. It is cheaper to test the others too than to gather these.
     Mask(BooleanBuffer),
     Rows(UInt32Array),
 }
 
-impl Selection {
+impl SelectedRows {
     pub(super) fn count(&self) -> usize {
         match self {
             Self::All(rows) => *rows,

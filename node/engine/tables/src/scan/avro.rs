@@ -14,7 +14,7 @@ use futures::FutureExt;
 use shoal_arrow::batches::{BATCH_ROWS, RECORD_BYTES_MAX};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use super::Decode;
+use super::BatchDecoder;
 use super::fault::BadRecord;
 use super::ipc::as_table;
 use crate::chunker::{avro_block, avro_bytes};
@@ -48,7 +48,7 @@ struct Header {
     plain: Vec<u8>,
 }
 
-pub(super) fn avro_decoder(table: &Schema, projection: &[usize]) -> Result<Box<dyn Decode>, ArrowError> {
+pub(super) fn avro_decoder(table: &Schema, projection: &[usize]) -> Result<Box<dyn BatchDecoder>, ArrowError> {
     let schema = Arc::new(table.project(projection)?);
     Ok(Box::new(AvroDecode { schema, header: None, rest: BytesMut::new(), records: Vec::new(), rows: 0 }))
 }
@@ -73,7 +73,7 @@ impl AvroDecode {
     }
 }
 
-impl Decode for AvroDecode {
+impl BatchDecoder for AvroDecode {
     fn push(&mut self, bytes: &[u8], _: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         self.rest.extend_from_slice(bytes);
         if self.header.is_none()

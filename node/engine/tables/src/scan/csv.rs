@@ -8,10 +8,10 @@ use arrow::error::ArrowError;
 use shoal_arrow::batches::BATCH_ROWS;
 
 use super::fault::BadRecord;
-use super::{Decode, RecordScan, ScanFile, encoding_hint};
+use super::{BatchDecoder, RecordScan, ScanFile, encoding_hint};
 use crate::chunker::Quotes;
 use crate::csv::values::{holds, widen_to_hold};
-use crate::csv::{Column, Dialect, Records, column, shorten_value, type_name};
+use crate::csv::{CsvDialect, ParsedColumn, RecordParser, column, shorten_value, type_name};
 
 /// A batch ends early once its fields have this many bytes.
 const BATCH_BYTES_MAX: usize = 8 << 20;
@@ -22,8 +22,8 @@ const BATCH_BYTES_MAX: usize = 8 << 20;
 /// not fit an inferred type, the decoder reads on to find the types that the slice needs, and ends with a [`BadRecord`]
 /// that lists them.
 pub(crate) struct CsvDecode {
-    dialect: Dialect,
-    records: Records,
+    dialect: CsvDialect,
+    records: RecordParser,
     /// The number of fields in a record. It is 0 for a file of blank lines only.
     width: usize,
     columns: Vec<OutputColumn>,
@@ -68,7 +68,7 @@ impl CsvDecode {
         };
         let dialect = file.dialect.clone();
         Ok(Self {
-            records: Records::new(&dialect),
+            records: RecordParser::new(&dialect),
             width: file.columns.len(),
             columns: schema.fields().iter().map(wanted).collect(),
             schema,
@@ -105,22 +105,22 @@ impl CsvDecode {
                     let value =
                         rows.iter().find(|row| !self.dialect.is_null(self.dialect.value(at, texts.field(**row, at))));
                     match value {
-                        Some(row) => Column::Misfit { row: *row },
+                        Some(row) => ParsedColumn::Misfit { row: *row },
                         None => column(&texts, &rows, at, &one.data_type, &self.dialect)?,
                     }
                 } else {
                     column(&texts, &rows, at, &one.data_type, &self.dialect)?
                 };
                 match found {
-                    Column::Whole(values) => columns.push(values),
-                    Column::Misfit { row } if one.is_told && self.dialect.drops => {
+                    ParsedColumn::Whole(values) => columns.push(values),
+                    ParsedColumn::Misfit { row } if one.is_told && self.dialect.drops => {
                         rows.retain(|kept| *kept != row);
                         // The columns built so far contain that row, so start over.
                         columns.clear();
                         wanted = self.columns.iter();
                         continue;
                     }
-                    Column::Misfit { row } => {
+                    ParsedColumn::Misfit { row } => {
                         let fault = self.misfit(one, row, texts.field(row, at));
                         if one.is_told {
                             return Err(fault.into());
@@ -223,7 +223,7 @@ impl CsvDecode {
     }
 }
 
-impl Decode for CsvDecode {
+impl BatchDecoder for CsvDecode {
     fn push(&mut self, bytes: &[u8], out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         let skipped = usize::try_from(self.skip).unwrap_or(usize::MAX).min(bytes.len());
         self.skip -= skipped as u64;

@@ -27,7 +27,7 @@ use super::paths::PathValues;
 use super::pieces::PiecesDecode;
 use super::records::RecordsDecode;
 use super::text::TextDecode;
-use super::{Decode, Reader, RecordScan, ScanFile, Slice};
+use super::{BatchDecoder, RecordFormat, RecordScan, ScanFile, ScanSlice};
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 use crate::workbook::read_region;
 
@@ -63,15 +63,15 @@ impl RecordScanExec {
 impl DisplayAs for RecordScanExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let what = match self.scan.reader {
-            Reader::Csv => "csv",
-            Reader::Json => "json",
-            Reader::Lines { .. } => "lines",
-            Reader::Words => "words",
-            Reader::Avro => "avro",
-            Reader::Arrow => "arrow",
-            Reader::Workbook => "workbook",
-            Reader::Pieces { .. } => "bytes",
-            Reader::Records(_) => "records",
+            RecordFormat::Csv => "csv",
+            RecordFormat::Json => "json",
+            RecordFormat::Lines { .. } => "lines",
+            RecordFormat::Words => "words",
+            RecordFormat::Avro => "avro",
+            RecordFormat::Arrow => "arrow",
+            RecordFormat::Workbook => "workbook",
+            RecordFormat::Pieces { .. } => "bytes",
+            RecordFormat::Records(_) => "records",
         };
         let columns: Vec<_> = self.scan.projection.iter().map(|at| self.table.field(*at).name().as_str()).collect();
         let (files, partitions) = (self.scan.files.len(), self.scan.partitions.len());
@@ -129,9 +129,9 @@ fn first_rows(batches: BatchStream, limit: Option<usize>) -> BatchStream {
 }
 
 /// The bytes of a slice being decoded.
-struct Reading<S> {
+struct SliceReader<S> {
     bytes: S,
-    decoder: Box<dyn Decode>,
+    decoder: Box<dyn BatchDecoder>,
     ready: VecDeque<RecordBatch>,
     /// The last byte that came, and whether all have come.
     last: Option<u8>,
@@ -139,7 +139,7 @@ struct Reading<S> {
 }
 
 fn read_slice(
-    slice: Slice,
+    slice: ScanSlice,
     scan: Arc<RecordScan>,
     store: Arc<SnapshotStore>,
     table: SchemaRef,
@@ -157,13 +157,13 @@ fn read_slice(
     let decoder = decoder(in_files, &table, slice, file, &snapshot)?;
     let range = slice.start..slice.end;
     let bytes = match scan.reader {
-        Reader::Pieces { is_lines: true } if range == (0..snapshot.bytes) => {
+        RecordFormat::Pieces { is_lines: true } if range == (0..snapshot.bytes) => {
             stream_sniffed(Arc::clone(&store), Arc::clone(&snapshot), file.compression)
         }
-        Reader::Pieces { .. } => stream_bytes(Arc::clone(&store), Arc::clone(&snapshot), range, file.compression),
+        RecordFormat::Pieces { .. } => stream_bytes(Arc::clone(&store), Arc::clone(&snapshot), range, file.compression),
         _ => stream_text(Arc::clone(&store), Arc::clone(&snapshot), range, file.compression, &file.encoding),
     };
-    let reading = Reading { bytes, decoder, ready: VecDeque::new(), last: None, ended: false };
+    let reading = SliceReader { bytes, decoder, ready: VecDeque::new(), last: None, ended: false };
     let batches = stream::try_unfold((reading, scan, store, snapshot), move |mut state| async move {
         let (reading, scan, store, snapshot) = &mut state;
         while reading.ready.is_empty() && !reading.ended {
@@ -183,8 +183,10 @@ fn read_slice(
                 None => {
                     reading.ended = true;
                     let is_cut = reading.last.is_some_and(|last| last != b'\n') || reading.decoder.is_open();
-                    let is_text =
-                        !matches!(scan.reader, Reader::Avro | Reader::Arrow | Reader::Pieces { is_lines: false });
+                    let is_text = !matches!(
+                        scan.reader,
+                        RecordFormat::Avro | RecordFormat::Arrow | RecordFormat::Pieces { is_lines: false }
+                    );
                     if is_text && slice.end < snapshot.bytes && is_cut {
                         return Err(external(unaligned(snapshot, slice)));
                     }
@@ -214,28 +216,28 @@ fn with_paths(batches: BatchStream, paths: Option<PathValues>) -> BatchStream {
 fn decoder(
     scan: &RecordScan,
     table: &Schema,
-    slice: Slice,
+    slice: ScanSlice,
     file: &ScanFile,
     snapshot: &FileSnapshot,
-) -> DfResult<Box<dyn Decode>> {
+) -> DfResult<Box<dyn BatchDecoder>> {
     Ok(match scan.reader {
-        Reader::Csv => Box::new(CsvDecode::new(table, scan, file, slice.start == 0)?),
-        Reader::Json => Box::new(JsonDecode::new(table, scan, file.dialect.drops)?),
-        Reader::Lines { with_file } => {
+        RecordFormat::Csv => Box::new(CsvDecode::new(table, scan, file, slice.start == 0)?),
+        RecordFormat::Json => Box::new(JsonDecode::new(table, scan, file.dialect.drops)?),
+        RecordFormat::Lines { with_file } => {
             let file = with_file.then(|| snapshot.name.clone());
             Box::new(TextDecode::new(table, &scan.projection, file, false)?)
         }
-        Reader::Words => Box::new(TextDecode::new(table, &scan.projection, None, true)?),
-        Reader::Avro => avro_decoder(table, &scan.projection)?,
-        Reader::Arrow => Box::new(ArrowDecode::new(table, &scan.projection)?),
-        Reader::Workbook => return internal_err!("the scan of a workbook has no region"),
-        Reader::Pieces { .. } => Box::new(PiecesDecode::new(snapshot.name.clone())),
-        Reader::Records(syntax) => Box::new(RecordsDecode::new(syntax, &scan.projection, slice.start == 0)),
+        RecordFormat::Words => Box::new(TextDecode::new(table, &scan.projection, None, true)?),
+        RecordFormat::Avro => avro_decoder(table, &scan.projection)?,
+        RecordFormat::Arrow => Box::new(ArrowDecode::new(table, &scan.projection)?),
+        RecordFormat::Workbook => return internal_err!("the scan of a workbook has no region"),
+        RecordFormat::Pieces { .. } => Box::new(PiecesDecode::new(snapshot.name.clone())),
+        RecordFormat::Records(syntax) => Box::new(RecordsDecode::new(syntax, &scan.projection, slice.start == 0)),
     })
 }
 
 /// A record that goes on in the next chunk would be read as two wrong ones.
-fn unaligned(snapshot: &FileSnapshot, slice: Slice) -> shoal_types::Error {
+fn unaligned(snapshot: &FileSnapshot, slice: ScanSlice) -> shoal_types::Error {
     if snapshot.is_remote() {
         return shoal_types::Error::BadData {
             object: snapshot.name.clone(),

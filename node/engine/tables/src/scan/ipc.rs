@@ -13,7 +13,7 @@ use arrow::ipc::{Message, root_as_message};
 use bytes::{Bytes, BytesMut};
 use datafusion::common::nested_struct::cast_column;
 
-use super::Decode;
+use super::BatchDecoder;
 use super::fault::BadRecord;
 use crate::table::{column_names, flatten_unions};
 
@@ -37,7 +37,7 @@ impl ArrowDecode {
     }
 }
 
-impl Decode for ArrowDecode {
+impl BatchDecoder for ArrowDecode {
     fn push(&mut self, bytes: &[u8], _: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         self.rest.extend_from_slice(bytes);
         Ok(())

@@ -8,7 +8,7 @@ use arrow::error::ArrowError;
 use shoal_arrow::batches::{BATCH_ROWS, RECORD_BYTES_MAX};
 
 use super::fault::BadRecord;
-use super::{Decode, RecordScan};
+use super::{BatchDecoder, RecordScan};
 use crate::csv::type_name;
 use crate::json::{
     InferredType, JsonParser, JsonReadError, MemberColumns, NewMembers, ObjectFinder, line_end, may_be_cut,
@@ -228,7 +228,7 @@ fn newlines(text: &[u8]) -> u64 {
     memchr::memchr_iter(b'\n', text).count() as u64
 }
 
-impl Decode for JsonDecode {
+impl BatchDecoder for JsonDecode {
     fn push(&mut self, bytes: &[u8], out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         if self.rest.is_empty() {
             let taken = self.read(bytes, false, out)?;

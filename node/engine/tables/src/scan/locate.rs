@@ -6,7 +6,7 @@ use arrow::error::ArrowError;
 use shoal_types::Error;
 
 use super::fault::BadRecord;
-use super::{Compression, Reader, RecordScan, Slice, read_prefix};
+use super::{Compression, RecordFormat, RecordScan, ScanSlice, read_prefix};
 use crate::csv::line_of;
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 use crate::table::{SchemaCorrection, TextFallback};
@@ -22,14 +22,14 @@ pub(crate) async fn located(
     store: &Arc<SnapshotStore>,
     snapshot: &Arc<FileSnapshot>,
     scan: &RecordScan,
-    slice: Slice,
+    slice: ScanSlice,
     error: ArrowError,
 ) -> Error {
     let fault = match &error {
         ArrowError::ExternalError(inner) => inner.downcast_ref::<BadRecord>(),
         _ => None,
     };
-    if matches!(scan.reader, Reader::Avro | Reader::Arrow) {
+    if matches!(scan.reader, RecordFormat::Avro | RecordFormat::Arrow) {
         // These files have no lines.
         let (what, hint) = match fault {
             Some(fault) => (fault.what.clone(), fault.hint.clone()),
@@ -39,7 +39,7 @@ pub(crate) async fn located(
     }
     let text = text_of(store, snapshot, scan, slice).await;
     let line = |record: u64| {
-        if scan.reader == Reader::Json {
+        if scan.reader == RecordFormat::Json {
             // The JSON decoder counts lines itself, since an object may span many.
             return usize::try_from(record + 1).ok();
         }
@@ -84,7 +84,7 @@ async fn text_of(
     store: &Arc<SnapshotStore>,
     snapshot: &Arc<FileSnapshot>,
     scan: &RecordScan,
-    slice: Slice,
+    slice: ScanSlice,
 ) -> Option<Vec<u8>> {
     let file = scan.files.get(slice.file as usize)?;
     let range = slice.start..slice.end;
@@ -93,7 +93,12 @@ async fn text_of(
 }
 
 /// Describes where a line of the slice is in the file.
-async fn place(store: &Arc<SnapshotStore>, snapshot: &Arc<FileSnapshot>, slice: Slice, here: Option<usize>) -> String {
+async fn place(
+    store: &Arc<SnapshotStore>,
+    snapshot: &Arc<FileSnapshot>,
+    slice: ScanSlice,
+    here: Option<usize>,
+) -> String {
     let Some(here) = here else { return format!("after byte {}", slice.start) };
     match lines_before(store, snapshot, slice.start).await {
         Some(before) => format!("line {}", before + here),
@@ -114,14 +119,18 @@ pub(crate) async fn lines_before(store: &Arc<SnapshotStore>, snapshot: &Arc<File
     }
 }
 
-fn hint(reader: Reader) -> &'static str {
+fn hint(reader: RecordFormat) -> &'static str {
     match reader {
-        Reader::Csv => {
+        RecordFormat::Csv => {
             "mend that line, or say how the file is written, as in read_csv('…', delim => ';'); read_text gives the lines as they are"
         }
-        Reader::Json => "there must be one JSON object per line; read_text gives the lines as they are",
-        Reader::Avro | Reader::Arrow => "the file may be damaged or cut off: put it again, whole",
-        Reader::Lines { .. } | Reader::Words | Reader::Workbook | Reader::Pieces { .. } | Reader::Records(_) => "",
+        RecordFormat::Json => "there must be one JSON object per line; read_text gives the lines as they are",
+        RecordFormat::Avro | RecordFormat::Arrow => "the file may be damaged or cut off: put it again, whole",
+        RecordFormat::Lines { .. }
+        | RecordFormat::Words
+        | RecordFormat::Workbook
+        | RecordFormat::Pieces { .. }
+        | RecordFormat::Records(_) => "",
     }
 }
 

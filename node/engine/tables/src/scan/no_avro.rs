@@ -3,13 +3,13 @@
 use arrow::datatypes::{Schema, SchemaRef};
 use arrow::error::ArrowError;
 
-use super::Decode;
+use super::BatchDecoder;
 
 pub(crate) fn avro_schema(_: &[u8]) -> Result<SchemaRef, ArrowError> {
     Err(missing())
 }
 
-pub(super) fn avro_decoder(_: &Schema, _: &[usize]) -> Result<Box<dyn Decode>, ArrowError> {
+pub(super) fn avro_decoder(_: &Schema, _: &[usize]) -> Result<Box<dyn BatchDecoder>, ArrowError> {
     Err(missing())
 }
 

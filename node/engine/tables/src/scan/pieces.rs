@@ -3,7 +3,7 @@ use arrow::datatypes::SchemaRef;
 use arrow::error::ArrowError;
 use shoal_arrow::object_pieces::{piece, pieces_schema};
 
-use super::Decode;
+use super::BatchDecoder;
 
 /// Passes bytes on as they are: rows of a file's name and a piece of it. An empty
 /// piece ends them.
@@ -18,7 +18,7 @@ impl PiecesDecode {
     }
 }
 
-impl Decode for PiecesDecode {
+impl BatchDecoder for PiecesDecode {
     fn push(&mut self, bytes: &[u8], out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         if !bytes.is_empty() {
             out.push(piece(&self.schema, &self.file, bytes.to_vec())?);

@@ -8,7 +8,7 @@ use arrow::error::ArrowError;
 use serde::{Deserialize, Serialize};
 use shoal_arrow::batches::BATCH_ROWS;
 
-use super::Decode;
+use super::BatchDecoder;
 
 /// A batch ends early once its text has this many bytes.
 const BATCH_BYTES_MAX: usize = 8 << 20;
@@ -51,7 +51,7 @@ impl RecordSyntax {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum SyntaxState {
     RecordStart,
     FieldStart,
     Unquoted,
@@ -64,7 +64,7 @@ enum Place {
 pub(super) struct RecordsDecode {
     syntax: RecordSyntax,
     projection: Vec<usize>,
-    place: Place,
+    place: SyntaxState,
     /// Whether the last record ended with `\r`, so that a `\n` belongs to it.
     is_after_return: bool,
     /// Whether the next batch begins with the first record of the file.
@@ -77,7 +77,7 @@ pub(super) struct RecordsDecode {
 
 impl RecordsDecode {
     pub(super) fn new(syntax: RecordSyntax, projection: &[usize], begins_file: bool) -> Self {
-        let (projection, place, records) = (projection.to_vec(), Place::RecordStart, StringViewBuilder::new());
+        let (projection, place, records) = (projection.to_vec(), SyntaxState::RecordStart, StringViewBuilder::new());
         Self { syntax, projection, place, is_after_return: false, begins_file, tail: Vec::new(), records, bytes: 0 }
     }
 
@@ -91,17 +91,19 @@ impl RecordsDecode {
         };
         bytes.iter().position(|&byte| {
             self.place = match self.place {
-                Place::Quoted if byte == quote => Place::AfterQuote,
-                Place::Quoted if byte == escape => Place::AfterEscape,
-                Place::Quoted | Place::AfterEscape => Place::Quoted,
-                _ if matches!(byte, b'\n' | b'\r') => Place::RecordStart,
-                Place::RecordStart if Some(byte) == self.syntax.comment => Place::Comment,
-                Place::Comment => Place::Comment,
-                Place::RecordStart | Place::FieldStart | Place::AfterQuote if byte == quote => Place::Quoted,
-                _ if byte == delimiter => Place::FieldStart,
-                _ => Place::Unquoted,
+                SyntaxState::Quoted if byte == quote => SyntaxState::AfterQuote,
+                SyntaxState::Quoted if byte == escape => SyntaxState::AfterEscape,
+                SyntaxState::Quoted | SyntaxState::AfterEscape => SyntaxState::Quoted,
+                _ if matches!(byte, b'\n' | b'\r') => SyntaxState::RecordStart,
+                SyntaxState::RecordStart if Some(byte) == self.syntax.comment => SyntaxState::Comment,
+                SyntaxState::Comment => SyntaxState::Comment,
+                SyntaxState::RecordStart | SyntaxState::FieldStart | SyntaxState::AfterQuote if byte == quote => {
+                    SyntaxState::Quoted
+                }
+                _ if byte == delimiter => SyntaxState::FieldStart,
+                _ => SyntaxState::Unquoted,
             };
-            self.place == Place::RecordStart
+            self.place == SyntaxState::RecordStart
         })
     }
 
@@ -131,7 +133,7 @@ impl RecordsDecode {
     }
 }
 
-impl Decode for RecordsDecode {
+impl BatchDecoder for RecordsDecode {
     fn push(&mut self, mut bytes: &[u8], out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         while !bytes.is_empty() {
             if std::mem::take(&mut self.is_after_return) {

@@ -10,7 +10,7 @@ use arrow::datatypes::{Schema, SchemaRef};
 use arrow::error::ArrowError;
 use shoal_arrow::batches::BATCH_ROWS;
 
-use super::Decode;
+use super::BatchDecoder;
 
 /// A batch ends early once its text has this many bytes.
 const BATCH_BYTES_MAX: usize = 8 << 20;
@@ -201,7 +201,7 @@ fn strings(views: Vec<u128>, values: Vec<u8>) -> Result<StringViewArray, ArrowEr
     }
 }
 
-impl Decode for TextDecode {
+impl BatchDecoder for TextDecode {
     fn push(&mut self, bytes: &[u8], out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         let Some(last) = memchr::memrchr(b'\n', bytes) else {
             self.tail.extend_from_slice(bytes);

@@ -23,7 +23,7 @@ const HEADER_BYTES: u64 = 30;
 
 /// The place of a file in a zip archive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Member {
+pub struct ZipMember {
     pub(crate) archive: FileSnapshot,
     pub(crate) header_start: u64,
     pub(crate) packed_bytes: u64,
@@ -32,8 +32,8 @@ pub struct Member {
 }
 
 /// A member being unpacked.
-struct Unpacking {
-    member: Member,
+struct MemberUnpacker {
+    member: ZipMember,
     name: String,
     source: ByteSource,
     counters: Arc<ScanCounters>,
@@ -47,7 +47,7 @@ struct Unpacking {
     crc: Crc,
 }
 
-impl Member {
+impl ZipMember {
     /// Unpacks the member piece by piece. Fails if its size or its checksum is not the one in the archive's directory.
     pub(super) fn stream(
         &self,
@@ -55,7 +55,7 @@ impl Member {
         source: &ByteSource,
         counters: &Arc<ScanCounters>,
     ) -> stream::BoxStream<'static, Result<Bytes>> {
-        pieces(Unpacking {
+        pieces(MemberUnpacker {
             member: self.clone(),
             name: snapshot.name.clone(),
             source: source.clone(),
@@ -92,13 +92,13 @@ impl Member {
     }
 }
 
-fn pieces(unpacking: Unpacking) -> impl Stream<Item = Result<Bytes>> {
+fn pieces(unpacking: MemberUnpacker) -> impl Stream<Item = Result<Bytes>> {
     stream::try_unfold(unpacking, |mut unpacking| async move {
         Ok(unpacking.next_piece().await?.map(|piece| (piece, unpacking)))
     })
 }
 
-impl Unpacking {
+impl MemberUnpacker {
     async fn next_piece(&mut self) -> Result<Option<Bytes>> {
         while !self.has_ended {
             if self.packed.is_empty() {

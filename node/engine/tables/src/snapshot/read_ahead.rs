@@ -21,10 +21,10 @@ const GAP_BYTES_MAX: u64 = 128 << 10;
 pub(super) struct ReadAhead {
     source: ByteSource,
     counters: Arc<ScanCounters>,
-    queue: Mutex<VecDeque<Expected>>,
+    queue: Mutex<VecDeque<ExpectedRead>>,
 }
 
-struct Expected {
+struct ExpectedRead {
     snapshot: Arc<FileSnapshot>,
     range: Range<u64>,
     read: Option<SpawnedTask<Result<Bytes>>>,
@@ -38,7 +38,7 @@ impl ReadAhead {
     /// Announces ranges that will be asked for together.
     pub(super) fn expect(&self, snapshot: &Arc<FileSnapshot>, ranges: &[Range<u64>]) {
         let mut queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
-        let expected = |range| Expected { snapshot: Arc::clone(snapshot), range, read: None };
+        let expected = |range| ExpectedRead { snapshot: Arc::clone(snapshot), range, read: None };
         queue.extend(coalesce(ranges).into_iter().map(expected));
         self.start_reads(&mut queue);
     }
@@ -52,9 +52,9 @@ impl ReadAhead {
         taken.read
     }
 
-    fn start_reads(&self, queue: &mut VecDeque<Expected>) {
+    fn start_reads(&self, queue: &mut VecDeque<ExpectedRead>) {
         let mut bytes = 0;
-        for Expected { snapshot, range, read } in queue.iter_mut().take(AHEAD_RANGES_MAX) {
+        for ExpectedRead { snapshot, range, read } in queue.iter_mut().take(AHEAD_RANGES_MAX) {
             if bytes >= AHEAD_BYTES_MAX {
                 break;
             }

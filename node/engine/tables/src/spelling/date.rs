@@ -10,7 +10,7 @@ const CENTURY_PIVOT: u32 = 69;
 /// A date whose three parts are not yet known as day, month and year.
 #[derive(Debug)]
 pub(super) struct WrittenDate {
-    parts: [Part; 3],
+    parts: [DatePiece; 3],
     separator: char,
     pub time: Option<NaiveTime>,
     pub is_iso: bool,
@@ -19,7 +19,7 @@ pub(super) struct WrittenDate {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Part {
+enum DatePiece {
     Number { value: u32, digits: usize },
     MonthName(u32),
 }
@@ -33,7 +33,7 @@ impl WrittenDate {
         let (other, rest) = self::separator(rest)?;
         let (third, rest) = part(rest)?;
         let parts = [first, second, third];
-        let has_name = parts.iter().any(|part| matches!(part, Part::MonthName(_)));
+        let has_name = parts.iter().any(|part| matches!(part, DatePiece::MonthName(_)));
         if !has_name && (separator != other || !matches!(separator, '/' | '.' | '-')) {
             return None;
         }
@@ -43,19 +43,19 @@ impl WrittenDate {
                 time(rest.strip_prefix(['T', ' ', ',', ':'])?.trim_start()).map(|(time, more)| (Some(time), more))?
             }
         };
-        let is_iso = separator == '-' && parts.map(Part::digits) == [4, 2, 2];
+        let is_iso = separator == '-' && parts.map(DatePiece::digits) == [4, 2, 2];
         Some(Self { parts, separator, time, is_iso, has_more: !more.is_empty() })
     }
 
     /// Whether the parts are numbers with no year of four digits in front.
     pub(super) fn needs_order(&self) -> bool {
-        matches!(self.parts.map(Part::digits), [1 | 2, 1 | 2, 1..=4])
+        matches!(self.parts.map(DatePiece::digits), [1 | 2, 1 | 2, 1..=4])
     }
 
     /// Reads the date. `order` counts only if the date [needs one](Self::needs_order).
     pub(super) fn read(&self, order: Spelling) -> Option<NaiveDateTime> {
         let [first, second, third] = self.parts;
-        let (year, month, day) = match (self.parts.map(Part::digits), order) {
+        let (year, month, day) = match (self.parts.map(DatePiece::digits), order) {
             ([4, ..], _) => (first, second, third),
             ([0, ..], _) => (third, first, second),
             ([_, 0, _], _) => (third, second, first),
@@ -67,17 +67,19 @@ impl WrittenDate {
             _ => return None,
         };
         let year = match year {
-            Part::Number { value, digits: 4 } => value,
-            Part::Number { value, digits: 2 } => value + if value < CENTURY_PIVOT { 2000 } else { 1900 },
+            DatePiece::Number { value, digits: 4 } => value,
+            DatePiece::Number { value, digits: 2 } => value + if value < CENTURY_PIVOT { 2000 } else { 1900 },
             _ => return None,
         };
-        let (Part::Number { value: month, digits: 1 | 2 } | Part::MonthName(month)) = month else { return None };
-        let Part::Number { value: day, digits: 1 | 2 } = day else { return None };
+        let (DatePiece::Number { value: month, digits: 1 | 2 } | DatePiece::MonthName(month)) = month else {
+            return None;
+        };
+        let DatePiece::Number { value: day, digits: 1 | 2 } = day else { return None };
         Some(NaiveDate::from_ymd_opt(year as i32, month, day)?.and_time(self.time.unwrap_or_default()))
     }
 }
 
-impl Part {
+impl DatePiece {
     fn digits(self) -> usize {
         match self {
             Self::Number { digits, .. } => digits,
@@ -91,16 +93,16 @@ fn without_weekday(text: &str) -> &str {
     if name.parse::<Weekday>().is_ok() { rest.trim_start_matches([',', ' ']) } else { text }
 }
 
-fn part(text: &str) -> Option<(Part, &str)> {
+fn part(text: &str) -> Option<(DatePiece, &str)> {
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     if (1..=4).contains(&digits) {
         let (number, rest) = text.split_at(digits);
         let rest = ["st", "nd", "rd", "th"].iter().find_map(|ordinal| rest.strip_prefix(ordinal)).unwrap_or(rest);
-        return Some((Part::Number { value: number.parse().ok()?, digits }, rest));
+        return Some((DatePiece::Number { value: number.parse().ok()?, digits }, rest));
     }
     let (name, rest) = text.split_at(text.bytes().take_while(u8::is_ascii_alphabetic).count());
     let month = if name.eq_ignore_ascii_case("sept") { Month::September } else { name.parse().ok()? };
-    Some((Part::MonthName(month.number_from_month()), rest))
+    Some((DatePiece::MonthName(month.number_from_month()), rest))
 }
 
 fn separator(text: &str) -> Option<(char, &str)> {

@@ -15,13 +15,13 @@ use crate::csv::{shorten_value, type_name};
 
 /// The type as which a column's text is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Target {
+pub(super) enum SpelledType {
     Date,
     Timestamp,
     Number,
 }
 
-impl Target {
+impl SpelledType {
     const ALL: [Self; 3] = [Self::Date, Self::Timestamp, Self::Number];
 
     /// Returns the function of a text, a spelling and the column's name. Without a name, a misfit is NULL.
@@ -41,17 +41,17 @@ impl Target {
 }
 
 pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
-    Target::ALL.into_iter().map(Target::function)
+    SpelledType::ALL.into_iter().map(SpelledType::function)
 }
 
 /// Whether the function of this name reads a spelled column.
 pub fn is_reader(name: &str) -> bool {
-    Target::ALL.iter().any(|target| target.name() == name)
+    SpelledType::ALL.iter().any(|target| target.name() == name)
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct ReadSpelled {
-    target: Target,
+    target: SpelledType,
     signature: Signature,
 }
 
@@ -66,9 +66,9 @@ impl ScalarUDFImpl for ReadSpelled {
 
     fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
         Ok(match self.target {
-            Target::Date => DataType::Date32,
-            Target::Timestamp => DataType::Timestamp(TimeUnit::Microsecond, None),
-            Target::Number => DataType::Float64,
+            SpelledType::Date => DataType::Date32,
+            SpelledType::Timestamp => DataType::Timestamp(TimeUnit::Microsecond, None),
+            SpelledType::Number => DataType::Float64,
         })
     }
 
@@ -82,28 +82,28 @@ impl ScalarUDFImpl for ReadSpelled {
         };
         let texts = texts.to_array(args.number_rows)?;
         let Some(texts) = texts.as_string_view_opt() else { return exec_err!("{} takes a text", self.name()) };
-        let reading = Reading { texts, spelling, column: column.try_as_str().flatten() };
+        let reading = SpelledTexts { texts, spelling, column: column.try_as_str().flatten() };
         let time = |text: &str| WrittenDate::parse(text).filter(|date| !date.has_more)?.read(spelling);
         let values = match self.target {
-            Target::Date => reading
+            SpelledType::Date => reading
                 .all::<Date32Type>(|text| time(text).filter(|time| time.time() == chrono::NaiveTime::MIN).map(days)),
-            Target::Timestamp => {
+            SpelledType::Timestamp => {
                 reading.all::<TimestampMicrosecondType>(|text| Some(time(text)?.and_utc().timestamp_micros()))
             }
-            Target::Number => reading.all::<Float64Type>(|text| number::read(text.trim(), spelling)),
+            SpelledType::Number => reading.all::<Float64Type>(|text| number::read(text.trim(), spelling)),
         };
         values.map(ColumnarValue::Array).map_err(external)
     }
 }
 
-struct Reading<'a> {
+struct SpelledTexts<'a> {
     texts: &'a StringViewArray,
     spelling: Spelling,
     /// The column to name in an error. `None` makes a misfit NULL.
     column: Option<&'a str>,
 }
 
-impl Reading<'_> {
+impl SpelledTexts<'_> {
     fn all<T: ArrowPrimitiveType>(&self, read: impl Fn(&str) -> Option<T::Native>) -> Result<ArrayRef, Error> {
         let value = |text: Option<&str>| {
             let Some(text) = text.filter(|text| !text.trim_ascii().is_empty()) else { return Ok(None) };

@@ -13,7 +13,7 @@ use zip::{CompressionMethod, ZipArchive};
 
 use super::records::bad;
 use super::{TABLE_FILES_MAX, format_of};
-use crate::snapshot::{ByteSource, FileSnapshot, Member, SnapshotSource, SnapshotStore};
+use crate::snapshot::{ByteSource, FileSnapshot, SnapshotSource, SnapshotStore, ZipMember};
 use crate::workbook;
 
 /// An archive's directory is read in blocks of this size.
@@ -65,7 +65,7 @@ pub async fn expand_archives(
 }
 
 /// A file in an archive's directory.
-struct Entry {
+struct ArchiveEntry {
     name: String,
     bytes: u64,
     packed_bytes: u64,
@@ -75,12 +75,12 @@ struct Entry {
     is_encrypted: bool,
 }
 
-impl Entry {
+impl ArchiveEntry {
     fn snapshot(&self, archive: &FileSnapshot) -> Result<FileSnapshot> {
         let is_deflated = self.method == CompressionMethod::DEFLATE;
         let Self { header_start, packed_bytes, crc, .. } = *self;
         let key = blake3::hash(format!("{}\0member\0{header_start}\0{}", archive.key, self.name).as_bytes());
-        let member = Member { archive: archive.clone(), header_start, packed_bytes, is_deflated, crc };
+        let member = ZipMember { archive: archive.clone(), header_start, packed_bytes, is_deflated, crc };
         let snapshot = FileSnapshot {
             key: key.to_hex()[..32].to_owned(),
             name: format!("{}/{}", archive.name, self.name),
@@ -120,12 +120,17 @@ impl Entry {
 }
 
 /// Selects the members that a query means.
-fn select<'a>(archive: &FileSnapshot, entries: &'a [Entry], wanted: &str, kind: TableKind) -> Result<Vec<&'a Entry>> {
+fn select<'a>(
+    archive: &FileSnapshot,
+    entries: &'a [ArchiveEntry],
+    wanted: &str,
+    kind: TableKind,
+) -> Result<Vec<&'a ArchiveEntry>> {
     if let Some(entry) = entries.iter().find(|entry| entry.name == wanted) {
         return Ok(vec![entry]);
     }
     let visible = || entries.iter().filter(|entry| !entry.is_hidden());
-    let mut selected: Vec<&Entry> = if wanted.is_empty() || wanted.ends_with('/') {
+    let mut selected: Vec<&ArchiveEntry> = if wanted.is_empty() || wanted.ends_with('/') {
         // A README beside the tables is no part of them.
         let below = || visible().filter(|entry| entry.name.starts_with(wanted));
         let best = below().map(|entry| entry.rank(kind)).max();
@@ -149,7 +154,7 @@ fn select<'a>(archive: &FileSnapshot, entries: &'a [Entry], wanted: &str, kind: 
 }
 
 /// Reads an archive's directory.
-async fn list(archive: &FileSnapshot, store: &Arc<SnapshotStore>) -> Result<Vec<Entry>> {
+async fn list(archive: &FileSnapshot, store: &Arc<SnapshotStore>) -> Result<Vec<ArchiveEntry>> {
     let file = BlockingFile {
         snapshot: archive.clone(),
         store: Arc::clone(store),
@@ -163,7 +168,7 @@ async fn list(archive: &FileSnapshot, store: &Arc<SnapshotStore>) -> Result<Vec<
         for at in 0..zip.len() {
             let entry = zip.by_index_data(at)?;
             if entry.is_file() {
-                entries.push(Entry {
+                entries.push(ArchiveEntry {
                     name: entry.name()?.replace('\\', "/").trim_start_matches("./").to_owned(),
                     bytes: entry.size(),
                     packed_bytes: entry.compressed_size(),

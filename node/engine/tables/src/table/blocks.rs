@@ -15,10 +15,10 @@ use super::group::Split;
 use super::records::bad;
 use super::supertype::unite_schemas;
 use super::types::table_type;
-use super::{ComputedColumns, Guesses, OpenTable, PathColumns, ScanFormat, TableSnapshot, flatten_unions, uuids};
+use super::{ComputedColumns, OpenTable, PathColumns, ScanFormat, TableSnapshot, TypeGuesses, flatten_unions, uuids};
 use crate::chunker::avro_bytes;
-use crate::csv::Dialect;
-use crate::scan::{Compression, Encoding, Reader, ScanFile, arrow_schema, avro_schema, read_prefix};
+use crate::csv::CsvDialect;
+use crate::scan::{Compression, Encoding, RecordFormat, ScanFile, arrow_schema, avro_schema, read_prefix};
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 
 /// Headers read at the same time.
@@ -40,7 +40,7 @@ struct BlockFile {
     end: u64,
 }
 
-pub(super) async fn open(table: &TableSnapshot, reader: Reader, store: &Arc<SnapshotStore>) -> Result<OpenTable> {
+pub(super) async fn open(table: &TableSnapshot, reader: RecordFormat, store: &Arc<SnapshotStore>) -> Result<OpenTable> {
     let open = |snapshot: FileSnapshot| async move { file(&Arc::new(snapshot), reader, store).await };
     let files: Vec<BlockFile> =
         stream::iter(table.snapshots.clone()).map(open).buffered(HEADS_AT_ONCE).try_collect().await?;
@@ -50,7 +50,7 @@ pub(super) async fn open(table: &TableSnapshot, reader: Reader, store: &Arc<Snap
     let scanned = |snapshot: &FileSnapshot| ScanFile {
         key: snapshot.key.clone(),
         columns: Vec::new(),
-        dialect: Dialect::new(b','),
+        dialect: CsvDialect::new(b','),
         compression: Compression::of_name(&snapshot.name).0,
         encoding: Encoding::Utf8,
         path_values: Vec::new(),
@@ -60,18 +60,18 @@ pub(super) async fn open(table: &TableSnapshot, reader: Reader, store: &Arc<Snap
     let statistics = Statistics::new_unknown(&schema);
     let computed = ComputedColumns::of_files(&schema, files.iter().map(|file| &file.schema))
         .with_uuids(files.iter().flat_map(|file| file.uuids.clone()));
-    let guesses = Guesses { computed, ..Guesses::default() };
+    let guesses = TypeGuesses { computed, ..TypeGuesses::default() };
     let (snapshots, paths) = (table.snapshots.clone(), PathColumns::default());
     Ok(OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths })
 }
 
-async fn file(snapshot: &Arc<FileSnapshot>, reader: Reader, store: &Arc<SnapshotStore>) -> Result<BlockFile> {
+async fn file(snapshot: &Arc<FileSnapshot>, reader: RecordFormat, store: &Arc<SnapshotStore>) -> Result<BlockFile> {
     let compression = Compression::of_name(&snapshot.name).0;
     let mut wanted = HEAD_BYTES;
     loop {
         let head = read_prefix(store, snapshot, 0..snapshot.bytes, compression, wanted).await?;
         let found = match reader {
-            Reader::Arrow => arrow_schema(&head[arrow_start(&head)..]),
+            RecordFormat::Arrow => arrow_schema(&head[arrow_start(&head)..]),
             _ => avro(&head),
         };
         match found.map_err(|error| bad(snapshot, error.to_string(), "it does not look like what its name says"))? {

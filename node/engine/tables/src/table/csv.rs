@@ -9,9 +9,9 @@ use super::column_names::unique_names;
 use super::records::{SampledFile, bad};
 use super::text_fallback::TEXT_FALLBACKS_MAX;
 use super::types::merge;
-use crate::csv::values::{Decimal, float, holds, integer, widen_to_hold};
+use crate::csv::values::{DecimalMark, float, holds, integer, widen_to_hold};
 use crate::csv::{
-    ColumnRef, Dialect, Options, Records, SniffedHeader, ValueFormats, line_of, shorten_value, type_name,
+    ColumnRef, CsvDialect, CsvOptions, RecordParser, SniffedHeader, ValueFormats, line_of, shorten_value, type_name,
 };
 use crate::scan::encoding_hint;
 use crate::snapshot::FileSnapshot;
@@ -23,7 +23,7 @@ pub(super) fn begin(
     snapshot: &FileSnapshot,
     text: &[u8],
     separator: u8,
-    told: &Options,
+    told: &CsvOptions,
 ) -> Result<()> {
     let head =
         SniffedHeader::of(text, separator, told).map_err(|complaint| bad(snapshot, complaint.what, &complaint.hint))?;
@@ -55,14 +55,14 @@ pub(super) fn sample(
     snapshot: &FileSnapshot,
     text: &[u8],
     (from, lines): (u64, usize),
-    told: &Options,
+    told: &CsvOptions,
 ) -> Result<()> {
     let guessed = if told.is_all_text { DataType::Utf8View } else { DataType::Null };
     let dialect = &opened.dialect;
     let column =
         |_| ColumnGuess { data_type: guessed.clone(), text_at: None, sniffer: spelling_sniffer(dialect, told) };
     let mut columns: Vec<ColumnGuess> = opened.columns.iter().map(column).collect();
-    let (mut records, mut rest, mut before) = (Records::new(dialect), text, 0);
+    let (mut records, mut rest, mut before) = (RecordParser::new(dialect), text, 0);
     while !rest.is_empty() {
         let taken = records.push(rest, BATCH_ROWS);
         rest = &rest[taken..];
@@ -117,8 +117,9 @@ pub(super) fn sample(
 }
 
 /// Makes a sniffer for the text columns of a file. Only a file with semicolons has had to show its decimal point.
-pub(super) fn spelling_sniffer(dialect: &Dialect, told: &Options) -> SpellingSniffer {
-    let sniffed = Some(dialect.spelling.decimal).filter(|mark| *mark != Decimal::Point || dialect.delimiter == b';');
+pub(super) fn spelling_sniffer(dialect: &CsvDialect, told: &CsvOptions) -> SpellingSniffer {
+    let sniffed =
+        Some(dialect.spelling.decimal).filter(|mark| *mark != DecimalMark::Point || dialect.delimiter == b';');
     SpellingSniffer::new(told.date.as_deref().or(told.timestamp.as_deref()), told.decimal.or(sniffed))
 }
 
@@ -174,7 +175,7 @@ pub(super) fn share_header(opened: &mut [SampledFile]) {
 }
 
 /// Applies the types that the query gives. Returns the schema and the names of those columns.
-pub(super) fn apply_given_types(schema: Schema, told: &Options) -> Result<(Schema, Vec<String>)> {
+pub(super) fn apply_given_types(schema: Schema, told: &CsvOptions) -> Result<(Schema, Vec<String>)> {
     let mut fields: Vec<_> = schema.fields().iter().cloned().collect();
     let mut columns = Vec::with_capacity(told.types.len());
     for (column, name) in &told.types {

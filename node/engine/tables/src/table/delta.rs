@@ -27,9 +27,9 @@ use super::group::{Split, partitions};
 use super::parquet::{FOOTERS_AT_ONCE, footer, row_groups};
 use super::types::table_type;
 use super::uuids;
-use super::{ComputedColumns, Guesses, MeshTable, OpenTable, PathColumns, ScanFormat, TableSnapshot};
+use super::{ComputedColumns, MeshTable, OpenTable, PathColumns, ScanFormat, TableSnapshot, TypeGuesses};
 use crate::delta_scan::{ColumnSource, DeltaScan, DeltaScanExec, DeltaScanFile, file_schema, find_field};
-use crate::scan::Slice;
+use crate::scan::ScanSlice;
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 
 /// The column with the index of a row's file among the table's files.
@@ -153,7 +153,7 @@ pub(super) fn open(table: &TableSnapshot, delta: &DeltaTable, footers: &Arc<File
         scan_format: ScanFormat::Delta(Box::new(open)),
         snapshots: table.snapshots.clone(),
         splits,
-        guesses: Guesses { computed, ..Guesses::default() },
+        guesses: TypeGuesses { computed, ..TypeGuesses::default() },
         paths: PathColumns::default(),
     })
 }
@@ -193,7 +193,7 @@ impl OpenDelta {
                 deleted_rows: self.deleted_rows[*file].clone(),
             };
             // The number of files is bounded far below u32.
-            let slice = |split: &Split| Slice { file: split.file as u32, start: split.start, end: split.end };
+            let slice = |split: &Split| ScanSlice { file: split.file as u32, start: split.start, end: split.end };
             let scan = DeltaScan {
                 schema: encode_schema(&schema)?,
                 stored: encode_schema(&self.stored)?,
@@ -218,7 +218,7 @@ impl OpenDelta {
             scan_format: ScanFormat::Parquet,
             snapshots,
             splits: Vec::new(),
-            guesses: Guesses::default(),
+            guesses: TypeGuesses::default(),
             paths: PathColumns::new(self.constants.fields.clone(), kept.iter().map(values).collect()),
         };
         MeshTable::new(plain, Arc::clone(store), target, true).parquet(&partitions, session, Some(&projection), limit)

@@ -5,8 +5,8 @@ use indexmap::IndexMap;
 use shoal_types::Result;
 
 use super::records::{SampledFile, bad};
-use crate::csv::{ColumnRef, Options};
-use crate::json::{InferredType, JsonParser, JsonReadError, ObjectFinder, Peek, has_lines, infer_sample};
+use crate::csv::{ColumnRef, CsvOptions};
+use crate::json::{InferredType, JsonParser, JsonReadError, JsonType, ObjectFinder, has_lines, infer_sample};
 use crate::scan::encoding_hint;
 use crate::snapshot::FileSnapshot;
 use crate::spelling::{SpellingSniffer, merge_evidence};
@@ -20,7 +20,7 @@ pub(super) fn sample(
     snapshot: &FileSnapshot,
     sample: &[u8],
     first: bool,
-    told: &Options,
+    told: &CsvOptions,
 ) -> Result<()> {
     let drops = opened.dialect.drops;
     let found = match infer_sample(sample, true, drops) {
@@ -64,7 +64,7 @@ pub(super) fn sample(
 /// Shows the texts among the members of each row to a sniffer for that member.
 fn sniff_texts(
     sample: &[u8],
-    told: &Options,
+    told: &CsvOptions,
     sniffers: &mut IndexMap<String, SpellingSniffer>,
 ) -> Result<(), JsonReadError> {
     let (mut objects, mut at) = (ObjectFinder::default(), 0);
@@ -75,7 +75,7 @@ fn sniff_texts(
         row.peek()?;
         let mut next = row.object()?.map(str::to_owned);
         while let Some(name) = next {
-            if row.peek()? == Peek::String {
+            if row.peek()? == JsonType::String {
                 let new = || SpellingSniffer::new(told.date.as_deref(), told.decimal);
                 sniffers.entry(name).or_insert_with(new).see(row.string()?);
             } else {
@@ -90,7 +90,7 @@ fn sniff_texts(
 
 /// Returns the columns that the query lists in `columns`, or else those found. If `may_have_more`, adds the columns to
 /// which the query gives a type.
-pub(super) fn apply_given_columns(found: Schema, told: &Options, may_have_more: bool) -> Schema {
+pub(super) fn apply_given_columns(found: Schema, told: &CsvOptions, may_have_more: bool) -> Schema {
     let called = |name: &str| {
         let exact = found.fields().iter().find(|field| field.name() == name);
         exact.or_else(|| found.fields().iter().find(|field| field.name().eq_ignore_ascii_case(name))).cloned()

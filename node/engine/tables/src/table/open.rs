@@ -7,7 +7,7 @@ use shoal_arrow::table_kind::TableKind;
 use shoal_types::{Error, Format, Result};
 
 use super::{OpenTable, ScanFormat, TableSnapshot, blocks, delta, format_of, parquet, records, workbooks};
-use crate::scan::Reader;
+use crate::scan::RecordFormat;
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 use crate::workbook;
 
@@ -23,21 +23,23 @@ pub async fn open_table(
     }
     let reader = match table.reference.kind {
         TableKind::Parquet => return parquet::open(table, store, footers).await,
-        TableKind::Avro => Reader::Avro,
-        TableKind::Csv => Reader::Csv,
-        TableKind::Json => Reader::Json,
-        TableKind::Text => table.reference.options.records.map_or(Reader::Lines { with_file: false }, Reader::Records),
-        TableKind::Lines => Reader::Lines { with_file: true },
-        TableKind::Words => Reader::Words,
-        TableKind::Workbook => Reader::Workbook,
-        TableKind::ByName if has_workbooks(table, store).await? => Reader::Workbook,
+        TableKind::Avro => RecordFormat::Avro,
+        TableKind::Csv => RecordFormat::Csv,
+        TableKind::Json => RecordFormat::Json,
+        TableKind::Text => {
+            table.reference.options.records.map_or(RecordFormat::Lines { with_file: false }, RecordFormat::Records)
+        }
+        TableKind::Lines => RecordFormat::Lines { with_file: true },
+        TableKind::Words => RecordFormat::Words,
+        TableKind::Workbook => RecordFormat::Workbook,
+        TableKind::ByName if has_workbooks(table, store).await? => RecordFormat::Workbook,
         TableKind::ByName => match common_format(table)? {
             (_, Format::Parquet) => return parquet::open(table, store, footers).await,
-            (_, Format::Csv) => Reader::Csv,
-            (_, Format::Json) => Reader::Json,
-            (_, Format::Text) => Reader::Lines { with_file: false },
-            (_, Format::Avro) => Reader::Avro,
-            (_, Format::Arrow) => Reader::Arrow,
+            (_, Format::Csv) => RecordFormat::Csv,
+            (_, Format::Json) => RecordFormat::Json,
+            (_, Format::Text) => RecordFormat::Lines { with_file: false },
+            (_, Format::Avro) => RecordFormat::Avro,
+            (_, Format::Arrow) => RecordFormat::Arrow,
             (snapshot, Format::Bytes | Format::Gzip | Format::Zstd | Format::Bzip2) => {
                 return Err(Error::invalid(
                     format!("{} has no format that can be queried", snapshot.name),
@@ -47,16 +49,21 @@ pub async fn open_table(
         },
     };
     let open = match reader {
-        Reader::Avro | Reader::Arrow => blocks::open(table, reader, store).await?,
-        Reader::Workbook => workbooks::open(table, store).await?,
+        RecordFormat::Avro | RecordFormat::Arrow => blocks::open(table, reader, store).await?,
+        RecordFormat::Workbook => workbooks::open(table, store).await?,
         _ => records::open(table, reader, store, split_bytes).await?,
     };
     let in_files: Vec<Vec<String>> = match &open.scan_format {
-        ScanFormat::Records { reader: Reader::Csv, files } => files.iter().map(|file| file.columns.clone()).collect(),
-        ScanFormat::Records { reader: Reader::Json | Reader::Avro | Reader::Arrow | Reader::Workbook, .. } => {
+        ScanFormat::Records { reader: RecordFormat::Csv, files } => {
+            files.iter().map(|file| file.columns.clone()).collect()
+        }
+        ScanFormat::Records {
+            reader: RecordFormat::Json | RecordFormat::Avro | RecordFormat::Arrow | RecordFormat::Workbook,
+            ..
+        } => {
             vec![open.schema.fields().iter().map(|field| field.name().clone()).collect()]
         }
-        ScanFormat::Records { reader: Reader::Records(_), .. } => vec![Vec::new()],
+        ScanFormat::Records { reader: RecordFormat::Records(_), .. } => vec![Vec::new()],
         // The functions for lines and words have fixed columns.
         _ => return Ok(open),
     };

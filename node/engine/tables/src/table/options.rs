@@ -6,8 +6,8 @@ use shoal_arrow::table_kind::TableKind;
 use shoal_types::{Error, Result};
 
 use super::types::sql_type;
-use crate::csv::values::Decimal;
-use crate::csv::{ColumnRef, Options};
+use crate::csv::values::DecimalMark;
+use crate::csv::{ColumnRef, CsvOptions};
 use crate::scan::{Compression, Encoding, RecordSyntax};
 use crate::workbook::CellRange;
 
@@ -16,7 +16,7 @@ use crate::workbook::CellRange;
 pub struct ReadOptions {
     pub encoding: Option<Encoding>,
     pub compression: Option<Compression>,
-    pub(crate) csv: Options,
+    pub(crate) csv: CsvOptions,
     /// Turns Hive partition columns off.
     pub no_paths: bool,
     /// Adds a column with the file name.
@@ -98,9 +98,9 @@ impl ReadOptions {
         arguments.iter().try_for_each(|argument| options.take(kind, function, argument))?;
         // Thousands cannot be set apart by the decimal mark.
         match (options.csv.thousands, options.csv.decimal) {
-            (Some('.'), None) => options.csv.decimal = Some(Decimal::Comma),
-            (Some(','), None) => options.csv.decimal = Some(Decimal::Point),
-            (Some('.'), Some(Decimal::Point)) | (Some(','), Some(Decimal::Comma)) => {
+            (Some('.'), None) => options.csv.decimal = Some(DecimalMark::Comma),
+            (Some(','), None) => options.csv.decimal = Some(DecimalMark::Point),
+            (Some('.'), Some(DecimalMark::Point)) | (Some(','), Some(DecimalMark::Comma)) => {
                 let hint = "for 1.234,56: thousands => '.', decimal_separator => ','";
                 return Err(Error::invalid("thousands and decimal_separator are the same", hint));
             }
@@ -204,8 +204,8 @@ impl ReadOptions {
             "nullstr" | "null" | "nulls" => csv.nulls = option.texts()?,
             "decimal_separator" => {
                 csv.decimal = Some(match option.text()?.as_str() {
-                    "." => Decimal::Point,
-                    "," => Decimal::Comma,
+                    "." => DecimalMark::Point,
+                    "," => DecimalMark::Comma,
                     _ => return Err(option.wrong("'.' or ','")),
                 });
             }
@@ -228,7 +228,7 @@ impl ReadOptions {
     }
 }
 
-impl Options {
+impl CsvOptions {
     /// Sets the names and types of all columns.
     fn columns(&mut self, option: &NamedOption<'_>) -> Result<()> {
         self.types = option.types()?;

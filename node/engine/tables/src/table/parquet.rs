@@ -23,7 +23,7 @@ use super::group::Split;
 use super::supertype::unite_schemas;
 use super::types::table_schema;
 use super::{
-    ComputedColumns, Guesses, OpenTable, PathColumns, ReadOptions, ScanFormat, TableSnapshot, column_names, uuids,
+    ComputedColumns, OpenTable, PathColumns, ReadOptions, ScanFormat, TableSnapshot, TypeGuesses, column_names, uuids,
 };
 use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 
@@ -91,7 +91,7 @@ pub(super) async fn open(
     let namesakes = || ComputedColumns::of_files(&schema, files.iter().map(|file| file.schema.as_ref()));
     let computed = if told.is_case_sensitive { ComputedColumns::default() } else { namesakes() }
         .with_uuids(files.iter().flat_map(|file| uuids::in_parquet(file.metadata.file_metadata().schema_descr())));
-    let guesses = Guesses { computed, ..Guesses::default() };
+    let guesses = TypeGuesses { computed, ..TypeGuesses::default() };
     let open = OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths };
     Ok(open.with_paths(table, |name| files.iter().all(|file| file.schema.column_with_name(name).is_some())))
 }

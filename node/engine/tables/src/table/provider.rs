@@ -20,7 +20,7 @@ use super::group::{Split, partitions, scan_bytes};
 use super::parquet::{INT96_READ_AS, SanitizingReaderFactory};
 use super::{OpenTable, ScanFormat, TableSnapshot};
 use crate::json::NewMembers;
-use crate::scan::{RecordScan, RecordScanExec, Slice};
+use crate::scan::{RecordScan, RecordScanExec, ScanSlice};
 use crate::snapshot::{STORE_URL, SnapshotStore};
 
 /// Presents a table's snapshots to DataFusion. Its partitions depend only on the files' bytes.
@@ -180,7 +180,7 @@ impl TableProvider for MeshTable {
             }
             ScanFormat::Records { reader, files } => {
                 // The number of files is bounded far below u32.
-                let slice = |split: &Split| Slice { file: split.file as u32, start: split.start, end: split.end };
+                let slice = |split: &Split| ScanSlice { file: split.file as u32, start: split.start, end: split.end };
                 let scan = RecordScan {
                     reader: *reader,
                     files: files.clone(),

@@ -16,13 +16,13 @@ use super::align_remote::align_remote_to_records;
 use super::group::Split;
 use super::types::{merge, table_schema};
 use super::{
-    ComputedColumns, Guesses, OpenTable, PathColumns, ReadOptions, ScanFormat, SchemaCorrection, TableSnapshot,
-    TextFallback, csv, format_of, json,
+    ComputedColumns, OpenTable, PathColumns, ReadOptions, ScanFormat, SchemaCorrection, TableSnapshot, TextFallback,
+    TypeGuesses, csv, format_of, json,
 };
 use crate::chunker::Quotes;
-use crate::csv::{Dialect, separator};
+use crate::csv::{CsvDialect, separator};
 use crate::json::complete;
-use crate::scan::{Compression, Encoding, Reader, RecordEnd, RecordSyntax, ScanFile, read_prefix};
+use crate::scan::{Compression, Encoding, RecordEnd, RecordFormat, RecordSyntax, ScanFile, read_prefix};
 use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 use crate::spelling::{SpelledColumn, merge_evidence};
 
@@ -49,7 +49,7 @@ pub(super) struct SampledFile {
     splits: Vec<Split>,
     pub(super) columns: Vec<String>,
     pub(super) has_header: bool,
-    pub(super) dialect: Dialect,
+    pub(super) dialect: CsvDialect,
     pub(super) schema: Schema,
     /// The file cannot be split.
     pub(super) is_one: bool,
@@ -67,7 +67,7 @@ pub(super) struct SampledFile {
 
 /// Opens the files of one table.
 struct TableOpener<'a> {
-    reader: Reader,
+    reader: RecordFormat,
     told: &'a ReadOptions,
     store: &'a Arc<SnapshotStore>,
     split_bytes: u64,
@@ -87,7 +87,7 @@ struct Sample {
 
 pub(super) async fn open(
     table: &TableSnapshot,
-    reader: Reader,
+    reader: RecordFormat,
     store: &Arc<SnapshotStore>,
     split_bytes: u64,
 ) -> Result<OpenTable> {
@@ -104,17 +104,17 @@ pub(super) async fn open(
         .buffered(table.files_at_once(FILES_AT_ONCE))
         .try_collect()
         .await?;
-    if reader == Reader::Csv {
+    if reader == RecordFormat::Csv {
         csv::share_header(&mut opened);
     }
-    let mut guesses = Guesses::default();
+    let mut guesses = TypeGuesses::default();
     let schema = match reader {
-        Reader::Csv | Reader::Json => {
+        RecordFormat::Csv | RecordFormat::Json => {
             let names = table.snapshots.iter().map(|snapshot| snapshot.name.as_str());
             let guessed = merge(names.zip(opened.iter().map(|file| &file.schema)), true)?;
             let corrections = table.corrections.iter().map(SchemaCorrection::columns).collect::<Result<Vec<_>>>()?;
             let mut learned = merge([&guessed].into_iter().chain(&corrections).map(|schema| ("", schema)), true)?;
-            if reader == Reader::Json {
+            if reader == RecordFormat::Json {
                 guesses.may_have_more = told.csv.names.is_empty() && !opened.iter().all(|file| file.is_known);
                 learned = json::apply_given_columns(learned, &told.csv, guesses.may_have_more);
             }
@@ -125,13 +125,15 @@ pub(super) async fn open(
             guesses.told = told;
             schema
         }
-        Reader::Lines { with_file: true } => text_columns(&["file", "line"]),
-        Reader::Lines { with_file: false } => text_columns(&["line"]),
-        Reader::Records(_) => RecordSyntax::schema(),
+        RecordFormat::Lines { with_file: true } => text_columns(&["file", "line"]),
+        RecordFormat::Lines { with_file: false } => text_columns(&["line"]),
+        RecordFormat::Records(_) => RecordSyntax::schema(),
         // Avro and Arrow files carry their own schemas.
-        Reader::Words | Reader::Avro | Reader::Arrow | Reader::Workbook | Reader::Pieces { .. } => {
-            text_columns(&["word"])
-        }
+        RecordFormat::Words
+        | RecordFormat::Avro
+        | RecordFormat::Arrow
+        | RecordFormat::Workbook
+        | RecordFormat::Pieces { .. } => text_columns(&["word"]),
     };
     if schema.fields().is_empty() {
         let is_empty = table.snapshots.iter().all(|snapshot| snapshot.bytes == 0);
@@ -181,7 +183,7 @@ impl TableOpener<'_> {
             splits: Vec::new(),
             columns: Vec::new(),
             has_header: false,
-            dialect: Dialect { drops: self.told.csv.drops, ..Dialect::new(first.separator) },
+            dialect: CsvDialect { drops: self.told.csv.drops, ..CsvDialect::new(first.separator) },
             schema: Schema::empty(),
             is_one: false,
             text_fallbacks: Vec::new(),
@@ -194,7 +196,7 @@ impl TableOpener<'_> {
             sampled_bytes: first.text.len(),
         };
         let mut rows = &first.text[..];
-        if self.reader == Reader::Csv {
+        if self.reader == RecordFormat::Csv {
             csv::begin(&mut opened, &snapshot, rows, first.separator, &self.told.csv)?;
             rows = rows.get(usize::try_from(opened.dialect.skipped_bytes).unwrap_or(usize::MAX)..).unwrap_or_default();
         }
@@ -227,15 +229,17 @@ impl TableOpener<'_> {
         lines: usize,
     ) -> Result<()> {
         match self.reader {
-            Reader::Csv => csv::sample(opened, snapshot, rows, (from, lines), &self.told.csv)?,
-            Reader::Json => json::sample(opened, snapshot, rows, from == 0, &self.told.csv)?,
-            Reader::Lines { .. } | Reader::Records(_) => {
+            RecordFormat::Csv => csv::sample(opened, snapshot, rows, (from, lines), &self.told.csv)?,
+            RecordFormat::Json => json::sample(opened, snapshot, rows, from == 0, &self.told.csv)?,
+            RecordFormat::Lines { .. } | RecordFormat::Records(_) => {
                 opened.sampled_rows += memchr::memchr_iter(b'\n', rows).count()
             }
             // About six bytes to a word and its blank.
-            Reader::Words | Reader::Avro | Reader::Arrow | Reader::Workbook | Reader::Pieces { .. } => {
-                opened.sampled_rows += rows.len() / 6
-            }
+            RecordFormat::Words
+            | RecordFormat::Avro
+            | RecordFormat::Arrow
+            | RecordFormat::Workbook
+            | RecordFormat::Pieces { .. } => opened.sampled_rows += rows.len() / 6,
         }
         Ok(())
     }
@@ -263,7 +267,7 @@ impl TableOpener<'_> {
             };
             let mut text = encoding.decoded_head(bytes);
             let separator = match self.reader {
-                Reader::Csv => self.told.csv.delimiter.unwrap_or_else(|| separator(like, &text, is_whole)),
+                RecordFormat::Csv => self.told.csv.delimiter.unwrap_or_else(|| separator(like, &text, is_whole)),
                 _ => 0,
             };
             if !is_whole {
@@ -314,14 +318,14 @@ impl TableOpener<'_> {
     }
 
     fn parses_nothing(&self) -> bool {
-        matches!(self.reader, Reader::Lines { .. } | Reader::Words | Reader::Records(_))
+        matches!(self.reader, RecordFormat::Lines { .. } | RecordFormat::Words | RecordFormat::Records(_))
     }
 
     /// Returns the end of the last complete record in a sample.
     fn complete(&self, text: &[u8], separator: u8) -> usize {
         match self.reader {
-            Reader::Json => complete(text),
-            reader => complete_records(text, (reader == Reader::Csv).then_some(separator)),
+            RecordFormat::Json => complete(text),
+            reader => complete_records(text, (reader == RecordFormat::Csv).then_some(separator)),
         }
     }
 
@@ -340,8 +344,8 @@ impl TableOpener<'_> {
     ) -> Result<Vec<Split>> {
         let whole = || vec![Split { file, start: 0, end: snapshot.bytes }];
         let is_cut_right = match self.reader {
-            Reader::Csv => opened.dialect.ends_as_cut(separator),
-            Reader::Records(syntax) => syntax.end == RecordEnd::Line,
+            RecordFormat::Csv => opened.dialect.ends_as_cut(separator),
+            RecordFormat::Records(syntax) => syntax.end == RecordEnd::Line,
             _ => true,
         };
         let can_be_split = opened.compression == Compression::None && opened.encoding.can_be_split() && is_cut_right;
@@ -352,7 +356,7 @@ impl TableOpener<'_> {
             SnapshotSource::Object(manifest) => {
                 // Chunks end at record boundaries only if the object was cut for the format that it is read as.
                 let cut_for = match self.reader {
-                    Reader::Csv => manifest.format == Format::Csv,
+                    RecordFormat::Csv => manifest.format == Format::Csv,
                     _ => matches!(manifest.format, Format::Csv | Format::Json | Format::Text),
                 };
                 if !cut_for || manifest.inline.is_some() {
@@ -362,11 +366,11 @@ impl TableOpener<'_> {
             }
             SnapshotSource::Member(_) => return Ok(whole()),
             SnapshotSource::Remote(_) => {
-                let delimiter = (self.reader == Reader::Csv).then_some(separator);
+                let delimiter = (self.reader == RecordFormat::Csv).then_some(separator);
                 align_remote_to_records(self.store, snapshot, self.split_bytes, delimiter).await?
             }
             SnapshotSource::Local { path, .. } => {
-                let csv = (self.reader == Reader::Csv).then(|| like.to_owned());
+                let csv = (self.reader == RecordFormat::Csv).then(|| like.to_owned());
                 let (path, bytes, split_bytes) = (path.clone(), snapshot.bytes, self.split_bytes);
                 tokio::task::spawn_blocking(move || align_to_records(&path, bytes, split_bytes, csv.as_deref()))
                     .await

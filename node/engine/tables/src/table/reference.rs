@@ -8,7 +8,7 @@ use super::ReadOptions;
 
 /// A table as a query names it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reference {
+pub struct PathReference {
     /// The name that the planner looks up: one part, or two or three that the query joined with dots.
     pub path: Vec<String>,
     /// The names or globs of the table's files.
@@ -18,7 +18,7 @@ pub struct Reference {
     pub options: ReadOptions,
 }
 
-impl Reference {
+impl PathReference {
     /// Converts the reference to DataFusion's type.
     pub fn table_reference(&self) -> TableReference {
         match &self.path[..] {

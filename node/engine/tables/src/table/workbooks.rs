@@ -9,32 +9,33 @@ use shoal_types::Result;
 use super::group::Split;
 use super::records::unknown_as_text;
 use super::types::merge;
-use super::{ComputedColumns, Guesses, OpenTable, PathColumns, ScanFormat, TableSnapshot};
-use crate::csv::Dialect;
-use crate::scan::{Compression, Encoding, Reader, ScanFile};
+use super::{ComputedColumns, OpenTable, PathColumns, ScanFormat, TableSnapshot, TypeGuesses};
+use crate::csv::CsvDialect;
+use crate::scan::{Compression, Encoding, RecordFormat, ScanFile};
 use crate::snapshot::SnapshotStore;
 use crate::spelling::merge_evidence;
-use crate::workbook::{Survey, survey};
+use crate::workbook::{SheetSummary, summarize};
 
 pub(super) async fn open(table: &TableSnapshot, store: &Arc<SnapshotStore>) -> Result<OpenTable> {
     // One after the other, since each is held in memory.
-    let mut surveys = Vec::with_capacity(table.snapshots.len());
+    let mut summaries = Vec::with_capacity(table.snapshots.len());
     for snapshot in &table.snapshots {
-        surveys.push(survey(store, snapshot, &table.reference.options).await?);
+        summaries.push(summarize(store, snapshot, &table.reference.options).await?);
     }
-    let schema = Arc::new(unknown_as_text(&merge(surveys.iter().map(|survey| ("", &survey.schema)), true)?));
+    let schema = Arc::new(unknown_as_text(&merge(summaries.iter().map(|summary| ("", &summary.schema)), true)?));
     let mut statistics = Statistics::new_unknown(&schema);
-    statistics.num_rows = Precision::Inexact(surveys.iter().map(|survey| survey.rows).sum());
-    let computed = ComputedColumns::of_files(&schema, surveys.iter().map(|survey| &survey.schema));
-    let (mut guesses, mut files, mut splits) = (Guesses { computed, ..Guesses::default() }, Vec::new(), Vec::new());
-    for (snapshot, Survey { region, spelled, text_fallbacks, .. }) in table.snapshots.iter().zip(surveys) {
+    statistics.num_rows = Precision::Inexact(summaries.iter().map(|summary| summary.rows).sum());
+    let computed = ComputedColumns::of_files(&schema, summaries.iter().map(|summary| &summary.schema));
+    let (mut guesses, mut files, mut splits) =
+        (TypeGuesses { computed, ..TypeGuesses::default() }, Vec::new(), Vec::new());
+    for (snapshot, SheetSummary { region, spelled, text_fallbacks, .. }) in table.snapshots.iter().zip(summaries) {
         merge_evidence(&mut guesses.spelled, spelled);
         guesses.text_fallbacks.extend(text_fallbacks);
         splits.push(Split { file: files.len(), start: 0, end: snapshot.bytes });
         files.push(ScanFile {
             key: snapshot.key.clone(),
             columns: Vec::new(),
-            dialect: Dialect::new(b','),
+            dialect: CsvDialect::new(b','),
             compression: Compression::None,
             encoding: Encoding::Utf8,
             path_values: Vec::new(),
@@ -42,7 +43,7 @@ pub(super) async fn open(table: &TableSnapshot, store: &Arc<SnapshotStore>) -> R
         });
     }
     guesses.keep_spelled_texts(&schema, &table.reference.options);
-    let scan_format = ScanFormat::Records { reader: Reader::Workbook, files };
+    let scan_format = ScanFormat::Records { reader: RecordFormat::Workbook, files };
     let (snapshots, paths) = (table.snapshots.clone(), PathColumns::default());
     Ok(OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths })
 }

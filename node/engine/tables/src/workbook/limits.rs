@@ -5,7 +5,7 @@ use std::io::{self, Cursor, Read};
 use bytes::Bytes;
 use zip::ZipArchive;
 
-use super::sheet::{Fault, ODS_CONTENT};
+use super::sheet::{ODS_CONTENT, WorkbookFault};
 
 /// A workbook is held in memory, and may have this many bytes.
 pub(super) const FILE_BYTES_MAX: u64 = 256 << 20;
@@ -21,12 +21,12 @@ pub(super) const CELLS_MAX: usize = 10_000_000;
 
 const SAVE_AS: &str = "save the sheet as CSV, which has no limit";
 
-pub(super) fn too_large(what: &str, bytes_max: u64) -> Fault {
-    Fault::new(format!("{what} more than {} MiB", bytes_max >> 20), SAVE_AS)
+pub(super) fn too_large(what: &str, bytes_max: u64) -> WorkbookFault {
+    WorkbookFault::new(format!("{what} more than {} MiB", bytes_max >> 20), SAVE_AS)
 }
 
 /// Measures the parts of a zipped workbook, whose directory may understate them.
-pub(super) fn check_parts(zip: &mut ZipArchive<Cursor<Bytes>>) -> Result<(), Fault> {
+pub(super) fn check_parts(zip: &mut ZipArchive<Cursor<Bytes>>) -> Result<(), WorkbookFault> {
     let mut left = PARTS_BYTES_MAX;
     for at in 0..zip.len() {
         let name = zip.by_index_data(at)?.name()?.to_ascii_lowercase();
@@ -53,7 +53,7 @@ pub(super) fn check_parts(zip: &mut ZipArchive<Cursor<Bytes>>) -> Result<(), Fau
 }
 
 /// Measures the sheets of an ods, in which a few bytes can repeat a cell a billion times.
-fn check_repeats(content: &[u8]) -> Result<(), Fault> {
+fn check_repeats(content: &[u8]) -> Result<(), WorkbookFault> {
     // Cells of earlier sheets; the place in this sheet; the extent of its values.
     let (mut cells, mut row, mut column, mut height, mut width) = (0u64, 0u64, 0u64, 0u64, 0u64);
     let (mut rows, mut copies, mut text_bytes) = (1, 0u64, 0u64);
@@ -82,7 +82,7 @@ fn check_repeats(content: &[u8]) -> Result<(), Fault> {
         text_bytes = text_bytes.saturating_add(copies.saturating_mul(text.len() as u64));
     }
     if cells.saturating_add(height.saturating_mul(width)) > CELLS_MAX as u64 {
-        return Err(Fault::new(format!("its sheets span more than {CELLS_MAX} cells"), SAVE_AS));
+        return Err(WorkbookFault::new(format!("its sheets span more than {CELLS_MAX} cells"), SAVE_AS));
     }
     if text_bytes > PARTS_BYTES_MAX { Err(too_large("its repeated cells unpack to", PARTS_BYTES_MAX)) } else { Ok(()) }
 }

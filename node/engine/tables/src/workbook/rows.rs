@@ -16,7 +16,7 @@ use shoal_arrow::batches::{BATCH_ROWS, BatchStream};
 use shoal_arrow::error::external;
 use tokio::sync::mpsc;
 
-use super::Region;
+use super::SheetRegion;
 use super::cell::Cell;
 use super::sheet::{Row, Workbook, with_bytes};
 use crate::snapshot::{FileSnapshot, SnapshotStore};
@@ -30,7 +30,7 @@ const DAY_MICROSECONDS: i64 = 86_400_000_000;
 pub(crate) fn read_region(
     store: Arc<SnapshotStore>,
     snapshot: Arc<FileSnapshot>,
-    region: Region,
+    region: SheetRegion,
     schema: SchemaRef,
 ) -> BatchStream {
     let (sender, mut receiver) = mpsc::channel(1);
@@ -54,7 +54,7 @@ pub(crate) fn read_region(
 }
 
 struct BatchBuilder<'a> {
-    region: &'a Region,
+    region: &'a SheetRegion,
     schema: SchemaRef,
     /// The output column of each wanted column of the sheet.
     outputs: HashMap<u32, usize>,
@@ -64,7 +64,7 @@ struct BatchBuilder<'a> {
 }
 
 impl<'a> BatchBuilder<'a> {
-    fn new(region: &'a Region, schema: SchemaRef) -> Self {
+    fn new(region: &'a SheetRegion, schema: SchemaRef) -> Self {
         let names: HashMap<&String, usize> = schema.fields().iter().map(|field| field.name()).zip(0..).collect();
         let outputs = region.columns.iter().filter_map(|(name, at)| Some((*at, *names.get(name)?))).collect();
         Self { region, columns: vec![Vec::new(); schema.fields().len()], schema, outputs, rows: 0, bytes: 0 }
@@ -100,7 +100,7 @@ impl<'a> BatchBuilder<'a> {
     }
 }
 
-/// Builds a column of a type that holds all its cells, as the survey has found.
+/// Builds a column of a type that holds all its cells, as its summary says.
 fn column(cells: &[Option<Cell>], data_type: &DataType) -> Result<ArrayRef, ArrowError> {
     let cells = cells.iter().map(Option::as_ref);
     let number = |cell: Option<&Cell>| if let Some(Cell::Number(number)) = cell { Some(*number) } else { None };

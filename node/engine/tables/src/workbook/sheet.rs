@@ -26,18 +26,18 @@ pub(super) type Row = Vec<(u32, Cell)>;
 
 /// The reason why a workbook cannot be read, and the remedy.
 #[derive(Debug)]
-pub(super) struct Fault {
+pub(super) struct WorkbookFault {
     what: String,
     hint: String,
 }
 
-impl Fault {
+impl WorkbookFault {
     pub(super) fn new(what: impl Into<String>, hint: impl Into<String>) -> Self {
         Self { what: what.into(), hint: hint.into() }
     }
 }
 
-impl<E: std::error::Error> From<E> for Fault {
+impl<E: std::error::Error> From<E> for WorkbookFault {
     fn from(error: E) -> Self {
         Self::new(
             format!("it cannot be read as a workbook: {error}"),
@@ -50,25 +50,30 @@ impl<E: std::error::Error> From<E> for Fault {
 pub(super) async fn with_bytes<T: Send + 'static>(
     store: &SnapshotStore,
     snapshot: &FileSnapshot,
-    work: impl FnOnce(Bytes) -> Result<T, Fault> + Send + 'static,
+    work: impl FnOnce(Bytes) -> Result<T, WorkbookFault> + Send + 'static,
 ) -> Result<T> {
     let done = if snapshot.bytes > FILE_BYTES_MAX {
         Err(too_large("the workbook has", FILE_BYTES_MAX))
     } else {
         let bytes = store.read_once(snapshot, 0..snapshot.bytes).await?;
         let done = tokio::task::spawn_blocking(move || work(bytes)).await;
-        done.unwrap_or_else(|_| Err(Fault::new("the workbook contradicts itself", "open it, and save it again")))
+        done.unwrap_or_else(|_| {
+            Err(WorkbookFault::new("the workbook contradicts itself", "open it, and save it again"))
+        })
     };
-    done.map_err(|Fault { what, hint }| Error::BadData { object: snapshot.name.clone(), what, hint })
+    done.map_err(|WorkbookFault { what, hint }| Error::BadData { object: snapshot.name.clone(), what, hint })
 }
 
 pub(super) struct Workbook(Sheets<Cursor<Bytes>>);
 
 impl Workbook {
     /// Opens a workbook in the format that its bytes show. If `is_measured`, it is known to be within the limits.
-    pub(super) fn open(bytes: Bytes, is_measured: bool) -> Result<Self, Fault> {
+    pub(super) fn open(bytes: Bytes, is_measured: bool) -> Result<Self, WorkbookFault> {
         if !super::has_magic(&bytes) {
-            return Err(Fault::new("it is no workbook", "if it is text under a workbook's name: read_csv('…')"));
+            return Err(WorkbookFault::new(
+                "it is no workbook",
+                "if it is text under a workbook's name: read_csv('…')",
+            ));
         }
         let file = Cursor::new(bytes.clone());
         if bytes.starts_with(COMPOUND_FILE) {
@@ -88,7 +93,7 @@ impl Workbook {
     }
 
     /// Returns the sheet of this name or number, or else the first visible one.
-    pub(super) fn sheet(&self, wanted: Option<&str>) -> Result<String, Fault> {
+    pub(super) fn sheet(&self, wanted: Option<&str>) -> Result<String, WorkbookFault> {
         let sheets = || self.0.sheets_metadata().iter().filter(|sheet| sheet.typ == SheetType::WorkSheet);
         let found = match wanted {
             Some(name) => sheets()
@@ -96,7 +101,8 @@ impl Workbook {
                 .or_else(|| sheets().nth(name.parse::<usize>().ok()?.checked_sub(1)?)),
             None => sheets().find(|sheet| sheet.visible == SheetVisible::Visible).or_else(|| sheets().next()),
         };
-        let missing = || Fault::new(format!("it has no sheet '{}'", wanted.unwrap_or_default()), self.sheets_hint());
+        let missing =
+            || WorkbookFault::new(format!("it has no sheet '{}'", wanted.unwrap_or_default()), self.sheets_hint());
         found.map(|sheet| sheet.name.clone()).ok_or_else(missing)
     }
 
@@ -110,7 +116,7 @@ impl Workbook {
         sheet: &str,
         range: &CellRange,
         mut take: impl FnMut(u32, Row) -> ControlFlow<()>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), WorkbookFault> {
         let (mut at, mut row, mut is_in_order) = (0, Row::new(), true);
         let stopped = self.cells(sheet, |(its_row, column), data| {
             let is_wanted = range.rows.contains(&its_row) && range.columns.contains(&column);
@@ -129,14 +135,18 @@ impl Workbook {
         if stopped.is_continue() && !row.is_empty() {
             let _ = take(at, row);
         }
-        if is_in_order { Ok(()) } else { Err(Fault::new("its cells are out of order", "open it, and save it again")) }
+        if is_in_order {
+            Ok(())
+        } else {
+            Err(WorkbookFault::new("its cells are out of order", "open it, and save it again"))
+        }
     }
 
     fn cells(
         &mut self,
         sheet: &str,
         mut take: impl FnMut((u32, u32), Data) -> ControlFlow<()>,
-    ) -> Result<ControlFlow<()>, Fault> {
+    ) -> Result<ControlFlow<()>, WorkbookFault> {
         match &mut self.0 {
             Sheets::Xlsx(workbook) => {
                 let mut cells = workbook.worksheet_cells_reader(sheet)?;

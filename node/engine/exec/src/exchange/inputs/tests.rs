@@ -10,13 +10,13 @@ use shoal_types::{ChunkId, JobId, OutputId, PeerId, Result, StageId, TaskId};
 use tempfile::TempDir;
 
 use super::*;
-use crate::exchange::{BucketWriter, Outputs, SpillDir, bucket_sizes, output_frames};
+use crate::exchange::{BucketWriter, SpillDir, TaskOutputs, bucket_sizes, output_frames};
 
 const BUCKETS: i64 = 3;
 
 /// All other peers. They count the flows that they are asked for.
 struct Holders {
-    outputs: Outputs,
+    outputs: TaskOutputs,
     flows: Mutex<BTreeMap<PeerId, usize>>,
 }
 
@@ -39,7 +39,7 @@ impl TaskIo for Holders {
         let mut frames = Vec::new();
         for (at, id) in ids.into_iter().enumerate() {
             frames.extend((at > 0).then(|| Ok(Bytes::new())));
-            match self.outputs.get(id, &Selection::of_number(bucket)) {
+            match self.outputs.get(id, &OutputSelection::of_number(bucket)) {
                 Some((output, buckets)) => frames.extend(output_frames(&output, buckets, None).unwrap()),
                 None => frames.push(Err(Error::OutputLost { output: id, holder })),
             }
@@ -69,8 +69,8 @@ fn schema() -> SchemaRef {
 fn consumer(producers: u32, peers: u32, memory_bytes: u64) -> (Arc<TaskInputs>, Arc<Holders>, TempDir) {
     let dir = tempfile::tempdir().unwrap();
     let spill_dir = Arc::new(SpillDir::new(dir.path().join("outputs"), peer(0)).unwrap());
-    let holders = Arc::new(Holders { outputs: Outputs::new(u64::MAX), flows: Mutex::default() });
-    let (outputs, roomy) = (Arc::new(Outputs::new(memory_bytes)), Arc::new(Outputs::new(u64::MAX)));
+    let holders = Arc::new(Holders { outputs: TaskOutputs::new(u64::MAX), flows: Mutex::default() });
+    let (outputs, roomy) = (Arc::new(TaskOutputs::new(memory_bytes)), Arc::new(TaskOutputs::new(u64::MAX)));
     let mut pins = Vec::new();
     for partition in 0..producers {
         let mut writer = BucketWriter::new(schema(), BUCKETS as usize, Arc::clone(&roomy), Arc::clone(&spill_dir));
@@ -101,7 +101,7 @@ fn flows_of(holders: &Holders) -> Vec<usize> {
 async fn thousands_of_producers_are_read_in_order_with_one_flow_from_each_peer() {
     for (peers, memory_bytes) in [(3, u64::MAX), (200, u64::MAX), (200, 0)] {
         let (inputs, holders, _dir) = consumer(2000, peers, memory_bytes);
-        let read = numbers(inputs.in_order(&inputs.pins[0], Selection::Buckets(1..3), &schema())).await.unwrap();
+        let read = numbers(inputs.in_order(&inputs.pins[0], OutputSelection::Buckets(1..3), &schema())).await.unwrap();
         assert_eq!(read, (0..2000 * BUCKETS).filter(|number| number % BUCKETS > 0).collect::<Vec<_>>());
         assert_eq!(flows_of(&holders), vec![1; peers as usize - 1]);
     }
@@ -137,7 +137,7 @@ async fn spilled_outputs_with_thousands_of_buckets_hold_no_memory_and_give_the_s
         let inputs = Arc::new(TaskInputs::new(vec![pins], inputs.fetcher.clone()));
         for buckets in [0..1, 5..6, 7..300, 4090..4096] {
             let expected: Vec<_> = buckets.clone().flat_map(|bucket| numbers_of(bucket as usize)).collect();
-            let read = inputs.in_order(&inputs.pins[0], Selection::Buckets(buckets), &schema());
+            let read = inputs.in_order(&inputs.pins[0], OutputSelection::Buckets(buckets), &schema());
             assert_eq!(numbers(read).await.unwrap(), expected.repeat(2));
         }
         let sizes: Vec<_> = (0..WIDE).map(|bucket| numbers_of(bucket).len() as u64 * 2 * 16).collect();
@@ -151,7 +151,7 @@ async fn a_lost_output_is_named_with_and_without_a_spool() {
         let (inputs, _, _dir) = consumer(60, peers, u64::MAX);
         let mut pins = inputs.pins[0].clone();
         pins[31].output.attempt = 1;
-        let error = numbers(inputs.in_order(&pins, Selection::bucket(0), &schema())).await.unwrap_err();
+        let error = numbers(inputs.in_order(&pins, OutputSelection::bucket(0), &schema())).await.unwrap_err();
         let error = shoal_arrow::error::execution_error(error, "the test");
         assert_eq!(error, Error::OutputLost { output: pins[31].output, holder: pins[31].holder });
     }

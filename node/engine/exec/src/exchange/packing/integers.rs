@@ -4,7 +4,7 @@ use arrow::array::ArrowNativeTypeOp;
 use arrow::buffer::ScalarBuffer;
 use arrow::datatypes::ToByteSlice;
 
-use super::{Packed, Result, invalid};
+use super::{PackedBytes, Result, invalid};
 
 /// In place of a width: the values follow as they are.
 const UNPACKED: u8 = 0;
@@ -27,7 +27,7 @@ pub(super) fn pack<T: ArrowNativeTypeOp + Ord>(values: &[T], out: &mut Vec<u8>) 
     }
 }
 
-pub(super) fn unpack<T: ArrowNativeTypeOp>(packed: &mut Packed, rows: usize) -> Result<ScalarBuffer<T>> {
+pub(super) fn unpack<T: ArrowNativeTypeOp>(packed: &mut PackedBytes, rows: usize) -> Result<ScalarBuffer<T>> {
     match packed.byte()? {
         UNPACKED => Ok(packed.aligned(rows, size_of::<T>())?.into()),
         1 => unpack_as::<T, 1>(packed, rows),
@@ -49,7 +49,10 @@ fn pack_as<T: ArrowNativeTypeOp, const WIDTH: usize>(values: &[T], least: T, out
     }
 }
 
-fn unpack_as<T: ArrowNativeTypeOp, const WIDTH: usize>(packed: &mut Packed, rows: usize) -> Result<ScalarBuffer<T>> {
+fn unpack_as<T: ArrowNativeTypeOp, const WIDTH: usize>(
+    packed: &mut PackedBytes,
+    rows: usize,
+) -> Result<ScalarBuffer<T>> {
     let least = packed.aligned(1, size_of::<T>())?.typed_data::<T>()[0];
     let value = |bytes: &[u8; WIDTH]| {
         let mut distance = [0; 8];

@@ -3,7 +3,7 @@
 use arrow::array::{Array, ByteView, GenericStringArray, OffsetSizeTrait, StringArray, StringViewArray};
 use arrow::buffer::OffsetBuffer;
 
-use super::{Packed, Result, integers, invalid};
+use super::{PackedBytes, Result, integers, invalid};
 
 /// A view holds a text of up to this many bytes itself, after its length.
 const INLINE_BYTES: usize = 12;
@@ -32,7 +32,7 @@ pub(super) fn pack_views(texts: &StringViewArray, out: &mut Vec<u8>) {
 }
 
 /// Unpacks texts without copying their bytes.
-pub(super) fn unpack<O: OffsetSizeTrait>(packed: &mut Packed, rows: usize) -> Result<GenericStringArray<O>> {
+pub(super) fn unpack<O: OffsetSizeTrait>(packed: &mut PackedBytes, rows: usize) -> Result<GenericStringArray<O>> {
     let lengths = integers::unpack::<i32>(packed, rows)?;
     let offsets = OffsetBuffer::<O>::try_from_lengths(lengths.iter().map(|length| length.cast_unsigned() as usize));
     let offsets = offsets.map_err(|_| invalid("texts that are too long"))?;

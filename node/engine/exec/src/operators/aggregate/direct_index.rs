@@ -4,8 +4,8 @@
 
 use arrow::buffer::{BooleanBuffer, NullBuffer};
 
-use super::group_keys::Lookup;
-use super::key_column::{Bounds, KeyColumn, rows_without_group};
+use super::group_keys::KeyLookup;
+use super::key_column::{KeyBounds, KeyColumn, rows_without_group};
 
 /// A larger array is no faster than a hash table.
 const ENTRIES_MAX: usize = 1 << 22;
@@ -15,7 +15,7 @@ const CODE_BITS_MAX: u32 = ENTRIES_MAX.ilog2() + u32::BITS.ilog2();
 
 /// The group of each code plus one, or zero for none. If only new keys are looked for, it is a bitmap of the codes.
 pub(super) struct DirectIndex {
-    lookup: Lookup,
+    lookup: KeyLookup,
     ranges: Vec<KeyRange>,
     entries: Vec<u32>,
 }
@@ -32,13 +32,13 @@ impl DirectIndex {
     /// Returns an empty index for the stored and the loaded keys, if it needs at most `entries_max` entries.
     pub(super) fn covering(
         columns: &mut [Box<dyn KeyColumn>],
-        lookup: Lookup,
+        lookup: KeyLookup,
         outgrown: Option<&Self>,
         entries_max: usize,
     ) -> Option<Self> {
         let entries = |bits: u32| match lookup {
-            Lookup::Groups => 1 << bits,
-            Lookup::NewKeys => (1_usize << bits).div_ceil(u32::BITS as usize),
+            KeyLookup::Groups => 1 << bits,
+            KeyLookup::NewKeys => (1_usize << bits).div_ceil(u32::BITS as usize),
         };
         let mut ranges = Vec::new();
         let mut bits = 0;
@@ -69,7 +69,7 @@ impl DirectIndex {
         if !self.encode(columns, codes) {
             return None;
         }
-        if self.lookup == Lookup::NewKeys {
+        if self.lookup == KeyLookup::NewKeys {
             return Some(self.set_bits(codes).set_indices_u32().collect());
         }
         let (entries, mut new_rows, mut is_complete) = (&mut self.entries[..], Vec::new(), true);
@@ -96,7 +96,7 @@ impl DirectIndex {
     /// Enters the loaded rows as the groups from `first` on. They are distinct and in range.
     pub(super) fn insert(&mut self, columns: &mut [Box<dyn KeyColumn>], first: usize, codes: &mut [u64]) {
         self.encode(columns, codes);
-        if self.lookup == Lookup::NewKeys {
+        if self.lookup == KeyLookup::NewKeys {
             self.set_bits(codes);
             return;
         }
@@ -146,7 +146,7 @@ impl KeyRange {
 
     /// Returns a range with the bounds in its middle. One that was outgrown at least doubles, so that it is rarely
     /// made again.
-    fn covering(bounds: Bounds, old: Option<Self>) -> Option<Self> {
+    fn covering(bounds: KeyBounds, old: Option<Self>) -> Option<Self> {
         let has_null = bounds.has_null;
         if bounds.min > bounds.max {
             return Some(Self { start: 0, bits: 0, has_null });

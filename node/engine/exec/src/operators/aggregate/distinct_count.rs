@@ -14,7 +14,7 @@ use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use shoal_arrow::batches::BATCH_ROWS;
 
-use super::group_keys::{GroupKeys, Lookup};
+use super::group_keys::{GroupKeys, KeyLookup};
 use super::key_column::stored_type;
 
 /// The hash index has room for no more pairs.
@@ -42,7 +42,7 @@ impl DistinctCount {
         }
         match call.state_fields()?.first().map(|state| state.data_type()) {
             Some(DataType::List(item)) if stored_type(item.data_type()).is_some() => {
-                let pairs = GroupKeys::new(vec![DataType::UInt32, item.data_type().clone()], Lookup::NewKeys)?;
+                let pairs = GroupKeys::new(vec![DataType::UInt32, item.data_type().clone()], KeyLookup::NewKeys)?;
                 let plain =
                     call.groups_accumulator_supported().then(|| call.create_groups_accumulator()).transpose()?;
                 Ok(Some(Self { item: Arc::clone(item), pairs, counts: Vec::new(), plain, is_handed_over: false }))

@@ -17,9 +17,9 @@ const DIRECT_ENTRIES_PER_KEY: usize = 32;
 /// The distinct keys so far, and an index over them.
 pub(crate) struct GroupKeys {
     types: Vec<DataType>,
-    lookup: Lookup,
+    lookup: KeyLookup,
     columns: Vec<Box<dyn KeyColumn>>,
-    index: Index,
+    index: GroupIndex,
     len: usize,
     /// The group of each row of the latest batch.
     groups: Vec<usize>,
@@ -29,21 +29,21 @@ pub(crate) struct GroupKeys {
 
 /// What is asked about rows.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Lookup {
+pub(crate) enum KeyLookup {
     Groups,
     /// Only which of them have new keys, as for `DISTINCT`.
     NewKeys,
 }
 
-enum Index {
+enum GroupIndex {
     Direct(DirectIndex),
     Hash(HashIndex),
 }
 
 impl GroupKeys {
-    pub(crate) fn new(types: Vec<DataType>, lookup: Lookup) -> DfResult<Self> {
+    pub(crate) fn new(types: Vec<DataType>, lookup: KeyLookup) -> DfResult<Self> {
         let columns = types.iter().map(key_column).collect::<DfResult<_>>()?;
-        let index = Index::Hash(HashIndex::default());
+        let index = GroupIndex::Hash(HashIndex::default());
         Ok(Self { types, lookup, columns, index, len: 0, groups: Vec::new(), codes: Vec::new() })
     }
 
@@ -54,8 +54,8 @@ impl GroupKeys {
     /// Returns the memory in use. It follows from the keys, not from the buffers that they came in.
     pub(crate) fn bytes(&self) -> usize {
         let index = match &self.index {
-            Index::Direct(index) => index.bytes(),
-            Index::Hash(index) => index.bytes(),
+            GroupIndex::Direct(index) => index.bytes(),
+            GroupIndex::Hash(index) => index.bytes(),
         };
         let keys: usize = self.columns.iter().map(|column| column.bytes()).sum();
         index + keys + self.groups.capacity() * size_of::<usize>() + self.codes.capacity() * size_of::<u64>()
@@ -63,7 +63,7 @@ impl GroupKeys {
 
     /// Whether a key takes one bit of the index.
     pub(super) fn has_bitmap(&self) -> bool {
-        self.lookup == Lookup::NewKeys && matches!(self.index, Index::Direct(_))
+        self.lookup == KeyLookup::NewKeys && matches!(self.index, GroupIndex::Direct(_))
     }
 
     /// Returns the groups of the latest rows, if they were looked for.
@@ -81,8 +81,10 @@ impl GroupKeys {
             }
             self.codes.resize(rows, 0);
             let new_rows = match &mut self.index {
-                Index::Direct(index) => index.assign(&mut self.columns, self.len, &mut self.codes, &mut self.groups),
-                Index::Hash(index) => index.assign(&mut self.columns, self.len, &mut self.codes, &mut self.groups),
+                GroupIndex::Direct(index) => {
+                    index.assign(&mut self.columns, self.len, &mut self.codes, &mut self.groups)
+                }
+                GroupIndex::Hash(index) => index.assign(&mut self.columns, self.len, &mut self.codes, &mut self.groups),
             };
             match new_rows {
                 Some(new_rows) => break UInt32Array::from(new_rows),
@@ -107,8 +109,8 @@ impl GroupKeys {
     /// Makes an index that can take the loaded rows, and `groups` groups in all.
     fn make_room(&mut self, groups: usize) {
         let outgrown = match &self.index {
-            Index::Direct(index) => Some(index),
-            Index::Hash(_) => None,
+            GroupIndex::Direct(index) => Some(index),
+            GroupIndex::Hash(_) => None,
         };
         let direct = DirectIndex::covering(
             &mut self.columns,
@@ -117,16 +119,16 @@ impl GroupKeys {
             groups.saturating_mul(DIRECT_ENTRIES_PER_KEY),
         );
         self.index = match (direct, &mut self.index) {
-            (Some(direct), _) => Index::Direct(direct),
-            (None, Index::Hash(index)) => return index.grow(groups),
-            (None, Index::Direct(_)) => Index::Hash(HashIndex::with_room(groups)),
+            (Some(direct), _) => GroupIndex::Direct(direct),
+            (None, GroupIndex::Hash(index)) => return index.grow(groups),
+            (None, GroupIndex::Direct(_)) => GroupIndex::Hash(HashIndex::with_room(groups)),
         };
         for (chunk, first) in (0..self.len).step_by(CHUNK_GROUPS).enumerate() {
             self.columns.iter_mut().for_each(|column| column.load_chunk(chunk));
             self.codes.resize(CHUNK_GROUPS.min(self.len - first), 0);
             match &mut self.index {
-                Index::Direct(index) => index.insert(&mut self.columns, first, &mut self.codes),
-                Index::Hash(index) => index.insert(&mut self.columns, first, &mut self.codes),
+                GroupIndex::Direct(index) => index.insert(&mut self.columns, first, &mut self.codes),
+                GroupIndex::Hash(index) => index.insert(&mut self.columns, first, &mut self.codes),
             }
         }
     }

@@ -7,7 +7,7 @@
 //! 3. Compare the keys with those of the candidates, column by column.
 //! 4. Look up the remaining rows one by one, and add their groups.
 
-use super::key_column::{KeyColumn, Stored, rows_without_group};
+use super::key_column::{KeyColumn, KeyLocation, rows_without_group};
 
 /// The hash of no columns: digits of pi.
 const SEED: u64 = 0x243f_6a88_85a3_08d3;
@@ -126,8 +126,8 @@ impl HashIndex {
                 if has_tag(slot, tag) {
                     let group = group_of(slot);
                     let stored = match group.checked_sub(known) {
-                        Some(new) => Stored::Row(new_rows[new] as usize),
-                        None => Stored::Group(group),
+                        Some(new) => KeyLocation::Row(new_rows[new] as usize),
+                        None => KeyLocation::Group(group),
                     };
                     if columns.iter().all(|column| column.equals(row, stored)) {
                         break group;

@@ -48,11 +48,11 @@ pub(super) trait KeyColumn: Send + Sync {
     /// Sets [`NO_GROUP`] for the rows whose group has another key. Returns whether there were none.
     fn verify(&self, groups: &mut [usize]) -> bool;
 
-    fn equals(&self, row: usize, other: Stored) -> bool;
+    fn equals(&self, row: usize, other: KeyLocation) -> bool;
 
     /// Returns the bounds of the stored and the loaded keys. Keys of 128 bits count as their numbers in a
     /// dictionary, and have no bounds if they are many or long.
-    fn bounds(&mut self) -> Option<Bounds>;
+    fn bounds(&mut self) -> Option<KeyBounds>;
 
     /// Appends the bits of each loaded key to its row's code. Returns whether all keys are in the range.
     fn encode(&mut self, range: KeyRange, codes: &mut [u64]) -> bool;
@@ -64,14 +64,14 @@ pub(super) trait KeyColumn: Send + Sync {
 
 /// Where the key of a group is: stored, or still in the loaded row that started the group.
 #[derive(Clone, Copy)]
-pub(super) enum Stored {
+pub(super) enum KeyLocation {
     Group(usize),
     Row(usize),
 }
 
 /// The least and the greatest key. Without any but NULL, `min` is greater than `max`.
 #[derive(Clone, Copy)]
-pub(super) struct Bounds {
+pub(super) struct KeyBounds {
     pub min: i64,
     pub max: i64,
     pub has_null: bool,
@@ -94,35 +94,35 @@ pub(super) fn rows_without_group(groups: &[usize]) -> BooleanBuffer {
 pub(super) fn key_column(of: &DataType) -> DfResult<Box<dyn KeyColumn>> {
     let Some(stored) = stored_type(of) else { return internal_err!("a hash aggregate has a key of type {of}") };
     Ok(match stored.primitive_width() {
-        Some(1) => Box::new(Column::<i8>::new(&stored)),
-        Some(2) => Box::new(Column::<i16>::new(&stored)),
-        Some(4) => Box::new(Column::<i32>::new(&stored)),
-        Some(8) => Box::new(Column::<i64>::new(&stored)),
-        _ => Box::new(Column::<i128>::new(&stored)),
+        Some(1) => Box::new(TypedKeyColumn::<i8>::new(&stored)),
+        Some(2) => Box::new(TypedKeyColumn::<i16>::new(&stored)),
+        Some(4) => Box::new(TypedKeyColumn::<i32>::new(&stored)),
+        Some(8) => Box::new(TypedKeyColumn::<i64>::new(&stored)),
+        _ => Box::new(TypedKeyColumn::<i128>::new(&stored)),
     })
 }
 
 /// The bits of a key.
-trait Word: ArrowNativeType + Into<i128> + Eq {
+trait KeyBits: ArrowNativeType + Into<i128> + Eq {
     const IS_WIDE: bool = size_of::<Self>() > size_of::<u64>();
 }
 
-impl<W: ArrowNativeType + Into<i128> + Eq> Word for W {}
+impl<W: ArrowNativeType + Into<i128> + Eq> KeyBits for W {}
 
-struct Column<W: Word> {
-    loaded: Keys<W>,
-    empty: Keys<W>,
-    chunks: Vec<Keys<W>>,
-    bounds: Bounds,
+struct TypedKeyColumn<W: KeyBits> {
+    loaded: KeyArray<W>,
+    empty: KeyArray<W>,
+    chunks: Vec<KeyArray<W>>,
+    bounds: KeyBounds,
     /// Present while it has all stored keys of 128 bits.
     dictionary: Option<Dictionary>,
     bytes: usize,
 }
 
-impl<W: Word> Column<W> {
+impl<W: KeyBits> TypedKeyColumn<W> {
     fn new(stored: &DataType) -> Self {
-        let empty = Keys::new(new_empty_array(stored));
-        let bounds = Bounds { min: i64::MAX, max: i64::MIN, has_null: false };
+        let empty = KeyArray::new(new_empty_array(stored));
+        let bounds = KeyBounds { min: i64::MAX, max: i64::MIN, has_null: false };
         let dictionary = W::IS_WIDE.then(Dictionary::new);
         Self { loaded: empty.clone(), empty, chunks: Vec::new(), bounds, dictionary, bytes: 0 }
     }
@@ -150,10 +150,10 @@ impl<W: Word> Column<W> {
     }
 }
 
-impl<W: Word> KeyColumn for Column<W> {
+impl<W: KeyBits> KeyColumn for TypedKeyColumn<W> {
     fn load(&mut self, keys: &ArrayRef) -> DfResult<()> {
         let stored = self.empty.array.data_type();
-        self.loaded = Keys::new(if keys.data_type() == stored { Arc::clone(keys) } else { cast(keys, stored)? });
+        self.loaded = KeyArray::new(if keys.data_type() == stored { Arc::clone(keys) } else { cast(keys, stored)? });
         Ok(())
     }
 
@@ -171,12 +171,12 @@ impl<W: Word> KeyColumn for Column<W> {
             new = Arc::new(texts.gc());
         }
         self.bytes += value_bytes(&new);
-        self.bounds = Keys::<W>::new(Arc::clone(&new)).widen(self.bounds);
+        self.bounds = KeyArray::<W>::new(Arc::clone(&new)).widen(self.bounds);
         while !new.is_empty() {
             let open = self.chunks.pop_if(|chunk| chunk.words.len() < CHUNK_GROUPS);
             let count = new.len().min(CHUNK_GROUPS - open.as_ref().map_or(0, |open| open.words.len()));
             let piece = new.slice(0, count);
-            self.chunks.push(Keys::new(match open {
+            self.chunks.push(KeyArray::new(match open {
                 Some(open) => concat(&[&open.array, &piece])?,
                 None => piece,
             }));
@@ -216,20 +216,22 @@ impl<W: Word> KeyColumn for Column<W> {
         }
     }
 
-    fn equals(&self, row: usize, other: Stored) -> bool {
+    fn equals(&self, row: usize, other: KeyLocation) -> bool {
         match other {
-            Stored::Group(group) => self.loaded.equals(row, &self.chunks[group / CHUNK_GROUPS], group % CHUNK_GROUPS),
-            Stored::Row(other) => self.loaded.equals(row, &self.loaded, other),
+            KeyLocation::Group(group) => {
+                self.loaded.equals(row, &self.chunks[group / CHUNK_GROUPS], group % CHUNK_GROUPS)
+            }
+            KeyLocation::Row(other) => self.loaded.equals(row, &self.loaded, other),
         }
     }
 
-    fn bounds(&mut self) -> Option<Bounds> {
+    fn bounds(&mut self) -> Option<KeyBounds> {
         let bounds = self.loaded.widen(self.bounds);
         if !W::IS_WIDE {
             return Some(bounds);
         }
         self.number_loaded()?;
-        Some(Bounds { min: 0, max: self.dictionary.as_ref()?.len() as i64 - 1, ..bounds })
+        Some(KeyBounds { min: 0, max: self.dictionary.as_ref()?.len() as i64 - 1, ..bounds })
     }
 
     fn encode(&mut self, range: KeyRange, codes: &mut [u64]) -> bool {
@@ -251,7 +253,7 @@ impl<W: Word> KeyColumn for Column<W> {
 
 /// An array of keys, taken apart for quick access.
 #[derive(Clone)]
-struct Keys<W: Word> {
+struct KeyArray<W: KeyBits> {
     words: ScalarBuffer<W>,
     /// Present only if a key is NULL.
     nulls: Option<NullBuffer>,
@@ -260,7 +262,7 @@ struct Keys<W: Word> {
     array: ArrayRef,
 }
 
-impl<W: Word> Keys<W> {
+impl<W: KeyBits> KeyArray<W> {
     fn new(array: ArrayRef) -> Self {
         let nulls = array.nulls().filter(|nulls| nulls.null_count() > 0).cloned();
         let Some(views) = array.as_string_view_opt() else {
@@ -305,7 +307,7 @@ impl<W: Word> Keys<W> {
     }
 
     /// Extends bounds to these keys.
-    fn widen(&self, mut bounds: Bounds) -> Bounds {
+    fn widen(&self, mut bounds: KeyBounds) -> KeyBounds {
         bounds.has_null |= self.nulls.is_some();
         for (_, word) in self.words.iter().enumerate().filter(|(row, _)| !W::IS_WIDE && !self.is_null(*row)) {
             (bounds.min, bounds.max) = (bounds.min.min(narrow(*word)), bounds.max.max(narrow(*word)));
@@ -316,7 +318,7 @@ impl<W: Word> Keys<W> {
 
 /// Sets [`NO_GROUP`] where a row, its word and its group `differ`. Returns whether none did.
 #[inline]
-fn reject<W: Word>(words: &[W], groups: &mut [usize], differ: impl Fn(usize, W, usize) -> bool) -> bool {
+fn reject<W: KeyBits>(words: &[W], groups: &mut [usize], differ: impl Fn(usize, W, usize) -> bool) -> bool {
     let mut are_equal = true;
     for (row, (word, group)) in words.iter().zip(groups).enumerate() {
         if differ(row, *word, *group) {
@@ -327,13 +329,13 @@ fn reject<W: Word>(words: &[W], groups: &mut [usize], differ: impl Fn(usize, W, 
 }
 
 #[inline]
-fn narrow<W: Word>(word: W) -> i64 {
+fn narrow<W: KeyBits>(word: W) -> i64 {
     word.into() as i64
 }
 
 /// Mixes a word into a hash by a folded multiplication, as wyhash does.
 #[inline]
-fn mix<W: Word>(hash: &mut u64, word: i128) {
+fn mix<W: KeyBits>(hash: &mut u64, word: i128) {
     let high = if W::IS_WIDE { (word >> 64) as u64 } else { 0 };
     let product = u128::from(*hash ^ word as u64) * u128::from(FACTOR ^ high);
     *hash = product as u64 ^ (product >> 64) as u64;

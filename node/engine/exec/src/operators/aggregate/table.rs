@@ -17,7 +17,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateInputMode, aggregate_expressions};
 
 use super::distinct_count::DistinctCount;
-use super::group_keys::{GroupKeys, Lookup};
+use super::group_keys::{GroupKeys, KeyLookup};
 
 /// A table with more groups counts as full, so that their numbers fit into 32 bits.
 const GROUPS_MAX: usize = 1 << 30;
@@ -26,14 +26,14 @@ const GROUPS_MAX: usize = 1 << 30;
 pub(super) struct GroupTable {
     key_exprs: Vec<Arc<dyn PhysicalExpr>>,
     keys: GroupKeys,
-    calls: Vec<Call>,
+    calls: Vec<AggregateCall>,
     input_mode: AggregateInputMode,
     state_schema: SchemaRef,
     memory: MemoryReservation,
 }
 
 /// One call of an aggregate function.
-struct Call {
+struct AggregateCall {
     function: Arc<AggregateFunctionExpr>,
     arguments: Vec<Arc<dyn PhysicalExpr>>,
     filter: Option<Arc<dyn PhysicalExpr>>,
@@ -44,7 +44,7 @@ impl GroupTable {
     pub(super) fn new(aggregate: &AggregateExec, context: &TaskContext) -> DfResult<Self> {
         let key_exprs = aggregate.group_expr().input_exprs();
         let mut fields: Vec<_> = aggregate.schema().fields().iter().take(key_exprs.len()).cloned().collect();
-        let lookup = if aggregate.aggr_expr().is_empty() { Lookup::NewKeys } else { Lookup::Groups };
+        let lookup = if aggregate.aggr_expr().is_empty() { KeyLookup::NewKeys } else { KeyLookup::Groups };
         let keys = GroupKeys::new(fields.iter().map(|field| field.data_type().clone()).collect(), lookup)?;
         let arguments = aggregate_expressions(aggregate.aggr_expr(), aggregate.mode(), key_exprs.len())?;
         let mut calls = Vec::new();
@@ -52,7 +52,12 @@ impl GroupTable {
         {
             fields.extend(function.state_fields()?);
             let accumulator = new_accumulator(function)?;
-            calls.push(Call { function: Arc::clone(function), arguments, filter: filter.clone(), accumulator });
+            calls.push(AggregateCall {
+                function: Arc::clone(function),
+                arguments,
+                filter: filter.clone(),
+                accumulator,
+            });
         }
         Ok(Self {
             key_exprs,
@@ -141,7 +146,7 @@ impl GroupTable {
     }
 }
 
-impl Call {
+impl AggregateCall {
     /// Adds rows to their groups. Arguments are computed only for the rows that pass the filter: others may fail.
     fn update(&mut self, batch: &RecordBatch, groups: &[usize], total: usize) -> DfResult<()> {
         let Some(passes) = self.passing_rows(batch)? else {

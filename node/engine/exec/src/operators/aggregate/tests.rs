@@ -13,7 +13,7 @@ use datafusion::prelude::{SessionConfig, SessionContext};
 use shoal_types::PeerId;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::group_keys::{GroupKeys, Lookup};
+use super::group_keys::{GroupKeys, KeyLookup};
 use super::*;
 
 /// Returns numbers that `shape` makes of random ones, as a slice of a longer array.
@@ -45,7 +45,7 @@ fn rows_of(columns: &[ArrayRef]) -> Vec<Vec<u8>> {
 fn check_groups(batches: &[Vec<ArrayRef>]) {
     let types: Vec<_> = batches[0].iter().map(|key| key.data_type().clone()).collect();
     let [mut keys, mut distinct] =
-        [Lookup::Groups, Lookup::NewKeys].map(|of| GroupKeys::new(types.clone(), of).unwrap());
+        [KeyLookup::Groups, KeyLookup::NewKeys].map(|of| GroupKeys::new(types.clone(), of).unwrap());
     let mut expected = HashMap::new();
     for batch in batches {
         assert_eq!(keys.assign(batch).unwrap(), distinct.assign(batch).unwrap(), "{types:?}");
@@ -147,7 +147,7 @@ async fn check_query(sql: &str, keys: u64, partitions: usize, memory_bytes: usiz
 
     let dir = tempfile::tempdir().unwrap();
     let spill_dir = Arc::new(SpillDir::new(dir.path().join("outputs"), PeerId::from_bytes([1; 32])).unwrap());
-    let ours = with_hash_aggregates(plan().await, &Arc::new(Outputs::new(0)), &spill_dir).unwrap();
+    let ours = with_hash_aggregates(plan().await, &Arc::new(TaskOutputs::new(0)), &spill_dir).unwrap();
     assert!(displayable(ours.as_ref()).indent(false).to_string().contains("HashAggregateExec"), "{sql}");
     let env = RuntimeEnvBuilder::new().with_memory_limit(memory_bytes, 1.0).build_arc().unwrap();
     let context = TaskContext::from(&session.state()).with_runtime(Arc::clone(&env));

@@ -15,7 +15,7 @@ use std::ops::Range;
 use arrow::array::{Array, ArrayRef};
 use arrow::compute::SortOptions;
 
-use crate::operators::key_words::{Word, fill_nulls, is_text, read_words};
+use crate::operators::key_words::{KeyWord, fill_nulls, is_text, read_words};
 
 /// The keys of some batches, and how they are packed.
 pub(super) struct PackedKeys<'a> {
@@ -32,7 +32,7 @@ pub(super) struct PackedKeys<'a> {
 /// The bits of one word in which rows differ.
 struct Digit {
     key: usize,
-    word: Word,
+    word: KeyWord,
     is_inverted: bool,
     least: u64,
     /// So many of the last bits are the same in all rows.
@@ -52,11 +52,11 @@ impl<'a> PackedKeys<'a> {
         let mut packed = Self { keys, digits: Vec::new(), starts, row_bits, position_bits };
         for (key, (options, words)) in orders.enumerate() {
             if keys.iter().any(|keys| keys[key].null_count() > 0) {
-                packed.add_digit(key, Word::Validity, !options.nulls_first);
+                packed.add_digit(key, KeyWord::Validity, !options.nulls_first);
             }
-            (0..words).for_each(|nth| packed.add_digit(key, Word::Value(nth), options.descending));
+            (0..words).for_each(|nth| packed.add_digit(key, KeyWord::Value(nth), options.descending));
             if keys.first().is_some_and(|keys| is_text(keys[key].data_type())) {
-                packed.add_digit(key, Word::Length, options.descending);
+                packed.add_digit(key, KeyWord::Length, options.descending);
             }
         }
         packed
@@ -95,11 +95,11 @@ impl<'a> PackedKeys<'a> {
     }
 
     /// Adds a word to the packed key, unless it is the same in all rows.
-    fn add_digit(&mut self, key: usize, word: Word, is_inverted: bool) {
+    fn add_digit(&mut self, key: usize, word: KeyWord, is_inverted: bool) {
         let (mut least, mut greatest, mut varying, mut first) = (u64::MAX, 0, 0, None);
         let mut words = Vec::new();
         for values in self.keys.iter().map(|keys| keys[key].as_ref()) {
-            let nulls = values.nulls().filter(|_| word != Word::Validity);
+            let nulls = values.nulls().filter(|_| word != KeyWord::Validity);
             let Some(row) = nulls.map_or((0..values.len()).next(), |nulls| nulls.valid_indices().next()) else {
                 continue;
             };
@@ -129,7 +129,7 @@ impl<'a> PackedKeys<'a> {
             for digit in self.digits.iter().filter(|digit| digit.bits.start < end_bit && digit.bits.end > first_bit) {
                 let (values, Range { start, end }) = (keys[digit.key].as_ref(), digit.bits.clone());
                 read_words(values, digit.word, &mut words);
-                if digit.word != Word::Validity {
+                if digit.word != KeyWord::Validity {
                     fill_nulls(values, digit.least, &mut words);
                 }
                 let to_top = u64::BITS - (end - start);

@@ -28,7 +28,7 @@ pub enum FrameEdge {
 }
 
 /// Where the rows of one batch lie. A run that is still open ends at the last row that has been read.
-pub(super) struct Places {
+pub(super) struct RowPlaces {
     pub rows: Range<usize>,
     /// The partition of each row.
     pub partitions: Vec<Range<usize>>,
@@ -36,7 +36,7 @@ pub(super) struct Places {
     pub peers: Vec<Range<usize>>,
 }
 
-impl Places {
+impl RowPlaces {
     pub(super) fn frames(&self, frame: Frame) -> Vec<Range<usize>> {
         self.edges(frame.start)
             .into_iter()
@@ -60,7 +60,7 @@ impl Places {
 }
 
 /// Finds the runs of rows with equal keys.
-pub(super) struct Runs {
+pub(super) struct KeyRuns {
     keys: Vec<Arc<dyn PhysicalExpr>>,
     /// The keys of the last row.
     last: Vec<ArrayRef>,
@@ -68,7 +68,7 @@ pub(super) struct Runs {
     starts: VecDeque<usize>,
 }
 
-impl Runs {
+impl KeyRuns {
     pub(super) fn new(keys: Vec<Arc<dyn PhysicalExpr>>) -> Self {
         Self { keys, last: Vec::new(), starts: VecDeque::from([0]) }
     }

@@ -10,7 +10,7 @@ use datafusion::common::Result as DfResult;
 use datafusion::common::cast::as_boolean_array;
 use datafusion::physical_expr::PhysicalExpr;
 
-use super::frames::{Frame, FrameEdge, Places};
+use super::frames::{Frame, FrameEdge, RowPlaces};
 use super::values::{FrameValue, ValuePicker};
 
 /// A window function with its arguments.
@@ -58,7 +58,7 @@ impl WindowFunction {
 }
 
 /// Computes one function.
-pub(super) enum Evaluator {
+pub(super) enum WindowEvaluator {
     RowNumber,
     Rank,
     /// The rank of the last row.
@@ -75,7 +75,7 @@ pub(super) enum Evaluator {
     },
 }
 
-impl Evaluator {
+impl WindowEvaluator {
     pub(super) fn new(function: &WindowFunction) -> Self {
         match function.clone() {
             WindowFunction::RowNumber => Self::RowNumber,
@@ -110,7 +110,7 @@ impl Evaluator {
         Ok(())
     }
 
-    pub(super) fn evaluate(&mut self, places: &Places) -> DfResult<ArrayRef> {
+    pub(super) fn evaluate(&mut self, places: &RowPlaces) -> DfResult<ArrayRef> {
         let rows = places.rows.clone().zip(&places.partitions);
         let peers = places.peers.iter().zip(&places.partitions);
         Ok(match self {

@@ -9,7 +9,7 @@ use arrow::compute::interleave;
 use datafusion::common::Result as DfResult;
 use datafusion::physical_expr::PhysicalExpr;
 
-use super::frames::{Frame, FrameEdge, Places};
+use super::frames::{Frame, FrameEdge, RowPlaces};
 
 /// The value at one end of a frame.
 #[derive(Debug, Clone)]
@@ -46,7 +46,7 @@ impl ValuePicker {
         Ok(())
     }
 
-    pub(super) fn evaluate(&mut self, places: &Places) -> DfResult<ArrayRef> {
+    pub(super) fn evaluate(&mut self, places: &RowPlaces) -> DfResult<ArrayRef> {
         let frames = places.frames(self.value.frame);
         let candidates = &mut self.candidates;
         let (mut arrays, mut rows) = (self.arrays.iter(), 0..0);

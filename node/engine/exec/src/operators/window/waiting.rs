@@ -13,7 +13,7 @@ use shoal_arrow::batches::BatchStream;
 use shoal_arrow::error::external;
 
 use super::WindowExec;
-use crate::exchange::{BATCH_BYTES_TARGET, BucketWriter, Outputs, SpillDir, read_local, row_bytes};
+use crate::exchange::{BATCH_BYTES_TARGET, BucketWriter, SpillDir, TaskOutputs, read_local, row_bytes};
 
 /// So many bytes of rows, and of what functions keep, are not counted: any operator that streams holds as much.
 const UNCOUNTED_BYTES: usize = 2 * BATCH_BYTES_TARGET;
@@ -35,7 +35,7 @@ pub(super) struct WaitingRows {
     functions: usize,
     memory: MemoryReservation,
     schema: SchemaRef,
-    outputs: Arc<Outputs>,
+    outputs: Arc<TaskOutputs>,
     spill_dir: Arc<SpillDir>,
 }
 

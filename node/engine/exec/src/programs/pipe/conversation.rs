@@ -21,7 +21,7 @@ use tokio::sync::mpsc;
 
 use super::{Pipe, PipeMode};
 use crate::operators::{plain_batches, plain_schema};
-use crate::programs::Runner;
+use crate::programs::ProgramRunner;
 use crate::programs::arrow_end::ArrowEnd;
 use crate::programs::pieces::{Out, channel, send};
 
@@ -43,7 +43,7 @@ pub(super) struct Conversation {
 impl Conversation {
     pub(super) async fn run(
         &self,
-        runner: &Runner,
+        runner: &ProgramRunner,
         partition: usize,
         input: SendableRecordBatchStream,
     ) -> DfResult<()> {
@@ -53,7 +53,7 @@ impl Conversation {
     }
 
     /// Sends the request, and waits for a first sign of life. So no row is lost to a process that ended while idle.
-    async fn begin(&self, runner: &Runner, partition: usize) -> DfResult<(ToProgram, ByteStream)> {
+    async fn begin(&self, runner: &ProgramRunner, partition: usize) -> DfResult<(ToProgram, ByteStream)> {
         let mut is_fresh = false;
         loop {
             let (to_program, rows) = channel();
@@ -70,7 +70,7 @@ impl Conversation {
         }
     }
 
-    fn program(&self, runner: &Runner, partition: usize) -> Program {
+    fn program(&self, runner: &ProgramRunner, partition: usize) -> Program {
         let inherit = |name: &String| Some((format!("PEER_{name}"), std::env::var(name).ok()?));
         let inherited = self.pipe.inherited.iter().filter_map(inherit);
         Program {

@@ -32,7 +32,7 @@ const PRINTING: [&str; 21] = [
 
 /// What a command prints for a line, unless it fails.
 fn output(command: &str, line: &[u8]) -> Option<Vec<u8>> {
-    let (script, variables) = Template::parse(command).unwrap().bind(line, 7);
+    let (script, variables) = CommandTemplate::parse(command).unwrap().bind(line, 7);
     let output = Command::new("sh").args(["-c", &script]).envs(variables).output().unwrap();
     output.status.success().then_some(output.stdout)
 }
@@ -69,17 +69,17 @@ fn arithmetic_takes_numbers_only() {
 fn a_line_is_run_only_as_the_whole_script_of_a_shell() {
     assert_eq!(text("sh -c {}; sh -c '{}'", "echo a; echo b"), "a\nb\na\nb\n");
     for command in ["true;", "true &", "echo |", "(true)", "A=1", "if true; then"] {
-        assert!(Template::parse(command).is_err(), "{command}");
+        assert!(CommandTemplate::parse(command).is_err(), "{command}");
     }
 }
 
 #[test]
 fn unknown_placeholders_are_refused_and_other_braces_are_left_alone() {
     for command in ["f {1} {2}", r#"f "{1}""#, "f {} {2/.}", "f {%}", "f {..}", "f {+/}", "f '{= s/a/long text/ =}'"] {
-        assert!(Template::parse(command).unwrap_err().to_string().contains("placeholder"), "{command}");
+        assert!(CommandTemplate::parse(command).unwrap_err().to_string().contains("placeholder"), "{command}");
     }
     for kept in ["grep -E 'a{3}'", "echo ${1} ${#} {1..3} {a,b}", "awk '{print}'", r"find -exec f \{\} +"] {
-        assert_eq!(Template::parse(kept).unwrap().script, format!("{kept} \"${{SHOAL_LINE}}\""));
+        assert_eq!(CommandTemplate::parse(kept).unwrap().script, format!("{kept} \"${{SHOAL_LINE}}\""));
     }
 }
 
@@ -101,7 +101,7 @@ proptest! {
             0..200,
         ),
     ) {
-        if let Ok(template) = Template::parse(&parts.concat()) {
+        if let Ok(template) = CommandTemplate::parse(&parts.concat()) {
             prop_assert!(!template.used.is_empty());
         }
     }

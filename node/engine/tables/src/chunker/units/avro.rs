@@ -1,6 +1,6 @@
 //! Finds the boundaries of Avro blocks.
 
-use super::{HEAD_BYTES_MAX, Step, Units};
+use super::{HEAD_BYTES_MAX, UnitStep, UnitWalker};
 
 /// Walks the blocks of an Avro file (Avro 1.12, "Object Container Files").
 ///
@@ -86,31 +86,31 @@ impl<'a> Reader<'a> {
 }
 
 impl Avro {
-    fn walk(&mut self, bytes: &[u8]) -> Result<Step, ParseFailure> {
+    fn walk(&mut self, bytes: &[u8]) -> Result<UnitStep, ParseFailure> {
         let mut reader = Reader { bytes, at: 0 };
         let Some(marker) = self.marker else {
             self.marker = Some(reader.head()?);
-            return Ok(Step::Within(reader.at as u64));
+            return Ok(UnitStep::Within(reader.at as u64));
         };
         if self.at_marker {
             if reader.take(MARKER_BYTES as u64)? != marker {
                 return Err(ParseFailure::Bad);
             }
             self.at_marker = false;
-            return Ok(Step::End(MARKER_BYTES as u64));
+            return Ok(UnitStep::End(MARKER_BYTES as u64));
         }
         let data_bytes = reader.block()?;
         self.at_marker = true;
-        data_bytes.checked_add(reader.at as u64).map(Step::Within).ok_or(ParseFailure::Bad)
+        data_bytes.checked_add(reader.at as u64).map(UnitStep::Within).ok_or(ParseFailure::Bad)
     }
 }
 
-impl Units for Avro {
-    fn step(&mut self, bytes: &[u8]) -> Step {
+impl UnitWalker for Avro {
+    fn step(&mut self, bytes: &[u8]) -> UnitStep {
         match self.walk(bytes) {
             Ok(step) => step,
-            Err(ParseFailure::Short(bytes)) if bytes <= HEAD_BYTES_MAX => Step::Need(bytes),
-            Err(ParseFailure::Short(_) | ParseFailure::Bad) => Step::Lost,
+            Err(ParseFailure::Short(bytes)) if bytes <= HEAD_BYTES_MAX => UnitStep::Need(bytes),
+            Err(ParseFailure::Short(_) | ParseFailure::Bad) => UnitStep::Lost,
         }
     }
 

@@ -1,6 +1,6 @@
 //! Finds the boundaries of BGZF members.
 
-use super::{Step, Units, number};
+use super::{UnitStep, UnitWalker, number};
 
 /// Walks the members of a BGZF file (SAM specification, section 4.1). BGZF is gzip whose members, of at most 64 KiB,
 /// give their length in an extra field.
@@ -19,29 +19,29 @@ const FIXED_BYTES: usize = 12;
 /// The shortest member: header, shortest deflate stream, checksum and length.
 const MEMBER_BYTES_MIN: u32 = 28;
 
-impl Units for Bgzf {
-    fn step(&mut self, bytes: &[u8]) -> Step {
+impl UnitWalker for Bgzf {
+    fn step(&mut self, bytes: &[u8]) -> UnitStep {
         if !bytes.iter().zip(MAGIC).all(|(byte, magic)| *byte == magic) {
-            return Step::Lost;
+            return UnitStep::Lost;
         }
         let Some(extra_bytes) = number::<2>(bytes, FIXED_BYTES - 2) else {
-            return Step::Need(FIXED_BYTES);
+            return UnitStep::Need(FIXED_BYTES);
         };
         let end = FIXED_BYTES + extra_bytes as usize;
         let Some(mut extra) = bytes.get(FIXED_BYTES..end) else {
-            return Step::Need(end);
+            return UnitStep::Need(end);
         };
         while let Some(length) = number::<2>(extra, 2) {
             if extra.starts_with(b"BC\x02\0") {
                 // One less than the length of the member.
                 return match number::<2>(extra, 4).map(|size| size + 1) {
-                    Some(size) if size >= MEMBER_BYTES_MIN.max(end as u32) => Step::End(size.into()),
-                    Some(_) | None => Step::Lost,
+                    Some(size) if size >= MEMBER_BYTES_MIN.max(end as u32) => UnitStep::End(size.into()),
+                    Some(_) | None => UnitStep::Lost,
                 };
             }
             extra = extra.get(4 + length as usize..).unwrap_or_default();
         }
-        Step::Lost
+        UnitStep::Lost
     }
 
     fn rewind(&mut self) {}

@@ -2,7 +2,7 @@
 
 use memchr::memmem;
 
-use super::{Step, Units};
+use super::{UnitStep, UnitWalker};
 
 /// Walks the streams of a bzip2 file; parallel compressors write many.
 ///
@@ -24,27 +24,27 @@ fn begins(bytes: &[u8]) -> bool {
         && BLOCKS.iter().any(|block| bytes.get(4..).is_some_and(|rest| rest.starts_with(block)))
 }
 
-impl Units for Bzip2 {
-    fn step(&mut self, bytes: &[u8]) -> Step {
+impl UnitWalker for Bzip2 {
+    fn step(&mut self, bytes: &[u8]) -> UnitStep {
         if bytes.len() < HEAD_BYTES {
-            return Step::Need(HEAD_BYTES);
+            return UnitStep::Need(HEAD_BYTES);
         }
         if !self.is_within {
             if !begins(bytes) {
-                return Step::Lost;
+                return UnitStep::Lost;
             }
             self.is_within = true;
-            return Step::Within(1);
+            return UnitStep::Within(1);
         }
         if let Some(next) = memmem::find_iter(bytes, b"BZh").find(|at| begins(&bytes[*at..])) {
             self.is_within = false;
-            return Step::End(next as u64);
+            return UnitStep::End(next as u64);
         }
         // No header starts earlier than ten bytes before the end. Keep those ten, so that the position reached is known
         // to be inside the stream.
         match bytes.len() - HEAD_BYTES {
-            0 => Step::Need(HEAD_BYTES + 1),
-            within => Step::Within(within as u64),
+            0 => UnitStep::Need(HEAD_BYTES + 1),
+            within => UnitStep::Within(within as u64),
         }
     }
 

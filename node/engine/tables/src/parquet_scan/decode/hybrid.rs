@@ -11,7 +11,7 @@ const GROUP: usize = 8;
 /// Each value of a group can be loaded as eight bytes from a window of this size.
 const WINDOW_BYTES: usize = 40;
 
-pub(super) struct Hybrid {
+pub(super) struct HybridDecoder {
     bytes: Bytes,
     /// The bits of a value, at most 32.
     width: usize,
@@ -23,7 +23,7 @@ pub(super) struct Hybrid {
     spare: Vec<u32>,
 }
 
-impl Hybrid {
+impl HybridDecoder {
     pub(super) fn new(bytes: Bytes, width: u8) -> ParquetResult<Self> {
         if width > 32 {
             return Err(damaged("has keys of more than 32 bits"));
@@ -158,7 +158,7 @@ mod tests {
             }
             bytes.insert(0, 60 << 1 | 1);
             for step in [1, 3, 32, 480] {
-                let mut hybrid = Hybrid::new(bytes.clone().into(), width as u8).unwrap();
+                let mut hybrid = HybridDecoder::new(bytes.clone().into(), width as u8).unwrap();
                 let read: Vec<u32> = (0..480 / step).flat_map(|_| hybrid.read(step).unwrap()).collect();
                 assert_eq!(read, values, "{width} bits");
                 assert!(hybrid.read(1).is_err());
@@ -168,7 +168,7 @@ mod tests {
 
     #[test]
     fn a_group_that_is_cut_short_gives_only_the_values_that_it_has() {
-        let hybrid = || Hybrid::new(Bytes::from_static(&[2 << 1, 9, 0xff, 0x7f, 0x21]), 4).unwrap();
+        let hybrid = || HybridDecoder::new(Bytes::from_static(&[2 << 1, 9, 0xff, 0x7f, 0x21]), 4).unwrap();
         assert_eq!(hybrid().read(4).unwrap(), [9, 9, 1, 2]);
         assert!(hybrid().read(5).is_err());
     }

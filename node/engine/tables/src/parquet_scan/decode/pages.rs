@@ -13,7 +13,7 @@ use parquet::file::metadata::ColumnChunkMetaData;
 use shoal_arrow::batches::BATCH_ROWS;
 
 use super::damaged;
-use super::hybrid::Hybrid;
+use super::hybrid::HybridDecoder;
 use super::plain::{Storage, split_off};
 use crate::parquet_scan::compact::CompactArray;
 
@@ -44,13 +44,13 @@ enum Dictionary {
 struct DataPage {
     rows: usize,
     /// 1 for a value, 0 for NULL.
-    levels: Option<Hybrid>,
-    values: Values,
+    levels: Option<HybridDecoder>,
+    values: PageValues,
 }
 
-enum Values {
+enum PageValues {
     Plain(Bytes),
-    Keys(Hybrid),
+    Keys(HybridDecoder),
 }
 
 impl PageDecoder {
@@ -125,10 +125,10 @@ impl PageDecoder {
         let places = page.levels.as_mut().map(|levels| places(levels, rows)).transpose()?.flatten();
         let count = rows - places.as_ref().map_or(0, arrow::array::Array::null_count);
         let values = match (&mut page.values, &self.dictionary) {
-            (Values::Plain(bytes), _) => self.storage.read(bytes, count, &self.data_type)?,
-            (Values::Keys(keys), Some(dictionary)) => dictionary.with_keys(keys.read(count)?)?,
-            (Values::Keys(_), None) if count == 0 => self.storage.read(&mut Bytes::new(), 0, &self.data_type)?,
-            (Values::Keys(_), None) => return Err(damaged("has keys and no dictionary")),
+            (PageValues::Plain(bytes), _) => self.storage.read(bytes, count, &self.data_type)?,
+            (PageValues::Keys(keys), Some(dictionary)) => dictionary.with_keys(keys.read(count)?)?,
+            (PageValues::Keys(_), None) if count == 0 => self.storage.read(&mut Bytes::new(), 0, &self.data_type)?,
+            (PageValues::Keys(_), None) => return Err(damaged("has keys and no dictionary")),
         };
         Ok(match places {
             Some(places) => values.take(&places)?,
@@ -149,24 +149,24 @@ impl PageDecoder {
                 Page::DataPage { .. } if !self.is_nullable => None,
                 Page::DataPage { def_level_encoding: Encoding::RLE, .. } => {
                     let length = bytes::Buf::get_u32_le(&mut split_off(&mut bytes, 1, 4)?);
-                    Some(Hybrid::new(split_off(&mut bytes, length as usize, 1)?, 1)?)
+                    Some(HybridDecoder::new(split_off(&mut bytes, length as usize, 1)?, 1)?)
                 }
                 Page::DataPage { def_level_encoding, .. } if def_level_encoding as i32 == BARE_BITS => {
-                    Some(Hybrid::of_bits(split_off(&mut bytes, rows.div_ceil(8), 1)?))
+                    Some(HybridDecoder::of_bits(split_off(&mut bytes, rows.div_ceil(8), 1)?))
                 }
                 Page::DataPage { .. } => return Err(damaged("has NULLs in an unknown encoding")),
                 Page::DataPageV2 { rep_levels_byte_len, def_levels_byte_len, .. } => {
                     split_off(&mut bytes, rep_levels_byte_len as usize, 1)?;
-                    let levels = Hybrid::new(split_off(&mut bytes, def_levels_byte_len as usize, 1)?, 1)?;
+                    let levels = HybridDecoder::new(split_off(&mut bytes, def_levels_byte_len as usize, 1)?, 1)?;
                     self.is_nullable.then_some(levels)
                 }
             };
             let values = match encoding {
-                Encoding::PLAIN => Values::Plain(bytes),
+                Encoding::PLAIN => PageValues::Plain(bytes),
                 Encoding::PLAIN_DICTIONARY | Encoding::RLE_DICTIONARY => {
                     // A page of NULLs may lack even the width of its keys.
                     let width = bytes::Buf::try_get_u8(&mut bytes).unwrap_or(0);
-                    Values::Keys(Hybrid::new(bytes, width)?)
+                    PageValues::Keys(HybridDecoder::new(bytes, width)?)
                 }
                 _ => return Err(damaged("has an encoding that the footer does not list")),
             };
@@ -214,7 +214,7 @@ impl Dictionary {
 }
 
 /// Returns for each of the next rows its place among the stored values, or NULL. Returns `None` if no row is NULL.
-fn places(levels: &mut Hybrid, rows: usize) -> ParquetResult<Option<UInt32Array>> {
+fn places(levels: &mut HybridDecoder, rows: usize) -> ParquetResult<Option<UInt32Array>> {
     if levels.skip_run(1, rows)? {
         return Ok(None);
     }

@@ -7,21 +7,21 @@ use serde::{Deserialize, Serialize};
 use shoal_types::Block;
 
 use super::group::Split;
-use super::{Guesses, OpenTable, PathColumns, ScanFormat};
-use crate::csv::Dialect;
-use crate::scan::{Compression, Encoding, Reader, ScanFile};
+use super::{OpenTable, PathColumns, ScanFormat, TypeGuesses};
+use crate::csv::CsvDialect;
+use crate::scan::{Compression, Encoding, RecordFormat, ScanFile};
 use crate::snapshot::{FileSnapshot, SnapshotSource};
 
 /// One stream of such a table.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct StreamFile {
+pub struct IpcStreamFile {
     pub snapshot: FileSnapshot,
     pub rows: u64,
     /// The values of the table's last columns, which the stream lacks.
     pub constants: Vec<Option<i64>>,
 }
 
-impl StreamFile {
+impl IpcStreamFile {
     /// `name` is what errors call it.
     pub fn new(name: &str, block: &Block, constants: Vec<Option<i64>>) -> Self {
         let mut hasher = blake3::Hasher::new();
@@ -40,17 +40,17 @@ impl StreamFile {
 }
 
 /// Opens streams as one table. A scan takes their columns by name, and casts them to the table's types.
-pub fn open_streams(schema: SchemaRef, files: &[StreamFile]) -> OpenTable {
-    let scanned = |file: &StreamFile| ScanFile {
+pub fn open_streams(schema: SchemaRef, files: &[IpcStreamFile]) -> OpenTable {
+    let scanned = |file: &IpcStreamFile| ScanFile {
         key: file.snapshot.key.clone(),
         columns: Vec::new(),
-        dialect: Dialect::new(b','),
+        dialect: CsvDialect::new(b','),
         compression: Compression::None,
         encoding: Encoding::Utf8,
         path_values: file.constants.iter().map(|value| value.map(|value| value.to_string())).collect(),
         region: None,
     };
-    let total = |of: fn(&StreamFile) -> u64| {
+    let total = |of: fn(&IpcStreamFile) -> u64| {
         Precision::Inexact(usize::try_from(files.iter().map(of).sum::<u64>()).unwrap_or(usize::MAX))
     };
     let mut statistics = Statistics::new_unknown(&schema);
@@ -58,10 +58,10 @@ pub fn open_streams(schema: SchemaRef, files: &[StreamFile]) -> OpenTable {
     OpenTable {
         schema,
         statistics,
-        scan_format: ScanFormat::Records { reader: Reader::Arrow, files: files.iter().map(scanned).collect() },
+        scan_format: ScanFormat::Records { reader: RecordFormat::Arrow, files: files.iter().map(scanned).collect() },
         snapshots: files.iter().map(|file| file.snapshot.clone()).collect(),
         splits: files.iter().enumerate().map(|(file, its)| Split { file, start: 0, end: its.snapshot.bytes }).collect(),
-        guesses: Guesses::default(),
+        guesses: TypeGuesses::default(),
         paths: PathColumns::default(),
     }
 }

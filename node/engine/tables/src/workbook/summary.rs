@@ -8,16 +8,16 @@ use shoal_types::Result;
 
 use super::cell::Cell;
 use super::range::cell_name;
-use super::sheet::{Fault, Row, Workbook, with_bytes};
-use super::{CellRange, Region};
-use crate::csv::{Options, shorten_value, type_name};
+use super::sheet::{Row, Workbook, WorkbookFault, with_bytes};
+use super::{CellRange, SheetRegion};
+use crate::csv::{CsvOptions, shorten_value, type_name};
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 use crate::spelling::{SpelledColumn, SpellingSniffer};
 use crate::table::{ReadOptions, TextFallback, unique_names, widen};
 
 /// What a pass over a sheet has found.
-pub(crate) struct Survey {
-    pub region: Region,
+pub(crate) struct SheetSummary {
+    pub region: SheetRegion,
     pub schema: Schema,
     pub rows: usize,
     pub spelled: Vec<SpelledColumn>,
@@ -25,7 +25,7 @@ pub(crate) struct Survey {
 }
 
 /// What the cells of one column have shown so far.
-struct Column {
+struct ColumnSummary {
     data_type: DataType,
     /// The row and the value of the first text.
     first_text: Option<(u32, String)>,
@@ -35,12 +35,21 @@ struct Column {
     spelling: SpellingSniffer,
 }
 
-pub(crate) async fn survey(store: &SnapshotStore, snapshot: &FileSnapshot, told: &ReadOptions) -> Result<Survey> {
+pub(crate) async fn summarize(
+    store: &SnapshotStore,
+    snapshot: &FileSnapshot,
+    told: &ReadOptions,
+) -> Result<SheetSummary> {
     let (told, key, name) = (told.clone(), snapshot.key.clone(), snapshot.name.clone());
-    with_bytes(store, snapshot, move |bytes| survey_sheet(Workbook::open(bytes, false)?, &told, &key, &name)).await
+    with_bytes(store, snapshot, move |bytes| summarize_sheet(Workbook::open(bytes, false)?, &told, &key, &name)).await
 }
 
-fn survey_sheet(mut workbook: Workbook, told: &ReadOptions, key: &str, file: &str) -> Result<Survey, Fault> {
+fn summarize_sheet(
+    mut workbook: Workbook,
+    told: &ReadOptions,
+    key: &str,
+    file: &str,
+) -> Result<SheetSummary, WorkbookFault> {
     let (sheet, csv) = (workbook.sheet(told.sheet.as_deref())?, &told.csv);
     let mut cells = told.range.clone().unwrap_or(CellRange::ALL);
     let (mut columns, mut top, mut rows) = (BTreeMap::new(), Vec::new(), 0);
@@ -57,7 +66,7 @@ fn survey_sheet(mut workbook: Workbook, told: &ReadOptions, key: &str, file: &st
     })?;
     let Some((first_at, first)) = top.first() else {
         let what = if told.range.is_some() { "has no values in that range" } else { "is empty" };
-        return Err(Fault::new(format!("sheet '{sheet}' {what}"), workbook.sheets_hint()));
+        return Err(WorkbookFault::new(format!("sheet '{sheet}' {what}"), workbook.sheets_hint()));
     };
     if let (None, None, Some((at, second))) = (csv.header, &told.range, top.get(1)) {
         reject_title(first, *at, second)?;
@@ -67,7 +76,7 @@ fn survey_sheet(mut workbook: Workbook, told: &ReadOptions, key: &str, file: &st
         cells.rows = first_at.saturating_add(1)..=*cells.rows.end();
         rows -= 1;
         for (column, _) in first {
-            columns.entry(*column).or_insert_with(|| Column::new(csv));
+            columns.entry(*column).or_insert_with(|| ColumnSummary::new(csv));
         }
     } else {
         see(&mut columns, *first_at, first, csv);
@@ -86,13 +95,13 @@ fn survey_sheet(mut workbook: Workbook, told: &ReadOptions, key: &str, file: &st
             text_fallbacks.push(TextFallback { file: key.to_owned(), column: name, value, was, from: 0, line });
         }
     }
-    let region = Region { sheet, cells, columns: places, nulls: csv.nulls.clone(), shows_errors: csv.is_all_text };
-    Ok(Survey { region, schema: Schema::new(fields), rows, spelled, text_fallbacks })
+    let region = SheetRegion { sheet, cells, columns: places, nulls: csv.nulls.clone(), shows_errors: csv.is_all_text };
+    Ok(SheetSummary { region, schema: Schema::new(fields), rows, spelled, text_fallbacks })
 }
 
-fn see(columns: &mut BTreeMap<u32, Column>, at: u32, row: &Row, told: &Options) {
+fn see(columns: &mut BTreeMap<u32, ColumnSummary>, at: u32, row: &Row, told: &CsvOptions) {
     for (column, cell) in row {
-        let column = columns.entry(*column).or_insert_with(|| Column::new(told));
+        let column = columns.entry(*column).or_insert_with(|| ColumnSummary::new(told));
         match cell {
             Cell::Text(text) if told.nulls.contains(text) => continue,
             Cell::Error(_) => continue,
@@ -112,15 +121,15 @@ fn see(columns: &mut BTreeMap<u32, Column>, at: u32, row: &Row, told: &Options) 
     }
 }
 
-impl Column {
-    fn new(told: &Options) -> Self {
+impl ColumnSummary {
+    fn new(told: &CsvOptions) -> Self {
         let spelling = SpellingSniffer::new(told.date.as_deref(), told.decimal);
         Self { data_type: DataType::Null, first_text: None, first_type: None, has_only_years: true, spelling }
     }
 }
 
 /// Whether the first row is data: it has a value like those below it, and no text above values of another type.
-fn is_data(first: &Row, columns: &BTreeMap<u32, Column>) -> bool {
+fn is_data(first: &Row, columns: &BTreeMap<u32, ColumnSummary>) -> bool {
     let mut has_value = false;
     for (at, cell) in first {
         let Some(below) = columns.get(at).filter(|below| below.data_type != DataType::Null) else { continue };
@@ -141,13 +150,13 @@ fn is_year(cell: &Cell) -> bool {
 }
 
 /// Fails if the first row is a title above the header, which it would be mistaken for.
-fn reject_title(first: &Row, second_at: u32, second: &Row) -> Result<(), Fault> {
+fn reject_title(first: &Row, second_at: u32, second: &Row) -> Result<(), WorkbookFault> {
     let ([(column, Cell::Text(title))], [(left, _), _, more @ ..]) = (&first[..], &second[..]) else { return Ok(()) };
     // One name above the second of two columns is the header of a table with an index.
     if column > left && more.is_empty() {
         return Ok(());
     }
-    Err(Fault::new(
+    Err(WorkbookFault::new(
         format!(
             "it begins with '{}', which looks like a title above the row that names the columns",
             shorten_value(title)
