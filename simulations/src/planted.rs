@@ -182,12 +182,20 @@ fn for_each_bug<T: Send>(work: impl Fn(Bug) -> T + Sync) -> Vec<(Bug, T)> {
 }
 
 #[test]
-#[ignore = "slow: a search for each bug, some five minutes in all"]
+#[ignore = "planted bugs: .ci/planted --all searches for each"]
 fn a_swarm_finds_every_planted_bug_and_nothing_where_there_is_none() {
     let judged = for_each_bug(Bug::judge);
     assert_eq!(judged.len(), Bug::all().len());
     let missed: Vec<&String> = judged.iter().filter_map(|(_, judged)| judged.as_ref().err()).collect();
     assert!(missed.is_empty(), "{missed:#?}");
+}
+
+#[test]
+fn a_bug_is_planted_or_refused() {
+    let mut simulation = Simulation::new(Scenario::parse("peers = 1\nduration = \"1s\"").unwrap(), 1);
+    simulation.planted = Some(InjectedBug::StaleRead);
+    let refusal = simulation.run().err().map(|error| error.to_string());
+    assert_eq!(refusal.as_deref(), (!Simulation::can_plant()).then_some("this build has no planted bugs"));
 }
 
 #[test]

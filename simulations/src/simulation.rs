@@ -97,9 +97,13 @@ impl Simulation {
     ///
     /// # Errors
     ///
-    /// The scenario cannot be built. What goes wrong in a run, even a panic, is
-    /// a violation and in the report.
+    /// The scenario cannot be built, or this build lacks the bug to plant. What goes
+    /// wrong in a run, even a panic, is a violation and in the report.
     pub fn run_watched(&self, watch: &Watch) -> Result<Report> {
+        if self.planted.is_some() && !Self::can_plant() {
+            let hint = "build shoal-sim with its feature 'planted'";
+            return Err(shoal_types::Error::invalid("this build has no planted bugs", hint));
+        }
         let began = now();
         let _panics = panics::listen();
         let voice = Voice::default();

@@ -12,6 +12,7 @@ fn unlucky(seed: u64) -> Simulation {
 }
 
 #[test]
+#[cfg_attr(not(feature = "planted"), ignore = "planted bugs: .ci/planted runs it")]
 fn what_a_planted_bug_violates_is_shrunk_and_its_line_shows_it_again() {
     let simulation = Simulation { planted: Some(InjectedBug::AckBeforeReplicas), ..unlucky(3) };
     let report = simulation.run().unwrap();
@@ -38,6 +39,7 @@ fn what_a_planted_bug_violates_is_shrunk_and_its_line_shows_it_again() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "planted"), ignore = "planted bugs: .ci/planted runs it")]
 fn a_run_that_is_not_the_same_again_is_the_finding() {
     let simulation = Simulation { planted: Some(InjectedBug::AckBeforeReplicas), ..unlucky(3) };
     let mut report = simulation.run().unwrap();
@@ -50,6 +52,7 @@ fn a_run_that_is_not_the_same_again_is_the_finding() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "planted"), ignore = "planted bugs: .ci/planted runs it")]
 fn shrinking_ends_with_its_time() {
     let simulation = Simulation { planted: Some(InjectedBug::AckBeforeReplicas), ..unlucky(3) };
     let report = simulation.run().unwrap();

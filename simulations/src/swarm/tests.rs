@@ -50,6 +50,7 @@ fn seeds_on_two_threads_are_the_runs_that_they_are_alone() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "planted"), ignore = "planted bugs: .ci/planted runs it")]
 fn the_first_violation_ends_it() {
     let report = swarm(50, u64::MAX, Some(InjectedBug::AckBeforeReplicas)).run(|_| {}).unwrap();
     let found = report.found.unwrap();

@@ -28,7 +28,6 @@
 //! Hello's shape never changes, so that peers of different versions can tell
 //! each other so.
 
-#[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod handshake;
 mod messages;

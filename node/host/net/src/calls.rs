@@ -6,7 +6,6 @@
 //!   answer    4 length (LE) | 8 id (LE) | 1 status | payload
 //! ```
 
-#[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod serve;
 

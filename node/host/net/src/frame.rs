@@ -57,7 +57,6 @@ impl<W: AsyncWrite + Unpin> FrameSink<W> {
     }
 
     /// What it wrote to.
-    #[cfg(feature = "fuzzing")]
     pub(crate) fn into_inner(self) -> W {
         self.stream
     }

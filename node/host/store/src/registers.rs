@@ -15,7 +15,6 @@
 
 mod backend;
 mod database;
-#[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod group_commit;
 mod journal;

@@ -87,11 +87,13 @@ fn caught(planted: InjectedBug, seeds: std::ops::Range<u64>, change: impl Fn(&mu
 }
 
 #[test]
+#[cfg_attr(not(feature = "planted"), ignore = "planted bugs: .ci/planted runs it")]
 fn a_copy_too_few_at_the_acknowledgement_is_found() {
     assert_eq!(caught(InjectedBug::AckBeforeReplicas, 1..2, |_| {}).as_deref(), Some("durable"));
 }
 
 #[test]
+#[cfg_attr(not(feature = "planted"), ignore = "planted bugs: .ci/planted runs it")]
 fn a_read_without_a_quorum_is_found() {
     let contended = |scenario: &mut Scenario| {
         scenario.workload.names = 1;
@@ -103,6 +105,7 @@ fn a_read_without_a_quorum_is_found() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "planted"), ignore = "planted bugs: .ci/planted runs it")]
 fn what_runs_for_a_job_that_is_over_is_found() {
     let failing = include_str!("../../planted/failing-jobs.toml");
     let failing_jobs = |scenario: &mut Scenario| *scenario = Scenario::parse(failing).unwrap();
