@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use std::io::Write;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use crate::mesh::{Mesh, Peer, SHOAL, run, said, wait};
+use crate::mesh::{Mesh, Peer, SHOAL, isolated, run, said, wait};
 
 fn append(peer: &Peer, name: &str, bytes: &[u8], more: &[&str]) -> std::process::Output {
     run(&peer.gateway, &[&["append", "-", name], more].concat(), Some(bytes))
@@ -199,7 +199,7 @@ fn an_append_whose_peer_is_killed_in_the_middle_is_there_once_when_another_is_as
         let line = format!("{kill} {}\n", "x".repeat(1 << (2 * kill + 6)));
         let id = format!("{:032x}", 0xabc + kill);
         let victim = &mesh.peers[3];
-        let mut asking = Command::new(SHOAL)
+        let mut asking = isolated(SHOAL)
             .args(["append", "-", "logs/k.txt", "--id", &id])
             .env("SHOAL_PEER", &victim.gateway)
             .stdin(Stdio::piped())

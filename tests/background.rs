@@ -1,13 +1,13 @@
 //! A peer in the background: there when the command returns, gone when told.
 
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
-use crate::mesh::{SHOAL, complained, said};
+use crate::mesh::{SHOAL, complained, isolated, said};
 
 /// Runs a command that looks for its peer in a directory, with nothing else to go by.
 fn shoal(dir: &Path, args: &[&str]) -> Output {
-    let mut command = Command::new(SHOAL);
+    let mut command = isolated(SHOAL);
     command.args(args).env("SHOAL_DIR", dir).env("SHOAL_PEER", "").env_remove("SHOAL_SECRET");
     command.stdin(Stdio::null()).output().unwrap()
 }

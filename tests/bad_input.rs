@@ -1,8 +1,9 @@
 //! Bad input gets a clear error with a hint, and loses nothing.
 
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use crate::mesh::{Mesh, Peer, SECRET, SHOAL, alone, complained};
+use crate::mesh::{Mesh, Peer, SECRET, SHOAL, alone, complained, isolated};
+use crate::small_disk::SmallDisk;
 
 #[test]
 fn an_unknown_table_is_named_and_so_is_the_way_out() {
@@ -64,7 +65,7 @@ fn a_bucket_in_the_place_of_an_object_is_wrong_usage_of_every_command() {
 /// Where the environment named a peer, the usage had it as an argument that is wanted.
 #[test]
 fn the_usage_of_a_command_does_not_depend_on_the_environment() {
-    let output = Command::new(SHOAL).args(["put", "one"]).env("SHOAL_PEER", "127.0.0.1:9").output().unwrap();
+    let output = isolated(SHOAL).args(["put", "one"]).env("SHOAL_PEER", "127.0.0.1:9").output().unwrap();
     let said = String::from_utf8(output.stderr).unwrap();
     assert!(said.contains("Usage: shoal put <SOURCE>... <TARGET>") && !said.contains("--peer"), "{said}");
 }
@@ -77,7 +78,7 @@ fn a_port_in_use_is_told() {
     for option in ["--listen", "--gateway"] {
         let other = if option == "--listen" { "--gateway" } else { "--listen" };
         let args = ["up", "--dir", dir.path().to_str().unwrap(), "--no-mdns", option, &address, other, "127.0.0.1:0"];
-        let output = Command::new(SHOAL).args(args).env("SHOAL_SECRET", SECRET).stdin(Stdio::null()).output().unwrap();
+        let output = isolated(SHOAL).args(args).env("SHOAL_SECRET", SECRET).stdin(Stdio::null()).output().unwrap();
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(!output.status.success(), "{said}");
         assert!(said.contains(&address) && said.contains("hint"), "{said}");
@@ -89,13 +90,8 @@ fn a_second_process_on_the_same_directory_is_refused_with_the_pid_of_the_first()
     let dir = tempfile::tempdir().unwrap();
     let peer = Peer::start(dir.path(), "peer", SECRET, &["--new"]);
     let args = ["up", "--no-mdns", "--listen", "127.0.0.1:0", "--gateway", "127.0.0.1:0", "--dir"];
-    let output = Command::new(SHOAL)
-        .args(args)
-        .arg(&peer.dir)
-        .env("SHOAL_SECRET", SECRET)
-        .stdin(Stdio::null())
-        .output()
-        .unwrap();
+    let output =
+        isolated(SHOAL).args(args).arg(&peer.dir).env("SHOAL_SECRET", SECRET).stdin(Stdio::null()).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(!output.status.success());
     assert!(said.contains(&peer.pid().to_string()), "{said}");
@@ -103,19 +99,10 @@ fn a_second_process_on_the_same_directory_is_refused_with_the_pid_of_the_first()
 }
 
 #[test]
+#[ignore = "needs root"]
 fn a_full_disk_refuses_new_data_clearly_and_still_serves_the_old() {
     let dir = tempfile::tempdir().unwrap();
-    let place = dir.path().join("peer");
-    std::fs::create_dir(&place).unwrap();
-    let mount = Command::new("mount")
-        .args(["-t", "tmpfs", "-o", "size=192m", "tmpfs"])
-        .arg(&place)
-        .stderr(Stdio::null())
-        .status();
-    if !mount.is_ok_and(|status| status.success()) {
-        eprintln!("skipped: a small file system cannot be mounted here");
-        return;
-    }
+    let _disk = SmallDisk::mount(dir.path().join("peer"), "192m");
     let peer = Peer::start(dir.path(), "peer", SECRET, &["--new"]);
     std::fs::write(dir.path().join("small"), vec![1u8; 1 << 20]).unwrap();
     std::fs::write(dir.path().join("large"), vec![2u8; 400 << 20]).unwrap();
@@ -132,26 +119,15 @@ fn a_full_disk_refuses_new_data_clearly_and_still_serves_the_old() {
     assert_eq!(peer.ok(&["get", "b/small", "-"]).len(), 1 << 20);
     peer.fails(1, &["stat", "b/large"]);
     peer.ok(&["rm", "b/small"]);
-    drop(peer);
-    let _ = Command::new("umount").arg("-l").arg(&place).status();
 }
 
 /// A put that went on with the copies that others took would promise what two
 /// deaths could break.
 #[test]
+#[ignore = "needs root"]
 fn a_put_is_refused_when_one_live_owner_has_no_room_and_nobody_can_stand_in() {
     let dir = tempfile::tempdir().unwrap();
-    let place = dir.path().join("peer-2");
-    std::fs::create_dir(&place).unwrap();
-    let mount = Command::new("mount")
-        .args(["-t", "tmpfs", "-o", "size=160m", "tmpfs"])
-        .arg(&place)
-        .stderr(Stdio::null())
-        .status();
-    if !mount.is_ok_and(|status| status.success()) {
-        eprintln!("skipped: a small file system cannot be mounted here");
-        return;
-    }
+    let disk = SmallDisk::mount(dir.path().join("peer-2"), "160m");
     let first = Peer::start(dir.path(), "peer-1", SECRET, &["--new"]);
     let second = Peer::start(dir.path(), "peer-2", SECRET, &["--join", &first.address]);
     let third = Peer::start(dir.path(), "peer-3", SECRET, &["--join", &first.address]);
@@ -165,6 +141,6 @@ fn a_put_is_refused_when_one_live_owner_has_no_room_and_nobody_can_stand_in() {
     let said = mesh.peers[0].fails(3, &["put", &file, "b/large"]);
     assert!(said.contains("full") && said.contains("hint"), "{said}");
     mesh.peers[2].fails(1, &["stat", "b/large"]);
-    drop(mesh);
-    let _ = Command::new("umount").arg("-l").arg(&place).status();
+    // Before the mesh removes its folder.
+    drop(disk);
 }

@@ -1,12 +1,10 @@
 //! `shoal bench`: what it prints. No test claims a speed.
 
 use std::fs;
-use std::process::Command;
 
 use serde_json::Value;
 
-use crate::browser::skipped;
-use crate::mesh::{SHOAL, alone, said};
+use crate::mesh::{SHOAL, alone, isolated, said};
 
 fn number(value: &Value, field: &str) -> f64 {
     value[field].as_f64().unwrap_or_else(|| panic!("{field} is no number in {value}"))
@@ -111,11 +109,8 @@ fn jobs_are_timed_with_deaths_and_beside_each_other() {
 }
 
 #[test]
+#[ignore = "needs python3 with duckdb"]
 fn writing_tables_is_timed_beside_duckdb_and_deltalake() {
-    let imports = Command::new("python3").args(["-c", "import deltalake, duckdb, pyarrow"]).output();
-    if !imports.is_ok_and(|output| output.status.success()) {
-        return skipped("python3 lacks deltalake, duckdb or pyarrow");
-    }
     let dir = tempfile::tempdir().unwrap();
     let args: Vec<&str> = "bench tables --sf 0.001 --commits 12 --runs 1 --json".split(' ').collect();
     let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();
@@ -155,15 +150,12 @@ fn everyday_queries_have_first_and_later_runs_and_the_answers_of_datafusion() {
 }
 
 #[test]
+#[ignore = "needs python3 with duckdb"]
 fn a_mesh_that_is_asked_from_python_gives_the_answers_of_two_engines() {
-    let imports = Command::new("python3").args(["-c", "import cloudpickle, duckdb, pyarrow"]).output();
-    if !imports.is_ok_and(|output| output.status.success()) {
-        return skipped("python3 lacks cloudpickle, duckdb or pyarrow");
-    }
     let line = "bench groupby --rows 1000 --runs 1 --queries export --versus duckdb,datafusion --from-python --json";
     let args: Vec<&str> = line.split(' ').collect();
     let package = concat!(env!("CARGO_MANIFEST_DIR"), "/../../python/src");
-    let output = Command::new(SHOAL).args(&args).env("PYTHONPATH", package).output().unwrap();
+    let output = isolated(SHOAL).args(&args).env("PYTHONPATH", package).output().unwrap();
     let report: Value = serde_json::from_str(&said(&args, output)).unwrap();
     for (at, versus) in ["duckdb", "datafusion"].into_iter().enumerate() {
         let comparison = &report["comparisons"][at];
@@ -172,10 +164,8 @@ fn a_mesh_that_is_asked_from_python_gives_the_answers_of_two_engines() {
 }
 
 #[test]
+#[ignore = "needs two cores"]
 fn pinned_peers_give_the_answer_of_one() {
-    if !cfg!(target_os = "linux") || std::thread::available_parallelism().unwrap().get() < 2 {
-        return skipped("pinning needs Linux and two cores");
-    }
     let dir = tempfile::tempdir().unwrap();
     let args: Vec<&str> = "bench scale --rows 1000 --runs 1 --queries small-side --json".split(' ').collect();
     let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();

@@ -1,6 +1,6 @@
 //! A real browser for tests of the live page: Chromium, driven over WebDriver.
 
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -35,13 +35,9 @@ pub(crate) struct Browser {
 }
 
 impl Browser {
-    /// `None`, with a line that says so, where none is installed.
-    pub(crate) fn start() -> Option<Self> {
-        let (Some(browser), Some(driver)) = (found("chromium"), found("chromedriver")) else {
-            skipped("chromium and chromedriver are not on the PATH");
-            return None;
-        };
-        let mut driver = Command::new(driver)
+    pub(crate) fn start() -> Self {
+        let browser = on_path("chromium");
+        let mut driver = Command::new(on_path("chromedriver"))
             .arg("--port=0")
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
@@ -62,7 +58,7 @@ impl Browser {
         this.session = format!("/session/{}", session["sessionId"].as_str().unwrap());
         // Elements are waited for: the page draws what it has asked for when it comes.
         this.post("timeouts", &json!({ "implicit": PATIENCE.as_secs() * 1000 }));
-        Some(this)
+        this
     }
 
     fn call(&self, method: &str, path: &str, body: &Value) -> Value {
@@ -153,13 +149,8 @@ impl Drop for Browser {
     }
 }
 
-/// A program on the PATH.
-pub(crate) fn found(name: &str) -> Option<PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path).map(|folder| folder.join(name)).find(|file| file.is_file())
-}
-
-/// Says why a part of a test is left out. A macro's words the test runner would keep to itself.
-pub(crate) fn skipped(why: &str) {
-    let _ = writeln!(std::io::stderr(), "skipped: {why}");
+fn on_path(program: &str) -> PathBuf {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let found = std::env::split_paths(&path).map(|folder| folder.join(program)).find(|file| file.is_file());
+    found.unwrap_or_else(|| panic!("{program} is not on the PATH"))
 }

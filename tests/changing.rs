@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use crate::mesh::{Mesh, Peer, SHOAL, wait};
+use crate::mesh::{Mesh, Peer, SHOAL, isolated, wait};
 
 /// More than sockets hold: the rest is read when the peer has taken some of it.
 const BYTES: usize = 64 << 20;
@@ -14,7 +14,7 @@ const BYTES: usize = 64 << 20;
 fn changed_midway(peer: &Peer, args: &[&str], file: &str, change: impl FnOnce(&Path)) -> (Option<i32>, String) {
     std::fs::write(file, vec![1; BYTES]).unwrap();
     signal(peer.pid(), "-STOP");
-    let mut command = Command::new(SHOAL);
+    let mut command = isolated(SHOAL);
     command.args(args).env("SHOAL_PEER", &peer.gateway).stdin(Stdio::null()).stderr(Stdio::piped());
     let child = command.spawn().unwrap();
     wait("some of the file to be read", || (bytes_read(&child, file) > 0).then_some(()));

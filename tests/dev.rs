@@ -1,10 +1,10 @@
 //! `shoal dev`: a mesh for the time of a command.
 
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::Value;
 
-use crate::mesh::{SHOAL, alone, said};
+use crate::mesh::{SHOAL, alone, isolated, said};
 
 #[test]
 fn a_command_runs_against_a_mesh_of_its_own() {
@@ -54,7 +54,7 @@ fn a_peer_that_the_command_kills_stays_dead() {
         done
         exit 1
     "#;
-    let output = Command::new(SHOAL)
+    let output = isolated(SHOAL)
         .args(["dev", "-n", "3", "--", "sh", "-c", script])
         .current_dir(dir.path())
         .env("SHOAL", SHOAL)

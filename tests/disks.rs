@@ -6,7 +6,8 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use crate::mesh::{Mesh, Peer, SECRET, SHOAL, wait};
+use crate::mesh::{Mesh, Peer, SECRET, SHOAL, isolated, wait};
+use crate::small_disk::SmallDisk;
 
 /// The exit code that says that copies are missing or bad.
 const COPIES: i32 = 4;
@@ -159,7 +160,7 @@ fn a_scrub_keeps_to_its_rate_is_one_at_a_time_and_stops_when_interrupted() {
     fill(&mesh, 16);
     // More than four minutes for 16 MiB: longer than anybody waits here.
     let begin = || {
-        Command::new(SHOAL)
+        isolated(SHOAL)
             .args(["scrub", "peer-2", "--rate", "64KiB"])
             .env("SHOAL_PEER", &mesh.peers[0].gateway)
             .stdout(Stdio::null())
@@ -206,34 +207,12 @@ fn a_peer_whose_data_directory_vanishes_stops_and_says_why_and_others_make_up_fo
     });
 }
 
-/// A small file system of its own, unmounted when dropped.
-struct Small(PathBuf);
-
-impl Small {
-    /// `None` where mounting is not allowed.
-    fn mount(dir: PathBuf, size: &str) -> Option<Self> {
-        fs::create_dir_all(&dir).unwrap();
-        let mut mount = Command::new("mount");
-        mount.args(["-t", "tmpfs", "-o", &format!("size={size}"), "tmpfs"]).arg(&dir);
-        let status = mount.stderr(Stdio::null()).status().ok()?;
-        status.success().then_some(Self(dir))
-    }
-}
-
-impl Drop for Small {
-    fn drop(&mut self) {
-        let _ = Command::new("umount").arg("-l").arg(&self.0).status();
-    }
-}
-
 #[test]
+#[ignore = "needs root"]
 fn a_full_disk_is_told_by_put_status_and_health_and_what_is_there_is_still_read() {
     let mut mesh = Mesh::of(2);
     // The reserve is 128 MiB: so much room is for two objects or three.
-    let Some(_small) = Small::mount(mesh.dir.path().join("peer-3"), "140m") else {
-        eprintln!("not tried: mounting a file system is not allowed here");
-        return;
-    };
+    let _disk = SmallDisk::mount(mesh.dir.path().join("peer-3"), "140m");
     let join = mesh.peers[0].address.clone();
     mesh.peers.push(Peer::start(mesh.dir.path(), "peer-3", SECRET, &["--join", &join]));
     mesh.settle();

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::mesh::{alone, complained, said};
+use crate::mesh::{alone, complained, isolated, said};
 
 fn place() -> tempfile::TempDir {
     let dir = tempfile::tempdir().unwrap();
@@ -32,11 +32,11 @@ fn files_are_tables() {
 #[test]
 fn compressed_files_are_tables_too() {
     let dir = place();
-    let gzip = std::process::Command::new("gzip").arg("-k").arg(dir.path().join("trips/a.csv")).status();
-    if !gzip.is_ok_and(|status| status.success()) {
-        eprintln!("skipped: there is no gzip here");
-        return;
-    }
+    let csv = std::fs::read(dir.path().join("trips/a.csv")).unwrap();
+    let packed = std::fs::File::create(dir.path().join("trips/a.csv.gz")).unwrap();
+    let mut gzip = flate2::GzBuilder::new().filename("a.csv").write(packed, flate2::Compression::default());
+    std::io::Write::write_all(&mut gzip, &csv).unwrap();
+    gzip.finish().unwrap();
     check(dir.path(), "SELECT sum(km) AS km FROM 'trips/a.csv.gz'", "km\n6.5\n");
 }
 
@@ -220,7 +220,7 @@ fn a_reader_that_has_seen_enough_ends_a_query_quietly() {
         format!("'{}' sql 'SELECT value FROM generate_series(1, 3000000)' --format $0 | head -n 2", crate::mesh::SHOAL);
     for (format, first) in [("csv", "value\n1\n"), ("json", "{\"value\":1}\n{\"value\":2}\n")] {
         let script = format!("set -o pipefail; {script}");
-        let output = std::process::Command::new("bash")
+        let output = isolated("bash")
             .args(["-c", &script, format])
             .current_dir(dir.path())
             .env("SHOAL_PEER", "")
@@ -261,11 +261,12 @@ impl Screen {
 }
 
 #[test]
+#[ignore = "needs script"]
 fn on_a_terminal_statements_are_asked_for_and_remembered() {
     use std::io::Write;
     let dir = place();
     // It gives the command a terminal of its own.
-    let script = std::process::Command::new("script")
+    let script = isolated("script")
         .args(["-qec", &format!("'{}' sql", crate::mesh::SHOAL), "/dev/null"])
         .current_dir(dir.path())
         .env("TERM", "xterm")
@@ -275,10 +276,7 @@ fn on_a_terminal_statements_are_asked_for_and_remembered() {
         .stdin(std::process::Stdio::piped())
         .stdout(std::process::Stdio::piped())
         .spawn();
-    let Ok(mut script) = script else {
-        eprintln!("skipped: there is no script(1) here");
-        return;
-    };
+    let mut script = script.expect("script(1)");
     let (mut keys, screen) = (script.stdin.take().unwrap(), Screen::of(script.stdout.take().unwrap()));
     screen.until("shoal> ");
     keys.write_all(b"SELECT line\rFROM 'notes.txt' WHERE line LIKE 'th%';\r").unwrap();

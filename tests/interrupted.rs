@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 
-use crate::mesh::{Mesh, Peer, SHOAL, wait};
+use crate::mesh::{Mesh, Peer, SHOAL, isolated, wait};
 
 /// Starts a command that waits for the peer, which is stopped, and has begun a
 /// file in a directory.
@@ -34,7 +34,8 @@ fn a_get_whose_terminal_is_gone_leaves_no_file_behind() {
     std::fs::create_dir(&dir).unwrap();
     let to = format!("{dir}/f");
     let hung_up = || {
-        let get = waiting(peer, Command::new(SHOAL).args(["get", "b/f", &to]), &dir);
+        // Under `nohup` the command would inherit that the signal is ignored.
+        let get = waiting(peer, isolated("env").args(["--default-signal=HUP", SHOAL, "get", "b/f", &to]), &dir);
         // The shell tells of it, and the kernel.
         signal(get.id(), "-HUP");
         let _ = Command::new("kill").args(["-HUP", &get.id().to_string()]).stderr(Stdio::null()).status();
@@ -49,7 +50,7 @@ fn a_get_whose_terminal_is_gone_leaves_no_file_behind() {
 
     // Whoever started it so that it goes on is heard.
     let script = "trap '' HUP; exec \"$0\" get b/f \"$1\"";
-    let mut get = waiting(peer, Command::new("sh").args(["-c", script, SHOAL, &to]), &dir);
+    let mut get = waiting(peer, isolated("sh").args(["-c", script, SHOAL, &to]), &dir);
     signal(get.id(), "-HUP");
     signal(peer.pid(), "-CONT");
     assert_eq!(get.wait().unwrap().code(), Some(0));

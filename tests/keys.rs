@@ -1,11 +1,9 @@
 //! A key gets what its rights allow and nothing else: in SQL as for objects, at every peer.
 
-use std::process::Command;
-
 use serde_json::{Value, json};
 
 use crate::http::ask;
-use crate::mesh::{Mesh, Peer, SHOAL, feed, said};
+use crate::mesh::{Mesh, Peer, SHOAL, feed, isolated, said};
 
 /// What only the bucket `hr` holds. No answer to a key without that bucket may show it.
 const SECRET_ROW: &str = "salary-of-eve";
@@ -79,7 +77,7 @@ impl Client<'_> {
     }
 
     fn shoal(&self, args: &[&str]) -> String {
-        let mut command = Command::new(SHOAL);
+        let mut command = isolated(SHOAL);
         command.args(args).env("SHOAL_PEER", &self.peer.gateway).env("SHOAL_KEY", &self.token);
         said(args, feed(command, None))
     }

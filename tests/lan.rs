@@ -1,12 +1,12 @@
 //! Machines of their own: network namespaces joined by a bridge, as by a switch.
 
 use std::path::PathBuf;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, Output, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use serde_json::Value;
 
-use crate::mesh::{SECRET, SHOAL};
+use crate::mesh::{SECRET, SHOAL, isolated};
 
 /// Each network of this process has a number.
 static LANS: AtomicU32 = AtomicU32::new(0);
@@ -28,7 +28,7 @@ pub(crate) struct Machine {
 
 /// Runs `ip`; what it complains, if it fails.
 fn ip(args: &str) -> Result<(), String> {
-    let output = Command::new("ip").args(args.split(' ')).output().map_err(|error| error.to_string())?;
+    let output = isolated("ip").args(args.split(' ')).output().map_err(|error| error.to_string())?;
     if output.status.success() { Ok(()) } else { Err(String::from_utf8_lossy(&output.stderr).into_owned()) }
 }
 
@@ -82,7 +82,7 @@ impl Machine {
     pub(crate) fn up(&mut self) {
         std::fs::create_dir_all(&self.dir).unwrap();
         let log = std::fs::File::create(self.dir.join("log")).unwrap();
-        let child = Command::new("ip")
+        let child = isolated("ip")
             .args(["netns", "exec", &self.namespace, SHOAL, "up", "--slots", "2", "--name", &self.name, "--dir"])
             .arg(&self.dir)
             .args(["--zone", &self.name])
@@ -97,7 +97,7 @@ impl Machine {
 
     /// Runs a command on this machine, which asks its peer.
     pub(crate) fn shoal(&self, args: &[&str]) -> Output {
-        let mut command = Command::new("ip");
+        let mut command = isolated("ip");
         command.args(["netns", "exec", &self.namespace, SHOAL]).args(args).env("SHOAL_DIR", &self.dir);
         command.env("SHOAL_PEER", "").stdin(Stdio::null()).output().unwrap()
     }

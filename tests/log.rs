@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
-use crate::mesh::{SECRET, SHOAL, run, said, wait};
+use crate::mesh::{SECRET, SHOAL, isolated, run, said, wait};
 
 // It panicked at its next line once the other end of the pipe was closed, and
 // ended with the terminal.
@@ -11,7 +11,7 @@ use crate::mesh::{SECRET, SHOAL, run, said, wait};
 fn a_peer_outlives_the_reader_of_its_log_and_its_terminal() {
     let dir = tempfile::tempdir().unwrap();
     let home = dir.path().join("peer");
-    let mut peer = Command::new(SHOAL)
+    let mut peer = isolated(SHOAL)
         .args(["up", "--new", "--no-mdns", "--listen", "127.0.0.1:0", "--gateway", "127.0.0.1:0", "--dir"])
         .arg(&home)
         .env("SHOAL_SECRET", SECRET)

@@ -26,14 +26,9 @@ pub(crate) fn settle(machines: &[Machine]) -> u64 {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn five_machines_find_each_other_are_cut_in_two_and_become_one_again() {
-    let mut lan = match Lan::of(5) {
-        Ok(lan) => lan,
-        Err(why) => {
-            eprintln!("SKIPPED: no network namespaces here ({})", why.trim());
-            return;
-        }
-    };
+    let mut lan = Lan::of(5).expect("network namespaces");
     // Nothing but the secret: they find each other on the local network.
     lan.machines.iter_mut().for_each(Machine::up);
     let before = settle(&lan.machines);

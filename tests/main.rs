@@ -2,10 +2,14 @@
 //!
 //! Each test starts peers of its own, in directories of its own, on ports that
 //! the system chooses, and speaks to them as a user does: by the command line.
+//!
+//! A test that needs more than a Linux system with Rust is `#[ignore = "needs …"]`, and
+//! fails without what it needs. `.ci/run` provides that and runs it.
 
 mod browser;
 mod lan;
 mod mesh;
+mod small_disk;
 
 mod admission;
 mod append;
@@ -22,6 +26,7 @@ mod disks;
 mod docs;
 mod durability;
 mod embedded;
+mod faces;
 mod floats;
 mod http;
 mod interrupted;

@@ -1,11 +1,11 @@
 //! Who is in the mesh, and with what share, is changed while it runs.
 
 use std::io::Write;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::Value;
 
-use crate::mesh::{Mesh, Peer, SECRET, SHOAL, complained, wait};
+use crate::mesh::{Mesh, Peer, SECRET, SHOAL, complained, isolated, wait};
 
 fn member<'a>(status: &'a Value, name: &str) -> Option<&'a Value> {
     status["members"].as_array()?.iter().find(|member| member["name"] == name)
@@ -25,7 +25,7 @@ fn an_invite_is_all_that_another_machine_needs() {
     let invite = printed.trim();
     assert_eq!(printed.lines().count(), 1);
     let up = |name: &str| {
-        let mut command = Command::new(SHOAL);
+        let mut command = isolated(SHOAL);
         command.args([
             "up",
             "--listen",
@@ -222,7 +222,7 @@ fn who_joins_without_a_number_of_copies_has_that_of_the_mesh_and_another_one_is_
     let up = |dir: &str, extra: &[&str]| {
         let mut args = vec!["up", "--listen", "127.0.0.1:0", "--gateway", "127.0.0.1:0", "--no-mdns", "--dir", dir];
         args.extend(extra);
-        let mut command = Command::new(SHOAL);
+        let mut command = isolated(SHOAL);
         command.args(&args).env("SHOAL_SECRET", SECRET).stdin(Stdio::null());
         complained(1, &args, command.output().unwrap())
     };

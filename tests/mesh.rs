@@ -46,7 +46,7 @@ impl Peer {
         // What an earlier process of this peer left would be taken for this one's.
         let _ = std::fs::remove_file(peer_dir.join("peer.json"));
         let log_file = std::fs::OpenOptions::new().create(true).append(true).open(&log).unwrap();
-        let child = Command::new(SHOAL)
+        let child = isolated(SHOAL)
             .args(["up", "--listen", "127.0.0.1:0", "--gateway", "127.0.0.1:0", "--no-mdns", "--slots", "2"])
             .args(["--name", name, "--dir"])
             .arg(&peer_dir)
@@ -209,16 +209,26 @@ impl Mesh {
     }
 }
 
+/// A command that sees neither the settings nor the logins of the user who runs the tests.
+pub(crate) fn isolated(program: &str) -> Command {
+    let mut command = Command::new(program);
+    for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"SHOAL_")) {
+        command.env_remove(name);
+    }
+    command.env("XDG_CONFIG_HOME", "/no settings here").env_remove("RUST_LOG");
+    command
+}
+
 /// Runs the binary against a gateway.
 pub(crate) fn run(gateway: &str, args: &[&str], input: Option<&[u8]>) -> Output {
-    let mut command = Command::new(SHOAL);
-    command.args(args).env("SHOAL_PEER", gateway).env_remove("SHOAL_SECRET");
+    let mut command = isolated(SHOAL);
+    command.args(args).env("SHOAL_PEER", gateway);
     feed(command, input)
 }
 
 /// Runs the binary with no peer anywhere.
 pub(crate) fn alone(dir: &Path, args: &[&str], input: Option<&[u8]>) -> Output {
-    let mut command = Command::new(SHOAL);
+    let mut command = isolated(SHOAL);
     command.args(args).current_dir(dir).env("SHOAL_PEER", "").env("SHOAL_DIR", dir.join("no peer here"));
     feed(command, input)
 }

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use crate::browser::{found, skipped};
 use crate::http::ask;
 use crate::mesh::{Mesh, feed, said};
 
@@ -20,8 +19,8 @@ fn metrics_in(text: &str) -> BTreeSet<String> {
     names.map(family).collect()
 }
 
-#[test]
-fn the_manual_the_dashboard_and_the_alerts_name_metrics_that_a_peer_has() {
+/// The metrics of a peer that has done some work.
+fn served_metrics() -> String {
     let mesh = Mesh::of(1);
     let peer = &mesh.peers[0];
     peer.ok(&["sql", "SELECT count(*) FROM range(10)"]);
@@ -29,7 +28,12 @@ fn the_manual_the_dashboard_and_the_alerts_name_metrics_that_a_peer_has() {
     peer.ok(&["put", &mesh.file("x", &[7; 100_000]), "b/x"]);
     peer.ok(&["scrub"]);
     let answer = ask(&peer.gateway, "GET", "/metrics", &[], b"");
-    let served = String::from_utf8(answer.body).unwrap();
+    String::from_utf8(answer.body).unwrap()
+}
+
+#[test]
+fn the_manual_the_dashboard_and_the_alerts_name_metrics_that_a_peer_has() {
+    let served = served_metrics();
     let families = served.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
     let families: BTreeSet<String> = families.map(str::to_owned).collect();
     assert!(served.contains("shoal_members{state=\"alive\"} 1\n"), "{served}");
@@ -44,16 +48,17 @@ fn the_manual_the_dashboard_and_the_alerts_name_metrics_that_a_peer_has() {
         let used = metrics_in(&read(format!("{MONITORING}/{file}")));
         assert!(!used.is_empty() && used.is_subset(&manual), "{file}: {:?}", used.difference(&manual));
     }
+}
 
-    if found("promtool").is_none() {
-        return skipped("promtool is not on the PATH");
-    }
+#[test]
+#[ignore = "needs promtool"]
+fn prometheus_accepts_the_metrics_and_the_alerts_fire() {
     let promtool = |args: &[&str], input: &str| {
         let mut command = Command::new("promtool");
         command.args(args).current_dir(MONITORING);
         said(args, feed(command, Some(input.as_bytes())));
     };
-    promtool(&["check", "metrics"], &served);
+    promtool(&["check", "metrics"], &served_metrics());
     promtool(&["check", "rules", "alerts.yml"], "");
     promtool(&["test", "rules", "alerts.test.yml"], "");
 }

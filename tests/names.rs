@@ -121,14 +121,9 @@ fn has_no_quorum(crowd: &Crowd, machine: &Machine, place: usize) {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn what_clients_see_of_names_is_linearizable_while_a_minority_is_cut_off() {
-    let mut lan = match Lan::of(5) {
-        Ok(lan) => lan,
-        Err(why) => {
-            eprintln!("SKIPPED: no network namespaces here ({})", why.trim());
-            return;
-        }
-    };
+    let mut lan = Lan::of(5).expect("network namespaces");
     lan.machines.iter_mut().for_each(Machine::up);
     machines::settle(&lan.machines);
     let everybody = [0, 1, 2, 3, 4];

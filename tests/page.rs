@@ -42,8 +42,9 @@ fn page_of(peer: &Peer) -> String {
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn a_browser_shows_members_jobs_and_objects_and_strangers_words_as_text() {
-    let Some(browser) = Browser::start() else { return };
+    let browser = Browser::start();
     let mesh = Mesh::of(3);
     let peer = &mesh.peers[0];
     let file = mesh.file("x.csv", b"city,<i>fare</i>\nUlm,<script>4</script>\nRome,<img src=x>\n");
@@ -67,8 +68,9 @@ fn a_browser_shows_members_jobs_and_objects_and_strangers_words_as_text() {
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn the_page_asks_for_another_key_when_its_own_is_refused_and_shows_what_that_may_see() {
-    let Some(browser) = Browser::start() else { return };
+    let browser = Browser::start();
     let mesh = Mesh::of(1);
     let peer = &mesh.peers[0];
     for name in ["mine/x.csv", "theirs/x.csv"] {
@@ -86,8 +88,9 @@ fn the_page_asks_for_another_key_when_its_own_is_refused_and_shows_what_that_may
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn sql_on_the_page_gives_a_table_a_chart_and_the_place_of_an_error() {
-    let Some(browser) = Browser::start() else { return };
+    let browser = Browser::start();
     let mesh = Mesh::of(1);
     browser.open(&format!("{}#sql", page_of(&mesh.peers[0])));
     browser
@@ -107,8 +110,9 @@ fn sql_on_the_page_gives_a_table_a_chart_and_the_place_of_an_error() {
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn a_table_that_is_made_on_the_page_is_listed_with_its_columns_as_text() {
-    let Some(browser) = Browser::start() else { return };
+    let browser = Browser::start();
     let mesh = Mesh::of(1);
     browser.open(&format!("{}#sql", page_of(&mesh.peers[0])));
     browser.write("#statement", r#"CREATE TABLE shop.orders COMMENT '<img src=x>' AS SELECT 7 AS "<i>n""#);
@@ -126,8 +130,9 @@ fn a_table_that_is_made_on_the_page_is_listed_with_its_columns_as_text() {
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn the_page_goes_on_with_another_peer_when_its_own_dies() {
-    let Some(browser) = Browser::start() else { return };
+    let browser = Browser::start();
     let mut mesh = Mesh::of(3);
     browser.open(&format!("{}#sql", page_of(&mesh.peers[0])));
     browser.reads("#here", &["peer-1"]);
@@ -150,8 +155,9 @@ fn the_page_goes_on_with_another_peer_when_its_own_dies() {
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn every_part_of_the_page_fits_a_phone_and_a_desk_in_both_themes() {
-    let Some(browser) = Browser::start() else { return };
+    let browser = Browser::start();
     let mesh = Mesh::of(3);
     let peer = &mesh.peers[0];
     let rows: String = (0..40).map(|n| format!("a long name of a city {n},{n},{}\n", "wide ".repeat(30))).collect();
@@ -191,8 +197,9 @@ fn members(count: usize) -> Value {
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn retries_deaths_and_stragglers_of_a_job_are_told_in_words() {
-    let Some(browser) = Browser::start() else { return };
+    let browser = Browser::start();
     let mesh = Mesh::of(1);
     browser.open(&page_of(&mesh.peers[0]));
     let started = |at: u64, attempt: &str, peer: &str| json!({ "at_ms": at, "event": "started", "attempt": attempt, "peer": peer });
@@ -237,8 +244,9 @@ fn retries_deaths_and_stragglers_of_a_job_are_told_in_words() {
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn of_a_thousand_peers_those_that_are_not_well_come_first_and_each_can_be_found() {
-    let Some(browser) = Browser::start() else { return };
+    let browser = Browser::start();
     let mesh = Mesh::of(1);
     browser.open(&page_of(&mesh.peers[0]));
     let seen = browser.value(&format!(
@@ -261,8 +269,9 @@ fn of_a_thousand_peers_those_that_are_not_well_come_first_and_each_can_be_found(
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn a_browser_shows_the_rows_of_a_view_as_they_change() {
-    let Some(browser) = Browser::start() else { return };
+    let browser = Browser::start();
     let mesh = Mesh::of(1);
     let peer = &mesh.peers[0];
     peer.ok(&["sql", "CREATE SOURCE live.bids (item VARCHAR)"]);

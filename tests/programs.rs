@@ -13,7 +13,7 @@ use arrow::array::AsArray;
 use arrow::ipc::reader::StreamReader;
 
 use crate::http::ask;
-use crate::mesh::{Mesh, SHOAL, alone, complained, said, wait};
+use crate::mesh::{Mesh, SHOAL, alone, complained, isolated, said, wait};
 
 /// Counts of words, as `uniq -c` gives them.
 fn counted(output: &str) -> Vec<(String, u64)> {
@@ -48,7 +48,7 @@ fn count_while_a_peer_is_killed(is_victim: fn(usize) -> bool) {
     let map = format!(
         "pwd >{begun}/$$.tmp; mv {begun}/$$.tmp {begun}/$$.dir; for n in $(seq 2000); do [ -e {begun}/go ] && break; sleep 0.1; done; tr ' ' '\\n'"
     );
-    let mut run = Command::new(SHOAL);
+    let mut run = isolated(SHOAL);
     run.args(["run", "--input", "texts/", "--map", &map, "--reduce", "uniq -c", "--reducers", "3"]);
     run.env("SHOAL_PEER", &mesh.peers[0].gateway).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let run = run.spawn().unwrap();
@@ -85,7 +85,7 @@ fn of_an_output_whose_writer_is_killed_all_appears() {
         mesh.file(&format!("in/{n:03}"), n.to_string().as_bytes());
     }
     mesh.peers[0].ok(&["put", &mesh.path("in"), "in/"]);
-    let mut run = Command::new(SHOAL);
+    let mut run = isolated(SHOAL);
     run.args(["run", "--input", "in/", "--whole-files", "--output", "out/", "cat"]).stdin(Stdio::null());
     let mut run = run.env("SHOAL_PEER", &mesh.peers[0].gateway).stderr(Stdio::null()).spawn().unwrap();
     // Names are written in no order that is promised.
@@ -112,7 +112,7 @@ fn the_programs_of_a_killed_peer_end_with_it() {
         ": {{}}; sh -c 'trap \"\" PIPE HUP TERM; echo $$ >{pids}.tmp; mv {pids}.tmp {pids}; while :; do sleep 1; done'; true"
     );
     let lines = mesh.file("lines", b"one\n");
-    let mut run = Command::new(SHOAL);
+    let mut run = isolated(SHOAL);
     run.args(["run", "--each", &lines, &command]).env("SHOAL_PEER", &mesh.peers[0].gateway).stdin(Stdio::null());
     let mut run = run.stderr(Stdio::null()).spawn().unwrap();
     let pid = wait("the program to begin", || std::fs::read_to_string(&pids).ok());
@@ -164,7 +164,7 @@ fn files_go_along_and_a_program_without_end_is_ended() {
     mesh.file("work/lib/words", b"hello");
     mesh.file("work/names", b"Ada\nBob and Eve\n");
     let here = |args: &[&str]| {
-        let mut command = Command::new(SHOAL);
+        let mut command = isolated(SHOAL);
         command.args(args).current_dir(mesh.path("work")).env("SHOAL_PEER", &peer.gateway).stdin(Stdio::null());
         command.output().unwrap()
     };
@@ -239,29 +239,35 @@ fn unchunked(mut body: &[u8]) -> Vec<u8> {
     }
 }
 
-#[test]
-fn the_examples_print_what_they_promise() {
+/// Runs the examples whose folders `is_wanted` takes, and counts them.
+fn check_examples(is_wanted: impl Fn(&Path) -> bool) -> usize {
     let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/programs");
     let bin = Path::new(SHOAL).parent().unwrap();
     let path = std::env::join_paths(
         [bin.to_owned()].into_iter().chain(std::env::split_paths(&std::env::var_os("PATH").unwrap())),
     );
     let mut count = 0;
-    for entry in std::fs::read_dir(&examples).unwrap() {
-        let dir = entry.unwrap().path();
+    for dir in std::fs::read_dir(&examples).unwrap().map(|entry| entry.unwrap().path()).filter(|dir| is_wanted(dir)) {
         let Ok(expected) = std::fs::read_to_string(dir.join("expected.txt")) else { continue };
         count += 1;
-        if dir.ends_with("word-count-java") && Command::new("javac").arg("-version").output().is_err() {
-            eprintln!("skipped: there is no JDK");
-            continue;
-        }
-        let mut command = Command::new("sh");
+        let mut command = isolated("sh");
         command.arg("run.sh").current_dir(&dir).env("PATH", path.as_ref().unwrap());
         command.env("SHOAL_PEER", "").env("SHOAL_DIR", "/no peer here").stdin(Stdio::null());
         let output = command.output().unwrap();
         assert_eq!(said(&["run"], output), expected, "{}", dir.display());
     }
-    assert_eq!(count, 6);
+    count
+}
+
+#[test]
+fn the_examples_print_what_they_promise() {
+    assert_eq!(check_examples(|dir| !dir.ends_with("word-count-java")), 5);
+}
+
+#[test]
+#[ignore = "needs javac"]
+fn the_example_in_java_prints_what_it_promises() {
+    assert_eq!(check_examples(|dir| dir.ends_with("word-count-java")), 1);
 }
 
 #[test]
@@ -299,7 +305,7 @@ fn an_interrupted_job_leaves_no_process_behind() {
     for (name, gateway, input) in [("mesh", mesh.peers[0].gateway.as_str(), "in/a.txt"), ("here", "", "a.txt")] {
         let pid = mesh.path(name);
         let command = format!("echo $$ >{pid}.tmp; mv {pid}.tmp {pid}; exec sleep 1000");
-        let mut run = Command::new(SHOAL);
+        let mut run = isolated(SHOAL);
         run.args(["run", "--input", input, "--output", "o/", &command]).current_dir(mesh.dir.path());
         run.env("SHOAL_PEER", gateway).env("SHOAL_DIR", "/no peer here").stdin(Stdio::null());
         let mut run = run.spawn().unwrap();

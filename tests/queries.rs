@@ -1,12 +1,12 @@
 //! The same answer from every peer, whoever dies.
 
 use std::io::Read;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::mesh::{Mesh, Peer, SHOAL, alone, said, wait};
+use crate::mesh::{Mesh, Peer, SHOAL, alone, isolated, said, wait};
 
 const JOIN: &str = "SELECT o.o_orderdate, c.c_mktsegment, count(*) AS lines, sum(l.l_extendedprice * (1 - l.l_discount)) AS revenue \
     FROM 'tpch/customer.parquet' c JOIN 'tpch/orders.parquet' o ON c.c_custkey = o.o_custkey \
@@ -23,7 +23,7 @@ fn tpch(mesh: &Mesh, sf: &str) -> String {
 
 /// Starts a command against a peer, with pipes for what it says.
 pub(crate) fn begin(peer: &Peer, args: &[&str]) -> Child {
-    let mut command = Command::new(SHOAL);
+    let mut command = isolated(SHOAL);
     command.args(args).env("SHOAL_PEER", &peer.gateway);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
 }
@@ -243,7 +243,7 @@ fn a_query_whose_client_goes_away_is_cancelled() {
     let file = mesh.file("texts/0.txt", &words(100_000));
     mesh.peers[0].ok(&["put", &file, "texts/0.txt"]);
     let endless = "SELECT count(*) FROM words('texts/*.txt') a, words('texts/*.txt') b WHERE a.word < b.word";
-    let mut query = Command::new(SHOAL)
+    let mut query = isolated(SHOAL)
         .args(["sql", endless])
         .env("SHOAL_PEER", &mesh.peers[0].gateway)
         .stdin(Stdio::null())
@@ -310,7 +310,7 @@ fn it_is_told_whether_the_mesh_or_the_folder_was_read() {
     mesh.file("here/days/x.csv", b"d\n7\n");
     mesh.file("here/only.csv", b"d\n8\n");
     let here = |args: &[&str]| {
-        let mut command = Command::new(SHOAL);
+        let mut command = isolated(SHOAL);
         // By its directory the peer is found, also where --local leaves it unasked.
         command.args(args).current_dir(mesh.dir.path().join("here")).env("SHOAL_PEER", "");
         command.env("SHOAL_DIR", &peer.dir).stdin(Stdio::null()).output().unwrap()

@@ -3,11 +3,11 @@
 use std::io::Write;
 use std::process::{Child, Command, Stdio};
 
-use crate::mesh::{Mesh, Peer, SHOAL, said, wait};
+use crate::mesh::{Mesh, Peer, SHOAL, isolated, said, wait};
 
 /// Starts a command against a peer, to be killed in the middle.
 fn begin(peer: &Peer, args: &[&str]) -> Child {
-    let mut command = Command::new(SHOAL);
+    let mut command = isolated(SHOAL);
     command.args(args).env("SHOAL_PEER", &peer.gateway).env_remove("SHOAL_SECRET");
     command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap()
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::mesh::{Mesh, Peer, SHOAL, said, wait};
+use crate::mesh::{Mesh, Peer, SHOAL, isolated, said, wait};
 
 /// Bytes that do not compress and do not repeat, the same for the same seed.
 fn noise(bytes: usize, seed: u64) -> Vec<u8> {
@@ -100,7 +100,7 @@ fn a_restarted_peer_comes_back_with_its_name_and_its_data() {
 fn a_put_goes_on_when_an_owner_is_killed_in_the_middle() {
     let mut mesh = Mesh::of(5);
     let content = noise(96 << 20, 11);
-    let mut put = Command::new(SHOAL)
+    let mut put = isolated(SHOAL)
         .args(["put", "-", "b/f.bin"])
         .env("SHOAL_PEER", &mesh.peers[0].gateway)
         .stdin(Stdio::piped())

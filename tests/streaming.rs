@@ -1,10 +1,10 @@
 //! Objects that are larger than what a peer may have in memory.
 
 use std::io::{Read, Write};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
-use crate::mesh::{Mesh, Peer, SHOAL};
+use crate::mesh::{Mesh, Peer, SHOAL, isolated};
 
 /// Of the object. A peer that gathered it, on its way in or out, would need as much.
 const BYTES: usize = 1 << 30;
@@ -38,7 +38,7 @@ impl Pieces {
 }
 
 fn put(peer: &Peer, name: &str) {
-    let mut command = Command::new(SHOAL);
+    let mut command = isolated(SHOAL);
     command.args(["put", "-", name]).env("SHOAL_PEER", &peer.gateway);
     let mut put = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
     let mut input = put.stdin.take().unwrap();
@@ -50,7 +50,7 @@ fn put(peer: &Peer, name: &str) {
 
 /// Reads an object, and does nothing for a while after its beginning.
 fn read(peer: &Peer, name: &str) {
-    let mut command = Command::new(SHOAL);
+    let mut command = isolated(SHOAL);
     command.args(["cat", name]).env("SHOAL_PEER", &peer.gateway);
     let mut cat = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap();
     let mut output = cat.stdout.take().unwrap();

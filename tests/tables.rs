@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::mesh::{Mesh, Peer, SHOAL, alone, feed, run, said, wait};
+use crate::mesh::{Mesh, Peer, SHOAL, alone, feed, isolated, run, said, wait};
 use crate::queries::{begin, busy_peer};
 
 /// The rows of a statement as lines of CSV, without the header.
@@ -238,7 +238,7 @@ fn check_warehouse(peer: Option<&Peer>) {
     let example = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/warehouse/.");
     assert!(Command::new("cp").args(["-r", example]).arg(dir.path()).status().unwrap().success());
     let path = format!("{}:{}", Path::new(SHOAL).parent().unwrap().display(), std::env::var("PATH").unwrap());
-    let mut script = Command::new("sh");
+    let mut script = isolated("sh");
     script.arg("run.sh").current_dir(dir.path()).env("PATH", path);
     script.env("SHOAL_PEER", "").env("SHOAL_DIR", dir.path().join("no peer here"));
     if let Some(peer) = peer {

@@ -2,9 +2,9 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::process::{Command, Output};
+use std::process::Output;
 
-use crate::mesh::{Mesh, SHOAL, complained, feed, said};
+use crate::mesh::{Mesh, SHOAL, complained, feed, isolated, said};
 
 /// A working directory, with or without a mesh.
 pub(super) struct Site {
@@ -62,7 +62,7 @@ impl Site {
     }
 
     pub(super) fn shoal(&self, args: &[&str]) -> Output {
-        let mut command = Command::new(SHOAL);
+        let mut command = isolated(SHOAL);
         command.args(args).current_dir(self.dir.path()).env("SHOAL_DIR", self.path("no peer here"));
         command.env("SHOAL_PEER", self.mesh.as_ref().map_or("", |mesh| &mesh.peers[0].gateway));
         feed(command, None)

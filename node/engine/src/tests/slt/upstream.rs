@@ -20,7 +20,7 @@ async fn some_scripts_of_datafusion_are_answered_as_it_answers_them() {
 /// All of them, or those whose names have a word that `SCRIPTS` gives:
 /// `SCRIPTS=decimal cargo test -p shoal-engine --lib every_script -- --ignored --nocapture`.
 #[tokio::test]
-#[ignore = "takes some minutes"]
+#[ignore = "slow: some minutes"]
 async fn every_script_of_datafusion_is_answered_as_it_answers_it() {
     let folder = scripts();
     let mut files = Vec::new();

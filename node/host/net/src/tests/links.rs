@@ -249,7 +249,7 @@ async fn six_peers_that_all_dial_each_other_have_one_link_each() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs a network that carries multicast"]
+#[ignore = "by hand: it sends multicast to the network of this machine"]
 async fn peers_on_one_network_find_each_other() {
     let listening = || {
         let mut config = config();

@@ -178,8 +178,6 @@ fn run_again_as_nobody() {
     const NOBODY: u32 = 65534;
     let mut test = std::process::Command::new("/proc/self/exe");
     test.args(["--exact", std::thread::current().name().unwrap()]).env_remove("TMPDIR").uid(NOBODY).gid(NOBODY);
-    match test.output() {
-        Ok(output) => assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}"),
-        Err(error) => eprintln!("skipped: root cannot become another user here: {error}"),
-    }
+    let output = test.output().expect("root can become another user");
+    assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}");
 }
