@@ -1,16 +1,19 @@
 //! Data that an earlier release has stored opens whole.
 //!
 //! `tests/released/` has an archive of each release whose formats differ: the
-//! data directories of three peers, written by `make.sh` there.
+//! data directories of three peers, written by the script beside it.
 
 use std::path::Path;
 use std::process::Command;
 
-use crate::mesh::{Mesh, Peer, SECRET, wait};
+use crate::mesh::{Mesh, Peer, SECRET, SHOAL, complained, feed, isolated, said, wait};
 
 /// Version 0.1.0: layouts as of protocol version 7, chunks in files that are
 /// named by their hashes and numbers of copies, registers in a log before redb.
 const MESH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/mesh-0.1.0.tar.gz");
+
+/// Version 0.3.0: what is kept on top of objects, with the token of a key and the id of a job beside the peers.
+const MESH_WITH_TABLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/mesh-0.3.0.tar.gz");
 
 /// The mesh of an archive, running.
 fn open(archive: &str) -> Mesh {
@@ -65,4 +68,40 @@ fn what_an_earlier_release_has_stored_is_read_and_changed_by_this_one() {
     second.ok(&["put", &file, "kept/note.txt"]);
     assert_eq!(third.ok(&["cat", "kept/note.txt"]), "four\n");
     assert_eq!(first.json(&["ls", "--versions", "--json", "kept/"]).as_array().unwrap().len(), 4);
+}
+
+#[test]
+fn tables_streams_keys_and_jobs_of_an_earlier_release_go_on() {
+    let mesh = open(MESH_WITH_TABLES);
+    let [first, second, third] = &mesh.peers[..] else { panic!("three peers") };
+    let csv = |query: &str| second.ok(&["sql", "--format", "csv", query]);
+    let noted = |name: &str| std::fs::read_to_string(mesh.path(name)).unwrap().trim().to_owned();
+
+    assert_eq!(csv("FROM 'files/places.csv' ORDER BY zip"), "zip,city\n01067,Dresden\n53111,Bonn\n");
+    assert!(first.ok(&["stat", "files/places.csv"]).contains("delim"));
+    assert_eq!(
+        csv("SELECT trim(line, chr(9)) AS word FROM read_text('files/upper/part-*') ORDER BY 1"),
+        "word\nA\nB\n"
+    );
+    assert_eq!(third.ok(&["job", "result", &noted("job"), "--format", "csv"]), "ids\n3267\n");
+
+    assert_eq!(csv("SELECT count(*) AS n FROM shop.fares VERSION AS OF 0"), "n\n100\n");
+    first.ok(&["sql", "INSERT INTO shop.fares VALUES (100, 1)"]);
+    assert_eq!(csv("FROM shop.zones ORDER BY zone"), "zone,fares\n1,34\n2,33\n");
+
+    first.ok(&["sql", "INSERT INTO live.rides VALUES ('Ulm', 10)"]);
+    assert_eq!(csv("FROM live.totals ORDER BY city"), "city,km\nBonn,7\nUlm,15\n");
+    let archived = || csv("SELECT count(*) AS n, sum(km) AS km FROM shop.rides");
+    wait("the sink to go on", || (archived() != "n,km\n3,12\n").then_some(()));
+    assert_eq!(archived(), "n,km\n4,22\n");
+
+    let with_key = |args: &[&str]| {
+        let mut command = isolated(SHOAL);
+        command.args(args).env("SHOAL_PEER", &third.gateway).env("SHOAL_KEY", noted("key"));
+        feed(command, None)
+    };
+    let allowed = ["sql", "--format", "csv", "SELECT count(*) AS n FROM shop.fares"];
+    assert_eq!(said(&allowed, with_key(&allowed)), "n\n67\n");
+    let forbidden = ["cat", "files/words.txt"];
+    assert!(complained(1, &forbidden, with_key(&forbidden)).contains("reader"));
 }

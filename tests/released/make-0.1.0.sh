@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Writes the data directories of a small mesh into an archive. Run it with the
-# binary of a release, once: make.sh SHOAL tests/released/mesh-VERSION.tar.gz
+# binary of that release, once: make-0.1.0.sh SHOAL tests/released/mesh-0.1.0.tar.gz
 # What is in there, tests/released.rs reads again with every later build.
 set -euo pipefail
 shoal=$(realpath "$1") archive=$(realpath -m "$2")
