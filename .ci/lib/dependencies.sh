@@ -1,0 +1,46 @@
+# shellcheck shell=bash
+# Compiled dependencies go from one checkout to the next, through the cache.
+#
+# Checkouts do not share a target folder: cargo tells by file times whether our own crates
+# are fresh, and would take those of another checkout for ours.
+
+# Gives a fresh checkout the dependencies that an earlier one has compiled.
+restore_dependencies() {
+  local kept
+  kept=$(kept_dependencies)
+  [ -d "$target/debug/deps" ] || [ ! -d "$kept" ] || copy_dependencies "$kept" "$target"
+}
+
+# Keeps the compiled dependencies for the next checkout. A copy that was interrupted is never used.
+keep_dependencies() {
+  local kept
+  kept=$(kept_dependencies)
+  [ ! -d "$kept" ] || [ "$(dependencies_in "$kept")" != "$(dependencies_in "$target")" ] || return 0
+  rm -rf "$cache"/dependencies-*
+  copy_dependencies "$target" "$kept.partial" && mv "$kept.partial" "$kept"
+}
+
+# Where the dependencies of this compiler are kept.
+kept_dependencies() {
+  echo "$cache/dependencies-$(cd "$root" && rustc --version --verbose | cksum | cut -d' ' -f1)"
+}
+
+copy_dependencies() {
+  mkdir -p "$2/debug"
+  dependencies_in "$1" | (cd "$1/debug" && xargs -r cp --archive --reflink=auto --parents --target-directory "$2/debug")
+}
+
+# Lists what a target folder holds of other crates than ours.
+dependencies_in() {
+  (cd "$1/debug" && find .fingerprint build deps -mindepth 1 -maxdepth 1) |
+    grep -vE "/(lib)?($(our_names))-[0-9a-f]{16}" | sort
+}
+
+# The names of our packages and of what they build, as a regular expression.
+our_names() {
+  (cd "$root" && cargo metadata --no-deps --format-version 1) | python3 -c '
+import json, sys
+packages = json.load(sys.stdin)["packages"]
+names = {part["name"] for package in packages for part in [package, *package["targets"]]}
+print("|".join(sorted(names | {name.replace("-", "_") for name in names})))'
+}
