@@ -14,7 +14,7 @@ use shoal_exec::exchange::{OutputSelection, SpillDir, TaskOutputs, is_quick_to_s
 use shoal_exec::operators::Cancellation;
 use shoal_ports::{
     Compute, Cutter, DescriptionDetail, FrameStream, Intake, LiveCompute, Merge, Planning, Records, RemoteStores, Rows,
-    SourceDescription, Step, StepIo, Stepped, TableDelivery, TaskIo,
+    SourceDescription, Step, StepIo, StepOutput, TableDelivery, TaskIo,
 };
 use shoal_sql::{STACK_BYTES, may_write, tables_of};
 use shoal_tables::chunker::{CutLimits, cutter, ends_record};
@@ -411,7 +411,7 @@ impl LiveCompute for Engine {
         self.spawn(async move { live::concat(&streams) })
     }
 
-    fn step(&self, step: Step, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Option<Stepped>>> {
+    fn step(&self, step: Step, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Option<StepOutput>>> {
         let worker = Arc::clone(&self.worker);
         self.spawn(async move { Box::pin(live::step(&worker, &step, io.as_ref())).await })
     }

@@ -57,8 +57,8 @@ pub struct Ports {
 #[deprecated(note = "use `FetchedRecords`")]
 pub type Fetched = FetchedRecords;
 
-/// The former name of [`RejectedRecord`].
+#[deprecated(note = "use `RejectedRecord`")]
 pub type Rejected = RejectedRecord;
 
-/// The former name of [`StepOutput`].
+#[deprecated(note = "use `StepOutput`")]
 pub type Stepped = StepOutput;

@@ -37,7 +37,7 @@ use shoal_runtime::Peer;
 pub use self::access::LoopbackAccess;
 use self::service::ConnectService;
 
-/// Another name for [`LoopbackAccess`].
+#[deprecated(note = "use `LoopbackAccess`")]
 pub type Keyless = LoopbackAccess;
 
 /// The release of Spark whose meaning programs get.

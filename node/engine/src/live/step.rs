@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::array::RecordBatch;
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use shoal_arrow::answer_reader::AnswerReader;
-use shoal_ports::{Merge, Planning, Step, StepInput, StepIo, Stepped};
+use shoal_ports::{Merge, Planning, Step, StepInput, StepIo, StepOutput};
 use shoal_types::{Block, Error, Live, Mark, Query, QuerySource, Result, Run, ViewMode};
 
 use super::blocks::RowsWriter;
@@ -27,7 +27,7 @@ const BLOCK_BYTES: usize = 12 << 20;
 const TABLE: &str = "step";
 const QUERY: &str = "SELECT * FROM step";
 
-pub(crate) async fn step(worker: &WorkerContext, step: &Step, io: &dyn StepIo) -> Result<Option<Stepped>> {
+pub(crate) async fn step(worker: &WorkerContext, step: &Step, io: &dyn StepIo) -> Result<Option<StepOutput>> {
     let Step { name, view, inputs } = step;
     let Some(mode) = view.definition.mode.filter(|mode| *mode != ViewMode::Recomputed) else { return Ok(None) };
     let stepper = Stepper::new(worker, io, name.as_str(), view)?;
@@ -41,11 +41,11 @@ pub(crate) async fn step(worker: &WorkerContext, step: &Step, io: &dyn StepIo) -
     let mut snapshot = stepper.snapshot(&catalog, inputs, &growth).await?;
     let has_new_rows = snapshot.query.as_ref().is_some_and(|query| query.has_new_rows);
     let blocks = if has_new_rows { stepper.store(&snapshot, WantedRows::Keep).await? } else { Vec::new() };
-    let mut stepped = Stepped {
+    let mut stepped = StepOutput {
         replaces_runs: growth.starts_anew,
         watermark_us: ends.until.filter(|_| view.definition.watermark.is_some()).map(|now| facts.watermark_at(now)),
         memo: growth.memo,
-        ..Stepped::default()
+        ..StepOutput::default()
     };
     match mode {
         ViewMode::Appended => stepped.output = blocks,

@@ -25,7 +25,7 @@ use arrow::datatypes::{FieldRef, SchemaRef};
 use arrow::error::ArrowError;
 use bytes::Bytes;
 use shoal_arrow::batches::BATCH_ROWS;
-use shoal_ports::{Records, Rejected};
+use shoal_ports::{Records, RejectedRecord};
 use shoal_types::{Error, Format, Result};
 
 use self::values::{RowFaults, ValueText};
@@ -56,7 +56,7 @@ pub struct IntakeTarget {
 #[derive(Debug, Default)]
 pub struct IntakeRows {
     pub batches: Vec<RecordBatch>,
-    pub rejected: Vec<Rejected>,
+    pub rejected: Vec<RejectedRecord>,
 }
 
 impl IntakeTarget {
@@ -73,7 +73,7 @@ impl IntakeTarget {
             }
             Records::File { format, bytes } => match self.take_file(*format, bytes, REJECTED_MAX)? {
                 (IntakeRows { rejected, .. }, place) if rejected.len() > REJECTED_MAX => {
-                    let Rejected { place: first, reason, .. } = &rejected[0];
+                    let RejectedRecord { place: first, reason, .. } = &rejected[0];
                     let what = format!("more than {REJECTED_MAX} records are bad; {place} {first}: {reason}");
                     Err(self.bad(what, "compare the file with the source's columns"))
                 }
@@ -176,7 +176,7 @@ impl<'a> RecordCollector<'a> {
                 self.texts.iter_mut().zip(row).for_each(|(column, text)| column.push(text));
                 self.origins.push((place, record));
             }
-            Err(reason) => self.taken.rejected.push(Rejected { place, record: kept_text(record), reason }),
+            Err(reason) => self.taken.rejected.push(RejectedRecord { place, record: kept_text(record), reason }),
         }
         if self.origins.len() >= BATCH_ROWS { self.convert() } else { Ok(()) }
     }
@@ -213,7 +213,7 @@ impl<'a> RecordCollector<'a> {
         }
         for (row, reason) in faults {
             let (place, record) = origin(row);
-            self.taken.rejected.push(Rejected { place, record, reason });
+            self.taken.rejected.push(RejectedRecord { place, record, reason });
         }
         for column in &columns {
             self.bytes += column.to_data().get_slice_memory_size().map_err(bug)?;

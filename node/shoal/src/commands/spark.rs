@@ -8,7 +8,7 @@ use shoal_cli::interrupt::{Interrupts, say};
 use shoal_cli::stdout;
 use shoal_host::Embedded;
 use shoal_listener::{Listener, Protocol, can_identify_accounts};
-use shoal_spark::Keyless;
+use shoal_spark::LoopbackAccess;
 
 use super::up::ports;
 
@@ -43,7 +43,7 @@ impl SparkArgs {
         let listener = self.bind().await?;
         let url = format!("sc://{}", listener.address());
         let embedded = Embedded::start().await?;
-        let router = shoal_spark::router(embedded.running.peer.clone(), keyless());
+        let router = shoal_spark::router(embedded.running.peer.clone(), loopback_access());
         let _serving = listener.serve_over(Protocol::Http2, router, shoal_spark::limits());
         if let Some((program, args)) = self.command.split_first() {
             return run_spark_program(program, args, url, &mut interrupts).await;
@@ -69,10 +69,10 @@ impl SparkArgs {
 }
 
 /// A client reads files and runs Python as this process's user. So other accounts are kept out, where that can be done.
-fn keyless() -> Keyless {
+fn loopback_access() -> LoopbackAccess {
     if can_identify_accounts() {
-        return Keyless::Owner;
+        return LoopbackAccess::Owner;
     }
     say("warning: this system does not tell who connects, so every account of this machine can act as you here");
-    Keyless::All
+    LoopbackAccess::All
 }

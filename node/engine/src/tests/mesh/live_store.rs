@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt, ready};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_ports::{
-    FrameStream, Intake, LiveCompute, LiveStore, Merge, Planning, Records, Rows, Step, StepInput, StepIo, Stepped,
+    FrameStream, Intake, LiveCompute, LiveStore, Merge, Planning, Records, Rows, Step, StepInput, StepIo, StepOutput,
 };
 use shoal_stream::{Append, StepResult, commit_append, commit_join, commit_merge, commit_step};
 use shoal_types::{Block, Format, JobPlan, Live, LiveDefinition, LiveKind, Mark, ObjectName, Query, Result};
@@ -74,7 +74,7 @@ impl Mesh {
         let step = Step { name: ObjectName::new(name).unwrap(), view: Arc::clone(&view), inputs };
         let stepped = self.engines[0].step(step, Arc::new(LiveNames(Arc::clone(self)))).await;
         let Some(stepped) = stepped.unwrap_or_else(|error| panic!("a step of {name}: {error}")) else { return };
-        let Stepped { run, replaces_runs, output, watermark_us, late_rows, memo } = stepped;
+        let StepOutput { run, replaces_runs, output, watermark_us, late_rows, memo } = stepped;
         let result = StepResult { read, run, replaces_runs, output, watermark_us, late_rows, memo };
         assert!(self.change(name, |now| commit_step(name, now, &view, &result, 0).unwrap()));
     }

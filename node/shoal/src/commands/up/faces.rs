@@ -112,8 +112,10 @@ impl FaceArgs {
                 protocol: Protocol::Http2,
                 limits: shoal_spark::limits(),
                 router: match self.local_access {
-                    LocalAccess::All => Box::new(|peer, _| shoal_spark::router(peer, shoal_spark::Keyless::All)),
-                    LocalAccess::Owner => Box::new(|peer, _| shoal_spark::router(peer, shoal_spark::Keyless::Owner)),
+                    LocalAccess::All => Box::new(|peer, _| shoal_spark::router(peer, shoal_spark::LoopbackAccess::All)),
+                    LocalAccess::Owner => {
+                        Box::new(|peer, _| shoal_spark::router(peer, shoal_spark::LoopbackAccess::Owner))
+                    }
                 },
             },
         ]
