@@ -1,4 +1,4 @@
-//! Which crate, and which room of a peer, may use which: data flows one way,
+//! Which crate, and which module of a peer, may use which: data flows one way,
 //! and adapters do not see each other.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -212,13 +212,13 @@ const ONLY: [(&str, &[&str]); 4] = [
     ("redb", &["shoal-store"]),
 ];
 
-/// The crates that the rooms of a peer are modules of, each with its folder in `node/`.
-const ROOM_CRATES: [(&str, &str); 3] =
+/// The crates that hold the modules of a peer, each with its folder in `node/`.
+const PEER_CRATES: [(&str, &str); 3] =
     [("cluster", "runtime/cluster"), ("objects", "runtime/objects"), ("runtime", "runtime")];
 
-/// Each room of a peer, and which others it may use. A room uses only rooms
+/// Each module of a peer, and which others it may use. A module uses only modules
 /// above it, so that it can be read, tested and changed with those alone.
-const ROOMS: [(&str, &[&str]); 16] = [
+const MODULES: [(&str, &[&str]); 16] = [
     ("common", &[]),
     ("consensus", &["common"]),
     ("membership", &["common"]),
@@ -327,13 +327,13 @@ fn sources(folder: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// The first names of all paths from the root of a crate with rooms in a file, tests
+/// The first names of all paths from the root of such a crate in a file, tests
 /// and comments apart: of `crate::a::b` that is `a`, of `crate::{a::b, c}` both `a` and
 /// `c`, of `shoal_cluster::d::e` it is `d`.
 fn used_in(source: &str) -> BTreeSet<String> {
     let code = source.split("\n#[cfg(test)]\n").next().unwrap_or_default();
     let mut code: String = code.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
-    for (name, _) in ROOM_CRATES {
+    for (name, _) in PEER_CRATES {
         code = code.replace(&format!("shoal_{name}::"), "crate::");
     }
     let mut used = BTreeSet::new();
@@ -364,26 +364,26 @@ fn used_in(source: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn every_room_of_a_peer_uses_only_those_that_it_may() {
+fn every_module_of_a_peer_uses_only_those_that_it_may() {
     let node = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."));
     let mut wrong = Vec::new();
-    for (root, file) in ROOM_CRATES.iter().flat_map(|(_, folder)| {
+    for (root, file) in PEER_CRATES.iter().flat_map(|(_, folder)| {
         let root = node.join(folder).join("src");
         sources(&root).into_iter().map(move |file| (root.clone(), file))
     }) {
         let path = file.strip_prefix(&root).unwrap().to_string_lossy().into_owned();
-        let room = path.split(['/', '.']).next().unwrap();
-        if room == "lib" || path.split(['/', '.']).any(|part| part == "tests") {
+        let module = path.split(['/', '.']).next().unwrap();
+        if module == "lib" || path.split(['/', '.']).any(|part| part == "tests") {
             continue;
         }
-        let Some((_, allowed)) = ROOMS.iter().find(|(name, _)| *name == room) else {
-            panic!("{path} is in no room: add '{room}' to the table, with the rooms that it may use");
+        let Some((_, allowed)) = MODULES.iter().find(|(name, _)| *name == module) else {
+            panic!("{path} is in no module: add '{module}' to the table, with the modules that it may use");
         };
         let source = fs::read_to_string(&file).unwrap();
-        let others = used_in(&source).into_iter().filter(|used| used != room && !allowed.contains(&used.as_str()));
+        let others = used_in(&source).into_iter().filter(|used| used != module && !allowed.contains(&used.as_str()));
         wrong.extend(others.map(|used| format!("{path} uses '{used}'")));
     }
-    assert!(wrong.is_empty(), "a room uses one that it may not:\n{}", wrong.join("\n"));
+    assert!(wrong.is_empty(), "a module uses one that it may not:\n{}", wrong.join("\n"));
 }
 
 #[test]
