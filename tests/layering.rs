@@ -3,10 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::Path;
 
 use serde_json::Value;
+
+use crate::workspace::{packages, sources};
 
 /// Each crate, and which of ours it may depend on (tests apart).
 const ALLOWED: &[(&str, &[&str])] = &[
@@ -273,16 +274,8 @@ const MODULES: [(&str, &[&str]); 16] = [
 ];
 
 fn dependencies() -> BTreeMap<String, BTreeSet<String>> {
-    let output = Command::new(env!("CARGO"))
-        .args(["metadata", "--no-deps", "--offline", "--format-version", "1", "--manifest-path"])
-        .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml"))
-        .output()
-        .unwrap();
-    let metadata: Value = serde_json::from_slice(&output.stdout).unwrap();
     let name = |value: &Value| value["name"].as_str().unwrap().to_owned();
-    metadata["packages"]
-        .as_array()
-        .unwrap()
+    packages()
         .iter()
         .map(|package| {
             let normal = package["dependencies"].as_array().unwrap().iter().filter(|d| d["kind"].is_null()).map(name);
@@ -310,21 +303,6 @@ fn each_foreign_world_has_one_door() {
             assert!(!dependencies.contains(package) || users.contains(&name.as_str()), "{name} may not use {package}");
         }
     }
-}
-
-/// All source files below a folder.
-fn sources(folder: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(folder).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            found.extend(sources(&path));
-        } else if path.extension().is_some_and(|ending| ending == "rs") {
-            found.push(path);
-        }
-    }
-    found.sort();
-    found
 }
 
 /// The first names of all paths from the root of such a crate in a file, tests

@@ -56,3 +56,4 @@ mod streaming;
 mod tables;
 mod traces;
 mod versions;
+mod workspace;
