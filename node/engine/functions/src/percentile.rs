@@ -336,8 +336,14 @@ pub(crate) fn interpolate(low: f64, high: f64, part: f64) -> f64 {
         return low;
     }
     let distance = high - low;
-    // The weighted sum cannot overflow, but it is not exact between equal values.
-    if distance.is_finite() { low + distance * part } else { low * (1.0 - part) + high * part }
+    if distance.is_finite() {
+        low + distance * part
+    } else if low.is_finite() && high.is_finite() {
+        // Halving and doubling such large values is exact.
+        2.0 * interpolate(low / 2.0, high / 2.0, part)
+    } else {
+        low * (1.0 - part) + high * part
+    }
 }
 
 /// Returns the index of the discrete percentile, ignoring NULLs.
