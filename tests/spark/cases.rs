@@ -11,7 +11,8 @@ const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/spark/cas
 static SESSION_CHANGE: LazyLock<Regex> = LazyLock::new(|| {
     let setting = r#"spark\.conf\.set\("(?<key>[^"]+)", "(?<value>[^"]+)"\)"#;
     let query = r#"spark\.sql\((?:"""(?<long>[^"\\]+)"""|r"""(?<raw>(?:"?[^"])+)"""|"(?<short>[^"\\]+)")\)"#;
-    Regex::new(&format!(r#"{setting}|(?:{query})?\.createOrReplaceTempView\("(?<view>\w+)"\)"#)).unwrap()
+    let definition = r#"spark\.sql\("(?<definition>CREATE OR REPLACE TEMP[^"\\]+)"\)"#;
+    Regex::new(&format!(r#"{setting}|{definition}|(?:{query})?\.createOrReplaceTempView\("(?<view>\w+)"\)"#)).unwrap()
 });
 
 pub(super) struct SqlCase {
@@ -51,6 +52,10 @@ pub(super) fn read(topic: &str) -> Vec<SqlCase> {
 fn stand_ins(python: &str, python_views: &mut BTreeSet<String>) -> Vec<String> {
     let mut statements = Vec::new();
     for change in SESSION_CHANGE.captures_iter(python) {
+        if let Some(definition) = change.name("definition") {
+            statements.push(definition.as_str().into());
+            continue;
+        }
         let query = ["long", "raw", "short"].iter().find_map(|group| change.name(group)).map(|query| query.as_str());
         match (change.name("view").map(|view| view.as_str()), query) {
             (None, _) => statements.push(format!("SET {}={}", &change["key"], &change["value"])),
