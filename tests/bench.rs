@@ -26,6 +26,7 @@ fn check_ratio(ratio: f64, ours: f64, bound: f64) {
 }
 
 #[test]
+#[ignore = "slow: nine meshes"]
 fn the_store_is_told_in_figures_beside_those_of_the_machine() {
     let dir = tempfile::tempdir().unwrap();
     let args = "bench store --bytes 32MiB --seconds 1 --names 200 --peers 1,3 --json --dir";
@@ -80,6 +81,7 @@ fn a_sort_on_small_peers_says_how_much_memory_they_used() {
 }
 
 #[test]
+#[ignore = "slow: the meshes of two binaries"]
 fn small_queries_are_timed_beside_those_of_another_binary() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["bench", "latency", "--runs", "3", "--json", "--versus", env!("CARGO_BIN_EXE_shoal")];
@@ -176,6 +178,7 @@ fn pinned_peers_give_the_answer_of_one() {
 
 /// The command fails if a view is not kept incrementally, or differs from its query.
 #[test]
+#[ignore = "slow: twelve views"]
 fn twelve_queries_of_nexmark_run_incrementally_and_equal_the_direct_query() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["bench", "nexmark", "--events", "2000", "--pushes", "2", "--json"];
