@@ -58,22 +58,34 @@ check_machine() {
     *musl*) fail "the binary needs glibc, and this system has musl" "$compile" ;;
   esac
   has sha256sum || fail "sha256sum is not installed" "install the package coreutils"
+  case $release in
+    *://*)
+      has curl || has wget ||
+        fail "neither curl nor wget is installed" "install one, or copy the files here and name their folder"
+      ;;
+  esac
 }
 
-# fetch NAME: copies a file of the release to the scratch folder.
-fetch() {
+# read_file NAME: prints a file of the release.
+read_file() {
   case $release in
     *://*)
       if has curl; then
-        curl --fail --silent --show-error --location --output "$scratch/$1" "$release/$1"
-      elif has wget; then
-        wget -q -O "$scratch/$1" "$release/$1"
+        curl --fail --silent --show-error --location "$release/$1"
       else
-        fail "neither curl nor wget is installed" "install one, or copy the files here and name their folder"
+        wget -q -O - "$release/$1"
       fi
       ;;
-    *) cat -- "$release/$1" >"$scratch/$1" ;;
-  esac || fail "cannot read $release/$1" "name the folder or URL that holds SHA256SUMS and the files that it lists"
+    *) cat -- "$release/$1" ;;
+  esac
+}
+
+# fetch NAME HINT: copies a file of the release to the scratch folder.
+fetch() {
+  # Through a pipe, because a curl from snap may not write to hidden folders.
+  { read_file "$1" || : >"$scratch/unread"; } | cat >"$scratch/$1" ||
+    fail "cannot write to $dir" "make room there, or choose another folder with --dir"
+  [ ! -e "$scratch/unread" ] || fail "cannot read $release/$1" "$2"
 }
 
 # Sets 'name' and 'sum' to those of the one binary for this machine.
@@ -98,6 +110,7 @@ check_binary() {
   [ "$found" = "$sum" ] ||
     fail "$name has the checksum $found, but SHA256SUMS says $sum" "nothing was installed; copy the release again"
   chmod 755 "$scratch/$name"
+  [ -x "$scratch/$name" ] || fail "the file system of $dir lets no program run" "choose another folder with --dir"
   version=$("$scratch/$name" --version) || fail "$name does not run from $dir on this machine" "$compile"
 }
 
@@ -115,6 +128,7 @@ report() {
 # A script that was downloaded in part does nothing.
 main() {
   compile="build Shoal from its source: see docs/install.md"
+  name_release="name the folder or URL that holds SHA256SUMS and the files that it lists"
   read_arguments "$@"
   check_machine
   [ ! -d "$dir/shoal" ] || fail "$dir/shoal is a folder" "choose another place with --dir"
@@ -123,9 +137,9 @@ main() {
     fail "cannot write to $dir" "choose another folder with --dir, or run this with sudo"
   trap 'rm -rf "$scratch"' EXIT
   trap 'exit 1' HUP INT TERM
-  fetch SHA256SUMS
+  fetch SHA256SUMS "$name_release"
   choose_binary
-  fetch "$name"
+  fetch "$name" "try again, and check that the file lies beside SHA256SUMS"
   check_binary
   mv -f "$scratch/$name" "$dir/shoal"
   report

@@ -180,6 +180,22 @@ def test_another_system_is_refused(machine: Machine, tool: str, script: str, wor
     assert words in machine.error(machine.release)
 
 
+def test_a_curl_that_may_write_to_no_file_is_enough(machine: Machine, url: str) -> None:
+    machine.fake_tool("curl", f'[ -p /dev/stdout ] && exec {need("curl")} "$@"')
+    machine.install(url)
+    assert machine.command.read_bytes() == BINARY
+
+
+@pytest.mark.parametrize(
+    ("tool", "script", "words"),
+    [("cat", '[ $# != 0 ] && exec {cat} "$@"', "make room"), ("chmod", "", "lets no program run")],
+    ids=["full", "noexec"],
+)
+def test_a_fault_of_the_disk_is_not_blamed_on_the_release(machine: Machine, tool: str, script: str, words: str) -> None:
+    machine.fake_tool(tool, script.format(cat=need("cat")))
+    assert words in machine.error(machine.release)
+
+
 @pytest.mark.parametrize("args", [[], ["a", "b"], ["a", "--dir"], ["a", "--force"]], ids=str)
 def test_wrong_arguments_get_the_usage(machine: Machine, args: list[str]) -> None:
     done = machine.attempt(*args)
