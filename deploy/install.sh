@@ -90,9 +90,13 @@ fetch() {
 
 # Sets 'name' and 'sum' to those of the one binary for this machine.
 choose_binary() {
-  name='' sum=''
+  name='' sum='' has_sums=''
   machine=$(uname -m)
   while read -r its_sum its_name || [ -n "$its_sum" ]; do
+    [ ${#its_sum} = 64 ] || continue
+    has_sums=yes
+    # Tools on Windows write a star before the name, and a carriage return after it.
+    its_name=${its_name#\*} && its_name=${its_name%"$(printf '\r')"}
     case $its_name in
       */*) ;;
       shoal-*-"$machine"-linux)
@@ -101,6 +105,7 @@ choose_binary() {
         ;;
     esac
   done <"$scratch/SHA256SUMS"
+  [ -n "$has_sums" ] || fail "$release/SHA256SUMS holds no checksums" "$name_release"
   [ -n "$name" ] || fail "$release/SHA256SUMS lists no binary for $machine Linux" "$compile"
 }
 

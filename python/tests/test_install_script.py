@@ -196,6 +196,16 @@ def test_a_fault_of_the_disk_is_not_blamed_on_the_release(machine: Machine, tool
     assert words in machine.error(machine.release)
 
 
+def test_sums_are_read_as_windows_writes_them(machine: Machine) -> None:
+    (machine.release / "SHA256SUMS").write_text(f"{hashlib.sha256(BINARY).hexdigest()} *{NAME}\r\n")
+    machine.install(machine.release)
+
+
+def test_a_web_page_is_not_taken_for_a_release_without_a_binary(machine: Machine) -> None:
+    (machine.release / "SHA256SUMS").write_text("<html>Please log in</html>")
+    assert "holds no checksums" in machine.error(machine.release)
+
+
 @pytest.mark.parametrize("args", [[], ["a", "b"], ["a", "--dir"], ["a", "--force"]], ids=str)
 def test_wrong_arguments_get_the_usage(machine: Machine, args: list[str]) -> None:
     done = machine.attempt(*args)
