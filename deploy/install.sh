@@ -47,7 +47,8 @@ read_arguments() {
   done
   [ -n "$release" ] || misuse "name the folder or URL of a release"
   [ -n "$dir" ] || misuse "name a folder with --dir"
-  case $dir in /*) ;; *) dir=$PWD/$dir ;; esac
+  # Shells leave the tilde of --dir=~/bin as it is.
+  case $dir in /*) ;; \~ | \~/*) dir=$HOME${dir#?} ;; *) dir=$PWD/${dir#./} ;; esac
   release=${release%/} dir=${dir%/}
 }
 

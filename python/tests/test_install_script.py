@@ -206,6 +206,12 @@ def test_a_web_page_is_not_taken_for_a_release_without_a_binary(machine: Machine
     assert "holds no checksums" in machine.error(machine.release)
 
 
+@pytest.mark.parametrize("folder", ["~/bin", "./bin"])
+def test_a_folder_is_understood_as_a_shell_would(machine: Machine, folder: str) -> None:
+    said = machine.install(machine.release, f"--dir={folder}", path=machine.home / "bin")
+    assert said == f"installed shoal 1.2.3 as {machine.home}/bin/shoal\n"
+
+
 @pytest.mark.parametrize("args", [[], ["a", "b"], ["a", "--dir"], ["a", "--force"]], ids=str)
 def test_wrong_arguments_get_the_usage(machine: Machine, args: list[str]) -> None:
     done = machine.attempt(*args)
