@@ -60,6 +60,11 @@ def test_it_has_every_file_of_the_package_and_the_version_of_the_crates(client: 
     assert installed.version == read_toml(PYTHON.parent / "Cargo.toml")["workspace"]["package"]["version"]
 
 
+def test_it_needs_no_symbolic_link() -> None:
+    """Git on Windows checks a link out as a text file, which gives a wheel without the package."""
+    assert not [it for it in (PYTHON / "client").iterdir() if it.is_symlink()]
+
+
 def test_it_can_stand_in_for_the_wheel_with_the_command() -> None:
     ours, whole = (read_toml(folder / "pyproject.toml")["project"] for folder in (PYTHON / "client", PYTHON))
     for key in ["name", "requires-python", "license", "dependencies", "optional-dependencies"]:
