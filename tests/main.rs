@@ -42,6 +42,7 @@ mod metrics;
 mod names;
 mod objects;
 mod page;
+mod phases;
 mod programs;
 mod queries;
 mod reading;

@@ -12,14 +12,15 @@ phase() {
   times=$(mktemp -p "$phases")
   echo "== $1"
   set +e
-  { time (set -e && "${@:2}") 2>&3; } 3>&2 2>"$times"
+  # Without the inner braces, bash prints the times to the command's stderr.
+  { time { (set -e && "${@:2}") 2>&3; }; } 3>&2 2>"$times"
   status=$?
   set -e
-  echo "$(cat "$times") $status $1" >>"$phases/table"
+  echo "$status $(tail -n 1 "$times") $1" >>"$phases/table"
 }
 
 has_failed() {
-  awk '$4 { failed = 1 } END { exit !failed }' "$phases/table"
+  awk '$1 { failed = 1 } END { exit !failed }' "$phases/table"
 }
 
 # Runs two functions at once. The output of the first comes last.
@@ -29,7 +30,7 @@ side_by_side() {
   "$1" >"$log" 2>&1 &
   first=$!
   "$2"
-  wait $first || echo "0 0 0 1 $1" >>"$phases/table"
+  wait $first || echo "1 0 0 0 $1" >>"$phases/table"
   cat "$log"
 }
 
@@ -39,9 +40,9 @@ print_phases() {
   awk -v total=$SECONDS '
     BEGIN { printf "\n%-24s %8s %10s\n", "minutes", "clock", "processor" }
     {
-      cpu += $2 + $3; name = $5
+      cpu += $3 + $4; name = $5
       for (i = 6; i <= NF; i++) name = name " " $i
-      printf "%-24s %8.1f %10.1f%s\n", name, $1 / 60, ($2 + $3) / 60, $4 ? "   FAILED" : ""
+      printf "%-24s %8.1f %10.1f%s\n", name, $2 / 60, ($3 + $4) / 60, $1 ? "   FAILED" : ""
     }
     END { printf "%-24s %8.1f %10.1f\n", "all, some side by side", total / 60, cpu / 60 }' "$phases/table"
   ! has_failed || status=1
