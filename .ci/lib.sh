@@ -17,13 +17,20 @@ once() {
   [ -e "$stamp" ] || { "$@" && echo "$*" >"$stamp"; }
 }
 
+# Lets `once` install again into a folder of the cache that has been deleted.
+forget_if_deleted() {
+  [ -d "$cache/$1" ] || { grep -rlZF "$cache/$1" "$cache/installed" || true; } | xargs -0 rm -f
+}
+
 # conda_forge NAME PACKAGE...: installs programs in $cache/NAME/bin.
 conda_forge() {
+  forget_if_deleted "$1"
   once micromamba create --quiet --yes --prefix "$cache/$1" --channel conda-forge "${@:2}" >/dev/null
 }
 
 # venv NAME PACKAGE...: installs packages in the Python environment $cache/NAME. Options go to pip.
 venv() {
+  forget_if_deleted "$1"
   once python3 -m venv "$cache/$1" &&
     once "$cache/$1/bin/pip" install --quiet --disable-pip-version-check "${@:2}"
 }

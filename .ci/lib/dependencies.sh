@@ -4,11 +4,15 @@
 # Checkouts do not share a target folder: cargo tells by file times whether our own crates
 # are fresh, and would take those of another checkout for ours.
 
-# Gives a fresh checkout the dependencies that an earlier one has compiled.
+# Gives a fresh checkout the dependencies that an earlier one has compiled. A copy that was interrupted is never used.
 restore_dependencies() {
   local kept
   kept=$(kept_dependencies)
-  [ -d "$target/debug/deps" ] || [ ! -d "$kept" ] || copy_dependencies "$kept" "$target"
+  [ ! -d "$target/debug/deps" ] && [ -d "$kept" ] || return 0
+  rm -rf "$target/partial" "$target/debug"
+  # Another checkout may replace them meanwhile. Cargo then compiles them.
+  if copy_dependencies "$kept" "$target/partial" && [ -d "$kept" ]; then mv "$target/partial/debug" "$target/debug"; fi
+  rm -rf "$target/partial"
 }
 
 # Keeps the compiled dependencies for the next checkout. A copy that was interrupted is never used.
