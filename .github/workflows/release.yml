@@ -51,5 +51,7 @@ jobs:
           if gh release view "$GITHUB_REF_NAME" >/dev/null; then
             gh release upload "$GITHUB_REF_NAME" --clobber ./*
           else
-            gh release create "$GITHUB_REF_NAME" --verify-tag --notes "See CHANGELOG.md." ./*
+            prerelease=false
+            [[ $GITHUB_REF_NAME != *-* ]] || prerelease=true
+            gh release create "$GITHUB_REF_NAME" --prerelease="$prerelease" --verify-tag --notes "See CHANGELOG.md." ./*
           fi
