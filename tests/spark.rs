@@ -18,7 +18,7 @@ const TOPICS: &str = "aggregates arrays casts conditionals dates decimals genera
 
 #[tokio::test]
 async fn a_sample_of_sql_cases_gets_the_answers_of_spark() {
-    let compared = compare_every(8).await;
+    let compared = compare_every(6).await;
     assert!(compared >= 60, "only {compared} cases ran");
 }
 
