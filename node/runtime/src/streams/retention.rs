@@ -14,6 +14,29 @@ pub(super) struct Retention {
     looked_at: Option<Duration>,
     /// Readers that are listed and do not exist, and since when. One may be about to be created.
     absent: BTreeMap<LiveRef, Duration>,
+    aged: AgedAppends,
+}
+
+/// Tells by the monotonic clock which appends are old. Retention passes a reader only on those, so that a wall
+/// clock that jumps ahead cannot take rows from a reader that keeps up.
+#[derive(Default)]
+struct AgedAppends {
+    /// The last append that was seen at least [`Self::AGE`] ago.
+    until: u64,
+    /// The next value of `until`, and when it was seen.
+    next: Option<(u64, Duration)>,
+}
+
+impl AgedAppends {
+    /// An append counts as old after at most twice this: the hour that retention waits for a reader anyway.
+    const AGE: Duration = Duration::from_secs(30 * 60);
+
+    fn observe(&mut self, last_append: u64, now: Duration) {
+        let (append, seen_at) = *self.next.get_or_insert((last_append, now));
+        if now >= seen_at + Self::AGE {
+            *self = Self { until: append, next: Some((last_append, now)) };
+        }
+    }
 }
 
 impl Retention {
@@ -26,6 +49,7 @@ impl Retention {
         delay: Duration,
     ) -> Result<()> {
         let now = streams.ports.clock.now();
+        self.aged.observe(live.log.end.append, now);
         let now_us = streams.wall_us().saturating_sub(delay.as_micros() as i64);
         if !shoal_stream::has_expired(live, now_us) || self.looked_at.is_some_and(|at| now < at + POLL) {
             return Ok(());
@@ -52,6 +76,7 @@ impl Retention {
         }
         self.absent = absent;
         let Some(until) = shoal_stream::expired_until(live, least_read, now_us) else { return Ok(()) };
+        let until = until.min(least_read.max(self.aged.until));
         let expired = streams.update(name, live.id, &[], |found| {
             // A reader that has come meanwhile starts at the oldest segment.
             let are_known = found.readers == live.readers;
@@ -59,5 +84,22 @@ impl Retention {
             Ok(are_known && shoal_stream::expire(found, until))
         });
         expired.await.map(drop)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_append_is_old_after_half_an_hour_at_the_earliest_and_an_hour_at_the_latest() {
+        let mut aged = AgedAppends::default();
+        // An append a minute, to a log that had 1,000 when the keeper began.
+        for minute in 0..200 {
+            let last = 1_000 + minute;
+            aged.observe(last, Duration::from_secs(60 * minute));
+            let expected = if minute < 30 { 0..=0 } else { last - 60..=last - 30 };
+            assert!(expected.contains(&aged.until), "minute {minute}: {}", aged.until);
+        }
     }
 }

@@ -10,3 +10,37 @@ fn each_event_counts_once_and_every_view_catches_up() {
         assert!(report.checks.contains_key(invariant), "{invariant} was not judged: {:?}", report.checks);
     }
 }
+
+/// Clocks jump further ahead than retention waits for a reader, and a peer stands still.
+const CLOCKS_AHEAD: &str = r#"
+peers = 4
+duration = "12s"
+heal = "60s"
+[workload]
+data = "0 B"
+chunk = "256 KiB"
+chunk_real = "1 KiB"
+clients = 0
+think = "2s"
+appenders = 2
+[[fault]]
+kind = "clock"
+at = "3s"
+every = "2s"
+for = "1s"
+peers = 2
+behind = "0s"
+ahead = "2h"
+[[fault]]
+kind = "pause"
+at = "4s"
+for = "6s"
+"#;
+
+#[test]
+fn a_clock_that_jumps_ahead_takes_no_rows_from_views_and_sinks() {
+    for seed in 1..4 {
+        let report = Simulation::new(Scenario::parse(CLOCKS_AHEAD).unwrap(), seed).run().unwrap();
+        assert_eq!(report.violations, [], "{}", report.to_table());
+    }
+}
