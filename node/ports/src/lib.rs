@@ -38,7 +38,7 @@ pub use store::{RegisterPut, Store, StoreUsage};
 pub use streams::{
     Intake, LiveCompute, LiveStore, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo, StepOutput,
 };
-pub use table_store::{STAGING_FOLDER, StoredFile, TableStore};
+pub use table_store::{STAGING_FOLDER, StoredFile, TRASH_FOLDER, TableStore};
 pub use transport::{Flow, FlowReader, FlowWriter, Inbound, Reply, Transport, TransportStats};
 
 /// Everything that a peer's actors may touch.

@@ -1,11 +1,14 @@
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use shoal_types::{JobId, Manifest, Result};
+use shoal_types::{Error, JobId, Manifest, Result};
 
 use crate::TableFile;
 
 /// The hidden subfolder in which the files of a write to a URL wait until they are published.
 pub const STAGING_FOLDER: &str = "_shoal-staging";
+
+/// The hidden folder in which the files of dropped tables are kept until they expire.
+pub const TRASH_FOLDER: &str = "_shoal-trash";
 
 /// Where tables and their logs are kept: the mesh's objects or local files, and other stores by URL.
 ///
@@ -34,6 +37,14 @@ pub trait TableStore: Send + Sync {
 
     /// Writes a file durably and whole, whatever had the name.
     fn replace(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<()>>;
+
+    /// Gives a file's content a second name, durably and whole, and without moving bytes where the store can.
+    ///
+    /// The name must be free, or have this content already. By default the store refuses.
+    fn copy(&self, file: &StoredFile, _name: &str) -> BoxFuture<'static, Result<()>> {
+        let what = format!("the store of '{}' cannot copy files", file.file.name);
+        Box::pin(futures::future::err(Error::invalid(what, "")))
+    }
 
     /// Removes a file, unless it is gone or has been replaced since it was found.
     fn remove(&self, file: &StoredFile) -> BoxFuture<'static, Result<()>>;

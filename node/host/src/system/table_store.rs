@@ -1,13 +1,13 @@
 //! Local files as the store of tables.
 
 use std::fs::{self, File, Metadata};
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
 use futures::FutureExt;
-use shoal_ports::{BoxFuture, StoredFile, TableFile, TableSource, TableStore};
+use shoal_ports::{BoxFuture, StoredFile, TRASH_FOLDER, TableFile, TableSource, TableStore};
 use shoal_types::{Error, JobId, Manifest, Result};
 
 use super::files::partial;
@@ -54,7 +54,7 @@ impl TableStore for LocalTableStore {
 
     fn create(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<bool>> {
         blocking("write", name, move |name| {
-            let written = write_beside(Path::new(name), &content)?;
+            let written = write_beside(Path::new(name), &content[..])?;
             // Unlike a rename, a link fails if the name is taken.
             let linked = fs::hard_link(&written, name);
             let _ = fs::remove_file(&written);
@@ -68,8 +68,21 @@ impl TableStore for LocalTableStore {
 
     fn replace(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<()>> {
         blocking("write", name, move |name| {
-            fs::rename(write_beside(Path::new(name), &content)?, name)?;
+            fs::rename(write_beside(Path::new(name), &content[..])?, name)?;
             sync_folder_of(Path::new(name))
+        })
+    }
+
+    fn copy(&self, file: &StoredFile, name: &str) -> BoxFuture<'static, Result<()>> {
+        let source = file.file.name.clone();
+        blocking("write", name, move |name| {
+            // A symbolic link may lead nowhere from another folder.
+            let (source, path) = (fs::canonicalize(source)?, Path::new(name));
+            create_folder_of(path)?;
+            if fs::hard_link(&source, path).is_err_and(|error| error.kind() != ErrorKind::AlreadyExists) {
+                fs::rename(write_beside(path, File::open(source)?)?, path)?;
+            }
+            sync_folder_of(path)
         })
     }
 
@@ -143,11 +156,11 @@ fn find(name: &str) -> io::Result<Option<StoredFile>> {
 }
 
 /// Writes and syncs a hidden file in the folder of `path`, and returns its name.
-fn write_beside(path: &Path, content: &[u8]) -> io::Result<PathBuf> {
+fn write_beside(path: &Path, mut content: impl Read) -> io::Result<PathBuf> {
     create_folder_of(path)?;
     let hidden = path.with_file_name(format!(".{:016x}.tmp", rand::random::<u64>()));
     let mut file = File::create_new(&hidden)?;
-    let written = file.write_all(content).and_then(|()| file.sync_all());
+    let written = io::copy(&mut content, &mut file).and_then(|_| file.sync_all());
     if written.is_err() {
         let _ = fs::remove_file(&hidden);
     }
@@ -173,14 +186,17 @@ fn sync_folder_of(path: &Path) -> io::Result<()> {
     File::open(folder_of(path))?.sync_all()
 }
 
-/// Removes the folders that a removed file leaves empty, up to the folder of its table.
+/// Removes the folders that a removed file leaves empty, up to the folder of its table, or the trash.
 fn remove_empty_folders(file: &Path) {
     let is_within_table = |path: &Path| {
         path.file_name().and_then(|part| part.to_str()).is_some_and(|part| part.starts_with('_') || part.contains('='))
     };
+    let is_in_trash = |path: &Path| folder_of(path).iter().any(|part| part == TRASH_FOLDER);
     let mut folder = folder_of(file);
     // Only an empty folder can be removed.
-    while fs::remove_dir(folder).is_ok() && is_within_table(folder) {
+    while fs::remove_dir(folder).is_ok()
+        && (is_in_trash(folder) || is_within_table(folder) && !folder.ends_with(TRASH_FOLDER))
+    {
         folder = folder_of(folder);
     }
 }

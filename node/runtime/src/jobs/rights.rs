@@ -108,6 +108,11 @@ impl TableStore for GuardedStore {
         when(self.caller.check_write(name), || self.store.replace(name, content))
     }
 
+    fn copy(&self, file: &StoredFile, name: &str) -> BoxFuture<'static, Result<()>> {
+        let allowed = check_file(&self.caller, &file.file).and_then(|()| self.caller.check_write(name));
+        when(allowed, || self.store.copy(file, name))
+    }
+
     fn remove(&self, file: &StoredFile) -> BoxFuture<'static, Result<()>> {
         when(self.caller.check_write(place_of(&file.file)), || self.store.remove(file))
     }

@@ -121,6 +121,15 @@ impl TableStore for MeshTableStore {
         async move { jobs.put_whole(&name, content, PutCondition::Always).await }.boxed()
     }
 
+    fn copy(&self, file: &StoredFile, name: &str) -> BoxFuture<'static, Result<()>> {
+        let (jobs, name, content) = (self.0.clone(), ObjectName::new(name), file.file.manifest().cloned());
+        async move {
+            let content = content.ok_or_else(|| Error::bug("a local file among the mesh's objects"))?;
+            jobs.objects.name(&name?, &content).await
+        }
+        .boxed()
+    }
+
     fn remove(&self, file: &StoredFile) -> BoxFuture<'static, Result<()>> {
         let (jobs, name) = (self.0.clone(), ObjectName::new(file.file.name.as_str()));
         let terms = PutCondition::IfMatch(Etag(file.etag.clone())).into();

@@ -113,6 +113,14 @@ impl TableStore for MemoryStore {
         self.call(|_| Ok(()))
     }
 
+    fn copy(&self, file: &StoredFile, name: &str) -> BoxFuture<'static, Result<()>> {
+        self.call(|files| {
+            let content = files.get(&file.file.name).ok_or_else(|| Error::not_found("the file is gone", ""))?;
+            files.insert(name.into(), content.clone());
+            Ok(())
+        })
+    }
+
     fn remove(&self, file: &StoredFile) -> BoxFuture<'static, Result<()>> {
         self.call(|files| {
             files.retain(|name, manifest| *name != file.file.name || manifest.etag.0 != file.etag);

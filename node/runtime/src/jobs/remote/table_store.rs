@@ -74,6 +74,12 @@ impl TableStore for RoutingTableStore {
         async move { replaced?.await }.boxed()
     }
 
+    fn copy(&self, file: &StoredFile, name: &str) -> BoxFuture<'static, Result<()>> {
+        let TableSource::Remote(file) = &file.file.source else { return self.home.copy(file, name) };
+        let copied = self.remote.request(name).map(|stores| stores.copy(file, name));
+        async move { copied?.await }.boxed()
+    }
+
     fn remove(&self, file: &StoredFile) -> BoxFuture<'static, Result<()>> {
         let TableSource::Remote(file) = &file.file.source else { return self.home.remove(file) };
         let (remote, file) = (self.remote.clone(), file.clone());
