@@ -84,6 +84,17 @@ pub trait Compute: Send + Sync {
         false
     }
 
+    /// Searches a table's log for the commit of the write that [`Planning::job`] names, and changes nothing.
+    /// The job was submitted at `since_ms`, by the wall clock.
+    fn find_commit(
+        &self,
+        _: QuerySource,
+        _since_ms: u64,
+        _: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<CommitSearch>> {
+        futures::future::ready(Ok(CommitSearch::Untraceable)).boxed()
+    }
+
     /// Whether a query calls programs. Like [`Compute::is_write`], it reads the query alone. Such a job
     /// needs the right to run programs, and its tasks go only to peers that run them.
     fn calls_programs(&self, _source: &QuerySource) -> bool {
@@ -168,6 +179,18 @@ pub trait Compute: Send + Sync {
     /// record does: what is appended to them is then a record of its own.
     /// `false` where that cannot be told cheaply. Looks at each byte once at most.
     fn ends_record(&self, name: &str, format: Format, bytes: &[u8]) -> bool;
+}
+
+/// What [`Compute::find_commit`] has found.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum CommitSearch {
+    /// The write was made. This plan gives its answer.
+    Found(JobPlan),
+    /// The write is not made so far. If it is planned again for the same job, it is made once at most.
+    Absent,
+    /// No log can tell: the write leaves no entry, or entries of its time are gone.
+    Untraceable,
 }
 
 /// How much [`Compute::describe_source`] finds out.

@@ -21,8 +21,8 @@ use std::sync::Arc;
 
 pub use clock::Clock;
 pub use compute::{
-    Compute, Cut, Cutter, DescriptionDetail, FrameStream, LocalFiles, Planning, SourceDescription, TableFile,
-    TableSource, TaskIo,
+    CommitSearch, Compute, Cut, Cutter, DescriptionDetail, FrameStream, LocalFiles, Planning, SourceDescription,
+    TableFile, TableSource, TaskIo,
 };
 pub use connector::{
     Connector, Direction, Endpoint, FetchedRecords, Offsets, PartitionRecords, Record, RecordReader, RowWriter,

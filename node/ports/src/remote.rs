@@ -48,6 +48,12 @@ pub trait RemoteStores: Send + Sync {
     /// earlier attempt.
     fn create(&self, url: &str, content: Bytes) -> BoxFuture<'static, Result<bool>>;
 
+    /// Fails if the server would let [`RemoteStores::create`] replace a file. The first call for a bucket tries
+    /// that with a hidden file beside `url`.
+    fn check_create(&self, _url: &str) -> BoxFuture<'static, Result<()>> {
+        Box::pin(futures::future::ok(()))
+    }
+
     /// Writes a file whole, whatever had the URL.
     fn replace(&self, url: &str, content: Bytes) -> BoxFuture<'static, Result<()>>;
 

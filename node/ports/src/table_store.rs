@@ -35,6 +35,11 @@ pub trait TableStore: Send + Sync {
     /// from an earlier attempt.
     fn create(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<bool>>;
 
+    /// Fails if [`TableStore::create`] of this name would replace a file, as in a store that ignores conditions.
+    fn check_create(&self, _name: &str) -> BoxFuture<'static, Result<()>> {
+        Box::pin(futures::future::ok(()))
+    }
+
     /// Writes a file durably and whole, whatever had the name.
     fn replace(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<()>>;
 

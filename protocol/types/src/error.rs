@@ -154,13 +154,34 @@ impl Error {
     /// [`Error::IN_DOUBT`].
     pub const LOST_SIGHT_OF: &str = "whether the change was made is unknown and cannot be told any more";
 
+    /// The error of a write that may have been made in spite of `cause`. It is no [`Error::Conflict`], after which
+    /// clients run a statement again.
+    pub fn unknown_outcome(cause: impl std::fmt::Display, hint: impl Into<String>) -> Self {
+        Self::invalid(format!("{}: {cause}", Self::IN_DOUBT), hint)
+    }
+
+    /// Whether this is an [unknown outcome](Self::unknown_outcome).
+    pub fn is_unknown_outcome(&self) -> bool {
+        matches!(self, Self::Invalid { what, .. } if what.starts_with(Self::IN_DOUBT))
+    }
+
+    /// This error, met after a write may have taken effect. One that is retried stays as it is: the next attempt
+    /// finds out, and a job that gives up reports an unknown outcome by itself.
+    #[must_use]
+    pub fn after_write(self) -> Self {
+        match self.class() == ErrorClass::Retry || self.is_unknown_outcome() {
+            true => self,
+            false => Self::unknown_outcome(&self, self.hint()),
+        }
+    }
+
     /// Whether the operation may have taken effect, or still will. A write with an id may be
     /// repeated, unless it [was lost sight of](Self::is_lost_sight_of).
     pub fn is_in_doubt(&self) -> bool {
         match self {
             Self::Timeout { .. } | Self::Unreachable { .. } => true,
             Self::Conflict { found, .. } => found.starts_with(Self::IN_DOUBT),
-            _ => false,
+            _ => self.is_unknown_outcome(),
         }
     }
 
