@@ -81,6 +81,30 @@ async fn a_workbook_that_is_no_plain_table_is_refused_with_the_option() {
 }
 
 #[tokio::test]
+async fn lines_above_the_header_are_never_read_as_rows() {
+    for (lines, range) in [
+        (&["Title:|Visits", "Period:|@45658", ""][..], "A4"),
+        (&["Title:|Visits"], "A2"),
+        (&["Visits", "By region", "Source|Survey"], "A4"),
+        (&["Visits", "By region", ""], "A4"),
+    ] {
+        let titled = workbook(&[lines, &["region|2025|2026", "North|1|2"]].concat());
+        assert!(refused("b/t.xlsx", &titled, "'b/t.xlsx'").await.contains(&format!("range => '{range}'")), "{lines:?}");
+        let followed = format!("FROM read_xlsx('b/t.xlsx', range => '{range}')");
+        check(&[("b/t.xlsx", &titled)], &followed, &["North,1,2"]).await;
+    }
+    let remarked = workbook(&["name|city", "Ada|Oslo", "Ivo|Bern|moved", "Kim|Rome"]);
+    check(&[("b/t.xlsx", &remarked)], "SELECT name FROM 'b/t.xlsx' ORDER BY 1", &["Ada", "Ivo", "Kim"]).await;
+}
+
+#[tokio::test]
+async fn an_encrypted_workbook_is_refused_for_its_password() {
+    let stream = "EncryptedPackage".encode_utf16().flat_map(u16::to_le_bytes);
+    let bytes: Vec<u8> = b"\xd0\xcf\x11\xe0".iter().copied().chain([0; 1020]).chain(stream).collect();
+    assert!(refused("b/t.xlsx", &bytes, "'b/t.xlsx'").await.starts_with("it is encrypted with a password"));
+}
+
+#[tokio::test]
 async fn a_zip_is_a_directory_of_its_tables() {
     let parquet = super::parquet::file(vec![("v", Arc::new(Int64Array::from(vec![1, 2, 4])) as _)]);
     for method in [CompressionMethod::DEFLATE, CompressionMethod::STORE] {

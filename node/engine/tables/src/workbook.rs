@@ -13,6 +13,7 @@ mod range;
 mod rows;
 mod sheet;
 mod summary;
+mod title;
 
 use serde::{Deserialize, Serialize};
 

@@ -67,6 +67,11 @@ impl Cell {
         }
     }
 
+    /// Whether the value may be a year, which often names a column.
+    pub(super) fn is_year(&self) -> bool {
+        matches!(self, Self::Number(number) if number.fract() == 0.0 && (1900.0..2100.0).contains(number))
+    }
+
     /// Returns a date, a time or a duration in microseconds.
     pub(super) fn microseconds(&self) -> Option<i64> {
         match self {

@@ -21,6 +21,8 @@ pub(super) const XLSB_PART: &str = "xl/workbook.bin";
 pub(super) const ODS_PART: &str = "META-INF/manifest.xml";
 pub(super) const ODS_CONTENT: &str = "content.xml";
 
+const SAVE_AS_XLSX: &str = "open it, and save it as xlsx without a password";
+
 /// The cells of a row that are not empty, each with its column.
 pub(super) type Row = Vec<(u32, Cell)>;
 
@@ -39,10 +41,7 @@ impl WorkbookFault {
 
 impl<E: std::error::Error> From<E> for WorkbookFault {
     fn from(error: E) -> Self {
-        Self::new(
-            format!("it cannot be read as a workbook: {error}"),
-            "open it, and save it as xlsx without a password",
-        )
+        Self::new(format!("it cannot be read as a workbook: {error}"), SAVE_AS_XLSX)
     }
 }
 
@@ -79,7 +78,13 @@ impl Workbook {
         if bytes.starts_with(COMPOUND_FILE) {
             let mut options = XlsOptions::default();
             options.max_cells = CELLS_MAX;
-            return Ok(Self(Sheets::Xls(Xls::new_with_options(file, options)?)));
+            return match Xls::new_with_options(file, options) {
+                Ok(workbook) => Ok(Self(Sheets::Xls(workbook))),
+                Err(_) if is_encrypted_package(&bytes) => {
+                    Err(WorkbookFault::new("it is encrypted with a password", SAVE_AS_XLSX))
+                }
+                Err(error) => Err(error.into()),
+            };
         }
         let mut zip = ZipArchive::new(file.clone())?;
         if !is_measured {
@@ -175,4 +180,10 @@ impl Workbook {
         }
         Ok(ControlFlow::Continue(()))
     }
+}
+
+/// Whether a compound file names the stream in which Excel keeps an encrypted xlsx or xlsb.
+fn is_encrypted_package(bytes: &[u8]) -> bool {
+    let name: Vec<u8> = "EncryptedPackage".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    memchr::memmem::find(bytes, &name).is_some()
 }

@@ -7,8 +7,8 @@ use arrow::datatypes::{DataType, Field, Schema};
 use shoal_types::Result;
 
 use super::cell::Cell;
-use super::range::cell_name;
 use super::sheet::{Row, Workbook, WorkbookFault, with_bytes};
+use super::title::{TOP_ROWS, reject_title};
 use super::{CellRange, SheetRegion};
 use crate::csv::{CsvOptions, shorten_value, type_name};
 use crate::snapshot::{FileSnapshot, SnapshotStore};
@@ -58,7 +58,7 @@ fn summarize_sheet(
         if rows > 0 {
             see(&mut columns, at, &row, csv);
         }
-        if rows < 2 {
+        if rows < TOP_ROWS {
             top.push((at, row));
         }
         rows += 1;
@@ -68,8 +68,8 @@ fn summarize_sheet(
         let what = if told.range.is_some() { "has no values in that range" } else { "is empty" };
         return Err(WorkbookFault::new(format!("sheet '{sheet}' {what}"), workbook.sheets_hint()));
     };
-    if let (None, None, Some((at, second))) = (csv.header, &told.range, top.get(1)) {
-        reject_title(first, *at, second)?;
+    if csv.header.is_none() && told.range.is_none() {
+        reject_title(&top)?;
     }
     let has_header = csv.header.unwrap_or_else(|| !is_data(first, &columns));
     if has_header {
@@ -116,7 +116,7 @@ fn see(columns: &mut BTreeMap<u32, ColumnSummary>, at: u32, row: &Row, told: &Cs
                 }
             }
         }
-        column.has_only_years &= is_year(cell);
+        column.has_only_years &= cell.is_year();
         column.data_type = widen(&column.data_type, &cell.data_type(), true).unwrap_or(DataType::Utf8View);
     }
 }
@@ -139,31 +139,8 @@ fn is_data(first: &Row, columns: &BTreeMap<u32, ColumnSummary>) -> bool {
             _ if !fits && below.data_type != DataType::Utf8View => return false,
             Cell::Text(_) => {}
             // `region, 2025, 2026` is a header.
-            _ => has_value |= fits && (!is_year(cell) || below.has_only_years),
+            _ => has_value |= fits && (!cell.is_year() || below.has_only_years),
         }
     }
     has_value
-}
-
-fn is_year(cell: &Cell) -> bool {
-    matches!(cell, Cell::Number(number) if number.fract() == 0.0 && (1900.0..2100.0).contains(number))
-}
-
-/// Fails if the first row is a title above the header, which it would be mistaken for.
-fn reject_title(first: &Row, second_at: u32, second: &Row) -> Result<(), WorkbookFault> {
-    let ([(column, Cell::Text(title))], [(left, _), _, more @ ..]) = (&first[..], &second[..]) else { return Ok(()) };
-    // One name above the second of two columns is the header of a table with an index.
-    if column > left && more.is_empty() {
-        return Ok(());
-    }
-    Err(WorkbookFault::new(
-        format!(
-            "it begins with '{}', which looks like a title above the row that names the columns",
-            shorten_value(title)
-        ),
-        format!(
-            "say where the table begins: read_xlsx('…', range => '{}'); if that is the header: header => true",
-            cell_name(second_at, *left)
-        ),
-    ))
 }
