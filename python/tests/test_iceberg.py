@@ -256,6 +256,13 @@ def test_the_current_metadata_file_is_found_or_the_doubt_is_named(catalog: Any) 
     assert ids("'hadoop'") == ids("iceberg_scan('hadoop/metadata/v10.gz.metadata.json')") == [0, 1]
     Path("hadoop/metadata/version-hint.text").write_text("9\n")
     assert ids("'hadoop/'") == [0, 1]
+    # A hint that is left from Hadoop's catalogue does not hide what the next catalogue commits.
+    later = json.loads(gzip.decompress(Path("hadoop/metadata/v10.gz.metadata.json").read_bytes()))
+    later |= {"last-updated-ms": later["last-updated-ms"] + 1, "current-snapshot-id": -1}
+    moved = Path(f"hadoop/metadata/00000-{uuid.uuid4()}.metadata.json")
+    moved.write_text(json.dumps(later))
+    assert ids("'hadoop/'") == []
+    moved.unlink()
     next(Path("hadoop/data").iterdir()).unlink()
     assert "does not exist" in refusal("'hadoop'")
 

@@ -4,6 +4,9 @@
 //! |---|---|---|
 //! | Hadoop's catalogue | `v7.metadata.json` | the one that `version-hint.text` names, or a successor |
 //! | any other | `00007-<uuid>.metadata.json` | the one with the highest number |
+//!
+//! A hint counts only if no listed file is later. A table that has changed its catalogue has files of both kinds,
+//! whose numbers do not compare; then the time in the metadata decides.
 
 use std::sync::Arc;
 
@@ -48,14 +51,34 @@ impl IcebergTable {
                 (files.iter().find(|file| file.file.name == hint_name).cloned(), files)
             }
         };
-        if let Some(hint) = hint
-            && let Some(file) = hinted_file(store, &within, &hint).await?
-        {
-            return Self::from_file(store, folder, &file).await.map(Some);
-        }
         let version = |file: &StoredFile| version_of(file.file.name.get(within.len() + 1..)?);
         files.retain(|file| version(file).is_some());
         files.sort_by_key(version);
+        let is_hadoops = |file: &StoredFile| file.file.name[within.len() + 1..].starts_with('v');
+        let [hadoops, others] = [true, false].map(|kind| files.iter().rfind(|file| is_hadoops(file) == kind));
+        if let (Some(hadoops), Some(others)) = (hadoops, others) {
+            let hadoops = Self::from_file(store, folder, hadoops).await?.metadata.last_updated_ms;
+            let kind = hadoops > Self::from_file(store, folder, others).await?.metadata.last_updated_ms;
+            files.retain(|file| is_hadoops(file) == kind);
+        }
+        if let Some(hint) = hint
+            && let Some(file) = hinted_file(store, &within, &hint).await?
+        {
+            let hinted = Self::from_file(store, folder, &file).await?;
+            let is_stale = match files.last() {
+                Some(last) if version(&file).is_some() && is_hadoops(&file) == is_hadoops(last) => {
+                    version(last) > version(&file)
+                }
+                Some(last) => {
+                    let last = Self::from_file(store, folder, last).await?;
+                    last.metadata.last_updated_ms > hinted.metadata.last_updated_ms
+                }
+                None => false,
+            };
+            if !is_stale {
+                return Ok(Some(hinted));
+            }
+        }
         let (Some(first), Some(latest)) = (files.first(), files.last()) else { return Ok(None) };
         if let [.., other, _] = &files[..]
             && version(other) == version(latest)

@@ -27,6 +27,8 @@ pub(crate) struct Metadata {
     pub format_version: u32,
     pub table_uuid: Option<String>,
     pub location: String,
+    #[serde(default)]
+    pub last_updated_ms: i64,
     /// The only schema, in format version 1.
     schema: Option<Json>,
     schemas: Option<Vec<Json>>,
@@ -52,7 +54,12 @@ struct PartitionSpec {
 pub(crate) struct PartitionField {
     /// Absent for a transform of several columns.
     pub source_id: Option<i64>,
+    #[serde(deserialize_with = "lowercase")]
     pub transform: String,
+}
+
+fn lowercase<'de, D: serde::Deserializer<'de>>(text: D) -> Result<String, D::Error> {
+    String::deserialize(text).map(|text| text.to_ascii_lowercase())
 }
 
 #[derive(Deserialize)]

@@ -60,7 +60,7 @@ impl SchemaConverter {
     /// Converts a field of a struct, or a part of the list or map in `column`.
     fn field(&self, column: &str, name: &str, of: &Json, is_required: &Json) -> Result<Field, SchemaError> {
         let data_type = match (of.as_str(), of["type"].as_str()) {
-            (Some(primitive), _) => primitive_type(primitive)
+            (Some(primitive), _) => primitive_type(&primitive.to_ascii_lowercase())
                 .ok_or_else(|| SchemaError::Unread(format!("the type {primitive} in the column '{column}'")))?,
             (_, Some("struct")) => DataType::Struct(self.fields(of)?),
             (_, Some("list")) => {
@@ -74,7 +74,7 @@ impl SchemaConverter {
             _ => return Err(SchemaError::Malformed),
         };
         let field = Field::new(name, data_type, is_required.as_bool() != Some(true));
-        Ok(if of.as_str() == Some("uuid") {
+        Ok(if of.as_str().is_some_and(|name| name.eq_ignore_ascii_case("uuid")) {
             field.with_metadata([("ARROW:extension:name", "arrow.uuid")])
         } else {
             field
