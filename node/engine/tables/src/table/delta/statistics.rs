@@ -69,7 +69,8 @@ impl LogStatistics {
                 ColumnBounds {
                     lower: bounds(values("minValues"), data_type, Side::Lower),
                     upper: bounds(values("maxValues"), data_type, Side::Upper),
-                    nulls: values("nullCount").map(Value::as_u64).collect(),
+                    // Some writers count empty lists and NULL elements too.
+                    nulls: values("nullCount").map(|it| it.as_u64().filter(|_| !data_type.is_nested())).collect(),
                 }
             }
             ColumnSource::Constant(at) => {
