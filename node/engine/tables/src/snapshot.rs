@@ -35,9 +35,30 @@ pub enum SnapshotSource {
     /// A file in a zip archive.
     Member(Box<ZipMember>),
     Remote(RemoteFile),
+    /// A file that a table's log lists and the store lacks.
+    Lost(Box<LostFile>),
+}
+
+/// What is known of a file that is lost.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LostFile {
+    /// Its rows by the log, deleted ones included.
+    pub(crate) rows: Option<u64>,
+    /// What a scan that needs it fails with.
+    pub(crate) error: Error,
 }
 
 impl FileSnapshot {
+    /// Stands in for a lost file. It has one byte, so that it is never split or left out.
+    pub fn lost(name: String, rows: Option<u64>, error: Error) -> Self {
+        let key = blake3::hash(format!("{name}\0lost").as_bytes()).to_hex()[..32].to_owned();
+        Self { key, name, bytes: 1, source: SnapshotSource::Lost(Box::new(LostFile { rows, error })) }
+    }
+
+    pub(crate) fn as_lost(&self) -> Option<&LostFile> {
+        if let SnapshotSource::Lost(lost) = &self.source { Some(lost) } else { None }
+    }
+
     pub fn new(file: TableFile) -> Result<Self> {
         let mut hasher = blake3::Hasher::new();
         hasher.update(file.name.as_bytes());
@@ -82,7 +103,7 @@ impl FileSnapshot {
     /// Returns the chunks, or the blocks of a remote file, that hold the bytes from `start` to `end`.
     pub fn chunks(&self, start: u64, end: u64) -> Vec<ChunkId> {
         match &self.source {
-            SnapshotSource::Local { .. } => Vec::new(),
+            SnapshotSource::Local { .. } | SnapshotSource::Lost(_) => Vec::new(),
             SnapshotSource::Remote(file) => {
                 RemoteFile::cut_at_blocks(start..end.min(file.bytes)).map(|part| file.block_id(part.start)).collect()
             }

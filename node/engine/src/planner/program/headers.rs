@@ -70,9 +70,10 @@ pub(super) async fn warn_of_headers(
 pub(super) fn is_csv(snapshot: &FileSnapshot) -> bool {
     match &snapshot.source {
         SnapshotSource::Object(manifest) => manifest.format == Format::Csv,
-        SnapshotSource::Local { .. } | SnapshotSource::Member(_) | SnapshotSource::Remote(_) => {
-            Format::of_name(&snapshot.name) == Format::Csv
-        }
+        SnapshotSource::Local { .. }
+        | SnapshotSource::Member(_)
+        | SnapshotSource::Remote(_)
+        | SnapshotSource::Lost(_) => Format::of_name(&snapshot.name) == Format::Csv,
     }
 }
 

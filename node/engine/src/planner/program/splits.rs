@@ -72,7 +72,7 @@ impl LineSplitter<'_> {
                 matches!(manifest.format, Format::Csv | Format::Json | Format::Text) && manifest.chunks.len() > 1
             }
             SnapshotSource::Local { .. } | SnapshotSource::Remote(_) => snapshot.bytes > target,
-            SnapshotSource::Member(_) => false,
+            SnapshotSource::Member(_) | SnapshotSource::Lost(_) => false,
         };
         if !may_be_cut
             || Compression::of_name(&snapshot.name).0 != Compression::None
@@ -84,7 +84,7 @@ impl LineSplitter<'_> {
             SnapshotSource::Object(manifest) => {
                 manifest.offsets().map(|(at, chunk)| (at, at + u64::from(chunk.bytes))).collect()
             }
-            SnapshotSource::Member(_) => vec![(0, snapshot.bytes)],
+            SnapshotSource::Member(_) | SnapshotSource::Lost(_) => vec![(0, snapshot.bytes)],
             SnapshotSource::Remote(_) => {
                 let mut delimiter = None;
                 if self.respects_quotes && is_csv(snapshot) {

@@ -47,12 +47,28 @@ pub(super) async fn read_slice(
         return internal_err!("a scan has no file {}", slice.file);
     };
     let snapshot = Arc::clone(exec.store.snapshot(&file.key).map_err(external)?);
+    if let Some(rows) = snapshot.as_lost().and_then(|lost| lost.rows) {
+        return rows_by_log(exec, slice.file as usize, rows, context.session_config().batch_size());
+    }
     let stored = PartitionedFile::new_from_meta(SnapshotStore::meta(&snapshot));
     let with_name = move |error: DataFusionError| external(execution_error(error, &snapshot.name));
     match read_row_groups(exec, slice, stored, context).await {
         Ok(batches) => Ok(batches.map_err(with_name).boxed()),
         Err(error) => Err(with_name(error)),
     }
+}
+
+/// Gives the constants and row positions of a lost file. The scan wants no other column.
+fn rows_by_log(exec: DeltaScanExec, file: usize, rows: u64, batch_rows: usize) -> DfResult<BatchStream> {
+    let (values, _) = plan_columns(&exec, file, &Arc::clone(&exec.stored))?;
+    let batch = move |start: u64| {
+        let positions = start..rows.min(start.saturating_add(batch_rows as u64));
+        let count = RecordBatchOptions::new().with_row_count(Some((positions.end - start) as usize));
+        let empty = RecordBatch::try_new_with_options(Arc::new(Schema::empty()), Vec::new(), &count)?;
+        let batch = output_batch(&exec, &values, &empty, &positions)?;
+        without_deleted_rows(batch, &positions, &exec.scan.files[file].deleted_rows)
+    };
+    Ok(stream::iter((0..rows).step_by(batch_rows)).map(batch).boxed())
 }
 
 async fn read_row_groups(

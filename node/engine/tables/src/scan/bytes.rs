@@ -238,7 +238,7 @@ fn pieces(snapshot: &FileSnapshot, range: Range<u64>, piece_bytes: u64) -> Vec<R
             .map(|(at, chunk)| range.start.max(at)..range.end.min(at + u64::from(chunk.bytes)))
             .filter(|piece| piece.start < piece.end)
             .collect(),
-        SnapshotSource::Object(_) | SnapshotSource::Member(_) => whole(range),
+        SnapshotSource::Object(_) | SnapshotSource::Member(_) | SnapshotSource::Lost(_) => whole(range),
         SnapshotSource::Local { .. } | SnapshotSource::Remote(_) => (range.start..range.end)
             .step_by(piece_bytes as usize)
             .map(|at| at..range.end.min(at + piece_bytes))

@@ -85,6 +85,7 @@ impl ByteSource {
                 counters.count(bytes.len(), local);
                 Ok(bytes)
             }
+            SnapshotSource::Lost(lost) => Err(lost.error.clone()),
             SnapshotSource::Member(_) => Err(Error::bug("a member of a zip is read without being unpacked")),
             SnapshotSource::Object(manifest) => {
                 if let Some(inline) = &manifest.inline {

@@ -181,8 +181,16 @@ impl OpenDelta {
         let statistics = self.statistics.of_files(&kept);
         let values = |file: &usize| self.constants.text(*file).to_vec();
         let sources: Vec<_> = projection.iter().map(|at| self.sources[*at]).collect();
+        // The search of a DELETE can do with the log alone, so that whole partitions can be deleted unread.
+        let needs_only_log = self.sources.contains(&ColumnSource::RowPosition)
+            && !sources.iter().any(|source| matches!(source, ColumnSource::Stored(_)));
+        let lost: Vec<_> = snapshots.iter().filter_map(FileSnapshot::as_lost).collect();
+        if let Some(needed) = lost.iter().find(|file| !needs_only_log || file.rows.is_none()) {
+            return Err(external(needed.error.clone()));
+        }
 
         if sources.contains(&ColumnSource::RowPosition)
+            || !lost.is_empty()
             || kept.iter().any(|file| !self.deleted_rows[*file].is_empty())
             || self.is_mapped && !self.is_read_by_name(&schema, &sources, &snapshots, store).await.map_err(external)?
         {

@@ -125,7 +125,7 @@ pub(super) async fn footer(
         SnapshotSource::Local { .. } => Some(FOOTER_BYTES_GUESS),
         SnapshotSource::Remote(_) => Some(snapshot.tail_bytes() as usize),
         // The footer is a chunk of its own; a guess could reach into the rows before it.
-        SnapshotSource::Object(_) | SnapshotSource::Member(_) => None,
+        SnapshotSource::Object(_) | SnapshotSource::Member(_) | SnapshotSource::Lost(_) => None,
     };
     let metadata = DFParquetMetadata::new(store.as_ref(), &meta)
         .with_metadata_size_hint(hint)

@@ -364,7 +364,7 @@ impl TableOpener<'_> {
                 }
                 manifest.offsets().map(|(at, chunk)| (at, at + u64::from(chunk.bytes))).collect()
             }
-            SnapshotSource::Member(_) => return Ok(whole()),
+            SnapshotSource::Member(_) | SnapshotSource::Lost(_) => return Ok(whole()),
             SnapshotSource::Remote(_) => {
                 let delimiter = (self.reader == RecordFormat::Csv).then_some(separator);
                 align_remote_to_records(self.store, snapshot, self.split_bytes, delimiter).await?
