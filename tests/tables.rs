@@ -214,6 +214,9 @@ fn the_catalogue_is_the_same_from_every_peer() {
     rows(third, "CREATE TABLE shop.orders AS SELECT 'new' AS state");
     everywhere("FROM shop.orders", &["new"]);
     everywhere("SELECT column_name FROM information_schema.columns WHERE table_name = 'orders'", &["state"]);
+    rows(first, "DROP TABLE shop.orders PURGE");
+    rows(second, "UNDROP TABLE shop.orders");
+    everywhere("FROM shop.total", &["2"]);
 }
 
 #[test]

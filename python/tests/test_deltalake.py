@@ -92,7 +92,7 @@ def test_partition_values_keep_odd_characters_and_null(writer: str) -> None:
     # A file is removed by its path, which both must spell alike.
     shoal.sql("DELETE FROM shop.t WHERE id % 2 = 0")
     assert theirs() == ours() == by_id(ODD_PARTITIONS)[1::2]
-    shoal.sql("VACUUM shop.t RETAIN 0 HOURS")
+    shoal.sql("VACUUM shop.t RETAIN 0 HOURS FORCE")
     assert theirs() == ours() == by_id(ODD_PARTITIONS)[1::2]
     assert len(list(Path("shop/t").glob("part=*/**/*.parquet"))) == len(ODD_TEXTS) // 2
 

@@ -71,13 +71,17 @@ def test_a_table_of_deltalake_with_odd_partitions_is_merged_and_maintained(mesh:
     assert mesh.rows(f"SELECT DISTINCT n, key FROM '{url}' ORDER BY n") == rows_of(table)
 
     mesh.sql(f"MERGE INTO '{url}' t USING (SELECT 1 AS n) s ON t.n = s.n WHEN MATCHED THEN DELETE")
-    mesh.sql(f"OPTIMIZE '{url}'; VACUUM '{url}' RETAIN 0 HOURS")
+    mesh.sql(f"OPTIMIZE '{url}'; VACUUM '{url}' RETAIN 0 HOURS FORCE")
     expected = [(n, key, 2) for n, key in rows_of(table) if n != 1]
     assert read_by_deltalake(s3, url, "SELECT n, key, count(*) FROM t GROUP BY n, key ORDER BY n") == expected
     assert len([key for key in s3.keys(f"{folder}/") if "_delta_log" not in key]) == len(expected)
 
     s3.put(f"{folder}-neighbour/a.csv", b"n\n1\n")
     mesh.sql(f"DROP TABLE '{url}'")
+    assert s3.keys(folder) == [f"{folder}-neighbour/a.csv"]
+    mesh.sql(f"UNDROP TABLE '{url}'")
+    assert read_by_deltalake(s3, url, "SELECT n, key, count(*) FROM t GROUP BY n, key ORDER BY n") == expected
+    mesh.sql(f"DROP TABLE '{url}' PURGE")
     assert s3.keys(folder) == [f"{folder}-neighbour/a.csv"]
 
 

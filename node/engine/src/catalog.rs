@@ -127,10 +127,18 @@ impl<'a> Catalog<'a> {
         Ok(seen().entry(folder.to_owned()).or_insert(entry).clone())
     }
 
+    /// Makes the next look-up of a folder see what the statement itself has done to it.
+    pub(crate) fn forget(&self, folder: &str) {
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner).remove(folder);
+    }
+
     /// Returns the table or view that a statement names, or says why there is none.
     pub(crate) async fn require(&self, name: &TableName) -> Result<CatalogEntry> {
         if let Some(entry) = self.entry(&name.folder).await? {
             return Ok(entry);
+        }
+        if self.store.is_some() && self.log(&name.folder)?.is_half_dropped().await? {
+            return Err(half_dropped(name));
         }
         Err(match self.has_plain_files(&name.folder).await? {
             true => Error::invalid(
@@ -225,4 +233,13 @@ impl<'a> Catalog<'a> {
         let found: Vec<_> = stream::iter(lookups).buffered(LOOKUPS_AT_ONCE).try_collect().await?;
         Ok(found.into_iter().flatten().collect())
     }
+}
+
+/// The error for a table whose drop or undrop is under way, or was interrupted.
+pub(crate) fn half_dropped(name: &TableName) -> Error {
+    let sql = name.as_sql();
+    Error::not_found(
+        format!("there is no table {name}: it is being dropped or undropped"),
+        format!("if that was interrupted, finish it with DROP TABLE {sql} or UNDROP TABLE {sql}"),
+    )
 }

@@ -18,10 +18,12 @@ mod optimize;
 mod repeated;
 mod request;
 mod requested_write;
+mod restore;
 mod show_create;
 mod show_tables;
 mod summarize;
 mod table_statement;
+mod undrop;
 mod vacuum;
 
 use std::sync::Arc;

@@ -71,8 +71,14 @@ impl NewFile {
 }
 
 impl DeltaLog {
-    /// Finds files of a snapshot in the store, in their order. It costs one listing at most.
+    /// Finds files of a snapshot in the store, in their order, and fails if one is lost.
     pub async fn locate(&self, snapshot: &Snapshot, files: &[DataFile]) -> Result<Vec<StoredFile>> {
+        let found = self.find_files(snapshot, files).await?.into_iter().zip(files);
+        found.map(|(found, file)| found.ok_or_else(|| self.lost_file(snapshot, &file.path))).collect()
+    }
+
+    /// Like [`DeltaLog::locate`], with `None` for a lost file. It costs one listing at most.
+    pub async fn find_files(&self, snapshot: &Snapshot, files: &[DataFile]) -> Result<Vec<Option<StoredFile>>> {
         let located = snapshot.located.clone().unwrap_or_default();
         let known: Vec<_> = {
             let located = located.lock().unwrap_or_else(PoisonError::into_inner);
@@ -88,19 +94,24 @@ impl DeltaLog {
         };
         let found: HashMap<_, _> = found.iter().map(|file| (self.path_of(file), file)).collect();
         let mut located = located.lock().unwrap_or_else(PoisonError::into_inner);
-        let choose = |(file, known): (&DataFile, Option<StoredFile>)| match (known, found.get(file.path.as_str())) {
-            (Some(known), _) => Ok(known),
-            (None, Some(&found)) => {
+        let choose = |(file, known): (&DataFile, Option<StoredFile>)| {
+            known.or_else(|| {
+                let found = *found.get(file.path.as_str())?;
                 located.insert(file.path.clone(), found.clone());
-                Ok(found.clone())
-            }
-            (None, None) => Err(Error::BadData {
-                object: self.name_of(&file.path),
-                what: format!("this file of version {} of the table does not exist", snapshot.version),
-                hint: "VACUUM deletes the files of old versions; read a later version, or restore the file".into(),
-            }),
+                Some(found.clone())
+            })
         };
-        files.iter().zip(known).map(choose).collect()
+        Ok(files.iter().zip(known).map(choose).collect())
+    }
+
+    /// The error for a file that a snapshot needs and the store lacks.
+    pub fn lost_file(&self, snapshot: &Snapshot, path: &str) -> Error {
+        let hint = match snapshot.located {
+            None => "VACUUM deletes the files of old versions; take a later version, or put the file back".into(),
+            Some(_) => format!("put the file back, or give up its rows: FSCK REPAIR TABLE {}", self.quoted_folder()),
+        };
+        let what = format!("this file of version {} of the table does not exist", snapshot.version);
+        Error::BadData { object: self.name_of(path), what, hint }
     }
 
     /// For each file, the positions of the rows that its deletion vector hides, in ascending runs.
@@ -139,23 +150,38 @@ impl DeltaLog {
         })
     }
 
-    /// Turns a URI of the log into a path within the table's folder.
+    /// The paths within the folder of a data file and of its deletion vector.
+    pub(crate) fn paths(&self, uri: &str, vector: Option<&DeletionVector>) -> Result<Vec<String>> {
+        let vector = vector.map(DeletionVector::uri).transpose().map_err(|error| self.damaged(error))?.flatten();
+        [Some(uri), vector.as_deref()].into_iter().flatten().map(|uri| self.decode_path(uri)).collect()
+    }
+
+    /// Turns a URI of the log into a path within the table's folder. All spellings of one file give one path.
     pub(crate) fn decode_path(&self, uri: &str) -> Result<String> {
         let decode = |text| percent_decode_str(text).decode_utf8_lossy();
-        let absolute = match uri.split_once(":/") {
+        let folder = self.folder().split_once("://").map_or(self.folder(), |(_, rest)| rest);
+        let whole = match uri.split_once(":/") {
+            Some((scheme, rest)) if scheme.eq_ignore_ascii_case("file") => {
+                decode(rest.strip_prefix("/localhost/").unwrap_or(rest))
+            }
             Some((scheme, rest)) if scheme.bytes().all(|byte| byte.is_ascii_alphanumeric()) => decode(rest),
             _ if uri.starts_with('/') => decode(uri),
-            _ => return Ok(decode(uri).into_owned()),
+            _ => match decode(uri) {
+                path if path.split('/').all(|part| !matches!(part, "" | "." | "..")) => return Ok(path.into_owned()),
+                path => format!("{folder}/{path}").into(),
+            },
         };
-        let on_disk = std::path::absolute(self.folder()).unwrap_or_default();
+        let parts = without_dots(&whole);
         let within = |folder: &str| {
-            let path = absolute.trim_start_matches('/').strip_prefix(folder.trim_start_matches('/'))?;
-            path.strip_prefix('/').map(str::to_owned)
+            let path = parts.strip_prefix(&without_dots(folder)[..])?;
+            path.first().is_some_and(|first| *first != "..").then(|| path.join("/"))
         };
-        let without_scheme = self.folder().split_once("://").map_or(self.folder(), |(_, rest)| rest);
-        within(without_scheme).or_else(|| within(on_disk.to_str()?)).ok_or_else(|| {
+        within(folder).or_else(|| within(std::path::absolute(self.folder()).ok()?.to_str()?)).ok_or_else(|| {
             Error::invalid(
-                format!("the Delta table '{}' has a file at an absolute path outside its folder: {uri}", self.folder()),
+                format!(
+                    "the Delta table '{}' has a file at an absolute path, or another outside its folder: {uri}",
+                    self.folder()
+                ),
                 "Shoal does not read shallow clones; make a deep copy of the table",
             )
         })
@@ -169,10 +195,22 @@ impl DeletionVector {
     }
 
     /// The URI of the file that holds it, unless it is inline.
-    pub(crate) fn uri(&self) -> Option<String> {
-        let url = self.descriptor().ok()?.absolute_path(&Url::parse(ROOT).ok()?).ok()??;
-        Some(url.as_str().strip_prefix(ROOT).unwrap_or(url.as_str()).to_owned())
+    fn uri(&self) -> KernelResult<Option<String>> {
+        let url = self.descriptor()?.absolute_path(&Url::parse(ROOT)?)?;
+        Ok(url.map(|url| url.as_str().strip_prefix(ROOT).unwrap_or(url.as_str()).to_owned()))
     }
+}
+
+/// Splits a path into its parts, and resolves `.` and `..`.
+fn without_dots(path: &str) -> Vec<&str> {
+    let mut parts = Vec::new();
+    for part in path.split('/').filter(|part| !matches!(*part, "" | ".")) {
+        match parts.last() {
+            Some(last) if part == ".." && *last != ".." => parts.truncate(parts.len() - 1),
+            _ => parts.push(part),
+        }
+    }
+    parts
 }
 
 fn runs(positions: impl IntoIterator<Item = u64>) -> Vec<Range<u64>> {

@@ -64,7 +64,9 @@ impl DeltaLog {
         if let Some((first, _)) = first.filter(|(first, _)| version < *first) {
             return Err(no_version(format!("its log was cleaned up, and the earliest is {first}")));
         }
-        let Some(mut snapshot) = self.replay(&listing, version).await? else { return Ok(None) };
+        let Some(mut snapshot) = self.replay(&listing, version).await? else {
+            return Err(no_version("it was dropped then, and undropped later".into()));
+        };
         snapshot.located = None;
         let snapshot = Arc::new(snapshot);
         cache.0.insert(key, snapshot.clone());

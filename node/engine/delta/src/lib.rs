@@ -10,17 +10,20 @@
 //! | `kernel`, `replay` | replay the log and write checkpoints with `delta_kernel` |
 //! | `snapshot`, `cache`, `history` | give the table at its latest or an earlier version |
 //! | `data_file` | finds a snapshot's files and their deleted rows |
-//! | `metadata`, `schema`, `protocol` | describe columns, and the features that a table needs |
+//! | `metadata`, `schema`, `settings`, `protocol` | describe columns, properties, and the features that a table needs |
 //! | `statistics`, `partition` | describe a new data file |
 //! | `transaction`, `commit` | detect conflicts and commit exactly once |
 //! | `progress` | tells how far a stream has been written |
-//! | `drop_table`, `vacuum` | delete tables and unused files |
+//! | `contents`, `vacuum` | tell a table's files from others, and delete the unused ones |
+//! | `drop_table`, `trash`, `undrop` | drop tables, keep them for a time, and bring them back |
+//! | `restore` | brings back an earlier version, and finds lost files |
 //!
 //! This crate is internal to Shoal and may change in any release. Use `shoal-engine` instead.
 
 mod actions;
 mod cache;
 mod commit;
+mod contents;
 mod data_file;
 mod drop_table;
 mod history;
@@ -31,26 +34,33 @@ mod partition;
 mod progress;
 mod protocol;
 mod replay;
+mod restore;
 mod schema;
+mod settings;
 mod snapshot;
 mod statistics;
 #[cfg(test)]
 mod tests;
 mod transaction;
+mod trash;
+mod undrop;
 mod vacuum;
 
 pub use actions::StreamProgress;
 pub use cache::SnapshotCache;
 pub use data_file::{DataFile, NewFile};
+pub use drop_table::DropEnd;
 pub use history::{AsOf, HistoryEntry};
 pub use log::DeltaLog;
 pub use metadata::TableMetadata;
 pub use partition::{partition_folder, partition_value, plain_partition_folder, plain_partition_value};
 pub use protocol::ColumnMapping;
 pub use schema::storable_type;
+pub use settings::{DROP_RETENTION, FILE_RETENTION, checked_properties};
 pub use snapshot::Snapshot;
 pub use statistics::file_statistics;
 pub use transaction::{Isolation, Transaction};
+pub use trash::{DroppedTable, Trash};
 
 /// The former name of [`StreamProgress`].
 #[deprecated(note = "use `StreamProgress`")]

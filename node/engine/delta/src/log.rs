@@ -57,6 +57,17 @@ impl DeltaLog {
         &self.folder
     }
 
+    /// The table's name as a hint writes it in a statement.
+    pub(crate) fn quoted_folder(&self) -> String {
+        format!("'{}'", self.folder.replace('\'', "''"))
+    }
+
+    /// The folder that holds the table's, with its slash or else empty, and the last part of the table's name.
+    pub(crate) fn parent_and_name(&self) -> Option<(&str, &str)> {
+        let (parent, name) = self.folder.split_at(self.folder.rfind('/').map_or(0, |at| at + 1));
+        (!parent.ends_with("://") && !matches!(name, "" | "." | "..")).then_some((parent, name))
+    }
+
     /// The whole name of a file in the table's folder.
     pub(crate) fn name_of(&self, path: &str) -> String {
         format!("{}/{path}", self.folder)

@@ -11,9 +11,6 @@ use shoal_types::{Error, Result};
 use crate::ColumnMapping;
 use crate::schema::{COMMENT, DeltaField, DeltaType, NestedType};
 
-/// Versions between two checkpoints, unless the table says otherwise.
-const CHECKPOINT_INTERVAL: u64 = 100;
-
 /// Delta's `metaData` action.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
@@ -95,15 +92,6 @@ impl TableMetadata {
         serde_json::from_str(&self.schema_json).map_err(|error| {
             Error::invalid(format!("the schema of the Delta table cannot be read: {error}"), "check its _delta_log/")
         })
-    }
-
-    pub(crate) fn is_enabled(&self, property: &str) -> bool {
-        self.properties.get(property).is_some_and(|value| value.eq_ignore_ascii_case("true"))
-    }
-
-    pub(crate) fn checkpoint_interval(&self) -> u64 {
-        let interval = self.properties.get("delta.checkpointInterval").and_then(|value| value.parse().ok());
-        interval.filter(|interval| *interval > 0).unwrap_or(CHECKPOINT_INTERVAL)
     }
 
     fn with_fields(mut self, fields: Vec<DeltaField>) -> Result<Self> {

@@ -2,10 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use shoal_types::Result;
+use shoal_types::{Error, Result};
 
 use crate::TableMetadata;
 use crate::schema::{DeltaType, TIMESTAMP_WITHOUT_ZONE};
+use crate::settings::APPEND_ONLY;
 
 /// Marks a dropped table. No engine knows this feature, so none reads or writes on.
 const DROPPED: &str = "droppedByShoal";
@@ -40,6 +41,9 @@ const TOLERATED_FEATURES: [&str; 14] = [
     "variantType",
     "variantType-preview",
 ];
+
+/// Features that our writer lacks, and that keep no files of their own in a table's folder.
+const FEATURES_WITHOUT_FILES: [&str; 2] = ["clustering", "rowTracking"];
 
 /// Keys of field metadata that bind writers, with what they declare.
 const COLUMN_RULES: [(&str, &str); 4] = [
@@ -92,12 +96,17 @@ impl Protocol {
         Ok(if is_needed && !self.supports(TIMESTAMP_NTZ) { self.with_feature(TIMESTAMP_NTZ) } else { self.clone() })
     }
 
-    pub(crate) fn column_mapping(&self, metadata: &TableMetadata) -> ColumnMapping {
+    /// Fails for a mode that is not known: read without its mapping, every column would be NULL.
+    pub(crate) fn column_mapping(&self, metadata: &TableMetadata) -> Result<ColumnMapping> {
         let is_supported = self.min_reader_version == 2 || self.supports("columnMapping");
-        match metadata.properties.get("delta.columnMapping.mode").map(String::as_str) {
-            Some("name") if is_supported => ColumnMapping::Name,
-            Some("id") if is_supported => ColumnMapping::Id,
-            _ => ColumnMapping::None,
+        match metadata.setting("delta.columnMapping.mode").filter(|_| is_supported).as_deref() {
+            None | Some("none") => Ok(ColumnMapping::None),
+            Some("name") => Ok(ColumnMapping::Name),
+            Some("id") => Ok(ColumnMapping::Id),
+            Some(mode) => Err(Error::invalid(
+                format!("the Delta table has the column mapping mode '{mode}', which Shoal does not read"),
+                "write a copy of the table with delta.columnMapping.mode as 'none', 'name' or 'id'",
+            )),
         }
     }
 
@@ -107,11 +116,7 @@ impl Protocol {
 
     /// Names a rule of the table that our writer would break.
     pub(crate) fn obstacle_to_writing(&self, metadata: &TableMetadata, removes_rows: bool) -> Result<Option<String>> {
-        let is_tolerated = |feature: &str| {
-            TOLERATED_FEATURES.contains(&feature)
-                || LEGACY_FEATURES.iter().any(|(_, legacy)| *legacy == feature)
-                || feature == "rowTracking" && metadata.is_enabled("delta.rowTrackingSuspended")
-        };
+        let suspended: &[&str] = if metadata.is_enabled("delta.rowTrackingSuspended") { &["rowTracking"] } else { &[] };
         let mut column_rule = None;
         let row = metadata.row_type()?;
         row.walk(&mut |within| {
@@ -121,22 +126,36 @@ impl Protocol {
                 }
             }
         });
-        let constraint = metadata.properties.keys().find_map(|key| key.strip_prefix("delta.constraints."));
-        Ok(if self.min_writer_version > 7 {
-            Some(format!("it needs writer version {}", self.min_writer_version))
-        } else if let Some(feature) = self.features().into_iter().find(|feature| !is_tolerated(feature)) {
-            Some(format!("it uses the feature {feature}"))
-        } else if self.column_mapping(metadata) != ColumnMapping::None {
+        Ok(if let Some(unknown) = self.unknown_feature(suspended) {
+            Some(unknown)
+        } else if self.column_mapping(metadata)? != ColumnMapping::None {
             Some("it uses column mapping (columnMapping)".into())
-        } else if let Some(name) = constraint {
+        } else if let Some(name) = metadata.constraint() {
             Some(format!("it has the CHECK constraint '{name}'"))
-        } else if removes_rows && metadata.is_enabled("delta.appendOnly") {
+        } else if removes_rows && metadata.is_enabled(APPEND_ONLY) {
             Some("it is append-only (delta.appendOnly)".into())
         } else if removes_rows && metadata.is_enabled("delta.enableChangeDataFeed") {
             Some("it has a change data feed (delta.enableChangeDataFeed), so rows can only be added".into())
         } else {
             column_rule
         })
+    }
+
+    /// Names a feature that may need files of which Shoal knows nothing.
+    pub(crate) fn obstacle_to_vacuum(&self) -> Option<String> {
+        self.unknown_feature(&FEATURES_WITHOUT_FILES)
+    }
+
+    fn unknown_feature(&self, also_known: &[&str]) -> Option<String> {
+        if self.min_writer_version > 7 {
+            return Some(format!("it needs writer version {}", self.min_writer_version));
+        }
+        let is_known = |feature: &&str| {
+            TOLERATED_FEATURES.contains(feature)
+                || LEGACY_FEATURES.iter().any(|(_, legacy)| legacy == feature)
+                || also_known.contains(feature)
+        };
+        self.features().into_iter().find(|it| !is_known(it)).map(|feature| format!("it uses the feature {feature}"))
     }
 
     pub(crate) fn to_action(&self) -> Value {

@@ -53,7 +53,7 @@ impl Snapshot {
     }
 
     /// How the table's columns are found in its data files.
-    pub fn column_mapping(&self) -> ColumnMapping {
+    pub fn column_mapping(&self) -> Result<ColumnMapping> {
         self.protocol.column_mapping(&self.metadata)
     }
 

@@ -4,6 +4,7 @@ mod commits;
 mod files;
 mod memory_store;
 mod reading;
+mod trash;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -22,6 +22,9 @@ pub struct Transaction {
     /// The metadata of a new table, or the changed metadata.
     pub metadata: Option<TableMetadata>,
     pub removed: Vec<DataFile>,
+    /// Files of an earlier version that it adds again. They are not serialised: the planner commits them.
+    #[serde(skip)]
+    pub restored: Vec<DataFile>,
     pub isolation: Isolation,
     /// How far a stream is with this commit. Another commit of the same stream rules this one out.
     pub progress: Option<StreamProgress>,
@@ -74,6 +77,7 @@ impl Transaction {
             parameters,
             metadata: None,
             removed,
+            restored: Vec::new(),
             isolation,
             progress: None,
             read,
@@ -154,7 +158,9 @@ impl Transaction {
                 "stats": file.statistics,
             }})
         });
-        Ok(json_lines(lines.into_iter().chain(removes).chain(adds)))
+        Ok(json_lines(
+            lines.into_iter().chain(removes).chain(self.restored.iter().map(DataFile::to_add_action)).chain(adds),
+        ))
     }
 
     pub(crate) fn commit_info(&self, metrics: &[(&str, u64)], timestamp_ms: i64) -> Value {

@@ -6,6 +6,7 @@
 mod columns;
 mod definitions;
 mod live;
+mod maintenance;
 mod may_write;
 mod new_values;
 mod parser;
@@ -32,6 +33,7 @@ pub use self::row_queries::{RowAction, TARGET_TABLE};
 pub(crate) use self::tree::{alias, call, cast, derived_table, select, table, text};
 use crate::statement::check_query;
 use crate::table_name::TableName;
+use crate::time_travel::TableVersion;
 
 /// A statement about a stored table, a view or a schema.
 #[derive(Debug, Clone, PartialEq)]
@@ -63,10 +65,25 @@ pub enum TableAction {
     Drop {
         kind: DropKind,
         if_exists: bool,
+        /// How long a table can be undropped, if the statement says so. `PURGE` is zero.
+        retain_hours: Option<u64>,
+    },
+    Undrop {
+        /// Chooses among the dropped tables of one name.
+        id: Option<String>,
+    },
+    /// SHOW DROPPED TABLES. The statement's name is their folder, and empty for all schemas.
+    ShowDropped,
+    Restore(TableVersion),
+    /// FSCK REPAIR TABLE.
+    Repair {
+        is_dry_run: bool,
     },
     Optimize,
     Vacuum {
         retain_hours: Option<u64>,
+        /// Whether the retention may be shorter than the table's.
+        is_forced: bool,
         is_dry_run: bool,
     },
     History {

@@ -99,7 +99,12 @@ pub(crate) fn version_argument(call: &TableFunctionArgs) -> Result<Option<TableV
     if name.value != AS_OF_ARGUMENT {
         return Ok(None);
     }
-    let version = match &value.value {
+    version_of(&value.value).map(Some)
+}
+
+/// Reads a number as a version, and a text as a time.
+pub(crate) fn version_of(value: &Value) -> Result<TableVersion> {
+    let version = match value {
         Value::Number(number, _) => number.parse().ok().map(TableVersion::Number),
         Value::SingleQuotedString(time) => {
             string_to_timestamp_nanos(time).ok().map(|ns| TableVersion::Time(ns.div_euclid(1_000_000)))
@@ -107,5 +112,5 @@ pub(crate) fn version_argument(call: &TableFunctionArgs) -> Result<Option<TableV
         _ => None,
     };
     let hint = "for example VERSION AS OF 3, or TIMESTAMP AS OF '2026-01-31 12:00:00'; DESCRIBE HISTORY lists them";
-    version.map(Some).ok_or_else(|| Error::invalid(format!("{value} is no version of a table"), hint))
+    version.ok_or_else(|| Error::invalid(format!("{value} is no version of a table"), hint))
 }

@@ -8,9 +8,12 @@ use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::encode_schema;
 use shoal_delta::{ColumnMapping, DataFile, DeltaLog, Snapshot};
 use shoal_ports::{Planning, TableFile};
+use shoal_sql::TableName;
 use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::{DeltaFile, DeltaTable, PathReference, TABLE_FILES_MAX, TableSnapshot};
 use shoal_types::{Error, Result};
+
+use crate::catalog::half_dropped;
 
 /// Deleted rows travel in the plan, in runs of adjacent rows of about eight bytes each.
 pub(super) const DELETED_RUNS_MAX: usize = 4_000_000;
@@ -42,7 +45,7 @@ pub(crate) async fn delta_table_snapshot(
             "put them together into larger ones with the engine that wrote them: OPTIMIZE",
         ));
     }
-    let (schema, mapping) = (snapshot.metadata.schema()?, snapshot.column_mapping());
+    let (schema, mapping) = (snapshot.metadata.schema()?, snapshot.column_mapping()?);
     let physical = snapshot.metadata.physical_schema(mapping)?;
     let partition_column = |name: &String| {
         let alike = || schema.fields().iter().position(|field| field.name().eq_ignore_ascii_case(name));
@@ -53,14 +56,26 @@ pub(crate) async fn delta_table_snapshot(
     let partition_columns = snapshot.metadata.partition_columns.iter().map(partition_column);
     let partition_columns = Vec::from_iter(partition_columns.collect::<Result<BTreeSet<_>>>()?);
 
-    let stored: Vec<_> = log.locate(snapshot, files).await?.into_iter().map(|stored| stored.file).collect();
-    planning.retain(stored.clone()).await?;
+    let stored: Vec<_> = log.find_files(snapshot, files).await?.into_iter().map(|it| Some(it?.file)).collect();
+    planning.retain(stored.iter().flatten().cloned().collect()).await?;
     let deleted_rows = log.deleted_rows(files).await?;
     if deleted_rows.iter().map(Vec::len).sum::<usize>() > DELETED_RUNS_MAX {
         return Err(Error::invalid(
             format!("the deletion vectors of the table '{table}' hide more than {DELETED_RUNS_MAX} runs of rows"),
             "rewrite its files with the engine that deleted the rows: REORG TABLE … APPLY (PURGE)",
         ));
+    }
+    // A lost file fails only the scans that need it.
+    let mut snapshots = Vec::with_capacity(files.len());
+    for ((file, stored), deleted) in files.iter().zip(stored).zip(&deleted_rows) {
+        snapshots.push(match stored.map(FileSnapshot::new) {
+            None | Some(Err(Error::NotFound { .. })) => {
+                let deleted: u64 = deleted.iter().map(|run| run.end - run.start).sum();
+                let rows = file.live_rows.map(|rows| rows.saturating_add(deleted));
+                FileSnapshot::lost(format!("{table}/{}", file.path), rows, log.lost_file(snapshot, &file.path))
+            }
+            Some(found) => found?,
+        });
     }
     let describe = |(file, deleted_rows): (&DataFile, _)| {
         let value = |at: &usize| {
@@ -78,7 +93,6 @@ pub(crate) async fn delta_table_snapshot(
         files,
         with_row_ids: selection.with_row_ids,
     };
-    let snapshots = stored.into_iter().map(FileSnapshot::new).collect::<Result<Vec<_>>>()?;
     Ok(TableSnapshot { reference, snapshots, corrections: Vec::new(), delta: Some(delta), skipped: Vec::new() })
 }
 
@@ -109,6 +123,9 @@ pub(crate) async fn refuse_lake_folder(pattern: &str, files: &[TableFile], plann
         let list = |below: &str| store.list(&format!("{folder}/{below}"), None);
         let (delta, hudi) = futures::try_join!(list("_delta_log"), list(".hoodie"))?;
         if !delta.is_empty() {
+            if DeltaLog::new(Arc::clone(store), &folder).is_half_dropped().await.unwrap_or(false) {
+                return Err(half_dropped(&TableName::of_folder(&folder)));
+            }
             return Err(Error::invalid(
                 format!("'{pattern}' has files of the Delta table '{folder}', whose log says which of them count"),
                 format!("read the table itself: FROM '{folder}'"),

@@ -187,7 +187,7 @@ impl Catalog<'_> {
         Ok(table)
     }
 
-    pub(super) async fn table_in(&self, folder: &str, version: Option<TableVersion>) -> Result<Option<CatalogTable>> {
+    pub(crate) async fn table_in(&self, folder: &str, version: Option<TableVersion>) -> Result<Option<CatalogTable>> {
         let as_of = match version {
             Some(TableVersion::Number(number)) => AsOf::Version(number),
             Some(TableVersion::Time(ms)) => AsOf::TimestampMs(ms),

@@ -43,7 +43,7 @@ pub(crate) async fn plan_catalog_change(catalog: &Catalog<'_>, source: &QuerySou
         Ok(_) => Ok(TableName { folder: name.clone(), shown: name }),
         Err(error) => Err(Error::invalid(format!("{name} cannot be the name of a schema"), error.hint())),
     };
-    let drop = |kind, if_exists| TableAction::Drop { kind, if_exists };
+    let drop = |kind, if_exists| TableAction::Drop { kind, if_exists, retain_hours: None };
     let (words, name, action) = match wire::decode(&source.bytes)? {
         CatalogChange::CreateSchema { name, if_not_exists } => {
             ("CREATE SCHEMA", schema(name)?, TableAction::CreateSchema { if_not_exists })

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use arrow::datatypes::{Field, Schema};
 use shoal_arrow::type_names::sql_type_name;
-use shoal_delta::{Isolation, TableMetadata, storable_type};
+use shoal_delta::{DropEnd, Isolation, TableMetadata, checked_properties, storable_type};
 use shoal_sql::{CreateTable, DeclaredColumns, IfExists, QueryPart};
 use shoal_types::{Error, JobPlan, Result};
 
@@ -12,9 +12,6 @@ use super::request::{ColumnMapping, StatementRequest, names, rows_in};
 use crate::catalog::CatalogEntry;
 use crate::planner::Sink;
 use crate::writer::{RowCounts, change_summary};
-
-/// The properties of the Delta format that a new table may set. The others need features that Shoal does not write.
-const DELTA_PROPERTIES: [&str; 3] = ["delta.appendOnly", "delta.checkpointInterval", super::vacuum::RETENTION];
 
 pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -> Result<JobPlan> {
     let replaced = match (request.catalog.entry(&request.name.folder).await?, create.if_exists) {
@@ -63,17 +60,11 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
 }
 
 fn metadata(request: &StatementRequest<'_>, create: &CreateTable, schema: &Schema) -> Result<TableMetadata> {
-    let is_refused =
-        |key: &&String| key.to_lowercase().starts_with("delta.") && !DELTA_PROPERTIES.contains(&key.as_str());
-    if let Some(key) = create.properties.keys().find(is_refused) {
-        let hint = format!("of Delta's properties it writes: {}", DELTA_PROPERTIES.join(", "));
-        return Err(Error::invalid(format!("Shoal does not write tables with the property {key}"), hint));
-    }
     let as_declared = |name: &String| Ok(schema.field(request.column(schema, name)?).name().clone());
     let partition_columns = create.partition_columns.iter().map(as_declared).collect::<Result<_>>()?;
     let mut metadata = TableMetadata::new(&request.id, schema, partition_columns)?;
     metadata.comment.clone_from(&create.comment);
-    metadata.properties.clone_from(&create.properties);
+    metadata.properties = checked_properties(&create.properties)?;
     Ok(metadata)
 }
 
@@ -115,7 +106,10 @@ pub(super) fn name_is_taken(request: &StatementRequest<'_>, by: &CatalogEntry) -
 /// Makes sure that a new table or view hides no files, and meets no rest of a dropped table.
 pub(super) async fn claim_folder(request: &StatementRequest<'_>) -> Result<()> {
     let folder = &request.name.folder;
-    request.catalog.log(folder)?.finish_drop().await?;
+    if request.catalog.log(folder)?.finish_drop().await? == Some(DropEnd::Undropped) {
+        request.catalog.forget(folder);
+        return Err(name_is_taken(request, &request.catalog.require(request.name).await?));
+    }
     if request.catalog.has_plain_files(folder).await? {
         let what = format!("there are files by the name {} already, in '{folder}'", request.name);
         return Err(Error::invalid(what, "choose another name, or remove them"));

@@ -2,40 +2,66 @@
 
 use arrow::array::{RecordBatch, new_null_array};
 use arrow::datatypes::DataType;
+use shoal_delta::DropEnd;
 use shoal_sql::DropKind;
 use shoal_types::{Error, JobPlan, LiveKind, Result};
 
 use super::request::{StatementRequest, rows_in};
+use super::undrop::delete_expired;
+use super::vacuum::HOUR_MS;
 use crate::catalog::{CatalogEntry, SCHEMA_FILE};
 use crate::writer::{RowCounts, change_summary};
 
-pub(super) async fn plan(request: &StatementRequest<'_>, kind: DropKind, if_exists: bool) -> Result<JobPlan> {
+/// `retain_hours` is how long a table can be undropped, if not as long as it says itself.
+pub(super) async fn plan(
+    request: &StatementRequest<'_>,
+    kind: DropKind,
+    if_exists: bool,
+    retain_hours: Option<u64>,
+) -> Result<JobPlan> {
     let (name, catalog) = (request.name, request.catalog);
+    let log = catalog.log(&name.folder)?;
+    if kind != DropKind::View {
+        delete_expired(&log).await;
+    }
     if kind == DropKind::Schema {
         return schema(request, if_exists).await;
     }
-    if request.is_repeated() {
-        // The files of a table that is half dropped would look like plain ones.
-        catalog.log(&name.folder)?.finish_drop().await?;
+    if kind == DropKind::Table && catalog.entry(&name.folder).await?.is_none() {
+        // A repeated purge must not go on to the earlier tables of the name.
+        let purges = retain_hours == Some(0) && (!request.is_repeated() || log.is_half_dropped().await?);
+        if purges && log.purge_dropped().await? || log.finish_drop().await? == Some(DropEnd::Dropped) {
+            return without_count(request);
+        }
+        catalog.forget(&name.folder);
     }
     let entry = match catalog.require(name).await {
-        // A drop leaves nothing by which to tell it from a name that never existed.
+        // A drop may leave nothing by which to tell it from a name that never existed.
         Err(Error::NotFound { .. }) if request.is_repeated() => {
             return if kind == DropKind::Table { without_count(request) } else { request.summary(None) };
         }
-        Err(Error::NotFound { .. }) if if_exists => {
-            catalog.log(&name.folder)?.finish_drop().await?;
-            return request.summary(None);
-        }
+        Err(Error::NotFound { .. }) if if_exists => return request.summary(None),
         entry => entry?,
     };
     match (&entry, kind) {
         (CatalogEntry::Table(table), DropKind::Table) => {
-            table.log.drop_table(&table.snapshot, &request.id).await?;
+            let of_table = || {
+                table.snapshot.metadata.drop_retention_ms().map_err(|error| {
+                    Error::invalid(error.to_string(), format!("say DROP TABLE {} RETAIN 24 HOURS", name.as_sql()))
+                })
+            };
+            match retain_hours.map_or_else(of_table, |hours| Ok(hours.saturating_mul(HOUR_MS)))? {
+                0 => log.drop_table(&table.snapshot, &request.id).await?,
+                retain_ms => log.drop_to_trash(&table.snapshot, &request.id, retain_ms).await?,
+            }
             let counts = RowCounts { deleted: rows_in(&table.snapshot.files), ..RowCounts::default() };
             request.answer(&change_summary(&name.shown, None, counts)?)
         }
         (CatalogEntry::View(view, file), _) if view.is_external == (kind == DropKind::Table) => {
+            if retain_hours.is_some_and(|hours| hours > 0) {
+                let what = format!("the external table {name} has no files of its own, and cannot be undropped");
+                return Err(Error::invalid(what, "leave out RETAIN; SHOW CREATE TABLE gives its definition"));
+            }
             catalog.store()?.remove(file).await?;
             request.summary(None)
         }

@@ -53,6 +53,8 @@ fn commits(action: &TableAction) -> bool {
             | TableAction::AddColumns { .. }
             | TableAction::Comment { .. }
             | TableAction::Optimize
+            | TableAction::Restore(_)
+            | TableAction::Undrop { .. }
     )
 }
 

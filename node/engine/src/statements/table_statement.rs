@@ -6,7 +6,7 @@ use shoal_types::{JobPlan, QuerySource, Result};
 use super::request::StatementRequest;
 use super::{
     alter, change_rows, copy, create_live, create_table, create_view, drop, history, insert, optimize, repeated,
-    show_create, vacuum,
+    restore, show_create, undrop, vacuum,
 };
 use crate::catalog::Catalog;
 
@@ -20,7 +20,11 @@ pub(super) async fn plan(
 ) -> Result<JobPlan> {
     let only_reads = matches!(
         statement.action,
-        TableAction::History { .. } | TableAction::ShowCreate | TableAction::Vacuum { is_dry_run: true, .. }
+        TableAction::History { .. }
+            | TableAction::ShowCreate
+            | TableAction::ShowDropped
+            | TableAction::Repair { is_dry_run: true }
+            | TableAction::Vacuum { is_dry_run: true, .. }
     );
     if !only_reads {
         catalog.planning.check_write(&statement.name.folder)?;
@@ -43,9 +47,17 @@ pub(super) async fn plan(
         TableAction::Comment { column, text } => {
             Box::pin(alter::comment(request, column.as_deref(), text.as_deref())).await
         }
-        TableAction::Drop { kind, if_exists } => Box::pin(drop::plan(request, *kind, *if_exists)).await,
+        TableAction::Drop { kind, if_exists, retain_hours } => {
+            Box::pin(drop::plan(request, *kind, *if_exists, *retain_hours)).await
+        }
+        TableAction::Undrop { id } => Box::pin(undrop::plan(request, id.as_deref())).await,
+        TableAction::ShowDropped => Box::pin(undrop::show(request)).await,
+        TableAction::Restore(version) => Box::pin(restore::restore(request, *version)).await,
+        TableAction::Repair { is_dry_run } => Box::pin(restore::repair(request, *is_dry_run)).await,
         TableAction::Optimize => Box::pin(optimize::plan(request)).await,
-        TableAction::Vacuum { retain_hours, is_dry_run } => vacuum::plan(request, *retain_hours, *is_dry_run).await,
+        TableAction::Vacuum { retain_hours, is_forced, is_dry_run } => {
+            Box::pin(vacuum::plan(request, *retain_hours, *is_forced, *is_dry_run)).await
+        }
         TableAction::History { limit } => history::plan(request, *limit).await,
         TableAction::ShowCreate => show_create::plan(request).await,
         TableAction::CreateLive(create) => Box::pin(create_live::plan(request, create)).await,

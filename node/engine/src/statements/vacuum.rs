@@ -4,50 +4,49 @@ use std::sync::Arc;
 
 use arrow::array::{Int64Array, StringArray};
 use chrono::Utc;
-use futures::{StreamExt, TryStreamExt, stream};
 use shoal_types::{Error, JobPlan, Result};
 
 use super::request::{StatementRequest, batch};
+use super::undrop::delete_expired;
 
-/// The table property that says how long removed files stay.
-pub(super) const RETENTION: &str = "delta.deletedFileRetentionDuration";
-
-/// Delta's default for it.
-const RETAIN_HOURS: u64 = 7 * 24;
-
-/// The files that are removed at the same time.
-const REMOVALS_AT_ONCE: usize = 16;
+pub(super) const HOUR_MS: u64 = 3_600_000;
 
 pub(super) async fn plan(
     request: &StatementRequest<'_>,
     retain_hours: Option<u64>,
+    is_forced: bool,
     is_dry_run: bool,
 ) -> Result<JobPlan> {
     let table = request.catalog.table(request.name).await?;
-    let hours = match (retain_hours, table.snapshot.metadata.properties.get(RETENTION)) {
-        (Some(hours), _) => hours,
-        (None, None) => RETAIN_HOURS,
-        (None, Some(interval)) => hours_of(interval).ok_or_else(|| {
-            Error::invalid(format!("{RETENTION} is '{interval}', which is not understood"), "say RETAIN 168 HOURS")
-        })?,
+    let name = request.name.as_sql();
+    let of_table = table.snapshot.metadata.file_retention_ms().map_err(|error| {
+        Error::invalid(error.to_string(), format!("name a retention: VACUUM {name} RETAIN 168 HOURS FORCE"))
+    });
+    let retain_ms = match retain_hours {
+        None => of_table?,
+        Some(hours) if is_forced || is_dry_run => hours.saturating_mul(HOUR_MS),
+        Some(hours) => match (hours.saturating_mul(HOUR_MS), of_table?) {
+            (asked_ms, least_ms) if asked_ms >= least_ms => asked_ms,
+            (_, least_ms) => {
+                return Err(Error::invalid(
+                    format!(
+                        "{} keeps removed files for {} hours; a shorter retention can delete the files of a write \
+                         under way",
+                        request.name,
+                        least_ms.div_ceil(HOUR_MS)
+                    ),
+                    format!("if nothing else uses the table now, say VACUUM {name} RETAIN {hours} HOURS FORCE"),
+                ));
+            }
+        },
     };
     let now_ms = Utc::now().timestamp_millis().unsigned_abs();
-    let files = table.log.unreferenced_files(&table.snapshot, hours.saturating_mul(3_600_000), now_ms).await?;
+    let mut files = table.log.unreferenced_files(&table.snapshot, retain_ms, now_ms).await?;
     if !is_dry_run {
-        let store = request.catalog.store()?;
-        let removals: Vec<_> = files.iter().map(|file| store.remove(file)).collect();
-        stream::iter(removals).buffer_unordered(REMOVALS_AT_ONCE).try_collect::<()>().await?;
+        files = table.log.vacuum(&table.snapshot, &files).await?;
+        delete_expired(&table.log).await;
     }
     let names = StringArray::from_iter_values(files.iter().map(|file| &file.file.name));
     let bytes = Int64Array::from_iter_values(files.iter().map(|file| file.bytes.cast_signed()));
     request.answer(&batch([("file", Arc::new(names)), ("bytes", Arc::new(bytes))])?)
-}
-
-/// Reads `interval 30 days`.
-fn hours_of(interval: &str) -> Option<u64> {
-    let interval = interval.to_ascii_lowercase();
-    let (count, unit) = interval.trim().trim_start_matches("interval").trim().split_once(' ')?;
-    let (_, hours) =
-        [("hour", 1), ("day", 24), ("week", 168)].into_iter().find(|(name, _)| unit.trim_end_matches('s') == *name)?;
-    count.parse::<u64>().ok()?.checked_mul(hours)
 }

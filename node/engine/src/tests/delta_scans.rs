@@ -171,3 +171,52 @@ async fn the_files_of_a_lake_table_are_read_only_when_they_are_named() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_lost_file_fails_only_what_needs_it_and_can_be_given_up() {
+    let mesh = Mesh::new(2);
+    let of_part = |part: &str| json!({ "partitionValues": { "p": part }, "stats": r#"{"numRecords":2}"# });
+    let elsewhere = Mesh::new(1);
+    let adds = [("1", &mesh), ("2", &elsewhere), ("3", &elsewhere)]
+        .map(|(part, place)| add(place, &format!("p={part}/a.parquet"), &numbers(0..2), 9, of_part(part)));
+    put_log(&mesh, &[column("p", "long"), column("n", "long")], &["p"], "none", &adds);
+    assert_eq!(rows(&mesh, "SELECT sum(n) FROM b.t WHERE p = 1").await, "1");
+    for sql in
+        ["SELECT count(*) FROM b.t", "DELETE FROM b.t WHERE n = 0", "UPDATE b.t SET n = 0 WHERE p = 2", "VACUUM b.t"]
+    {
+        let error = mesh.sql(sql).await.err().unwrap();
+        assert!(error.to_string().contains("p=2/a.parquet") && error.hint().contains("FSCK"), "{sql}: {error}");
+    }
+    assert_eq!(rows(&mesh, "DELETE FROM b.t WHERE p = 2").await, "b.t|1|0|0|2");
+    for sql in ["FSCK REPAIR TABLE b.t DRY RUN", "FSCK REPAIR TABLE 'b/t'"] {
+        assert_eq!(rows(&mesh, sql).await, "b/t/p=3/a.parquet|2");
+    }
+    assert_eq!(rows(&mesh, "SELECT count(*), sum(n) FROM b.t").await, "2|1");
+}
+
+#[tokio::test]
+async fn a_count_of_null_lists_skips_no_file() {
+    let mesh = Mesh::new(1);
+    let lists = arrow::array::ListArray::from_iter_primitive::<Int64Type, _, _>([Some(vec![]), Some(vec![None])]);
+    let batch = RecordBatch::try_from_iter([("l", Arc::new(lists) as ArrayRef)]).unwrap();
+    let file = add(&mesh, "a.parquet", &batch, 9, json!({ "stats": r#"{"numRecords":2,"nullCount":{"l":2}}"# }));
+    let list = json!({ "type": "array", "elementType": "long", "containsNull": true });
+    put_log(&mesh, &[column("l", list)], &[], "none", &[file]);
+    assert_eq!(rows(&mesh, "SELECT count(*) FROM b.t WHERE l IS NOT NULL").await, "2");
+}
+
+#[tokio::test]
+async fn a_restored_file_keeps_its_deletion_vector_and_a_dropped_table_is_listed() {
+    let mesh = Mesh::new(1);
+    let vector = json!({ "storageType": "i", "pathOrInlineDv": SIX_ROWS, "sizeInBytes": 44, "cardinality": 6 });
+    let file = add(&mesh, "a.parquet", &numbers(0..40), 9, json!({ "deletionVector": vector }));
+    put_log(&mesh, &[column("n", "long")], &[], "none", &[file]);
+    for sql in ["TRUNCATE b.t", "RESTORE b.t VERSION AS OF 0", "DROP TABLE b.t"] {
+        mesh.sql(sql).await.unwrap();
+    }
+    let listed = rows(&mesh, "SHOW DROPPED TABLES").await;
+    assert!(listed.starts_with("b.t|") && listed == rows(&mesh, "SHOW TABLES DROPPED IN b").await, "{listed}");
+    mesh.sql(&format!("UNDROP TABLE b.t WITH ID '{}'", listed.rsplit('|').next().unwrap())).await.unwrap();
+    assert_eq!(rows(&mesh, "SELECT count(n) FROM b.t").await, "34");
+    assert_eq!(rows(&mesh, "SHOW DROPPED TABLES").await, "");
+}

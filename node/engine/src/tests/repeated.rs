@@ -85,6 +85,10 @@ async fn a_statement_that_is_planned_again_has_one_effect_and_one_answer() {
     run(&mesh, 99, false, "DROP TABLE shop.t").await.unwrap();
     let again = run(&mesh, 99, true, "DROP TABLE shop.t").await.unwrap().table();
     assert_eq!(again.column_by_name("deleted").unwrap().null_count(), 1);
+    for (job, sql) in [(100, "UNDROP TABLE shop.t"), (101, "RESTORE TABLE shop.t TO VERSION AS OF 1")] {
+        let first = run(&mesh, job, false, sql).await.unwrap().text();
+        assert_eq!(run(&mesh, job, true, sql).await.unwrap().text(), first, "{sql}");
+    }
 }
 
 #[tokio::test]

@@ -139,3 +139,65 @@ async fn only_features_in_use_stop_a_writer() {
         assert_eq!(unused.check_writable(true).is_ok(), feature != "futureWriting", "{feature}");
     }
 }
+
+#[tokio::test]
+async fn settings_count_in_any_capitals() {
+    let mapped = json!({ "delta.columnMapping.id": 1, "delta.columnMapping.physicalName": "col-1" });
+    let mapping = async |mode: &str| {
+        let table = foreign(&["columnMapping"], json!({ "delta.columnMapping.mode": mode }), mapped.clone(), &[]);
+        table.latest().await.column_mapping()
+    };
+    assert_eq!((mapping("NAME").await, mapping("Id").await), (Ok(ColumnMapping::Name), Ok(ColumnMapping::Id)));
+    assert!(mapping("other").await.unwrap_err().to_string().contains("'other'"));
+    for properties in [json!({ "DELTA.APPENDONLY": "True" }), json!({ "Delta.Constraints.positive": "n > 0" })] {
+        assert!(foreign(&[], properties, json!({}), &[]).latest().await.check_writable(true).is_err());
+    }
+    let properties = json!({ "delta.deletedfileretentionduration": "INTERVAL 1 Day 30 MINUTES" });
+    assert_eq!(foreign(&[], properties, json!({}), &[]).latest().await.metadata.file_retention_ms(), Ok(88_200_000));
+}
+
+#[test]
+fn all_spellings_of_a_path_are_one() {
+    let log = Table::absent().log;
+    for uri in ["k=1/a", "./k=1/a", "k=1//a", "k=2/../k%3D1/a", "../t/k=1/a", "S3A://b/t/./k=1/a", "file:///b/t/k=1/a"]
+    {
+        assert_eq!(log.decode_path(uri).unwrap(), "k=1/a", "{uri}");
+    }
+    for uri in ["../other/a", "s3://b/t/../other/a", "s3://b/tt/a", "."] {
+        assert!(log.decode_path(uri).is_err(), "{uri}");
+    }
+}
+
+#[tokio::test]
+async fn vacuum_refuses_unless_it_can_show_what_is_unused() {
+    let unused = async |features: &[&str], names: &[&str]| {
+        let table = foreign(features, json!({}), json!({}), &[add("./a.parquet", Value::Null)]);
+        names.iter().for_each(|name| table.store.put(&format!("b/t/{name}"), "x"));
+        let files = table.log.unreferenced_files(&*table.latest().await, 0, 0).await;
+        files.map(|files| files.into_iter().map(|it| it.file.name).collect::<Vec<_>>()).map_err(|it| it.to_string())
+    };
+    let others = ["i=1/metadata/v1.metadata.json", "i=1/x.parquet", "h=1/.hoodie/hoodie.properties", "h=1/x.parquet"];
+    let names = [&others[..], &["a.parquet", "_change_data/k=1/c.parquet"]].concat();
+    assert_eq!(unused(&[], &names).await.unwrap(), ["b/t/_change_data/k=1/c.parquet"]);
+    assert!(unused(&["futureWriting"], &["a.parquet"]).await.unwrap_err().contains("futureWriting"));
+    assert!(unused(&[], &["A.parquet"]).await.unwrap_err().contains("does not exist"));
+    assert!(unused(&[], &["a.parquet", "metadata/v1.metadata.json"]).await.unwrap_err().contains("Iceberg"));
+}
+
+#[tokio::test]
+async fn vacuum_spares_what_a_restore_adds_meanwhile_and_the_files_of_an_outer_table() {
+    let table = Table::with_files(&["k=1/a.parquet"]).await;
+    let first = table.latest().await;
+    table.commit(&table.begin("delete", Isolation::ReadsTable, &["k=1/a.parquet"]).await, &[]).await.unwrap();
+    let (empty, mut restore) = (table.latest().await, table.begin("restore", Isolation::Replaces, &[]).await);
+    let unused = table.log.unreferenced_files(&empty, 0, u64::MAX).await.unwrap();
+    table.log.plan_restore(&mut restore, &empty, &first).await.unwrap();
+    table.commit(&restore, &[]).await.unwrap();
+    assert_eq!((unused.len(), table.log.vacuum(&empty, &unused).await.unwrap().len()), (1, 0));
+    assert_eq!(table.latest().await.files, first.files);
+
+    let inner = DeltaLog::new(table.store.clone(), "b/t/k=1");
+    inner.commit(&creation("inner"), &[], &[]).await.unwrap();
+    let snapshot = inner.latest(&table.cache).await.unwrap().unwrap();
+    assert!(inner.unreferenced_files(&snapshot, 0, u64::MAX).await.unwrap().is_empty());
+}

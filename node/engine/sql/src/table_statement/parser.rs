@@ -24,9 +24,9 @@ use crate::statement::{check_length, tokenize};
 use crate::table_name::{TableName, is_bare};
 use crate::words::{is_word, leading_words};
 
-pub(super) const VERBS: [&str; 18] = [
+pub(super) const VERBS: [&str; 20] = [
     "CREATE", "INSERT", "DELETE", "TRUNCATE", "UPDATE", "MERGE", "ALTER", "COMMENT", "DROP", "OPTIMIZE", "VACUUM",
-    "COPY", "BEGIN", "START", "COMMIT", "ROLLBACK", "USE", "RESTORE",
+    "COPY", "BEGIN", "START", "COMMIT", "ROLLBACK", "USE", "RESTORE", "UNDROP", "FSCK",
 ];
 
 /// Why a statement is not taken.
@@ -93,7 +93,10 @@ fn is_about_table(tokens: &[TokenWithSpan]) -> bool {
     let is_verb = |token: &Token| VERBS.iter().any(|verb| is_word(token, verb));
     match (tokens.next(), tokens.next(), tokens.clone().next()) {
         (Some(first), ..) if is_verb(first) => true,
-        (Some(first), Some(second), _) if is_word(first, "SHOW") => is_word(second, "CREATE"),
+        (Some(first), Some(second), third) if is_word(first, "SHOW") => {
+            let is_dropped = is_word(second, "TABLES") && third.is_some_and(|third| is_word(third, "DROPPED"));
+            is_word(second, "CREATE") || is_word(second, "DROPPED") || is_dropped
+        }
         (Some(first), ..) if is_word(first, "WITH") => {
             // The statement begins behind the first parenthesis that ends a named query and has no comma after it.
             let (mut depth, mut is_behind) = (0usize, false);
@@ -150,11 +153,10 @@ impl StatementParser {
                 return refuse(format!("{word} is not supported"), "each statement is a transaction of its own");
             }
             "USE" => return refuse("USE is not supported", "write the schema in each name: shop.orders"),
-            "RESTORE" => {
-                let hint =
-                    "write the old rows as a new version: INSERT OVERWRITE shop.t BY NAME FROM shop.t VERSION AS OF 3";
-                return refuse("RESTORE is not supported", hint);
-            }
+            "RESTORE" => self.restore()?,
+            "UNDROP" => self.undrop()?,
+            "FSCK" => self.repair()?,
+            "SHOW" if self.take("DROPPED TABLES") || self.take("TABLES DROPPED") => self.show_dropped()?,
             "SHOW" => {
                 self.expect("CREATE")?;
                 if self.inner.peek_nth_token_ref(1).token != Token::Period && self.live_kind().is_none() {
@@ -234,20 +236,12 @@ impl StatementParser {
         let if_exists = self.take("IF EXISTS");
         let name = self.inner.parse_object_name(false)?;
         let name = if kind == DropKind::Schema { TableName::of_schema(&name)? } else { TableName::of(&name)? };
-        Ok((name, TableAction::Drop { kind, if_exists }))
-    }
-
-    fn vacuum(&mut self) -> ParseResult<(TableName, TableAction)> {
-        let name = self.table_name()?;
-        let mut retain_hours = self.number_after("RETAIN")?;
-        if let Some(count) = &mut retain_hours {
-            if self.take("DAYS") || self.take("DAY") {
-                *count = count.saturating_mul(24);
-            } else if !self.take("HOUR") {
-                self.expect("HOURS")?;
-            }
-        }
-        Ok((name, TableAction::Vacuum { retain_hours, is_dry_run: self.take("DRY RUN") }))
+        let retain_hours = match kind {
+            DropKind::Table if self.take("PURGE") => Some(0),
+            DropKind::Table => self.retain_hours()?,
+            DropKind::View | DropKind::Schema => None,
+        };
+        Ok((name, TableAction::Drop { kind, if_exists, retain_hours }))
     }
 
     fn copy(&mut self) -> ParseResult<(TableName, TableAction)> {
@@ -311,7 +305,7 @@ impl StatementParser {
         if self.take(words) { Ok(()) } else { Ok(self.inner.expected(words, self.inner.peek_token())?) }
     }
 
-    fn number_after(&mut self, word: &str) -> ParseResult<Option<u64>> {
+    pub(super) fn number_after(&mut self, word: &str) -> ParseResult<Option<u64>> {
         Ok(if self.take(word) { Some(self.inner.parse_literal_uint()?) } else { None })
     }
 

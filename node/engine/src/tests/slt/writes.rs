@@ -53,3 +53,8 @@ async fn rows_are_deleted_updated_and_merged() {
 async fn the_catalogue_knows_tables_views_and_comments() {
     run("catalog.slt").await;
 }
+
+#[tokio::test]
+async fn dropped_tables_and_earlier_versions_come_back() {
+    run("undrop_restore.slt").await;
+}
