@@ -66,6 +66,17 @@ def test_write_to_creates_appends_and_replaces(spark: Any) -> None:
     spark.sql("DROP TABLE second_writer")
 
 
+def test_a_dropped_table_is_kept_unless_it_is_purged(spark: Any, server: Server) -> None:
+    for name in ["is_kept", "is_purged", "is_purged_too"]:
+        spark.range(2).write.saveAsTable(name)
+    spark.sql("DROP TABLE is_kept")
+    spark.sql("DROP TABLE is_purged PURGE")
+    spark.catalog.dropTable("is_purged_too", purge=True)
+    dropped = server.run("sql", "--local", "SHOW DROPPED TABLES")
+    assert "is_kept" in dropped
+    assert "is_purged" not in dropped
+
+
 def test_an_overwrite_may_read_its_folder_and_changes_nothing_if_it_fails(on_mesh: Any) -> None:
     days(on_mesh, ("a", 1), ("b c", 2)).write.partitionBy("day").csv("files/days", header=True)
     days(on_mesh, ("a", 3)).write.partitionBy("day").csv("files/days", header=True, mode="append")

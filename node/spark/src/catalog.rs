@@ -64,8 +64,10 @@ impl PlanRunner {
             GetTable(name) => return self.get_table(&name).await,
             TableExists(name) => return answer(self.has_table(&name).await?),
             ListColumns(name) => return self.list_columns(&name, form).await,
-            DropTable { name, if_exists } => self.drop_table(&name, if_exists, false).await?,
-            DropView { name, if_exists } => self.drop_table(&name, if_exists, true).await?,
+            DropTable { name, if_exists, purges } => {
+                self.drop_table(&name, if_exists, Dropped::Table { purges }).await?
+            }
+            DropView { name, if_exists } => self.drop_table(&name, if_exists, Dropped::View).await?,
             TruncateTable(name) => self.truncate_table(name, request).await?,
             DropTempView { name, is_global } => return answer(self.drop_temporary_view(&name, is_global)),
 
@@ -103,8 +105,19 @@ impl PlanRunner {
     }
 
     async fn change(&self, change: CatalogChange, title: String) -> Result<()> {
-        self.submit(change.to_source()?, &format!("Spark: {title}"), None).await?.collect().await.map(drop)
+        self.run_change(change.to_source()?, title).await
     }
+
+    async fn run_change(&self, source: QuerySource, title: String) -> Result<()> {
+        self.submit(source, &format!("Spark: {title}"), None).await?.collect().await.map(drop)
+    }
+}
+
+/// What a `DROP` says that it drops.
+#[derive(Clone, Copy, PartialEq)]
+enum Dropped {
+    Table { purges: bool },
+    View,
 }
 
 fn check_catalog(name: &str) -> Result<()> {

@@ -21,7 +21,12 @@ impl CatalogChange {
 
     /// Returns the source of the job that makes the change.
     pub fn to_source(&self) -> Result<QuerySource> {
-        Ok(QuerySource { front_end: Self::FRONT_END.into(), bytes: wire::encode(self)? })
+        self.to_source_with_purge(false)
+    }
+
+    /// Like [`CatalogChange::to_source`]. If it `purges`, a dropped table is deleted at once and cannot be undropped.
+    pub fn to_source_with_purge(&self, purges: bool) -> Result<QuerySource> {
+        Ok(QuerySource { front_end: Self::FRONT_END.into(), bytes: wire::encode(&(self, purges))? })
     }
 }
 
@@ -43,8 +48,9 @@ pub(crate) async fn plan_catalog_change(catalog: &Catalog<'_>, source: &QuerySou
         Ok(_) => Ok(TableName { folder: name.clone(), shown: name }),
         Err(error) => Err(Error::invalid(format!("{name} cannot be the name of a schema"), error.hint())),
     };
-    let drop = |kind, if_exists| TableAction::Drop { kind, if_exists, retain_hours: None };
-    let (words, name, action) = match wire::decode(&source.bytes)? {
+    let (change, purges): (CatalogChange, bool) = wire::decode(&source.bytes)?;
+    let drop = |kind, if_exists| TableAction::Drop { kind, if_exists, retain_hours: purges.then_some(0) };
+    let (words, name, action) = match change {
         CatalogChange::CreateSchema { name, if_not_exists } => {
             ("CREATE SCHEMA", schema(name)?, TableAction::CreateSchema { if_not_exists })
         }

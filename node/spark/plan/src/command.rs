@@ -148,6 +148,8 @@ pub enum CatalogOperation {
     DropTable {
         name: Vec<String>,
         if_exists: bool,
+        /// Whether the table is deleted at once, and cannot be undropped.
+        purges: bool,
     },
     TruncateTable(Vec<String>),
     DropView {

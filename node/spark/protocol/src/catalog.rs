@@ -45,7 +45,9 @@ pub(crate) fn catalog_command(bytes: Bytes) -> Result<Command> {
                 options,
             });
         }
-        Kind::DropTable(it) => Operation::DropTable { name: parse_name(&it.table_name)?, if_exists: it.if_exists },
+        Kind::DropTable(it) => {
+            Operation::DropTable { name: parse_name(&it.table_name)?, if_exists: it.if_exists, purges: it.purge }
+        }
         Kind::TruncateTable(it) => Operation::TruncateTable(parse_name(&it.table_name)?),
         Kind::DropView(it) => Operation::DropView { name: parse_name(&it.view_name)?, if_exists: it.if_exists },
         Kind::DropTempView(it) => Operation::DropTempView { name: it.view_name, is_global: false },

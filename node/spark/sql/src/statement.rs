@@ -80,7 +80,7 @@ impl SqlParser<'_> {
             _ => {
                 self.at -= 1;
                 return Err(match verb {
-                    "DELETE" | "UPDATE" | "MERGE" | "ALTER" | "OPTIMIZE" | "VACUUM" => {
+                    "DELETE" | "UPDATE" | "MERGE" | "ALTER" | "OPTIMIZE" | "VACUUM" | "RESTORE" | "UNDROP" | "FSCK" => {
                         self.refuse_statement("run it with 'shoal sql'")
                     }
                     _ if REFUSED.contains(&verb) => self.refuse_statement(""),
@@ -103,11 +103,7 @@ impl SqlParser<'_> {
         };
         let (if_exists, name) = (self.eat("IF EXISTS"), self.name()?);
         Ok(match kind {
-            "TABLE" => {
-                // There is no trash that a table could pass.
-                self.eat("PURGE");
-                CatalogOperation::DropTable { name, if_exists }
-            }
+            "TABLE" => CatalogOperation::DropTable { name, if_exists, purges: self.eat("PURGE") },
             "VIEW" => CatalogOperation::DropView { name, if_exists },
             _ => {
                 let cascades = self.eat_any(&["CASCADE", "RESTRICT"]) == Some("CASCADE");

@@ -7,7 +7,7 @@ use shoal_engine::CatalogChange;
 use shoal_spark_plan::{spark_error, unsupported};
 use shoal_types::{Error, Result};
 
-use super::{CATALOG, CatalogListing, NamePattern, RequestForm, check_catalog};
+use super::{CATALOG, CatalogListing, Dropped, NamePattern, RequestForm, check_catalog};
 use crate::answer::LocalTable;
 use crate::runner::PlanRunner;
 use crate::session::GLOBAL_DATABASE;
@@ -83,7 +83,8 @@ impl PlanRunner {
             return Err(Error::invalid(what, "DROP SCHEMA … CASCADE drops them too"));
         }
         for table in &tables {
-            self.drop_stored(&name, &table.name, true, table.is_view()).await?;
+            let kind = if table.is_view() { Dropped::View } else { Dropped::Table { purges: false } };
+            self.drop_stored(&name, &table.name, true, kind).await?;
         }
         let title = format!("drop database {name}");
         self.change(CatalogChange::DropSchema { name, if_exists: true }, title).await

@@ -11,7 +11,7 @@ use shoal_spark_plan::{
 use shoal_types::{Error, RequestId, Result};
 
 use super::databases::database_name;
-use super::{CATALOG, CatalogListing, NamePattern, RequestForm};
+use super::{CATALOG, CatalogListing, Dropped, NamePattern, RequestForm};
 use crate::answer::LocalTable;
 use crate::runner::PlanRunner;
 use crate::schema_text::comment;
@@ -124,7 +124,7 @@ impl PlanRunner {
     }
 
     /// Both `DROP TABLE` and `DROP VIEW` take a temporary view first.
-    pub(super) async fn drop_table(&self, name: &[String], if_exists: bool, is_view: bool) -> Result<()> {
+    pub(super) async fn drop_table(&self, name: &[String], if_exists: bool, kind: Dropped) -> Result<()> {
         if self.drop_temporary(name) {
             return Ok(());
         }
@@ -132,18 +132,20 @@ impl PlanRunner {
         if database == GLOBAL_DATABASE {
             return if if_exists { Ok(()) } else { Err(not_found(name)) };
         }
-        self.drop_stored(&database, &table, if_exists, is_view).await?;
+        self.drop_stored(&database, &table, if_exists, kind).await?;
         self.forget_cached(name);
         Ok(())
     }
 
-    pub(super) async fn drop_stored(&self, database: &str, table: &str, if_exists: bool, is_view: bool) -> Result<()> {
+    pub(super) async fn drop_stored(&self, database: &str, table: &str, if_exists: bool, kind: Dropped) -> Result<()> {
         let (schema, name) = (database.to_owned(), table.to_owned());
-        let change = match is_view {
-            true => CatalogChange::DropView { schema, name, if_exists },
-            false => CatalogChange::DropTable { schema, name, if_exists },
+        let source = match kind {
+            Dropped::View => CatalogChange::DropView { schema, name, if_exists }.to_source()?,
+            Dropped::Table { purges } => {
+                CatalogChange::DropTable { schema, name, if_exists }.to_source_with_purge(purges)?
+            }
         };
-        self.change(change, format!("drop {database}.{table}")).await.map_err(|error| match error {
+        self.run_change(source, format!("drop {database}.{table}")).await.map_err(|error| match error {
             Error::NotFound { .. } => not_found(&[database.into(), table.into()]),
             error => error,
         })

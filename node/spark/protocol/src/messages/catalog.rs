@@ -28,7 +28,7 @@ messages! {
         1 table_name: string, 2 path: (string), 3 source: (string), 4 description: (string), 5 schema: (bytes),
         6 options: [bytes],
     }
-    DropTable { 1 table_name: string, 2 if_exists: bool }
+    DropTable { 1 table_name: string, 2 if_exists: bool, 3 purge: bool }
     DropView { 1 view_name: string, 2 if_exists: bool }
     DropTempView { 1 view_name: string }
     GetFunction { 1 function_name: string, 2 db_name: (string) }
