@@ -74,12 +74,12 @@ impl TableStore for LocalTableStore {
     }
 
     fn copy(&self, file: &StoredFile, name: &str) -> BoxFuture<'static, Result<()>> {
-        let source = file.file.name.clone();
+        let (source, etag) = (file.file.name.clone(), file.etag.clone());
         blocking("write", name, move |name| {
             // A symbolic link may lead nowhere from another folder.
             let (source, path) = (fs::canonicalize(source)?, Path::new(name));
             create_folder_of(path)?;
-            if fs::hard_link(&source, path).is_err_and(|error| error.kind() != ErrorKind::AlreadyExists) {
+            if fs::hard_link(&source, path).is_err() && find(name)?.is_none_or(|there| there.etag != etag) {
                 fs::rename(write_beside(path, File::open(source)?)?, path)?;
             }
             sync_folder_of(path)
