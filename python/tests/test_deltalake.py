@@ -76,6 +76,32 @@ def test_deltalake_reads_every_type() -> None:
     assert by_id(DeltaTable("shop/t").to_pyarrow_dataset().to_table()) == by_id(ALL_TYPES)
 
 
+def test_deltalake_goes_on_with_a_table_that_was_undropped_and_restored() -> None:
+    put(ODD_PARTITIONS, partition_by="part")
+    shoal.sql("DELETE FROM shop.t WHERE id % 2 = 0")
+    shoal.sql("DROP TABLE shop.t")
+    assert [it.name for it in Path("shop").iterdir()] == ["_shoal-trash"]
+    shoal.sql("UNDROP TABLE shop.t")
+    assert [it.name for it in Path("shop").iterdir()] == ["t"]
+    assert theirs() == ours() == by_id(ODD_PARTITIONS)[1::2]
+    shoal.sql("RESTORE TABLE shop.t TO VERSION AS OF 0")
+    DeltaTable("shop/t").create_checkpoint()
+    DeltaTable("shop/t").delete("id = 0")
+    assert theirs() == ours() == [row for row in by_id(ODD_PARTITIONS) if row["id"] != 0]
+
+
+def test_vacuum_deletes_what_a_killed_write_left_beside_its_table() -> None:
+    put(pa.table({"id": [1]}))
+    left, of_another = Path("shop/.t.abc.partial/p=1/part-0.parquet"), Path("shop/.t.old.abc.partial/part-0.parquet")
+    for file in (left, of_another):
+        file.parent.mkdir(parents=True)
+        file.write_text("rows")
+    shoal.sql("VACUUM shop.t")
+    assert left.exists()
+    shoal.sql("VACUUM shop.t RETAIN 0 HOURS FORCE")
+    assert sorted(it.name for it in Path("shop").iterdir()) == [".t.old.abc.partial", "t"]
+
+
 def test_shoal_reads_every_type_and_appends_to_it() -> None:
     write_deltalake("shop/t", ALL_TYPES.slice(0, 1))
     put(ALL_TYPES.slice(1), mode="append")
