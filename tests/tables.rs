@@ -235,6 +235,21 @@ fn a_bare_name_lasts_for_the_script_and_copy_writes_where_the_command_runs() {
     assert_eq!(peer.ok(&["cat", "out/t.csv"]), "n\n7\n");
 }
 
+#[test]
+fn a_temporary_table_keeps_its_rows_and_leaves_nothing() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    let script = "CREATE TABLE shop.t AS FROM (VALUES (1), (1), (2)) v(n); \
+                  CREATE TEMP TABLE kept AS SELECT DISTINCT n FROM shop.t; TRUNCATE shop.t; \
+                  CREATE OR REPLACE TEMP TABLE kept (m) AS SELECT n * 10 FROM kept; \
+                  INSERT INTO shop.t SELECT m FROM Kept";
+    peer.ok(&["sql", script]);
+    assert_eq!(rows(peer, "FROM shop.t ORDER BY n"), ["10", "20"]);
+    peer.fails(1, &["sql", "CREATE TEMP TABLE kept AS SELECT 1; CREATE VIEW shop.v AS FROM kept"]);
+    peer.fails(1, &["sql", "CREATE TEMP TABLE shop.t AS SELECT 1; DROP TABLE shop.t"]);
+    assert_eq!(rows(peer, "SHOW TABLES").len(), 1);
+}
+
 /// Runs `examples/warehouse` in a copy, on the mesh of `peer` or else on its files.
 fn check_warehouse(peer: Option<&Peer>) {
     let dir = tempfile::tempdir().unwrap();

@@ -67,7 +67,9 @@ pub use session::{PlainSession, plain_query, plain_session};
 pub use shoal_arrow::answer_reader::{AnswerReader, read_frames};
 pub use shoal_arrow::fingerprint::fingerprint;
 pub use shoal_exec::programs::{Pipe, PipeMode};
-pub use shoal_sql::{Copied, Export, NamedQueries, NamingOutcome, ScriptStatement, TableVersion, is_ended, statements};
+pub use shoal_sql::{
+    Copied, Export, NamedQueries, NamingOutcome, ScriptStatement, TableCopy, TableVersion, is_ended, statements,
+};
 pub use shoal_tables::chunker::{CutLimits, cutter};
 pub use shoal_tables::scan::{Encoding, RecordEnd, RecordSyntax, arrow_batches, arrow_schema};
 pub use shoal_tables::table::{ReadOptions, partition_pairs};

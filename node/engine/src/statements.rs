@@ -1,6 +1,7 @@
 //! SQL statements: one file for each kind that is more than a plain query.
 
 mod alter;
+mod assigned_rows;
 mod catalog_change;
 mod change_rows;
 mod copy;
@@ -19,6 +20,7 @@ mod repeated;
 mod request;
 mod requested_write;
 mod restore;
+mod same_inputs;
 mod show_create;
 mod show_tables;
 mod summarize;

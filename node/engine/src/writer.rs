@@ -19,6 +19,7 @@ mod exec;
 mod files;
 mod folder;
 mod lines;
+mod single_match;
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -40,6 +41,7 @@ pub(crate) use self::commit::{RowCounts, change_summary};
 pub(crate) use self::encoder::FileFormat;
 pub(crate) use self::exec::{WriteExec, WriteStep};
 pub(crate) use self::folder::FolderMode;
+pub(crate) use self::single_match::{several_matches, single_match_function};
 
 /// The rows of a partitioned table are spread over at most this many tasks.
 const PARTITIONED_WRITERS_MAX: usize = 64;

@@ -9,7 +9,7 @@ use datafusion::common::DataFusionError;
 use parquet::errors::ParquetError;
 use shoal_types::Error;
 
-pub use diagnostics::{parser_stop, refuse_unknown_schemes, source_position, syntax_error};
+pub use diagnostics::{parser_message, parser_stop, refuse_unknown_schemes, source_position};
 
 /// Wraps a Shoal error so that it can pass through DataFusion.
 pub fn external(error: Error) -> DataFusionError {

@@ -19,3 +19,9 @@ pub const WINDOW_END: &str = "__window_end";
 /// The bounds of a window of `SESSION`. Both take the time, the gap in µs, and the keys.
 pub const SESSION_START: &str = "__session_start";
 pub const SESSION_END: &str = "__session_end";
+
+/// The operator that gives an expression the digits of its literals, as they are written and separated by spaces.
+pub const WITH_LITERALS: &str = "with literals";
+
+/// The functions whose result is one of their arguments.
+pub const CHOOSING_FUNCTIONS: [&str; 6] = ["coalesce", "nvl", "ifnull", "nullif", "greatest", "least"];

@@ -1,7 +1,8 @@
 //! Inspects logical expressions, for functions and for the rules that rewrite their calls.
 
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
-use datafusion::logical_expr::Expr;
+use datafusion::logical_expr::expr::InList;
+use datafusion::logical_expr::{Between, BinaryExpr, Expr, Operator};
 
 /// Returns the expression below any aliases.
 pub fn without_alias(expr: &Expr) -> &Expr {
@@ -17,4 +18,23 @@ pub fn count_nodes(expr: &Expr) -> usize {
         Ok(TreeNodeRecursion::Continue)
     });
     nodes
+}
+
+/// Returns the operands that an expression compares with each other.
+pub fn compared_operands(expr: &mut Expr) -> Vec<&mut Expr> {
+    use Operator::{Eq, Gt, GtEq, IsDistinctFrom, IsNotDistinctFrom, Lt, LtEq, NotEq};
+    match expr {
+        Expr::BinaryExpr(BinaryExpr {
+            left,
+            op: Eq | NotEq | Lt | LtEq | Gt | GtEq | IsDistinctFrom | IsNotDistinctFrom,
+            right,
+        }) => vec![left.as_mut(), right.as_mut()],
+        Expr::Between(Between { expr, low, high, .. }) => vec![expr.as_mut(), low.as_mut(), high.as_mut()],
+        Expr::InList(InList { expr, list, .. }) => std::iter::once(expr.as_mut()).chain(list).collect(),
+        Expr::Case(case) if case.expr.is_some() => {
+            let whens = case.when_then_expr.iter_mut().map(|(when, _)| when.as_mut());
+            case.expr.as_deref_mut().into_iter().chain(whens).collect()
+        }
+        _ => Vec::new(),
+    }
 }

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | times | `at_time_zone`, `clock`, `date_diff`, `date_part`, `date_trunc`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
 //! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split` |
-//! | other scalars | `coalesce`, `decimal_divide`, `normalize`, `only_value`, `range_key`, `size_limit`, `type_of` |
+//! | other scalars | `coalesce`, `decimal_*`, `normalize`, `only_value`, `range_key`, `size_limit`, `type_of` |
 //! | aggregates | `avg`, `co_moments`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
 //! | random values | [`volatile`] |
 //!
@@ -24,6 +24,7 @@ mod date_diff;
 mod date_part;
 mod date_trunc;
 mod decimal_divide;
+mod decimal_literals;
 mod expressions;
 mod format;
 mod intervals;
@@ -53,7 +54,7 @@ mod window_bounds;
 pub use at_time_zone::UTC;
 pub use clock::TIMESTAMP;
 pub use co_moments::{CoMoments, moment_ratio};
-pub use expressions::{count_nodes, without_alias};
+pub use expressions::{compared_operands, count_nodes, without_alias};
 pub use intervals::{INTERVAL, as_interval, is_span, longest_interval, scaled_interval, shortest_interval};
 pub use min_max::{max, min};
 pub use normalize::{comparable_values, normalize, normalize_nan};

@@ -8,9 +8,10 @@ use datafusion::functions_aggregate::bool_and_or::{bool_and_udaf, bool_or_udaf};
 use datafusion::logical_expr::AggregateUDF;
 
 use crate::{
-    at_time_zone, avg, coalesce, date_diff, date_part, date_trunc, decimal_divide, format, intervals, length, min_max,
-    normalize, only_value, patterns, percentile, range_key, regexp_extract, regexp_replace, size_limit, sliding,
-    string_split, sum, time_arithmetic, time_bucket, time_format, timestamp_casts, type_of, window_bounds,
+    at_time_zone, avg, coalesce, date_diff, date_part, date_trunc, decimal_divide, decimal_literals, format, intervals,
+    length, min_max, normalize, only_value, patterns, percentile, range_key, regexp_extract, regexp_replace,
+    size_limit, sliding, string_split, sum, time_arithmetic, time_bucket, time_format, timestamp_casts, type_of,
+    window_bounds,
 };
 
 /// Registers Shoal's functions, for both planning and execution.
@@ -66,6 +67,7 @@ pub fn register(state: &mut SessionState) {
         let _ = state.udaf(name).and_then(|plain| state.register_udaf(sliding::with_sliding_frames(plain)));
     }
     let _ = state.register_expr_planner(Arc::new(time_arithmetic::TimeArithmeticPlanner));
+    let _ = state.register_expr_planner(Arc::new(decimal_literals::DecimalLiteralPlanner));
     register_exact_division(state);
     size_limit::limit_sizes(state);
 }

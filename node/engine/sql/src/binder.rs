@@ -20,6 +20,7 @@ mod names;
 mod nested_types;
 mod scope;
 mod shadowed;
+mod union_by_name;
 
 use std::collections::HashMap;
 
@@ -37,6 +38,7 @@ use crate::hidden_columns::HIDDEN_KEY;
 use crate::{limits, time_windows, tree};
 pub(crate) use columns_expression::has_columns;
 pub use grouping::IsAggregate;
+pub(crate) use nested_types::normalize_access;
 pub(crate) use scope::normalize_name;
 use scope::{Relation, Scope, ScopeColumn, preserve_case};
 use shadowed::ShadowingAliases;
@@ -122,11 +124,12 @@ impl Binder<'_> {
             SetExpr::Query(query) => Ok((self.query(query)?, None)),
             SetExpr::SetOperation { left, right, set_quantifier, op } => {
                 let (mut columns, _) = self.body(left)?;
-                let (others, _) = self.body(right)?;
+                let (mut others, _) = self.body(right)?;
                 if matches!(
                     set_quantifier,
                     SetQuantifier::ByName | SetQuantifier::AllByName | SetQuantifier::DistinctByName
                 ) {
+                    union_by_name::match_capitals(&columns, &mut others, right);
                     columns.unite_by_name(others);
                 } else if *op == SetOperator::Union {
                     columns.number_duplicates('_');

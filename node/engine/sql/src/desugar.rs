@@ -19,7 +19,7 @@ mod window_macros;
 use datafusion::sql::parser::Statement;
 use shoal_types::Result;
 
-pub(crate) use self::exact_numbers::{as_decimal, number_literal};
+pub(crate) use self::exact_numbers::{as_decimal, number_literal, with_point};
 pub(crate) use self::interval_arithmetic::unwrap_counts;
 
 pub(crate) use table_functions::{SERIES_COLUMN, series};

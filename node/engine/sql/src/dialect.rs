@@ -24,6 +24,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 
 use crate::limits::EXPRESSION_DEPTH_MAX;
 use crate::walk::count_expressions;
+use crate::words::is_word;
 
 // The generic dialect gives unary minus precedence 40, and `+` 30.
 const WITHIN_JSON: u8 = 60;
@@ -114,6 +115,10 @@ impl Dialect for ShoalDialect {
     }
 
     fn parse_prefix(&self, parser: &mut Parser) -> Option<Result<Expr, ParserError>> {
+        // The parser knows a subquery by SELECT or WITH alone.
+        if parser.get_current_token().token == Token::LParen && is_word(&parser.peek_token_ref().token, "FROM") {
+            return Some(parser.parse_query().map(Expr::Subquery));
+        }
         // Shoal has no logins, and many files have a column named `user`.
         let is_user = matches!(&parser.peek_token_ref().token, Token::Word(word) if word.keyword == Keyword::USER);
         if is_user && parser.peek_nth_token_ref(1).token != Token::LParen {

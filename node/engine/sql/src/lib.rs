@@ -11,12 +11,14 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `script` | splits a script into [`statements`]; handles `COPY` and named queries |
+//! | `script` | splits a script into [`statements`]; handles `COPY` and temporary names |
 //! | `statement` | parses one statement into a [`ParsedStatement`] |
 //! | `words`, `statement_tables` | find the leading keywords and the tables in the text of a statement |
 //! | `parameters` | binds [`Parameters`], the values that come apart from the text |
 //! | `dialect` | defines the grammar, [`ShoalDialect`] |
 //! | `shorthand` | expands DuckDB shorthand that the parser rejects |
+//! | `keyword_names` | lets columns have the names of keywords that SQL does not reserve |
+//! | `syntax_error`, `foreign_clauses` | explain why a text does not parse |
 //! | `limits` | bounds the depth and size of a statement |
 //! | `chains` | balances long chains of `AND`, `OR` and `UNION` |
 //! | `unsupported` | rewrites or refuses clauses that DataFusion would ignore |
@@ -27,6 +29,7 @@
 //! | `hidden_columns` | finds the uses of `_at` and `_append` |
 //! | `desugar` | rewrites the functions and clauses of other dialects |
 //! | `binder` | binds each name to a column |
+//! | `decimal_literals` | marks the literals that may meet a DECIMAL |
 //! | `tree` | builds syntax trees |
 //! | `walk` | walks syntax trees |
 //!
@@ -34,16 +37,20 @@
 
 mod binder;
 mod chains;
+mod decimal_literals;
 mod desugar;
 mod dialect;
 mod duration;
+mod foreign_clauses;
 mod hidden_columns;
+mod keyword_names;
 mod limits;
 mod parameters;
 mod script;
 mod shorthand;
 mod statement;
 mod statement_tables;
+mod syntax_error;
 mod table_name;
 mod table_refs;
 mod table_statement;
@@ -56,20 +63,22 @@ mod walk;
 mod words;
 
 pub use binder::{ColumnsByTable, IsAggregate, bind_names};
+pub use decimal_literals::mark_decimal_literals;
 pub use desugar::desugar;
 pub use dialect::ShoalDialect;
 pub use duration::duration_us;
 pub use hidden_columns::{APPEND_COLUMN, AT_COLUMN, HIDDEN_KEY, HiddenColumns};
 pub use limits::STACK_BYTES;
 pub use parameters::Parameters;
-pub use script::{Copied, Export, NamedQueries, NamingOutcome, ScriptStatement, is_ended, statements};
+pub use script::{Copied, Export, NamedQueries, NamingOutcome, ScriptStatement, TableCopy, is_ended, statements};
 pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, parse_with};
 pub use statement_tables::tables_of;
 pub use table_name::{CATALOG, INFORMATION_SCHEMA, TableName, quoted_name, quoted_text, table_folder};
 pub use table_refs::{TableRef, table_refs};
 pub use table_statement::{
-    CopyTo, CreateLive, CreateTable, CreateView, DeclaredColumns, DropKind, IfExists, Insert, InsertColumns, LiveBody,
-    QueryPart, RowAction, RowChange, TARGET_TABLE, TableAction, TableStatement, may_write, parse_table_statement,
+    AssignedColumn, CopyTo, CreateLive, CreateTable, CreateView, DeclaredColumns, DropKind, IfExists, Insert,
+    InsertColumns, LiveBody, MatchHandling, QueryPart, RowAction, RowChange, TARGET_TABLE, TableAction, TableStatement,
+    may_write, parse_table_statement,
 };
 pub use time_travel::TableVersion;
 pub use views::{ViewBody, Views, inline_views};

@@ -5,14 +5,12 @@
 
 use std::ops::ControlFlow;
 
-use datafusion::common::DataFusionError;
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, Expr, Query, Select, SetExpr, TableFactor, Value, VisitMut, VisitorMut, With,
 };
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::ParserError;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
-use shoal_arrow::error::syntax_error;
 use shoal_types::{Error, Result};
 
 use crate::binder::normalize_name;
@@ -116,14 +114,6 @@ pub(crate) fn too_deep() -> Error {
         format!("the query nests more than {EXPRESSION_DEPTH_MAX} levels deep"),
         "each parenthesis, call, + or || is a level: group a long chain, as in (a + b + …) + (c + d + …)",
     )
-}
-
-/// Explains why the parser refused `sql`.
-pub(crate) fn parser_error(error: &DataFusionError, sql: &str) -> Error {
-    match error.find_root() {
-        DataFusionError::SQL(why, _) if **why == ParserError::RecursionLimitExceeded => too_deep(),
-        _ => syntax_error(error, sql),
-    }
 }
 
 /// What a query amounts to when its CTEs are written out.
@@ -334,7 +324,7 @@ mod tests {
         for link in ["+1", "||a", "::INT", " IS NULL", "^2", "[1]", "[a]", ".a", " = 1"] {
             assert!(refusal(&format!("SELECT x{}", link.repeat(30_000))).contains("levels deep"), "{link}");
         }
-        assert!(refusal(&format!("SELECT 1{} +", "+1".repeat(100_000))).contains("found: EOF"));
+        assert!(refusal(&format!("SELECT 1{} +", "+1".repeat(100_000))).contains("found the end"));
         assert!(refusal(&format!("SELECT 1::INT{}", "[]".repeat(30_000))).contains("levels deep"));
         assert!(refusal(&format!("SELECT {}x", "NOT ".repeat(30_000))).contains("found NOT"));
         assert!(refusal(&format!("SELECT arrow_cast(1, '{}')", "List(".repeat(30_000))).contains("levels deep"));

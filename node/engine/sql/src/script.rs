@@ -3,6 +3,7 @@
 mod copy;
 mod named_queries;
 pub(crate) mod read_only;
+mod temporary_name;
 
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, Tokenizer};
@@ -13,7 +14,7 @@ use crate::table_statement::is_for_script;
 use crate::words::{blank, leading_words};
 
 pub use copy::{Copied, Export};
-pub use named_queries::{NamedQueries, NamingOutcome};
+pub use named_queries::{NamedQueries, NamingOutcome, TableCopy};
 
 /// One statement of a script.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Expands DuckDB shorthand that the parser rejects.
 //!
 //! The parser's error gives the position of the omitted syntax. This module inserts it and parses again. An ASOF
-//! join is completed among the tokens, since the parser forgets an error within a derived table.
+//! join and a subquery are completed among the tokens, since the parser forgets some errors within parentheses.
 //!
 //! ```text
 //! before:  FROM t WHERE x > 1
@@ -26,7 +26,8 @@ use crate::dialect::ShoalDialect;
 use crate::limits;
 use crate::parameters::Parameters;
 use crate::statement::tokenize;
-use crate::words::leading_words;
+use crate::syntax_error::explain;
+use crate::words::{is_word, leading_words};
 
 /// The most expansions in one query.
 const PLACES_MAX: usize = 32;
@@ -41,7 +42,7 @@ pub(crate) fn parse_statements(sql: &str, parameters: &Parameters) -> shoal_type
         parser.with_dialect(&ShoalDialect).build()?.parse_statements()
     };
     let mut statements =
-        parse_with_shorthand(sql, parse).map_err(|(error, text)| limits::parser_error(&error, &text))?;
+        parse_with_shorthand(sql, parse).map_err(|(error, text)| explain(&error, &text, |sql| parse(sql).is_ok()))?;
     for mut statement in &mut statements {
         while let Statement::Explain(explain) = statement {
             statement = &mut explain.statement;
@@ -103,6 +104,36 @@ fn expand_shorthand(text: &str, error: &DataFusionError) -> Option<String> {
     }
 }
 
+/// Completes each query in parentheses that has FROM, another clause, and no SELECT.
+pub(crate) fn complete_subqueries(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    let mut completed = Vec::with_capacity(tokens.len());
+    // For each open parenthesis, whether its query waits for SELECT.
+    let (mut waiting, mut is_first) = (Vec::new(), false);
+    for token in tokens {
+        match (&token.token, waiting.last_mut()) {
+            (Token::Whitespace(_), _) => {
+                completed.push(token);
+                continue;
+            }
+            (Token::LParen, _) => waiting.push(false),
+            (Token::RParen, _) => _ = waiting.pop(),
+            (word, Some(waits)) if is_first => *waits = is_word(word, "FROM"),
+            (word, Some(waits)) if is_word(word, "SELECT") || *word == Token::VerticalBarRightAngleBracket => {
+                *waits = false
+            }
+            (word, Some(waits)) if *waits && CLAUSES_AFTER_FROM[..2].iter().any(|clause| is_word(word, clause)) => {
+                *waits = false;
+                completed
+                    .extend([Token::make_keyword("SELECT"), Token::Mul].map(|new| TokenWithSpan::new(new, token.span)));
+            }
+            _ => {}
+        }
+        is_first = token.token == Token::LParen;
+        completed.push(token);
+    }
+    completed
+}
+
 /// Gives each ASOF join the MATCH_CONDITION that the parser wants, which also tells whether it is a left join.
 pub(crate) fn complete_asof_joins(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     let keyword =
@@ -155,7 +186,7 @@ fn blank(text: &str, word: &str) -> Option<String> {
 }
 
 /// Converts a line and column to a byte offset.
-fn offset(text: &str, line: u64, column: u64) -> Option<usize> {
+pub(crate) fn offset(text: &str, line: u64, column: u64) -> Option<usize> {
     let before = usize::try_from(line).ok()?.checked_sub(1)?;
     let start: usize = text.split_inclusive('\n').take(before).map(str::len).sum();
     let column = usize::try_from(column).ok()?.checked_sub(1)?;

@@ -8,6 +8,7 @@ use shoal_types::{Error, Result};
 
 use crate::desugar::unwrap_counts;
 use crate::dialect::ShoalDialect;
+use crate::keyword_names::keywords_as_names;
 use crate::parameters::Parameters;
 use crate::time_travel::clauses_as_arguments;
 use crate::words::{blank, leading_words};
@@ -57,6 +58,12 @@ pub fn parse_with(sql: &str, parameters: &Parameters) -> Result<ParsedStatement>
     let of =
         |end: usize, kind| Ok(ParsedStatement { statement: parse_query(&query_after(sql, end), parameters)?.0, kind });
     match &words[..] {
+        [("DESCRIBE" | "DESC", _), (what @ ("DETAIL" | "EXTENDED" | "FORMATTED"), end), ..]
+            if !sql[*end..].trim().trim_end_matches(';').is_empty() =>
+        {
+            let hint = "there are DESCRIBE, DESCRIBE HISTORY and SHOW CREATE TABLE";
+            Err(Error::invalid(format!("DESCRIBE {what} is not supported"), hint))
+        }
         [("SUMMARIZE", end), ..] => of(*end, StatementKind::Summarize),
         [("DESCRIBE" | "DESC", _), ("TABLE", end), ..] | [("DESCRIBE" | "DESC", end), ..] => {
             of(*end, StatementKind::Describe)
@@ -93,7 +100,8 @@ pub(crate) fn tokenize(sql: &str, parameters: &Parameters) -> Result<Vec<TokenWi
     let tokens = parameters.bind(Tokenizer::new(&ShoalDialect, sql).tokenize_with_location()?);
     limits::check_tokens(&tokens)?;
     time_windows::refuse_flink_form(&tokens)?;
-    Ok(clauses_as_arguments(unwrap_counts(shorthand::complete_asof_joins(tokens))))
+    let tokens = shorthand::complete_subqueries(shorthand::complete_asof_joins(keywords_as_names(tokens)));
+    Ok(clauses_as_arguments(unwrap_counts(tokens)))
 }
 
 /// Returns the query after a keyword, at its original position. A table name becomes `FROM name`.

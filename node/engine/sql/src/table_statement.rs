@@ -10,6 +10,7 @@ mod maintenance;
 mod may_write;
 mod new_values;
 mod parser;
+mod qualifiers;
 mod row_change;
 mod row_queries;
 #[cfg(test)]
@@ -26,10 +27,11 @@ use shoal_types::{Error, LiveKind, Result};
 pub use self::columns::DeclaredColumns;
 pub use self::live::{CreateLive, LiveBody};
 pub use self::may_write::may_write;
+pub use self::new_values::AssignedColumn;
 pub(crate) use self::parser::is_for_script;
 pub use self::parser::parse_table_statement;
 pub use self::row_change::RowChange;
-pub use self::row_queries::{RowAction, TARGET_TABLE};
+pub use self::row_queries::{MatchHandling, RowAction, TARGET_TABLE};
 pub(crate) use self::tree::{alias, call, cast, derived_table, select, table, text};
 use crate::statement::check_query;
 use crate::table_name::TableName;
@@ -172,10 +174,17 @@ pub enum QueryPart {
     Rows,
     /// A row of NULLs with the declared columns.
     Columns,
-    /// For each file of [`TARGET_TABLE`] in which rows match: its index, the rows that match, and their matches.
+    /// For each file of [`TARGET_TABLE`] in which rows match: its index, the rows that match, their matches, the rows
+    /// that change, and the matches that change them.
     TouchedFiles,
     /// The rows of [`TARGET_TABLE`], which has these columns, as the statement leaves them; then a [`RowAction`].
     ChangedRows(Vec<String>),
+    /// The same, where some files are only searched or some rows have several matches.
+    MergedRows(Vec<String>, MatchHandling),
+    /// The join of a DELETE's table and those behind USING. It is planned to check the names, and never run.
+    JoinedTables,
+    /// [`Self::Rows`], with each column that has a target converted for it.
+    AssignedRows(Vec<Option<AssignedColumn>>),
 }
 
 impl TableStatement {
@@ -197,7 +206,19 @@ impl TableStatement {
             (TableAction::Copy(copy), QueryPart::Rows) => Some(copy.query.clone()),
             (TableAction::Optimize, QueryPart::Rows) => Some(row_queries::all_rows()),
             (TableAction::ChangeRows(change), QueryPart::TouchedFiles) => Some(change.touched_files()),
-            (TableAction::ChangeRows(change), QueryPart::ChangedRows(columns)) => Some(change.changed_rows(columns)?),
+            (TableAction::ChangeRows(change), QueryPart::ChangedRows(columns)) => {
+                Some(change.changed_rows(columns, None)?)
+            }
+            (TableAction::ChangeRows(change), QueryPart::MergedRows(columns, handling)) => {
+                Some(change.changed_rows(columns, Some(*handling))?)
+            }
+            (TableAction::ChangeRows(change), QueryPart::JoinedTables) => Some(change.joined_tables()),
+            (TableAction::Insert(insert), QueryPart::AssignedRows(targets)) => {
+                Some(new_values::assigned_rows(insert.query.clone(), targets))
+            }
+            (TableAction::CreateTable(create), QueryPart::AssignedRows(targets)) => {
+                create.query.clone().map(|query| new_values::assigned_rows(query, targets))
+            }
             _ => None,
         };
         let mut query = query.ok_or_else(|| Error::bug(format!("a statement about {} has no {part:?}", self.name)))?;

@@ -211,7 +211,7 @@ fn join_conditions(from: &TableWithJoins) -> ControlFlow<Error> {
     ControlFlow::Continue(())
 }
 
-fn alias_of(table: &TableFactor) -> Option<&TableAlias> {
+pub(crate) fn alias_of(table: &TableFactor) -> Option<&TableAlias> {
     use TableFactor as T;
     match table {
         T::Table { alias, .. } | T::Derived { alias, .. } | T::Function { alias, .. } | T::UNNEST { alias, .. } => {
@@ -269,6 +269,10 @@ fn group_with(group_by: &mut GroupByExpr) -> ControlFlow<Error> {
         GroupByExpr::All(modifiers) => return refuse(!modifiers.is_empty(), "GROUP BY ALL WITH …", HINT),
         GroupByExpr::Expressions(exprs, modifiers) => (exprs, modifiers),
     };
+    // The empty list is the one group of all rows, and adds nothing to other keys.
+    if exprs.extract_if(.., |key| matches!(key, Expr::Tuple(keys) if keys.is_empty())).count() > 0 && exprs.is_empty() {
+        exprs.push(Expr::GroupingSets(vec![Vec::new()]));
+    }
     let sets = |exprs: &mut Vec<Expr>| std::mem::take(exprs).into_iter().map(|expr| vec![expr]).collect();
     match &modifiers[..] {
         [] => return ControlFlow::Continue(()),

@@ -1,5 +1,6 @@
 //! Finds the keywords of a statement without parsing it.
 
+use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 /// Returns up to `most` leading words in uppercase, each with its end offset. Stops at the first non-word.
@@ -22,6 +23,15 @@ pub(crate) fn leading_words(sql: &str, most: usize) -> Vec<(String, usize)> {
 
 pub(crate) fn is_word(token: &Token, expected: &str) -> bool {
     matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(expected))
+}
+
+/// Consumes these words, which are separated by spaces, if they come next.
+pub(crate) fn take_words(parser: &mut Parser, words: &str) -> bool {
+    let are_next = words.split(' ').enumerate().all(|(at, word)| is_word(&parser.peek_nth_token_ref(at).token, word));
+    if are_next {
+        words.split(' ').for_each(|_| parser.advance_token());
+    }
+    are_next
 }
 
 /// Counts the bytes of leading white space and comments.

@@ -14,7 +14,7 @@ use shoal_arrow::error::external;
 use shoal_optimizer::{analyze, volatile};
 use shoal_sql::{
     ColumnsByTable, HiddenColumns, Parameters, ParsedStatement, QueryPart, StatementKind, TableRef, Views, bind_names,
-    desugar, inline_views, parse_table_statement, parse_with, table_refs,
+    desugar, inline_views, mark_decimal_literals, parse_table_statement, parse_with, table_refs,
 };
 use shoal_tables::table::{PathReference, ReadOptions};
 use shoal_types::{Error, QuerySource, Result};
@@ -65,6 +65,8 @@ pub(crate) struct SqlQuery {
     statement: Statement,
     tables: Vec<TableRequest>,
     is_summarized: bool,
+    /// Whether a literal that meets a DECIMAL is one.
+    pub(crate) has_decimal_literals: bool,
 }
 
 impl SqlQuery {
@@ -87,7 +89,8 @@ impl SqlQuery {
         let hidden = HiddenColumns::of(&statement);
         let tables = table_refs(&mut statement)?.into_iter().map(|table| table_request(table, hidden));
         let tables = tables.collect::<Result<_>>()?;
-        Ok((Box::new(Self { text, statement, tables, is_summarized: kind == StatementKind::Summarize }), kind))
+        let is_summarized = kind == StatementKind::Summarize;
+        Ok((Box::new(Self { text, statement, tables, is_summarized, has_decimal_literals: true }), kind))
     }
 
     async fn columns_by_table(&self, session: &SessionState) -> DfResult<ColumnsByTable> {
@@ -118,6 +121,9 @@ impl ParsedQuery for SqlQuery {
         let mut statement = self.statement.clone();
         bind_names(&mut statement, &columns, &|name| session.aggregate_functions().contains_key(name))
             .map_err(external)?;
+        if self.has_decimal_literals {
+            mark_decimal_literals(&mut statement).map_err(external)?;
+        }
         let plan = volatile::draw_once(session.statement_to_plan(statement).await?)?;
         analyze(if self.is_summarized { summarize(plan, session)? } else { plan })
     }

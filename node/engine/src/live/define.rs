@@ -28,7 +28,8 @@ pub(crate) async fn define_view(
     emits_on_close: bool,
     view: &mut LiveDefinition,
 ) -> Result<()> {
-    let mut facts = LiveFacts { views: query.derivation.views.clone().into_iter().collect(), ..LiveFacts::default() };
+    let views = query.derivation.views.clone().into_iter().collect();
+    let mut facts = LiveFacts { views, has_decimal_literals: true, ..LiveFacts::default() };
     note_inputs(catalog, query, view, &mut facts).await?;
     let source = ByteSource::Planning(Arc::clone(catalog.planning));
     let (session, _, plan) = Box::pin(catalog.planner.marked_plan(query, source, None)).await?;

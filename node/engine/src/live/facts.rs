@@ -33,6 +33,8 @@ pub(crate) struct LiveFacts {
     pub window_ends: Vec<(i64, i64)>,
     /// The Delta tables that the view follows. It takes in new files of the first; other changes recompute it.
     pub tables: Vec<String>,
+    /// Whether a literal that meets a DECIMAL is one. A view of 0.3.0 has kept its rows with DOUBLEs there.
+    pub has_decimal_literals: bool,
 }
 
 /// The entry of [`LiveFacts::window_ends`] for sessions, which may end at any time.
@@ -71,7 +73,9 @@ impl LiveFacts {
     /// Parses the query of a view.
     pub(super) fn query(&self, definition: &LiveDefinition) -> Result<Box<SqlQuery>> {
         let derivation = QueryDerivation { views: self.views.iter().cloned().collect(), ..QueryDerivation::rows() };
-        Ok(SqlQuery::derive(&QuerySource::sql(&definition.statement), &derivation)?.0)
+        let (mut query, _) = SqlQuery::derive(&QuerySource::sql(&definition.statement), &derivation)?;
+        query.has_decimal_literals = self.has_decimal_literals;
+        Ok(query)
     }
 
     /// The view's time when its inputs are at these marks; `None` until all of them have a time.

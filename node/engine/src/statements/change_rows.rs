@@ -1,17 +1,27 @@
 //! `DELETE`, `UPDATE` and `MERGE`, by copy on write: one job finds the files in which rows match, and another
 //! writes those anew.
+//!
+//! Both jobs read the same snapshots. A statement that may choose other rows each time skips the first job, and
+//! rewrites all files.
+
+use std::sync::Arc;
 
 use arrow::array::AsArray;
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Int64Type};
+use datafusion::common::Result as DfResult;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::logical_expr::{Expr, LogicalPlan};
 use shoal_arrow::answer_reader::read_frames;
+use shoal_arrow::error::planning_error;
 use shoal_delta::{DataFile, Isolation};
-use shoal_sql::{QueryPart, RowChange};
+use shoal_sql::{MatchHandling, QueryPart, RowChange};
+use shoal_tables::snapshot::ByteSource;
 use shoal_types::{Error, JobPlan, Result};
 
-use super::request::{ColumnMapping, StatementRequest};
-use crate::catalog::CatalogTable;
+use super::request::{ColumnMapping, StatementRequest, rows_in};
 use crate::planner::{FileSelection, PreparedQuery, Sink};
+use crate::writer::several_matches;
 
 /// A file of the table in which rows match.
 struct TouchedFile {
@@ -19,6 +29,20 @@ struct TouchedFile {
     rows: i64,
     /// More than `rows` if some match several rows of the source.
     matches: i64,
+    /// The same two, of the matches that a clause updates or deletes.
+    changed_rows: i64,
+    changes: i64,
+}
+
+/// What becomes of the table's files.
+#[derive(Default)]
+struct FileChanges {
+    rewritten: Vec<DataFile>,
+    /// They stay, and are read to tell which rows of the source have a match.
+    searched: Vec<DataFile>,
+    /// They lose all their rows, and are not read.
+    emptied: Vec<DataFile>,
+    has_several_matches: bool,
 }
 
 pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> Result<JobPlan> {
@@ -26,55 +50,84 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     let snapshot = &table.snapshot;
     snapshot.check_writable(change.removes_rows())?;
     let columns: Vec<String> = snapshot.metadata.schema()?.fields().iter().map(|field| field.name().clone()).collect();
-    let changed_rows = async |files: &[DataFile]| {
-        let target = (&table, FileSelection { only: Some(files), with_row_ids: false });
-        request.prepare(QueryPart::ChangedRows(columns.clone()), Some(target)).await
-    };
+    let target = |only, with_row_ids| Some((&table, FileSelection { only, with_row_ids }));
     // A wrong statement fails before any row is read, and also if no row matches.
-    let checked = changed_rows(&[]).await?;
+    let checked = request.prepare(QueryPart::ChangedRows(columns.clone()), target(Some(&[]), false)).await?;
+    if change.has_using() {
+        let joined = request.prepare_like(&checked, QueryPart::JoinedTables, target(Some(&[]), false)).await?;
+        request.schema_of(&joined).await?;
+    }
     request.schema_of(&checked).await.map_err(without_own_columns)?;
 
-    let mut transaction = request.begin(change.operation, Some(snapshot), Isolation::ReadsTable);
-    let (mut read, mut deleted) = (Vec::new(), 0);
-    if change.removes_rows() {
-        let touched = touched_files(request, &table, checked.now_us).await?;
-        if !change.deletes_all_matches() && touched.iter().any(|file| file.matches > file.rows) {
-            return Err(Error::invalid(
-                format!(
-                    "a row of {} matches several rows of the source, so its new values are not clear",
-                    request.name
-                ),
-                "nothing was changed; keep one source row for each key, for example with \
-                 QUALIFY row_number() OVER (PARTITION BY id ORDER BY changed DESC) = 1",
-            ));
-        }
-        let needs_all_rows = change.inserts() || change.changes_unmatched_rows();
-        for TouchedFile { index, rows, matches } in touched {
-            let file = snapshot.files.get(index).ok_or_else(|| Error::bug("a row is in no file of its table"))?;
-            if change.deletes_all_matches() && !needs_all_rows && file.live_rows == Some(rows.unsigned_abs()) {
-                deleted += rows;
-            } else {
-                // The tasks count a deleted row once for each of its matches.
-                deleted -= matches - rows;
-                read.push(file.clone());
-            }
-            transaction.removed.push(file.clone());
-        }
-        if change.changes_unmatched_rows() {
-            read.clone_from(&snapshot.files);
-            transaction.removed.clone_from(&snapshot.files);
-        }
-        if transaction.removed.is_empty() && !change.inserts() {
-            return request.summary(Some(snapshot.version));
+    let files = if change.removes_rows() {
+        let search = request.prepare_like(&checked, QueryPart::TouchedFiles, target(None, true)).await?;
+        if is_repeatable(request, &search).await? {
+            FileChanges::of(change, &snapshot.files, &touched_files(request, &search).await?)?
+        } else {
+            let has_several_matches = change.has_source();
+            FileChanges { rewritten: snapshot.files.clone(), has_several_matches, ..FileChanges::default() }
         }
     } else {
-        // The table is only searched for matches.
-        read.clone_from(&snapshot.files);
+        FileChanges { searched: snapshot.files.clone(), ..FileChanges::default() }
+    };
+    let mut transaction = request.begin(change.operation, Some(snapshot), Isolation::ReadsTable);
+    transaction.removed = [&files.rewritten[..], &files.emptied].concat();
+    if transaction.removed.is_empty() && !change.inserts() && change.removes_rows() {
+        return request.summary(Some(snapshot.version));
     }
-    let query = PreparedQuery { now_us: checked.now_us, ..changed_rows(&read).await? };
+    let handling = MatchHandling { rewritten_files: files.rewritten.len(), ranks_matches: files.has_several_matches };
+    let needs_ids = handling.ranks_matches || change.removes_rows() && !files.searched.is_empty();
     let mapping = ColumnMapping { action: Some(columns.len()), ..ColumnMapping::in_order(columns.len()) };
-    let write = request.table_write(&snapshot.metadata, mapping, transaction, deleted)?;
+    let part = if needs_ids { QueryPart::MergedRows(columns, handling) } else { QueryPart::ChangedRows(columns) };
+    let read = [files.rewritten, files.searched].concat();
+    let query = request.prepare_like(&checked, part, target(Some(&read), needs_ids)).await?;
+    let write = request.table_write(&snapshot.metadata, mapping, transaction, rows_in(&files.emptied))?;
     request.job(&query, Sink::Write(write.into())).await
+}
+
+impl FileChanges {
+    fn of(change: &RowChange, files: &[DataFile], touched: &[TouchedFile]) -> Result<Self> {
+        if !change.deletes_all_matches() && touched.iter().any(|file| file.changes > file.changed_rows) {
+            return Err(several_matches());
+        }
+        let mut changes = Self::default();
+        let needs_all_rows = change.inserts() || change.changes_unmatched_rows();
+        for TouchedFile { index, rows, matches, changed_rows, .. } in touched {
+            let file = files.get(*index).ok_or_else(|| Error::bug("a row is in no file of its table"))?.clone();
+            if change.deletes_all_matches() && !needs_all_rows && file.live_rows == Some(rows.unsigned_abs()) {
+                changes.emptied.push(file);
+            } else if *changed_rows > 0 || change.changes_unmatched_rows() {
+                changes.has_several_matches |= matches > rows;
+                changes.rewritten.push(file);
+            } else if change.inserts() {
+                changes.searched.push(file);
+            }
+        }
+        if change.changes_unmatched_rows() {
+            changes.rewritten = files.to_vec();
+        }
+        Ok(changes)
+    }
+}
+
+/// Whether any plan of a query chooses the same rows: it draws no random values, and sorts what it limits.
+async fn is_repeatable(request: &StatementRequest<'_>, query: &PreparedQuery) -> Result<bool> {
+    let source = ByteSource::Planning(Arc::clone(request.catalog.planning));
+    let (.., plan) = Box::pin(request.catalog.planner.logical_plan(query, source, None)).await?;
+    let stop_at_chance = |node: &LogicalPlan| -> DfResult<_> {
+        let is_arbitrary = matches!(node, LogicalPlan::Limit(limit) if !is_sorted(&limit.input));
+        let varies = is_arbitrary || node.expressions().iter().any(Expr::is_volatile);
+        Ok(if varies { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
+    };
+    Ok(plan.apply_with_subqueries(stop_at_chance).map_err(planning_error)? != TreeNodeRecursion::Stop)
+}
+
+fn is_sorted(plan: &LogicalPlan) -> bool {
+    match plan {
+        LogicalPlan::Projection(projection) => is_sorted(&projection.input),
+        LogicalPlan::SubqueryAlias(alias) => is_sorted(&alias.input),
+        other => matches!(other, LogicalPlan::Sort(_)),
+    }
 }
 
 /// Takes the columns that only the generated query has out of a hint that lists columns.
@@ -89,17 +142,21 @@ fn without_own_columns(error: Error) -> Error {
 }
 
 /// Runs the job that searches the table, and returns its files in their order.
-async fn touched_files(request: &StatementRequest<'_>, table: &CatalogTable, now_us: i64) -> Result<Vec<TouchedFile>> {
-    let target = (table, FileSelection { only: None, with_row_ids: true });
-    let query = PreparedQuery { now_us, ..request.prepare(QueryPart::TouchedFiles, Some(target)).await? };
-    let job = request.job(&query, Sink::Answer).await?;
+async fn touched_files(request: &StatementRequest<'_>, search: &PreparedQuery) -> Result<Vec<TouchedFile>> {
+    let job = request.job(search, Sink::Answer).await?;
     let (_, batches) = read_frames(request.catalog.planning.evaluate(job).await?)?;
     let mut touched = Vec::new();
     for batch in batches {
         let numbers = batch.columns().iter().map(|column| cast(column, &DataType::Int64));
         let numbers = numbers.collect::<Result<Vec<_>, _>>().map_err(|error| Error::bug(error.to_string()))?;
         let value = |column: usize, row| numbers[column].as_primitive::<Int64Type>().value(row);
-        let file = |row| TouchedFile { index: value(0, row) as usize, rows: value(1, row), matches: value(2, row) };
+        let file = |row| TouchedFile {
+            index: value(0, row) as usize,
+            rows: value(1, row),
+            matches: value(2, row),
+            changed_rows: value(3, row),
+            changes: value(4, row),
+        };
         touched.extend((0..batch.num_rows()).map(file));
     }
     touched.sort_by_key(|file| file.index);

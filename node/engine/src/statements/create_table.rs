@@ -35,8 +35,8 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
         }
     };
     let schema = Schema::new(fields);
-    if let Some(given) = given.filter(|given| given.fields().len() != schema.fields().len()) {
-        let what = format!("the table has the columns {}, and the query gives {}", names(&schema), names(&given));
+    if let Some(given) = given.as_ref().filter(|given| given.fields().len() != schema.fields().len()) {
+        let what = format!("the table has the columns {}, and the query gives {}", names(&schema), names(given));
         return Err(Error::invalid(what, "give as many; they meet by position"));
     }
     let metadata = metadata(request, create, &schema)?;
@@ -49,13 +49,15 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
     }
     transaction.metadata = Some(metadata.clone());
     let deleted = rows_in(&transaction.removed);
-    let Some(query) = query else {
+    let Some((query, given)) = query.zip(given) else {
         let metrics = replaced.is_some().then_some(("numDeletedRows", deleted.unsigned_abs()));
         let version = request.catalog.log(&request.name.folder)?.commit(&transaction, &[], metrics.as_slice()).await?;
         let counts = RowCounts { deleted, ..RowCounts::default() };
         return request.answer(&change_summary(&request.name.shown, Some(version), counts)?);
     };
-    let write = request.table_write(&metadata, ColumnMapping::in_order(schema.fields().len()), transaction, deleted)?;
+    let columns = ColumnMapping::in_order(schema.fields().len());
+    let query = request.assigned_rows(query, &given, &columns, &schema).await?;
+    let write = request.table_write(&metadata, columns, transaction, deleted)?;
     request.job(&query, Sink::Write(write.into())).await
 }
 

@@ -62,9 +62,10 @@ pub(super) async fn view(request: &StatementRequest<'_>, create: &CreateView) ->
 pub(super) fn refuse_aliases(request: &StatementRequest<'_>, query: &PreparedQuery) -> Result<()> {
     let mut tables = query.parsed.tables().iter().flat_map(|table| &table.reference.patterns);
     match tables.find(|table| request.catalog.planning.alias_target(table).is_some()) {
-        Some(table) => {
-            Err(Error::invalid(format!("{table} lasts for this statement only"), "store it with CREATE TABLE"))
-        }
+        Some(table) => Err(Error::invalid(
+            format!("{table} lasts for this statement only, or its script"),
+            "store it with CREATE TABLE SCHEMA.NAME",
+        )),
         None => Ok(()),
     }
 }

@@ -25,7 +25,9 @@ pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Res
     snapshot.check_writable(insert.overwrites)?;
     let query = request.prepare(QueryPart::Rows, None).await?;
     let given = request.schema_of(&query).await?;
-    let columns = map_columns(request, &insert.columns, &given, snapshot.metadata.schema()?.as_ref())?;
+    let schema = snapshot.metadata.schema()?;
+    let columns = map_columns(request, &insert.columns, &given, &schema)?;
+    let query = request.assigned_rows(query, &given, &columns, &schema).await?;
     let mut folders = query.parsed.tables().iter().filter_map(|table| request.catalog.folder_of(table));
     let reads_itself = folders.any(|folder| folder == request.name.folder);
     let isolation = if insert.overwrites || reads_itself { Isolation::ReadsTable } else { Isolation::BlindAppend };
@@ -42,7 +44,9 @@ pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Res
 /// Appends the rows to a source. They pass through the planner, so they must be few.
 async fn append(request: &StatementRequest<'_>, insert: &Insert, source: &LiveDefinition) -> Result<JobPlan> {
     let (query, schema) = (request.prepare(QueryPart::Rows, None).await?, columns_of(source)?);
-    let mapping = map_columns(request, &insert.columns, request.schema_of(&query).await?.as_ref(), &schema)?;
+    let given = request.schema_of(&query).await?;
+    let mapping = map_columns(request, &insert.columns, &given, &schema)?;
+    let query = request.assigned_rows(query, &given, &mapping, &schema).await?;
     let answer = request.catalog.planning.evaluate(request.job(&query, Sink::Answer).await?).await;
     let frames = answer.map_err(|error| match error {
         Error::Invalid { what, .. } if what.contains("should give one value") => Error::invalid(

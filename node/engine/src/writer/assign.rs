@@ -2,9 +2,12 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, Float64Array, ListArray, StringArray, StructArray, new_null_array};
+use arrow::array::{
+    Array, ArrayRef, AsArray, Float64Array, ListArray, MapArray, StringArray, StructArray, new_null_array,
+};
+use arrow::buffer::OffsetBuffer;
 use arrow::compute::{CastOptions, cast, cast_with_options};
-use arrow::datatypes::{DataType, Fields, Float32Type, Float64Type};
+use arrow::datatypes::{DataType, FieldRef, Fields, Float32Type, Float64Type};
 use arrow::error::ArrowError;
 use arrow::util::display::array_value_to_string;
 use datafusion::common::{Result as DfResult, ScalarValue, exec_err};
@@ -50,13 +53,21 @@ fn convert(values: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
         _ if values.logical_null_count() == values.len() => Ok(new_null_array(to, values.len())),
         (DataType::Dictionary(_, plain), _) => convert(&cast(values, plain)?, to),
         (DataType::Struct(_), DataType::Struct(fields)) => convert_struct(values.as_struct(), fields),
+        (DataType::RunEndEncoded(_, plain), _) => convert(&cast(values, plain.data_type())?, to),
         (DataType::List(_), DataType::List(item)) => {
             let lists = values.as_list::<i32>();
-            let (start, end) = (lists.offsets()[0], lists.offsets()[lists.len()]);
-            let items = convert(&lists.values().slice(start as usize, (end - start) as usize), item.data_type())?;
-            let offsets = arrow::buffer::OffsetBuffer::from_lengths(lists.offsets().lengths());
+            let (offsets, items) = used_items(lists.offsets(), lists.values());
+            let items = convert(&items, item.data_type())?;
             Ok(Arc::new(ListArray::try_new(Arc::clone(item), offsets, items, lists.nulls().cloned())?))
         }
+        (
+            DataType::LargeList(item)
+            | DataType::FixedSizeList(item, _)
+            | DataType::ListView(item)
+            | DataType::LargeListView(item),
+            DataType::List(_),
+        ) => convert(&strictly(values, &DataType::List(Arc::clone(item)))?, to),
+        (DataType::Map(..), DataType::Map(entry, is_sorted)) => convert_map(values.as_map(), entry, *is_sorted),
         // Arrow would cut the fraction off.
         _ if from.is_floating() && to.is_integer() => {
             let doubles = cast(values, &DataType::Float64)?;
@@ -66,6 +77,10 @@ fn convert(values: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
         // By its shortest digits, 1.255 rounds up as it does on paper.
         (DataType::Float64, _) if to.is_decimal() => {
             let digits = values.as_primitive::<Float64Type>().iter().map(|value| value.map(|value| value.to_string()));
+            strictly(&digits.collect::<StringArray>(), to)
+        }
+        (DataType::Float32, _) if to.is_decimal() => {
+            let digits = values.as_primitive::<Float32Type>().iter().map(|value| value.map(|value| value.to_string()));
             strictly(&digits.collect::<StringArray>(), to)
         }
         _ if from.is_decimal() && to.is_integer() => strictly(&strictly(values, &DataType::Decimal128(38, 0))?, to),
@@ -94,6 +109,21 @@ fn unrelated() -> ArrowError {
     ArrowError::CastError("the types are unrelated".into())
 }
 
+/// Returns the items that a slice of lists or maps refers to, and its offsets into those.
+fn used_items(offsets: &OffsetBuffer<i32>, items: &dyn Array) -> (OffsetBuffer<i32>, ArrayRef) {
+    let (start, end) = (offsets[0] as usize, offsets[offsets.len() - 1] as usize);
+    (OffsetBuffer::from_lengths(offsets.lengths()), items.slice(start, end - start))
+}
+
+/// Keys and values meet by position: writers name them as they like.
+fn convert_map(maps: &MapArray, entry: &FieldRef, is_sorted: bool) -> Result<ArrayRef, ArrowError> {
+    let DataType::Struct(parts) = entry.data_type() else { return Err(unrelated()) };
+    let (offsets, entries) = used_items(maps.offsets(), maps.entries());
+    let columns = entries.as_struct().columns().iter().zip(parts).map(|(part, to)| convert(part, to.data_type()));
+    let entries = StructArray::try_new(parts.clone(), columns.collect::<Result<_, _>>()?, None)?;
+    Ok(Arc::new(MapArray::try_new(Arc::clone(entry), offsets, entries, maps.nulls().cloned(), is_sorted)?))
+}
+
 /// Fields meet by name. One that the value lacks is NULL; one that the column lacks would be lost.
 fn convert_struct(values: &StructArray, fields: &Fields) -> Result<ArrayRef, ArrowError> {
     let position = |within: &Fields, name: &str| {
@@ -103,7 +133,7 @@ fn convert_struct(values: &StructArray, fields: &Fields) -> Result<ArrayRef, Arr
     if let Some(extra) = values.fields().iter().find(|field| position(fields, field.name()).is_none()) {
         return Err(ArrowError::SchemaError(format!("it has no field {}", extra.name())));
     }
-    let column = |field: &Arc<arrow::datatypes::Field>| match position(values.fields(), field.name()) {
+    let column = |field: &FieldRef| match position(values.fields(), field.name()) {
         Some(at) => convert(values.column(at), field.data_type()),
         None => Ok(new_null_array(field.data_type(), values.len())),
     };
@@ -165,6 +195,19 @@ mod tests {
             assert!(assign(&texts, &DataType::Int32, "n").is_err(), "{text}");
         }
         assert!(assign(&large, &DataType::Date32, "day").is_err());
+    }
+
+    #[test]
+    fn the_items_of_every_kind_of_list_are_assigned() {
+        let lists = ListArray::from_iter_primitive::<Float64Type, _, _>([Some([Some(0.0)]), Some([Some(1.9)])]);
+        let item = Arc::new(arrow::datatypes::Field::new_list_field(DataType::Float64, true));
+        for kind in
+            [DataType::LargeList(item.clone()), DataType::FixedSizeList(item.clone(), 1), DataType::ListView(item)]
+        {
+            let last = cast(&lists, &kind).unwrap().slice(1, 1);
+            let stored = assign(&last, &DataType::new_list(DataType::Int32, true), "n").unwrap();
+            assert_eq!(array_value_to_string(&stored, 0).unwrap(), "[2]", "{kind}");
+        }
     }
 
     #[test]

@@ -7,6 +7,7 @@ mod script;
 mod session;
 pub(crate) mod source;
 mod stats;
+mod temporary_tables;
 mod watch;
 
 use std::io::IsTerminal;
@@ -116,7 +117,9 @@ impl SqlArgs {
                 return Err(Failure::usage("--request-id names statements that are given", "give them, or -f FILE"));
             }
             let session = self.session(false)?;
-            return prompt::run(&session, shape.format, self.stats).await;
+            let outcome = prompt::run(&session, shape.format, self.stats).await;
+            session.close().await;
+            return outcome;
         }
         let (text, is_stdin_taken) = script::text(self.query.take(), self.file.as_deref())?;
         let statements = shoal_engine::statements(&text);
@@ -136,7 +139,10 @@ impl SqlArgs {
                     1 => failure,
                     _ => failure.about(format!("statement {} (line {})", at + 1, statement.line)),
                 };
-                if answer::define_named_query(&session, statement, &mut named).await.map_err(about)? {
+                if answer::define_named_query(&session, statement, Some(&statements[at + 1..]), &mut named)
+                    .await
+                    .map_err(about)?
+                {
                     continue;
                 }
                 // Separate answers by a blank line, except in JSON lines.
@@ -148,7 +154,9 @@ impl SqlArgs {
             }
             Ok(())
         };
-        interruptible(work, async || session.cancel().await).await
+        let outcome = interruptible(work, async || session.cancel().await).await;
+        session.close().await;
+        outcome
     }
 
     async fn watch(mut self) -> Result<(), Failure> {

@@ -41,28 +41,13 @@ pub fn source_position(span: Span) -> String {
     }
 }
 
-/// Converts a parser error to a user error with a position and a hint.
-pub fn syntax_error(error: &DataFusionError, sql: &str) -> Error {
-    let message = parser_message(error);
-    let Some((what, line, column)) = split_position(&message) else { return Error::invalid(message, "") };
-    let start = Location::new(line, column);
-    let at = source_position(Span::new(start, start));
-    if let Some(name) = find_unquoted_path(sql, line, column) {
-        return Error::invalid(format!("the name {name} needs quotes{at}"), format!("write it as '{name}'"));
-    }
-    if let Some((clause, instead)) = foreign_clause(what) {
-        return Error::invalid(format!("{clause} is not supported{at}"), instead);
-    }
-    let what = what.replacen("Expected: ", "expected ", 1).replacen(", found: ", ", found ", 1);
-    Error::invalid(format!("{what}{at}"), "a comma, a keyword or a closing sign may be missing before it")
-}
-
 /// Returns the parser's message, and the line and column where it stopped.
 pub fn parser_stop(error: &DataFusionError) -> Option<(String, u64, u64)> {
     split_position(&parser_message(error)).map(|(what, line, column)| (what.to_owned(), line, column))
 }
 
-fn parser_message(error: &DataFusionError) -> String {
+/// Returns the parser's message without its prefixes.
+pub fn parser_message(error: &DataFusionError) -> String {
     let message = match error {
         DataFusionError::SQL(error, _) => error.to_string(),
         other => other.strip_backtrace(),
@@ -71,51 +56,11 @@ fn parser_message(error: &DataFusionError) -> String {
     message.trim_end_matches("\")").to_owned()
 }
 
-/// Recognizes a clause of another dialect in a parser error. Returns its name and an alternative.
-fn foreign_clause(message: &str) -> Option<(&'static str, &'static str)> {
-    const CLAUSES: [(&str, &str, &str); 4] = [
-        (
-            "found: PIVOT",
-            "PIVOT … ON",
-            "name the values that become columns: FROM t PIVOT (sum(x) FOR kind IN ('a', 'b'))",
-        ),
-        ("found: UNPIVOT", "UNPIVOT … ON", "write it behind the table: FROM t UNPIVOT (value FOR name IN (jan, feb))"),
-        (
-            "found: SAMPLE",
-            "USING SAMPLE",
-            "for about one row in a hundred: WHERE random() < 0.01; for some rows: LIMIT 100",
-        ),
-        (
-            "found: USING",
-            "USING behind a table",
-            "for about one row in a hundred: WHERE random() < 0.01; for some rows: LIMIT 100",
-        ),
-    ];
-    let found = CLAUSES.iter().find(|(sign, ..)| message.contains(sign))?;
-    Some((found.1, found.2))
-}
-
 /// Splits "… at Line: 1, Column: 16" into message, line and column.
 fn split_position(message: &str) -> Option<(&str, u64, u64)> {
     let (what, at) = message.rsplit_once(" at Line: ")?;
     let (line, column) = at.split_once(", Column: ")?;
     Some((what, line.trim().parse().ok()?, column.trim().parse().ok()?))
-}
-
-/// Returns the unquoted file path in which the parser stopped, if any.
-fn find_unquoted_path(sql: &str, line: u64, column: u64) -> Option<&str> {
-    const ENDS: [char; 4] = [',', ';', '(', ')'];
-    let ends = |sign: char| sign.is_whitespace() || ENDS.contains(&sign);
-    let line = sql.lines().nth(usize::try_from(line).ok()?.checked_sub(1)?)?;
-    let at = line.char_indices().nth(usize::try_from(column).ok()?.checked_sub(1)?)?.0;
-    if !line[at..].starts_with(['/', '-', ':', '*', '.', '~']) {
-        return None;
-    }
-    let start = line[..at].rfind(ends).map_or(0, |before| before + 1);
-    let end = line[at..].find(ends).map_or(line.len(), |end| at + end);
-    let before = line[..start].split_whitespace().next_back()?;
-    let names_table = ["from", "join", "describe", "summarize"].contains(&before.to_lowercase().as_str());
-    names_table.then(|| &line[start..end])
 }
 
 /// Refuses URLs of stores that are not read, such as `ftp://…`.
@@ -339,22 +284,6 @@ mod tests {
             assert_eq!(what, expected);
             assert!(!hint.is_empty() && !hint.contains("concat"), "{hint}");
         }
-    }
-
-    #[test]
-    fn a_path_without_quotes_is_told_with_them() {
-        let told = |sql: &str, found: &str, column: u64| {
-            let message = format!("Expected: end of statement, found: {found} at Line: 1, Column: {column}");
-            let Error::Invalid { what, hint } = syntax_error(&DataFusionError::Plan(message), sql) else {
-                panic!("{sql}")
-            };
-            (what, hint)
-        };
-        let (what, hint) = told("SELECT * FROM a/b.csv LIMIT 3", "/", 16);
-        assert_eq!(what, "the name a/b.csv needs quotes (line 1, column 16)");
-        assert_eq!(hint, "write it as 'a/b.csv'");
-        let (what, _) = told("SELECT 1 / / 2", "/", 12);
-        assert!(what.ends_with("expected end of statement, found / (line 1, column 12)"), "{what}");
     }
 
     #[test]

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, Result as DfResult};
-use datafusion::logical_expr::expr::{InList, Sort};
-use datafusion::logical_expr::{Between, BinaryExpr, Distinct, Expr, ExprSchemable, LogicalPlan, Operator, Projection};
+use datafusion::logical_expr::expr::Sort;
+use datafusion::logical_expr::{Distinct, Expr, ExprSchemable, LogicalPlan, Projection};
+use shoal_functions::compared_operands;
 
 /// An expression that a rule may replace, with its type.
 pub(super) struct Operand<'a> {
@@ -35,22 +36,7 @@ fn typed<'a>(exprs: impl IntoIterator<Item = &'a mut Expr>, inputs: &DFSchema) -
 
 /// Returns the operands that an expression compares with each other.
 pub(super) fn compared<'a>(expr: &'a mut Expr, inputs: &DFSchema) -> Vec<Operand<'a>> {
-    use Operator::{Eq, Gt, GtEq, IsDistinctFrom, IsNotDistinctFrom, Lt, LtEq, NotEq};
-    let exprs: Vec<&mut Expr> = match expr {
-        Expr::BinaryExpr(BinaryExpr {
-            left,
-            op: Eq | NotEq | Lt | LtEq | Gt | GtEq | IsDistinctFrom | IsNotDistinctFrom,
-            right,
-        }) => vec![left.as_mut(), right.as_mut()],
-        Expr::Between(Between { expr, low, high, .. }) => vec![expr.as_mut(), low.as_mut(), high.as_mut()],
-        Expr::InList(InList { expr, list, .. }) => std::iter::once(expr.as_mut()).chain(list).collect(),
-        Expr::Case(case) if case.expr.is_some() => {
-            let whens = case.when_then_expr.iter_mut().map(|(when, _)| when.as_mut());
-            case.expr.as_deref_mut().into_iter().chain(whens).collect()
-        }
-        _ => Vec::new(),
-    };
-    typed(exprs, inputs)
+    typed(compared_operands(expr), inputs)
 }
 
 /// Returns the operands whose common type is the type of an expression, or of its elements.

@@ -13,7 +13,7 @@ use crate::tree;
 use crate::tree::call;
 
 /// Parts `t.items[1].sku` into the name `t.items` and subscripts, the only form that DataFusion plans.
-pub(super) fn normalize_access(root: &mut Expr, chain: &mut Vec<AccessExpr>) {
+pub(crate) fn normalize_access(root: &mut Expr, chain: &mut Vec<AccessExpr>) {
     if let Expr::Identifier(first) = root {
         let mut parts = vec![first.clone()];
         parts.extend(chain.iter().map_while(|access| match access {

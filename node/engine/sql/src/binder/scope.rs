@@ -310,6 +310,18 @@ pub(super) fn resolve_path(scopes: &[Scope], parts: &mut [Ident]) -> Result<Opti
             let (path, rest) = parts.split_at_mut(tables);
             let names = relation.columns.iter().map(|column| column.name.as_str());
             if let Some(spelling) = pick(&rest[0], names)? {
+                let is_rival = |other: &&Relation| {
+                    other.path != relation.path
+                        && other.path.len().min(relation.path.len()) > path.len()
+                        && other.is_called(path)
+                        && other.columns.iter().any(|column| column.name == spelling)
+                };
+                if let Some(other) = scope.relations.iter().find(is_rival) {
+                    let (one, other, at) =
+                        (relation.path.join("."), other.path.join("."), source_position(path[0].span));
+                    let hint = format!("write the schema too: {one}.{}", rest[0]);
+                    return Err(Error::invalid(format!("{} may mean {one} or {other}{at}", path[0]), hint));
+                }
                 let known = &relation.path[relation.path.len() - path.len()..];
                 path.iter_mut().zip(known).for_each(|(part, name)| spell(part, name));
                 return spell_fields(rest, &spelling, &relation.columns).map(|()| outer(tables + 1));

@@ -175,7 +175,7 @@ fn one_select(select: &mut Select) -> Result<()> {
         ));
     }
     if select.into.is_some() {
-        return Err(unsupported_clause("SELECT … INTO", at, "write the rows to a file with: shoal sql -o FILE"));
+        return Err(unsupported_clause("SELECT … INTO", at, "write CREATE TABLE shop.t AS SELECT …"));
     }
     table_functions::desugar(&mut select.from)?;
     if let Some(condition) = &mut select.selection {

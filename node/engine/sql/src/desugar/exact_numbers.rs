@@ -21,7 +21,7 @@ pub(super) fn desugar(statement: &mut Statement) {
     let Statement::Statement(statement) = statement else { return };
     rewrite_expressions(statement, |expr| match expr {
         Expr::Cast { expr, data_type: DataType::Decimal(_) | DataType::Numeric(_), .. } => {
-            if let Some(number) = with_point(expr) {
+            if let Some(number) = number_literal(expr).filter(|number| !number.contains(['e', 'E'])) {
                 **expr = text(Some(&number));
             }
         }
@@ -50,7 +50,7 @@ pub(crate) fn as_decimal(expr: &mut Expr) {
     }
 }
 
-fn with_point(expr: &Expr) -> Option<String> {
+pub(crate) fn with_point(expr: &Expr) -> Option<String> {
     number_literal(expr).filter(|number| number.contains('.') && !number.contains(['e', 'E']))
 }
 

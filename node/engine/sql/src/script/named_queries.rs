@@ -1,15 +1,14 @@
-//! Handles `CREATE TABLE name AS query`, which names a query for the rest of a script.
+//! Keeps the temporary tables and views of a script: the names that have no schema.
 //!
-//! Nothing is stored: the query runs in each statement that refers to it.
+//! A view is a query that runs in each statement that refers to it. A table holds rows, which the caller copies and
+//! keeps. Only a table that the script cannot tell from its query may stay one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use datafusion::sql::sqlparser::ast::{CreateTable, CreateView, ObjectType, Query, SetExpr, Statement};
-use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use shoal_types::{Error, Result};
 
 use super::ScriptStatement;
-use crate::dialect::ShoalDialect;
+use super::temporary_name::{NameDefinition, NameStatement, written_name};
 use crate::limits;
 use crate::parameters::Parameters;
 use crate::statement::tokenize;
@@ -17,10 +16,7 @@ use crate::statement_tables::tables_of;
 use crate::table_name::TableName;
 use crate::table_statement::{TableAction, TableStatement, parse_table_statement};
 use crate::time_travel::AS_OF_ARGUMENT;
-use crate::words::leading_words;
-
-const USAGE: &str = "for example: CREATE TABLE paid AS SELECT * FROM 'orders.csv' WHERE status = 'paid'; SELECT count(*) \
-                     FROM paid. A table that is stored has a schema in its name: CREATE TABLE shop.paid";
+use crate::words::{is_word, leading_words};
 
 /// The queries that a script has named so far.
 #[derive(Debug, Clone, Default)]
@@ -29,77 +25,142 @@ pub struct NamedQueries {
     all: Vec<(String, String)>,
     /// For each name from CREATE TABLE, a stored table that it reads and that the script has changed since.
     changed_since: BTreeMap<String, Option<TableName>>,
+    /// The tables whose rows the caller keeps.
+    copies: BTreeSet<String>,
+}
+
+/// A temporary table whose rows are to be copied.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TableCopy {
+    /// Its name, in lowercase.
+    pub name: String,
+    pub query: ScriptStatement,
 }
 
 impl NamedQueries {
+    /// Applies a statement that creates a table which must hold rows; returns `None` for all others. Try it before
+    /// [`Self::take`]. The caller runs the query, and gives later statements the rows as a table of that name.
+    ///
+    /// `later` are the statements that follow, if they are known. Where they only read, a table needs no copy unless
+    /// it says TEMP or draws values.
+    ///
+    /// # Errors
+    /// The statement is malformed, or the name is taken.
+    pub fn take_copy(
+        &mut self,
+        statement: &ScriptStatement,
+        later: Option<&[ScriptStatement]>,
+    ) -> Result<Option<TableCopy>> {
+        let parsed = statement.names_query().then(|| NameStatement::parse(statement)).transpose()?;
+        let Some(NameStatement::Create(definition)) = parsed else { return Ok(None) };
+        if !definition.is_table || !self.is_to_create(&definition)? {
+            return Ok(None);
+        }
+        let query = self.within(&definition.placed);
+        let reads_copy = || query.tables().iter().any(|table| self.is_copy(table));
+        // A view may hide a function such as `random`.
+        let is_view = |table: &String| self.has_query(table) && !self.changed_since.contains_key(table);
+        let reads_view = || definition.placed.tables().iter().any(|table| is_view(&table.to_lowercase()));
+        let only_reads = |statement: &ScriptStatement| {
+            statement.names_query() || statement.analyzed().as_ref().unwrap_or(statement).only_reads()
+        };
+        let stays_same = later.is_some_and(|later| {
+            // The last statement has read its tables before its write shows.
+            later.split_last().is_none_or(|(_, before)| before.iter().all(only_reads))
+        });
+        if stays_same && !definition.needs_rows && !reads_copy() && !reads_view() {
+            return Ok(None);
+        }
+        self.forget(&definition.name);
+        self.copies.insert(definition.name.clone());
+        Ok(Some(TableCopy { name: definition.name, query }))
+    }
+
+    /// Whether a name is that of a table whose rows the caller keeps.
+    pub fn is_copy(&self, name: &str) -> bool {
+        self.copies.contains(&name.to_lowercase())
+    }
+
     /// Applies a CREATE or DROP statement; returns `None` for other statements.
     ///
     /// # Errors
-    /// The CREATE has no query or its name is taken, or the DROP names an unknown query.
+    /// The CREATE has no query or its name is taken, the DROP names an unknown query, or another statement would
+    /// write to a temporary name.
     pub fn take(&mut self, statement: &ScriptStatement) -> Result<Option<NamingOutcome>> {
         limits::with_stack_for(&statement.sql, || self.apply(statement))
     }
 
     fn apply(&mut self, statement: &ScriptStatement) -> Result<Option<NamingOutcome>> {
-        self.refuse_outdated(statement)?;
         if !statement.names_query() {
+            self.refuse_write(statement)?;
+            self.refuse_outdated(statement)?;
             self.note_change(statement);
             return Ok(None);
         }
-        let mut parsed = parse_one(&statement.sql);
-        parsed.iter_mut().try_for_each(limits::check)?;
-        let is_table = matches!(parsed, Ok(Statement::CreateTable(_)));
-        let (name, query, replaces, may_be_there) = match parsed {
-            Ok(Statement::CreateView(CreateView { name, query, or_replace, if_not_exists, .. })) => {
-                (name, Some(query), or_replace, if_not_exists)
-            }
-            Ok(Statement::CreateTable(CreateTable { name, query, or_replace, if_not_exists, .. })) => {
-                (name, query, or_replace, if_not_exists)
-            }
-            Ok(Statement::Drop { object_type: ObjectType::Table | ObjectType::View, names, if_exists, .. }) => {
-                for name in names {
-                    let name = plain(&name.to_string());
-                    let before = self.all.len();
-                    self.all.retain(|(known, _)| *known != name);
-                    self.changed_since.remove(&name);
-                    if self.all.len() == before && !if_exists {
-                        let what = format!("this script has named nothing {name}");
-                        return Err(Error::not_found(
-                            what,
-                            "a stored table has a schema in its name, as in shop.orders; objects are removed with: shoal rm",
-                        ));
-                    }
+        let definition = match NameStatement::parse(statement)? {
+            NameStatement::Create(definition) => definition,
+            NameStatement::Drop { names, if_exists } => {
+                if let Some(name) = names.iter().find(|name| !if_exists && !self.has(name)) {
+                    return Err(Error::not_found(
+                        format!("this script has named nothing {name}"),
+                        "a stored table has a schema in its name, as in shop.orders; objects are removed with: shoal rm",
+                    ));
                 }
+                names.iter().for_each(|name| self.forget(name));
                 return Ok(Some(NamingOutcome::Dropped));
             }
-            Ok(other) => {
-                let words: Vec<String> = other.to_string().split_whitespace().take(2).map(str::to_owned).collect();
-                return Err(Error::invalid(format!("{} is not supported", words.join(" ")), USAGE));
-            }
-            Err(error) => return Err(Error::invalid(error.to_string().replace("sql parser error: ", ""), USAGE)),
         };
-        let Some(query) = query else {
-            return Err(Error::invalid(format!("CREATE TABLE {name} has no query behind AS"), USAGE));
-        };
-        let name = plain(&name.to_string());
-        if self.all.iter().any(|(known, _)| *known == name) {
-            if may_be_there {
-                return Ok(Some(NamingOutcome::Dropped));
-            }
-            if !replaces {
-                return Err(Error::invalid(format!("{name} is named already"), "say CREATE OR REPLACE TABLE"));
-            }
+        if !self.is_to_create(&definition)? {
+            return Ok(Some(NamingOutcome::Dropped));
         }
-        // Formatting the query puts it on one line and drops its comments.
-        let whole = self.within(&ScriptStatement { sql: text(&query), line: 1 });
-        self.all.retain(|(known, _)| *known != name);
-        self.changed_since.remove(&name);
+        self.refuse_outdated(&definition.placed)?;
+        let NameDefinition { name, is_table, query, .. } = definition;
+        if self.is_copy(&name) {
+            return Err(Error::invalid(format!("{name} is a table"), format!("remove it first: DROP TABLE {name}")));
+        }
+        let whole = self.within(&ScriptStatement { sql: query, line: 1 });
+        self.forget(&name);
         self.changed_since.extend(is_table.then(|| (name.clone(), None)));
         self.all.push((name, whole.sql.trim().to_owned()));
         Ok(Some(NamingOutcome::Query(ScriptStatement {
             sql: format!("DESCRIBE {}", whole.sql.trim()),
             line: statement.line,
         })))
+    }
+
+    fn has(&self, name: &str) -> bool {
+        self.has_query(name) || self.is_copy(name)
+    }
+
+    fn has_query(&self, name: &str) -> bool {
+        self.all.iter().any(|(known, _)| known == name)
+    }
+
+    fn forget(&mut self, name: &str) {
+        self.all.retain(|(known, _)| known != name);
+        self.changed_since.remove(name);
+        self.copies.remove(name);
+    }
+
+    fn is_to_create(&self, NameDefinition { name, replaces, if_not_exists, .. }: &NameDefinition) -> Result<bool> {
+        match self.has(name) {
+            true if *if_not_exists => Ok(false),
+            true if !replaces => Err(Error::invalid(format!("{name} is named already"), "say CREATE OR REPLACE")),
+            _ => Ok(true),
+        }
+    }
+
+    /// In quotes, the name would be the folder of a stored table.
+    fn refuse_write(&self, statement: &ScriptStatement) -> Result<()> {
+        let has_names = !self.all.is_empty() || !self.copies.is_empty();
+        match has_names.then(|| written_name(&statement.sql)).flatten().filter(|name| self.has(name)) {
+            Some(name) => Err(Error::invalid(
+                format!("{name} is temporary, and can only be replaced or dropped"),
+                format!("give it other rows with: CREATE OR REPLACE TEMP TABLE {name} AS SELECT … FROM {name}"),
+            )),
+            None => Ok(()),
+        }
     }
 
     /// Notes the named queries whose rows a statement is about to change.
@@ -117,7 +178,7 @@ impl NamedQueries {
             |read: &String| read.trim_end_matches('/') == table.folder || read.replacen('.', "/", 1) == table.folder;
         for (name, query) in &self.all {
             if let Some(changed) = self.changed_since.get_mut(name)
-                && !query.contains(AS_OF_ARGUMENT)
+                && !reads_old_version(query)
                 && tables_of(query).iter().any(is_it)
             {
                 *changed = Some(table.clone());
@@ -130,11 +191,8 @@ impl NamedQueries {
         if self.changed_since.values().all(Option::is_none) {
             return Ok(());
         }
-        let read = match (statement.export(), parse_one(&statement.sql)) {
-            (Ok(Some(export)), _) => tables_of(&export.query.sql),
-            (_, Ok(Statement::CreateTable(CreateTable { query: Some(query), .. }))) if statement.names_query() => {
-                tables_of(&text(&query))
-            }
+        let read = match statement.export() {
+            Ok(Some(export)) => tables_of(&export.query.sql),
             _ => tables_of(&statement.sql),
         };
         for name in read {
@@ -206,23 +264,9 @@ pub enum NamingOutcome {
 /// Keywords that may precede a query.
 const ABOUT: [&str; 7] = ["EXPLAIN", "ANALYZE", "VERBOSE", "SUMMARIZE", "DESCRIBE", "DESC", "TABLE"];
 
-fn parse_one(sql: &str) -> Result<Statement, ParserError> {
-    Parser::new(&ShoalDialect).with_tokens_with_locations(tokenize(sql, &Parameters::default())?).parse_statement()
-}
-
-/// Strips the quotes from a name and lowercases it.
-fn plain(name: &str) -> String {
-    name.trim_matches('"').to_lowercase()
-}
-
-fn text(query: &Query) -> String {
-    match query.body.as_ref() {
-        // The WITH clause adds its own parentheses.
-        SetExpr::Query(inner) if query.order_by.is_none() && query.limit_clause.is_none() && query.with.is_none() => {
-            inner.to_string()
-        }
-        _ => query.to_string(),
-    }
+fn reads_old_version(sql: &str) -> bool {
+    let tokens = tokenize(sql, &Parameters::default()).unwrap_or_default();
+    tokens.iter().any(|token| is_word(&token.token, AS_OF_ARGUMENT))
 }
 
 #[cfg(test)]
@@ -258,6 +302,35 @@ mod tests {
             script("FROM shop.u", "TABLE").unwrap(),
             "WITH \"kept\" AS (FROM shop.u) INSERT INTO shop.t FROM kept"
         );
+    }
+
+    #[test]
+    fn a_table_is_copied_unless_the_script_cannot_tell() {
+        for (script, is_copied) in [
+            ("CREATE TEMP TABLE t AS FROM s.u; FROM t", true),
+            ("CREATE TABLE t AS FROM s.u; TRUNCATE s.u; FROM t", true),
+            ("CREATE TABLE t AS FROM 'u.csv'; COPY (SELECT 1) TO 'u.csv'; FROM t", true),
+            ("CREATE TABLE t AS SELECT uuid(); FROM t; FROM t", true),
+            ("CREATE TABLE t AS FROM s.u; FROM t; INSERT INTO s.u FROM t", false),
+            ("CREATE TEMP VIEW t AS FROM s.u; TRUNCATE s.u; FROM t", false),
+        ] {
+            let all = statements(script);
+            let copy = NamedQueries::default().take_copy(&all[0], Some(&all[1..])).unwrap();
+            assert_eq!(copy.is_some(), is_copied, "{script}");
+        }
+    }
+
+    #[test]
+    fn a_temporary_name_is_never_that_of_a_stored_table() {
+        for (script, why) in [
+            ("CREATE TEMP TABLE s.t AS SELECT 1", "name of a stored table"),
+            ("CREATE TEMP VIEW 's/t' AS SELECT 1", "name of a stored table"),
+            ("DROP TABLE IF EXISTS t, s.t", "name of a stored table"),
+            ("CREATE TABLE t AS SELECT 1; DELETE FROM 't'", "is temporary"),
+            ("CREATE TABLE t AS SELECT 1; INSERT INTO T VALUES (2)", "is temporary"),
+        ] {
+            assert!(last(script).unwrap_err().to_string().contains(why), "{script}");
+        }
     }
 
     #[test]

@@ -55,6 +55,12 @@ impl StatementParser {
     /// Adds the next column to those before it.
     pub(super) fn column(&mut self, mut columns: DeclaredColumns) -> ParseResult<DeclaredColumns> {
         let constraints = ["PRIMARY KEY", "FOREIGN KEY", "CONSTRAINT"];
+        if self.inner.peek_nth_token_ref(2).token == Token::Period && self.take("LIKE") {
+            return refuse(
+                "LIKE is not supported",
+                "copy the columns: CREATE TABLE shop.copy AS FROM shop.orders LIMIT 0",
+            );
+        }
         if let Some(constraint) = constraints.into_iter().find(|words| self.take(words)) {
             return refuse(format!("{constraint} is not supported"), CONSTRAINTS);
         }

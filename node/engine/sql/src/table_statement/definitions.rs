@@ -22,6 +22,10 @@ impl StatementParser {
             let name = TableName::of(&self.inner.parse_object_name(false)?)?;
             return Ok((name, TableAction::CreateLive(Box::new(self.live_definition(kind, if_exists)?))));
         }
+        if self.take("TEMP") || self.take("TEMPORARY") {
+            let hint = "here each statement stands alone: name a query with WITH, or store its rows as SCHEMA.NAME";
+            return refuse("a temporary table or view lasts for a script of shoal sql", hint);
+        }
         let Some(kind) = ["TABLE", "VIEW", "EXTERNAL TABLE", "SCHEMA"].into_iter().find(|kind| self.take(kind)) else {
             let what = format!("CREATE {} is not supported", self.inner.peek_token().to_string().to_uppercase());
             return refuse(

@@ -3,14 +3,41 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    DataType, Expr, Query, Select, SelectItem, SetExpr, Value, VisitMut, VisitorMut,
+    DataType, Expr, Ident, Query, Select, SelectItem, SetExpr, TableAlias, TableAliasColumnDef, Value, VisitMut,
+    VisitorMut,
 };
+use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
 
-use super::tree::{cast, text};
+use super::RowAction;
+use super::tree::{alias, alone, call, cast, column, derived_table, named, quoted, select, text};
 use crate::desugar::{as_decimal, number_literal};
 use crate::tree::take;
 use crate::walk::walk;
+
+/// The column of a table into which a column of a query goes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AssignedColumn {
+    pub name: String,
+    /// Its type, as Arrow prints it.
+    pub data_type: String,
+}
+
+/// `SELECT assign(c0, <type>, 'day'), c1 FROM (query) AS given (c0, c1)`.
+pub(super) fn assigned_rows(query: Box<Query>, targets: &[Option<AssignedColumn>]) -> Box<Query> {
+    let (given, name) = (Ident::new("given"), |at: usize| format!("__shoal_{at}"));
+    let item = |(at, target): (usize, &Option<AssignedColumn>)| {
+        let mut value = column(&given, &name(at));
+        if let Some(AssignedColumn { name, data_type }) = target {
+            let typed = call("arrow_cast", vec![text(None), text(Some(data_type))]);
+            value = call(RowAction::ASSIGN, vec![value, typed, text(Some(name))]);
+        }
+        named(value, format!("__shoal_final_{at}"))
+    };
+    let columns = (0..targets.len()).map(|at| TableAliasColumnDef { name: quoted(name(at)), data_type: None });
+    let rows = derived_table(query, TableAlias { columns: columns.collect(), ..alias(given.clone()) });
+    select(targets.iter().enumerate().map(item).collect(), vec![alone(rows)], None, Vec::new())
+}
 
 /// Prepares the values of one column. DEFAULT becomes NULL, which is every column's default.
 ///

@@ -21,8 +21,9 @@ use crate::limits::{self, checked};
 use crate::parameters::Parameters;
 use crate::shorthand::parse_with_shorthand;
 use crate::statement::{check_length, tokenize};
+use crate::syntax_error::explain;
 use crate::table_name::{TableName, is_bare};
-use crate::words::{is_word, leading_words};
+use crate::words::{is_word, leading_words, take_words};
 
 pub(super) const VERBS: [&str; 20] = [
     "CREATE", "INSERT", "DELETE", "TRUNCATE", "UPDATE", "MERGE", "ALTER", "COMMENT", "DROP", "OPTIMIZE", "VACUUM",
@@ -71,8 +72,9 @@ pub fn parse_table_statement(sql: &str, parameters: &Parameters) -> Result<Optio
             Err(ParseFault::Syntax(error)) => Err(DataFusionError::from(error)),
         }
     };
-    limits::with_stack_for(sql, || parse_with_shorthand(sql, parse))
-        .map_err(|(error, text)| limits::parser_error(&error, &text))?
+    let parses = |sql: &str| matches!(parse(sql), Ok(Ok(Some(_))));
+    let parsed = || parse_with_shorthand(sql, parse).map_err(|(error, text)| explain(&error, &text, parses));
+    limits::with_stack_for(sql, parsed)?
 }
 
 /// Whether a CREATE or DROP is about a bare name, which lasts for a script only.
@@ -293,12 +295,7 @@ impl StatementParser {
 
     /// Consumes these words, which are separated by spaces, if they come next.
     pub(super) fn take(&mut self, words: &str) -> bool {
-        let are_next =
-            words.split(' ').enumerate().all(|(at, word)| is_word(&self.inner.peek_nth_token_ref(at).token, word));
-        if are_next {
-            words.split(' ').for_each(|_| self.inner.advance_token());
-        }
-        are_next
+        take_words(&mut self.inner, words)
     }
 
     pub(super) fn expect(&mut self, words: &str) -> ParseResult<()> {
@@ -313,6 +310,9 @@ impl StatementParser {
     pub(super) fn table_name(&mut self) -> ParseResult<TableName> {
         if self.inner.peek_nth_token_ref(1).token != Token::Period {
             self.take("TABLE");
+        }
+        if self.take("IF EXISTS") {
+            return refuse("IF EXISTS is not supported in this statement", "leave it out");
         }
         Ok(TableName::of(&self.inner.parse_object_name(false)?)?)
     }

@@ -2,14 +2,15 @@
 
 use datafusion::sql::sqlparser::ast::{
     Assignment, AssignmentTarget, Expr, Ident, MergeAction, MergeClause, MergeClauseKind, MergeInsertKind,
-    MergeUpdateKind, ObjectName, SelectItem, TableFactor, Value, With,
+    MergeUpdateKind, ObjectName, TableFactor, TableWithJoins, Value, With,
 };
 use datafusion::sql::sqlparser::parser::Parser;
+use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::TableAction;
 use super::new_values::prepare_values;
 use super::parser::{ParseResult, StatementParser, refuse};
-use super::tree::{number, select};
+use super::qualifiers::{last_of, qualifier};
 use crate::limits::checked;
 use crate::table_name::TableName;
 
@@ -23,6 +24,8 @@ pub struct RowChange {
     pub(super) target: Ident,
     /// The other rows, and the condition on which they match.
     pub(super) source: Option<(TableFactor, Expr)>,
+    /// The tables behind the USING of a DELETE, which its condition reads.
+    pub(super) using: Vec<TableWithJoins>,
     /// The first one that applies to a row counts. Without a source, every row is matched.
     pub(super) clauses: Vec<ChangeClause>,
 }
@@ -75,11 +78,21 @@ impl RowChange {
         self.has(ClauseRows::OnlyInSource)
     }
 
-    /// Whether it deletes exactly the rows that [`QueryPart::TouchedFiles`](super::QueryPart) counts.
+    /// Whether every row that matches and changes is deleted.
     pub fn deletes_all_matches(&self) -> bool {
         self.clauses.iter().find(|clause| clause.rows == ClauseRows::Matched).is_some_and(|clause| {
             clause.effect == ClauseEffect::Delete && (self.source.is_none() || clause.condition.is_none())
         })
+    }
+
+    /// Whether it joins the table to a source, so that a row may have several matches.
+    pub fn has_source(&self) -> bool {
+        self.source.is_some()
+    }
+
+    /// Whether it is a DELETE with USING.
+    pub fn has_using(&self) -> bool {
+        !self.using.is_empty()
     }
 
     pub(super) fn has(&self, rows: ClauseRows) -> bool {
@@ -91,23 +104,26 @@ impl StatementParser {
     pub(super) fn delete(&mut self) -> ParseResult<(TableName, TableAction)> {
         self.expect("FROM")?;
         let (name, target) = self.target()?;
-        let others = if self.take("USING") {
+        let using = if self.take("USING") {
             checked(self.inner.parse_comma_separated(Parser::parse_table_and_joins)?)?
         } else {
             Vec::new()
         };
-        let mut condition = self.condition()?;
-        if !others.is_empty() {
-            let subquery = select(vec![SelectItem::UnnamedExpr(number(1))], others, condition, Vec::new());
-            condition = Some(Expr::Exists { subquery, negated: false });
-        }
-        let clauses = vec![ChangeClause { rows: ClauseRows::Matched, condition, effect: ClauseEffect::Delete }];
-        Ok((name, self.row_change("DELETE", target, None, clauses)))
+        let clauses = vec![ChangeClause {
+            rows: ClauseRows::Matched,
+            condition: self.condition()?,
+            effect: ClauseEffect::Delete,
+        }];
+        Ok((
+            name,
+            RowChange { using, ..self.row_change("DELETE", &target, None, clauses) }.with_distinct_names(&target)?,
+        ))
     }
 
     pub(super) fn truncate(&mut self) -> ParseResult<(TableName, TableAction)> {
         let clauses = vec![ChangeClause { rows: ClauseRows::Matched, condition: None, effect: ClauseEffect::Delete }];
-        Ok((self.table_name()?, self.row_change("TRUNCATE", Ident::new("target"), None, clauses)))
+        let target = [Ident::new("target")];
+        Ok((self.table_name()?, self.row_change("TRUNCATE", &target, None, clauses).with_distinct_names(&target)?))
     }
 
     pub(super) fn update(&mut self) -> ParseResult<(TableName, TableAction)> {
@@ -118,24 +134,18 @@ impl StatementParser {
             &target,
         )?);
         let other = if self.take("FROM") { Some(checked(self.inner.parse_table_and_joins()?)?) } else { None };
+        let has_more = self.inner.peek_token() == Token::Comma;
         let (source, condition) = match (other, self.condition()?) {
             (None, condition) => (None, condition),
-            (Some(other), on) if other.joins.is_empty() => {
+            (Some(other), on) if other.joins.is_empty() && !has_more => {
                 (Some((other.relation, on.unwrap_or_else(|| Expr::value(Value::Boolean(true))))), None)
             }
             (Some(_), _) => {
                 return refuse("UPDATE takes one table behind FROM", "join in a subquery: FROM (SELECT …) AS changes");
             }
         };
-        Ok((
-            name,
-            self.row_change(
-                "UPDATE",
-                target,
-                source,
-                vec![ChangeClause { rows: ClauseRows::Matched, condition, effect }],
-            ),
-        ))
+        let clauses = vec![ChangeClause { rows: ClauseRows::Matched, condition, effect }];
+        Ok((name, self.row_change("UPDATE", &target, source, clauses).with_distinct_names(&target)?))
     }
 
     pub(super) fn merge(&mut self) -> ParseResult<(TableName, TableAction)> {
@@ -146,20 +156,23 @@ impl StatementParser {
         if merge.clauses.is_empty() || merge.output.is_some() {
             return refuse("MERGE ends with one or more WHEN clauses", MERGE);
         }
-        let target = alias.as_ref().map_or_else(|| last_part(name), |alias| alias.name.clone());
+        let target = qualifier(name, alias.as_ref().map(|alias| &alias.name));
         let name = TableName::of(name)?;
         let clauses =
             merge.clauses.into_iter().map(|clause| merge_clause(clause, &target)).collect::<ParseResult<_>>()?;
-        Ok((name, self.row_change("MERGE", target, Some((merge.source, *merge.on)), clauses)))
+        let change = self.row_change("MERGE", &target, Some((merge.source, *merge.on)), clauses);
+        Ok((name, change.with_distinct_names(&target)?))
     }
 
-    /// The table that is changed, and its alias.
-    fn target(&mut self) -> ParseResult<(TableName, Ident)> {
+    /// The table that is changed, and the name that qualifies its columns.
+    fn target(&mut self) -> ParseResult<(TableName, Vec<Ident>)> {
+        const CLAUSES: [&str; 12] =
+            ["SET", "WHERE", "USING", "RETURNING", "ORDER", "LIMIT", "JOIN", "INNER", "LEFT", ",", ";", "EOF"];
         let name = self.inner.parse_object_name(false)?;
         let next = self.inner.peek_token().to_string().to_ascii_uppercase();
-        let has_alias = self.take("AS") || !["SET", "WHERE", "USING", "RETURNING", ";", "EOF"].contains(&next.as_str());
-        let alias = if has_alias { self.inner.parse_identifier()? } else { last_part(&name) };
-        Ok((TableName::of(&name)?, alias))
+        let has_alias = self.take("AS") || !CLAUSES.contains(&next.as_str());
+        let alias = has_alias.then(|| self.inner.parse_identifier()).transpose()?;
+        Ok((TableName::of(&name)?, qualifier(&name, alias.as_ref())))
     }
 
     fn condition(&mut self) -> ParseResult<Option<Expr>> {
@@ -169,27 +182,18 @@ impl StatementParser {
     fn row_change(
         &mut self,
         operation: &'static str,
-        target: Ident,
+        target: &[Ident],
         source: Option<(TableFactor, Expr)>,
         clauses: Vec<ChangeClause>,
-    ) -> TableAction {
-        TableAction::ChangeRows(Box::new(RowChange { operation, with: self.with.take(), target, source, clauses }))
+    ) -> RowChange {
+        RowChange { operation, with: self.with.take(), target: last_of(target), source, using: Vec::new(), clauses }
     }
 }
 
 const MERGE: &str = "for example: MERGE INTO shop.customers c USING 'changes.csv' n ON c.id = n.id \
                      WHEN MATCHED THEN UPDATE SET * WHEN NOT MATCHED THEN INSERT *";
 
-/// The name by which expressions refer to a table without an alias.
-pub(super) fn last_part(name: &ObjectName) -> Ident {
-    match name.0.last().and_then(|part| part.as_ident()) {
-        Some(part) if part.quote_style == Some('\'') => Ident::with_quote('"', &part.value),
-        Some(part) => part.clone(),
-        None => Ident::new("target"),
-    }
-}
-
-fn merge_clause(clause: MergeClause, target: &Ident) -> ParseResult<ChangeClause> {
+fn merge_clause(clause: MergeClause, target: &[Ident]) -> ParseResult<ChangeClause> {
     let rows = match clause.clause_kind {
         MergeClauseKind::Matched => ClauseRows::Matched,
         MergeClauseKind::NotMatched | MergeClauseKind::NotMatchedByTarget => ClauseRows::OnlyInSource,
@@ -224,7 +228,7 @@ fn merge_clause(clause: MergeClause, target: &Ident) -> ParseResult<ChangeClause
     Ok(ChangeClause { rows, condition: clause.predicate, effect })
 }
 
-fn assignments(set: Vec<Assignment>, target: &Ident) -> ParseResult<NewValues> {
+fn assignments(set: Vec<Assignment>, target: &[Ident]) -> ParseResult<NewValues> {
     let mut all = Vec::new();
     for Assignment { target: columns, value } in set {
         all.extend(match (columns, value) {
@@ -236,10 +240,11 @@ fn assignments(set: Vec<Assignment>, target: &Ident) -> ParseResult<NewValues> {
     Ok(NewValues::ByName(all))
 }
 
-fn paired(columns: Vec<ObjectName>, values: Vec<Expr>, target: &Ident) -> ParseResult<Vec<(String, Expr)>> {
+fn paired(columns: Vec<ObjectName>, values: Vec<Expr>, target: &[Ident]) -> ParseResult<Vec<(String, Expr)>> {
     if columns.len() != values.len() {
         return refuse(format!("{} columns get {} values", columns.len(), values.len()), "give one value for each");
     }
+    let target = last_of(target);
     let pair = |(column, mut value): (ObjectName, Expr)| {
         prepare_values(vec![&mut value]);
         match &column.0.iter().filter_map(|part| part.as_ident()).collect::<Vec<_>>()[..] {

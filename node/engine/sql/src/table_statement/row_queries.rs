@@ -3,7 +3,7 @@
 //! ```text
 //! statement:  UPDATE shop.t SET b = b + 1 WHERE a > 5
 //!
-//! files:      SELECT __shoal_file, count(1), count(1) FROM target t WHERE a > 5 GROUP BY __shoal_file
+//! files:      SELECT __shoal_file, count(1), … FROM target t WHERE a > 5 GROUP BY __shoal_file
 //!
 //! rows:       SELECT t.a, CASE clause WHEN 0 THEN __shoal_assign(b + 1, t.b, 'b') ELSE t.b END,
 //!                    CASE clause WHEN 0 THEN <update> ELSE <keep> END
@@ -15,15 +15,18 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, Query, SelectItem, TableFactor, TableWithJoins, Value,
-    VisitorMut,
+    BinaryOperator, Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, OrderByExpr, Query, SelectItem,
+    TableFactor, TableWithJoins, UnaryOperator, Value, VisitorMut, WindowSpec, WindowType,
 };
+use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
 
-use super::row_change::{ChangeClause, ClauseEffect, ClauseRows, NewValues, RowChange, last_part};
+use super::qualifiers::{last_of, qualifier_of};
+use super::row_change::{ChangeClause, ClauseEffect, ClauseRows, NewValues, RowChange};
 use super::tree::{
     alias, all_of, alone, and, call, case, column, derived_table, named, number, quoted, select, table, text, under,
 };
+use crate::tree::binary;
 use crate::walk::{visit_expressions, walk};
 
 /// The name under which the engine registers the files of the table that a statement changes.
@@ -52,6 +55,18 @@ pub enum RowAction {
 impl RowAction {
     /// `assign(value, column, name)` converts a value to the type of a column, or fails with the name.
     pub const ASSIGN: &str = "__shoal_assign";
+
+    /// `single_match(action, rank)` gives the action for the match of a row with this rank, or fails if it has two.
+    pub const SINGLE_MATCH: &str = "__shoal_single_match";
+}
+
+/// What the query of changed rows must do besides. The table has row ids for it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MatchHandling {
+    /// So many files, the first ones, are rewritten. The others are only searched for matches.
+    pub rewritten_files: usize,
+    /// Whether a row may have several matches, of which one is to count.
+    pub ranks_matches: bool,
 }
 
 /// `SELECT *, <keep> FROM target`.
@@ -64,28 +79,48 @@ pub(super) fn all_rows() -> Box<Query> {
 
 impl RowChange {
     pub(super) fn touched_files(&self) -> Box<Query> {
-        let (file, count) = (column(&self.target, FILE), || call("count", vec![number(1)]));
-        let query = match &self.source {
-            None => {
-                let projection = vec![named(file.clone(), FILE), named(count(), "rows"), named(count(), "matches")];
-                let condition = self.clauses.first().and_then(|clause| clause.condition.clone());
-                select(projection, vec![alone(self.target_table())], condition, vec![file])
-            }
-            Some((source, on)) => {
-                let from = join(self.target_table(), source.clone(), JoinOperator::Inner, on);
-                let (projection, row) =
-                    (vec![named(file.clone(), FILE), named(count(), "n")], column(&self.target, ROW));
-                let name = Ident::new("matched");
-                let rows = derived_table(select(projection, vec![from], None, vec![file, row]), alias(name.clone()));
-                let (file, matches) = (column(&name, FILE), call("sum", vec![column(&name, "n")]));
-                let projection = vec![named(file.clone(), FILE), named(count(), "rows"), named(matches, "matches")];
-                select(projection, vec![alone(rows)], None, vec![file])
-            }
+        const COUNTS: [&str; 4] = ["rows", "matches", "changed_rows", "changes"];
+        let of_files = |file: Expr, counts: [Expr; 4], rows, condition| {
+            let counts = counts.into_iter().zip(COUNTS).map(|(count, name)| named(count, name));
+            let projection = [named(file.clone(), FILE)].into_iter().chain(counts).collect();
+            under(self.with.as_ref(), select(projection, vec![alone(rows)], condition, vec![file]))
         };
-        under(self.with.as_ref(), query)
+        let count = || call("count", vec![number(1)]);
+        let Some((source, on)) = &self.source else {
+            let condition = self.clauses.first().and_then(|clause| self.condition_of(clause));
+            return of_files(column(&self.target, FILE), COUNTS.map(|_| count()), self.target_table(), condition);
+        };
+        let name = Ident::new("matched");
+        let (of, derived) = (|part: &str| column(&name, part), |query| derived_table(query, alias(name.clone())));
+        let arm = |clause: &ChangeClause| {
+            let changes = usize::from(clause.effect != ClauseEffect::Nothing);
+            (clause.condition.clone().unwrap_or_else(truth), number(changes))
+        };
+        let arms = self.clauses.iter().filter(|clause| clause.rows == ClauseRows::Matched).map(arm).collect();
+        let mut pair = [FILE, ROW].map(|id| named(column(&self.target, id), id)).to_vec();
+        pair.push(named(case(None, arms, number(0)), "changes"));
+        let pairs =
+            select(pair, vec![join(self.target_table(), source.clone(), JoinOperator::Inner, on)], None, vec![]);
+        let of_all = |function, part| call(function, vec![of(part)]);
+        let row = vec![
+            named(of(FILE), FILE),
+            named(count(), "n"),
+            named(of_all("max", "changes"), "is_changed"),
+            named(of_all("sum", "changes"), "n_changes"),
+        ];
+        let rows = select(row, vec![alone(derived(pairs))], None, vec![of(FILE), of(ROW)]);
+        let counts = [count(), of_all("sum", "n"), of_all("sum", "is_changed"), of_all("sum", "n_changes")];
+        of_files(of(FILE), counts, derived(rows), None)
     }
 
-    pub(super) fn changed_rows(&self, columns: &[String]) -> Result<Box<Query>> {
+    /// `SELECT 1 FROM target, using WHERE condition`, where a column that two of the tables have is ambiguous.
+    pub(super) fn joined_tables(&self) -> Box<Query> {
+        let from = [alone(self.target_table())].into_iter().chain(self.using.iter().cloned()).collect();
+        let condition = self.clauses.first().and_then(|clause| clause.condition.clone());
+        under(self.with.as_ref(), select(vec![SelectItem::UnnamedExpr(number(1))], from, condition, Vec::new()))
+    }
+
+    pub(super) fn changed_rows(&self, columns: &[String], handling: Option<MatchHandling>) -> Result<Box<Query>> {
         let (from, clause) = self.rows_and_clause(columns)?;
         let mut arms = vec![Vec::new(); columns.len()];
         for (at, this) in self.clauses.iter().enumerate() {
@@ -99,15 +134,31 @@ impl RowChange {
         let values =
             columns.iter().zip(arms).map(|(name, arms)| case(Some(clause.clone()), arms, column(&self.target, name)));
         let values = values.chain([self.action(clause.clone())]).enumerate();
-        let projection = values.map(|(at, value)| named(value, format!("__shoal_{at}"))).collect();
-        Ok(under(self.with.as_ref(), select(projection, vec![from], None, Vec::new())))
+        let ids = handling.iter().flat_map(|_| [FILE, ROW]).map(|id| named(column(&self.target, id), id));
+        let projection = values.map(|(at, value)| named(value, output_name(at))).chain(ids).collect();
+        let rows = select(projection, vec![from], None, Vec::new());
+        let rows = match handling {
+            Some(handling) => handling.apply(rows, columns.len()),
+            None => rows,
+        };
+        Ok(under(self.with.as_ref(), rows))
+    }
+
+    /// With USING, the condition holds for a row if it does for some rows of those tables.
+    fn condition_of(&self, clause: &ChangeClause) -> Option<Expr> {
+        if self.using.is_empty() {
+            return clause.condition.clone();
+        }
+        let one = vec![SelectItem::UnnamedExpr(number(1))];
+        let subquery = select(one, self.using.clone(), clause.condition.clone(), Vec::new());
+        Some(Expr::Exists { subquery, negated: false })
     }
 
     /// A query, not to be run, in which every table of the statement occurs.
     pub(super) fn all_expressions(&self) -> Box<Query> {
         let mut all: Vec<Expr> = self.source.iter().map(|(_, on)| on.clone()).chain([number(1)]).collect();
         for clause in &self.clauses {
-            all.extend(clause.condition.clone());
+            all.extend(self.condition_of(clause));
             match &clause.effect {
                 ClauseEffect::Assign(NewValues::ByPosition(values)) => all.extend(values.iter().cloned()),
                 ClauseEffect::Assign(NewValues::ByName(values)) => {
@@ -131,7 +182,7 @@ impl RowChange {
     fn rows_and_clause(&self, columns: &[String]) -> Result<(TableWithJoins, Expr)> {
         let mut arms = Vec::with_capacity(self.clauses.len());
         for (at, clause) in self.clauses.iter().enumerate() {
-            let mut condition = clause.condition.clone().unwrap_or_else(truth);
+            let mut condition = self.condition_of(clause).unwrap_or_else(truth);
             if self.source.is_some() {
                 refuse_volatile(&condition)?;
                 self.qualify(&mut condition, clause.rows, columns)?;
@@ -159,16 +210,7 @@ impl RowChange {
     }
 
     fn source_name(&self) -> Ident {
-        match self.source.as_ref().map(|(source, _)| source) {
-            Some(
-                TableFactor::Table { alias: Some(alias), .. }
-                | TableFactor::Derived { alias: Some(alias), .. }
-                | TableFactor::UNNEST { alias: Some(alias), .. }
-                | TableFactor::NestedJoin { alias: Some(alias), .. },
-            ) => alias.name.clone(),
-            Some(TableFactor::Table { name, .. }) => last_part(name),
-            _ => Ident::new("source"),
-        }
+        last_of(&self.source.as_ref().map(|(source, _)| qualifier_of(source)).unwrap_or_default())
     }
 
     fn is_among(&self, rows: ClauseRows) -> Expr {
@@ -242,6 +284,36 @@ impl RowChange {
         };
         walk(expr, &mut Qualifier { side, columns, subqueries: 0 })
     }
+}
+
+impl MatchHandling {
+    /// Corrects the actions of rows that have so many columns, an action, and their ids.
+    fn apply(self, rows: Box<Query>, columns: usize) -> Box<Query> {
+        let name = Ident::new("changed");
+        let of = |part: &str| column(&name, part);
+        let mut action = of(&output_name(columns));
+        if self.ranks_matches {
+            // A match that changes the row comes before one that keeps it.
+            let first = OrderByExpr::from(quoted(""));
+            let expr = Expr::UnaryOp { op: UnaryOperator::Minus, expr: Box::new(action.clone()) };
+            let (partition_by, order_by) = (vec![of(FILE), of(ROW)], vec![OrderByExpr { expr, ..first }]);
+            let mut rank = call("row_number", Vec::new());
+            if let Expr::Function(rank) = &mut rank {
+                let window = WindowSpec { window_name: None, partition_by, order_by, window_frame: None };
+                rank.over = Some(WindowType::WindowSpec(window));
+            }
+            action = call(RowAction::SINGLE_MATCH, vec![action, rank]);
+        }
+        let is_searched = binary(of(FILE), BinaryOperator::GtEq, number(self.rewritten_files));
+        let action = case(None, vec![(is_searched, number(RowAction::Skip as usize))], action);
+        let values = (0..columns).map(|at| of(&output_name(at))).chain([action]).enumerate();
+        let projection = values.map(|(at, value)| named(value, format!("__shoal_final_{at}"))).collect();
+        select(projection, vec![alone(derived_table(rows, alias(name.clone())))], None, Vec::new())
+    }
+}
+
+fn output_name(at: usize) -> String {
+    format!("__shoal_{at}")
 }
 
 fn truth() -> Expr {

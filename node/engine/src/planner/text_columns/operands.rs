@@ -4,6 +4,7 @@ use arrow::datatypes::DataType;
 use datafusion::logical_expr::expr::{ScalarFunction, Sort};
 use datafusion::logical_expr::type_coercion::functions::fields_with_udf;
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, Subquery, WindowFrameUnits, lit};
+use shoal_sql::RowAction;
 use shoal_tables::spelling::{SpelledColumn, is_reader};
 
 use super::SpelledOrigin;
@@ -165,6 +166,9 @@ impl<'a> Operands<'a> {
                 self.compare(call.args.iter_mut().collect(), is_ordered);
             }
             return;
+        }
+        if let (RowAction::ASSIGN, [value, column, _]) = (name, &mut call.args[..]) {
+            return self.cast(value, &self.data_type(column), false);
         }
         if let ("timestamp_cast", [operand, is_try, ..]) = (name, &mut call.args[..]) {
             return self.cast(operand, &DataType::Date32, *is_try == lit(true));

@@ -16,6 +16,7 @@ async fn run(file: &str) {
         let mesh =
             Mesh::with(2, |config| EngineConfig { scan_bytes_target: target, shuffle_bytes_target: target, ..config });
         mesh.put("raw/people.csv", "id;name\n1;Ada\n2;Ivo\n");
+        mesh.put("raw/spelled.csv", "day,amount\n15/01/2026,\"1,250.50\"\n27/03/2026,1.50\n");
         for record in sqllogictest::parse_file::<DefaultColumnType>(&path).unwrap() {
             let rows = async |sql: &str| {
                 mesh.sql(sql).await.map(|answer| cells(&answer.batches)).map_err(|error| error.to_string())
@@ -47,6 +48,16 @@ async fn tables_are_created_and_filled() {
 #[tokio::test]
 async fn rows_are_deleted_updated_and_merged() {
     run("change_rows.slt").await;
+}
+
+#[tokio::test]
+async fn each_row_is_matched_once_and_by_clear_names() {
+    run("matches.slt").await;
+}
+
+#[tokio::test]
+async fn values_are_assigned_as_cast_reads_them_at_any_depth() {
+    run("assign.slt").await;
 }
 
 #[tokio::test]

@@ -20,31 +20,30 @@ pub(super) struct AnswerSummary {
     pub(super) file: Option<PathBuf>,
 }
 
-/// Handles a statement that names or drops a query, such as `CREATE TABLE … AS`, and returns
-/// whether it was one. A query is tried before it is named.
+/// Handles a statement that creates or drops a temporary table or view, and returns whether it was one. `later` are
+/// the statements that follow, if they are known. A query is tried before it is named.
 pub(super) async fn define_named_query(
     session: &Session,
     statement: &ScriptStatement,
+    later: Option<&[ScriptStatement]>,
     named: &mut NamedQueries,
 ) -> Result<bool, Failure> {
     let mut after = named.clone();
-    match after.take(statement)? {
-        None => {
-            *named = after;
-            return Ok(false);
-        }
-        Some(Named::Query(tried)) => {
-            session.answer(&tried, None).await?;
-            if std::io::stderr().is_terminal() {
-                eprintln!(
-                    "nothing is stored: a name without a schema lasts for this script; to keep the rows, write SCHEMA.NAME"
-                );
-            }
-        }
-        Some(Named::Dropped) => {}
+    let outcome = match after.take_copy(statement, later)? {
+        Some(table) => session.copy_table(table).await.map(|()| None)?,
+        None => after.take(statement)?,
+    };
+    if let Some(Named::Query(tried)) = &outcome {
+        session.answer(tried, None).await?;
+    }
+    if statement.names_query() && outcome != Some(Named::Dropped) && std::io::stderr().is_terminal() {
+        eprintln!(
+            "nothing is stored: a name without a schema lasts for this script; to keep the rows, write SCHEMA.NAME"
+        );
     }
     *named = after;
-    Ok(true)
+    session.retain_tables(|name| named.is_copy(name)).await;
+    Ok(statement.names_query())
 }
 
 /// Runs a statement, and writes its rows to `file`, or else to stdout.

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use shoal_cli::answer::Sink;
+use shoal_cli::answer::{OutputFormat, RowFormat, Sink};
 use shoal_cli::failover::Failover;
 use shoal_cli::failure::Failure;
 use shoal_cli::submission::{JobFlags, JobRequest, Submission, SubmissionError};
-use shoal_engine::ScriptStatement;
+use shoal_engine::{ScriptStatement, TableCopy};
 use shoal_gateway::view::{EventView, JobView, RunReport};
 use shoal_gateway::{Client, ClientError, parse_request_id};
 use shoal_host::Embedded;
@@ -18,6 +18,7 @@ use tokio::sync::OnceCell;
 use super::origin::Origin;
 use super::pipes::{PipeFormat, Pipes};
 use super::source::{Events, Receiver, Source};
+use super::temporary_tables::{TableRows, TemporaryTables};
 
 /// Answers statements, one at a time.
 pub(super) struct Session {
@@ -31,6 +32,7 @@ pub(super) struct Session {
     /// Whether CSV is written with `--escape-formulas`.
     escapes_formulas: bool,
     pipes: Arc<Pipes>,
+    temporary: TemporaryTables,
     /// The embedded peer, started on first use.
     here: OnceCell<Embedded>,
     /// The peer that is asked now, from the first statement on the mesh on.
@@ -64,6 +66,7 @@ impl Session {
             is_single: false,
             escapes_formulas: false,
             pipes,
+            temporary: TemporaryTables::default(),
             here: OnceCell::new(),
             failover: OnceLock::new(),
             options: JobOptions::default(),
@@ -89,10 +92,14 @@ impl Session {
     }
 
     /// The peer that answers a statement, or `None` for this process. A statement that reads a pipe
-    /// always runs here.
+    /// always runs here, and so does one that reads a copy of it.
     fn peer_for(&self, statement: &ScriptStatement) -> Option<&Client> {
         let client = self.mesh()?;
-        (!statement.tables().iter().any(|table| Pipes::is_pipe(table))).then_some(client)
+        let is_here = |table: &String| match self.temporary.contains(table) {
+            true => self.temporary.is_local(table),
+            false => Pipes::is_pipe(table),
+        };
+        (!statement.tables().iter().any(is_here)).then_some(client)
     }
 
     /// The peer that the session asks, if any.
@@ -116,7 +123,8 @@ impl Session {
 
     /// The place that a statement's tables are read from.
     pub(super) fn origin(&self, statement: &ScriptStatement) -> Origin {
-        let tables = statement.tables();
+        let mut tables = statement.tables();
+        tables.retain(|table| !self.temporary.contains(table));
         let peer = self.peer_for(statement).map(|client| client.address().to_owned());
         Origin { tables, peer, has_mesh: self.client.is_some() }
     }
@@ -129,6 +137,29 @@ impl Session {
             None => self.answer_into(statement, &mut events).await?,
         };
         Ok(JobRun { events: events.of(&job), job })
+    }
+
+    /// Runs the query of a temporary table, and keeps its rows for the statements that follow.
+    pub(super) async fn copy_table(&self, table: TableCopy) -> Result<(), Failure> {
+        let mut rows = TableRows::new()?;
+        let mut sink = Sink::new(OutputFormat::choose(Some(RowFormat::Arrow), None)?, Some(rows.file()));
+        self.answer_into(&table.query, &mut sink).await?;
+        sink.finish()?;
+        if let Some(mesh) = self.peer_for(&table.query).and(self.failover.get()) {
+            rows.upload(mesh).await?;
+        }
+        self.temporary.insert(table.name, rows, self.failover.get()).await;
+        Ok(())
+    }
+
+    /// Removes the rows of all temporary tables but the wanted ones.
+    pub(super) async fn retain_tables(&self, is_wanted: impl Fn(&str) -> bool) {
+        self.temporary.retain(is_wanted, self.failover.get()).await;
+    }
+
+    /// Removes what the session has stored.
+    pub(super) async fn close(&self) {
+        self.retain_tables(|_| false).await;
     }
 
     /// Runs a statement, and passes its events and rows on.
@@ -195,7 +226,8 @@ impl Session {
             false => Embedded::with_files(Arc::clone(&self.pipes) as _).await,
         };
         let embedded = self.here.get_or_try_init(start).await?;
-        let answer = embedded.running.peer.submit(JobWork::Query(self.query(statement)), options, Vec::new()).await?;
+        let answer =
+            embedded.running.peer.submit(JobWork::Query(self.query(statement, false)), options, Vec::new()).await?;
         Source::Here(answer.updates).receive(receiver).await
     }
 
@@ -206,12 +238,13 @@ impl Session {
         options: JobOptions,
     ) -> Result<Submission, SubmissionError> {
         let failover = self.failover.get_or_init(|| Failover::new(client.clone()));
-        let request = JobRequest::Sql { query: self.query(statement), only_reads: statement.only_reads() };
+        let request = JobRequest::Sql { query: self.query(statement, true), only_reads: statement.only_reads() };
         Submission::start(failover.clone(), request, options).await
     }
 
-    fn query(&self, statement: &ScriptStatement) -> Query {
-        Query { task_memory_bytes: self.task_memory, ..Query::new(&statement.sql) }
+    fn query(&self, statement: &ScriptStatement, is_on_mesh: bool) -> Query {
+        let tables = self.temporary.places(|| statement.tables(), is_on_mesh);
+        Query { task_memory_bytes: self.task_memory, tables, ..Query::new(&statement.sql) }
     }
 
     /// The options of the next job, attached. Each job of a script has a request id of its own, which follows

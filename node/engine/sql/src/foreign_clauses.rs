@@ -1,0 +1,86 @@
+//! Recognizes the clauses of other dialects at which the parser stops, and says what to write in their place.
+
+use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer};
+
+use crate::dialect::ShoalDialect;
+use crate::words::leading_words;
+
+const SAMPLE: &str = "for about one row in a hundred: WHERE random() < 0.01; for some rows: LIMIT 100";
+const FRAME: &str = "end the frame at 1 PRECEDING, or subtract the row's own value";
+const COPY: &str = "copy the rows: CREATE TABLE shop.copy AS FROM shop.orders";
+const LAYOUT: &str = "leave it out, or write PARTITIONED BY (column)";
+const UPSERT: &str = "tables have no keys: use MERGE INTO … WHEN NOT MATCHED THEN INSERT *";
+const SOME_ROWS: &str = "select the partition's columns with the others; to replace rows, DELETE them and then INSERT";
+const CHOOSE: &str = "choose the rows in a subquery: WHERE id IN (SELECT id FROM shop.t ORDER BY id LIMIT 10)";
+
+/// The verb of the statement or none for any, the clause's first words, its name, and the hint.
+#[rustfmt::skip]
+const CLAUSES: &[(&str, &str, &str, &str)] = &[
+    ("", "PIVOT", "PIVOT … ON", "name the values that become columns: FROM t PIVOT (sum(x) FOR kind IN ('a', 'b'))"),
+    ("", "UNPIVOT", "UNPIVOT … ON", "write it behind the table: FROM t UNPIVOT (value FOR name IN (jan, feb))"),
+    ("", "USING SAMPLE", "USING SAMPLE", SAMPLE),
+    ("", "SAMPLE", "USING SAMPLE", SAMPLE),
+    ("", "EXCLUDE CURRENT", "EXCLUDE in a frame", FRAME),
+    ("", "EXCLUDE GROUP", "EXCLUDE in a frame", FRAME),
+    ("", "EXCLUDE TIES", "EXCLUDE in a frame", FRAME),
+    ("DROP", "CASCADE", "CASCADE", "leave it out, and drop each table and view by a statement of its own"),
+    ("DROP", "RESTRICT", "RESTRICT", "leave it out"),
+    ("DROP", ",", "DROP of several names", "drop each by a statement of its own"),
+    ("TRUNCATE", ",", "TRUNCATE of several tables", "empty each by a statement of its own"),
+    ("TRUNCATE", "CASCADE", "CASCADE", "leave it out: tables have no foreign keys"),
+    ("TRUNCATE", "RESTRICT", "RESTRICT", "leave it out: tables have no foreign keys"),
+    ("TRUNCATE", "RESTART IDENTITY", "RESTART IDENTITY", "leave it out: tables have no identity columns"),
+    ("TRUNCATE", "CONTINUE IDENTITY", "CONTINUE IDENTITY", "leave it out: tables have no identity columns"),
+    ("TRUNCATE", "PARTITION", "TRUNCATE … PARTITION", "use DELETE FROM … WHERE"),
+    ("OPTIMIZE", "ZORDER", "ZORDER BY", "leave it out; or store the rows in order: INSERT OVERWRITE shop.t FROM shop.t ORDER BY day"),
+    ("OPTIMIZE", "WHERE", "OPTIMIZE … WHERE", "leave it out: only partitions with small files are rewritten"),
+    ("OPTIMIZE", "FULL", "OPTIMIZE … FULL", "leave it out"),
+    ("VACUUM", "FULL", "VACUUM … FULL", "leave it out"),
+    ("VACUUM", "LITE", "VACUUM … LITE", "leave it out"),
+    ("CREATE", "CLONE", "CLONE", COPY),
+    ("CREATE", "SHALLOW CLONE", "SHALLOW CLONE", COPY),
+    ("CREATE", "DEEP CLONE", "DEEP CLONE", COPY),
+    ("CREATE", "LIKE", "CREATE TABLE … LIKE", "copy the columns: CREATE TABLE shop.copy AS FROM shop.orders LIMIT 0"),
+    ("CREATE", "WITH NO DATA", "WITH NO DATA", "end the query with LIMIT 0"),
+    ("CREATE", "WITH DATA", "WITH DATA", "leave it out"),
+    ("CREATE", "WITH (", "WITH (…)", "properties are set by TBLPROPERTIES ('key' = 'value')"),
+    ("CREATE", "OPTIONS", "OPTIONS", "properties are set by TBLPROPERTIES ('key' = 'value')"),
+    ("CREATE", "CLUSTER BY", "CLUSTER BY", LAYOUT),
+    ("CREATE", "CLUSTERED BY", "CLUSTERED BY", LAYOUT),
+    ("CREATE", "DISTRIBUTED BY", "DISTRIBUTED BY", LAYOUT),
+    ("CREATE", "SORTED BY", "SORTED BY", LAYOUT),
+    ("CREATE", "STORED AS", "STORED AS", "leave it out for a Delta table; CREATE EXTERNAL TABLE names files of other formats"),
+    ("CREATE", "ENGINE", "ENGINE", "leave it out: every table is a Delta table"),
+    ("INSERT", "OR REPLACE", "INSERT OR REPLACE", UPSERT),
+    ("INSERT", "OR IGNORE", "INSERT OR IGNORE", UPSERT),
+    ("INSERT", "IGNORE", "INSERT IGNORE", UPSERT),
+    ("INSERT", "DEFAULT VALUES", "DEFAULT VALUES", "every default is NULL: INSERT INTO shop.t (id) VALUES (NULL)"),
+    ("INSERT", "PARTITION", "INSERT … PARTITION", SOME_ROWS),
+    ("INSERT", "REPLACE WHERE", "REPLACE WHERE", SOME_ROWS),
+    ("DELETE", "LIMIT", "DELETE … LIMIT", CHOOSE),
+    ("DELETE", "ORDER BY", "DELETE … ORDER BY", CHOOSE),
+    ("UPDATE", "LIMIT", "UPDATE … LIMIT", CHOOSE),
+    ("UPDATE", "ORDER BY", "UPDATE … ORDER BY", CHOOSE),
+    ("DELETE", "JOIN", "DELETE … JOIN", "write DELETE FROM shop.t USING other WHERE …"),
+    ("DELETE", "INNER JOIN", "DELETE … JOIN", "write DELETE FROM shop.t USING other WHERE …"),
+    ("UPDATE", "JOIN", "UPDATE … JOIN", "write UPDATE shop.t SET … FROM other WHERE …"),
+    ("UPDATE", "INNER JOIN", "UPDATE … JOIN", "write UPDATE shop.t SET … FROM other WHERE …"),
+    ("MERGE", "EVOLUTION", "WITH SCHEMA EVOLUTION", "add the columns first: ALTER TABLE … ADD COLUMN"),
+    ("MERGE", "USING (", "USING (columns) in MERGE", "write the condition: ON t.id = s.id"),
+    ("ALTER", ", ADD", "a second ADD", "list the columns: ADD COLUMNS (a INT, b INT)"),
+];
+
+/// Returns the name of the clause that `behind` begins with, and a hint. `before` is the statement up to there.
+pub(crate) fn foreign_clause(before: &str, behind: &str) -> Option<(&'static str, &'static str)> {
+    let verb = leading_words(before, 1).pop().map(|(word, _)| word).unwrap_or_default();
+    let mut tokens = Tokenizer::new(&ShoalDialect, behind).tokenize().ok()?;
+    tokens.retain(|token| !matches!(token, Token::Whitespace(_)));
+    let begins_with = |words: &str| {
+        let is_at =
+            |(at, word): (usize, &str)| tokens.get(at).is_some_and(|it| it.to_string().eq_ignore_ascii_case(word));
+        words.split(' ').enumerate().all(is_at)
+    };
+    let (.., name, hint) =
+        CLAUSES.iter().find(|(of, words, ..)| (of.is_empty() || *of == verb) && begins_with(words))?;
+    Some((name, hint))
+}
