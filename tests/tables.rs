@@ -277,3 +277,28 @@ fn the_warehouse_example_gives_its_report_on_files() {
 fn the_warehouse_example_gives_its_report_on_a_mesh() {
     check_warehouse(Some(&Mesh::of(3).peers[0]));
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_table_whose_folder_is_a_link_to_another_file_system_is_written() {
+    let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir_in("/dev/shm").unwrap());
+    std::os::unix::fs::symlink(other.path(), dir.path().join("t")).unwrap();
+    let sql = |text| said(&[text], alone(dir.path(), &["sql", "--format", "csv", text], None));
+    sql("CREATE TABLE 't' PARTITIONED BY (p) AS SELECT 1 AS n, 1 AS p; INSERT INTO 't' VALUES (2, 2)");
+    assert_eq!(sql("SELECT sum(n) AS total FROM 't'"), "total\n3\n");
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1, "nothing is left beside the link");
+}
+
+#[test]
+fn the_files_of_a_create_that_has_not_committed_are_no_rows() {
+    let dir = tempfile::tempdir().unwrap();
+    let sql = |text| alone(dir.path(), &["sql", "--format", "csv", text], None);
+    assert!(sql("CREATE TABLE shop.t AS SELECT 1 AS n").status.success());
+    fs::remove_dir_all(dir.path().join("shop/t/_delta_log")).unwrap();
+    for query in ["FROM shop.t", "FROM 'shop/'", "FROM 'shop/**/*.parquet'"] {
+        assert!(stderr(&sql(query)).contains("no log that commits them"), "{query}");
+    }
+    assert_eq!(said(&[], sql("FROM 'shop/t/*.parquet'")), "n\n1\n");
+    assert!(sql("CREATE TABLE shop.t AS SELECT 2 AS n").status.success());
+    assert_eq!(said(&[], sql("FROM shop.t")), "n\n2\n");
+}

@@ -4,6 +4,7 @@ mod bounded;
 mod calm;
 mod copies_wanted;
 mod durable;
+mod failed_writes;
 mod jobs;
 mod jobs_go_on;
 mod leaks;
@@ -67,6 +68,7 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(witnessed::HistoryIsKept::default()),
         Box::new(witnessed::AppendsOnce::default()),
         Box::new(writes_once::WritesOnce),
+        Box::new(failed_writes::FailedWritesAreUnmade),
         Box::new(jobs::JobsEndRight),
         Box::new(jobs_go_on::JobsGoOn::default()),
         Box::new(jobs_go_on::WorkIsKept),

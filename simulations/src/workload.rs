@@ -78,7 +78,7 @@ impl World {
     }
 
     /// Runs a client's request at a host: it ends when the peer does.
-    fn at_host(&self, host: HostId, task: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) fn at_host(&self, host: HostId, task: impl Future<Output = ()> + Send + 'static) {
         let incarnation = self.state().hosts[host.index()].running.as_ref().map(|running| running.incarnation.clone());
         if let Some(incarnation) = incarnation {
             // One that has just died has no clients.

@@ -117,6 +117,27 @@ def test_a_commit_whose_answer_is_lost_is_made_once(mesh: Shoal, s3: Minio, prox
     assert {request.headers.get("if-none-match") for request in proxy.requests if is_commit(request)} == {"*"}
 
 
+def test_a_refused_commit_has_an_unknown_outcome_and_its_request_id_settles_it(
+    mesh: Shoal, s3: Minio, proxy: FaultyProxy, folder: str
+) -> None:
+    url = s3.url(folder)
+    mesh.sql(f"CREATE TABLE '{url}' (n INT)")
+
+    def refuse_afterwards(request: Request, forward: Forward) -> Response | None:
+        forward(request)
+        return refuse(400, "ExpiredToken")(request, forward)
+
+    proxy.inject(refuse_afterwards, is_commit, times=1)
+    mesh.sql(f"INSERT INTO '{url}' VALUES (1)")
+
+    proxy.inject(refuse(400, "ExpiredToken"), is_commit, times=1)
+    insert = ["sql", "--request-id", folder, f"INSERT INTO '{url}' VALUES (2)"]
+    assert b"is unknown" in mesh.attempt(*insert).stderr
+    for _ in range(2):
+        mesh.run(*insert)
+    assert read_by_deltalake(s3, url, "SELECT n FROM t ORDER BY n") == [(1,), (2,)]
+
+
 @pytest.mark.slow
 def test_a_writer_that_is_overtaken_commits_next_or_names_the_conflict(
     mesh: Shoal, s3: Minio, proxy: FaultyProxy, folder: str

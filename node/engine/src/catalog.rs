@@ -20,7 +20,7 @@ use shoal_sql::{INFORMATION_SCHEMA, TableName, ViewBody};
 use shoal_types::{Error, Live, LiveKind, Result, is_remote_url};
 
 pub(crate) use self::view::ViewDefinition;
-use crate::planner::Planner;
+use crate::planner::{Planner, is_written_for_table};
 
 /// The file that makes a schema without tables visible.
 pub(crate) const SCHEMA_FILE: &str = "_shoal_schema";
@@ -166,14 +166,10 @@ impl<'a> Catalog<'a> {
 
     /// Whether a folder has visible files, or is a file. Those that a failed write has left do not count.
     pub(crate) async fn has_plain_files(&self, folder: &str) -> Result<bool> {
-        let is_left_over = |name: &str| {
-            let parts: Vec<&str> = name.rsplit('/').next().unwrap_or_default().split('-').collect();
-            matches!(parts[..], ["part", _, _, id, _] if id.len() == 32) && name.ends_with(".parquet")
-        };
         // The mesh also finds `orders.csv` by the name `orders`.
         let is_beside = |name: &str| name.strip_prefix(folder).is_some_and(|ending| ending.starts_with('.'));
         match self.planning.resolve(folder.to_owned()).await {
-            Ok(files) => Ok(files.iter().any(|file| !is_left_over(&file.name) && !is_beside(&file.name))),
+            Ok(files) => Ok(files.iter().any(|file| !is_written_for_table(&file.name) && !is_beside(&file.name))),
             Err(Error::NotFound { .. }) => Ok(false),
             Err(error) => Err(error),
         }

@@ -13,8 +13,8 @@ use futures::stream::{self, StreamExt};
 use shoal_exec::exchange::{OutputSelection, SpillDir, TaskOutputs, is_quick_to_serve, output_frames};
 use shoal_exec::operators::Cancellation;
 use shoal_ports::{
-    Compute, Cutter, DescriptionDetail, FrameStream, Intake, LiveCompute, Merge, Planning, Records, RemoteStores, Rows,
-    SourceDescription, Step, StepIo, StepOutput, TableDelivery, TaskIo,
+    CommitSearch, Compute, Cutter, DescriptionDetail, FrameStream, Intake, LiveCompute, Merge, Planning, Records,
+    RemoteStores, Rows, SourceDescription, Step, StepIo, StepOutput, TableDelivery, TaskIo,
 };
 use shoal_sql::{STACK_BYTES, may_write, tables_of};
 use shoal_tables::chunker::{CutLimits, cutter, ends_record};
@@ -33,7 +33,7 @@ use crate::front_end::{FrontEnd, FrontEnds, SqlQuery};
 use crate::live;
 use crate::planner::{Fragment, PlanCache, PlanIdentity, Planner, SessionPool, cancellable, check_reading};
 use crate::session::{SessionResources, running_state, runtime_env};
-use crate::statements::{CatalogChange, plan_delivery, plan_source};
+use crate::statements::{CatalogChange, find_commit, plan_delivery, plan_source};
 use crate::task::{BuildSides, MemoryBudget, PerStage, TaskRunner, WorkerContext};
 
 /// The number of an output's frames that are encoded ahead of the transport.
@@ -302,6 +302,16 @@ impl Compute for Engine {
             name if SqlQuery::FRONT_ENDS.contains(&name) => may_write(source),
             _ => self.worker.planner.front_ends.parse(source).is_ok_and(|query| query.write().is_some()),
         }
+    }
+
+    fn find_commit(
+        &self,
+        source: QuerySource,
+        since_ms: u64,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<CommitSearch>> {
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { find_commit(&worker.planner, &source, since_ms, &planning).await })
     }
 
     fn calls_programs(&self, source: &QuerySource) -> bool {

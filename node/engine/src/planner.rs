@@ -54,6 +54,7 @@ mod state;
 mod stored_options;
 mod text_columns;
 mod top_k_threshold;
+mod uncommitted_files;
 
 use std::sync::Arc;
 
@@ -83,6 +84,7 @@ pub(crate) use sink::Sink;
 pub(crate) use state::Planner;
 pub(crate) use stored_options::check_reading;
 pub use stored_options::lines_above_rows;
+pub(crate) use uncommitted_files::is_written_for_table;
 
 use self::context::{PlanningContext, title_of};
 use self::fallback::Fallback;

@@ -16,6 +16,7 @@ mod history;
 mod insert;
 mod lossless;
 mod optimize;
+mod read_set;
 mod repeated;
 mod request;
 mod requested_write;
@@ -41,6 +42,7 @@ use crate::planner::Planner;
 pub use catalog_change::{CatalogChange, catalog_folder};
 pub(crate) use delivery::plan_delivery;
 pub(crate) use explain::stage_texts;
+pub(crate) use repeated::find_commit;
 pub(crate) use summarize::summarize;
 
 /// Plans the job of a source of any front end.

@@ -19,6 +19,7 @@ mod exec;
 mod files;
 mod folder;
 mod lines;
+mod read_partitions;
 mod single_match;
 
 use std::num::NonZeroU64;
@@ -41,6 +42,7 @@ pub(crate) use self::commit::{RowCounts, change_summary};
 pub(crate) use self::encoder::FileFormat;
 pub(crate) use self::exec::{WriteExec, WriteStep};
 pub(crate) use self::folder::FolderMode;
+pub(crate) use self::read_partitions::ReadPartitions;
 pub(crate) use self::single_match::{several_matches, single_match_function};
 
 /// The rows of a partitioned table are spread over at most this many tasks.
@@ -94,6 +96,8 @@ pub(crate) enum WriteDestination {
         deleted: i64,
         /// Whether only those of the removed files go whose partitions get rows.
         keeps_other_partitions: bool,
+        /// The partitions whose rows the transaction depends on, beside those that it replaces.
+        read: ReadPartitions,
     },
     /// Plain files. Unless it `overwrites`, a folder must be empty.
     Files { overwrites: bool },
@@ -102,6 +106,14 @@ pub(crate) enum WriteDestination {
 }
 
 impl WritePlan {
+    /// Says that the write of a table depends only on these of its partitions.
+    pub(crate) fn reading(mut self, partitions: ReadPartitions) -> Self {
+        if let WriteDestination::Table { read, .. } = &mut self.destination {
+            *read = partitions;
+        }
+        self
+    }
+
     /// Puts the writing operators on top of a query's plan. `runner` is given where the plan runs as it is.
     pub(crate) fn over(
         &self,

@@ -12,6 +12,7 @@ const LISTED_MAX = 8;
 const WAITS_MAX = 3;
 
 export const runs = (job) => job.state === "running" || job.state === "planning";
+const shownState = (job) => (job.error?.kind === "unknown_outcome" ? "unknown" : job.state);
 
 /** The jobs whose events are shown: the one asked for, the latest, and those that run. */
 export async function details(state, { part, rest }) {
@@ -59,8 +60,8 @@ function makeRow(job) {
 function updateRow(row, job, shown) {
   const [state, , progress, time, rows] = row.cells;
   row.toggleAttribute("aria-selected", job.id === shown?.id);
-  state.firstChild.dataset.state = job.state;
-  say(state.firstChild, job.state);
+  state.firstChild.dataset.state = shownState(job);
+  say(state.firstChild, shownState(job));
   const [done, all, again] = totals(job);
   say(progress, all ? `${done === all ? all : `${done} of ${all}`}${again ? `, ${again} again` : ""}` : "");
   say(time, span(job.elapsed_ms / 1000));
@@ -95,8 +96,8 @@ export function drawJob(panel, job, state, instead) {
   const [done, all, again] = totals(job);
   const remaining = left(job);
   const running = job.stages.reduce((sum, stage) => sum + stage.running, 0);
-  get("state").dataset.state = job.state;
-  say(get("state"), job.state);
+  get("state").dataset.state = shownState(job);
+  say(get("state"), shownState(job));
   get("cancel").hidden = !runs(job);
   const read = job.scanned_local_bytes + job.scanned_remote_bytes;
   const facts = [

@@ -55,6 +55,7 @@ impl IntoResponse for ErrorReply {
 /// The status that says best what a client can do about an error.
 pub(crate) fn status_of(error: &Error) -> StatusCode {
     match error {
+        _ if error.is_unknown_outcome() => StatusCode::GATEWAY_TIMEOUT,
         Error::Invalid { .. } => StatusCode::BAD_REQUEST,
         Error::Unauthenticated { .. } => StatusCode::UNAUTHORIZED,
         Error::Forbidden { .. } => StatusCode::FORBIDDEN,

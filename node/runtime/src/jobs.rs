@@ -7,6 +7,7 @@ pub(crate) mod executors;
 mod follower;
 pub(crate) mod lookup;
 mod messages;
+mod outcome;
 pub(crate) mod output;
 pub(crate) mod output_retention;
 pub(crate) mod plan_cache;

@@ -61,7 +61,8 @@ class Job(_Listed):
     id: str
     #: The query.
     title: str
-    #: ``planning``, ``running``, ``done``, ``cancelled`` or ``failed``.
+    #: ``planning``, ``running``, ``done``, ``cancelled`` or ``failed``. A write whose error has the kind
+    #: ``unknown_outcome`` may have been made.
     state: str
     submitted: datetime
     elapsed_seconds: float
@@ -74,7 +75,8 @@ class Job(_Listed):
 
     def _cells(self) -> list[str]:
         rows = "" if self.rows is None else f"{self.rows:,}"
-        return [self.id, self.state, f"{self.elapsed_seconds:.1f}", rows, " ".join(self.title.split())[:60]]
+        state = "unknown" if (self.details.get("error") or {}).get("kind") == "unknown_outcome" else self.state
+        return [self.id, state, f"{self.elapsed_seconds:.1f}", rows, " ".join(self.title.split())[:60]]
 
 
 @dataclass(frozen=True)

@@ -20,6 +20,7 @@ pub(super) struct WrittenFile {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct LogEntry {
     transaction: u64,
+    rows: u64,
     /// The files that it adds, by their names in the table's folder.
     pub(crate) files: Vec<String>,
 }
@@ -39,6 +40,26 @@ pub(crate) fn write_answer(rows: u64) -> Vec<Row> {
     vec![Row { count: rows, ..Row::default() }]
 }
 
+/// The id of a write's transaction. All plans of a job have the same.
+pub(super) fn transaction_of(job: JobId) -> u64 {
+    let mut bytes = [0; 8];
+    blake3::Hasher::new().update(job.as_bytes()).finalize_xof().fill(&mut bytes);
+    u64::from_le_bytes(bytes)
+}
+
+/// The rows that a transaction has added to a table, if its log has it.
+pub(super) async fn committed_rows(store: &dyn TableStore, table: &str, transaction: u64) -> Result<Option<u64>> {
+    let mut version = 0;
+    while let Some(file) = store.find(&log_name(table, version)).await? {
+        let entry: LogEntry = wire::decode(&store.read(&file).await?)?;
+        if entry.transaction == transaction {
+            return Ok(Some(entry.rows));
+        }
+        version += 1;
+    }
+    Ok(None)
+}
+
 /// Names the files, and appends their entry to the log unless it has this transaction already.
 pub(super) async fn commit(
     store: &dyn TableStore,
@@ -50,7 +71,9 @@ pub(super) async fn commit(
     for file in files {
         store.publish(job, table, &file.name, file.content.clone()).await?;
     }
-    let entry = wire::encode(&LogEntry { transaction, files: files.iter().map(|file| file.name.clone()).collect() })?;
+    let rows = files.iter().map(|file| file.rows).sum();
+    let entry =
+        wire::encode(&LogEntry { transaction, rows, files: files.iter().map(|file| file.name.clone()).collect() })?;
     let mut version = 0;
     loop {
         let name = log_name(table, version);

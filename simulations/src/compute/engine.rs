@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
-use shoal_ports::{Clock, Compute, Cutter, FrameStream, LiveCompute, Planning, TaskIo};
+use shoal_ports::{Clock, CommitSearch, Compute, Cutter, FrameStream, LiveCompute, Planning, TaskIo};
 use shoal_types::{
     Error, Format, FragmentId, JobId, JobPlan, OutputId, PeerId, Query, QuerySource, Result, TaskReport, TaskSpec,
 };
@@ -131,6 +131,15 @@ impl Compute for SimCompute {
 
     fn is_write(&self, source: &QuerySource) -> bool {
         JobSpec::parse(&String::from_utf8_lossy(&source.bytes)).is_ok_and(|spec| spec.output.is_some())
+    }
+
+    fn find_commit(
+        &self,
+        source: QuerySource,
+        _: u64,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<CommitSearch>> {
+        async move { plan::find_commit(version(), &String::from_utf8_lossy(&source.bytes), planning).await }.boxed()
     }
 
     fn run(&self, task: TaskSpec, fragment: Bytes, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Result<TaskReport>> {

@@ -3,9 +3,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use shoal_ports::{Clock, Planning, TableFile, TableSource};
+use shoal_ports::{Clock, CommitSearch, Planning, TableFile, TableSource};
 use shoal_types::{ChunkId, Error, JobPlan, Query, Result, StageId, StageInput, StagePlan, wire};
 
+use super::commit::{committed_rows, transaction_of};
 use super::spec::JobSpec;
 
 /// A stage as its tasks get it.
@@ -14,7 +15,7 @@ pub(super) struct Fragment {
     /// The version of the engine that made it: no other runs it.
     pub(super) engine: String,
     /// Drawn for each plan. Map tasks add it to each word's hash and the gathering tasks subtract it, so it
-    /// shows only where outputs of two plans meet. It is also the id of a write's transaction.
+    /// shows only where outputs of two plans meet.
     pub(super) stamp: u64,
     /// Into how many buckets a task's rows are dealt, by key.
     pub(super) buckets: u32,
@@ -33,7 +34,9 @@ pub(super) enum Part {
     /// A part of the rows, stored as a file of this table.
     Write { table: String },
     /// Adds the stored files to this table.
-    Commit { table: String },
+    Commit { table: String, transaction: u64 },
+    /// Answers for a write that the log has already.
+    Committed { rows: u64 },
 }
 
 /// What one map task reads.
@@ -57,9 +60,12 @@ impl Fragment {
         }
         match fragment.part {
             Part::Map { groups: 0, .. } => bad("a fragment without groups"),
-            Part::Map { .. } | Part::Reduce | Part::Gather { .. } | Part::Write { .. } | Part::Commit { .. } => {
-                Ok(fragment)
-            }
+            Part::Map { .. }
+            | Part::Reduce
+            | Part::Gather { .. }
+            | Part::Write { .. }
+            | Part::Commit { .. }
+            | Part::Committed { .. } => Ok(fragment),
         }
     }
 }
@@ -114,9 +120,10 @@ pub(super) async fn plan(
     };
     let mut stages = vec![map, merge, gather];
     if let Some(table) = spec.output {
+        let transaction = planning.job().map_or(stamp, transaction_of);
         stages.push(StagePlan {
             title: "commit".into(),
-            fragment: fragment(1, reduce.seconds_per_gb, Part::Commit { table })?,
+            fragment: fragment(1, reduce.seconds_per_gb, Part::Commit { table, transaction })?,
             partitions: 1,
             buckets: 1,
             inputs: vec![StageInput::Partitioned(StageId(2))],
@@ -124,6 +131,27 @@ pub(super) async fn plan(
         });
     }
     Ok(JobPlan { title: spec.title, stages, engine })
+}
+
+/// Searches the log of a write's table for the commit of its job.
+pub(super) async fn find_commit(engine: String, spec: &str, planning: Arc<dyn Planning>) -> Result<CommitSearch> {
+    let spec = JobSpec::parse(spec)?;
+    let (Some(table), Some(job), Some(store)) = (spec.output, planning.job(), planning.table_store()) else {
+        return Ok(CommitSearch::Untraceable);
+    };
+    let Some(rows) = committed_rows(&*store, &table, transaction_of(job)).await? else {
+        return Ok(CommitSearch::Absent);
+    };
+    let part = Part::Committed { rows };
+    let answer = StagePlan {
+        title: "what is known".into(),
+        fragment: wire::encode(&Fragment { engine: engine.clone(), stamp: 0, buckets: 1, seconds_per_gb: 0.0, part })?,
+        partitions: 1,
+        buckets: 1,
+        inputs: vec![],
+        chunks: vec![vec![]],
+    };
+    Ok(CommitSearch::Found(JobPlan { title: spec.title, stages: vec![answer], engine }))
 }
 
 /// What the map tasks read, in the order of the objects' names and of their chunks.

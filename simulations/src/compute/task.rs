@@ -52,7 +52,8 @@ impl TaskRun {
                 self.read_inputs(bucket, &mut meter, &mut report, |rows| all.extend(rows)).await?;
                 all.into_iter().map(|row| row.shifted(fragment.stamp.wrapping_neg())).collect()
             }
-            Part::Commit { table } => self.commit(table, &mut meter).await?,
+            Part::Commit { table, transaction } => self.commit(table, *transaction, &mut meter).await?,
+            Part::Committed { rows } => write_answer(*rows),
         };
         meter.settle().await;
 
@@ -65,7 +66,9 @@ impl TaskRun {
         report.bytes = report.rows.iter().map(|rows| rows * Row::BYTES as u64).collect();
         let buckets = match &fragment.part {
             Part::Write { table } => vec![vec![wire::encode(&self.write(table, dealt.concat()).await?)?]],
-            Part::Gather { ordered: true } | Part::Commit { .. } => dealt.into_iter().map(ordered_frames).collect(),
+            Part::Gather { ordered: true } | Part::Commit { .. } | Part::Committed { .. } => {
+                dealt.into_iter().map(ordered_frames).collect()
+            }
             Part::Map { .. } | Part::Reduce | Part::Gather { ordered: false } => {
                 let mut disorder = Disorder::of(config.seed, workshop.peer, task.output);
                 dealt.into_iter().map(|rows| disorder.frames(rows)).collect()
@@ -107,13 +110,13 @@ impl TaskRun {
 
     /// Commits the files of the writing tasks. Its time passes afterwards: a death then finds the entry
     /// in the log and the task unfinished.
-    async fn commit(&self, table: &str, meter: &mut Meter) -> Result<Vec<Row>> {
+    async fn commit(&self, table: &str, transaction: u64, meter: &mut Meter) -> Result<Vec<Row>> {
         let mut files: Vec<WrittenFile> = Vec::new();
         for pin in self.pins()? {
             files.push(wire::decode(&self.read_frames(*pin, 0).await?.concat())?);
         }
         let store = self.io.table_store().ok_or_else(|| Error::bug("a peer without a store of tables"))?;
-        commit(&*store, self.task.output.task.job, table, self.fragment.stamp, &files).await?;
+        commit(&*store, self.task.output.task.job, table, transaction, &files).await?;
         let rows: u64 = files.iter().map(|file| file.rows).sum();
         meter.charge(rows as usize * Row::BYTES).await;
         Ok(write_answer(rows))

@@ -19,6 +19,8 @@ pub(crate) struct Jobs {
     pub(crate) progress: BTreeMap<JobId, Progress>,
     /// The tables that clients have asked to be written, once each.
     pub(crate) tables: Vec<String>,
+    /// Those of them whose client was told that the write has failed, with that error.
+    pub(crate) failed_writes: Vec<(String, String)>,
     /// Whether nothing goes wrong in this run but deaths, one at a time.
     pub(crate) are_deaths_lone: bool,
     /// How many peers have died.

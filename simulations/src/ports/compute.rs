@@ -2,7 +2,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
-use shoal_ports::{Compute, Cutter, FrameStream, LiveCompute, Planning, TaskIo};
+use shoal_ports::{CommitSearch, Compute, Cutter, FrameStream, LiveCompute, Planning, TaskIo};
 use shoal_types::{Format, JobId, JobPlan, OutputId, Query, QuerySource, Result, TaskReport, TaskSpec};
 
 use crate::compute::SimCompute;
@@ -31,6 +31,15 @@ impl Compute for WitnessedCompute {
 
     fn is_write(&self, source: &QuerySource) -> bool {
         self.compute.is_write(source)
+    }
+
+    fn find_commit(
+        &self,
+        source: QuerySource,
+        since_ms: u64,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<CommitSearch>> {
+        self.compute.find_commit(source, since_ms, planning)
     }
 
     fn run(&self, task: TaskSpec, fragment: Bytes, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Result<TaskReport>> {

@@ -38,13 +38,19 @@ enum Setback {
     Refused(Error),
     /// The job has failed, because peers, links or disks did.
     JobFailed(Error),
+    /// The write may have been made. The same request settles that.
+    Unknown(Error),
     /// The peer that was asked could not tell. The job may go on.
     PeerFailed(String),
 }
 
 impl From<Error> for Setback {
     fn from(error: Error) -> Self {
-        if error.class() == ErrorClass::Retry { Self::PeerFailed(error.to_string()) } else { Self::Refused(error) }
+        match error.class() {
+            _ if error.is_unknown_outcome() => Self::Unknown(error),
+            ErrorClass::Retry => Self::PeerFailed(error.to_string()),
+            ErrorClass::User | ErrorClass::Bug => Self::Refused(error),
+        }
     }
 }
 
@@ -72,7 +78,7 @@ impl JobClient {
     async fn until_answered(&mut self) -> JobEnd {
         let mut request = 0;
         loop {
-            // A write that has failed may be made all the same, so each request has a table of its own.
+            // Each request has a table of its own, whose log tells what has become of it.
             let table = self.spec.output.as_ref().map(|folder| format!("{folder}/{}-{request}", self.number));
             self.world.state().ledger.jobs.tables.extend(table.clone());
             match self.request(request, table.clone()).await {
@@ -80,9 +86,11 @@ impl JobClient {
                 Err(Setback::Refused(error)) => return JobEnd::Failed(error.to_string()),
                 Err(Setback::JobFailed(error)) => {
                     self.world.tell(None, format!("job '{}' has failed, and starts anew: {error}", self.spec.title));
-                    self.world.state().ledger.jobs.records[self.number].failure.get_or_insert(error.to_string());
+                    let jobs = &mut self.world.state().ledger.jobs;
+                    jobs.records[self.number].failure.get_or_insert(error.to_string());
+                    jobs.failed_writes.extend(table.map(|table| (table, error.to_string())));
                 }
-                Err(Setback::PeerFailed(_)) => {}
+                Err(Setback::Unknown(_) | Setback::PeerFailed(_)) => {}
             }
             self.world.state().ledger.jobs.records[self.number].is_awaited = false;
             self.world.sleep(AGAIN).await;
@@ -132,6 +140,11 @@ impl JobClient {
                 Err(Setback::PeerFailed(why)) if kind != ClientKind::StartsOver => {
                     self.world.tell(None, format!("job '{}' has to be asked for again: {why}", self.spec.title));
                 }
+                Err(Setback::Unknown(error)) => {
+                    self.world.tell(None, format!("job '{}' is repeated: {error}", self.spec.title));
+                    self.world.state().ledger.jobs.records[number].failure.get_or_insert(error.to_string());
+                    detached = None;
+                }
                 outcome => return outcome,
             }
             options.is_resent = true;
@@ -178,7 +191,9 @@ impl JobClient {
             match self.at_any_peer(move |peer| async move { Ok(world.read_table(&peer, &table).await?) }).await {
                 Ok(written) => break written,
                 Err(Setback::Refused(error)) => return JobEnd::Failed(format!("its table is unreadable: {error}")),
-                Err(Setback::JobFailed(_) | Setback::PeerFailed(_)) => self.world.sleep(AGAIN).await,
+                Err(Setback::JobFailed(_) | Setback::Unknown(_) | Setback::PeerFailed(_)) => {
+                    self.world.sleep(AGAIN).await
+                }
             }
         };
         match self.compare("wrote", written, self.expected) {
@@ -236,11 +251,12 @@ async fn read(world: &World, peer: &Peer, mut answer: Answer) -> Result<Fingerpr
 async fn setback(world: &World, peer: &Peer, job: JobId, error: Error) -> Setback {
     // The mesh cannot tell two deaths by chance from a task that kills its peers.
     let may_be_chance = error.to_string().contains("takes down the peers") && world.state().ledger.jobs.deaths >= 2;
-    if (error.class() == ErrorClass::Retry || may_be_chance)
+    if !error.is_unknown_outcome()
+        && (error.class() == ErrorClass::Retry || may_be_chance)
         && let Ok(details) = peer.job_details(job).await
-        && matches!(details.summary.state, JobState::Failed(_))
+        && let JobState::Failed(failure) = details.summary.state
     {
-        return Setback::JobFailed(error);
+        return if failure.is_unknown_outcome() { Setback::Unknown(failure) } else { Setback::JobFailed(error) };
     }
     error.into()
 }

@@ -10,6 +10,7 @@ mod leaving;
 mod links;
 mod listing;
 mod meeting;
+mod outcomes;
 mod registers;
 mod repair;
 mod replicas;

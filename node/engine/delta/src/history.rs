@@ -116,7 +116,7 @@ impl DeltaLog {
     }
 }
 
-fn describe(entry: VersionEntry) -> HistoryEntry {
+pub(crate) fn describe(entry: VersionEntry) -> HistoryEntry {
     let info = &entry.actions.info;
     let object = |key: &str| info.0.get(key).filter(|value| !value.is_null()).map_or("{}".into(), ToString::to_string);
     HistoryEntry {

@@ -13,6 +13,7 @@
 //! | `metadata`, `schema`, `settings`, `protocol` | describe columns, properties, and the features that a table needs |
 //! | `statistics`, `partition` | describe a new data file |
 //! | `transaction`, `commit` | detect conflicts and commit exactly once |
+//! | `commit_search` | tells whether a transaction was committed |
 //! | `progress` | tells how far a stream has been written |
 //! | `contents`, `vacuum` | tell a table's files from others, and delete the unused ones |
 //! | `drop_table`, `trash`, `undrop` | drop tables, keep them for a time, and bring them back |
@@ -23,6 +24,7 @@
 mod actions;
 mod cache;
 mod commit;
+mod commit_search;
 mod contents;
 mod data_file;
 mod drop_table;
@@ -48,6 +50,7 @@ mod vacuum;
 
 pub use actions::StreamProgress;
 pub use cache::SnapshotCache;
+pub use commit_search::TransactionStatus;
 pub use data_file::{DataFile, NewFile};
 pub use drop_table::DropEnd;
 pub use history::{AsOf, HistoryEntry};
@@ -59,7 +62,7 @@ pub use schema::storable_type;
 pub use settings::{DROP_RETENTION, FILE_RETENTION, checked_properties};
 pub use snapshot::Snapshot;
 pub use statistics::file_statistics;
-pub use transaction::{Isolation, Transaction};
+pub use transaction::{Isolation, PartitionTest, PartitionValues, Transaction};
 pub use trash::{DroppedTable, Trash};
 
 /// The former name of [`StreamProgress`].

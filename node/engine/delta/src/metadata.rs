@@ -20,7 +20,7 @@ pub struct TableMetadata {
     pub comment: Option<String>,
     #[serde(rename = "configuration")]
     pub properties: BTreeMap<String, String>,
-    pub(crate) id: String,
+    pub id: String,
     name: Option<String>,
     #[serde(rename = "schemaString")]
     pub(crate) schema_json: String,

@@ -3,6 +3,7 @@
 mod commits;
 mod files;
 mod memory_store;
+mod outcomes;
 mod reading;
 mod trash;
 

@@ -1,6 +1,6 @@
 //! A planned change of a table: its log entry, and the commits that it conflicts with.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -45,6 +45,12 @@ pub enum Isolation {
     Rearranges,
 }
 
+/// The values of a partition's columns, as the log has them.
+pub type PartitionValues = BTreeMap<String, Option<String>>;
+
+/// Tells whether a transaction depends on the rows of a partition. All attempts must get the same answers.
+pub type PartitionTest<'a> = dyn Fn(&PartitionValues) -> bool + Send + Sync + 'a;
+
 /// What a commit needs of the snapshot that its transaction read.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 pub(crate) struct ReadVersion {
@@ -53,7 +59,7 @@ pub(crate) struct ReadVersion {
     /// The latest time of its commit and of its files.
     pub latest_ms: i64,
     pub checkpoint_interval: u64,
-    table_id: String,
+    pub table_id: String,
     protocol: Protocol,
     has_in_commit_timestamps: bool,
 }
@@ -91,14 +97,25 @@ impl Transaction {
     /// Says what `winner`, which this transaction did not see, did to rule it out.
     ///
     /// The answer does not depend on the attempt, so all attempts stop at the same winner.
-    pub(crate) fn conflict_with(&self, log: &DeltaLog, winner: &Actions) -> Option<&'static str> {
+    pub(crate) fn conflict_with(
+        &self,
+        log: &DeltaLog,
+        winner: &Actions,
+        was_read: &PartitionTest<'_>,
+    ) -> Option<&'static str> {
         let removes_ours = || {
             let gone: HashSet<_> = winner.removed.iter().filter_map(|file| log.decode_path(&file.path).ok()).collect();
             self.removed.iter().any(|file| gone.contains(&file.path))
         };
+        let changes_read_partition = || {
+            let changed = winner.files().filter(|file| file.data_change != Some(false));
+            let partitions: BTreeSet<_> = changed.map(|file| file.partition_values.as_ref()).collect();
+            // A `remove` need not name its partition.
+            partitions.into_iter().any(|values| values.is_none_or(was_read))
+        };
         let changes_what_was_read = match self.isolation {
             Isolation::BlindAppend | Isolation::Rearranges => false,
-            Isolation::ReadsTable => winner.changes_rows() && !winner.is_blind_append(),
+            Isolation::ReadsTable => winner.changes_rows() && !winner.is_blind_append() && changes_read_partition(),
             Isolation::Replaces => winner.files().next().is_some(),
         };
         if winner.drops_table() {

@@ -13,6 +13,7 @@ use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::{DeltaFile, DeltaTable, PathReference, TABLE_FILES_MAX, TableSnapshot};
 use shoal_types::{Error, Result};
 
+use super::uncommitted_files::refuse_uncommitted;
 use crate::catalog::half_dropped;
 
 /// Deleted rows travel in the plan, in runs of adjacent rows of about eight bytes each.
@@ -87,6 +88,8 @@ pub(crate) async fn delta_table_snapshot(
     let files = files.iter().zip(deleted_rows).map(describe).collect();
     let physical_schema = (mapping != ColumnMapping::None).then(|| encode_schema(&physical));
     let delta = DeltaTable {
+        table_id: (selection.with_row_ids || selection.only.is_none_or(|only| !only.is_empty()))
+            .then(|| snapshot.metadata.id.clone()),
         schema: encode_schema(&schema).map_err(planning_error)?,
         physical_schema: physical_schema.transpose().map_err(planning_error)?,
         partition_columns,
@@ -142,7 +145,8 @@ pub(crate) async fn refuse_lake_folder(pattern: &str, files: &[TableFile], plann
         Ok(())
     };
     let checks: Vec<_> = folders.into_iter().take(CHECKED_FOLDERS_MAX).map(str::to_owned).map(check).collect();
-    try_join_all(checks).await.map(drop)
+    try_join_all(checks).await?;
+    refuse_uncommitted(pattern, files)
 }
 
 fn in_iceberg_table(pattern: &str, folder: &str) -> Error {

@@ -105,5 +105,12 @@ fn as_delta_table(scan: &SnapshotScan) -> Result<DeltaTable> {
     };
     let files = scan.files.iter().map(describe).collect();
     let schema = encode_schema(&scan.schema).map_err(planning_error)?;
-    Ok(DeltaTable { physical_schema: Some(schema.clone()), schema, partition_columns, files, with_row_ids: false })
+    Ok(DeltaTable {
+        table_id: None,
+        physical_schema: Some(schema.clone()),
+        schema,
+        partition_columns,
+        files,
+        with_row_ids: false,
+    })
 }

@@ -21,7 +21,7 @@ use shoal_types::{Error, JobPlan, Result};
 
 use super::request::{ColumnMapping, StatementRequest, rows_in};
 use crate::planner::{FileSelection, PreparedQuery, Sink};
-use crate::writer::several_matches;
+use crate::writer::{ReadPartitions, several_matches};
 
 /// A file of the table in which rows match.
 struct TouchedFile {
@@ -59,16 +59,19 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     }
     request.schema_of(&checked).await.map_err(without_own_columns)?;
 
-    let files = if change.removes_rows() {
-        let search = request.prepare_like(&checked, QueryPart::TouchedFiles, target(None, true)).await?;
-        if is_repeatable(request, &search).await? {
-            FileChanges::of(change, &snapshot.files, &touched_files(request, &search).await?)?
-        } else {
+    let search = match change.removes_rows() {
+        true => Some(request.prepare_like(&checked, QueryPart::TouchedFiles, target(None, true)).await?),
+        false => None,
+    };
+    let files = match &search {
+        Some(search) if is_repeatable(request, search).await? => {
+            FileChanges::of(change, &snapshot.files, &touched_files(request, search).await?)?
+        }
+        Some(_) => {
             let has_several_matches = change.has_source();
             FileChanges { rewritten: snapshot.files.clone(), has_several_matches, ..FileChanges::default() }
         }
-    } else {
-        FileChanges { searched: snapshot.files.clone(), ..FileChanges::default() }
+        None => FileChanges { searched: snapshot.files.clone(), ..FileChanges::default() },
     };
     let mut transaction = request.begin(change.operation, Some(snapshot), Isolation::ReadsTable);
     transaction.removed = [&files.rewritten[..], &files.emptied].concat();
@@ -81,8 +84,12 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     let part = if needs_ids { QueryPart::MergedRows(columns, handling) } else { QueryPart::ChangedRows(columns) };
     let read = [files.rewritten, files.searched].concat();
     let query = request.prepare_like(&checked, part, target(Some(&read), needs_ids)).await?;
+    let partitions = match change.changes_unmatched_rows() {
+        true => ReadPartitions::All,
+        false => request.read_partitions(search.as_ref().unwrap_or(&query)).await?,
+    };
     let write = request.table_write(&snapshot.metadata, mapping, transaction, rows_in(&files.emptied))?;
-    request.job(&query, Sink::Write(write.into())).await
+    request.job(&query, Sink::Write(write.reading(partitions).into())).await
 }
 
 impl FileChanges {

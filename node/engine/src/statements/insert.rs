@@ -28,9 +28,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Res
     let schema = snapshot.metadata.schema()?;
     let columns = map_columns(request, &insert.columns, &given, &schema)?;
     let query = request.assigned_rows(query, &given, &columns, &schema).await?;
-    let mut folders = query.parsed.tables().iter().filter_map(|table| request.catalog.folder_of(table));
-    let reads_itself = folders.any(|folder| folder == request.name.folder);
-    let isolation = if insert.overwrites || reads_itself { Isolation::ReadsTable } else { Isolation::BlindAppend };
+    let isolation = if insert.overwrites { Isolation::ReadsTable } else { Isolation::BlindAppend };
     let mut transaction = request.begin("WRITE", Some(&snapshot), isolation);
     transaction.parameters.insert("mode".into(), if insert.overwrites { "Overwrite" } else { "Append" }.into());
     if insert.overwrites {

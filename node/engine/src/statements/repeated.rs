@@ -4,15 +4,20 @@
 
 use std::sync::Arc;
 
+use arrow::array::RecordBatch;
 use bytes::Bytes;
 use serde_json::Value;
-use shoal_ports::Planning;
-use shoal_sql::TableAction;
-use shoal_types::{JobPlan, Result};
+use shoal_delta::{HistoryEntry, TransactionStatus};
+use shoal_ports::{CommitSearch, Planning};
+use shoal_sql::{Parameters, TableAction, TableName, parse_table_statement, table_folder};
+use shoal_types::{JobPlan, QuerySource, Result};
 use uuid::{Builder, Uuid};
 
+use super::CatalogChange;
 use super::request::StatementRequest;
-use crate::catalog::CatalogEntry;
+use crate::catalog::{Catalog, CatalogEntry};
+use crate::front_end::{SqlQuery, WriteFormat};
+use crate::planner::Planner;
 use crate::writer::{RowCounts, change_summary};
 
 /// Returns the id of a statement's transaction: that of its job as a UUID, or a random one without a job.
@@ -36,11 +41,53 @@ pub(super) async fn own_commit(request: &StatementRequest<'_>) -> Result<Option<
     // The statement goes on from this version. Its commit finds the id in any later one.
     let Some(CatalogEntry::Table(table)) = request.catalog.entry(&request.name.folder).await? else { return Ok(None) };
     let Some(commit) = table.log.find_transaction(&request.id).await? else { return Ok(None) };
+    request.answer(&summary_of(request.name, &commit)?).map(Some)
+}
+
+/// Searches the log of the table that a source writes for the commit of its job.
+pub(crate) async fn find_commit(
+    planner: &Planner,
+    source: &QuerySource,
+    since_ms: u64,
+    planning: &Arc<dyn Planning>,
+) -> Result<CommitSearch> {
+    let Some((name, title)) = written_table(planner, source)? else { return Ok(CommitSearch::Untraceable) };
+    let catalog = Catalog::new(planner, planning);
+    if catalog.live(&name.folder).await?.is_some() {
+        return Ok(CommitSearch::Untraceable);
+    }
+    let log = catalog.log(&name.folder)?;
+    Ok(match log.transaction_status(&transaction_id(planning), since_ms.cast_signed()).await? {
+        TransactionStatus::Committed(commit) => {
+            CommitSearch::Found(planner.constant_job(&title, &summary_of(&name, &commit)?, planning)?)
+        }
+        TransactionStatus::NotCommitted => CommitSearch::Absent,
+        TransactionStatus::CleanedUp => CommitSearch::Untraceable,
+    })
+}
+
+/// Returns the table to which a source adds a version, and the title of its job.
+fn written_table(planner: &Planner, source: &QuerySource) -> Result<Option<(TableName, String)>> {
+    if source.front_end == CatalogChange::FRONT_END {
+        return Ok(None);
+    }
+    if SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) {
+        let (text, parameters) = Parameters::decode(source)?;
+        let statement = parse_table_statement(&text, &parameters)?.filter(|statement| commits(&statement.action));
+        return Ok(statement.map(|statement| (statement.name, text.to_string())));
+    }
+    let parsed = planner.front_ends.parse(source)?;
+    let write = parsed.write().filter(|write| matches!(write.format, WriteFormat::Table { .. }));
+    let folder = write.and_then(|write| table_folder(std::slice::from_ref(&write.folder)));
+    Ok(folder.map(|folder| (TableName::of_folder(&folder), parsed.text().to_owned())))
+}
+
+/// Returns the answer of the statement that has made a commit.
+fn summary_of(table: &TableName, commit: &HistoryEntry) -> Result<RecordBatch> {
     let metrics: Value = serde_json::from_str(&commit.metrics).unwrap_or_default();
     let [inserted, updated, deleted] =
         ["numInsertedRows", "numUpdatedRows", "numDeletedRows"].map(|key| metrics[key].as_i64().unwrap_or(0));
-    let summary = change_summary(&request.name.shown, Some(commit.version), RowCounts { inserted, updated, deleted })?;
-    request.answer(&summary).map(Some)
+    change_summary(&table.shown, Some(commit.version), RowCounts { inserted, updated, deleted })
 }
 
 /// Whether the statement adds a version to a table that exists afterwards.

@@ -11,7 +11,9 @@ use shoal_types::{Error, JobPlan, QuerySource, Result};
 use crate::catalog::Catalog;
 use crate::front_end::QueryDerivation;
 use crate::planner::{PreparedQuery, Sink, TargetFiles};
-use crate::writer::{FileFormat, FileLayout, FileNames, RowCounts, WriteDestination, WritePlan, change_summary};
+use crate::writer::{
+    FileFormat, FileLayout, FileNames, ReadPartitions, RowCounts, WriteDestination, WritePlan, change_summary,
+};
 
 /// A statement about one table, while it is planned.
 pub(super) struct StatementRequest<'a> {
@@ -61,7 +63,10 @@ impl StatementRequest<'_> {
     }
 
     /// Plans the job that runs a query into a sink.
-    pub(super) async fn job(&self, query: &PreparedQuery, sink: Sink) -> Result<JobPlan> {
+    pub(super) async fn job(&self, query: &PreparedQuery, mut sink: Sink) -> Result<JobPlan> {
+        if let Sink::Write(write) = &mut sink {
+            Box::pin(self.add_reads(query, write)).await?;
+        }
         let Catalog { planner, planning, .. } = self.catalog;
         Ok(Box::pin(planner.plan_job(query, self.task_memory_bytes, planning, sink)).await?.job)
     }
@@ -101,6 +106,7 @@ impl StatementRequest<'_> {
             transaction: transaction.into(),
             deleted,
             keeps_other_partitions: false,
+            read: ReadPartitions::All,
         };
         Ok(WritePlan { files, destination, is_gathered: false })
     }

@@ -13,7 +13,7 @@ use super::create_table::{claim_folder, storable_field};
 use super::repeated;
 use super::request::{ColumnMapping, StatementRequest, find_column, rows_in};
 use crate::catalog::{Catalog, CatalogEntry};
-use crate::front_end::{OptionalTable, ParsedQuery, WriteFormat, WriteMode, WriteRequest};
+use crate::front_end::{ParsedQuery, WriteFormat, WriteMode, WriteRequest};
 use crate::planner::{PreparedQuery, Sink};
 use crate::writer::{FileFormat, FileLayout, FileNames, FolderMode, WriteDestination, WritePlan};
 
@@ -107,13 +107,10 @@ async fn plan_table(
         Some(snapshot) => kept_metadata(request, snapshot, write, adds_columns.then_some(&given))?,
         None => new_metadata(request, write, &given)?,
     };
-    let is_read = |table: &crate::TableRequest| {
-        table.is_latest_of(&request.name.folder) && !matches!(table.optional, Some(OptionalTable::Columns))
-    };
     let (operation, isolation) = match kept {
         None if present.is_some() => ("REPLACE TABLE AS SELECT", Isolation::Replaces),
         None => ("CREATE TABLE AS SELECT", Isolation::Replaces),
-        Some(_) if removes || query.parsed.tables().iter().any(is_read) => ("WRITE", Isolation::ReadsTable),
+        Some(_) if removes => ("WRITE", Isolation::ReadsTable),
         Some(_) => ("WRITE", Isolation::BlindAppend),
     };
     let mut transaction = request.begin(operation, present.as_deref(), isolation);

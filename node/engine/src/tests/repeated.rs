@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use shoal_ports::{Compute, Planning, TableFile, TableStore};
+use shoal_ports::{CommitSearch, Compute, Planning, TableFile, TableStore};
 use shoal_types::{ChunkId, JobId, JobPlan, Query, QuerySource, Result};
 
 use super::mesh::{Answer, Asker, Mesh};
@@ -108,4 +108,22 @@ async fn a_successor_makes_what_was_not_made_and_fails_on_what_another_job_has_m
     assert!(run(&mesh, 99, true, "DROP VIEW shop.t").await.is_err());
     assert_eq!(mesh.sql("FROM shop.v").await.unwrap().rows(), 0);
     assert!(!mesh.engines[0].is_write(&QuerySource::sql("FROM shop.v")));
+}
+
+#[tokio::test]
+async fn the_log_tells_whether_a_job_has_committed_and_gives_its_answer() {
+    let mesh = Mesh::new(2);
+    let search = async |job, sql| {
+        let planning = Arc::new(Coordinator { asker: Asker(Arc::clone(&mesh)), job, is_repeated: true });
+        mesh.engines[1].find_commit(QuerySource::sql(sql), 0, planning).await.unwrap()
+    };
+    for (job, sql) in (1..).zip(["CREATE TABLE shop.t AS SELECT 1 AS n", "INSERT INTO shop.t VALUES (2), (3)"]) {
+        assert_eq!(search(job, sql).await, CommitSearch::Absent, "{sql}");
+        let answer = run(&mesh, job, false, sql).await.unwrap().text();
+        let CommitSearch::Found(plan) = search(job, sql).await else { panic!("{sql} is not found") };
+        assert_eq!(mesh.run(plan, Query::TASK_MEMORY_BYTES).await.unwrap().text(), answer);
+    }
+    for sql in ["DROP TABLE shop.t", "COPY (FROM shop.t) TO 'out/a.csv'"] {
+        assert_eq!(search(3, sql).await, CommitSearch::Untraceable, "{sql}");
+    }
 }

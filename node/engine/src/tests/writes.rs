@@ -74,3 +74,62 @@ async fn a_value_that_a_late_task_cannot_store_leaves_nothing() {
     assert!(error.contains("'many'") && error.contains("column id"), "{error}");
     assert_eq!(mesh.names(), names);
 }
+
+/// Whether `late` conflicts if `first` commits between its planning and its commit.
+async fn conflicts(late: &str, first: &str) -> bool {
+    let mesh = Mesh::new(1);
+    mesh.sql("CREATE TABLE shop.t PARTITIONED BY (p) AS FROM (VALUES (1, 1), (2, 2)) AS v (n, p)").await.unwrap();
+    mesh.sql("CREATE VIEW shop.v AS FROM shop.t").await.unwrap();
+    let plan = planned(&mesh, late).await;
+    mesh.sql(first).await.unwrap();
+    match mesh.run(plan, Query::TASK_MEMORY_BYTES).await {
+        Ok(_) => false,
+        Err(Error::Conflict { .. }) => true,
+        Err(error) => panic!("{late}: {error}"),
+    }
+}
+
+#[tokio::test]
+async fn writers_conflict_only_in_the_partitions_that_they_read() {
+    let merge = |p: u32, matched: &str| {
+        format!(
+            "MERGE INTO shop.t t USING (SELECT 9 AS n, {p} AS p) s ON t.n = s.n AND t.p = {p} \
+             {matched} WHEN NOT MATCHED THEN INSERT *"
+        )
+    };
+    let upsert = |p| merge(p, "WHEN MATCHED THEN UPDATE SET *");
+    let (update, delete) = ("UPDATE shop.t SET n = 0 WHERE p = 1", "DELETE FROM shop.t WHERE p = 2");
+    let cases = [
+        (update, delete, false),
+        (delete, update, false),
+        ("UPDATE shop.t SET n = 0 WHERE abs(p) IN (1, 7) AND n > 0", delete, false),
+        ("INSERT INTO shop.t SELECT n, 3 FROM shop.v WHERE p = 1", delete, false),
+        (&upsert(3), &upsert(4), false),
+        (&merge(3, ""), &upsert(4), false),
+        (&upsert(3), &upsert(3), true),
+        (&merge(3, ""), &upsert(3), true),
+        (update, "UPDATE shop.t SET p = 1 WHERE p = 2", true),
+        ("UPDATE shop.t SET n = 0 WHERE n = 1", delete, true),
+        ("UPDATE shop.t SET n = 0 WHERE p = 1 OR n = 7", delete, true),
+        ("UPDATE shop.t SET n = (SELECT max(n) FROM shop.t) WHERE p = 1", delete, true),
+        (&merge(1, "WHEN NOT MATCHED BY SOURCE THEN DELETE"), &upsert(3), true),
+        ("INSERT OVERWRITE shop.t FROM shop.t WHERE p = 1", &upsert(3), true),
+    ];
+    for (late, first, expected) in cases {
+        assert_eq!(conflicts(late, first).await, expected, "{late}, after {first}");
+    }
+}
+
+#[tokio::test]
+async fn an_insert_that_reads_its_table_by_any_name_is_no_blind_append() {
+    for (source, expected) in [
+        ("shop.t", true),
+        ("'shop/t/'", true),
+        ("shop.v", true),
+        ("'shop/t/*/*.parquet'", true),
+        ("(SELECT 1 AS n)", false),
+    ] {
+        let insert = format!("INSERT INTO shop.t SELECT max(n) + 1, 1 FROM {source}");
+        assert_eq!(conflicts(&insert, "DELETE FROM shop.t WHERE p = 2").await, expected, "{source}");
+    }
+}

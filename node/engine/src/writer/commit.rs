@@ -7,11 +7,11 @@ use arrow::array::{ArrayRef, AsArray, Int64Array, RecordBatch, StringArray};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use arrow::ipc::reader::StreamReader;
 use datafusion::common::Result as DfResult;
-use datafusion::execution::SendableRecordBatchStream;
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
-use shoal_delta::{DeltaLog, NewFile, Transaction};
+use shoal_delta::{DeltaLog, NewFile, PartitionTest, PartitionValues, Transaction};
 use shoal_exec::programs::ProgramRunner;
 use shoal_ports::TableStore;
 use shoal_types::{Error, JobId, ProgramOutput, Result, wire};
@@ -66,7 +66,7 @@ fn schema_of(text: &str, numbers: &[&str]) -> SchemaRef {
 /// Commits what the writing tasks report, and returns the statement's answer. It may run more than once.
 pub(super) async fn commit(
     write: &WritePlan,
-    runner: &ProgramRunner,
+    (runner, context): (&ProgramRunner, &TaskContext),
     reports: SendableRecordBatchStream,
 ) -> DfResult<RecordBatch> {
     let is_plain = !matches!(write.destination, WriteDestination::Table { .. });
@@ -74,13 +74,17 @@ pub(super) async fn commit(
     let store = runner.io.table_store().ok_or_else(|| external(Error::bug("a task has no store for tables")))?;
     let folder = &write.files.folder;
     match &write.destination {
-        WriteDestination::Table { name, transaction, deleted, keeps_other_partitions } => {
-            let narrowed = keeps_other_partitions.then(|| within_partitions(transaction, &files));
+        WriteDestination::Table { name, transaction, deleted, keeps_other_partitions, read } => {
+            let replaced = keeps_other_partitions.then(|| WrittenPartitions::of(&files));
+            let narrowed = replaced.as_ref().map(|replaced| replaced.narrow(transaction));
+            let was_read = |values: &PartitionValues| {
+                read.contains(values, context) || replaced.as_ref().is_some_and(|it| it.contains(values))
+            };
             let removed_rows = |it: &Transaction| it.removed.iter().filter_map(|file| file.live_rows).sum::<u64>();
             counts.deleted += narrowed.as_ref().map_or(*deleted, |it| removed_rows(it).cast_signed());
             let transaction = narrowed.as_ref().unwrap_or(transaction);
             let table = TableCommit { log: DeltaLog::new(Arc::clone(&store), folder), store, transaction, counts };
-            let version = table.commit(runner, files).await.map_err(external)?;
+            let version = table.commit(runner, &was_read, files).await.map_err(external)?;
             change_summary(name, Some(version), counts).map_err(external)
         }
         WriteDestination::Files { overwrites } => {
@@ -116,17 +120,32 @@ fn file_rows(write: &WritePlan, files: &[WrittenFile]) -> DfResult<RecordBatch> 
     Ok(RecordBatch::try_new(answer_schema(&write.destination), columns)?)
 }
 
-/// Returns a transaction that removes files only from the partitions of the new ones.
-fn within_partitions(transaction: &Transaction, files: &[WrittenFile]) -> Transaction {
-    let columns: Vec<&String> = files.first().into_iter().flat_map(|it| it.file.partition_values.keys()).collect();
-    let written: BTreeSet<Vec<Option<&str>>> =
-        files.iter().map(|it| it.file.partition_values.values().map(Option::as_deref).collect()).collect();
-    let mut narrowed = transaction.clone();
-    narrowed.removed.retain(|file| {
-        let values = columns.iter().map(|name| file.partition_value(name).filter(|text| !text.is_empty()));
-        written.contains(&values.collect::<Vec<_>>())
-    });
-    narrowed
+/// The partitions that get new files.
+struct WrittenPartitions {
+    columns: Vec<String>,
+    values: BTreeSet<Vec<Option<String>>>,
+}
+
+impl WrittenPartitions {
+    fn of(files: &[WrittenFile]) -> Self {
+        let columns = files.first().into_iter().flat_map(|it| it.file.partition_values.keys().cloned()).collect();
+        Self { columns, values: files.iter().map(|it| it.file.partition_values.values().cloned().collect()).collect() }
+    }
+
+    fn contains(&self, partition: &PartitionValues) -> bool {
+        let value = |column: &String| {
+            let alike = || partition.iter().find(|(name, _)| name.eq_ignore_ascii_case(column));
+            partition.get_key_value(column).or_else(alike)?.1.clone().filter(|text| !text.is_empty())
+        };
+        self.values.contains(&self.columns.iter().map(value).collect::<Vec<_>>())
+    }
+
+    /// Returns a transaction that removes files from these partitions only.
+    fn narrow(&self, transaction: &Transaction) -> Transaction {
+        let mut narrowed = transaction.clone();
+        narrowed.removed.retain(|file| self.contains(&file.partition_values));
+        narrowed
+    }
 }
 
 /// Reads the reports of the writing tasks, and writes the rows that they have left over.
@@ -178,12 +197,18 @@ struct TableCommit<'a> {
 
 impl TableCommit<'_> {
     /// Returns the version that holds the transaction.
-    async fn commit(&self, runner: &ProgramRunner, files: Vec<WrittenFile>) -> Result<u64> {
+    async fn commit(
+        &self,
+        runner: &ProgramRunner,
+        was_read: &PartitionTest<'_>,
+        files: Vec<WrittenFile>,
+    ) -> Result<u64> {
         if runner.output.attempt > 0
             && let Some(version) = self.log.find_commit(self.transaction).await?
         {
             return Ok(version);
         }
+        self.log.check_store().await?;
         publish(&self.store, runner.output.task.job, self.log.folder(), &files).await?;
         let rows = files.iter().map(|it| it.rows).sum();
         let added: Vec<NewFile> = files.into_iter().map(|it| it.file).collect();
@@ -196,7 +221,7 @@ impl TableCommit<'_> {
             ("numUpdatedRows", updated.unsigned_abs()),
             ("numDeletedRows", deleted.unsigned_abs()),
         ];
-        let committed = self.log.commit(self.transaction, &added, &metrics).await;
+        let committed = self.log.commit_reading(self.transaction, was_read, &added, &metrics).await;
         // After any other failure the entry may exist, and with it the need for these files.
         if committed.as_ref().is_err_and(|error| matches!(error, Error::Conflict { .. }) && !error.is_in_doubt()) {
             let removals: Vec<_> = added.iter().map(|file| self.remove(&file.path)).collect();

@@ -7,7 +7,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_exec::programs::ProgramRunner;
 use shoal_ports::TableStore;
-use shoal_types::{ProgramOutput, Result};
+use shoal_types::{Error, JobId, Manifest, ProgramOutput, Result};
 
 use super::FileLayout;
 use super::commit::{FILES_AT_ONCE, publish};
@@ -44,12 +44,23 @@ pub(super) async fn publish_in_folder(
         let output = ProgramOutput { folder: folder.clone(), overwrites, ending };
         return runner.io.publish(job, output, named.chain([(SUCCESS.into(), marker)]).collect()).await;
     }
+    // Readers see each file once it has its name.
+    publish_one_by_one((job, store), folder, mode, files, marker).await.map_err(Error::after_write)
+}
+
+async fn publish_one_by_one(
+    (job, store): (JobId, &Arc<dyn TableStore>),
+    folder: &str,
+    mode: FolderMode,
+    files: &[WrittenFile],
+    marker: Manifest,
+) -> Result<()> {
     publish(store, job, folder, files).await?;
     if mode == FolderMode::OverwritePartitions {
         let ours: BTreeSet<&str> = files.iter().map(|it| it.file.path.as_str()).collect();
         let partitions: BTreeSet<&str> = ours.iter().filter_map(|path| Some(path.rsplit_once('/')?.0)).collect();
         let is_replaced = |name: &str| {
-            let path = name.strip_prefix(folder.as_str()).unwrap_or_default().trim_start_matches('/');
+            let path = name.strip_prefix(folder).unwrap_or_default().trim_start_matches('/');
             !ours.contains(path) && path.rsplit_once('/').is_some_and(|(partition, _)| partitions.contains(partition))
         };
         let there = store.list(folder, None).await?;

@@ -49,6 +49,7 @@ impl From<&Error> for ErrorView {
 /// The name of an error's variant, in snake case.
 pub fn kind(error: &Error) -> &'static str {
     match error {
+        _ if error.is_unknown_outcome() => "unknown_outcome",
         Error::Invalid { .. } => "invalid",
         Error::NotFound { .. } => "not_found",
         Error::Unauthenticated { .. } => "unauthenticated",

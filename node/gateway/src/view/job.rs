@@ -53,6 +53,11 @@ impl JobStateView {
         }
     }
 
+    /// The word for this state of a job that has ended with `error`.
+    pub fn shown_with(self, error: Option<&ErrorView>) -> &'static str {
+        if error.is_some_and(|error| error.kind == "unknown_outcome") { "unknown" } else { self.as_str() }
+    }
+
     /// Whether nothing more will happen to the job.
     pub const fn is_final(self) -> bool {
         matches!(self, Self::Done | Self::Cancelled | Self::Failed)
@@ -99,6 +104,11 @@ impl JobView {
             fetched_bytes: summary.fetched_bytes,
             events: Vec::new(),
         }
+    }
+
+    /// The state in a word for people: `unknown` for a write that may have been made although its job has failed.
+    pub fn shown_state(&self) -> &'static str {
+        self.state.shown_with(self.error.as_ref())
     }
 
     pub fn tasks(&self) -> u32 {
@@ -162,6 +172,16 @@ fn split(state: &JobState) -> (JobStateView, Option<ErrorView>) {
 mod tests {
     use super::*;
     use shoal_types::{Error, Fingerprint, JobId, PeerId, StageId, TaskId};
+
+    #[test]
+    fn a_write_that_may_have_been_made_is_not_shown_as_failed() {
+        let shown = |error| match split(&JobState::Failed(error)) {
+            (JobStateView::Failed, error) => JobStateView::Failed.shown_with(error.as_ref()),
+            other => panic!("released clients know no {other:?}"),
+        };
+        assert_eq!(shown(Error::unknown_outcome("the store is down", "")), "unknown");
+        assert_eq!(shown(Error::invalid("no such column", "")), "failed");
+    }
 
     #[test]
     fn a_job_reads_back_what_was_written() {

@@ -12,7 +12,7 @@ use shoal_types::{Credential, Error, RemoteFile, RemoteStats, Result, shown_url}
 use crate::context::Context;
 use crate::location::{Location, Service};
 use crate::reader::RangeReader;
-use crate::stores::Stores;
+use crate::stores::{Stores, probe_beside};
 use crate::threads::run;
 use crate::web::Web;
 use crate::{Dialer, RemoteConfig, check_credential};
@@ -135,6 +135,12 @@ impl RemoteStores for Remote {
     fn create(&self, url: &str, content: Bytes) -> BoxFuture<'static, Result<bool>> {
         let (stores, location) = (self.stores.clone(), self.locate_written(url));
         run(async move { stores.create(&location?, content).await })
+    }
+
+    fn check_create(&self, url: &str) -> BoxFuture<'static, Result<()>> {
+        let probe = self.locate_written(url).and_then(|_| self.locate_written(&probe_beside(url)));
+        let stores = self.stores.clone();
+        run(async move { stores.check_create(&probe?).await })
     }
 
     fn replace(&self, url: &str, content: Bytes) -> BoxFuture<'static, Result<()>> {

@@ -1,6 +1,7 @@
 //! Reads, lists and writes the stores that `object_store` speaks to.
 
 mod clients;
+mod conditional_put;
 mod connector;
 mod copy;
 #[cfg(feature = "hdfs")]
@@ -8,7 +9,7 @@ mod hdfs;
 mod listing;
 mod upload;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -21,6 +22,7 @@ use reqwest::StatusCode;
 use shoal_types::{RemoteFile, Result};
 use tokio::sync::OnceCell;
 
+pub(crate) use self::conditional_put::probe_beside;
 use crate::body::Body;
 use crate::context::Context;
 use crate::credentials::Settings;
@@ -54,11 +56,13 @@ struct Client {
 pub(crate) struct Stores {
     context: Arc<Context>,
     clients: Mutex<HashMap<Target, Arc<Client>>>,
+    /// The targets that are known to honour conditional puts.
+    checked: Mutex<HashSet<Target>>,
 }
 
 impl Stores {
     pub(crate) fn new(context: Arc<Context>) -> Self {
-        Self { context, clients: Mutex::default() }
+        Self { context, clients: Mutex::default(), checked: Mutex::default() }
     }
 
     pub(crate) async fn head(&self, location: &Location) -> Result<Option<RemoteFile>> {
@@ -158,12 +162,10 @@ impl Stores {
     where
         F: Future<Output = Result<T, Fault>>,
     {
-        let settings = self.context.settings(location).await?;
-        let (service, host, bucket) = (location.service, location.host.clone(), location.bucket.clone());
-        let target = Target { service, host, bucket, settings };
+        let target = self.target(location).await?;
         let explain = |fault: Fault| fault.explain(verb, location, &target.settings);
         let path = Path::parse(&location.key).map_err(|error| explain(Fault::Other(error.to_string())))?;
-        if service == Service::Hdfs {
+        if target.service == Service::Hdfs {
             self.context.http.requests.fetch_add(1, Ordering::Relaxed);
         }
         let (mut client, mut has_moved) = (self.client(&target, None), false);
@@ -177,6 +179,11 @@ impl Stores {
             };
             (client, has_moved) = (self.client(&target, Some(told)), true);
         }
+    }
+
+    async fn target(&self, location: &Location) -> Result<Target> {
+        let settings = self.context.settings(location).await?;
+        Ok(Target { service: location.service, host: location.host.clone(), bucket: location.bucket.clone(), settings })
     }
 
     /// The client of a target; a new one if it is to use another region.

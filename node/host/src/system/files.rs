@@ -48,8 +48,13 @@ impl LocalFiles for SystemFiles {
         if !ProgramFile::fits(name) {
             return Err(Error::invalid(format!("the output '{name}' would not be in '{folder}'"), ""));
         }
-        let path = partial(job, folder)?.join(name);
         let failed = |error: std::io::Error| unwritable(folder, &error);
+        match fs::create_dir_all(partial(job, folder)?) {
+            // What lies above a mount point is often not the user's.
+            Err(_) if Path::new(folder).is_dir() => fs::create_dir_all(partial_within(job, folder)).map_err(failed)?,
+            made => made.map_err(failed)?,
+        }
+        let path = partial(job, folder)?.join(name);
         if let Some(parent) = path.parent() {
             fs::create_dir_all(parent).map_err(failed)?;
         }
@@ -103,17 +108,21 @@ impl LocalFiles for SystemFiles {
     }
 }
 
-/// Where the output of a job is until it is whole: beside its folder, on the same disk.
+/// Where the output of a job is until it is whole: beside its folder, or within it if nothing can be written there.
 pub(super) fn partial(job: JobId, folder: &str) -> Result<PathBuf> {
     let path = Path::new(folder);
-    if folder == "." {
-        // One file for the working directory, whose parent may not be ours.
-        return Ok(PathBuf::from(format!(".{job}.partial")));
+    // The parent of the working directory may not be ours.
+    if folder == "." || partial_within(job, folder).is_dir() {
+        return Ok(partial_within(job, folder));
     }
     let Some(name) = path.file_name() else {
         return Err(Error::invalid(format!("'{folder}' is no folder for output"), "name one, for example out/"));
     };
     Ok(path.with_file_name(format!(".{}.{job}.partial", name.to_string_lossy())))
+}
+
+fn partial_within(job: JobId, folder: &str) -> PathBuf {
+    Path::new(folder).join(format!(".{job}.partial"))
 }
 
 fn unwritable(folder: &str, error: &std::io::Error) -> Error {

@@ -105,7 +105,14 @@ impl TableStore for LocalTableStore {
         blocking("write", &format!("{folder}/{name}"), move |name| {
             File::open(&stored)?.sync_all()?;
             create_folder_of(Path::new(name))?;
-            fs::rename(&stored, name)?;
+            match fs::rename(&stored, name) {
+                // The table's folder is a mount point, or a link to another file system.
+                Err(error) if error.kind() == ErrorKind::CrossesDevices => {
+                    fs::rename(write_beside(Path::new(name), File::open(&stored)?)?, name)?;
+                    fs::remove_file(&stored)?;
+                }
+                moved => moved?,
+            }
             sync_folder_of(Path::new(name))
         })
     }

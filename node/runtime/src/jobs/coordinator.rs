@@ -15,6 +15,7 @@ mod planning;
 mod recording;
 mod release;
 mod run;
+mod settlement;
 mod summary;
 mod task_placement;
 mod tasks;
@@ -29,7 +30,7 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_job::{Action, Event, Job, PinnedInputs};
 use shoal_objects::gc::holds::Hold;
 use shoal_objects::objects::unpublished::UnpublishedObject;
-use shoal_ports::TaskHandle;
+use shoal_ports::{CommitSearch, TaskHandle};
 use shoal_types::{
     Error, FragmentId, JobDetails, JobEvent, JobPlan, JobSummary, JobWork, OutputId, PeerId, ProgramReport, Result,
     StageId,
@@ -39,6 +40,7 @@ use self::delivery::Delivery;
 use self::permissions::Permissions;
 use self::recording::RecordState;
 use self::run::AttemptOutcome;
+use self::settlement::Settlement;
 use crate::jobs::Jobs;
 use crate::jobs::executors::Executor;
 use crate::jobs::follower::{FollowerHandle, FollowerId, FollowerReply};
@@ -58,6 +60,8 @@ pub(crate) enum CoordinatorMsg {
     Planned(Result<(Arc<JobPlan>, Arc<Tables>)>),
     /// What the workers have of the recorded plan.
     Salvaged(Result<SalvageByPeer>),
+    /// What the table's log says of a write that has failed.
+    Settled(Result<CommitSearch>, Arc<Tables>),
     /// The members have changed.
     Members,
     Ended {
@@ -144,7 +148,7 @@ pub(crate) struct CoordinatorState {
     origin: JobOrigin,
     title: String,
     phase: CoordinatorPhase,
-    /// The step that runs beside the actor: planning, adopting, or storing the answer.
+    /// The step that runs beside the actor: planning, adopting, settling, or storing the answer.
     step: Option<TaskHandle>,
     /// Plans that this coordinator has made or adopted.
     plans: u32,
@@ -160,6 +164,7 @@ pub(crate) struct CoordinatorState {
     planning_report: ProgramReport,
     /// Why and since when the job is to end early.
     interruption: Option<(Error, Duration)>,
+    settlement: Settlement,
     delivery: Delivery,
     recording: RecordState,
     started: Duration,
@@ -214,6 +219,7 @@ impl Actor for Coordinator {
             program_reports: TaskReports::default(),
             planning_report: ProgramReport::default(),
             interruption: None,
+            settlement: Settlement::default(),
             delivery: Delivery::new(record.is_durable, now),
             recording: RecordState::new(writer, record.is_durable || record.epoch > 0),
             started: now,
@@ -279,6 +285,9 @@ impl CoordinatorState {
             CoordinatorMsg::Recorded { written, is_last } => self.recorded(written, is_last),
             _ if matches!(self.phase, CoordinatorPhase::Ended(_)) => {}
             CoordinatorMsg::NoteLost(peer) => self.recording.note_lost(peer),
+            CoordinatorMsg::Settled(search, tables) => return self.settled(search, tables),
+            CoordinatorMsg::Admitted | CoordinatorMsg::Planned(_) | CoordinatorMsg::Salvaged(_)
+                if self.settlement.has_begun() => {}
             CoordinatorMsg::Admitted => return self.admitted(),
             CoordinatorMsg::Planned(planned) => return self.planned(planned),
             CoordinatorMsg::Salvaged(salvaged) => return self.adopt(salvaged),
@@ -306,7 +315,7 @@ impl CoordinatorState {
             match action {
                 Action::Run { output, peer, inputs } => {
                     if let Err(error) = self.run(output, peer, inputs) {
-                        self.fail(error);
+                        return self.fail(error);
                     }
                 }
                 Action::Abort { output, .. } => {
@@ -316,7 +325,7 @@ impl CoordinatorState {
                 Action::Happened(event) => self.happened(event),
                 Action::Answered(outputs) => self.answered(outputs),
                 Action::Failed(error) if self.plan_again(&error) => return,
-                Action::Failed(error) => self.fail(error),
+                Action::Failed(error) => return self.fail(error),
             }
         }
     }

@@ -19,7 +19,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use ractor::ActorRef;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_ports::FrameStream;
-use shoal_types::{Error, ErrorClass, InputPin, JobId, Result};
+use shoal_types::{Error, ErrorClass, InputPin, JobId, JobOptions, Result};
 
 use self::link::CoordinatorLink;
 pub(crate) use self::link::{CoordinatorNote, FollowerHandle, FollowerId, FollowerReply};
@@ -28,7 +28,8 @@ use crate::jobs::Jobs;
 use crate::jobs::answer::{Answer, AnswerEncoding, Update};
 use crate::jobs::coordinator::CoordinatorMsg;
 use crate::jobs::lookup::JobLocation;
-use crate::jobs::record::JobEnding;
+use crate::jobs::outcome::{Remedy, unknown_outcome};
+use crate::jobs::record::{JobEnding, JobRecord};
 use crate::jobs::stored_answer::not_kept;
 
 /// How long a follower looks for a coordinator before its client gets the error.
@@ -42,6 +43,8 @@ pub(super) struct Follower {
     job: JobId,
     /// Whether its client has submitted the job. That one gets the answer, and cancels by leaving.
     is_submitter: bool,
+    /// The options of its client's request, if that is a write. It may be made although the follower loses it.
+    write: Option<JobOptions>,
     link: Option<CoordinatorLink>,
     /// The answer, while it is read.
     frames: Option<FrameStream>,
@@ -54,8 +57,9 @@ pub(super) struct Follower {
 }
 
 impl Follower {
-    pub(super) fn submitter(jobs: &Arc<Jobs>, job: JobId) -> Self {
+    pub(super) fn submitter(jobs: &Arc<Jobs>, job: JobId, request: &JobRecord) -> Self {
         let mut follower = Self::onlooker(jobs, job);
+        follower.write = (request.is_durable && !request.options.is_detached).then_some(request.options);
         follower.is_submitter = true;
         follower
     }
@@ -65,6 +69,7 @@ impl Follower {
             jobs: jobs.clone(),
             job,
             is_submitter: false,
+            write: None,
             link: None,
             frames: None,
             outputs: None,
@@ -90,11 +95,23 @@ impl Follower {
         let job = self.job;
         let updates = stream::unfold(Some(self), |follower| async move {
             let mut follower = follower?;
-            let update = follower.next_update().await;
+            let update = follower.next_update().await.map_err(|error| follower.explain(error));
             let goes_on = !matches!(update, Err(_) | Ok(Update::Summary(_)));
             Some((update, goes_on.then_some(follower)))
         });
         Answer { job, updates: updates.boxed() }
+    }
+
+    /// Turns an error on the way to a write, which is not the write's own, into an unknown outcome.
+    fn explain(&self, error: Error) -> Error {
+        let has_failed = self.ending.as_ref().is_some_and(|ending| ending.failure.is_some());
+        match &self.write {
+            // The client of a peer that stops goes on at another.
+            Some(options) if !has_failed && !self.jobs.is_stopping() => {
+                unknown_outcome(&error, Remedy::Repeat, options)
+            }
+            Some(_) | None => error,
+        }
     }
 
     async fn next_update(&mut self) -> Result<Update> {

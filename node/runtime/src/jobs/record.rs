@@ -48,6 +48,16 @@ pub(crate) struct JobRecord {
     /// With the rights that it had then. A key is stored behind the rest: see [`JobRecord::encode`].
     #[serde(skip, default = "owner")]
     pub(crate) caller: Caller,
+    /// The first job of the request, if this one repeats a write whose outcome was unknown. It too is stored behind.
+    #[serde(skip)]
+    pub(crate) repeats: Option<FirstRun>,
+}
+
+/// The first job of a request. A write's transaction has its id from it.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct FirstRun {
+    pub(crate) job: JobId,
+    pub(crate) submitted_ms: u64,
 }
 
 fn owner() -> Caller {
@@ -87,16 +97,32 @@ pub(crate) struct JobEnding {
 
 impl JobRecord {
     /// A peer of a release without keys cannot read the record of a key's job, and so does not take it over.
+    /// The same holds for a job that repeats another.
     fn encode(&self) -> Result<Bytes> {
-        match self.caller.key() {
-            None => wire::encode(self),
-            Some(key) => wire::encode(&(self, key)),
+        match (self.repeats, self.caller.key()) {
+            (None, None) => wire::encode(self),
+            (None, Some(key)) => wire::encode(&(self, key)),
+            (Some(first), key) => wire::encode(&(self, first, key)),
         }
     }
 
     fn decode(bytes: &[u8]) -> Result<Self> {
         let with_key = |(record, key): (Self, Key)| Self { caller: Caller::Key(Arc::new(key)), ..record };
-        wire::decode(bytes).or_else(|_| wire::decode(bytes).map(with_key))
+        let repeating = |(record, first, key): (Self, FirstRun, Option<Key>)| {
+            let caller = key.map_or(Caller::Owner, |key| Caller::Key(Arc::new(key)));
+            Self { repeats: Some(first), caller, ..record }
+        };
+        let decoded = wire::decode(bytes).or_else(|_| wire::decode(bytes).map(with_key));
+        decoded.or_else(|_| wire::decode(bytes).map(repeating))
+    }
+
+    pub(crate) fn first_run(&self) -> FirstRun {
+        self.repeats.unwrap_or(FirstRun { job: self.job, submitted_ms: self.submitted_ms })
+    }
+
+    /// Whether it is a write that has ended with an unknown outcome.
+    pub(crate) fn is_unsettled(&self) -> bool {
+        self.ending().and_then(|ending| ending.failure.as_ref()).is_some_and(Error::is_unknown_outcome)
     }
 
     pub(crate) fn key(&self) -> Option<KeyLabel> {

@@ -4,6 +4,7 @@
 //! made. The planner learns of files only through here, whatever view, pattern or log has named them.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use bytes::Bytes;
 use futures::{FutureExt, TryFutureExt};
@@ -76,6 +77,13 @@ fn place_of(file: &TableFile) -> &str {
 pub(super) struct GuardedStore {
     pub(super) store: Arc<dyn TableStore>,
     pub(super) caller: Caller,
+    pub(super) has_written: Arc<AtomicBool>,
+}
+
+impl GuardedStore {
+    fn begin_write(&self, name: &str) -> Result<()> {
+        self.caller.check_write(name).map(|()| self.has_written.store(true, SeqCst))
+    }
 }
 
 impl TableStore for GuardedStore {
@@ -101,24 +109,28 @@ impl TableStore for GuardedStore {
     }
 
     fn create(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<bool>> {
-        when(self.caller.check_write(name), || self.store.create(name, content))
+        when(self.begin_write(name), || self.store.create(name, content))
+    }
+
+    fn check_create(&self, name: &str) -> BoxFuture<'static, Result<()>> {
+        when(self.caller.check_write(name), || self.store.check_create(name))
     }
 
     fn replace(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<()>> {
-        when(self.caller.check_write(name), || self.store.replace(name, content))
+        when(self.begin_write(name), || self.store.replace(name, content))
     }
 
     fn copy(&self, file: &StoredFile, name: &str) -> BoxFuture<'static, Result<()>> {
-        let allowed = check_file(&self.caller, &file.file).and_then(|()| self.caller.check_write(name));
+        let allowed = check_file(&self.caller, &file.file).and_then(|()| self.begin_write(name));
         when(allowed, || self.store.copy(file, name))
     }
 
     fn remove(&self, file: &StoredFile) -> BoxFuture<'static, Result<()>> {
-        when(self.caller.check_write(place_of(&file.file)), || self.store.remove(file))
+        when(self.begin_write(place_of(&file.file)), || self.store.remove(file))
     }
 
     fn publish(&self, job: JobId, folder: &str, name: &str, content: Manifest) -> BoxFuture<'static, Result<()>> {
-        when(self.caller.check_write(folder), || self.store.publish(job, folder, name, content))
+        when(self.begin_write(folder), || self.store.publish(job, folder, name, content))
     }
 }
 

@@ -8,7 +8,7 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{DescriptionDetail, SourceDescription};
 use shoal_types::{
-    Caller, Error, ErrorClass, JobId, JobOptions, JobPlan, JobWork, Query, QuerySource, RequestId, Result, wire,
+    Caller, Error, ErrorClass, Etag, JobId, JobOptions, JobPlan, JobWork, Query, QuerySource, RequestId, Result, wire,
 };
 
 use crate::jobs::Jobs;
@@ -37,7 +37,7 @@ impl Jobs {
                 options.request_id = None;
             }
             self.check_caller(&caller)?;
-            let record = self.new_record(caller, work, options)?;
+            let mut record = self.new_record(caller, work, options)?;
             audit::job(&record.caller, "submit a job", record.job);
             if !record.is_durable
                 && options.is_resent
@@ -45,14 +45,21 @@ impl Jobs {
                 && earlier.digest == record.digest
                 && self.can_answer(&earlier)
             {
-                return Ok(Follower::submitter(self, earlier.job).into_answer());
+                return Ok(self.join(earlier.job, &record));
             }
             self.check_room()?;
-            let writer = self.keeps_records().then(Arc::<RecordWriter>::default);
+            let mut writer = self.keeps_records().then(Arc::<RecordWriter>::default);
             let _starting = self.mark_starting(record.job);
-            if let Some(writer) = writer.as_ref().filter(|_| record.is_durable) {
-                if writer.write(self, &record).await? != RecordWriteOutcome::Stored {
-                    return self.join_earlier(&record).await;
+            if let Some(writer) = writer.as_mut().filter(|_| record.is_durable) {
+                // A round is repeated only if another submission of the request has replaced the record.
+                while writer.write(self, &record).await? != RecordWriteOutcome::Stored {
+                    let (earlier, etag) = self.earlier_run(&record).await?;
+                    let may_repeat = record.work().is_some_and(|work| !matches!(**work, JobWork::Program { .. }));
+                    if !earlier.is_unsettled() || !may_repeat || earlier.job == record.job {
+                        return Ok(self.join(earlier.job, &record));
+                    }
+                    (record.repeats, record.epoch) = (Some(earlier.first_run()), earlier.epoch + 1);
+                    *writer = Arc::new(RecordWriter::after(etag));
                 }
                 if options.is_detached {
                     self.appoint_standbys(record.job).await;
@@ -103,6 +110,7 @@ impl Jobs {
             epoch: 0,
             progress: JobProgress::Running { work, plan: Arc::new(plan), number: 0, version: String::new() },
             caller: whole.caller.clone(),
+            repeats: None,
         };
         let origin = JobOrigin::Subquery { is_step: whole.is_step, runs_programs: whole.runs_programs };
         self.start_followed(CoordinatorArgs { jobs: self.clone(), record, writer: None, origin, files: Vec::new() })
@@ -114,7 +122,7 @@ impl Jobs {
             self.start(start, None)?;
             return Ok(detached(job));
         }
-        let mut follower = Follower::submitter(self, job);
+        let mut follower = Follower::submitter(self, job, &start.record);
         let (id, seat, notes) = self.new_seat(true);
         follower.link_to(&self.start(start, Some(seat))?, id, notes);
         Ok(follower.into_answer())
@@ -152,6 +160,7 @@ impl Jobs {
             epoch: 0,
             progress: JobProgress::Planning { work: Arc::new(work), tries: 0, began_ms: submitted_ms },
             caller,
+            repeats: None,
         })
     }
 
@@ -173,18 +182,23 @@ impl Jobs {
             && earlier.ending().is_none_or(|it| it.answer.is_some() || it.failure.as_ref().is_some_and(is_final))
     }
 
-    /// Follows the job that has the record which this request wanted.
-    async fn join_earlier(self: &Arc<Self>, record: &JobRecord) -> Result<Answer> {
+    /// Reads the record which this request wanted, and which an earlier run of it has.
+    async fn earlier_run(&self, record: &JobRecord) -> Result<(JobRecord, Etag)> {
         let found = self.read_record(record.job).await?;
-        let (earlier, _) = found.ok_or_else(|| self.not_ready("the record of the request has just expired"))?;
+        let (earlier, etag) = found.ok_or_else(|| self.not_ready("the record of the request has just expired"))?;
         if earlier.digest != record.digest {
             let what = format!("this request id was used for other work, by job {}", earlier.job);
             return Err(Error::invalid(what, "give each request an id of its own"));
         }
-        Ok(match record.options.is_detached {
-            true => detached(earlier.job),
-            false => Follower::submitter(self, earlier.job).into_answer(),
-        })
+        Ok((earlier, etag))
+    }
+
+    /// Follows a job for the client that has submitted `request`.
+    fn join(self: &Arc<Self>, job: JobId, request: &JobRecord) -> Answer {
+        match request.options.is_detached {
+            true => detached(job),
+            false => Follower::submitter(self, job, request).into_answer(),
+        }
     }
 }
 

@@ -134,6 +134,5 @@ fn abandoned(record: &JobRecord) -> Error {
     if !record.is_durable {
         return Error::Cancelled;
     }
-    let what = format!("{}: the job's peers stopped, and its client did not come back", Error::IN_DOUBT);
-    Error::invalid(what, "look whether it has written; then submit it again")
+    Error::unknown_outcome("the job's peers stopped, and its client did not come back", "")
 }

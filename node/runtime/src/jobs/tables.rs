@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -37,6 +38,7 @@ pub(crate) struct Tables {
     live: Option<Arc<dyn LiveStore>>,
     known: Arc<Mutex<ResolvedTables>>,
     remote: RemoteFiles,
+    has_written: Arc<AtomicBool>,
 }
 
 /// The job whose tables are asked for.
@@ -68,7 +70,13 @@ pub(crate) type KeptCopies = BTreeMap<ChunkId, ReplicationFactor>;
 impl Tables {
     pub(crate) fn of(jobs: &Arc<Jobs>, query: Query, planned: PlannedJob) -> Self {
         let live = jobs.live_stores.get().filter(|_| jobs.ports.files.is_none()).and_then(|stores| stores(&planned));
-        Self { jobs: jobs.clone(), query, planned, live, known: Arc::default(), remote: RemoteFiles::new(jobs) }
+        let (known, has_written) = Default::default();
+        Self { jobs: jobs.clone(), query, planned, live, known, remote: RemoteFiles::new(jobs), has_written }
+    }
+
+    /// Sets a flag before the planner changes anything in the store of tables.
+    pub(super) fn noting_writes(self, has_written: Arc<AtomicBool>) -> Self {
+        Self { has_written, ..self }
     }
 
     /// The files that a name stands for in the mesh, on this machine, or in another store.
@@ -173,7 +181,8 @@ impl Planning for Tables {
     }
 
     fn table_store(&self) -> Option<Arc<dyn TableStore>> {
-        Some(Arc::new(GuardedStore { store: self.remote.table_store()?, caller: self.caller() }))
+        let (store, has_written) = (self.remote.table_store()?, self.has_written.clone());
+        Some(Arc::new(GuardedStore { store, caller: self.caller(), has_written }))
     }
 
     fn live_store(&self) -> Option<Arc<dyn LiveStore>> {

@@ -105,10 +105,11 @@ impl Jobs {
             }
             // Another plan of a write could repeat what this one has committed.
             JobProgress::Running { version, .. } if record.is_durable && *version != self.info().version => {
-                Some(Error::invalid(
-                    format!("the job was planned by version {version}, and no such peer has taken it over"),
-                    "if it writes, look whether it has; then submit it again",
-                ))
+                let what = format!("the job was planned by version {version}, and no such peer has taken it over");
+                Some(match record.work().is_some_and(|work| self.is_write(work)) {
+                    true => Error::unknown_outcome(what, ""),
+                    false => Error::invalid(what, "submit it again"),
+                })
             }
             JobProgress::Planning { .. } | JobProgress::Running { .. } | JobProgress::Ended(_) => None,
         }

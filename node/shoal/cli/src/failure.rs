@@ -109,6 +109,7 @@ impl Failure {
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         let code = match error.class() {
+            _ if error.is_unknown_outcome() => MESH,
             ErrorClass::User | ErrorClass::Bug => REQUEST,
             ErrorClass::Retry => MESH,
         };

@@ -204,6 +204,8 @@ impl Sender {
     fn give_up(&self, error: ClientError) -> SubmissionError {
         let is_open = (self.options.is_resent && (error.may_pass() || error.is_peer_lost())) || error.is_in_doubt();
         match &self.job {
+            // The peer knows best what is to be done.
+            _ if matches!(&error, ClientError::Shoal(error) if error.is_unknown_outcome()) => error.into(),
             _ if is_open && self.is_write() && !self.is_unnamed => Failure::from(error).hinting(self.remedy()).into(),
             Some(job) if is_open && !self.is_unnamed => {
                 let hint = format!("the job may go on without this peer; at any other: shoal job result {job}");

@@ -16,7 +16,7 @@ fn run(scenario: Scenario, seed: u64) -> Report {
 fn writes_outlive_their_coordinator_and_a_death_every_ten_seconds() {
     for seed in 1..=4 {
         let report = run(Scenario::named("takeover").unwrap(), seed);
-        for invariant in ["jobs-go-on", "work-is-kept", "writes-once", "no-orphans"] {
+        for invariant in ["jobs-go-on", "work-is-kept", "writes-once", "failed-is-unmade", "no-orphans"] {
             assert!(report.checks.contains_key(invariant), "{invariant} was not judged: {:?}", report.checks);
         }
         let long = &report.jobs[0];

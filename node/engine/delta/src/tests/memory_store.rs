@@ -24,6 +24,8 @@ pub(super) struct MemoryStore {
     pub calls: AtomicUsize,
     /// The call with this number takes effect, and reports a timeout.
     pub failing_call: AtomicUsize,
+    /// What it reports instead of the timeout.
+    pub failure: Mutex<Option<Error>>,
     /// Becomes the content of the store just before the next `create`.
     pub before_create: Mutex<Option<Files>>,
 }
@@ -63,7 +65,8 @@ impl MemoryStore {
     fn call<T: Send + 'static>(&self, work: impl FnOnce(&mut Files) -> Result<T>) -> BoxFuture<'static, Result<T>> {
         let mut result = work(&mut self.files.lock().unwrap());
         if self.calls.fetch_add(1, SeqCst) + 1 == self.failing_call.load(SeqCst) {
-            result = Err(Error::Timeout { what: "a call".into(), ms: 1 });
+            let failure = self.failure.lock().unwrap().clone();
+            result = Err(failure.unwrap_or(Error::Timeout { what: "a call".into(), ms: 1 }));
         }
         tokio::task::yield_now().map(|()| result).boxed()
     }

@@ -47,6 +47,8 @@ const BLIND_SPLIT_BYTES: u64 = 256 << 20;
 /// What the log of a Delta table says about the files of a [`TableSnapshot`].
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct DeltaTable {
+    /// The id in the metadata of a Delta table, unless only its columns are asked for.
+    pub table_id: Option<String>,
     /// The columns, from [`encode_schema`].
     pub schema: Vec<u8>,
     /// With column mapping, the same columns as the files name them. Fields that have a Parquet

@@ -136,3 +136,22 @@ async fn an_upload_that_fails_or_is_dropped_is_aborted() {
     tokio::time::timeout(Duration::from_secs(120), wait_for("DELETE /b/a?uploadId=7", 2)).await.unwrap();
     assert_eq!(count("POST /b/a?uploadId"), 0);
 }
+
+#[tokio::test]
+async fn a_store_that_ignores_conditions_is_refused_and_another_is_probed_once() {
+    for honours in [false, true] {
+        let server = Server::start(move |request| match request.number {
+            1 if honours => answer(412, "", b""),
+            _ => answer(200, "etag: \"1\"\r\n", b""),
+        });
+        let remote = signed(&server);
+        let checked = remote.check_create("s3://b/t/_delta_log/0.json").await;
+        match honours {
+            true => checked.and(remote.check_create("s3://b/other/_delta_log/0.json").await).unwrap(),
+            false => assert!(complaint(checked).contains("ignores If-None-Match")),
+        }
+        let requests = server.requests();
+        let methods = requests.iter().map(|it| it.line.split_once(" /b/t/_delta_log/.shoal-probe-").unwrap().0);
+        assert_eq!(methods.collect::<Vec<_>>(), ["PUT", "PUT", "DELETE"]);
+    }
+}

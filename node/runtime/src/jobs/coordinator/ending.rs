@@ -7,6 +7,7 @@ use shoal_types::{Error, JobEvent, JobState, JobSummary};
 
 use super::{CoordinatorPhase, CoordinatorState, JobOrigin};
 use crate::jobs::follower::CoordinatorNote;
+use crate::jobs::outcome::{DOUBTED_KEEP_MS, Remedy, unknown_outcome};
 use crate::jobs::record::{JobEnding, JobProgress};
 use crate::jobs::stored_answer::StoredAnswer;
 use crate::jobs::takeover::is_superseded;
@@ -20,13 +21,18 @@ impl CoordinatorState {
     pub(super) fn fail(&mut self, error: Error) {
         match error {
             _ if is_superseded(&error) => self.stand_down(),
+            _ if self.may_have_written(&error) => self.settle(error),
             Error::Cancelled => self.end(JobState::Cancelled, Some(error), None),
             // The planner of the whole query learns from the failure of a part.
             _ if matches!(self.origin, JobOrigin::Subquery { .. }) => {
                 self.end(JobState::Failed(error.clone().for_users()), Some(error), None);
             }
-            _ => self.end(JobState::Failed(error.clone().for_users()), Some(error.for_users()), None),
+            _ => self.end_with(error.for_users()),
         }
+    }
+
+    pub(super) fn end_with(&mut self, error: Error) {
+        self.end(JobState::Failed(error.clone()), Some(error), None);
     }
 
     fn end(&mut self, state: JobState, failure: Option<Error>, answer: Option<StoredAnswer>) {
@@ -41,7 +47,9 @@ impl CoordinatorState {
         details.summary.events.push((now_ms, JobEvent::Ended { state: state.clone() }));
         details.summary.events.truncate(JobSummary::EVENTS_MAX);
         (details.summary.state, details.has_answer, details.waits) = (state, answer.is_some(), Vec::new());
-        let kept_for_ms = self.recording.has_begun().then(|| self.record.options.kept_for_ms());
+        let is_kept_long = self.settlement.has_begun() && self.record.options.keep_ms.is_none();
+        let kept_for_ms = if is_kept_long { DOUBTED_KEEP_MS } else { self.record.options.kept_for_ms() };
+        let kept_for_ms = self.recording.has_begun().then_some(kept_for_ms);
         details.kept_until_ms = kept_for_ms.map(|ms| now_ms.saturating_add(ms));
         let mut report = self.program_reports.total();
         report.merge(&self.planning_report);
@@ -55,6 +63,33 @@ impl CoordinatorState {
             self.announce_end();
         }
         self.update_record();
+    }
+
+    /// The end could not be recorded, so a successor may still make a write that has failed here.
+    pub(super) fn doubt_failure(&mut self) {
+        let CoordinatorPhase::Ended(ending) = &self.phase else { return };
+        let Some(cause) = ending.failure.as_ref().filter(|cause| !cause.is_unknown_outcome() && self.is_write()) else {
+            return;
+        };
+        let (error, mut ending) =
+            (unknown_outcome(cause, Remedy::Repeat, &self.record.options), JobEnding::clone(ending));
+        let summary = &mut ending.details.summary;
+        summary.state = JobState::Failed(error.clone());
+        if let Some((_, JobEvent::Ended { state })) = summary.events.last_mut() {
+            state.clone_from(&summary.state);
+        }
+        ending.failure = Some(error);
+        self.phase = CoordinatorPhase::Ended(Arc::new(ending));
+    }
+
+    /// The end is recorded. If it was doubted meanwhile, it is certain now.
+    pub(super) fn recorded_end(&mut self) {
+        if let (CoordinatorPhase::Ended(told), Some(recorded)) = (&self.phase, self.record.ending())
+            && !Arc::ptr_eq(told, recorded)
+        {
+            self.jobs.disown(self.record.job);
+            self.jobs.remember(recorded.clone());
+        }
     }
 
     /// Tells the followers how the job has ended.

@@ -26,14 +26,11 @@ impl CoordinatorState {
         let Some((why, since)) = &self.interruption else { return Vec::new() };
         let waited = self.jobs.ports.clock.now().saturating_sub(*since);
         let error = match self.phase {
-            _ if !self.record.is_durable || !self.jobs.is_write(&self.work) => why.clone(),
+            _ if !self.record.is_durable || !self.is_write() => why.clone(),
             CoordinatorPhase::Planning(_) if !self.runs_programs() && waited < PLANNING_GRACE => return Vec::new(),
-            _ if !self.may_be_committing() => why.clone(),
+            _ if !self.may_be_committing() && !self.settlement.has_begun() => why.clone(),
             _ if waited < COMMIT_GRACE => return Vec::new(),
-            _ => Error::invalid(
-                format!("{}: the job was stopped in its last task ({why})", Error::IN_DOUBT),
-                "look whether it has written before you submit it again",
-            ),
+            _ => Error::unknown_outcome(format!("the job was stopped in its last task ({why})"), ""),
         };
         vec![Action::Failed(error)]
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_job::{Action, Job, JobConfig};
+use shoal_ports::CommitSearch;
 use shoal_types::{
     Error, ErrorClass, FragmentId, JobEvent, JobPlan, JobWork, ProgramInput, Query, Result, Salvage, StandbyNote,
 };
@@ -53,10 +54,7 @@ impl CoordinatorState {
     /// `failure` is that of the last try at the same plan.
     fn plan(&mut self, failure: Option<Error>) {
         let (jobs, query, number) = (self.jobs.clone(), query_of(&self.work), self.plan_number());
-        let is_repeated = self.record.epoch > 0 || failure.is_some();
-        let (id, priority, caller) = (self.record.job, self.record.options.priority, self.record.caller.clone());
-        let planned =
-            PlannedJob { id, priority, is_repeated, caller, is_step: false, runs_programs: self.runs_programs() };
+        let tables = self.tables(self.record.epoch > 0 || failure.is_some() || self.settlement.has_attempts());
         let is_first_try = self.record.epoch > 0 && failure.is_none();
         if let (true, JobProgress::Planning { tries, began_ms, .. }) = (is_first_try, &mut self.record.progress) {
             (*tries, *began_ms) = (*tries + 1, jobs.ports.clock.wall_ms());
@@ -73,8 +71,17 @@ impl CoordinatorState {
                 // If planning kills this peer, the next one must know.
                 jobs.require_written(writer.as_deref(), &record).await?;
             }
-            let tables = Arc::new(Tables::of(&jobs, query.clone(), planned));
-            let plan = Arc::new(jobs.plan(&work, query, tables.clone()).await?);
+            let search = match record.repeats {
+                Some(first) => jobs.find_commit(&work, first.submitted_ms, tables.clone()).await?,
+                None => CommitSearch::Absent,
+            };
+            let plan = Arc::new(match search {
+                CommitSearch::Found(plan) => plan,
+                CommitSearch::Absent => jobs.plan(&work, query, tables.clone()).await?,
+                _ => {
+                    return Err(Error::unknown_outcome("no log tells what the first run of this request has done", ""));
+                }
+            });
             let version = jobs.info().version.clone();
             record.progress = JobProgress::Running { work, plan: plan.clone(), number, version };
             if record.is_durable {
@@ -90,7 +97,20 @@ impl CoordinatorState {
         self.begin_step("plan", async move { CoordinatorMsg::Planned(planning.await) });
     }
 
+    /// What answers the planner's questions. All runs of a write are planned as its first job.
+    pub(super) fn tables(&self, is_repeated: bool) -> Arc<Tables> {
+        let (id, priority, caller) =
+            (self.record.first_run().job, self.record.options.priority, self.record.caller.clone());
+        let planned =
+            PlannedJob { id, priority, is_repeated, caller, is_step: false, runs_programs: self.runs_programs() };
+        let tables = Tables::of(&self.jobs, query_of(&self.work), planned);
+        Arc::new(tables.noting_writes(self.settlement.planner_wrote.clone()))
+    }
+
     pub(super) fn planned(&mut self, planned: Result<(Arc<JobPlan>, Arc<Tables>)>) -> Vec<Action> {
+        if let Err(error) = &planned {
+            self.settlement.planning_failed(error, self.planning_failures == 0);
+        }
         let (plan, tables) = match planned {
             Ok(planned) => planned,
             Err(error) if self.may_pass(&error) => {
@@ -141,15 +161,19 @@ impl CoordinatorState {
             return false;
         }
         tracing::debug!(job = %self.record.job, %failure, "planning the query again");
-        // Tasks on other peers are cancelled, and outputs go with the job.
+        self.drop_plan();
+        self.plan(None);
+        true
+    }
+
+    /// Makes room for the next plan. Tasks on other peers are cancelled, and outputs go with the job.
+    pub(super) fn drop_plan(&mut self) {
         let running = std::mem::take(&mut self.running);
         self.cancel_attempts(running.into_values());
         self.jobs.ports.compute.forget(self.record.job);
         self.job = None;
         self.workers.clear();
         self.plans += 1;
-        self.plan(None);
-        true
     }
 
     /// Asks all workers what they have of the recorded plan.

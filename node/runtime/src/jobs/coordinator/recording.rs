@@ -122,10 +122,14 @@ impl CoordinatorState {
     pub(super) fn recorded(&mut self, written: Result<RecordWriteOutcome>, is_last: bool) {
         match written {
             Ok(RecordWriteOutcome::Superseded) => return self.stand_down(),
+            Ok(RecordWriteOutcome::Stored) if is_last => self.recorded_end(),
             Ok(RecordWriteOutcome::Stored) => {}
             Ok(RecordWriteOutcome::Taken) => (self.recording.writer, self.recording.has_begun) = (None, false),
             Err(error) => {
                 tracing::warn!(%error, job = %self.record.job, "could not write the record of a job");
+                if is_last {
+                    self.doubt_failure();
+                }
                 if is_last && error.class() == ErrorClass::Retry {
                     // Its followers need not wait for a quorum. Its outputs must: it may have a successor.
                     return self.announce_end();

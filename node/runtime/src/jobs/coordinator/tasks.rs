@@ -134,6 +134,7 @@ impl CoordinatorState {
 
     fn give(&mut self, output: OutputId, peer: PeerId, order: TaskOrder) {
         self.involved.insert(peer);
+        self.attempt_begins(output);
         let (cancel, cancelled) = oneshot::channel();
         self.running.insert(output, cancel);
         let (jobs, myself) = (self.jobs.clone(), self.myself.clone());
@@ -146,6 +147,7 @@ impl CoordinatorState {
 
     pub(super) fn task_ended(&mut self, output: OutputId, peer: PeerId, outcome: AttemptOutcome) -> Vec<Action> {
         self.running.remove(&output);
+        self.settlement.attempt_ended(output, &outcome);
         let AttemptOutcome { result, has_reached } = outcome;
         match result {
             Ok(TaskResult { report, programs }) => {

@@ -61,8 +61,20 @@ impl TableStore for RoutingTableStore {
             return self.home.create(name, content);
         }
         self.remote.count(RemoteStats { written_bytes: content.len() as u64, ..RemoteStats::default() });
-        let created = self.remote.request(name).map(|stores| stores.create(name, content));
-        async move { created?.await }.boxed()
+        let (checked, remote, name) = (self.check_create(name), self.remote.clone(), name.to_owned());
+        async move {
+            checked.await?;
+            remote.request(&name)?.create(&name, content).await
+        }
+        .boxed()
+    }
+
+    fn check_create(&self, name: &str) -> BoxFuture<'static, Result<()>> {
+        if !is_remote_url(name) {
+            return self.home.check_create(name);
+        }
+        let checked = self.remote.jobs.remote_stores(name).map(|stores| stores.check_create(name));
+        async move { checked?.await }.boxed()
     }
 
     fn replace(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<()>> {

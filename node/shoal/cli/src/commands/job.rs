@@ -110,9 +110,9 @@ impl JobCommand {
             JobCommand::Cancel { id, target } => {
                 let client = target.client()?;
                 client.cancel(&id).await?;
-                match client.job(&id).await.map(|job| job.state) {
-                    Ok(state @ (JobStateView::Done | JobStateView::Failed)) => {
-                        eprintln!("job {id} had ended already: {}", state.as_str());
+                match client.job(&id).await {
+                    Ok(job) if matches!(job.state, JobStateView::Done | JobStateView::Failed) => {
+                        eprintln!("job {id} had ended already: {}", job.shown_state());
                     }
                     _ => eprintln!("job {id} is cancelled"),
                 }
@@ -146,7 +146,7 @@ fn list(jobs: &[ListedJobView]) -> Result<(), Failure> {
         .map(|ListedJobView { job, key, .. }| {
             let mut row = vec![
                 job.id.clone(),
-                job.state.as_str().into(),
+                job.shown_state().into(),
                 format!("{}/{}", job.tasks_done(), job.tasks()),
                 units::duration(job.elapsed_ms),
                 units::time(job.submitted_ms),

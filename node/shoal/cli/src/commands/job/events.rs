@@ -48,7 +48,9 @@ pub(super) fn describe_event(event: &TimedEvent, names: &Names) -> String {
             running.len(),
             outputs.len()
         ),
-        EventView::Ended { state, error: Some(error) } => format!("{}: {}", state.as_str(), error.message),
+        EventView::Ended { state, error: Some(error) } => {
+            format!("{}: {}", state.shown_with(Some(error)), error.message)
+        }
         EventView::Ended { state, error: None } => state.as_str().into(),
     };
     let time = units::time(event.at_ms);

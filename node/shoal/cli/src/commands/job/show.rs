@@ -10,7 +10,7 @@ use crate::{stdout, units};
 pub(super) fn show(details: &JobDetailsView, names: &Names) -> Result<(), Failure> {
     let job = &details.job;
     stdout::line(format_args!("job          {}", job.id))?;
-    stdout::line(format_args!("state        {}", job.state.as_str()))?;
+    stdout::line(format_args!("state        {}", job.shown_state()))?;
     if let Some(error) = &job.error {
         stdout::line(format_args!("because      {}", error.message))?;
     }
@@ -69,14 +69,9 @@ pub(super) fn why(details: &JobDetailsView, is_json: bool) -> Result<(), Failure
     let time = units::duration(job.elapsed_ms);
     if job.state.is_final() {
         let because = job.error.as_ref().map(|error| format!(": {}", error.message)).unwrap_or_default();
-        return stdout::line(format_args!("it waits for nothing: {} after {time}{because}", job.state.as_str()));
+        return stdout::line(format_args!("it waits for nothing: {} after {time}{because}", job.shown_state()));
     }
-    stdout::line(format_args!(
-        "{} for {time}, {} of {} tasks done",
-        job.state.as_str(),
-        job.tasks_done(),
-        job.tasks()
-    ))?;
+    stdout::line(format_args!("{} for {time}, {} of {} tasks done", job.shown_state(), job.tasks_done(), job.tasks()))?;
     let mut last_hint = "";
     for wait in waits {
         stdout::line(format_args!("waits for {}", wait.message))?;

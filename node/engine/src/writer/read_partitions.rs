@@ -1,0 +1,78 @@
+//! The partitions of a table that a write depends on. Writers of other partitions do not conflict with it.
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringArray};
+use arrow::compute::{CastOptions, cast_with_options};
+use arrow::datatypes::{FieldRef, Schema};
+use bytes::Bytes;
+use datafusion::common::{DFSchema, Result as DfResult, exec_datafusion_err};
+use datafusion::execution::TaskContext;
+use datafusion::execution::context::ExecutionProps;
+use datafusion::logical_expr::Expr;
+use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
+use datafusion::physical_expr::create_physical_expr;
+use datafusion_proto::bytes::Serializeable;
+use serde::{Deserialize, Serialize};
+use shoal_arrow::schema_codec::{decode_schema, encode_schema};
+use shoal_delta::PartitionValues;
+
+/// The partitions that pass one of some conditions. They need not exist yet.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) enum ReadPartitions {
+    All,
+    Matching(Vec<PartitionCondition>),
+}
+
+/// A condition on partition columns, and those columns; both encoded.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct PartitionCondition {
+    columns: Vec<u8>,
+    condition: Bytes,
+}
+
+impl ReadPartitions {
+    pub(crate) const NONE: Self = Self::Matching(Vec::new());
+
+    /// The partitions that pass a condition on these columns.
+    pub(crate) fn matching(columns: &Schema, condition: &Expr) -> Self {
+        match (encode_schema(columns), condition.to_bytes()) {
+            (Ok(columns), Ok(condition)) => Self::Matching(vec![PartitionCondition { columns, condition }]),
+            _ => Self::All,
+        }
+    }
+
+    pub(crate) fn union(self, other: Self) -> Self {
+        match (self, other) {
+            (Self::Matching(ours), Self::Matching(theirs)) => Self::Matching([ours, theirs].concat()),
+            _ => Self::All,
+        }
+    }
+
+    /// A partition that cannot be judged counts as read.
+    pub(super) fn contains(&self, values: &PartitionValues, context: &TaskContext) -> bool {
+        match self {
+            Self::All => true,
+            Self::Matching(conditions) => conditions.iter().any(|it| it.passes(values, context).unwrap_or(true)),
+        }
+    }
+}
+
+impl PartitionCondition {
+    fn passes(&self, values: &PartitionValues, context: &TaskContext) -> DfResult<bool> {
+        let schema = decode_schema(&self.columns)?;
+        let column = |field: &FieldRef| -> DfResult<ArrayRef> {
+            let value = values.iter().find(|(name, _)| name.eq_ignore_ascii_case(field.name()));
+            let (_, text) = value.ok_or_else(|| exec_datafusion_err!("a file has no value of {}", field.name()))?;
+            let text = StringArray::from(vec![text.as_deref().filter(|text| !text.is_empty())]);
+            Ok(cast_with_options(&text, field.data_type(), &CastOptions { safe: false, ..Default::default() })?)
+        };
+        let columns = schema.fields().iter().map(column).collect::<DfResult<_>>()?;
+        let partition = RecordBatch::try_new(Arc::clone(&schema), columns)?;
+        let (condition, schema) = (Expr::from_bytes_with_ctx(&self.condition, context)?, DFSchema::try_from(schema)?);
+        let condition =
+            create_physical_expr(&condition, &schema, &ExecutionProps::new(), &PhysicalPlanningContext::default())?;
+        let passes = condition.evaluate(&partition)?.into_array(1)?;
+        Ok(passes.as_boolean_opt().is_none_or(|passes| passes.is_valid(0) && passes.value(0)))
+    }
+}

@@ -1,0 +1,55 @@
+//! Writes whose outcome is unknown: what their clients are told, and how the log is asked about them.
+
+use std::sync::Arc;
+
+use shoal_ports::CommitSearch;
+use shoal_types::{Error, JobOptions, JobWork, QuerySource, Result};
+
+use crate::jobs::Jobs;
+use crate::jobs::tables::Tables;
+
+/// How long the record of a write is kept by default if its outcome was in doubt: its client may come back late.
+pub(super) const DOUBTED_KEEP_MS: u64 = 30 * 24 * 3_600_000;
+
+/// How a client learns whether its write was made.
+#[derive(Clone, Copy)]
+pub(super) enum Remedy {
+    /// It repeats the request, and the table's log settles it.
+    Repeat,
+    /// It has to look at what it wanted to write.
+    Look,
+}
+
+/// The error for the client of a write that may have been made in spite of `cause`.
+pub(super) fn unknown_outcome(cause: &Error, remedy: Remedy, options: &JobOptions) -> Error {
+    let remedy = match (remedy, options.request_id) {
+        (Remedy::Repeat, Some(id)) => {
+            format!("it may have been committed: repeat this statement with --request-id {id}, and it is made once")
+        }
+        (Remedy::Repeat | Remedy::Look, _) => {
+            "it may have been committed: before you submit it anew, look at its output, or at DESCRIBE HISTORY of its \
+             table"
+                .to_owned()
+        }
+    };
+    match cause {
+        Error::Invalid { what, hint } if cause.is_unknown_outcome() && hint.is_empty() => Error::invalid(what, remedy),
+        Error::Invalid { what, hint } if cause.is_unknown_outcome() => {
+            Error::invalid(what, format!("{hint}; {remedy}"))
+        }
+        // Its own hint may say that nothing was changed.
+        _ => Error::unknown_outcome(cause, remedy),
+    }
+}
+
+impl Jobs {
+    /// Searches the log for the commit of a write that was first submitted at `since_ms`.
+    pub(super) async fn find_commit(&self, work: &JobWork, since_ms: u64, tables: Arc<Tables>) -> Result<CommitSearch> {
+        let source = match work {
+            JobWork::Query(query) => QuerySource::sql(&query.sql),
+            JobWork::Source { source, .. } => source.clone(),
+            JobWork::Program { .. } => return Ok(CommitSearch::Untraceable),
+        };
+        self.ports.compute.find_commit(source, since_ms, tables).await
+    }
+}

@@ -1,0 +1,121 @@
+//! What a write's client and the list of jobs are told agrees with the table's log, whenever peers die.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use futures::TryStreamExt;
+use shoal_runtime::{PutCondition, Update};
+use shoal_types::{JobId, JobOptions, JobState, JobWork, Query, RequestId, Result};
+
+use super::asking::{Mesh, SECOND, mesh_of, name};
+use super::*;
+use crate::compute::log_name;
+use crate::host::Death;
+
+/// Each stage takes a while, and the last one does so after its commit.
+const WRITE: &str = "input = 'b/words'\noutput = 'b/t'\ngroups = 256\nmap = { seconds_per_gb = 200.0 }\n\
+                     reduce = { tasks = 1, seconds_per_gb = 20.0 }";
+
+fn request() -> (JobWork, JobOptions) {
+    let options = JobOptions { request_id: Some(RequestId::from_bytes([7; 16])), ..JobOptions::default() };
+    (JobWork::Query(Query::new(WRITE)), options)
+}
+
+impl Mesh {
+    /// Submits the write, for a client that dies with its peer.
+    async fn begin_write(&self) -> JobId {
+        let mut random = Random::from_seed(1);
+        let words: Bytes = (0..8_192).map(|_| random.next_u64() as u8).collect();
+        self.put_bytes(0, "b/words", words, PutCondition::Always).await.unwrap();
+        let (peer, (work, options)) = (self.peer(0), request());
+        let answer = self.ask(async move { peer.submit(work, options, Vec::new()).await.unwrap() }).await;
+        let job = answer.job;
+        self.world.at_host(HostId(0), async move { drop(answer.updates.try_collect::<Vec<_>>().await) });
+        job
+    }
+
+    async fn repeat_write(&self) -> Result<Vec<Update>> {
+        let (peer, (work, options)) = (self.peer(1), request());
+        self.ask(async move { peer.submit(work, options, Vec::new()).await?.updates.try_collect().await }).await
+    }
+
+    async fn commits(&self) -> usize {
+        let has = async |version| usize::from(self.get(2, &log_name("b/t", version)).await.is_ok());
+        has(0).await + has(1).await
+    }
+
+    async fn state_of(&self, job: JobId) -> JobState {
+        let peer = self.peer(2);
+        self.ask(async move { peer.job_details(job).await.unwrap().summary.state }).await
+    }
+
+    async fn pass_until_commit(&self) {
+        while !self.world.state().ledger.registers.knows(&name(&log_name("b/t", 0))) {
+            self.pass(SECOND / 1_000).await;
+        }
+    }
+}
+
+#[test]
+fn after_a_power_cut_a_write_is_done_if_the_log_has_it_and_a_late_repeat_makes_it_once() {
+    let mut seen = BTreeSet::new();
+    // The cut comes long before the commit, in the middle of it, and soon after it.
+    for (seed, after_commit_ms) in (1..).zip([None, Some(0), Some(100)]) {
+        let seen = &mut seen;
+        mesh_of(3, seed, |mesh| async move {
+            let job = mesh.begin_write().await;
+            if let Some(ms) = after_commit_ms {
+                mesh.pass_until_commit().await;
+                mesh.pass(Duration::from_millis(ms)).await;
+            }
+            mesh.world.hosts().into_iter().for_each(|host| mesh.world.crash(host, Death::Power));
+            mesh.world.hosts().into_iter().for_each(|host| mesh.world.start(host));
+            mesh.pass(60 * SECOND).await;
+            match (mesh.state_of(job).await, mesh.commits().await) {
+                (JobState::Done, 1) => seen.insert("done"),
+                (JobState::Failed(error), 0) if error.is_unknown_outcome() => seen.insert("unknown"),
+                other => panic!("{other:?} after {after_commit_ms:?}"),
+            };
+            let peer = mesh.peer(0);
+            let details = mesh.ask(async move { peer.job_details(job).await.unwrap() }).await;
+            let kept_ms = details.kept_until_ms.unwrap() - details.summary.submitted_ms;
+            assert!(kept_ms > JobOptions::DETACHED_KEEP_MS, "the repeat may come days later");
+            for _ in 0..2 {
+                mesh.repeat_write().await.unwrap();
+                assert_eq!(mesh.commits().await, 1, "after {after_commit_ms:?}");
+            }
+        });
+    }
+    assert_eq!(seen, BTreeSet::from(["done", "unknown"]));
+}
+
+#[test]
+fn a_write_that_is_cancelled_before_its_last_task_is_cancelled_and_stays_so() {
+    mesh_of(3, 1, |mesh| async move {
+        let (job, peer) = (mesh.begin_write().await, mesh.peer(0));
+        mesh.pass(SECOND / 10).await;
+        mesh.ask(async move { peer.cancel(job).await.unwrap() }).await;
+        assert_eq!(mesh.state_of(job).await, JobState::Cancelled);
+        assert!(mesh.repeat_write().await.is_err());
+        assert_eq!(mesh.commits().await, 0);
+    });
+}
+
+#[test]
+fn a_write_that_loses_its_quorum_after_the_commit_is_never_reported_as_failed() {
+    mesh_of(3, 1, |mesh| async move {
+        let job = mesh.begin_write().await;
+        mesh.pass_until_commit().await;
+        mesh.pass(SECOND / 10).await;
+        [1, 2].into_iter().for_each(|host| mesh.world.crash(HostId(host), Death::Kill));
+        mesh.pass(120 * SECOND).await;
+        [1, 2].into_iter().for_each(|host| mesh.world.start(HostId(host)));
+        mesh.pass(20 * SECOND).await;
+        match mesh.state_of(job).await {
+            JobState::Done => {}
+            state => assert!(matches!(&state, JobState::Failed(error) if error.is_unknown_outcome()), "{state:?}"),
+        }
+        mesh.repeat_write().await.unwrap();
+        assert_eq!(mesh.commits().await, 1);
+    });
+}
