@@ -39,16 +39,29 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-tables",
             "shoal-delta",
             "shoal-iceberg",
+            "shoal-table-guard",
             "shoal-exec",
         ],
     ),
     ("shoal-programs", &["shoal-types", "shoal-ports"]),
     ("shoal-remote", &["shoal-types", "shoal-ports"]),
     ("shoal-connectors", &["shoal-types", "shoal-ports", "shoal-remote"]),
+    ("shoal-table-guard", &["shoal-types", "shoal-ports"]),
     ("shoal-mocks", &["shoal-types", "shoal-ports"]),
     ("shoal-cluster", &["shoal-types", "shoal-ports", "shoal-membership", "shoal-placement", "shoal-register"]),
     ("shoal-objects", &["shoal-types", "shoal-ports", "shoal-placement", "shoal-register", "shoal-cluster"]),
-    ("shoal-runtime", &["shoal-types", "shoal-ports", "shoal-job", "shoal-stream", "shoal-cluster", "shoal-objects"]),
+    (
+        "shoal-runtime",
+        &[
+            "shoal-types",
+            "shoal-ports",
+            "shoal-job",
+            "shoal-stream",
+            "shoal-cluster",
+            "shoal-objects",
+            "shoal-table-guard",
+        ],
+    ),
     (
         "shoal-host",
         &[
@@ -106,6 +119,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "shoal-cli",
         &[
+            "shoal-table-guard",
             "shoal-types",
             "shoal-ports",
             "shoal-net",

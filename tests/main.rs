@@ -18,6 +18,7 @@ mod bad_input;
 mod bench;
 mod buckets;
 mod changing;
+mod deletion;
 mod demo;
 mod detection;
 mod dev;

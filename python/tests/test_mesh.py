@@ -86,6 +86,13 @@ def test_the_peer_of_this_machine_is_found_and_missed_once_it_is_gone(
         subprocess.run([command(), "down"], check=True)
     assert isinstance(shoal.connect(), shoal.Folder)
     assert "no peer runs here" in capsys.readouterr().err
+    with pytest.raises(shoal.Error, match=r"shoal\.Folder"):
+        shoal.connect().sql("CREATE TABLE s.t AS SELECT 1 AS n")
+    with pytest.raises(shoal.Error, match="nothing was written"):
+        shoal.connect().put(__file__, "s/")
+    assert not (folder / "s").exists()
+    shoal.Folder().sql("CREATE TABLE s.t AS SELECT 1 AS n")
+    assert shoal.connect().sql("FROM s.t").rows() == [(1,)]
 
 
 def test_a_peer_that_is_named_must_be_there() -> None:

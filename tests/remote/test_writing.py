@@ -188,6 +188,18 @@ def test_copy_replaces_no_table_below_its_folder(shoal: Shoal, s3: Minio, folder
     assert shoal.rows(f"FROM '{url}/orders'") == [(1,)]
 
 
+def test_no_plain_write_reaches_into_a_table(writer: Shoal, s3: Minio, folder: str) -> None:
+    url = s3.url(folder)
+    for name in ("one", "other"):
+        writer.sql(f"CREATE TABLE '{url}/{name}' PARTITIONED BY (p) AS SELECT 1 AS n, 1 AS p")
+    before = s3.keys(f"{folder}/")
+    assert "folder of a table" in writer.error(f"COPY (SELECT 2 AS n) TO '{url}/one/p=1/' (OVERWRITE)")
+    assert b"another table" in writer.attempt("cp", "-r", f"{url}/other", f"{url}/one").stderr
+    assert s3.keys(f"{folder}/") == before
+    for _ in range(2):
+        writer.run("cp", "-r", f"{url}/one", f"{url}/copy")
+
+
 @pytest.mark.slow
 def test_copy_replaces_a_folder_only_when_told(writer: Shoal, s3: Minio, folder: str) -> None:
     url = f"{s3.url(folder)}/"

@@ -106,3 +106,26 @@ def test_sparks_functions_run_in_stages(on_mesh: Any, capsys: pytest.CaptureFixt
     plan = capsys.readouterr().out
     assert "RecordScanExec" in plan and "the whole query" not in plan
     assert rows(frame) == [("a!", [0.5], 1)]
+
+
+def test_no_overwrite_takes_rows_that_it_does_not_name(spark: Any, tmp_path: Path) -> None:
+    path = str(tmp_path / "t")
+    days(spark, ("a", 1), ("b", 2)).write.format("delta").partitionBy("day").save(path)
+    writer = days(spark, ("a", 3)).write.format("delta").partitionBy("day").mode("overwrite")
+    with pytest.raises(PySparkException, match="DELTA_OVERWRITE_SCHEMA_WITH_DYNAMIC_PARTITION_OVERWRITE"):
+        writer.options(partitionOverwriteMode="dynamic", overwriteSchema=True).save(path)
+    for folder in (str(tmp_path), f"{path}/day=a"):
+        with pytest.raises(PySparkException, match="plain files"):
+            spark.range(1).write.mode("overwrite").parquet(folder)
+    assert rows(spark.read.format("delta").load(path)) == [("a", 1), ("b", 2)]
+
+
+def test_a_drop_takes_only_tables_that_were_created_by_name(on_mesh: Any) -> None:
+    on_mesh.range(2).write.saveAsTable("mixed.named")
+    on_mesh.range(3).write.format("delta").save("mixed/saved")
+    for statement in ("DROP TABLE IF EXISTS mixed.saved", "DROP DATABASE mixed CASCADE"):
+        with pytest.raises(PySparkException, match="not created by that name"):
+            on_mesh.sql(statement)
+    assert (on_mesh.table("mixed.named").count(), on_mesh.table("mixed.saved").count()) == (2, 3)
+    on_mesh.sql("DROP TABLE mixed.named")
+    assert not on_mesh.catalog.tableExists("mixed.named")

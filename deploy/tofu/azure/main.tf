@@ -8,6 +8,19 @@ terraform {
   }
 }
 
+# By default the provider answers a new binary, size or option by reimaging one machine after the other. A peer's data is
+# on its OS disk, and nothing waits for repair in between. The module has its own provider so that no caller can forget this.
+provider "azurerm" {
+  subscription_id = var.subscription_id
+
+  features {
+    virtual_machine_scale_set {
+      reimage_on_manual_upgrade    = false
+      roll_instances_when_required = false
+    }
+  }
+}
+
 resource "azurerm_resource_group" "this" {
   name     = var.name
   location = var.location

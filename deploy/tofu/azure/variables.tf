@@ -58,3 +58,9 @@ variable "options" {
   type        = list(string)
   default     = []
 }
+
+variable "subscription_id" {
+  description = "The subscription of the fleet. By default that of ARM_SUBSCRIPTION_ID."
+  type        = string
+  default     = null
+}

@@ -74,6 +74,12 @@ pub trait ParsedQuery: Send + Sync {
         None
     }
 
+    /// Whether the write names a path, and no table. A [`CatalogChange`](crate::CatalogChange) does not drop the table
+    /// that such a write creates.
+    fn writes_by_path(&self) -> bool {
+        false
+    }
+
     /// Finds out what the plan depends on and only data can tell, such as an inferred schema. Returns the source
     /// of the same query with that filled in, which is planned in its place; `None` if nothing is missing.
     async fn settle(&self, _: &dyn QueryEvaluator) -> Result<Option<QuerySource>> {

@@ -73,7 +73,7 @@ pub use shoal_sql::{
 pub use shoal_tables::chunker::{CutLimits, cutter};
 pub use shoal_tables::scan::{Encoding, RecordEnd, RecordSyntax, arrow_batches, arrow_schema};
 pub use shoal_tables::table::{ReadOptions, partition_pairs};
-pub use statements::{CatalogChange, catalog_folder};
+pub use statements::{CatalogChange, catalog_folder, schema_drop_check};
 pub use tpch::{TPCH_TABLES, tpch_query};
 
 /// The former name of [`NamingOutcome`].

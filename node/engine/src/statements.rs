@@ -15,7 +15,9 @@ mod explain;
 mod history;
 mod insert;
 mod lossless;
+mod managed_tables;
 mod optimize;
+mod output_guard;
 mod read_set;
 mod repeated;
 mod request;
@@ -39,9 +41,10 @@ use crate::catalog::Catalog;
 use crate::front_end::{QueryDerivation, SqlQuery};
 use crate::planner::Planner;
 
-pub use catalog_change::{CatalogChange, catalog_folder};
+pub use catalog_change::{CatalogChange, catalog_folder, schema_drop_check};
 pub(crate) use delivery::plan_delivery;
 pub(crate) use explain::stage_texts;
+pub(crate) use output_guard::OutputChange;
 pub(crate) use repeated::find_commit;
 pub(crate) use summarize::summarize;
 
@@ -58,6 +61,9 @@ pub(crate) async fn plan_source(
     let catalog = Catalog::new(planner, planning);
     if source.front_end == CatalogChange::FRONT_END {
         return catalog_change::plan_catalog_change(&catalog, &source).await;
+    }
+    if source.front_end == catalog_change::DROP_CHECK {
+        return catalog_change::plan_drop_check(&catalog, &source).await;
     }
     let parsed = planner.front_ends.parse(&source)?;
     match parsed.write().cloned() {

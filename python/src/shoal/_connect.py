@@ -37,6 +37,8 @@ def connect(
     whose data is in ``SHOAL_DIR``, the mesh of ``shoal login``, or the peer in
     the user's own directory. Where there is none, queries are answered on the
     files of the program's folder, and a line on standard error says so.
+    If this machine has a peer that is down, writes are refused: they are meant
+    for the mesh. ``shoal.Folder()`` writes to the folder in any case.
 
     ``key`` is one from ``shoal key new``: by default ``SHOAL_KEY``, or the
     login's. A mesh with certificates of its own is trusted by the ``pin`` that
@@ -53,7 +55,10 @@ def connect(
         if key or pin:
             raise Error("there is a key or a pin, but no peer", 'name one: shoal.connect("https://HOST:PORT", key=…)')
         print(f"no peer runs here: tables are the files of {os.getcwd()}; start one with: shoal up -d", file=sys.stderr)
-        return Folder(python, memory, threads)
+        folder, home = Folder(python, memory, threads), _home()
+        if home and (home / "identity").exists():
+            folder._stopped_peer = home
+        return folder
     first = Gateway(login.peers[0])
     if pin:
         login = replace(login, trust=_pinned(first.address, pin))

@@ -8,6 +8,7 @@ import sys
 import uuid
 from contextlib import ExitStack
 from datetime import datetime, timezone
+from pathlib import Path
 from typing import Any, Callable
 
 import pyarrow as pa
@@ -30,6 +31,8 @@ class Folder(Session):
 
     def __init__(self, python: str | None = None, memory: int | None = None, threads: int = 1) -> None:
         self._python = Python(python or sys.executable or "python3", memory, threads)
+        #: The directory of the peer that `connect` has found to be down.
+        self._stopped_peer: Path | None = None
 
     def __repr__(self) -> str:
         return f"the folder {os.getcwd()}"
@@ -57,6 +60,7 @@ class Folder(Session):
 
     def rm(self, name: str | Object) -> None:
         """Removes one file."""
+        self._check_write()
         os.unlink(existing_file(_name_of(name)))
 
     def jobs(self) -> Listing[Job]:
@@ -74,10 +78,17 @@ class Folder(Session):
     def _gateway(self, before: Gateway | None = None) -> Gateway:
         return engine(before.folder if isinstance(before, Engine) else os.getcwd())
 
+    def _check_write(self) -> None:
+        if self._stopped_peer is not None:
+            what = f"the peer in '{self._stopped_peer}' was down when this program connected, so nothing was written"
+            hint = "start it with: shoal up -d, and connect again; to write to this folder instead, use shoal.Folder()"
+            raise Error(what, hint)
+
     def _exists(self, table: str) -> bool:
         return os.path.exists(table)
 
     def _put(self, source: Any, name: str) -> Object:
+        self._check_write()
         if isinstance(source, (str, os.PathLike)):
             path = existing_file(source)
             _write(name, lambda partial: shutil.copyfile(path, partial))

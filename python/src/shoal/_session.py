@@ -238,6 +238,9 @@ class Session(ABC):
     def _refresh_peers(self) -> None:
         """Learns, now and then, whom else to ask: peers come and go during a long job."""
 
+    def _check_write(self) -> None:
+        """Refuses a write that would not go where the program means it to."""
+
     def _with_failover(
         self,
         ask: Callable[[Gateway], _Answered],
@@ -359,6 +362,8 @@ class Session(ABC):
     ) -> Answer:
         """Runs a statement with encoded parameters, and with frames under the names that it has for them."""
         is_write = not only_reads(query)
+        if is_write:
+            self._check_write()
 
         def write(target: Target) -> Answer:
             # The request id names the query, and not the statements that store its rows.

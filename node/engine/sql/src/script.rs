@@ -72,6 +72,13 @@ impl ScriptStatement {
         read_only::only_reads(&self.sql)
     }
 
+    /// Whether the statement changes a table, a view or a schema that is not at a URL.
+    pub fn changes_catalog(&self) -> bool {
+        let parse = || crate::parse_table_statement(&self.sql, &crate::Parameters::unknown());
+        let statement = (!self.only_reads()).then(|| crate::limits::with_stack_for(&self.sql, parse));
+        matches!(statement, Some(Ok(Some(statement))) if !shoal_types::is_remote_url(&statement.name.folder))
+    }
+
     /// Whether the statement creates or drops a named query; see [`NamedQueries`].
     pub fn names_query(&self) -> bool {
         is_for_script(&self.sql)

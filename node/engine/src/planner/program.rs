@@ -33,6 +33,7 @@ use super::state::Planner;
 use crate::catalog::Catalog;
 use crate::front_end::QueryDerivation;
 use crate::session::SessionResources;
+use crate::statements::OutputChange;
 
 /// A job with its options.
 #[derive(Clone, Copy)]
@@ -50,6 +51,9 @@ impl Planner {
         planning: Arc<dyn Planning>,
     ) -> Result<JobPlan> {
         options.check(job)?;
+        if let Some(output) = &job.output {
+            OutputChange::of_folder(output.overwrites).check(&output.folder, &planning).await?;
+        }
         let request = ProgramRequest { job, options };
         let existing = ExistingOutput::list(request, &planning).await?;
         let mut planned = match &job.input {

@@ -4,8 +4,13 @@ use serde::{Deserialize, Serialize};
 use shoal_sql::{DropKind, INFORMATION_SCHEMA, TableAction, TableName, TableStatement, table_folder};
 use shoal_types::{Error, JobPlan, Query, QuerySource, Result, wire};
 
+use super::managed_tables::check_droppable;
 use super::table_statement;
 use crate::catalog::Catalog;
+use crate::writer::{RowCounts, change_summary};
+
+/// The front end of [`schema_drop_check`].
+pub(super) const DROP_CHECK: &str = "drop-check";
 
 /// Creates or drops a name, as the statement of SQL does. Names are taken as they are, capitals included.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +33,20 @@ impl CatalogChange {
     pub fn to_source_with_purge(&self, purges: bool) -> Result<QuerySource> {
         Ok(QuerySource { front_end: Self::FRONT_END.into(), bytes: wire::encode(&(self, purges))? })
     }
+}
+
+/// Returns the source of a job that fails unless a [`CatalogChange`] may drop all that a schema has. It changes nothing.
+pub fn schema_drop_check(schema: &str) -> QuerySource {
+    QuerySource { front_end: DROP_CHECK.into(), bytes: schema.to_owned().into() }
+}
+
+pub(super) async fn plan_drop_check(catalog: &Catalog<'_>, source: &QuerySource) -> Result<JobPlan> {
+    let schema = String::from_utf8_lossy(&source.bytes);
+    for (name, _) in catalog.entries_in(&schema).await? {
+        check_droppable(catalog, &TableName::of_folder(&format!("{schema}/{name}"))).await?;
+    }
+    let answer = change_summary(&schema, None, RowCounts::default())?;
+    catalog.planner.constant_job(&format!("check DROP SCHEMA {schema}"), &answer, catalog.planning)
 }
 
 /// Returns the folder of the table `schema.name`.
@@ -58,6 +77,7 @@ pub(crate) async fn plan_catalog_change(catalog: &Catalog<'_>, source: &QuerySou
             ("DROP SCHEMA", schema(name)?, drop(DropKind::Schema, if_exists))
         }
         CatalogChange::DropTable { schema, name, if_exists } => {
+            check_droppable(catalog, &table(&schema, &name)?).await?;
             ("DROP TABLE", table(&schema, &name)?, drop(DropKind::Table, if_exists))
         }
         CatalogChange::DropView { schema, name, if_exists } => {

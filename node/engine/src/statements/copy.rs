@@ -8,6 +8,7 @@ use shoal_ports::{STAGING_FOLDER, StoredFile};
 use shoal_sql::{CopyTo, QueryPart};
 use shoal_types::{Error, Format, JobPlan, Result};
 
+use super::OutputChange;
 use super::request::{ColumnMapping, StatementRequest};
 use crate::planner::Sink;
 use crate::writer::{FileFormat, FileLayout, FileNames, WriteDestination, WritePlan};
@@ -28,9 +29,9 @@ pub(super) async fn plan(request: &StatementRequest<'_>, copy: &CopyTo) -> Resul
     }
     let (folder, names) =
         if is_one_file { (parent, FileNames::One(last.to_owned())) } else { (target, FileNames::Parts) };
-    let replaced = if is_one_file { Vec::new() } else { request.catalog.store()?.list(folder, None).await? };
-    refuse_table_folder(request, folder, &replaced).await?;
-    if !overwrites && has_output(folder, &replaced) {
+    let change = if is_one_file { OutputChange::WriteFile } else { OutputChange::of_folder(overwrites) };
+    change.check(target, request.catalog.planning).await?;
+    if !is_one_file && !overwrites && has_output(folder, &request.catalog.store()?.list(folder, None).await?) {
         let hint = "name another folder, or replace what is there: COPY … (OVERWRITE)";
         return Err(Error::invalid(format!("there is something in '{folder}' already"), hint));
     }
@@ -63,34 +64,10 @@ pub(super) async fn plan(request: &StatementRequest<'_>, copy: &CopyTo) -> Resul
     request.job(&query, Sink::Write(write.into())).await
 }
 
-/// Refuses plain files for the folder of a table, and for one whose `replaced` files include a table's.
-pub(super) async fn refuse_table_folder(
-    request: &StatementRequest<'_>,
-    folder: &str,
-    replaced: &[StoredFile],
-) -> Result<()> {
-    if let Some(entry) = request.catalog.entry(folder).await? {
-        let what = format!("'{folder}' is the folder of a {}, which plain files do not change", entry.kind());
-        return Err(Error::invalid(what, "use INSERT, or name another folder"));
-    }
-    if let Some(table) = replaced.iter().find_map(|stored| table_of(&stored.file.name)) {
-        let what = format!("'{folder}' holds the table or view '{table}', which COPY does not replace");
-        return Err(Error::invalid(what, "name another folder, or remove that first"));
-    }
-    Ok(())
-}
-
 /// Whether a folder's files are more than what writes have staged there.
 pub(super) fn has_output(folder: &str, files: &[StoredFile]) -> bool {
     let staging = format!("{folder}/{STAGING_FOLDER}/");
     files.iter().any(|stored| !stored.file.name.starts_with(&staging))
-}
-
-/// The folder of the Delta table, view or Iceberg table that a file defines.
-fn table_of(file: &str) -> Option<&str> {
-    let iceberg = || file.rsplit_once("/metadata/").filter(|(_, name)| name.contains(".metadata.json"));
-    let table = || file.split_once("/_delta_log/").or_else(iceberg).map(|(folder, _)| folder);
-    file.strip_suffix("/_shoal_view.json").or_else(table)
 }
 
 /// The options that have not been used yet.

@@ -108,6 +108,7 @@ pub(super) fn name_is_taken(request: &StatementRequest<'_>, by: &CatalogEntry) -
 /// Makes sure that a new table or view hides no files, and meets no rest of a dropped table.
 pub(super) async fn claim_folder(request: &StatementRequest<'_>) -> Result<()> {
     let folder = &request.name.folder;
+    super::OutputChange::CreateTable.check(folder, request.catalog.planning).await?;
     if request.catalog.log(folder)?.finish_drop().await? == Some(DropEnd::Undropped) {
         request.catalog.forget(folder);
         return Err(name_is_taken(request, &request.catalog.require(request.name).await?));

@@ -8,7 +8,8 @@ use shoal_delta::{Isolation, Snapshot, TableMetadata};
 use shoal_sql::{TableName, table_folder};
 use shoal_types::{Error, JobPlan, QuerySource, Result, shown_url};
 
-use super::copy::{has_output, refuse_table_folder};
+use super::OutputChange;
+use super::copy::has_output;
 use super::create_table::{claim_folder, storable_field};
 use super::repeated;
 use super::request::{ColumnMapping, StatementRequest, find_column, rows_in};
@@ -66,7 +67,8 @@ async fn plan_files(
         WriteMode::OverwritePartitions if !write.partition_by.is_empty() => FolderMode::OverwritePartitions,
         WriteMode::Overwrite | WriteMode::OverwritePartitions | WriteMode::Replace => FolderMode::Overwrite,
     };
-    refuse_table_folder(request, folder, &there).await?;
+    let overwrites = matches!(mode, FolderMode::Overwrite | FolderMode::OverwritePartitions);
+    OutputChange::of_folder(overwrites).check(folder, request.catalog.planning).await?;
     let given = request.schema_of(query).await?;
     let fields = given.fields().iter().map(|field| Field::clone(field).with_nullable(true));
     let schema = encode_schema(&Schema::new(fields.collect::<Vec<_>>())).map_err(planning_error)?;
@@ -109,6 +111,8 @@ async fn plan_table(
     };
     let (operation, isolation) = match kept {
         None if present.is_some() => ("REPLACE TABLE AS SELECT", Isolation::Replaces),
+        // As Spark's Delta does. `DROP` tells by this that no name was created.
+        None if query.parsed.writes_by_path() => ("WRITE", Isolation::Replaces),
         None => ("CREATE TABLE AS SELECT", Isolation::Replaces),
         Some(_) if removes => ("WRITE", Isolation::ReadsTable),
         Some(_) => ("WRITE", Isolation::BlindAppend),

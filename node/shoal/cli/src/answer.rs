@@ -29,6 +29,7 @@ use self::output::Output;
 use self::partitions::PartitionWriter;
 use self::writer::Writer;
 use crate::failure::Failure;
+use crate::guarded::check_local_writes;
 use crate::stdout;
 
 pub use output_format::{OutputFormat, RowFormat};
@@ -71,6 +72,7 @@ impl Sink {
             self.partitions = Some(PartitionWriter::begin(folder, schema, self.shape, &self.options)?);
             return Ok(());
         }
+        check_local_writes(&self.file)?;
         let out = Output::open(self.file.as_deref(), self.shape.compression)?;
         let writer = Writer::begin(self.shape.format, &self.options, schema, self.file.is_some(), out);
         self.writer = Some(writer.map_err(|error| self.failure(error))?);

@@ -48,6 +48,9 @@ pub(crate) async fn run(options: &CopyOptions, has_version: bool) -> Result<Batc
         ));
     }
     let client = options.target.client_if_any()?;
+    if client.is_none() && place::is_plain_name(&options.target_name) {
+        options.target.check_no_stopped_peer("begin a local path with ./")?;
+    }
     let parse = |word: &String| Place::parse(word, client.is_some());
     let sources = options.sources.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
     let target = parse(&options.target_name)?;
@@ -72,6 +75,7 @@ async fn copy_all(
 ) -> Result<BatchTotals, Failure> {
     let mut totals = BatchTotals::new();
     let Plan { copies, refused } = plan::plan(stores, sources, target, options).await?;
+    stores.check_writes(target, &copies.iter().map(|copy| copy.to.text()).collect::<Vec<_>>()).await?;
     let _ = totals.expected().set((copies.len() + refused.len()) as u64);
     transfer::set_total(progress, copies.iter().map(|copy| copy.from.bytes).sum());
     refused.iter().for_each(|failure| totals.report_failure(failure, progress));

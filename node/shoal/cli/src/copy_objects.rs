@@ -14,14 +14,16 @@ use clap::Args;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_gateway::{Client, ClientError};
 use shoal_runtime::{CopyVersion, PutCondition};
+use shoal_table_guard::{TableGuard, Tables};
 use shoal_types::{Error, Etag, LiveKind, ObjectName};
 
 use crate::batch::BatchTotals;
 use crate::failure::Failure;
+use crate::guarded::MeshFolders;
 use crate::interrupt::interruptible;
 use crate::object_name;
 use crate::random;
-use crate::selection::{Selection, folder};
+use crate::selection::{Selection, folder, last_segment};
 use crate::target::Target;
 use crate::transfer;
 
@@ -108,13 +110,22 @@ impl CopyOptions {
                 from: from.clone(),
                 to: destination_name(&self.target_name, &selections[0], from.as_str())?,
             };
+            // A former version may come back under its own name, even within a table.
+            if pair.from != pair.to {
+                check_tables(client, effect, std::slice::from_ref(&pair)).await?;
+            }
             tally.add(execute(client, effect, &pair, &version, &condition).await?);
         } else {
             if version != CopyVersion::Now {
                 return Err(Failure::usage("a version is that of a single object", "copy the objects one by one"));
             }
             let pairs = plan(client, &selections, &self.target_prefix()?).await?;
+            check_tables(client, effect, &pairs).await?;
             let progress = transfer::object_progress(pairs.len() as u64);
+            let (last, pairs) = hold_back(effect, pairs);
+            for pair in &last {
+                execute(client, CopyMode::Copy, pair, &version, &condition).await?;
+            }
             let change = async |pair: CopyPair| {
                 let outcome = execute(client, effect, &pair, &version, &condition).await;
                 progress.inc(1);
@@ -123,6 +134,11 @@ impl CopyOptions {
             let ended = tally.run(stream::iter(pairs).map(Ok), self.jobs.unwrap_or(JOBS), &progress, change).await;
             progress.finish_and_clear();
             ended?;
+            if tally.failed == 0 {
+                for pair in &last {
+                    tally.add(execute(client, effect, pair, &version, &PutCondition::Always).await?);
+                }
+            }
         }
         let done = if effect == CopyMode::Copy { "copied" } else { "moved" };
         eprintln!("{done}: {}", tally.summary());
@@ -179,6 +195,34 @@ async fn plan(client: &Client, selections: &[Selection], target: &str) -> Result
     pairs.sort();
     check_collisions(pairs.iter().map(|pair| (&pair.to, &pair.from)).collect())?;
     Ok(pairs)
+}
+
+/// Refuses a copy or a move that would damage a table, or replace a stream by an object.
+async fn check_tables(client: &Client, effect: CopyMode, pairs: &[CopyPair]) -> Result<(), Failure> {
+    let (guard, mut written, mut removed) = (TableGuard(MeshFolders(client)), Vec::new(), Vec::new());
+    for CopyPair { from, to } in pairs {
+        let may_be_stream = effect == CopyMode::Move && !last_segment(from.as_str()).contains('.');
+        // A stream has no files, and may replace one of its kind.
+        if may_be_stream && guard.stream_at(from.as_str()).await?.is_some() {
+            if guard.stream_at(to.as_str()).await?.is_none() {
+                guard.check_names(&[to.as_str()]).await?;
+            }
+            continue;
+        }
+        written.push(to.as_str());
+        removed.extend((effect == CopyMode::Move).then_some(from.as_str()));
+    }
+    guard.check_removals(&removed).await?;
+    guard.check_writes(&written).await
+}
+
+/// Separates the files that a move copies first and removes last, so that an interrupted move of a table is known as that.
+fn hold_back(effect: CopyMode, pairs: Vec<CopyPair>) -> (Vec<CopyPair>, Vec<CopyPair>) {
+    let moved = || pairs.iter().filter(|_| effect == CopyMode::Move).map(|pair| pair.from.as_str());
+    // A stream within a table's folder has no ending, and cannot be copied.
+    let files = moved().filter(|name| last_segment(name).contains('.'));
+    let held: HashSet<String> = Tables::among(moved()).identifying_files(files).into_iter().map(Into::into).collect();
+    pairs.into_iter().partition(|pair| held.contains(pair.from.as_str()))
 }
 
 /// Refuses duplicate destinations, and a destination that is also a source. Either would be a race.

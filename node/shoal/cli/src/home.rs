@@ -136,6 +136,11 @@ impl Home {
         Ok(identity)
     }
 
+    /// Whether a peer was ever started in this directory.
+    pub fn has_identity(&self) -> bool {
+        self.dir.join("identity").exists()
+    }
+
     /// Reads the stored secret, if there is one.
     pub fn stored_secret(&self) -> Result<Option<String>, Failure> {
         read_secret(&self.secret_file())

@@ -31,6 +31,7 @@ pub mod failover;
 pub mod failure;
 mod folder_sizes;
 mod glob;
+mod guarded;
 #[doc(hidden)]
 pub mod home;
 #[doc(hidden)]

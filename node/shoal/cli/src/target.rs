@@ -61,6 +61,16 @@ impl Target {
         peer.map(|peer| open(Login::at(&peer.gateway))).transpose()
     }
 
+    /// Refuses a write that finds no peer, if this machine has one that is down. The write would go to local files,
+    /// where the same command otherwise changes the mesh. `local_way` says how to ask for those.
+    pub fn check_no_stopped_peer(&self, local_way: &str) -> Result<(), Failure> {
+        let Some(home) = Home::locate(self.dir.as_deref()).ok().filter(Home::has_identity) else { return Ok(()) };
+        Err(Failure::mesh(
+            format!("the peer in '{}' is down, so nothing was written", home.dir().display()),
+            format!("start it with: shoal up -d{}; to write on this machine instead, {local_way}", home.dir_option()),
+        ))
+    }
+
     /// A client of the peer that is named, or of the mesh that the user is logged in to.
     fn chosen_client(&self) -> Result<Option<Client>, Failure> {
         if let Some(peer) = self.peer.clone().or_else(|| std::env::var(PEER_VAR).ok()) {

@@ -160,6 +160,9 @@ impl RunArgs {
         let (request, options) = self.request(&files)?;
         let client = if self.local { None } else { self.target.client_if_any()? };
         let Some(client) = client else {
+            if !self.local && self.output.is_some() {
+                self.target.check_no_stopped_peer("add --local")?;
+            }
             JobFlags::check_local(&self.job_options())?;
             let embedded = Embedded::start().await?;
             let outcome = interruptible(self.here(&embedded.running.peer, request, options, files), async || {}).await;

@@ -212,7 +212,9 @@ impl SqlArgs {
             true => self.target.client_if_any().ok().flatten(),
             false => self.target.client_if_any()?,
         };
+        let stopped_peer = self.target.check_no_stopped_peer("add --local").err().filter(|_| client.is_none());
         let session = Session::new(client, self.local, self.task_memory, self.stdin_format, is_stdin_taken);
+        let session = session.beside_stopped_peer(stopped_peer);
         Ok(session.escaping_formulas(self.escape_formulas).with_options(self.job.options(self.timeout)))
     }
 

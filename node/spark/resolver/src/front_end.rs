@@ -9,7 +9,7 @@ use shoal_engine::{Evaluator, FrontEnd, FrontEndFunctions, ParsedQuery, TableReq
 use shoal_functions::volatile;
 use shoal_optimizer::analyze_without_dialect;
 use shoal_spark_functions::{aggregate_functions, higher_order_functions, scalar_functions, window_functions};
-use shoal_spark_plan::Query;
+use shoal_spark_plan::{Query, WriteTarget};
 use shoal_types::{QuerySource, Result};
 
 use crate::read::{OpenedTables, settle, table_requests};
@@ -67,6 +67,13 @@ impl ParsedQuery for SparkQuery {
 
     fn write(&self) -> Option<&WriteRequest> {
         self.write.as_ref()
+    }
+
+    fn writes_by_path(&self) -> bool {
+        self.query
+            .write
+            .as_ref()
+            .is_some_and(|write| matches!(write.target, WriteTarget::Path(_) | WriteTarget::Unnamed))
     }
 
     async fn settle(&self, evaluator: &dyn Evaluator) -> Result<Option<QuerySource>> {

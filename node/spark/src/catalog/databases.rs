@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::iter::repeat;
 
-use shoal_engine::CatalogChange;
+use shoal_engine::{CatalogChange, schema_drop_check};
 use shoal_spark_plan::{spark_error, unsupported};
 use shoal_types::{Error, Result};
 
@@ -81,6 +81,9 @@ impl PlanRunner {
         if !cascades && !tables.is_empty() {
             let what = format!("[SCHEMA_NOT_EMPTY] Cannot drop the schema `{name}` because it contains objects.");
             return Err(Error::invalid(what, "DROP SCHEMA … CASCADE drops them too"));
+        }
+        if !tables.is_empty() {
+            self.submit(schema_drop_check(&name), "Spark: check a drop", None).await?.collect().await?;
         }
         for table in &tables {
             let kind = if table.is_view() { Dropped::View } else { Dropped::Table { purges: false } };

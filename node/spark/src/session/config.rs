@@ -1,6 +1,7 @@
 //! The configuration of a session. A value that would change a program's meaning is followed or refused.
 
 mod keys;
+mod tuning;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -88,11 +89,18 @@ fn check(key: &str, value: &str) -> Result<()> {
     };
     let refused = |remedy: &str| unsupported(format_args!("the setting {key}={value}"), remedy);
     let Some((default, rule)) = known(key) else {
-        let is_legacy = match key.starts_with("spark.sql.legacy.") {
-            true => !is_among(&["false", "corrected", "exception"]),
-            false => key.contains("RebaseMode") && is_among(&["legacy"]),
+        if key.starts_with("spark.sql.legacy.") || key.contains("RebaseMode") {
+            let is_current = is_among(&["false", "corrected", "exception"]);
+            return if is_current { Ok(()) } else { Err(refused("it has the behaviour of Spark 4 only")) };
+        }
+        let is_kept =
+            tuning::changes_no_result(key) || keys::OTHER_WAYS.iter().any(|(start, _)| key.starts_with(start));
+        let remedy = match key.contains(".write.txn") {
+            true => "to make a load once, use MERGE or --request-id in shoal sql",
+            false if key.contains(".properties.defaults.") => "create the table with TBLPROPERTIES in shoal sql",
+            false => "it may change results, and would be ignored: leave it out",
         };
-        return if is_legacy { Err(refused("it has the behaviour of Spark 4 only")) } else { Ok(()) };
+        return if is_kept { Ok(()) } else { Err(refused(remedy)) };
     };
     match rule {
         ValueRule::Fixed if is_among(&[default]) => Ok(()),
@@ -117,4 +125,35 @@ fn parse_idle_time(text: &str) -> Option<Duration> {
     let (_, seconds) = [("s", 1), ("m", 60), ("min", 60), ("h", 3_600)].into_iter().find(|(name, _)| *name == unit)?;
     let time = Duration::from_secs(number.parse::<u64>().ok()?.checked_mul(seconds)?);
     (!time.is_zero() && time <= IDLE_TIME_MAX).then_some(time)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::check;
+
+    #[test]
+    fn a_setting_that_may_change_a_result_is_refused_and_one_that_tunes_is_kept() {
+        for (key, value) in [
+            ("spark.databricks.delta.write.txnVersion", "1"),
+            ("spark.databricks.delta.properties.defaults.appendOnly", "true"),
+            ("spark.databricks.delta.commitInfo.userMetadata", "nightly"),
+            ("spark.hadoop.mapreduce.input.fileinputformat.input.dir.recursive", "true"),
+            ("spark.sql.files.ignoredPathSegmentRegex", "^x"),
+            ("spark.sql.legacy.followThreeValuedLogicInArrayExists", "false"),
+            ("spark.sql.ofALaterRelease.enabled", "true"),
+        ] {
+            assert!(check(key, value).is_err_and(|error| error.to_string().contains(key)), "{key}");
+        }
+        for (key, value) in [
+            ("spark.executor.memory", "4g"),
+            ("my.own.key", "1"),
+            ("spark.sql.adaptive.skewJoin.enabled", "true"),
+            ("spark.sql.extensions", "io.delta.sql.DeltaSparkSessionExtension"),
+            ("spark.sql.crossJoin.enabled", "true"),
+            ("spark.databricks.delta.optimizeWrite.enabled", "true"),
+            ("spark.hadoop.fs.s3a.endpoint", "x"),
+        ] {
+            assert!(check(key, value).is_ok(), "{key}");
+        }
+    }
 }

@@ -7,6 +7,7 @@ use futures::FutureExt;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_cluster::common::lock;
 use shoal_ports::{BoxFuture, ByteStream, FrameStream, TableStore, TaskIo};
+use shoal_table_guard::{TableGuard, real_path};
 use shoal_types::{
     ChunkId, InputPin, JobId, Manifest, OutputId, PeerId, ProgramOutput, ProgramReport, RemoteFile, Result,
     is_remote_url,
@@ -96,12 +97,22 @@ impl TaskIo for WorkerIo {
         output: ProgramOutput,
         objects: Vec<(String, Manifest)>,
     ) -> BoxFuture<'static, Result<()>> {
-        if is_remote_url(&output.folder) {
-            let remote = self.remote.clone();
-            return async move { remote.publish(job, output, objects).await }.boxed();
+        let (jobs, remote) = (self.jobs.clone(), self.remote.clone());
+        async move {
+            let is_remote = is_remote_url(&output.folder);
+            // The planner has checked, but a table may have been created while the job ran.
+            if let Some(guard) = remote.table_store().filter(|_| output.overwrites).map(TableGuard) {
+                let is_local = !is_remote && jobs.ports.files.is_some();
+                let folder = if is_local { real_path(output.folder.as_ref()) } else { output.folder.clone() };
+                guard.check_overwrite(&folder).await?;
+            }
+            if is_remote {
+                remote.publish(job, output, objects).await
+            } else {
+                jobs.publish(job, output, objects).await
+            }
         }
-        let jobs = self.jobs.clone();
-        async move { jobs.publish(job, output, objects).await }.boxed()
+        .boxed()
     }
 
     fn publish_one(

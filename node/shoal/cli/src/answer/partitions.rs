@@ -20,6 +20,7 @@ use tempfile::TempDir;
 use super::cells::{CellFormatter, NestedFormat};
 use super::{OutputFormat, Sink, WriteOptions};
 use crate::failure::Failure;
+use crate::guarded::check_local_overwrite;
 
 /// The memory for rows that wait, in bytes.
 const WAITING_BYTES_MAX: usize = 256 << 20;
@@ -195,7 +196,7 @@ fn push_folder(path: &mut String, name: &str, value: Option<&str>) {
 /// Refuses a folder that has files: they would mix with the new ones, or be lost.
 fn check_replaceable(folder: &Path, overwrites: bool) -> Result<(), Failure> {
     let entries = match fs::read_dir(folder).and_then(Iterator::collect::<io::Result<Vec<_>>>) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
         entries => entries.map_err(|error| Failure::file("write partitions into", folder, &error))?,
     };
     let shown = folder.display();
@@ -208,7 +209,7 @@ fn check_replaceable(folder: &Path, overwrites: bool) -> Result<(), Failure> {
             format!("the folder '{shown}' has '{}', which is no partition", other.file_name().display()),
             "OVERWRITE replaces only folders of partitions; name another folder, or move that away",
         )),
-        None => Ok(()),
+        None => check_local_overwrite(folder),
     }
 }
 

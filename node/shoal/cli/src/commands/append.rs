@@ -3,6 +3,7 @@ mod body;
 mod csv_record;
 mod splice;
 mod to_source;
+mod to_table;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -12,15 +13,18 @@ use futures::stream;
 use indicatif::ProgressBar;
 use shoal_gateway::view::ObjectView;
 use shoal_gateway::{Client, ClientError};
+use shoal_table_guard::{TableFormat, TableGuard};
 use shoal_types::{Error, Etag, Format, ObjectName, RequestId};
 
 use self::body::body;
 use self::splice::ExistingRows;
 use self::to_source::{AppendTotals, SourceAppend};
+use self::to_table::TableAppend;
 use super::streams::find_dotted;
 use crate::compression::HEAD_BYTES;
 use crate::failover::Failover;
 use crate::failure::Failure;
+use crate::guarded::MeshFolders;
 use crate::interrupt::{interruptible, say};
 use crate::random;
 use crate::target::Target;
@@ -51,6 +55,7 @@ pub type CsvOptionsParser = fn(&str) -> Result<(Option<bool>, usize), Error>;
   shoal append - logs/today.txt < more.txt
   shoal append new.jsonl events/all.jsonl --if-match ETAG
   tail -f bids.jsonl | shoal append live/bids           into a source, as the lines come
+  shoal append new.csv shop.orders                      into a table, by the names of the columns
 
 Each append is applied once and whole, even while others append. The object is created if it does not exist. A \
 further CSV must have the same columns in the same order, and its header is dropped. A file begins on a new line. \
@@ -90,12 +95,16 @@ impl AppendArgs {
         if let Some((client, name)) = find_dotted(word, &self.target).await {
             return self.append_to_source(client, name).await;
         }
+        if let Some((client, table)) = self.find_table(word).await? {
+            return self.append_to_table(client, table).await;
+        }
         let (name, sources) = self.sources()?;
         let client = self.target.client()?;
         // If this cannot be found out now, the append says what is wrong.
         if client.stream(&name).await.is_ok() {
             return self.append_to_source(client, name).await;
         }
+        TableGuard(MeshFolders(&client)).check_append(name.as_str()).await?;
         let id = match self.id {
             Some(id) => id,
             None => random::request_id()?,
@@ -126,6 +135,25 @@ impl AppendArgs {
         let append =
             SourceAppend { failover, name, format: self.format, id, is_id_given, sent: AppendTotals::default() };
         interruptible(append.run(inputs), async || {}).await
+    }
+
+    /// Finds the Delta table that a word names, as a folder or as in SQL.
+    async fn find_table(&self, word: &str) -> Result<Option<(Client, ObjectName)>, Failure> {
+        let Ok(name) = object_name::parse_stream(word.trim_end_matches('/')) else { return Ok(None) };
+        let Some(client) = self.target.client().ok().filter(|_| Format::of_name(word) == Format::Bytes) else {
+            return Ok(None);
+        };
+        let format = TableGuard(MeshFolders(&client)).table_at(name.as_str()).await?;
+        Ok((format == Some(TableFormat::Delta)).then_some((client, name)))
+    }
+
+    async fn append_to_table(&self, client: Client, table: ObjectName) -> Result<(), Failure> {
+        if self.as_is || self.if_match.is_some() {
+            let what = format!("'{table}' is a table, which has neither bytes nor an ETag");
+            return Err(Failure::usage(what, "leave out --as-is and --if-match"));
+        }
+        let id = self.id.map_or_else(random::request_id, Ok)?;
+        TableAppend { failover: Failover::new(client), table, format: self.format, id }.run(self.inputs()?).await
     }
 
     fn sources(&self) -> Result<(ObjectName, Vec<Source>), Failure> {

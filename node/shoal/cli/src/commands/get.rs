@@ -10,6 +10,7 @@ use crate::batch::BatchTotals;
 use crate::destination::Destination;
 use crate::download::{self, DownloadDir};
 use crate::failure::Failure;
+use crate::guarded::check_local_writes;
 use crate::interrupt::interruptible;
 use crate::selection::{self, Selection};
 use crate::target::Target;
@@ -74,6 +75,7 @@ impl GetArgs {
                 }
                 (Selection::One(name), file) => {
                     let place = local_path(&name, file);
+                    check_local_writes([&place])?;
                     let destination = Destination::at(&place)?;
                     let bytes = download::to_file(&client, &name, version, &place, destination, None).await?;
                     eprintln!("{name} is in '{}' now, {}", place.display(), units::bytes(bytes));
@@ -102,6 +104,8 @@ async fn get_all(client: &Client, several: &Selection, dir: Option<&Path>, jobs:
     if dir.as_os_str() == "-" {
         return Err(Failure::usage("several objects cannot all go to stdout", "name a directory, or use: shoal cat"));
     }
+    let paths = several.objects(client).map_ok(|object| dir.join(several.relative(&object.name)));
+    check_local_writes(paths.try_collect::<Vec<_>>().await?)?;
     let dir = DownloadDir::new(dir)?;
     let progress = transfer::progress(None);
     let mut tally = BatchTotals::new();

@@ -1,13 +1,15 @@
 use clap::Args;
-use futures::stream::{self, StreamExt};
+use futures::stream::{self, StreamExt, TryStreamExt};
 use indicatif::ProgressBar;
 use shoal_gateway::view::ObjectView;
 use shoal_gateway::{Client, ClientError};
 use shoal_runtime::PutCondition;
+use shoal_table_guard::TableGuard;
 use shoal_types::{Error, ObjectName, RequestId};
 
 use crate::batch::{self, BatchTotals};
 use crate::failure::Failure;
+use crate::guarded::MeshFolders;
 use crate::interrupt::interruptible;
 use crate::random;
 use crate::selection::{self, Selection};
@@ -99,6 +101,7 @@ impl RmArgs {
             if self.id.is_some() && (named.len() != 1 || !several.is_empty()) {
                 return Err(Failure::usage("--id goes with a single object", "remove the objects one by one"));
             }
+            check_selections(&client, &several).await?;
             match (&several[..], &named[..]) {
                 _ if self.dry_run => {
                     several.extend(named.into_iter().map(Selection::One));
@@ -168,6 +171,18 @@ impl RmArgs {
         }
         tally.outcome()
     }
+}
+
+/// Refuses folders and patterns that take a part of a table. A whole name is meant as it is.
+async fn check_selections(client: &Client, several: &[Selection]) -> Result<(), Failure> {
+    let (guard, mut matching) = (TableGuard(MeshFolders(client)), Vec::new());
+    for selection in several {
+        match selection {
+            Selection::Below(folder) => guard.check_folder_removal(folder).await?,
+            _ => matching.extend(selection.objects(client).map_ok(|it| it.name).try_collect::<Vec<_>>().await?),
+        }
+    }
+    guard.check_removals(&matching.iter().map(String::as_str).collect::<Vec<_>>()).await
 }
 
 /// Converts an error. If the outcome is unknown, the hint says how to retry with the same id.

@@ -21,6 +21,11 @@ pub(super) fn has_scheme(word: &str) -> bool {
     word.split_once("://").is_some_and(|(scheme, _)| !scheme.is_empty() && !scheme.contains('/'))
 }
 
+/// Whether a word is neither a URL nor spelled as a local path.
+pub(super) fn is_plain_name(word: &str) -> bool {
+    !has_scheme(word) && !matches!(word.split('/').next(), Some("" | "." | ".."))
+}
+
 impl Place {
     /// Parses a word. As in a query, a plain name is of the mesh if there is one, and else local.
     pub(super) fn parse(word: &str, has_mesh: bool) -> Result<Self, Failure> {
@@ -34,7 +39,7 @@ impl Place {
                 ));
             }
             None if word == "-" => return Err(Failure::usage("'-' cannot be copied", "name a file")),
-            None if matches!(word.split('/').next(), Some("" | "." | "..")) => word,
+            None if !is_plain_name(word) => word,
             None if has_mesh => return Ok(Self::Mesh(word.into())),
             None => {
                 eprintln!("no peer runs here: '{word}' is taken as a local path");

@@ -26,6 +26,8 @@ pub(super) struct Session {
     client: Option<Client>,
     /// Whether this process answers even if there is a peer: `--local`.
     is_local: bool,
+    /// The refusal of a write, if this machine's peer is down.
+    stopped_peer: Option<Failure>,
     task_memory: u64,
     /// Whether the process ends after one statement.
     is_single: bool,
@@ -62,6 +64,7 @@ impl Session {
         Self {
             client,
             is_local,
+            stopped_peer: None,
             task_memory,
             is_single: false,
             escapes_formulas: false,
@@ -77,6 +80,10 @@ impl Session {
     /// Sets whether the session runs only one statement.
     pub(super) fn single(self, is_single: bool) -> Self {
         Self { is_single, ..self }
+    }
+
+    pub(super) fn beside_stopped_peer(self, stopped_peer: Option<Failure>) -> Self {
+        Self { stopped_peer, ..self }
     }
 
     pub(super) fn with_options(self, options: JobOptions) -> Self {
@@ -221,6 +228,7 @@ impl Session {
             return Source::Peer(&mut self.submit(client, statement, options).await?).receive(receiver).await;
         }
         JobFlags::check_local(&options)?;
+        self.check_local_write(statement)?;
         let start = async || match self.is_single {
             true => Embedded::for_one_query(Arc::clone(&self.pipes) as _).await,
             false => Embedded::with_files(Arc::clone(&self.pipes) as _).await,
@@ -229,6 +237,19 @@ impl Session {
         let answer =
             embedded.running.peer.submit(JobWork::Query(self.query(statement, false)), options, Vec::new()).await?;
         Source::Here(answer.updates).receive(receiver).await
+    }
+
+    /// Refuses to change local tables unless they are meant: `--local` says so, or there is no mesh to mean.
+    fn check_local_write(&self, statement: &ScriptStatement) -> Result<(), Failure> {
+        if self.is_local || !statement.changes_catalog() {
+            return Ok(());
+        }
+        if self.client.is_some() {
+            let what =
+                "a statement that reads a pipe runs in this process, and would write a folder here, not the mesh";
+            return Err(Failure::request(what, "pipe the rows into shoal append or shoal put; or add --local"));
+        }
+        self.stopped_peer.clone().map_or(Ok(()), Err)
     }
 
     async fn submit(

@@ -108,7 +108,12 @@ fn table_format(
     let is_about_rows =
         replace_where.is_some() || is_delta && (adds_columns || *mode == WriteMode::OverwritePartitions);
     let is_saved = matches!(write.target, WriteTarget::Table { .. }) && !is_about_rows;
-    if options.flag("overwriteschema")?.unwrap_or(is_saved) && write.mode == SaveMode::Overwrite {
+    let replaces_columns = options.flag("overwriteschema")?;
+    if replaces_columns == Some(true) && *mode == WriteMode::OverwritePartitions {
+        let what = "overwriteSchema cannot be true in a dynamic partition overwrite, which keeps the other partitions.";
+        return Err(error("DELTA_OVERWRITE_SCHEMA_WITH_DYNAMIC_PARTITION_OVERWRITE", what));
+    }
+    if replaces_columns.unwrap_or(is_saved) && write.mode == SaveMode::Overwrite {
         *mode = WriteMode::Replace;
     }
     if replace_where.is_some() && *mode != WriteMode::Overwrite {

@@ -1,4 +1,4 @@
-//! The keys of Spark's configuration that have a default here. All others tune Spark, and are only kept.
+//! The keys of Spark's configuration that have a default here. Of the others, those that only tune Spark are kept.
 
 use self::ValueRule::*;
 
@@ -37,12 +37,20 @@ pub(super) const KEYS: &[(&str, &str, ValueRule)] = &[
     ("spark.sql.variable.substitute", "true", Boolean),
     // These would change answers.
     (ANSI, "true", Fixed),
+    ("spark.databricks.delta.properties.defaults.appendOnly", "false", Fixed),
+    ("spark.databricks.delta.properties.defaults.enableChangeDataFeed", "false", Fixed),
     ("spark.databricks.delta.schema.autoMerge.enabled", "false", Fixed),
+    ("spark.hadoop.mapreduce.fileoutputcommitter.marksuccessfuljobs", "true", Fixed),
+    ("spark.sql.analyzer.failAmbiguousSelfJoin", "true", Fixed),
     ("spark.sql.ansi.doubleQuotedIdentifiers", "false", Fixed),
     ("spark.sql.ansi.enforceReservedKeywords", "false", Fixed),
     ("spark.sql.ansi.relationPrecedence", "false", Fixed),
     ("spark.sql.binaryOutputStyle", "HEX_DISCRETE", Fixed),
+    ("spark.sql.catalog.spark_catalog.defaultDatabase", "default", Fixed),
+    ("spark.sql.charAsVarchar", "false", Fixed),
     ("spark.sql.columnNameOfCorruptRecord", "_corrupt_record", Fixed),
+    ("spark.sql.crossJoin.enabled", "true", Fixed),
+    ("spark.sql.csv.parser.columnPruning.enabled", "false", Fixed),
     ("spark.sql.decimalOperations.allowPrecisionLoss", "true", Fixed),
     ("spark.sql.defaultCatalog", "spark_catalog", Fixed),
     ("spark.sql.files.ignoreCorruptFiles", "false", Fixed),
@@ -53,14 +61,24 @@ pub(super) const KEYS: &[(&str, &str, ValueRule)] = &[
     ("spark.sql.groupByAliases", "true", Fixed),
     ("spark.sql.groupByOrdinal", "true", Fixed),
     ("spark.sql.jsonGenerator.ignoreNullFields", "true", Fixed),
+    ("spark.sql.lateralColumnAlias.enableImplicitResolution", "true", Fixed),
+    ("spark.sql.legacy.execution.pandas.groupedMap.assignColumnsByName", "true", Fixed),
+    ("spark.sql.legacy.followThreeValuedLogicInArrayExists", "true", Fixed),
+    ("spark.sql.legacy.literal.pickMinimumPrecision", "true", Fixed),
     ("spark.sql.legacy.timeParserPolicy", "CORRECTED", Fixed),
     ("spark.sql.mapKeyDedupPolicy", "EXCEPTION", Fixed),
     ("spark.sql.orderByOrdinal", "true", Fixed),
     ("spark.sql.parquet.binaryAsString", "false", Fixed),
+    ("spark.sql.parquet.fieldId.read.enabled", "false", Fixed),
     ("spark.sql.parquet.inferTimestampNTZ.enabled", "true", Fixed),
+    ("spark.sql.parquet.int96AsTimestamp", "true", Fixed),
+    ("spark.sql.parquet.int96TimestampConversion", "false", Fixed),
+    ("spark.sql.parquet.outputTimestampType", "TIMESTAMP_MICROS", Fixed),
+    ("spark.sql.parquet.writeLegacyFormat", "false", Fixed),
     ("spark.sql.parser.escapedStringLiterals", "false", Fixed),
     ("spark.sql.parser.quotedRegexColumnNames", "false", Fixed),
     ("spark.sql.retainGroupColumns", "true", Fixed),
+    ("spark.sql.runSQLOnFiles", "true", Fixed),
     ("spark.sql.sources.partitionColumnTypeInference.enabled", "true", Fixed),
     ("spark.sql.storeAssignmentPolicy", "ANSI", Fixed),
     ("spark.sql.timestampType", "TIMESTAMP_LTZ", Fixed),
@@ -102,6 +120,8 @@ pub(super) const KEYS: &[(&str, &str, ValueRule)] = &[
 
 /// The beginnings of keys that do more than tune, with what Shoal does instead.
 pub(super) const OTHER_WAYS: &[(&str, &str)] = &[
+    ("spark.sql.avro.compression.", "it writes no Avro"),
+    ("spark.hadoop.dfs.", "it reaches HDFS by the NameNode in the URL"),
     ("spark.hadoop.fs.", "the peers reach other stores with what `shoal credentials add` has given them"),
     ("fs.", "the peers reach other stores with what `shoal credentials add` has given them"),
     ("spark.jars", "it runs no JVM, and reads Delta, Parquet, CSV and JSON by itself"),

@@ -152,13 +152,13 @@ fn shift_line(message: &str, offset: u64) -> String {
     shifted.unwrap_or_else(|| message.to_owned())
 }
 
-fn format_of_name(input: &Source) -> Option<Format> {
+pub(super) fn format_of_name(input: &Source) -> Option<Format> {
     let Source::File(path) = input else { return None };
     Some(Format::of_name(&path.to_string_lossy())).filter(|format| matches!(format, Format::Csv | Format::Json))
 }
 
 /// Reads and decompresses an input on a thread of its own, which may wait for a pipe for ever.
-fn read_in_background(input: Source) -> mpsc::Receiver<io::Result<Bytes>> {
+pub(super) fn read_in_background(input: Source) -> mpsc::Receiver<io::Result<Bytes>> {
     let (sender, receiver) = mpsc::channel(PIECES_MAX);
     std::thread::spawn(move || {
         let read = || -> io::Result<()> {

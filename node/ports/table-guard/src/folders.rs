@@ -1,0 +1,71 @@
+//! What the guard asks of a store.
+
+use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
+
+use futures::{FutureExt, TryFutureExt, future};
+use shoal_ports::{BoxFuture, StoredFile, TableStore};
+use shoal_types::{Error, ErrorClass, LiveKind, Manifest};
+
+/// Files by name: the mesh's objects, local files, or those of another store. Hidden files count like any other.
+pub trait Folders: Sync {
+    type Error: From<Error> + Send;
+
+    /// The files below a folder at any depth; none if it does not exist.
+    fn list<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, Result<Vec<ListedFile>, Self::Error>>;
+
+    fn find<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Option<ListedFile>, Self::Error>>;
+
+    /// Returns `false` if a folder is known to be empty. Nothing below it is then looked at.
+    fn may_have_files<'a>(&'a self, _folder: &'a str) -> BoxFuture<'a, Result<bool, Self::Error>> {
+        future::ok(true).boxed()
+    }
+
+    /// Whether an error says that the caller cannot look there. Rights to a folder give none to those above it.
+    fn is_out_of_reach(error: &Self::Error) -> bool;
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListedFile {
+    pub name: String,
+    /// Present if the name is that of a source, a materialized view or a sink.
+    pub live_kind: Option<LiveKind>,
+}
+
+impl From<StoredFile> for ListedFile {
+    fn from(stored: StoredFile) -> Self {
+        Self { live_kind: stored.file.manifest().and_then(Manifest::live_kind), name: stored.file.name }
+    }
+}
+
+impl<S: TableStore + ?Sized> Folders for Arc<S> {
+    type Error = Error;
+
+    fn list<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, Result<Vec<ListedFile>, Error>> {
+        TableStore::list(&**self, folder, None).map_ok(|files| files.into_iter().map(Into::into).collect()).boxed()
+    }
+
+    fn find<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Option<ListedFile>, Error>> {
+        TableStore::find(&**self, name).map_ok(|file| file.map(Into::into)).boxed()
+    }
+
+    fn is_out_of_reach(error: &Error) -> bool {
+        error.class() == ErrorClass::User
+    }
+}
+
+/// Returns the absolute name of a local path, without links or `..`. The path need not exist.
+pub fn real_path(path: &Path) -> String {
+    let mut real = PathBuf::new();
+    for part in std::path::absolute(path).unwrap_or_else(|_| path.to_owned()).components() {
+        if part == Component::ParentDir {
+            real.pop();
+        } else {
+            real.push(part);
+        }
+        if real.is_symlink() {
+            real = real.canonicalize().unwrap_or(real);
+        }
+    }
+    real.to_string_lossy().into_owned()
+}

@@ -1,0 +1,265 @@
+//! Decides what may be written and removed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::{StreamExt, TryStreamExt, stream};
+use shoal_ports::TRASH_FOLDER;
+use shoal_types::{Error, Format, LiveKind, is_remote_url};
+
+use crate::table::{VIEW_FILE, defined_by, folders_above, is_data, is_table_subfolder, last_part, newest_entry};
+use crate::{Folders, ListedFile, TableFormat, Tables};
+
+/// The folders that are looked into at the same time.
+const LOOKUPS_AT_ONCE: usize = 16;
+
+/// With more folders than this, a request that finds one empty saves more than it costs.
+const FEW_FOLDERS: usize = 8;
+
+const WRITE_HINT: &str = "name a place outside it; rows go into a table with INSERT or shoal append";
+
+/// Refuses changes that would damage a table or a stream.
+///
+/// A check costs two or three small listings for each folder at and above its targets. Local names must be
+/// [real paths](crate::real_path).
+pub struct TableGuard<F>(pub F);
+
+impl<F: Folders> TableGuard<F> {
+    /// Checks that plain files may be added to a folder.
+    pub async fn check_output(&self, folder: &str) -> Result<(), F::Error> {
+        let folder = folder.trim_end_matches('/');
+        let noun = match (self.table_at(folder).await?, self.stream_at(folder).await?) {
+            (Some(format), _) => format.noun().to_owned(),
+            (None, Some(kind)) => kind.to_string(),
+            (None, None) => return self.check_outside_tables(folder).await,
+        };
+        refuse(is_taken(folder, &noun), WRITE_HINT)
+    }
+
+    /// Checks that plain files may replace all that is below a folder.
+    pub async fn check_overwrite(&self, folder: &str) -> Result<(), F::Error> {
+        let folder = folder.trim_end_matches('/');
+        self.check_output(folder).await?;
+        let in_trash = format!("/{TRASH_FOLDER}/");
+        for file in self.0.list(folder).await? {
+            if let Some((schema, _)) = file.name.split_once(&in_trash) {
+                let hint = format!("name a folder for the output alone, or first remove '{schema}/{TRASH_FOLDER}'");
+                return refuse(format!("'{folder}' holds dropped tables, which UNDROP can bring back"), &hint);
+            }
+            let (noun, name) = match (file.live_kind, defined_by(&file.name)) {
+                (Some(kind), _) => (kind.to_string(), file.name.as_str()),
+                (None, Some((table, format))) => (format.noun().to_owned(), table),
+                (None, None) => continue,
+            };
+            let what = format!("'{folder}' holds the {noun} '{name}', which plain files do not replace");
+            return refuse(what, "name a folder for the output alone");
+        }
+        Ok(())
+    }
+
+    /// Checks that these files may be written. They may include whole tables, each of which goes to a new place or
+    /// continues an earlier copy of itself.
+    pub async fn check_writes(&self, names: &[&str]) -> Result<(), F::Error> {
+        let tables = self.tables_around(names).await?;
+        let (arriving, written) = (Tables::among(names.iter().copied()), names.iter().copied().collect());
+        for (folder, format) in &arriving.0 {
+            self.check_arrival(folder, *format, &written).await?;
+        }
+        for name in names {
+            if let Some((table, format)) = tables.owner_of(name).filter(|(table, _)| !arriving.0.contains_key(*table)) {
+                return refuse(in_table(name, table, format), WRITE_HINT);
+            }
+        }
+        self.check_names(names).await
+    }
+
+    /// Checks that bytes may be added to a file, which is created if need be.
+    pub async fn check_append(&self, name: &str) -> Result<(), F::Error> {
+        self.check_outside_tables(name).await?;
+        self.check_names(&[name]).await
+    }
+
+    /// Checks that no table or stream has one of these names, which files are to get.
+    pub async fn check_names(&self, names: &[&str]) -> Result<(), F::Error> {
+        // Most files have an ending and most tables have none, which saves requests for each file.
+        let names = names.iter().filter(|name| !last_part(name).contains('.'));
+        all(names.map(|name| self.check_name(name)).collect()).await.map(drop)
+    }
+
+    /// Checks that these files may be removed: of each table all, or none.
+    pub async fn check_removals(&self, names: &[&str]) -> Result<(), F::Error> {
+        let (tables, removed) = (self.tables_around(names).await?, names.iter().copied().collect::<BTreeSet<_>>());
+        let touched: BTreeMap<_, _> = names.iter().filter_map(|name| tables.owner_of(name)).collect();
+        for (table, format) in touched {
+            let files = self.0.list(table).await?;
+            if own_files(table, &files).iter().any(|file| !removed.contains(file)) {
+                let what = format!("a part of the {} '{table}' would go, and the rest would stay", format.noun());
+                return refuse(what, &removal_hint(table));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that a folder may be removed with all that is below it. That may be whole tables.
+    pub async fn check_folder_removal(&self, folder: &str) -> Result<(), F::Error> {
+        let folder = folder.trim_end_matches('/');
+        match self.tables_around(&[folder]).await?.owner_of(folder) {
+            Some((table, format)) if self.table_at(folder).await?.is_none() => {
+                refuse(format!("'{folder}' is a part of the {} '{table}'", format.noun()), &removal_hint(table))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks that a new table would not take the files of another for its own.
+    pub async fn check_new_table(&self, folder: &str) -> Result<(), F::Error> {
+        if !folder.split('/').any(is_table_subfolder) {
+            return Ok(());
+        }
+        let is_among_files = |table: &str| folder[table.len() + 1..].split('/').next().is_some_and(is_table_subfolder);
+        match self.tables_around(&[folder]).await?.owner_of(folder) {
+            Some((table, format)) if is_among_files(table) => {
+                let what = format!("'{folder}' is where the {} '{table}' keeps its files", format.noun());
+                refuse(what, "name a folder outside it")
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the format of the table or view in a folder.
+    pub async fn table_at(&self, folder: &str) -> Result<Option<TableFormat>, F::Error> {
+        if let Some(format) = self.log_at(folder, true).await? {
+            return Ok(Some(format));
+        }
+        // No view is kept at a URL.
+        if is_remote_url(folder) {
+            return Ok(None);
+        }
+        Ok(Self::if_reachable(self.0.find(&format!("{folder}/{VIEW_FILE}")).await)?.map(|_| TableFormat::View))
+    }
+
+    /// Returns the kind of the stream that has this name.
+    pub async fn stream_at(&self, name: &str) -> Result<Option<LiveKind>, F::Error> {
+        if is_remote_url(name) {
+            return Ok(None);
+        }
+        Ok(Self::if_reachable(self.0.find(name).await)?.and_then(|file| file.live_kind))
+    }
+
+    async fn check_name(&self, name: &str) -> Result<(), F::Error> {
+        if let Some(kind) = self.stream_at(name).await? {
+            return Err(kind.is_no_object(name).into());
+        }
+        if Self::if_reachable(self.0.may_have_files(name).await)?
+            && let Some(format) = self.table_at(name).await?
+        {
+            return refuse(format!("the {} '{name}' has this name, and is no file", format.noun()), WRITE_HINT);
+        }
+        Ok(())
+    }
+
+    async fn check_outside_tables(&self, name: &str) -> Result<(), F::Error> {
+        match self.tables_around(&[name]).await?.owner_of(name) {
+            Some((table, format)) => refuse(in_table(name, table, format), WRITE_HINT),
+            None => Ok(()),
+        }
+    }
+
+    /// Checks the folder that a table is copied to.
+    async fn check_arrival(&self, folder: &str, format: TableFormat, written: &BTreeSet<&str>) -> Result<(), F::Error> {
+        let (files, noun) = (Self::if_reachable(self.0.list(folder).await)?, format.noun());
+        let own = own_files(folder, &files);
+        let data: Vec<&str> = own.iter().copied().filter(|file| is_data(folder, file)).collect();
+        if let Some(newest) = newest_entry(&own) {
+            // Data files have unique names, so two tables share one only if one is a copy of the other.
+            if written.contains(newest) && (data.is_empty() || data.iter().any(|file| written.contains(file))) {
+                return Ok(());
+            }
+            let what = format!("there is another table in '{folder}', or a later version of this {noun}");
+            return refuse(what, "name another folder, or first move away or remove all of that one");
+        }
+        let has_rows = |file: &str| !matches!(Format::of_name(file), Format::Bytes | Format::Text);
+        if let Some(other) = data.iter().find(|file| has_rows(file) && !written.contains(*file)) {
+            let what = format!("the {noun} would hide '{other}', which is not one of its files");
+            return refuse(what, "name a folder for it alone");
+        }
+        match self.stream_at(folder).await? {
+            Some(kind) => refuse(format!("the {kind} '{folder}' has the name of this {noun}"), "name another folder"),
+            None => Ok(()),
+        }
+    }
+
+    /// Finds the tables that these names lie in, from the top down.
+    async fn tables_around(&self, names: &[&str]) -> Result<Tables, F::Error> {
+        // By depth, and with whether an Iceberg table there could own the name: a plain `metadata/` may be large.
+        let mut levels = Vec::<BTreeMap<&str, bool>>::new();
+        for name in names {
+            for (depth, folder) in folders_above(name).enumerate() {
+                levels.resize_with(levels.len().max(depth + 1), BTreeMap::new);
+                let below = name[folder.len() + 1..].split_once('/');
+                *levels[depth].entry(folder).or_default() |= below.is_none_or(|(part, _)| is_table_subfolder(part));
+            }
+        }
+        let has_many = levels.iter().map(BTreeMap::len).sum::<usize>() > FEW_FOLDERS;
+        let (mut tables, mut empty) = (Tables::default(), BTreeSet::new());
+        for mut level in levels {
+            level.retain(|folder, _| !folders_above(folder).any(|above| empty.contains(above)));
+            if has_many {
+                let answers = all(level.keys().map(|folder| self.is_empty(folder)).collect()).await?;
+                empty.extend(level.keys().zip(answers).filter_map(|(folder, is_empty)| is_empty.then_some(*folder)));
+                level.retain(|folder, _| !empty.contains(folder));
+            }
+            let formats = all(level.iter().map(|(folder, is_near)| self.log_at(folder, *is_near)).collect()).await?;
+            tables.0.extend(level.keys().zip(formats).filter_map(|(folder, it)| Some(((*folder).to_owned(), it?))));
+        }
+        Ok(tables)
+    }
+
+    async fn is_empty(&self, folder: &str) -> Result<bool, F::Error> {
+        Self::if_reachable(self.0.may_have_files(folder).await.map(|may_have_files| !may_have_files))
+    }
+
+    async fn log_at(&self, folder: &str, may_be_iceberg: bool) -> Result<Option<TableFormat>, F::Error> {
+        let formats = [TableFormat::Delta, TableFormat::Hudi].into_iter();
+        let formats = formats.chain(may_be_iceberg.then_some(TableFormat::Iceberg));
+        let found = all(formats.map(|format| self.log_of(folder, format)).collect()).await?;
+        Ok(found.into_iter().flatten().next())
+    }
+
+    async fn log_of(&self, folder: &str, format: TableFormat) -> Result<Option<TableFormat>, F::Error> {
+        let log = format!("{folder}/{}", format.log_folder().unwrap_or_default());
+        let files = Self::if_reachable(self.0.list(&log).await)?;
+        Ok(files.iter().any(|file| defined_by(&file.name) == Some((folder, format))).then_some(format))
+    }
+
+    fn if_reachable<T: Default>(answer: Result<T, F::Error>) -> Result<T, F::Error> {
+        answer.or_else(|error| if F::is_out_of_reach(&error) { Ok(T::default()) } else { Err(error) })
+    }
+}
+
+/// Leaves out the streams and the other tables that lie within a folder.
+fn own_files<'a>(folder: &str, files: &'a [ListedFile]) -> Vec<&'a str> {
+    let names = || files.iter().filter(|file| file.live_kind.is_none()).map(|file| file.name.as_str());
+    let tables = Tables::among(names());
+    names().filter(|name| tables.owner_of(name).is_none_or(|(owner, _)| owner == folder)).collect()
+}
+
+fn is_taken(folder: &str, noun: &str) -> String {
+    let article = if noun.starts_with('I') { "an" } else { "a" };
+    format!("'{folder}' is the folder of {article} {noun}, which plain files do not change")
+}
+
+fn in_table(name: &str, table: &str, format: TableFormat) -> String {
+    format!("cannot write '{name}': {}", is_taken(table, format.noun()))
+}
+
+fn removal_hint(table: &str) -> String {
+    format!("take all of it with -r '{table}'; DELETE removes rows, and VACUUM the files that it no longer needs")
+}
+
+fn refuse<E: From<Error>>(what: String, hint: &str) -> Result<(), E> {
+    Err(Error::invalid(what, hint).into())
+}
+
+async fn all<T, E>(lookups: Vec<impl Future<Output = Result<T, E>>>) -> Result<Vec<T>, E> {
+    stream::iter(lookups).buffered(LOOKUPS_AT_ONCE).try_collect().await
+}
