@@ -5,6 +5,7 @@
 
 mod cases;
 mod client;
+mod python_rows;
 mod python_text;
 
 use serde_json::Value;

@@ -5,6 +5,8 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
+use super::python_rows;
+
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/spark/cases");
 
 /// What a case in Python leaves in its session: a setting, a view of plain SQL, another view, or a database.
@@ -30,7 +32,7 @@ impl SqlCase {
     }
 }
 
-/// Returns the cases of a file in order, without those that read a view or database which Python makes.
+/// Returns the cases of a file in order, without those that read a view or database which only Python can make.
 pub(super) fn read(topic: &str) -> Vec<SqlCase> {
     let text = std::fs::read_to_string(format!("{FOLDER}/{topic}.txt")).unwrap();
     let (mut cases, mut python_names) = (Vec::new(), BTreeSet::new());
@@ -52,8 +54,10 @@ pub(super) fn read(topic: &str) -> Vec<SqlCase> {
 
 /// Returns statements that change a session as some Python does, and notes the names for which there are none.
 fn stand_ins(python: &str, python_names: &mut BTreeSet<String>) -> Vec<String> {
-    let mut statements = Vec::new();
+    let (mut statements, mut start) = (Vec::new(), 0);
     for change in SESSION_CHANGE.captures_iter(python) {
+        let whole = change.get(0).unwrap();
+        let before = &python[std::mem::replace(&mut start, whole.end())..whole.start()];
         if let Some(definition) = change.name("definition") {
             statements.push(definition.as_str().into());
             continue;
@@ -63,7 +67,8 @@ fn stand_ins(python: &str, python_names: &mut BTreeSet<String>) -> Vec<String> {
             continue;
         }
         let query = ["long", "raw", "short"].iter().find_map(|group| change.name(group)).map(|query| query.as_str());
-        match (change.name("view").map(|view| view.as_str()), query) {
+        let rows = python_rows::query(before);
+        match (change.name("view").map(|view| view.as_str()), query.or(rows.as_deref())) {
             (None, _) => statements.push(format!("SET {}={}", &change["key"], &change["value"])),
             (Some(view), Some(query)) if !reads_any(query, python_names) => {
                 python_names.remove(view);

@@ -2,7 +2,7 @@
 
 use arrow::array::{Array, ArrayRef, AsArray};
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, Float64Type, Int64Type};
+use arrow::datatypes::{DataType, FieldRef, Fields, Float64Type, Int64Type};
 use arrow::temporal_conversions::timestamp_us_to_datetime;
 use arrow::util::display::array_value_to_string;
 
@@ -50,11 +50,17 @@ fn type_name(of: &DataType) -> String {
             format!("map<{},{}>", type_name(pair[0].data_type()), type_name(pair[1].data_type()))
         }
         DataType::Struct(fields) => {
-            let fields = fields.iter().map(|field| format!("{}:{}", field.name(), type_name(field.data_type())));
-            format!("struct<{}>", join(fields, ","))
+            let text = |field: &FieldRef| format!("{}:{}", spark_name(field, fields), type_name(field.data_type()));
+            format!("struct<{}>", join(fields.iter().map(text), ","))
         }
         other => other.to_string(),
     }
+}
+
+/// In Arrow, Spark numbers the fields that share a name: `a_0`, `a_1`.
+fn spark_name<'a>(field: &'a FieldRef, siblings: &Fields) -> &'a str {
+    let is_shared = |name: &str| [0, 1].iter().all(|number| siblings.find(&format!("{name}_{number}")).is_some());
+    field.name().rsplit_once('_').map(|(name, _)| name).filter(|name| is_shared(name)).unwrap_or(field.name())
 }
 
 fn tuple(columns: &[ArrayRef], row: usize) -> String {
