@@ -28,7 +28,7 @@ use crate::jobs::Jobs;
 use crate::jobs::answer::{Answer, AnswerEncoding, Update};
 use crate::jobs::coordinator::CoordinatorMsg;
 use crate::jobs::lookup::JobLocation;
-use crate::jobs::outcome::{Remedy, unknown_outcome};
+use crate::jobs::outcome::{Remedy, needs_receipt, unknown_outcome};
 use crate::jobs::record::{JobEnding, JobRecord};
 use crate::jobs::stored_answer::not_kept;
 
@@ -93,9 +93,12 @@ impl Follower {
     /// Events and frames as they come, ending with a summary or an error.
     pub(super) fn into_answer(self) -> Answer {
         let job = self.job;
-        let updates = stream::unfold(Some(self), |follower| async move {
+        let updates = stream::unfold(Some(self), move |follower| async move {
             let mut follower = follower?;
             let update = follower.next_update().await.map_err(|error| follower.explain(error));
+            if matches!(update, Ok(Update::Summary(_))) && follower.write.as_ref().is_some_and(needs_receipt) {
+                follower.jobs.record_receipt(job);
+            }
             let goes_on = !matches!(update, Err(_) | Ok(Update::Summary(_)));
             Some((update, goes_on.then_some(follower)))
         });

@@ -1,15 +1,20 @@
 //! Writes whose outcome is unknown: what their clients are told, and how the log is asked about them.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use shoal_ports::CommitSearch;
-use shoal_types::{Error, JobOptions, JobWork, QuerySource, Result};
+use shoal_types::{Error, JobId, JobOptions, JobWork, QuerySource, Result};
 
 use crate::jobs::Jobs;
+use crate::jobs::record::RecordWriter;
 use crate::jobs::tables::Tables;
 
 /// How long the record of a write is kept by default if its outcome was in doubt: its client may come back late.
 pub(super) const DOUBTED_KEEP_MS: u64 = 30 * 24 * 3_600_000;
+
+/// A client has its answer if its peer is still alive so long after sending it.
+const RECEIPT_DELAY: Duration = Duration::from_secs(5);
 
 /// How a client learns whether its write was made.
 #[derive(Clone, Copy)]
@@ -42,7 +47,28 @@ pub(super) fn unknown_outcome(cause: &Error, remedy: Remedy, options: &JobOption
     }
 }
 
+/// Whether a write with these options is kept for [`DOUBTED_KEEP_MS`] unless its client gets the answer.
+pub(super) fn needs_receipt(options: &JobOptions) -> bool {
+    options.request_id.is_some() && options.keep_ms.is_none() && !options.is_detached
+}
+
 impl Jobs {
+    /// Notes in the record of a write that its client has the answer, so that the record expires as usual.
+    pub(super) fn record_receipt(self: &Arc<Self>, job: JobId) {
+        let jobs = self.clone();
+        self.spawn("job receipt", async move {
+            jobs.ports.clock.sleep(RECEIPT_DELAY).await;
+            if let Ok(Some((mut record, etag))) = jobs.read_record(job).await
+                && record.job == job
+                && record.awaits_receipt()
+            {
+                record.options.keep_ms = Some(JobOptions::ATTACHED_KEEP_MS);
+                // If this fails, the record is only kept longer.
+                let _ = RecordWriter::after(etag).write(&jobs, &record).await;
+            }
+        });
+    }
+
     /// Searches the log for the commit of a write that was first submitted at `since_ms`.
     pub(super) async fn find_commit(&self, work: &JobWork, since_ms: u64, tables: Arc<Tables>) -> Result<CommitSearch> {
         let source = match work {

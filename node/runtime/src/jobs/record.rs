@@ -18,6 +18,7 @@ use shoal_types::{
 pub(crate) use self::writer::{RecordWriteOutcome, RecordWriter};
 use crate::jobs::Jobs;
 use crate::jobs::answer::AnswerEncoding;
+use crate::jobs::outcome::{DOUBTED_KEEP_MS, needs_receipt};
 use crate::jobs::stored_answer::StoredAnswer;
 use crate::jobs::title::without_url_secrets;
 
@@ -144,13 +145,26 @@ impl JobRecord {
     }
 
     pub(crate) fn is_expired(&self, now_ms: u64) -> bool {
-        self.ending().is_some_and(|ending| is_expired(&ending.details, now_ms))
+        self.kept_until_ms().is_some_and(|until| until <= now_ms)
+    }
+
+    fn kept_until_ms(&self) -> Option<u64> {
+        let until = self.ending()?.details.kept_until_ms?;
+        let at_least = if self.awaits_receipt() { self.submitted_ms.saturating_add(DOUBTED_KEEP_MS) } else { 0 };
+        Some(until.max(at_least))
+    }
+
+    /// Whether it is a write that is done, of which its client may not have heard. A receipt sets `keep_ms`.
+    pub(super) fn awaits_receipt(&self) -> bool {
+        self.is_durable && needs_receipt(&self.options) && self.ending().is_some_and(|it| it.failure.is_none())
     }
 
     /// The job as far as its record tells: without the progress that only a coordinator knows.
     pub(crate) fn details(&self, now_ms: u64) -> JobDetails {
         let (work, state) = match &self.progress {
-            JobProgress::Ended(ending) => return ending.details.clone(),
+            JobProgress::Ended(ending) => {
+                return JobDetails { kept_until_ms: self.kept_until_ms(), ..ending.details.clone() };
+            }
             JobProgress::Planning { work, .. } => (work, JobState::Planning),
             JobProgress::Running { work, .. } => (work, JobState::Running),
         };

@@ -90,6 +90,25 @@ fn after_a_power_cut_a_write_is_done_if_the_log_has_it_and_a_late_repeat_makes_i
 }
 
 #[test]
+fn a_write_is_remembered_for_hours_only_if_its_answer_may_be_lost() {
+    for (is_cut, commits) in [(true, 1), (false, 2)] {
+        mesh_of(3, 1, |mesh| async move {
+            let job = mesh.begin_write().await;
+            while mesh.state_of(job).await != JobState::Done {
+                mesh.pass(SECOND / 10).await;
+            }
+            mesh.pass(if is_cut { SECOND } else { 10 * SECOND }).await;
+            mesh.world.hosts().into_iter().for_each(|host| mesh.world.crash(host, Death::Power));
+            mesh.pass(7_200 * SECOND).await;
+            mesh.world.hosts().into_iter().for_each(|host| mesh.world.start(host));
+            mesh.pass(60 * SECOND).await;
+            mesh.repeat_write().await.unwrap();
+            assert_eq!(mesh.commits().await, commits);
+        });
+    }
+}
+
+#[test]
 fn a_write_that_is_cancelled_before_its_last_task_is_cancelled_and_stays_so() {
     mesh_of(3, 1, |mesh| async move {
         let (job, peer) = (mesh.begin_write().await, mesh.peer(0));

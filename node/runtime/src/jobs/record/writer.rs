@@ -84,7 +84,7 @@ impl LastVersion {
         let (name, body) = (name_of(record.job)?, stream::iter([record.encode()]).boxed());
         let stored = jobs.objects.store_unnamed_as(&name, Format::Bytes.into(), body).await?;
         let mut manifest = stored.content.clone();
-        if let Some(until_ms) = record.ending().and_then(|ending| ending.details.kept_until_ms) {
+        if let Some(until_ms) = record.kept_until_ms() {
             manifest.etag = Etag(format!("{}{UNTIL}{until_ms}", manifest.etag));
         }
         let condition = self.etag.clone().map_or(PutCondition::IfAbsent, PutCondition::IfMatch);
