@@ -38,6 +38,7 @@ use crate::hidden_columns::HIDDEN_KEY;
 use crate::{limits, time_windows, tree};
 pub(crate) use columns_expression::has_columns;
 pub use grouping::IsAggregate;
+pub(crate) use grouping::{group_keys, is_aggregate_call};
 pub(crate) use nested_types::normalize_access;
 pub(crate) use scope::normalize_name;
 use scope::{Relation, Scope, ScopeColumn, preserve_case};

@@ -11,36 +11,78 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, UnaryOperator, VisitorMut};
+use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Query, Select, UnaryOperator, VisitorMut};
 use shoal_arrow::function_names::{CHOOSING_FUNCTIONS, WITH_LITERALS};
 use shoal_types::{Error, Result};
 
+use crate::binder::{IsAggregate, group_keys, is_aggregate_call};
 use crate::desugar::with_point;
 use crate::tree;
-use crate::walk::walk;
+use crate::walk::{any_expression, walk};
 
 /// Marks a statement whose names are bound.
-pub fn mark_decimal_literals(statement: &mut Statement) -> Result<()> {
+pub fn mark_decimal_literals(statement: &mut Statement, is_aggregate: IsAggregate<'_>) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
-    walk(statement, &mut LiteralMarker(Vec::new()))
+    walk(statement, &mut LiteralMarker { is_aggregate, open: Vec::new(), keys: Vec::new() })
 }
 
-/// For each expression that the walk is in, whether it is an operation, and the literals among its operands so far.
-struct LiteralMarker(Vec<Option<Vec<String>>>);
+struct LiteralMarker<'a> {
+    is_aggregate: IsAggregate<'a>,
+    /// The expressions that the walk is in.
+    open: Vec<OpenExpression>,
+    /// For each query that the walk is in, the operations by which it groups.
+    keys: Vec<Vec<Expr>>,
+}
 
-impl VisitorMut for LiteralMarker {
+#[derive(Default)]
+struct OpenExpression {
+    /// For an operation, the literals among its operands so far.
+    literals: Option<Vec<String>>,
+    /// A group key has one type wherever it is repeated, so its literals meet nothing outside it.
+    is_key: bool,
+    is_in_aggregate: bool,
+}
+
+impl VisitorMut for LiteralMarker<'_> {
     type Break = Error;
 
+    fn pre_visit_query(&mut self, _: &mut Query) -> ControlFlow<Error> {
+        self.keys.push(Vec::new());
+        self.open.push(OpenExpression::default());
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
+        if let Some(keys) = self.keys.last_mut() {
+            *keys = group_keys(select, self.is_aggregate).unwrap_or_default();
+            keys.retain(|key| is_operation(key) && any_expression(key, |part| with_point(part).is_some()));
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<Error> {
+        self.keys.pop();
+        self.open.pop();
+        ControlFlow::Continue(())
+    }
+
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
-        self.0.push(is_operation(expr).then(Vec::new));
+        let is_in_aggregate = self.open.last().is_some_and(|parent| parent.is_in_aggregate);
+        let is_key = |key: &Expr| tree::without_parentheses(key) == expr;
+        self.open.push(OpenExpression {
+            literals: is_operation(expr).then(Vec::new),
+            is_key: !is_in_aggregate && self.keys.last().is_some_and(|keys| keys.iter().any(is_key)),
+            is_in_aggregate: is_in_aggregate || is_aggregate_call(expr, self.is_aggregate),
+        });
         ControlFlow::Continue(())
     }
 
     fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
-        let below = self.0.pop().flatten().unwrap_or_default();
-        match self.0.last_mut() {
-            Some(Some(literals)) if matches!(expr, Expr::Value(_)) => literals.extend(with_point(expr)),
-            Some(Some(literals)) => literals.extend(below),
+        let OpenExpression { literals, is_key, .. } = self.open.pop().unwrap_or_default();
+        let below = literals.unwrap_or_default();
+        match self.open.last_mut().and_then(|parent| parent.literals.as_mut()).filter(|_| !is_key) {
+            Some(literals) if matches!(expr, Expr::Value(_)) => literals.extend(with_point(expr)),
+            Some(literals) => literals.extend(below),
             // Some functions want a literal, with or without a sign.
             _ if below.is_empty() || with_point(tree::without_parentheses(expr)).is_some() => {}
             _ => {

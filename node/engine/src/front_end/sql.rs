@@ -119,10 +119,10 @@ impl ParsedQuery for SqlQuery {
     async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
         let columns = self.columns_by_table(session).await?;
         let mut statement = self.statement.clone();
-        bind_names(&mut statement, &columns, &|name| session.aggregate_functions().contains_key(name))
-            .map_err(external)?;
+        let is_aggregate = &|name: &str| session.aggregate_functions().contains_key(name);
+        bind_names(&mut statement, &columns, is_aggregate).map_err(external)?;
         if self.has_decimal_literals {
-            mark_decimal_literals(&mut statement).map_err(external)?;
+            mark_decimal_literals(&mut statement, is_aggregate).map_err(external)?;
         }
         let plan = volatile::draw_once(session.statement_to_plan(statement).await?)?;
         analyze(if self.is_summarized { summarize(plan, session)? } else { plan })

@@ -14,7 +14,7 @@ use crate::walk::any_own_expression;
 /// Tells whether a lowercase name is that of an aggregate function.
 pub type IsAggregate<'a> = &'a dyn Fn(&str) -> bool;
 
-pub(super) fn is_aggregate_call(expr: &Expr, is_aggregate: IsAggregate<'_>) -> bool {
+pub(crate) fn is_aggregate_call(expr: &Expr, is_aggregate: IsAggregate<'_>) -> bool {
     matches!(expr, Expr::Function(call) if call.over.is_none() && is_aggregate(&tree::function_name(call)))
 }
 
@@ -67,4 +67,10 @@ pub(super) fn keys(select: &Select, scope: &Scope, is_aggregate: IsAggregate<'_>
         _ => None,
     };
     Some(terms.map(|term| output(term).unwrap_or(term).clone()).collect())
+}
+
+/// Like [`keys`] where the columns are not known: a name that an output has counts as that output.
+pub(crate) fn group_keys(select: &Select, is_aggregate: IsAggregate<'_>) -> Option<Vec<Expr>> {
+    let has_terms = !matches!(&select.group_by, GroupByExpr::Expressions(terms, _) if terms.is_empty());
+    has_terms.then(|| keys(select, &Scope::default(), is_aggregate))?
 }
