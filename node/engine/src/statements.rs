@@ -23,6 +23,7 @@ mod repeated;
 mod request;
 mod requested_write;
 mod restore;
+mod same_choice;
 mod same_inputs;
 mod show_create;
 mod show_tables;

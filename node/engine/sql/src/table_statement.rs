@@ -31,6 +31,7 @@ pub use self::new_values::AssignedColumn;
 pub(crate) use self::parser::is_for_script;
 pub use self::parser::parse_table_statement;
 pub use self::row_change::RowChange;
+pub(crate) use self::row_change::is_alias_of_target;
 pub use self::row_queries::{MatchHandling, RowAction, TARGET_TABLE};
 pub(crate) use self::tree::{alias, call, cast, derived_table, select, table, text};
 use crate::statement::check_query;
@@ -185,6 +186,8 @@ pub enum QueryPart {
     JoinedTables,
     /// [`Self::Rows`], with each column that has a target converted for it.
     AssignedRows(Vec<Option<AssignedColumn>>),
+    /// [`Self::TouchedFiles`], as if every match changed its row.
+    MatchedFiles,
 }
 
 impl TableStatement {
@@ -205,7 +208,8 @@ impl TableStatement {
             (TableAction::Insert(insert), QueryPart::Rows) => Some(insert.query.clone()),
             (TableAction::Copy(copy), QueryPart::Rows) => Some(copy.query.clone()),
             (TableAction::Optimize, QueryPart::Rows) => Some(row_queries::all_rows()),
-            (TableAction::ChangeRows(change), QueryPart::TouchedFiles) => Some(change.touched_files()),
+            (TableAction::ChangeRows(change), QueryPart::TouchedFiles) => Some(change.touched_files(true)),
+            (TableAction::ChangeRows(change), QueryPart::MatchedFiles) => Some(change.touched_files(false)),
             (TableAction::ChangeRows(change), QueryPart::ChangedRows(columns)) => {
                 Some(change.changed_rows(columns, None)?)
             }

@@ -2,24 +2,21 @@
 //! writes those anew.
 //!
 //! Both jobs read the same snapshots. A statement that may choose other rows each time skips the first job, and
-//! rewrites all files.
+//! rewrites all partitions that it reads.
 
 use std::sync::Arc;
 
 use arrow::array::AsArray;
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Int64Type};
-use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::TreeNodeRecursion;
-use datafusion::logical_expr::{Expr, LogicalPlan};
 use shoal_arrow::answer_reader::read_frames;
-use shoal_arrow::error::planning_error;
 use shoal_delta::{DataFile, Isolation};
 use shoal_sql::{MatchHandling, QueryPart, RowChange};
 use shoal_tables::snapshot::ByteSource;
 use shoal_types::{Error, JobPlan, Result};
 
 use super::request::{ColumnMapping, StatementRequest, rows_in};
+use super::same_choice::chooses_same_rows;
 use crate::planner::{FileSelection, PreparedQuery, Sink};
 use crate::writer::{ReadPartitions, several_matches};
 
@@ -65,11 +62,21 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     };
     let files = match &search {
         Some(search) if is_repeatable(request, search).await? => {
-            FileChanges::of(change, &snapshot.files, &touched_files(request, search).await?)?
+            let touched = touched_files(request, search).await?;
+            if !change.deletes_all_matches() && touched.iter().any(|file| file.changes > file.changed_rows) {
+                return Err(several_matches());
+            }
+            FileChanges::of(change, &snapshot.files, &touched)?
         }
-        Some(_) => {
-            let has_several_matches = change.has_source();
-            FileChanges { rewritten: snapshot.files.clone(), has_several_matches, ..FileChanges::default() }
+        Some(search) => {
+            // The matches may be the same each time, though the values that the clauses look at are not.
+            let matched = request.prepare_like(&checked, QueryPart::MatchedFiles, target(None, true)).await?;
+            if change.has_source() && is_repeatable(request, &matched).await? {
+                FileChanges::of(change, &snapshot.files, &touched_files(request, &matched).await?)?
+            } else {
+                let rewritten = read_partitions(request, change, search).await?.files_among(&snapshot.files);
+                FileChanges { rewritten, has_several_matches: change.has_source(), ..FileChanges::default() }
+            }
         }
         None => FileChanges { searched: snapshot.files.clone(), ..FileChanges::default() },
     };
@@ -84,19 +91,13 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     let part = if needs_ids { QueryPart::MergedRows(columns, handling) } else { QueryPart::ChangedRows(columns) };
     let read = [files.rewritten, files.searched].concat();
     let query = request.prepare_like(&checked, part, target(Some(&read), needs_ids)).await?;
-    let partitions = match change.changes_unmatched_rows() {
-        true => ReadPartitions::All,
-        false => request.read_partitions(search.as_ref().unwrap_or(&query)).await?,
-    };
+    let partitions = read_partitions(request, change, search.as_ref().unwrap_or(&query)).await?;
     let write = request.table_write(&snapshot.metadata, mapping, transaction, rows_in(&files.emptied))?;
     request.job(&query, Sink::Write(write.reading(partitions).into())).await
 }
 
 impl FileChanges {
     fn of(change: &RowChange, files: &[DataFile], touched: &[TouchedFile]) -> Result<Self> {
-        if !change.deletes_all_matches() && touched.iter().any(|file| file.changes > file.changed_rows) {
-            return Err(several_matches());
-        }
         let mut changes = Self::default();
         let needs_all_rows = change.inserts() || change.changes_unmatched_rows();
         for TouchedFile { index, rows, matches, changed_rows, .. } in touched {
@@ -117,24 +118,19 @@ impl FileChanges {
     }
 }
 
-/// Whether any plan of a query chooses the same rows: it draws no random values, and sorts what it limits.
-async fn is_repeatable(request: &StatementRequest<'_>, query: &PreparedQuery) -> Result<bool> {
-    let source = ByteSource::Planning(Arc::clone(request.catalog.planning));
-    let (.., plan) = Box::pin(request.catalog.planner.logical_plan(query, source, None)).await?;
-    let stop_at_chance = |node: &LogicalPlan| -> DfResult<_> {
-        let is_arbitrary = matches!(node, LogicalPlan::Limit(limit) if !is_sorted(&limit.input));
-        let varies = is_arbitrary || node.expressions().iter().any(Expr::is_volatile);
-        Ok(if varies { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
-    };
-    Ok(plan.apply_with_subqueries(stop_at_chance).map_err(planning_error)? != TreeNodeRecursion::Stop)
+async fn read_partitions(
+    request: &StatementRequest<'_>,
+    change: &RowChange,
+    query: &PreparedQuery,
+) -> Result<ReadPartitions> {
+    if change.changes_unmatched_rows() { Ok(ReadPartitions::All) } else { request.read_partitions(query).await }
 }
 
-fn is_sorted(plan: &LogicalPlan) -> bool {
-    match plan {
-        LogicalPlan::Projection(projection) => is_sorted(&projection.input),
-        LogicalPlan::SubqueryAlias(alias) => is_sorted(&alias.input),
-        other => matches!(other, LogicalPlan::Sort(_)),
-    }
+/// Whether every plan of a query chooses the same rows.
+async fn is_repeatable(request: &StatementRequest<'_>, query: &PreparedQuery) -> Result<bool> {
+    let source = ByteSource::Planning(Arc::clone(request.catalog.planning));
+    let (state, _, plan) = Box::pin(request.catalog.planner.logical_plan(query, source, None)).await?;
+    Ok(state.optimize(&plan).is_ok_and(|plan| chooses_same_rows(&plan)))
 }
 
 /// Takes the columns that only the generated query has out of a hint that lists columns.

@@ -1,5 +1,6 @@
 //! The partitions of a table that a write depends on. Writers of other partitions do not conflict with it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringArray};
@@ -15,7 +16,9 @@ use datafusion::physical_expr::create_physical_expr;
 use datafusion_proto::bytes::Serializeable;
 use serde::{Deserialize, Serialize};
 use shoal_arrow::schema_codec::{decode_schema, encode_schema};
-use shoal_delta::PartitionValues;
+use shoal_delta::{DataFile, PartitionValues};
+
+use crate::session::functions;
 
 /// The partitions that pass one of some conditions. They need not exist yet.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -47,6 +50,16 @@ impl ReadPartitions {
             (Self::Matching(ours), Self::Matching(theirs)) => Self::Matching([ours, theirs].concat()),
             _ => Self::All,
         }
+    }
+
+    /// Returns those of a table's files that are in these partitions.
+    pub(crate) fn files_among(&self, files: &[DataFile]) -> Vec<DataFile> {
+        let (context, mut judged) = (functions().task_ctx(), BTreeMap::new());
+        let is_read = |file: &&DataFile| {
+            let values = &file.partition_values;
+            *judged.entry(values.clone()).or_insert_with(|| self.contains(values, &context))
+        };
+        files.iter().filter(is_read).cloned().collect()
     }
 
     /// A partition that cannot be judged counts as read.

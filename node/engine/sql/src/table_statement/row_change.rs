@@ -13,6 +13,7 @@ use super::parser::{ParseResult, StatementParser, refuse};
 use super::qualifiers::{last_of, qualifier};
 use crate::limits::checked;
 use crate::table_name::TableName;
+use crate::words::is_word;
 
 /// A statement that changes the rows of a table.
 #[derive(Debug, Clone, PartialEq)]
@@ -166,11 +167,8 @@ impl StatementParser {
 
     /// The table that is changed, and the name that qualifies its columns.
     fn target(&mut self) -> ParseResult<(TableName, Vec<Ident>)> {
-        const CLAUSES: [&str; 12] =
-            ["SET", "WHERE", "USING", "RETURNING", "ORDER", "LIMIT", "JOIN", "INNER", "LEFT", ",", ";", "EOF"];
         let name = self.inner.parse_object_name(false)?;
-        let next = self.inner.peek_token().to_string().to_ascii_uppercase();
-        let has_alias = self.take("AS") || !CLAUSES.contains(&next.as_str());
+        let has_alias = self.take("AS") || is_alias_of_target(&self.inner.peek_token().token);
         let alias = has_alias.then(|| self.inner.parse_identifier()).transpose()?;
         Ok((TableName::of(&name)?, qualifier(&name, alias.as_ref())))
     }
@@ -188,6 +186,12 @@ impl StatementParser {
     ) -> RowChange {
         RowChange { operation, with: self.with.take(), target: last_of(target), source, using: Vec::new(), clauses }
     }
+}
+
+/// Whether the token behind the name of a changed table begins its alias.
+pub(crate) fn is_alias_of_target(token: &Token) -> bool {
+    const CLAUSES: [&str; 9] = ["SET", "WHERE", "USING", "RETURNING", "ORDER", "LIMIT", "JOIN", "INNER", "LEFT"];
+    !matches!(token, Token::Comma | Token::SemiColon | Token::EOF) && !CLAUSES.iter().any(|word| is_word(token, word))
 }
 
 const MERGE: &str = "for example: MERGE INTO shop.customers c USING 'changes.csv' n ON c.id = n.id \
@@ -250,7 +254,10 @@ fn paired(columns: Vec<ObjectName>, values: Vec<Expr>, target: &[Ident]) -> Pars
         match &column.0.iter().filter_map(|part| part.as_ident()).collect::<Vec<_>>()[..] {
             [name] => Ok((name.value.clone(), value)),
             [table, name] if table.value.eq_ignore_ascii_case(&target.value) => Ok((name.value.clone(), value)),
-            _ => refuse(format!("{column} is not a column of {target}"), "a struct is set as a whole: SET a = {x: 1}"),
+            _ => refuse(
+                format!("{column} is not a column of {target}"),
+                "a struct is set as a whole, with the fields that stay: SET a = {x: 1, y: a.y}",
+            ),
         }
     };
     columns.into_iter().zip(values).map(pair).collect()

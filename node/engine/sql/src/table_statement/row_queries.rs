@@ -78,7 +78,7 @@ pub(super) fn all_rows() -> Box<Query> {
 }
 
 impl RowChange {
-    pub(super) fn touched_files(&self) -> Box<Query> {
+    pub(super) fn touched_files(&self, heeds_clauses: bool) -> Box<Query> {
         const COUNTS: [&str; 4] = ["rows", "matches", "changed_rows", "changes"];
         let of_files = |file: Expr, counts: [Expr; 4], rows, condition| {
             let counts = counts.into_iter().zip(COUNTS).map(|(count, name)| named(count, name));
@@ -98,7 +98,7 @@ impl RowChange {
         };
         let arms = self.clauses.iter().filter(|clause| clause.rows == ClauseRows::Matched).map(arm).collect();
         let mut pair = [FILE, ROW].map(|id| named(column(&self.target, id), id)).to_vec();
-        pair.push(named(case(None, arms, number(0)), "changes"));
+        pair.push(named(if heeds_clauses { case(None, arms, number(0)) } else { number(1) }, "changes"));
         let pairs =
             select(pair, vec![join(self.target_table(), source.clone(), JoinOperator::Inner, on)], None, vec![]);
         let of_all = |function, part| call(function, vec![of(part)]);
@@ -327,6 +327,7 @@ fn join(left: TableFactor, right: TableFactor, kind: fn(JoinConstraint) -> JoinO
 
 /// The conditions of a MERGE are evaluated more than once, and must agree with themselves.
 fn refuse_volatile(condition: &Expr) -> Result<()> {
+    const DRAW: &str = "draw it in the source, as in (SELECT *, random() AS r FROM changes), and use that column";
     let found = visit_expressions(condition, |expr| match expr {
         Expr::Function(function) => match function.name.to_string().to_ascii_lowercase().as_str() {
             "random" | "rand" | "uuid" | "gen_random_uuid" => ControlFlow::Break(function.name.to_string()),
@@ -334,9 +335,9 @@ fn refuse_volatile(condition: &Expr) -> Result<()> {
         },
         _ => ControlFlow::Continue(()),
     });
-    found.break_value().map_or(Ok(()), |function| {
-        Err(Error::invalid(format!("{function}() cannot decide which rows match"), "store the source as a table first"))
-    })
+    found
+        .break_value()
+        .map_or(Ok(()), |function| Err(Error::invalid(format!("{function}() cannot decide which rows match"), DRAW)))
 }
 
 struct Qualifier<'a> {
