@@ -47,7 +47,7 @@ impl Snapshot {
             None => Ok(()),
             Some(why) => Err(Error::invalid(
                 format!("Shoal cannot make this change to the Delta table '{}': {why}", self.folder),
-                "change it with an engine that can, or copy it to a new name: CREATE TABLE … AS SELECT",
+                "copy it to a new name, by CREATE TABLE … AS SELECT; or change it with an engine that can, unless it is append-only",
             )),
         }
     }

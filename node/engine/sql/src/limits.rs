@@ -47,7 +47,7 @@ const COLUMNS_MAX: usize = 10_000;
 /// The stack that dropping one level of a tree takes at most. A byte of text adds at most one level.
 const DROP_FRAME_BYTES: usize = 256;
 
-const STORE_A_PART: &str = "store a part of it first: COPY (SELECT …) TO 'part.parquet'";
+const STORE_A_PART: &str = "store a part of it first: CREATE TABLE work.part AS SELECT …";
 
 /// Runs `work`, which parses `sql`, on a stack that holds the deepest tree of a text of that length.
 pub(crate) fn with_stack_for<T>(sql: &str, work: impl FnOnce() -> T) -> T {
