@@ -250,6 +250,48 @@ fn a_temporary_table_keeps_its_rows_and_leaves_nothing() {
     assert_eq!(rows(peer, "SHOW TABLES").len(), 1);
 }
 
+#[test]
+fn a_temporary_table_is_changed_like_a_stored_one() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    let script = "CREATE TEMP TABLE stage (id INT NOT NULL, price DECIMAL(9, 2)); \
+                  INSERT INTO stage VALUES (1, 1.5), (2, 2), (3, 3); \
+                  CREATE TEMP TABLE copied AS FROM stage WHERE id > 1; \
+                  UPDATE stage SET price = stage.price * 1.19; DELETE FROM copied WHERE id = 2; \
+                  MERGE INTO stage USING copied ON stage.id = copied.id WHEN MATCHED THEN DELETE; \
+                  FROM stage ORDER BY id";
+    for place in [&[][..], &["--local"]] {
+        let answer = peer.ok(&[&["sql", "--format", "csv", script], place].concat());
+        assert_eq!(answer, "id,price\n1,1.79\n2,2.38\n");
+    }
+    assert!(rows(peer, "SHOW TABLES").is_empty());
+    peer.fails(1, &["sql", "CREATE TABLE t (n INT)"]);
+    peer.fails(1, &["sql", "CREATE TABLE t AS SELECT 1; INSERT INTO t VALUES (2); FROM t"]);
+}
+
+#[test]
+fn a_repeated_script_goes_on_with_the_rows_of_its_temporary_table() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    peer.ok(&["sql", "CREATE TABLE shop.t AS FROM (VALUES (1), (1), (2)) v(n)"]);
+    let begun = "CREATE TEMP TABLE kept AS SELECT DISTINCT n FROM shop.t; TRUNCATE shop.t";
+    peer.ok(&["sql", "--request-id", "night", begun]);
+    peer.ok(&["sql", "--request-id", "night", &format!("{begun}; INSERT INTO shop.t FROM kept")]);
+    assert_eq!(rows(peer, "FROM shop.t ORDER BY n"), ["1", "2"]);
+}
+
+#[test]
+fn a_temporary_table_spells_dates_as_its_file_does_and_hides_no_table_from_a_view() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    let files = "COPY (FROM (VALUES ('27/01/2026'), ('15/03/2026')) v(day)) TO 'shoal://raw/days.csv'; \
+                 CREATE TABLE 'days/' AS SELECT 1 AS n; CREATE VIEW shop.v AS FROM days";
+    peer.ok(&["sql", files]);
+    let copy = "CREATE TEMP TABLE days AS SELECT day AS d FROM 'raw/days.csv'";
+    assert_eq!(rows(peer, &format!("{copy}; FROM days WHERE d > '2026-02-01'")), ["2026-03-15"]);
+    peer.fails(1, &["sql", &format!("{copy}; FROM days, shop.v")]);
+}
+
 /// Runs `examples/warehouse` in a copy, on the mesh of `peer` or else on its files.
 fn check_warehouse(peer: Option<&Peer>) {
     let dir = tempfile::tempdir().unwrap();

@@ -68,7 +68,8 @@ pub use shoal_arrow::answer_reader::{AnswerReader, read_frames};
 pub use shoal_arrow::fingerprint::fingerprint;
 pub use shoal_exec::programs::{Pipe, PipeMode};
 pub use shoal_sql::{
-    Copied, Export, NamedQueries, NamingOutcome, ScriptStatement, TableCopy, TableVersion, is_ended, statements,
+    Copied, Export, NamedQueries, NamingOutcome, ScriptStatement, TableCopy, TableVersion, TableWrite, is_ended,
+    statements,
 };
 pub use shoal_tables::chunker::{CutLimits, cutter};
 pub use shoal_tables::scan::{Encoding, RecordEnd, RecordSyntax, arrow_batches, arrow_schema};

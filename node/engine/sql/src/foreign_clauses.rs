@@ -50,6 +50,7 @@ const CLAUSES: &[(&str, &str, &str, &str)] = &[
     ("CREATE", "DISTRIBUTED BY", "DISTRIBUTED BY", LAYOUT),
     ("CREATE", "SORTED BY", "SORTED BY", LAYOUT),
     ("CREATE", "STORED AS", "STORED AS", "leave it out for a Delta table; CREATE EXTERNAL TABLE names files of other formats"),
+    ("CREATE", "ON COMMIT", "ON COMMIT", "leave it out: a temporary table lasts for its script"),
     ("CREATE", "ENGINE", "ENGINE", "leave it out: every table is a Delta table"),
     ("INSERT", "OR REPLACE", "INSERT OR REPLACE", UPSERT),
     ("INSERT", "OR IGNORE", "INSERT OR IGNORE", UPSERT),

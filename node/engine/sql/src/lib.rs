@@ -70,7 +70,10 @@ pub use duration::duration_us;
 pub use hidden_columns::{APPEND_COLUMN, AT_COLUMN, HIDDEN_KEY, HiddenColumns};
 pub use limits::STACK_BYTES;
 pub use parameters::Parameters;
-pub use script::{Copied, Export, NamedQueries, NamingOutcome, ScriptStatement, TableCopy, is_ended, statements};
+pub use script::{
+    Copied, Export, KEEP_SPELLINGS, NamedQueries, NamingOutcome, ScriptStatement, TableCopy, TableWrite, is_ended,
+    statements,
+};
 pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, parse_with};
 pub use statement_tables::tables_of;
 pub use table_name::{CATALOG, INFORMATION_SCHEMA, TableName, quoted_name, quoted_text, table_folder};

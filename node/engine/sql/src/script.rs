@@ -3,6 +3,7 @@
 mod copy;
 mod named_queries;
 pub(crate) mod read_only;
+mod table_write;
 mod temporary_name;
 
 use datafusion::sql::sqlparser::dialect::GenericDialect;
@@ -14,7 +15,8 @@ use crate::table_statement::is_for_script;
 use crate::words::{blank, leading_words};
 
 pub use copy::{Copied, Export};
-pub use named_queries::{NamedQueries, NamingOutcome, TableCopy};
+pub use named_queries::{KEEP_SPELLINGS, NamedQueries, NamingOutcome, TableCopy};
+pub use table_write::TableWrite;
 
 /// One statement of a script.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,6 +84,11 @@ impl ScriptStatement {
     /// Whether the statement creates or drops a named query; see [`NamedQueries`].
     pub fn names_query(&self) -> bool {
         is_for_script(&self.sql)
+    }
+
+    /// Whether the statement creates, changes or drops a temporary name, and so has no answer.
+    pub fn is_temporary(&self) -> bool {
+        self.names_query() || !self.only_reads() && TableWrite::of(self).is_some_and(|write| !write.is_path)
     }
 
     /// Returns the names and patterns of the tables that it reads; none if it is invalid.

@@ -178,6 +178,7 @@ impl TableOpener<'_> {
         let (mut texts, mut has_unseen) = (TextColumns::default(), false);
         for (snapshot, mut open) in tables.iter().zip(opened) {
             let reference = snapshot.reference.table_reference();
+            open.read_carried_spellings();
             let findings = TextFindings::take_from(&mut open.guesses);
             has_unseen |= !open.guesses.unseen.is_empty();
             open.take_unseen_as(self.unseen);

@@ -9,7 +9,7 @@ use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use shoal_arrow::error::refuse_unknown_schemes;
 use shoal_delta::AsOf;
 use shoal_ports::{Planning, TableFile};
-use shoal_sql::{StatementKind, TARGET_TABLE, TableVersion, table_folder};
+use shoal_sql::{StatementKind, TARGET_TABLE, TableVersion, ViewBody, table_folder, tables_of};
 use shoal_tables::snapshot::{ByteSource, FileSnapshot};
 use shoal_tables::table::{
     PathReference, SchemaCorrection, TABLE_FILES_MAX, TableSnapshot, expand_archives, split_archive_path,
@@ -85,11 +85,23 @@ impl Catalog<'_> {
                 .collect();
             let lookups = named.iter().map(|(_, folder)| self.view_body(folder)).collect();
             let bodies = several_at_once(lookups).await?;
+            for ((path, _), body) in named.iter().zip(&bodies) {
+                self.refuse_hidden_table(path, body.as_ref())?;
+            }
             derivation.views.extend(named.into_iter().zip(bodies).filter_map(|((path, _), body)| Some((path, body?))));
             if derivation.views.len() == known {
                 return Ok((PreparedQuery { derivation, ..self.prepare(source, parsed, target).await? }, kind));
             }
         }
+    }
+
+    /// A view would read a temporary table or a data frame in the place of the stored table of that name.
+    fn refuse_hidden_table(&self, view: &[String], body: Option<&ViewBody>) -> Result<()> {
+        let Some(ViewBody::Definition(sql)) = body else { return Ok(()) };
+        tables_of(sql).iter().find(|table| self.planning.alias_target(table).is_some()).map_or(Ok(()), |table| {
+            let what = format!("the temporary {table} would hide the table that the view {} reads", view.join("."));
+            Err(Error::invalid(what, "give the temporary one another name"))
+        })
     }
 
     /// Takes snapshots of the files of a query's tables.

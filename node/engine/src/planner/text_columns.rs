@@ -18,12 +18,13 @@ mod uses;
 use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
-use datafusion::common::{DataFusionError, Result as DfResult, TableReference};
+use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue, TableReference};
 use datafusion::execution::session_state::SessionState;
-use datafusion::logical_expr::{Expr, LogicalPlan, cast, ident};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, ident, lit};
 use shoal_arrow::error::external;
+use shoal_sql::KEEP_SPELLINGS;
 use shoal_tables::snapshot::SnapshotStore;
-use shoal_tables::spelling::SpelledColumn;
+use shoal_tables::spelling::{SpelledColumn, carrier_name};
 use shoal_tables::table::{ComputedColumns, TextFallback, TypeGuesses};
 use shoal_types::Error;
 
@@ -81,6 +82,29 @@ impl TextColumns {
 
     /// Plans a query, and reads spelled columns wherever it uses them as dates or numbers.
     pub(super) async fn plan(&mut self, query: &dyn ParsedQuery, state: &SessionState) -> DfResult<LogicalPlan> {
+        let plan = Box::pin(self.plan_with_readers(query, state)).await?;
+        match !self.spelled.is_empty() && query.text().ends_with(KEEP_SPELLINGS) {
+            true => self.with_spellings(plan),
+            false => Ok(plan),
+        }
+    }
+
+    /// Adds the column that tells a temporary table which of its texts spell dates or numbers.
+    fn with_spellings(&self, plan: LogicalPlan) -> DfResult<LogicalPlan> {
+        let mut spelled = Vec::new();
+        for (field, origins) in plan.schema().fields().iter().zip(uses::output_origins(plan.clone(), &self.spelled)?) {
+            for at in origins.into_iter().filter(|_| field.data_type().is_string()) {
+                let mut column = self.spelled[at].column.clone();
+                column.name.clone_from(field.name());
+                spelled.push(column);
+            }
+        }
+        let Some(name) = carrier_name(spelled) else { return Ok(plan) };
+        let columns = plan.schema().columns().into_iter().map(Expr::Column);
+        LogicalPlanBuilder::from(plan).project(columns.chain([lit(ScalarValue::Boolean(None)).alias(name)]))?.build()
+    }
+
+    async fn plan_with_readers(&mut self, query: &dyn ParsedQuery, state: &SessionState) -> DfResult<LogicalPlan> {
         let mut is_renamed = false;
         for table in &mut self.tables {
             is_renamed |= table.computed.name_as_written(|name| has_word(query.text(), name));

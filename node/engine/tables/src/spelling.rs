@@ -3,6 +3,7 @@
 //! Such a column stays text, with every value as it was written. Sampling records which spellings fit its values. If a
 //! query orders, compares or computes with the column, the planner reads it by the one spelling that fits, or refuses.
 
+mod carrier;
 mod date;
 mod function;
 mod number;
@@ -11,9 +12,11 @@ mod refusal;
 use arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{Expr, lit};
+use serde::{Deserialize, Serialize};
 
 use crate::csv::shorten_value;
 use crate::csv::values::DecimalMark;
+pub use carrier::carrier_name;
 use function::SpelledType;
 pub(crate) use function::functions;
 pub use function::is_reader;
@@ -29,7 +32,7 @@ const NUMBERS_PER_MISFIT: isize = 4;
 const PLACEHOLDERS: [&str; 10] = ["n/a", "#n/a", "na", "null", "none", "nan", "unknown", "-", "--", "?"];
 
 /// The order of the numbers in a date, or the decimal mark of a number.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Spelling {
     MonthFirst,
     DayFirst,
@@ -54,7 +57,7 @@ impl Spelling {
 }
 
 /// A text column whose sampled values are mostly dates, or mostly numbers, and not all in standard spelling.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct SpelledColumn {
     pub name: String,
     /// The name of the file in which `example` stands.

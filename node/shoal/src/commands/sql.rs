@@ -3,6 +3,7 @@ mod answer;
 pub(crate) mod origin;
 mod pipes;
 mod prompt;
+mod scratch;
 mod script;
 mod session;
 pub(crate) mod source;
@@ -118,7 +119,7 @@ impl SqlArgs {
             }
             let session = self.session(false)?;
             let outcome = prompt::run(&session, shape.format, self.stats).await;
-            session.close().await;
+            session.temporary().close().await;
             return outcome;
         }
         let (text, is_stdin_taken) = script::text(self.query.take(), self.file.as_deref())?;
@@ -126,12 +127,13 @@ impl SqlArgs {
         if statements.is_empty() {
             return Err(Failure::usage("there is no statement", "shoal sql \"SELECT 1\""));
         }
-        let answers = statements.iter().filter(|statement| !statement.names_query()).count();
+        let answers = statements.iter().filter(|statement| !statement.is_temporary()).count();
         if answers > 1 && (self.output.is_some() || shape.format.is_binary()) {
             let what = format!("there are {answers} statements, and a file holds one answer");
             return Err(Failure::usage(what, "run them one by one; or write all answers as text: --format csv > FILE"));
         }
-        let session = self.session(is_stdin_taken)?.single(statements.len() == 1);
+        let writes = statements.iter().any(|statement| !statement.only_reads() && !statement.is_temporary());
+        let session = self.session(is_stdin_taken)?.single(statements.len() == 1).writing(writes);
         let work = async {
             let (mut named, mut answers) = (NamedQueries::default(), 0);
             for (at, statement) in statements.iter().enumerate() {
@@ -139,7 +141,7 @@ impl SqlArgs {
                     1 => failure,
                     _ => failure.about(format!("statement {} (line {})", at + 1, statement.line)),
                 };
-                if answer::define_named_query(&session, statement, Some(&statements[at + 1..]), &mut named)
+                if answer::apply_temporary(&session, statement, Some(&statements[at + 1..]), &mut named)
                     .await
                     .map_err(about)?
                 {
@@ -155,7 +157,7 @@ impl SqlArgs {
             Ok(())
         };
         let outcome = interruptible(work, async || session.cancel().await).await;
-        session.close().await;
+        session.temporary().close().await;
         outcome
     }
 

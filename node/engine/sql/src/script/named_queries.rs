@@ -3,12 +3,12 @@
 //! A view is a query that runs in each statement that refers to it. A table holds rows, which the caller copies and
 //! keeps. Only a table that the script cannot tell from its query may stay one.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use shoal_types::{Error, Result};
 
-use super::ScriptStatement;
-use super::temporary_name::{NameDefinition, NameStatement, written_name};
+use super::temporary_name::{NameDefinition, NameStatement};
+use super::{ScriptStatement, TableWrite};
 use crate::limits;
 use crate::parameters::Parameters;
 use crate::statement::tokenize;
@@ -25,8 +25,9 @@ pub struct NamedQueries {
     all: Vec<(String, String)>,
     /// For each name from CREATE TABLE, a stored table that it reads and that the script has changed since.
     changed_since: BTreeMap<String, Option<TableName>>,
-    /// The tables whose rows the caller keeps.
-    copies: BTreeSet<String>,
+    /// The tables whose rows the caller keeps, and whether each said TEMP. Only those can be changed, so that no
+    /// script loads a table which it takes for a stored one.
+    copies: BTreeMap<String, bool>,
 }
 
 /// A temporary table whose rows are to be copied.
@@ -36,6 +37,8 @@ pub struct TableCopy {
     /// Its name, in lowercase.
     pub name: String,
     pub query: ScriptStatement,
+    /// Whether the query calls a function such as `random` or `now`.
+    pub varies: bool,
 }
 
 impl NamedQueries {
@@ -54,10 +57,12 @@ impl NamedQueries {
     ) -> Result<Option<TableCopy>> {
         let parsed = statement.names_query().then(|| NameStatement::parse(statement)).transpose()?;
         let Some(NameStatement::Create(definition)) = parsed else { return Ok(None) };
-        if !definition.is_table || !self.is_to_create(&definition)? {
+        if !definition.is_table
+            || !self.is_to_create(&definition.name, definition.replaces, definition.if_not_exists)?
+        {
             return Ok(None);
         }
-        let query = self.within(&definition.placed);
+        let mut query = self.within(&definition.placed);
         let reads_copy = || query.tables().iter().any(|table| self.is_copy(table));
         // A view may hide a function such as `random`.
         let is_view = |table: &String| self.has_query(table) && !self.changed_since.contains_key(table);
@@ -69,17 +74,41 @@ impl NamedQueries {
             // The last statement has read its tables before its write shows.
             later.split_last().is_none_or(|(_, before)| before.iter().all(only_reads))
         });
-        if stays_same && !definition.needs_rows && !reads_copy() && !reads_view() {
+        let NameDefinition { name, says_temp, varies, .. } = &definition;
+        if stays_same && !says_temp && !varies && !self.is_copy(name) && !reads_copy() && !reads_view() {
             return Ok(None);
         }
-        self.forget(&definition.name);
-        self.copies.insert(definition.name.clone());
-        Ok(Some(TableCopy { name: definition.name, query }))
+        self.forget(name);
+        self.copies.insert(name.clone(), *says_temp);
+        query.sql = format!("{}\n{KEEP_SPELLINGS}", query.sql);
+        Ok(Some(TableCopy { name: name.clone(), query, varies: *varies }))
+    }
+
+    /// Applies a statement that declares or changes a table which says TEMP; returns `None` for all others. Try it
+    /// before [`Self::take`]. The caller runs it on a table of its own, with the queries that were named before.
+    ///
+    /// # Errors
+    /// The statement is malformed, or the name is taken.
+    pub fn take_write(&mut self, statement: &ScriptStatement) -> Result<Option<TableWrite>> {
+        if !statement.names_query() {
+            let write = (!self.copies.is_empty()).then(|| TableWrite::of(statement)).flatten();
+            return Ok(write.filter(|write| !write.is_path && self.copies.get(&write.name) == Some(&true)));
+        }
+        match NameStatement::parse(statement)? {
+            NameStatement::Declare { write, replaces, if_not_exists }
+                if self.is_to_create(&write.name, replaces, if_not_exists)? =>
+            {
+                self.forget(&write.name);
+                self.copies.insert(write.name.clone(), true);
+                Ok(Some(write))
+            }
+            _ => Ok(None),
+        }
     }
 
     /// Whether a name is that of a table whose rows the caller keeps.
     pub fn is_copy(&self, name: &str) -> bool {
-        self.copies.contains(&name.to_lowercase())
+        self.copies.contains_key(&name.to_lowercase())
     }
 
     /// Applies a CREATE or DROP statement; returns `None` for other statements.
@@ -100,6 +129,13 @@ impl NamedQueries {
         }
         let definition = match NameStatement::parse(statement)? {
             NameStatement::Create(definition) => definition,
+            NameStatement::Declare { write, if_not_exists: true, .. } if self.has(&write.name) => {
+                return Ok(Some(NamingOutcome::Dropped));
+            }
+            NameStatement::Declare { write, .. } => {
+                let what = format!("the temporary table {} needs a command that stays to keep its rows", write.name);
+                return Err(Error::invalid(what, "make it from a query, or leave out --detach"));
+            }
             NameStatement::Drop { names, if_exists } => {
                 if let Some(name) = names.iter().find(|name| !if_exists && !self.has(name)) {
                     return Err(Error::not_found(
@@ -111,7 +147,7 @@ impl NamedQueries {
                 return Ok(Some(NamingOutcome::Dropped));
             }
         };
-        if !self.is_to_create(&definition)? {
+        if !self.is_to_create(&definition.name, definition.replaces, definition.if_not_exists)? {
             return Ok(Some(NamingOutcome::Dropped));
         }
         self.refuse_outdated(&definition.placed)?;
@@ -143,9 +179,9 @@ impl NamedQueries {
         self.copies.remove(name);
     }
 
-    fn is_to_create(&self, NameDefinition { name, replaces, if_not_exists, .. }: &NameDefinition) -> Result<bool> {
+    fn is_to_create(&self, name: &str, replaces: bool, if_not_exists: bool) -> Result<bool> {
         match self.has(name) {
-            true if *if_not_exists => Ok(false),
+            true if if_not_exists => Ok(false),
             true if !replaces => Err(Error::invalid(format!("{name} is named already"), "say CREATE OR REPLACE")),
             _ => Ok(true),
         }
@@ -154,13 +190,16 @@ impl NamedQueries {
     /// In quotes, the name would be the folder of a stored table.
     fn refuse_write(&self, statement: &ScriptStatement) -> Result<()> {
         let has_names = !self.all.is_empty() || !self.copies.is_empty();
-        match has_names.then(|| written_name(&statement.sql)).flatten().filter(|name| self.has(name)) {
-            Some(name) => Err(Error::invalid(
-                format!("{name} is temporary, and can only be replaced or dropped"),
-                format!("give it other rows with: CREATE OR REPLACE TEMP TABLE {name} AS SELECT … FROM {name}"),
-            )),
-            None => Ok(()),
-        }
+        let write = has_names.then(|| TableWrite::of(statement)).flatten().filter(|write| self.has(&write.name));
+        let Some(TableWrite { name, is_path, .. }) = write else { return Ok(()) };
+        let hint = match is_path {
+            true => format!("leave out the quotes for it, or write '{name}/' for a stored table"),
+            false => {
+                "a table that is made by CREATE TEMP TABLE can be changed, without --detach and by a key that may write"
+                    .into()
+            }
+        };
+        Err(Error::invalid(format!("{name} is temporary, and cannot be changed so"), hint))
     }
 
     /// Notes the named queries whose rows a statement is about to change.
@@ -260,6 +299,9 @@ pub enum NamingOutcome {
     Query(ScriptStatement),
     Dropped,
 }
+
+/// The end of a query whose texts are to spell dates and numbers in its copy as they do in their files.
+pub const KEEP_SPELLINGS: &str = "/*+ temporary table */";
 
 /// Keywords that may precede a query.
 const ABOUT: [&str; 7] = ["EXPLAIN", "ANALYZE", "VERBOSE", "SUMMARIZE", "DESCRIBE", "DESC", "TABLE"];

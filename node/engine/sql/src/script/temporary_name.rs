@@ -5,12 +5,12 @@ use datafusion::sql::sqlparser::parser::{IsOptional, Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 use shoal_types::{Error, Result};
 
-use super::{Cursor, ScriptStatement};
+use super::{Cursor, ScriptStatement, TableWrite};
 use crate::dialect::ShoalDialect;
 use crate::table_name::is_bare;
 use crate::words::{is_word, take_words};
 
-const USAGE: &str = "for example: CREATE TEMP TABLE paid AS SELECT * FROM 'orders.csv' WHERE status = 'paid'. \
+const USAGE: &str = "a temporary table: CREATE TEMP TABLE paid AS SELECT …, or CREATE TEMP TABLE paid (id BIGINT). \
                      A table that is stored has a schema in its name, and no TEMP: CREATE TABLE shop.paid";
 
 /// The functions whose values differ from one statement to the next.
@@ -19,14 +19,24 @@ const VARYING: [&str; 9] =
 
 pub(super) enum NameStatement {
     Create(NameDefinition),
-    Drop { names: Vec<String>, if_exists: bool },
+    /// `CREATE TEMP TABLE` with more than names between its name and its query.
+    Declare {
+        write: TableWrite,
+        replaces: bool,
+        if_not_exists: bool,
+    },
+    Drop {
+        names: Vec<String>,
+        if_exists: bool,
+    },
 }
 
 pub(super) struct NameDefinition {
     pub name: String,
     pub is_table: bool,
-    /// Whether the statement says TEMP, or its query calls a function such as `random` or `now`.
-    pub needs_rows: bool,
+    pub says_temp: bool,
+    /// Whether its query calls a function such as `random` or `now`.
+    pub varies: bool,
     pub replaces: bool,
     pub if_not_exists: bool,
     /// The query at its place in the script.
@@ -56,13 +66,21 @@ impl NameStatement {
             return Ok(Self::Drop { names, if_exists: is_optional });
         }
         let name = names.concat();
-        let columns = parser.parse_parenthesized_column_list(IsOptional::Optional, false).map_err(|_| {
-            let what = format!("the temporary {name} takes the types of its columns from a query");
-            Error::invalid(what, format!("write CAST in the query; {USAGE}"))
-        })?;
-        if !take_words(parser, "AS") || parser.peek_token() == Token::EOF {
-            return Err(Error::invalid(format!("{name} is temporary, so AS and a query must follow its name"), USAGE));
-        }
+        let behind_name = parser.get_current_token().span.end;
+        let columns = parser.parse_parenthesized_column_list(IsOptional::Optional, false).ok();
+        let Some(columns) = columns.filter(|_| take_words(parser, "AS") && parser.peek_token() != Token::EOF) else {
+            if !says_temp || !is_table {
+                return Err(Error::invalid(
+                    format!("{name} has no schema, so AS and a query must follow its name"),
+                    USAGE,
+                ));
+            }
+            let (before, behind) = sql.split_at(Cursor { text: sql, at: 0, line: 1, column: 1 }.find(behind_name));
+            let before = "\n".repeat(before.matches('\n').count()) + "CREATE TABLE ";
+            let write =
+                TableWrite { name, creates: true, is_path: false, before, behind: behind.into(), line: statement.line };
+            return Ok(Self::Declare { write, replaces, if_not_exists: is_optional });
+        };
         let first = parser.peek_token().span.start;
         let tokens = &tokens[tokens.partition_point(|token| token.span.start < first)..];
         let start = Cursor { text: sql, at: 0, line: 1, column: 1 }.find(first);
@@ -71,24 +89,14 @@ impl NameStatement {
         Ok(Self::Create(NameDefinition {
             name,
             is_table,
-            needs_rows: says_temp || varies,
+            says_temp,
+            varies,
             replaces,
             if_not_exists: is_optional,
             placed: ScriptStatement { sql: with_names(placed, &columns), line: statement.line },
             query: with_names(on_one_line(sql, tokens), &columns),
         }))
     }
-}
-
-/// Returns the name that a statement writes to, in lowercase, if it has one part.
-pub(super) fn written_name(sql: &str) -> Option<String> {
-    const VERBS: [&str; 7] = ["INSERT", "DELETE", "TRUNCATE", "UPDATE", "MERGE", "ALTER", "DROP"];
-    const BEFORE_NAME: [&str; 6] = ["OVERWRITE", "INTO", "FROM", "TABLE", "VIEW", "IF EXISTS"];
-    let parser = &mut Parser::new(&ShoalDialect).with_tokens_with_locations(tokens_of(sql).ok()?);
-    VERBS.iter().find(|verb| take_words(parser, verb))?;
-    BEFORE_NAME.iter().for_each(|words| _ = take_words(parser, words));
-    let name = parser.parse_identifier().ok()?;
-    (parser.peek_token() != Token::Period).then(|| name.value.to_lowercase())
 }
 
 fn tokens_of(sql: &str) -> Result<Vec<TokenWithSpan>> {

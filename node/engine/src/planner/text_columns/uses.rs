@@ -26,9 +26,14 @@ pub(super) struct ColumnUse {
 
 /// Returns the plan with spelled columns read where their values are used, and the uses of each column.
 pub(super) fn rewrite(plan: LogicalPlan, spelled: &[SpelledOrigin]) -> DfResult<(LogicalPlan, Vec<ColumnUse>)> {
-    let uses = vec![ColumnUse::default(); spelled.len()];
-    let mut rewriter = Rewriter { spelled, uses, done: Vec::new(), outer: HashMap::new(), ctes: Vec::new() };
+    let mut rewriter = Rewriter::new(spelled);
     Ok((plan.rewrite(&mut rewriter)?.data, rewriter.uses))
+}
+
+/// Returns the origins of each column of a plan.
+pub(super) fn output_origins(plan: LogicalPlan, spelled: &[SpelledOrigin]) -> DfResult<Vec<Origins>> {
+    let mut rewriter = Rewriter::new(spelled);
+    plan.rewrite(&mut rewriter).map(|_| rewriter.done.pop().unwrap_or_default())
 }
 
 struct Rewriter<'a> {
@@ -82,7 +87,12 @@ impl TreeNodeRewriter for Rewriter<'_> {
     }
 }
 
-impl Rewriter<'_> {
+impl<'a> Rewriter<'a> {
+    fn new(spelled: &'a [SpelledOrigin]) -> Self {
+        let uses = vec![ColumnUse::default(); spelled.len()];
+        Self { spelled, uses, done: Vec::new(), outer: HashMap::new(), ctes: Vec::new() }
+    }
+
     /// Rewrites the subquery of an expression, if it has one, and adds its first column to the scope.
     fn enter_subquery(&mut self, expr: &mut Expr, scope: &mut OriginScope) -> DfResult<()> {
         let subquery: &mut Subquery = match expr {

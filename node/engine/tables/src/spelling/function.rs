@@ -14,7 +14,7 @@ use super::{Spelling, number};
 use crate::csv::{shorten_value, type_name};
 
 /// The type as which a column's text is read.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub(super) enum SpelledType {
     Date,
     Timestamp,

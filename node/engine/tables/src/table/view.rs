@@ -27,6 +27,8 @@ pub struct ComputedColumns {
     namesakes: Vec<Vec<String>>,
     /// Those of the names that the query writes. A group without any goes by its first.
     written: Vec<String>,
+    /// A column of the files that the table does not have.
+    hidden: Option<String>,
 }
 
 impl ComputedColumns {
@@ -47,6 +49,10 @@ impl ComputedColumns {
     pub(super) fn with_uuids(mut self, columns: impl Iterator<Item = String>) -> Self {
         self.uuids = columns.collect();
         self
+    }
+
+    pub(crate) fn hide(&mut self, column: String) {
+        self.hidden = Some(column);
     }
 
     /// Names each column of several names as the query does. Returns whether the query names any.
@@ -73,7 +79,7 @@ impl ComputedColumns {
             None => ident(field.name()),
         };
         let mut columns = Vec::with_capacity(schema.fields().len());
-        for field in schema.fields() {
+        for field in schema.fields().iter().filter(|field| self.hidden.as_ref() != Some(field.name())) {
             match self.namesakes.iter().find(|names| names.contains(field.name())) {
                 None => columns.push((field.name(), value(field))),
                 Some(names) if self.is_shown(field.name(), names) => {
@@ -87,7 +93,7 @@ impl ComputedColumns {
                 Some(_) => {}
             }
         }
-        if columns.iter().all(|(_, value)| matches!(value, Expr::Column(_))) {
+        if self.hidden.is_none() && columns.iter().all(|(_, value)| matches!(value, Expr::Column(_))) {
             return Ok(table);
         }
         let named = |(name, value): (&String, Expr)| match value {

@@ -20,19 +20,35 @@ pub(super) struct AnswerSummary {
     pub(super) file: Option<PathBuf>,
 }
 
-/// Handles a statement that creates or drops a temporary table or view, and returns whether it was one. `later` are
-/// the statements that follow, if they are known. A query is tried before it is named.
-pub(super) async fn define_named_query(
+/// Handles a statement that creates, changes or drops a temporary table or view, and returns whether it was one.
+/// `later` are the statements that follow, if they are known. A query is tried before it is named.
+pub(super) async fn apply_temporary(
     session: &Session,
     statement: &ScriptStatement,
     later: Option<&[ScriptStatement]>,
     named: &mut NamedQueries,
 ) -> Result<bool, Failure> {
-    let mut after = named.clone();
-    let outcome = match after.take_copy(statement, later)? {
-        Some(table) => session.copy_table(table).await.map(|()| None)?,
-        None => after.take(statement)?,
-    };
+    let (mut after, tables) = (named.clone(), session.temporary());
+    let write = after.take_write(statement)?;
+    let is_temporary = write.is_some() || statement.names_query();
+    let mut outcome = None;
+    if let Some(write) = write {
+        tables.write(session, write, named).await?;
+    } else {
+        match after.take_copy(statement, later)? {
+            Some(table) if tables.may_copy(session, &table.query).await? => tables.copy(session, table).await?,
+            Some(table) if table.varies => {
+                let what =
+                    format!("{} must keep the values that it draws, and a read-only key stores nothing", table.name);
+                return Err(Failure::request(what, "CREATE VIEW draws them in each statement"));
+            }
+            // A script with a read-only key cannot change what the query reads.
+            _ => {
+                after.clone_from(named);
+                outcome = after.take(statement)?;
+            }
+        }
+    }
     if let Some(Named::Query(tried)) = &outcome {
         session.answer(tried, None).await?;
     }
@@ -42,8 +58,8 @@ pub(super) async fn define_named_query(
         );
     }
     *named = after;
-    session.retain_tables(|name| named.is_copy(name)).await;
-    Ok(statement.names_query())
+    tables.retain(|name| named.is_copy(name)).await;
+    Ok(is_temporary)
 }
 
 /// Runs a statement, and writes its rows to `file`, or else to stdout.

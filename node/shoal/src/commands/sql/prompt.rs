@@ -88,7 +88,7 @@ impl PromptState {
     }
 
     async fn answer(&mut self, session: &Session, statement: &ScriptStatement) -> Result<(), Failure> {
-        if answer::define_named_query(session, statement, None, &mut self.named).await? {
+        if answer::apply_temporary(session, statement, None, &mut self.named).await? {
             return Ok(());
         }
         let output = self.output.take();

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use shoal_cli::answer::{OutputFormat, RowFormat, Sink};
+use shoal_cli::answer::Sink;
 use shoal_cli::failover::Failover;
 use shoal_cli::failure::Failure;
 use shoal_cli::submission::{JobFlags, JobRequest, Submission, SubmissionError};
-use shoal_engine::{ScriptStatement, TableCopy};
+use shoal_engine::ScriptStatement;
 use shoal_gateway::view::{EventView, JobView, RunReport};
 use shoal_gateway::{Client, ClientError, parse_request_id};
 use shoal_host::Embedded;
@@ -18,7 +18,7 @@ use tokio::sync::OnceCell;
 use super::origin::Origin;
 use super::pipes::{PipeFormat, Pipes};
 use super::source::{Events, Receiver, Source};
-use super::temporary_tables::{TableRows, TemporaryTables};
+use super::temporary_tables::TemporaryTables;
 
 /// Answers statements, one at a time.
 pub(super) struct Session {
@@ -106,7 +106,7 @@ impl Session {
             true => self.temporary.is_local(table),
             false => Pipes::is_pipe(table),
         };
-        (!statement.tables().iter().any(is_here)).then_some(client)
+        (!statement.tables().iter().any(is_here) && !self.temporary.is_local_write(statement)).then_some(client)
     }
 
     /// The peer that the session asks, if any.
@@ -146,27 +146,23 @@ impl Session {
         Ok(JobRun { events: events.of(&job), job })
     }
 
-    /// Runs the query of a temporary table, and keeps its rows for the statements that follow.
-    pub(super) async fn copy_table(&self, table: TableCopy) -> Result<(), Failure> {
-        let mut rows = TableRows::new()?;
-        let mut sink = Sink::new(OutputFormat::choose(Some(RowFormat::Arrow), None)?, Some(rows.file()));
-        self.answer_into(&table.query, &mut sink).await?;
-        sink.finish()?;
-        if let Some(mesh) = self.peer_for(&table.query).and(self.failover.get()) {
-            rows.upload(mesh).await?;
-        }
-        self.temporary.insert(table.name, rows, self.failover.get()).await;
-        Ok(())
+    pub(super) fn temporary(&self) -> &TemporaryTables {
+        &self.temporary
     }
 
-    /// Removes the rows of all temporary tables but the wanted ones.
-    pub(super) async fn retain_tables(&self, is_wanted: impl Fn(&str) -> bool) {
-        self.temporary.retain(is_wanted, self.failover.get()).await;
+    /// Lets a repeat of a script that writes find its temporary tables, if it has a request id.
+    pub(super) fn writing(self, writes: bool) -> Self {
+        Self { temporary: TemporaryTables::of_script(self.options.request_id.filter(|_| writes)), ..self }
     }
 
-    /// Removes what the session has stored.
-    pub(super) async fn close(&self) {
-        self.retain_tables(|_| false).await;
+    /// Passes over a job that need not run, so that those behind it keep their request ids.
+    pub(super) fn skip_job(&self) {
+        self.jobs.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// The mesh, if it answers this statement.
+    pub(super) fn failover_for(&self, statement: &ScriptStatement) -> Option<&Failover> {
+        self.peer_for(statement).map(|client| self.failover.get_or_init(|| Failover::new(client.clone())))
     }
 
     /// Runs a statement, and passes its events and rows on.
@@ -241,7 +237,7 @@ impl Session {
 
     /// Refuses to change local tables unless they are meant: `--local` says so, or there is no mesh to mean.
     fn check_local_write(&self, statement: &ScriptStatement) -> Result<(), Failure> {
-        if self.is_local || !statement.changes_catalog() {
+        if self.is_local || !statement.changes_catalog() || self.temporary.is_local_write(statement) {
             return Ok(());
         }
         if self.client.is_some() {

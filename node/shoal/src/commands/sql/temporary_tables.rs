@@ -1,78 +1,143 @@
-//! Keeps the rows of a script's temporary tables: in Arrow files, and for a mesh in objects too.
+//! Keeps the rows of a script's temporary tables.
+//!
+//! A copy is an Arrow file, which holds every type; for a mesh it is an object too. Its first change makes a Delta
+//! table of it, so that the statement means what it means for a stored table.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use shoal_cli::failover::Failover;
+use shoal_cli::answer::{OutputFormat, RowFormat, Sink};
 use shoal_cli::failure::Failure;
 use shoal_cli::random;
-use shoal_cli::transfer::{self, Source, Upload};
-use shoal_gateway::{Client, ClientError};
-use shoal_types::{Format, ObjectName, PutCondition};
-use tempfile::TempDir;
+use shoal_engine::{NamedQueries, ScriptStatement, TableCopy, TableWrite};
+use shoal_gateway::parse_request_id;
+use shoal_types::RequestId;
+use tokio::sync::OnceCell;
 
-/// Where the objects are. The Python client keeps its data frames there too.
-const BUCKET: &str = "shoal-frames";
+use super::scratch::{LocalScratch, MeshScratch};
+use super::session::Session;
 
-/// An object that a killed client has left behind goes after this time.
-const LIFETIME_MAX: Duration = Duration::from_secs(24 * 3600);
+/// The temporary tables of a session that hold rows.
+#[derive(Default)]
+pub(super) struct TemporaryTables {
+    /// By their names in lowercase.
+    tables: Mutex<BTreeMap<String, TableRows>>,
+    here: OnceCell<LocalScratch>,
+    on_mesh: OnceCell<MeshScratch>,
+    /// How many places have been named.
+    places: AtomicU64,
+    /// The request id of a script that writes. Its tables stay on the mesh, where a repeat finds them: the writes that
+    /// are missing need the rows from before those that were made.
+    script: Option<RequestId>,
+}
 
-/// The rows of one table. Its file goes with it.
-pub(super) struct TableRows {
-    folder: TempDir,
+/// Where the rows of a table are: in a file, or in a folder whose name ends with a slash.
+#[derive(Clone, Default)]
+struct TableRows {
+    here: Option<String>,
     /// `None` if no mesh has the rows, so that this process runs the statements that read them.
-    object: Option<ObjectName>,
+    on_mesh: Option<String>,
 }
 
 impl TableRows {
-    pub(super) fn new() -> Result<Self, Failure> {
-        let folder = tempfile::Builder::new().prefix("shoal-").tempdir();
-        Ok(Self {
-            folder: folder.map_err(|error| Failure::file("write", &std::env::temp_dir(), &error))?,
-            object: None,
-        })
-    }
-
-    pub(super) fn file(&self) -> PathBuf {
-        self.folder.path().join("rows.arrow")
-    }
-
-    /// Gives the mesh the rows of the finished file.
-    pub(super) async fn upload(&mut self, mesh: &Failover) -> Result<(), Failure> {
-        let folder = mesh.ask(async |client| folder_for(&client).await).await?;
-        let object = ObjectName::new(format!("{folder}{}.arrow", random::request_id()?))?;
-        mesh.ask(async |client| put(&client, &object, &self.file()).await).await.map_err(|error| {
-            let failure = Failure::from(error).about("storing a temporary table");
-            failure.hinting("CREATE VIEW names a query, and stores nothing")
-        })?;
-        self.object = Some(object);
-        remove_stale(&mesh.client(), &folder).await;
-        Ok(())
+    fn folder(&self) -> Option<&String> {
+        self.on_mesh.iter().chain(&self.here).find(|place| place.ends_with('/'))
     }
 }
 
-/// The temporary tables of a session that hold rows, by their names in lowercase.
-#[derive(Default)]
-pub(super) struct TemporaryTables(Mutex<BTreeMap<String, TableRows>>);
-
 impl TemporaryTables {
-    /// Adds a table, or replaces one.
-    pub(super) async fn insert(&self, name: String, rows: TableRows, mesh: Option<&Failover>) {
-        let replaced = self.tables().insert(name, rows);
-        remove(replaced, mesh).await;
+    pub(super) fn of_script(script: Option<RequestId>) -> Self {
+        Self { script, ..Self::default() }
+    }
+
+    /// Runs the query of a table, and keeps its rows for the statements that follow.
+    pub(super) async fn copy(&self, session: &Session, table: TableCopy) -> Result<(), Failure> {
+        let file = format!("{}.arrow", self.new_name(&table.query.sql)?);
+        let mesh = self.scratch_for(session, &table.query).await?;
+        let mut rows = TableRows { here: None, on_mesh: mesh.map(|mesh| mesh.path(&file)) };
+        match mesh {
+            Some(mesh) if self.script.is_some() && mesh.has(&file).await? => session.skip_job(),
+            _ => {
+                let path = self.local_path(&file).await?;
+                let format = OutputFormat::choose(Some(RowFormat::Arrow), None)?;
+                let mut sink = Sink::new(format, Some(PathBuf::from(&path)));
+                session.answer_into(&table.query, &mut sink).await?;
+                sink.finish()?;
+                if let Some(mesh) = mesh {
+                    mesh.put(&file, path.as_ref())
+                        .await
+                        .map_err(|failure| failure.about("storing a temporary table"))?;
+                }
+                rows.here = Some(path);
+            }
+        }
+        self.insert(table.name, rows).await;
+        Ok(())
+    }
+
+    /// Runs a statement that declares or changes a table.
+    pub(super) async fn write(
+        &self,
+        session: &Session,
+        write: TableWrite,
+        named: &NamedQueries,
+    ) -> Result<(), Failure> {
+        let known = self.tables().get(&write.name).and_then(TableRows::folder).cloned();
+        let folder = match known {
+            _ if write.creates => return self.create(session, &write, named).await.map(drop),
+            Some(folder) => folder,
+            None => self.create(session, &write.copying_table(), named).await?,
+        };
+        session.answer(&named.within(&write.at(&folder)), None).await.map(drop)
+    }
+
+    /// Runs a CREATE TABLE in a new folder, and returns that.
+    async fn create(&self, session: &Session, write: &TableWrite, named: &NamedQueries) -> Result<String, Failure> {
+        let anywhere = named.within(&write.at("temporary/"));
+        // Errors name the folder. The hidden one above it keeps it out of listings of tables.
+        let word: String = write.name.chars().filter(|sign| sign.is_alphanumeric() || *sign == '_').collect();
+        let name = format!("_{}/temp-{word}/", self.new_name(&anywhere.sql)?);
+        let rows = match self.scratch_for(session, &anywhere).await? {
+            Some(mesh) => TableRows { here: None, on_mesh: Some(mesh.path(&name)) },
+            None => TableRows { here: Some(self.local_path(&name).await?), on_mesh: None },
+        };
+        let folder = rows.folder().cloned().unwrap_or_default();
+        session.answer(&named.within(&write.at(&folder)), None).await?;
+        self.insert(write.name.clone(), rows).await;
+        Ok(folder)
+    }
+
+    /// Whether the key allows a copy of a query's rows.
+    pub(super) async fn may_copy(&self, session: &Session, query: &ScriptStatement) -> Result<bool, Failure> {
+        Ok(self.scratch_for(session, query).await?.is_none_or(|mesh| !mesh.is_read_only))
     }
 
     /// Removes all tables but the wanted ones.
-    pub(super) async fn retain(&self, is_wanted: impl Fn(&str) -> bool, mesh: Option<&Failover>) {
+    pub(super) async fn retain(&self, is_wanted: impl Fn(&str) -> bool) {
         let unwanted: Vec<_> = self.tables().extract_if(.., |name, _| !is_wanted(name)).map(|(_, rows)| rows).collect();
-        remove(unwanted, mesh).await;
+        for rows in unwanted {
+            self.remove(rows).await;
+        }
+    }
+
+    /// Removes all tables, and what killed commands have left on the mesh.
+    pub(super) async fn close(&self) {
+        self.retain(|_| false).await;
+        if let Some(mesh) = self.on_mesh.get() {
+            mesh.remove_stale().await;
+        }
     }
 
     /// Whether a name is that of a table whose rows no mesh has.
     pub(super) fn is_local(&self, name: &str) -> bool {
-        self.tables().get(&name.to_lowercase()).is_some_and(|rows| rows.object.is_none())
+        self.tables().get(&name.to_lowercase()).is_some_and(|rows| rows.on_mesh.is_none())
+    }
+
+    /// Whether a statement of [`Self::write`] writes such a table.
+    pub(super) fn is_local_write(&self, statement: &ScriptStatement) -> bool {
+        self.here.get().is_some_and(|here| statement.sql.contains(&here.path("_").replace('\'', "''")))
     }
 
     pub(super) fn contains(&self, name: &str) -> bool {
@@ -83,49 +148,47 @@ impl TemporaryTables {
     pub(super) fn places(&self, names: impl FnOnce() -> Vec<String>, is_on_mesh: bool) -> BTreeMap<String, String> {
         let tables = self.tables();
         let place = |name: String| {
-            let rows = tables.get(&name.to_lowercase())?;
-            let object = rows.object.as_ref().filter(|_| is_on_mesh);
-            Some((name, object.map_or_else(|| rows.file().to_string_lossy().into_owned(), ToString::to_string)))
+            let TableRows { here, on_mesh } = tables.get(&name.to_lowercase())?.clone();
+            Some((name, if is_on_mesh { on_mesh.or(here) } else { here.or(on_mesh) }?))
         };
         if tables.is_empty() { BTreeMap::new() } else { names().into_iter().filter_map(place).collect() }
     }
 
-    fn tables(&self) -> MutexGuard<'_, BTreeMap<String, TableRows>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    /// A repeat of a script gives the same statement the same name.
+    fn new_name(&self, sql: &str) -> Result<RequestId, Failure> {
+        let number = self.places.fetch_add(1, Ordering::Relaxed);
+        Ok(self.script.map_or_else(random::request_id, |id| parse_request_id(&format!("{id}/{number}/{sql}")))?)
     }
-}
 
-/// A key that reaches only some buckets uses the first of them.
-async fn folder_for(client: &Client) -> Result<String, ClientError> {
-    let buckets = client.own_key().await?.and_then(|key| key.buckets).unwrap_or_default();
-    Ok(match buckets.first().filter(|_| buckets.iter().all(|bucket| bucket != BUCKET)) {
-        Some(first) => format!("{first}/_{BUCKET}/"),
-        None => format!("{BUCKET}/"),
-    })
-}
-
-async fn put(client: &Client, object: &ObjectName, file: &Path) -> Result<(), ClientError> {
-    let progress = transfer::status_line();
-    let body = Upload::new(Source::File(file.to_owned())).open(progress.clone()).await?;
-    let stored = client.put(object, Some(Format::Arrow), &PutCondition::Always, body).await;
-    progress.finish_and_clear();
-    stored.map(drop)
-}
-
-/// An object that cannot be removed now goes as a stale one.
-async fn remove(tables: impl IntoIterator<Item = TableRows>, mesh: Option<&Failover>) {
-    let Some(mesh) = mesh else { return };
-    for object in tables.into_iter().filter_map(|rows| rows.object) {
-        let _ = mesh.client().remove(&object, &PutCondition::Always).await;
+    /// Returns the mesh's folder, if the mesh runs this statement.
+    async fn scratch_for(
+        &self,
+        session: &Session,
+        statement: &ScriptStatement,
+    ) -> Result<Option<&MeshScratch>, Failure> {
+        let Some(mesh) = session.failover_for(statement) else { return Ok(None) };
+        self.on_mesh.get_or_try_init(|| MeshScratch::open(mesh)).await.map(Some)
     }
-}
 
-async fn remove_stale(client: &Client, folder: &str) {
-    let Ok(page) = client.list(folder, None).await else { return };
-    let is_stale = |ms| (UNIX_EPOCH + Duration::from_millis(ms) + LIFETIME_MAX) < SystemTime::now();
-    for stale in page.objects.into_iter().filter(|object| is_stale(object.modified_ms)) {
-        if let Ok(name) = ObjectName::new(stale.name) {
-            let _ = client.remove(&name, &PutCondition::Always).await;
+    async fn local_path(&self, name: &str) -> Result<String, Failure> {
+        Ok(self.here.get_or_try_init(async || LocalScratch::create()).await?.path(name))
+    }
+
+    async fn insert(&self, name: String, rows: TableRows) {
+        let replaced = self.tables().insert(name, rows);
+        self.remove(replaced.unwrap_or_default()).await;
+    }
+
+    async fn remove(&self, rows: TableRows) {
+        if let Some(path) = rows.here {
+            let _ = std::fs::remove_file(&path).or_else(|_| std::fs::remove_dir_all(&path));
         }
+        if let (Some(prefix), Some(mesh), None) = (rows.on_mesh, self.on_mesh.get(), self.script) {
+            mesh.remove_below(&prefix).await;
+        }
+    }
+
+    fn tables(&self) -> MutexGuard<'_, BTreeMap<String, TableRows>> {
+        self.tables.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
