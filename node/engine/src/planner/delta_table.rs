@@ -43,7 +43,10 @@ pub(crate) async fn delta_table_snapshot(
     if files.len() > TABLE_FILES_MAX {
         return Err(Error::invalid(
             format!("the table '{table}' has {} files; a table has at most {TABLE_FILES_MAX}", files.len()),
-            "put them together into larger ones with the engine that wrote them: OPTIMIZE",
+            format!(
+                "OPTIMIZE {} joins up to {TABLE_FILES_MAX} small files at a time, within each partition",
+                TableName::of_folder(table).as_sql()
+            ),
         ));
     }
     let (schema, mapping) = (snapshot.metadata.schema()?, snapshot.column_mapping()?);

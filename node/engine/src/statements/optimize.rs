@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use shoal_delta::{DataFile, Isolation};
 use shoal_sql::QueryPart;
+use shoal_tables::table::TABLE_FILES_MAX;
 use shoal_types::{JobPlan, Result};
 
 use super::request::{ColumnMapping, StatementRequest};
@@ -23,7 +24,12 @@ pub(super) async fn plan(request: &StatementRequest<'_>) -> Result<JobPlan> {
     let small = || snapshot.files.iter().filter(|file| file.bytes < SMALL_FILE_BYTES);
     let mut in_partition = BTreeMap::new();
     small().for_each(|file| *in_partition.entry(&file.partition_values).or_insert(0) += 1);
-    let files: Vec<DataFile> = small().filter(|file| in_partition[&file.partition_values] > 1).cloned().collect();
+    let mut files: Vec<DataFile> = small().filter(|file| in_partition[&file.partition_values] > 1).cloned().collect();
+    if files.len() > TABLE_FILES_MAX {
+        // A scan takes no more. Whole partitions go first, and the next statement takes the rest.
+        files.sort_by(|one, other| one.partition_values.cmp(&other.partition_values));
+        files.truncate(TABLE_FILES_MAX);
+    }
     if files.is_empty() {
         return request.summary(Some(snapshot.version));
     }
