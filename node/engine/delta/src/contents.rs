@@ -104,8 +104,10 @@ pub(crate) fn is_named_like_data(path: &str, prefix: &str) -> bool {
     (is_vector || name.starts_with(prefix) && name.ends_with(".parquet")) && parts.all(|folder| folder.contains('='))
 }
 
+/// Whether a write keeps the file until it is published. At a mount point, a local one does so in `.JOB.partial/`.
 pub(crate) fn is_staged(path: &str) -> bool {
-    is_within(path, STAGING_FOLDER)
+    let job = path.split_once('/').and_then(|(first, _)| first.strip_prefix('.')?.strip_suffix(".partial"));
+    is_within(path, STAGING_FOLDER) || job.is_some_and(|job| !job.contains('.'))
 }
 
 pub(crate) fn is_change_data(path: &str) -> bool {
