@@ -246,6 +246,45 @@ fn a_table_is_copied_only_to_a_free_place_or_onto_an_earlier_copy_of_itself() {
     assert_eq!(peer.ok(&["ls", "s/backup/"]), "");
 }
 
+// The log entries of both had the same names, so the copy replaced the other's commit.
+#[test]
+fn a_copy_that_was_written_to_is_not_brought_up_to_date() {
+    let mesh = Mesh::of(1);
+    let (peer, dir) = (&mesh.peers[0], tempfile::tempdir().unwrap());
+    let local = dir.path().join("t").to_str().unwrap().to_owned();
+    peer.ok(&["sql", "CREATE TABLE s.t AS SELECT 1 AS n"]);
+    let (url, prefix) = (format!("file://{local}"), "s/t/");
+    let copies = [["cp", "-r", "s/t", "s/copy"], ["get", "-r", "s/t", &local], ["cp", "-r", "s/t", &url]];
+    for _ in 0..2 {
+        copies.iter().for_each(|copy| drop(peer.ok(copy)));
+        peer.ok(&["put", &local, prefix]);
+        peer.ok(&["sql", "INSERT INTO s.t VALUES (2)"]);
+    }
+    peer.ok(&["sql", "INSERT INTO s.copy VALUES (3)"]);
+    peer.ok(&["sql", "--local", &format!("INSERT INTO '{local}' VALUES (4)")]);
+    for copy in copies.iter().map(|copy| &copy[..]).chain([&["put", &local, prefix][..]]) {
+        assert!(peer.fails(1, copy).contains("changes that this table lacks"), "{copy:?}");
+    }
+}
+
+#[test]
+fn a_file_of_a_table_goes_and_comes_back_only_by_an_explicit_word() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    peer.ok(&["sql", "CREATE TABLE s.t PARTITIONED BY (k) AS SELECT value AS n, value AS k FROM range(3)"]);
+    peer.ok(&["cp", "-r", "s/t", "backup/t"]);
+    let listed = peer.ok(&["ls", "s/t/k="]);
+    let files: Vec<&str> = listed.lines().collect();
+    for removal in [["rm", files[0], files[1]], ["rm", "-r", "s/t/k=0"]] {
+        assert!(peer.fails(1, &removal).contains("--force"));
+    }
+    peer.ok(&["rm", "--force", "-r", "s/t/k=0"]);
+    let saved = files[0].replacen("s/", "backup/", 1);
+    peer.fails(1, &["cp", &saved, "s/t/k=0/"]);
+    peer.ok(&["cp", &saved, files[0]]);
+    assert_eq!(peer.ok(&["sql", "--format", "csv", "SELECT sum(n + 1) AS n FROM s.t"]), "n\n6\n");
+}
+
 #[test]
 fn an_append_to_a_table_inserts_once_by_the_names_of_the_columns() {
     let mesh = Mesh::of(1);

@@ -6,7 +6,9 @@ use futures::{StreamExt, TryStreamExt, stream};
 use shoal_ports::TRASH_FOLDER;
 use shoal_types::{Error, Format, LiveKind, is_remote_url};
 
-use crate::table::{VIEW_FILE, defined_by, folders_above, is_data, is_table_subfolder, last_part, newest_entry};
+use crate::table::{
+    VIEW_FILE, defined_by, folders_above, is_data, is_in_trash, is_table_subfolder, last_part, newest_entry,
+};
 use crate::{Folders, ListedFile, TableFormat, Tables};
 
 /// The folders that are looked into at the same time.
@@ -22,6 +24,13 @@ const WRITE_HINT: &str = "name a place outside it; rows go into a table with INS
 /// A check costs two or three small listings for each folder at and above its targets. Local names must be
 /// [real paths](crate::real_path).
 pub struct TableGuard<F>(pub F);
+
+/// A table in the folder to which one is copied. It is an earlier copy of that one if its newest log entry is the same.
+struct PresentCopy {
+    /// The index of that entry among the written names.
+    entry: usize,
+    refusal: Error,
+}
 
 impl<F: Folders> TableGuard<F> {
     /// Checks that plain files may be added to a folder.
@@ -43,7 +52,7 @@ impl<F: Folders> TableGuard<F> {
         for file in self.0.list(folder).await? {
             if let Some((schema, _)) = file.name.split_once(&in_trash) {
                 let hint = format!("name a folder for the output alone, or first remove '{schema}/{TRASH_FOLDER}'");
-                return refuse(format!("'{folder}' holds dropped tables, which UNDROP can bring back"), &hint);
+                return refuse(format!("'{folder}' holds the files of dropped tables"), &hint);
             }
             let (noun, name) = match (file.live_kind, defined_by(&file.name)) {
                 (Some(kind), _) => (kind.to_string(), file.name.as_str()),
@@ -56,20 +65,27 @@ impl<F: Folders> TableGuard<F> {
         Ok(())
     }
 
-    /// Checks that these files may be written. They may include whole tables, each of which goes to a new place or
-    /// continues an earlier copy of itself.
+    /// Checks that these plain files may be written.
     pub async fn check_writes(&self, names: &[&str]) -> Result<(), F::Error> {
-        let tables = self.tables_around(names).await?;
-        let (arriving, written) = (Tables::among(names.iter().copied()), names.iter().copied().collect());
-        for (folder, format) in &arriving.0 {
-            self.check_arrival(folder, *format, &written).await?;
-        }
-        for name in names {
-            if let Some((table, format)) = tables.owner_of(name).filter(|(table, _)| !arriving.0.contains_key(*table)) {
-                return refuse(in_table(name, table, format), WRITE_HINT);
+        self.present_copies(names).await?.into_iter().next().map_or(Ok(()), |present| Err(present.refusal.into()))
+    }
+
+    /// Checks that copies may get these names. They may include whole tables, each of which goes to a new place or
+    /// continues an earlier copy of itself.
+    ///
+    /// `is_unchanged` tells whether the name at an index already has the content that it is to get. It is asked once for
+    /// each table that is there, of its newest log entry.
+    pub async fn check_copies(
+        &self,
+        names: &[&str],
+        is_unchanged: impl AsyncFn(usize) -> Result<bool, F::Error>,
+    ) -> Result<(), F::Error> {
+        for PresentCopy { entry, refusal } in self.present_copies(names).await? {
+            if !is_unchanged(entry).await? {
+                return Err(refusal.into());
             }
         }
-        self.check_names(names).await
+        Ok(())
     }
 
     /// Checks that bytes may be added to a file, which is created if need be.
@@ -80,8 +96,8 @@ impl<F: Folders> TableGuard<F> {
 
     /// Checks that no table or stream has one of these names, which files are to get.
     pub async fn check_names(&self, names: &[&str]) -> Result<(), F::Error> {
-        // Most files have an ending and most tables have none, which saves requests for each file.
-        let names = names.iter().filter(|name| !last_part(name).contains('.'));
+        // Most files have an ending and most tables have none, which saves requests for each of many files.
+        let names = names.iter().filter(|name| names.len() <= FEW_FOLDERS || !last_part(name).contains('.'));
         all(names.map(|name| self.check_name(name)).collect()).await.map(drop)
     }
 
@@ -91,7 +107,9 @@ impl<F: Folders> TableGuard<F> {
         let touched: BTreeMap<_, _> = names.iter().filter_map(|name| tables.owner_of(name)).collect();
         for (table, format) in touched {
             let files = self.0.list(table).await?;
-            if own_files(table, &files).iter().any(|file| !removed.contains(file)) {
+            let (gone, left): (Vec<_>, Vec<&str>) =
+                own_files(table, &files).into_iter().partition(|file| removed.contains(file));
+            if !gone.is_empty() && !left.is_empty() {
                 let what = format!("a part of the {} '{table}' would go, and the rest would stay", format.noun());
                 return refuse(what, &removal_hint(table));
             }
@@ -127,6 +145,9 @@ impl<F: Folders> TableGuard<F> {
 
     /// Returns the format of the table or view in a folder.
     pub async fn table_at(&self, folder: &str) -> Result<Option<TableFormat>, F::Error> {
+        if self.is_empty(folder).await? {
+            return Ok(None);
+        }
         if let Some(format) = self.log_at(folder, true).await? {
             return Ok(Some(format));
         }
@@ -149,9 +170,7 @@ impl<F: Folders> TableGuard<F> {
         if let Some(kind) = self.stream_at(name).await? {
             return Err(kind.is_no_object(name).into());
         }
-        if Self::if_reachable(self.0.may_have_files(name).await)?
-            && let Some(format) = self.table_at(name).await?
-        {
+        if let Some(format) = self.table_at(name).await? {
             return refuse(format!("the {} '{name}' has this name, and is no file", format.noun()), WRITE_HINT);
         }
         Ok(())
@@ -164,27 +183,48 @@ impl<F: Folders> TableGuard<F> {
         }
     }
 
+    /// Checks all that the names of written files can tell, and returns the tables that only their content can.
+    async fn present_copies(&self, names: &[&str]) -> Result<Vec<PresentCopy>, F::Error> {
+        let (tables, arriving) = (self.tables_around(names).await?, Tables::among(names.iter().copied()));
+        let (written, mut present) = (names.iter().copied().zip(0..).collect(), Vec::new());
+        for (folder, format) in &arriving.0 {
+            present.extend(self.check_arrival(folder, *format, &written).await?);
+        }
+        for name in names {
+            if let Some((table, format)) = tables.owner_of(name).filter(|(table, _)| !arriving.0.contains_key(*table)) {
+                return refuse(in_table(name, table, format), WRITE_HINT);
+            }
+        }
+        self.check_names(names).await.map(|()| present)
+    }
+
     /// Checks the folder that a table is copied to.
-    async fn check_arrival(&self, folder: &str, format: TableFormat, written: &BTreeSet<&str>) -> Result<(), F::Error> {
+    async fn check_arrival(
+        &self,
+        folder: &str,
+        format: TableFormat,
+        written: &BTreeMap<&str, usize>,
+    ) -> Result<Option<PresentCopy>, F::Error> {
         let (files, noun) = (Self::if_reachable(self.0.list(folder).await)?, format.noun());
         let own = own_files(folder, &files);
-        let data: Vec<&str> = own.iter().copied().filter(|file| is_data(folder, file)).collect();
         if let Some(newest) = newest_entry(&own) {
-            // Data files have unique names, so two tables share one only if one is a copy of the other.
-            if written.contains(newest) && (data.is_empty() || data.iter().any(|file| written.contains(file))) {
-                return Ok(());
-            }
-            let what = format!("there is another table in '{folder}', or a later version of this {noun}");
-            return refuse(what, "name another folder, or first move away or remove all of that one");
+            let what = format!("there is another table in '{folder}', or one with changes that this {noun} lacks");
+            let refusal = Error::invalid(what, "name another folder, or first move away or remove all of that one");
+            return match written.get(newest) {
+                // A view is one file, and has no log that could be mixed.
+                Some(_) if format == TableFormat::View => Ok(None),
+                Some(entry) => Ok(Some(PresentCopy { entry: *entry, refusal })),
+                None => Err(refusal.into()),
+            };
         }
         let has_rows = |file: &str| !matches!(Format::of_name(file), Format::Bytes | Format::Text);
-        if let Some(other) = data.iter().find(|file| has_rows(file) && !written.contains(*file)) {
+        if let Some(other) = own.iter().find(|it| is_data(folder, it) && has_rows(it) && !written.contains_key(*it)) {
             let what = format!("the {noun} would hide '{other}', which is not one of its files");
             return refuse(what, "name a folder for it alone");
         }
         match self.stream_at(folder).await? {
             Some(kind) => refuse(format!("the {kind} '{folder}' has the name of this {noun}"), "name another folder"),
-            None => Ok(()),
+            None => Ok(None),
         }
     }
 
@@ -236,11 +276,12 @@ impl<F: Folders> TableGuard<F> {
     }
 }
 
-/// Leaves out the streams and the other tables that lie within a folder.
+/// Leaves out the streams and the other tables, also dropped ones, that lie within a folder.
 fn own_files<'a>(folder: &str, files: &'a [ListedFile]) -> Vec<&'a str> {
     let names = || files.iter().filter(|file| file.live_kind.is_none()).map(|file| file.name.as_str());
     let tables = Tables::among(names());
-    names().filter(|name| tables.owner_of(name).is_none_or(|(owner, _)| owner == folder)).collect()
+    let is_own = |name: &&str| tables.owner_of(name).is_none_or(|(owner, _)| owner == folder);
+    names().filter(|name| !is_in_trash(&name[folder.len()..])).filter(is_own).collect()
 }
 
 fn is_taken(folder: &str, noun: &str) -> String {
@@ -253,10 +294,13 @@ fn in_table(name: &str, table: &str, format: TableFormat) -> String {
 }
 
 fn removal_hint(table: &str) -> String {
-    format!("take all of it with -r '{table}'; DELETE removes rows, and VACUUM the files that it no longer needs")
+    format!(
+        "take all of it with -r '{table}'; DELETE removes rows, VACUUM the files that it no longer needs, and \
+         shoal rm --force any file"
+    )
 }
 
-fn refuse<E: From<Error>>(what: String, hint: &str) -> Result<(), E> {
+fn refuse<T, E: From<Error>>(what: String, hint: &str) -> Result<T, E> {
     Err(Error::invalid(what, hint).into())
 }
 

@@ -46,31 +46,27 @@ impl Tables {
         Self(tables.into_iter().map(|(folder, format)| (folder.to_owned(), format)).collect())
     }
 
-    /// Returns the innermost table that a name lies in.
+    /// Returns the innermost table that a name lies in. Dropped tables are no part of one whose folder keeps them.
     pub fn owner_of<'a>(&self, name: &'a str) -> Option<(&'a str, TableFormat)> {
-        folders_above(name).rev().find_map(|folder| Some((folder, *self.0.get(folder)?)))
+        let owner = folders_above(name).rev().find_map(|folder| Some((folder, *self.0.get(folder)?)));
+        owner.filter(|(folder, _)| !is_in_trash(&name[folder.len()..]))
     }
 
-    /// Returns, of each table, the files by which a copy is known to be of it: its newest log entry and one data file.
-    /// A move that copies these first and removes them last can be repeated.
-    pub fn identifying_files<'a>(&self, files: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
+    /// Returns the newest log entry of each table, by which a copy is known to be of it. A move that copies these first
+    /// and removes them last can be repeated.
+    pub fn newest_entries<'a>(files: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
         let mut by_table = BTreeMap::<_, Vec<_>>::new();
-        for file in files {
-            if let Some((folder, _)) = self.owner_of(file) {
-                by_table.entry(folder).or_default().push(file);
-            }
+        for (file, (folder, _)) in files.into_iter().filter_map(|file| Some((file, defined_by(file)?))) {
+            by_table.entry(folder).or_default().push(file);
         }
-        let chosen = by_table.iter().flat_map(|(folder, files)| {
-            [files.iter().copied().find(|file| is_data(folder, file)), newest_entry(files)]
-        });
-        chosen.flatten().collect()
+        by_table.values().filter_map(|files| newest_entry(files)).collect()
     }
 }
 
 /// Returns the folder that a file makes a table of, if it is in a log.
 pub(crate) fn defined_by(file: &str) -> Option<(&str, TableFormat)> {
     let before = |part: &str, format| file.split_once(part).map(|(folder, _)| (folder, format));
-    let (parent, last) = file.rsplit_once('/')?;
+    let (parent, last) = file.rsplit_once('/').filter(|_| !is_in_trash(file))?;
     let is_iceberg = last.ends_with(".metadata.json") || last.ends_with(".metadata.json.gz");
     before("/_delta_log/", TableFormat::Delta)
         .or_else(|| before("/.hoodie/", TableFormat::Hudi))
@@ -93,6 +89,10 @@ pub(crate) fn newest_entry<'a>(files: &[&'a str]) -> Option<&'a str> {
 pub(crate) fn is_data(folder: &str, file: &str) -> bool {
     let path = &file[folder.len() + 1..];
     !path.starts_with("metadata/") && !path.split('/').any(shoal_ports::TableFile::is_hidden)
+}
+
+pub(crate) fn is_in_trash(name: &str) -> bool {
+    name.split('/').any(|part| part == shoal_ports::TRASH_FOLDER)
 }
 
 /// Whether tables keep their own files in subfolders of this name.

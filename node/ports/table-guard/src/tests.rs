@@ -5,13 +5,15 @@ use shoal_types::{Error, LiveKind, Result};
 use crate::{Folders, ListedFile, TableGuard, Tables};
 
 const DELTA: [&str; 3] = ["b/t/_delta_log/00.json", "b/t/_delta_log/01.json", "b/t/y=1/a.parquet"];
-const OTHERS: [&str; 8] = [
+const OTHERS: [&str; 10] = [
     "b/ice/metadata/v1.metadata.json",
     "b/ice/data/a.parquet",
     "b/hudi/.hoodie/hoodie.properties",
     "b/hudi/2026/01/a.parquet",
     "views/v/_shoal_view.json",
     "live/source",
+    "b/t.delta/_delta_log/00.json",
+    "b/t/_shoal-trash/1-a/files/_delta_log/00.json.dropped",
     "b/plain/a.csv",
     "b/plain/metadata/notes.json",
 ];
@@ -59,12 +61,13 @@ fn an_overwrite_is_refused_at_above_and_below_every_kind_of_table() {
 #[test]
 fn a_table_is_copied_only_to_a_free_place_or_onto_an_earlier_copy() {
     let later = ["b/t/_delta_log/02.json", "b/t/y=1/b.parquet"];
-    assert!(passes(guard().check_writes(&[&DELTA[..], &later].concat())));
-    assert!(passes(guard().check_writes(&["b/new/_delta_log/00.json", "b/new/a.parquet"])));
-    assert!(!passes(guard().check_writes(&[DELTA[0], DELTA[2]])), "an earlier version");
-    assert!(!passes(guard().check_writes(&[&DELTA[..2], &later].concat())), "another table");
+    let all = [&DELTA[..], &later].concat();
+    assert!(passes(guard().check_copies(&all, async |at| Ok(all[at] == DELTA[1]))));
+    assert!(!passes(guard().check_copies(&all, async |_| Ok(false))), "another table, or a copy that went its own way");
+    assert!(!passes(guard().check_copies(&[DELTA[0], DELTA[2]], async |_| Ok(true))), "an earlier version");
+    assert!(passes(guard().check_writes(&["b/new/_delta_log/00.json", "b/new/a.parquet", "views/v/_shoal_view.json"])));
     assert!(!passes(guard().check_writes(&["b/plain/_delta_log/00.json"])), "over plain files");
-    for name in ["b/t", "b/t/more.parquet", "live/source"] {
+    for name in ["b/t", "b/t.delta", "b/t/more.parquet", "live/source"] {
         assert!(!passes(guard().check_writes(&["b/fine.csv", name])), "{name}");
     }
 }
@@ -73,11 +76,13 @@ fn a_table_is_copied_only_to_a_free_place_or_onto_an_earlier_copy() {
 fn a_table_is_removed_whole_or_not_at_all() {
     assert!(passes(guard().check_removals(&DELTA)) && passes(guard().check_folder_removal("b/t/")));
     assert!(!passes(guard().check_removals(&DELTA[1..])) && !passes(guard().check_folder_removal("b/t/y=1")));
+    assert!(passes(guard().check_folder_removal("b/t/_shoal-trash")), "dropped tables");
+    assert!(passes(guard().check_removals(&["b/t/vacuumed.parquet"])), "a name that is gone");
 }
 
 #[test]
 fn a_move_that_is_nearly_done_can_be_repeated() {
-    assert!(passes(guard().check_writes(&Tables::among(DELTA).identifying_files(DELTA))));
+    assert!(passes(guard().check_copies(&Tables::newest_entries(DELTA), async |_| Ok(true))));
 }
 
 #[test]

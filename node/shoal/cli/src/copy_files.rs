@@ -7,6 +7,7 @@ mod place;
 mod plan;
 mod receipts;
 mod stores;
+mod tables;
 
 use std::cell::Cell;
 
@@ -75,7 +76,7 @@ async fn copy_all(
 ) -> Result<BatchTotals, Failure> {
     let mut totals = BatchTotals::new();
     let Plan { copies, refused } = plan::plan(stores, sources, target, options).await?;
-    stores.check_writes(target, &copies.iter().map(|copy| copy.to.text()).collect::<Vec<_>>()).await?;
+    tables::check_copies(stores, target, &copies).await?;
     let _ = totals.expected().set((copies.len() + refused.len()) as u64);
     transfer::set_total(progress, copies.iter().map(|copy| copy.from.bytes).sum());
     refused.iter().for_each(|failure| totals.report_failure(failure, progress));

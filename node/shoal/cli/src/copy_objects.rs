@@ -14,12 +14,12 @@ use clap::Args;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_gateway::{Client, ClientError};
 use shoal_runtime::{CopyVersion, PutCondition};
-use shoal_table_guard::{TableGuard, Tables};
+use shoal_table_guard::Tables;
 use shoal_types::{Error, Etag, LiveKind, ObjectName};
 
 use crate::batch::BatchTotals;
 use crate::failure::Failure;
-use crate::guarded::MeshFolders;
+use crate::guarded::{mesh_guard, puts_back};
 use crate::interrupt::interruptible;
 use crate::object_name;
 use crate::random;
@@ -110,8 +110,9 @@ impl CopyOptions {
                 from: from.clone(),
                 to: destination_name(&self.target_name, &selections[0], from.as_str())?,
             };
-            // A former version may come back under its own name, even within a table.
-            if pair.from != pair.to {
+            if effect == CopyMode::Copy && puts_back(pair.from.as_str(), &self.target_name) {
+                mesh_guard(client, &[]).await?.check_names(&[pair.to.as_str()]).await?;
+            } else {
                 check_tables(client, effect, std::slice::from_ref(&pair)).await?;
             }
             tally.add(execute(client, effect, &pair, &version, &condition).await?);
@@ -199,29 +200,31 @@ async fn plan(client: &Client, selections: &[Selection], target: &str) -> Result
 
 /// Refuses a copy or a move that would damage a table, or replace a stream by an object.
 async fn check_tables(client: &Client, effect: CopyMode, pairs: &[CopyPair]) -> Result<(), Failure> {
-    let (guard, mut written, mut removed) = (TableGuard(MeshFolders(client)), Vec::new(), Vec::new());
-    for CopyPair { from, to } in pairs {
+    let moved = Vec::from_iter(pairs.iter().filter(|_| effect == CopyMode::Move).map(|pair| pair.from.as_str()));
+    let sources = mesh_guard(client, &moved).await?;
+    let targets = mesh_guard(client, &Vec::from_iter(pairs.iter().map(|pair| pair.to.as_str()))).await?;
+    let mut files = Vec::new();
+    for pair @ CopyPair { from, to } in pairs {
         let may_be_stream = effect == CopyMode::Move && !last_segment(from.as_str()).contains('.');
         // A stream has no files, and may replace one of its kind.
-        if may_be_stream && guard.stream_at(from.as_str()).await?.is_some() {
-            if guard.stream_at(to.as_str()).await?.is_none() {
-                guard.check_names(&[to.as_str()]).await?;
-            }
-            continue;
+        if !may_be_stream || sources.stream_at(from.as_str()).await?.is_none() {
+            files.push(pair);
+        } else if targets.stream_at(to.as_str()).await?.is_none() {
+            targets.check_names(&[to.as_str()]).await?;
         }
-        written.push(to.as_str());
-        removed.extend((effect == CopyMode::Move).then_some(from.as_str()));
     }
-    guard.check_removals(&removed).await?;
-    guard.check_writes(&written).await
+    sources.check_removals(&moved).await?;
+    let is_unchanged = async |at: usize| {
+        let CopyPair { from, to } = files[at];
+        Ok(client.stat(from).await?.object.etag == client.stat(to).await?.object.etag)
+    };
+    targets.check_copies(&Vec::from_iter(files.iter().map(|pair| pair.to.as_str())), is_unchanged).await
 }
 
 /// Separates the files that a move copies first and removes last, so that an interrupted move of a table is known as that.
 fn hold_back(effect: CopyMode, pairs: Vec<CopyPair>) -> (Vec<CopyPair>, Vec<CopyPair>) {
-    let moved = || pairs.iter().filter(|_| effect == CopyMode::Move).map(|pair| pair.from.as_str());
-    // A stream within a table's folder has no ending, and cannot be copied.
-    let files = moved().filter(|name| last_segment(name).contains('.'));
-    let held: HashSet<String> = Tables::among(moved()).identifying_files(files).into_iter().map(Into::into).collect();
+    let moved = pairs.iter().filter(|_| effect == CopyMode::Move).map(|pair| pair.from.as_str());
+    let held: HashSet<String> = Tables::newest_entries(moved).into_iter().map(Into::into).collect();
     pairs.into_iter().partition(|pair| held.contains(pair.from.as_str()))
 }
 

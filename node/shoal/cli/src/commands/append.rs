@@ -13,7 +13,7 @@ use futures::stream;
 use indicatif::ProgressBar;
 use shoal_gateway::view::ObjectView;
 use shoal_gateway::{Client, ClientError};
-use shoal_table_guard::{TableFormat, TableGuard};
+use shoal_table_guard::TableFormat;
 use shoal_types::{Error, Etag, Format, ObjectName, RequestId};
 
 use self::body::body;
@@ -24,7 +24,7 @@ use super::streams::find_dotted;
 use crate::compression::HEAD_BYTES;
 use crate::failover::Failover;
 use crate::failure::Failure;
-use crate::guarded::MeshFolders;
+use crate::guarded::mesh_guard;
 use crate::interrupt::{interruptible, say};
 use crate::random;
 use crate::target::Target;
@@ -104,7 +104,7 @@ impl AppendArgs {
         if client.stream(&name).await.is_ok() {
             return self.append_to_source(client, name).await;
         }
-        TableGuard(MeshFolders(&client)).check_append(name.as_str()).await?;
+        mesh_guard(&client, &[]).await?.check_append(name.as_str()).await?;
         let id = match self.id {
             Some(id) => id,
             None => random::request_id()?,
@@ -140,10 +140,8 @@ impl AppendArgs {
     /// Finds the Delta table that a word names, as a folder or as in SQL.
     async fn find_table(&self, word: &str) -> Result<Option<(Client, ObjectName)>, Failure> {
         let Ok(name) = object_name::parse_stream(word.trim_end_matches('/')) else { return Ok(None) };
-        let Some(client) = self.target.client().ok().filter(|_| Format::of_name(word) == Format::Bytes) else {
-            return Ok(None);
-        };
-        let format = TableGuard(MeshFolders(&client)).table_at(name.as_str()).await?;
+        let Ok(client) = self.target.client() else { return Ok(None) };
+        let format = mesh_guard(&client, &[]).await?.table_at(name.as_str()).await?;
         Ok((format == Some(TableFormat::Delta)).then_some((client, name)))
     }
 

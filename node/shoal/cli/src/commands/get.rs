@@ -10,7 +10,7 @@ use crate::batch::BatchTotals;
 use crate::destination::Destination;
 use crate::download::{self, DownloadDir};
 use crate::failure::Failure;
-use crate::guarded::check_local_writes;
+use crate::guarded::{check_local_copies, check_local_writes, has_content_of, puts_back};
 use crate::interrupt::interruptible;
 use crate::selection::{self, Selection};
 use crate::target::Target;
@@ -74,8 +74,9 @@ impl GetArgs {
                     download::to_stdout(&client, &name, version).await.map(drop)
                 }
                 (Selection::One(name), file) => {
+                    let is_put_back = file.as_ref().is_some_and(|to| puts_back(name.as_str(), &to.to_string_lossy()));
                     let place = local_path(&name, file);
-                    check_local_writes([&place])?;
+                    check_local_writes((!is_put_back).then_some(&place))?;
                     let destination = Destination::at(&place)?;
                     let bytes = download::to_file(&client, &name, version, &place, destination, None).await?;
                     eprintln!("{name} is in '{}' now, {}", place.display(), units::bytes(bytes));
@@ -104,8 +105,11 @@ async fn get_all(client: &Client, several: &Selection, dir: Option<&Path>, jobs:
     if dir.as_os_str() == "-" {
         return Err(Failure::usage("several objects cannot all go to stdout", "name a directory, or use: shoal cat"));
     }
-    let paths = several.objects(client).map_ok(|object| dir.join(several.relative(&object.name)));
-    check_local_writes(paths.try_collect::<Vec<_>>().await?)?;
+    let names: Vec<String> = several.objects(client).map_ok(|object| object.name).try_collect().await?;
+    let path_of = |name: &String| dir.join(several.relative(name));
+    let is_unchanged =
+        async |at: usize| has_content_of(client, &ObjectName::new(names[at].as_str())?, &path_of(&names[at])).await;
+    check_local_copies(names.iter().map(path_of), is_unchanged).await?;
     let dir = DownloadDir::new(dir)?;
     let progress = transfer::progress(None);
     let mut tally = BatchTotals::new();

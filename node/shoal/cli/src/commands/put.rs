@@ -7,13 +7,12 @@ use futures::stream::{self, StreamExt};
 use indicatif::ProgressBar;
 use shoal_gateway::{Client, ClientError};
 use shoal_runtime::{ContentMd5, ContentOptions, PutCondition};
-use shoal_table_guard::TableGuard;
 use shoal_types::{Error, Etag, Format, RequestId};
 
 use self::plan::{Plan, Put, plan};
 use crate::batch::{self, BatchTotals, ItemOutcome};
 use crate::failure::Failure;
-use crate::guarded::MeshFolders;
+use crate::guarded::{has_content_of, mesh_guard};
 use crate::interrupt::{interruptible, say};
 use crate::random;
 use crate::target::Target;
@@ -106,10 +105,15 @@ impl PutArgs {
         if self.id.is_some() && files != 1 {
             return Err(Failure::usage("--id goes with a single file", "put the files one by one"));
         }
-        let (guard, names) = (TableGuard(MeshFolders(&client)), Vec::from_iter(puts.iter().map(|it| it.name.as_str())));
+        let names = Vec::from_iter(puts.iter().map(|it| it.name.as_str()));
+        let guard = mesh_guard(&client, &names).await?;
+        let is_unchanged = async |at: usize| match &puts[at].source {
+            Source::File(path) => has_content_of(&client, &puts[at].name, path).await,
+            Source::Stdin => Ok(false),
+        };
         // A whole name is meant as it is, even within a table: so a lost file is put back.
         match self.target_name.ends_with('/') {
-            true => guard.check_writes(&names).await?,
+            true => guard.check_copies(&names, is_unchanged).await?,
             false => guard.check_names(&names).await?,
         }
         let total = puts.iter().map(|put| put.source.known_len()).sum::<Option<u64>>();

@@ -4,12 +4,11 @@ use indicatif::ProgressBar;
 use shoal_gateway::view::ObjectView;
 use shoal_gateway::{Client, ClientError};
 use shoal_runtime::PutCondition;
-use shoal_table_guard::TableGuard;
 use shoal_types::{Error, ObjectName, RequestId};
 
 use crate::batch::{self, BatchTotals};
 use crate::failure::Failure;
-use crate::guarded::MeshFolders;
+use crate::guarded::mesh_guard;
 use crate::interrupt::interruptible;
 use crate::random;
 use crate::selection::{self, Selection};
@@ -66,6 +65,10 @@ pub struct RmArgs {
     #[arg(long, value_name = "ID", conflicts_with_all = ["recursive", "dry_run", "purge", "version"])]
     id: Option<RequestId>,
 
+    /// Even if that takes a part of a table, which may then be unreadable.
+    #[arg(long)]
+    force: bool,
+
     /// Remove nothing, and print what would be.
     #[arg(long)]
     dry_run: bool,
@@ -101,7 +104,7 @@ impl RmArgs {
             if self.id.is_some() && (named.len() != 1 || !several.is_empty()) {
                 return Err(Failure::usage("--id goes with a single object", "remove the objects one by one"));
             }
-            check_selections(&client, &several).await?;
+            self.check_tables(&client, &named, &several).await?;
             match (&several[..], &named[..]) {
                 _ if self.dry_run => {
                     several.extend(named.into_iter().map(Selection::One));
@@ -117,6 +120,9 @@ impl RmArgs {
     /// Deletes objects or versions permanently. Names are literal, as they may have no current version.
     async fn purge(&self, client: &Client) -> Result<(), Failure> {
         let names = self.names.iter().map(|name| object_name::parse(name)).collect::<Result<Vec<_>, _>>()?;
+        if self.version.is_none() {
+            self.check_tables(client, &names, &[]).await?;
+        }
         let remove_one = async |name: ObjectName| {
             let removed = match &self.version {
                 Some(version) => client.purge_version(&name, version).await,
@@ -171,18 +177,22 @@ impl RmArgs {
         }
         tally.outcome()
     }
-}
 
-/// Refuses folders and patterns that take a part of a table. A whole name is meant as it is.
-async fn check_selections(client: &Client, several: &[Selection]) -> Result<(), Failure> {
-    let (guard, mut matching) = (TableGuard(MeshFolders(client)), Vec::new());
-    for selection in several {
-        match selection {
-            Selection::Below(folder) => guard.check_folder_removal(folder).await?,
-            _ => matching.extend(selection.objects(client).map_ok(|it| it.name).try_collect::<Vec<_>>().await?),
+    /// Refuses to take a part of a table. One whole name is meant as it is.
+    async fn check_tables(&self, client: &Client, named: &[ObjectName], several: &[Selection]) -> Result<(), Failure> {
+        if self.force || named.len() == 1 && several.is_empty() {
+            return Ok(());
         }
+        let mut names = Vec::from_iter(named.iter().map(ObjectName::to_string));
+        for selection in several {
+            match selection {
+                Selection::Below(folder) => mesh_guard(client, &[]).await?.check_folder_removal(folder).await?,
+                _ => names.extend(selection.objects(client).map_ok(|it| it.name).try_collect::<Vec<_>>().await?),
+            }
+        }
+        let names = Vec::from_iter(names.iter().map(String::as_str));
+        mesh_guard(client, &names).await?.check_removals(&names).await
     }
-    guard.check_removals(&matching.iter().map(String::as_str).collect::<Vec<_>>()).await
 }
 
 /// Converts an error. If the outcome is unknown, the hint says how to retry with the same id.

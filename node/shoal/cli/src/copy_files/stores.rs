@@ -8,15 +8,13 @@ use futures::{StreamExt, TryStreamExt, stream};
 use indicatif::ProgressBar;
 use shoal_gateway::Client;
 use shoal_gateway::view::TransferView;
-use shoal_ports::{BoxFuture, ByteStream, RemoteStores};
+use shoal_ports::{ByteStream, RemoteStores};
 use shoal_runtime::{ContentOptions, PutCondition};
-use shoal_table_guard::{Folders, ListedFile, TableGuard};
 use shoal_types::{Error, ObjectName, RemoteFile};
 
 use super::place::Place;
 use crate::destination::Destination;
 use crate::failure::Failure;
-use crate::guarded::{MeshFolders, check_local_writes};
 use crate::transfer::{self, Source, Upload};
 
 /// A file to copy, as it was listed.
@@ -86,15 +84,6 @@ impl Stores {
         })
     }
 
-    /// Refuses files that would damage a table at or below `target`.
-    pub(super) async fn check_writes(&self, target: &Place, names: &[&str]) -> Result<(), Failure> {
-        match target {
-            Place::Mesh(_) => TableGuard(MeshFolders(self.client()?)).check_writes(names).await,
-            Place::Url(_) => TableGuard(self).check_writes(names).await,
-            Place::Local(_) => check_local_writes(names),
-        }
-    }
-
     /// The version of the file at `place`. `None` unless it is known to be whole and to have this length.
     pub(super) async fn version(&self, place: &Place, bytes: u64) -> Option<String> {
         match place {
@@ -152,7 +141,11 @@ impl Stores {
     }
 
     /// The version of a file that is not local, and the bytes of exactly one version.
-    async fn open(&self, remote: &dyn RemoteStores, place: &Place) -> Result<(Option<String>, ByteStream), Failure> {
+    pub(super) async fn open(
+        &self,
+        remote: &dyn RemoteStores,
+        place: &Place,
+    ) -> Result<(Option<String>, ByteStream), Failure> {
         Ok(match place {
             Place::Mesh(name) => {
                 let download = self.client()?.get(&ObjectName::new(name.as_str())?).await?;
@@ -206,26 +199,6 @@ impl Stores {
             }
         })
     }
-}
-
-impl Folders for &Stores {
-    type Error = Failure;
-
-    fn list<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, Result<Vec<ListedFile>, Failure>> {
-        Box::pin(async move { Ok(self.remote_files(&format!("{folder}/")).await?.into_iter().map(listed).collect()) })
-    }
-
-    fn find<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Result<Option<ListedFile>, Failure>> {
-        Box::pin(async move { Ok(self.remote_file(url).await?.map(listed)) })
-    }
-
-    fn is_out_of_reach(failure: &Failure) -> bool {
-        !failure.is_mesh_error()
-    }
-}
-
-fn listed(file: RemoteFile) -> ListedFile {
-    ListedFile { name: file.url, live_kind: None }
 }
 
 async fn copy_by_peers(
