@@ -21,11 +21,12 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-net", &["shoal-types", "shoal-ports"]),
     ("shoal-store", &["shoal-types", "shoal-ports"]),
     ("shoal-arrow", &["shoal-types"]),
+    ("shoal-formats", &["shoal-types"]),
     ("shoal-sql", &["shoal-types", "shoal-arrow"]),
     ("shoal-functions", &["shoal-types", "shoal-arrow"]),
     ("shoal-optimizer", &["shoal-types", "shoal-arrow", "shoal-functions"]),
-    ("shoal-tables", &["shoal-types", "shoal-ports", "shoal-arrow"]),
-    ("shoal-delta", &["shoal-types", "shoal-ports", "shoal-arrow"]),
+    ("shoal-tables", &["shoal-types", "shoal-ports", "shoal-arrow", "shoal-formats"]),
+    ("shoal-delta", &["shoal-types", "shoal-ports", "shoal-arrow", "shoal-formats"]),
     ("shoal-iceberg", &["shoal-types", "shoal-ports"]),
     ("shoal-exec", &["shoal-types", "shoal-ports", "shoal-arrow"]),
     (
@@ -34,6 +35,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-types",
             "shoal-ports",
             "shoal-arrow",
+            "shoal-formats",
             "shoal-sql",
             "shoal-optimizer",
             "shoal-tables",
@@ -119,6 +121,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "shoal-cli",
         &[
+            "shoal-formats",
             "shoal-table-guard",
             "shoal-types",
             "shoal-ports",
@@ -149,6 +152,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-types",
             "shoal-ports",
             "shoal-net",
+            "shoal-formats",
             "shoal-engine",
             "shoal-remote",
             "shoal-connectors",

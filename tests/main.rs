@@ -29,6 +29,7 @@ mod durability;
 mod embedded;
 mod faces;
 mod floats;
+mod formats;
 mod http;
 mod interrupted;
 mod jobs;

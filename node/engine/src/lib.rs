@@ -62,6 +62,8 @@ pub use front_end::{
     FileChooser, FrontEnd, FrontEndFunctions, ParsedQuery, QueryEvaluator, TableRequest, WriteCodec, WriteFormat,
     WriteMode, WriteRequest, declared_schema, table_files,
 };
+#[doc(hidden)]
+pub use planner::stored_csv_options;
 pub use planner::{lines_above_rows, pipe_through};
 pub use session::{PlainSession, plain_query, plain_session};
 pub use shoal_arrow::answer_reader::{AnswerReader, read_frames};

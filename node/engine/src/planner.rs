@@ -83,7 +83,7 @@ pub(crate) use session_pool::{SessionPool, settle_types};
 pub(crate) use sink::Sink;
 pub(crate) use state::Planner;
 pub(crate) use stored_options::check_reading;
-pub use stored_options::lines_above_rows;
+pub use stored_options::{lines_above_rows, stored_csv_options};
 pub(crate) use uncommitted_files::is_written_for_table;
 
 use self::context::{PlanningContext, title_of};

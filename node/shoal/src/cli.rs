@@ -122,7 +122,7 @@ impl Command {
             Self::Run(args) => args.run().await,
             #[cfg(feature = "spark")]
             Self::Spark(args) => args.run().await,
-            Self::Object(command) => command.run(shoal_engine::lines_above_rows).await,
+            Self::Object(command) => command.run(shoal_engine::stored_csv_options).await,
             Self::Job(args) => args.run().await,
             #[cfg(feature = "bench")]
             Self::Bench(args) => args.run().await,

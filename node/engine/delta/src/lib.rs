@@ -56,7 +56,7 @@ pub use drop_table::DropEnd;
 pub use history::{AsOf, HistoryEntry};
 pub use log::DeltaLog;
 pub use metadata::TableMetadata;
-pub use partition::{partition_folder, partition_value, plain_partition_folder, plain_partition_value};
+pub use partition::{partition_folder, partition_value, plain_partition_value};
 pub use protocol::ColumnMapping;
 pub use schema::storable_type;
 pub use settings::{DROP_RETENTION, FILE_RETENTION, checked_properties};

@@ -7,16 +7,14 @@ use arrow::error::ArrowError;
 use arrow::temporal_conversions::{date32_to_datetime, timestamp_us_to_datetime};
 use arrow::util::display::array_value_to_string;
 use chrono::{Datelike, NaiveDateTime};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use shoal_formats::hive::NO_VALUE;
 use shoal_types::{Error, Result};
 
 use crate::storable_type;
 
 const ESCAPED_IN_NAME: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
 const ESCAPED_IN_VALUE: &AsciiSet = &ESCAPED_IN_NAME.remove(b'.');
-
-/// What stands for NULL in a folder's name.
-const NULL_FOLDER: &str = "__HIVE_DEFAULT_PARTITION__";
 
 /// The longest name or value in a folder's name. File systems allow 255 bytes for both.
 const PART_BYTES_MAX: usize = 100;
@@ -64,21 +62,6 @@ pub fn plain_partition_value(column: &dyn Array, row: usize) -> Result<Option<St
     Ok(Some(text))
 }
 
-/// Like [`partition_folder`], for files without a log, whose readers take the values from the folder.
-///
-/// # Errors
-/// If it would have to be shortened.
-pub fn plain_partition_folder(names: &[String], values: &[Option<String>]) -> Result<String> {
-    let folder = partition_folder(names, values);
-    let part =
-        |(name, value): (&String, &Option<String>)| format!("{name}={}/", value.as_deref().unwrap_or(NULL_FOLDER));
-    if percent_decode_str(&folder).decode_utf8_lossy() != names.iter().zip(values).map(part).collect::<String>() {
-        let what = format!("a partition value is too long for the name of a folder: '{folder}'");
-        return Err(Error::invalid(what, "partition by another column, or write a table with CREATE TABLE"));
-    }
-    Ok(folder)
-}
-
 /// The folder of a partition's files, such as `day=2026-01-01/region=a%2Fb/`.
 ///
 /// Long names and values are shortened. Readers take the values from the log.
@@ -96,7 +79,7 @@ pub fn partition_folder(names: &[String], values: &[Option<String>]) -> String {
     };
     let mut folder = String::new();
     for (name, value) in names.iter().zip(values) {
-        let value = part(value.as_deref().unwrap_or(NULL_FOLDER), ESCAPED_IN_VALUE);
+        let value = part(value.as_deref().unwrap_or(NO_VALUE), ESCAPED_IN_VALUE);
         let next = format!("{}={value}/", part(name, ESCAPED_IN_NAME));
         if folder.len() + next.len() > FOLDERS_BYTES_MAX {
             break;

@@ -163,8 +163,8 @@ pub enum InsertColumns {
 pub struct CopyTo {
     /// Whether the target was written with a trailing slash.
     pub is_folder: bool,
-    /// Each option in lowercase, with its values.
-    pub options: BTreeMap<String, Vec<String>>,
+    /// Each option in uppercase, with its values.
+    pub options: Vec<(String, Vec<String>)>,
     query: Box<Query>,
 }
 

@@ -6,6 +6,7 @@ use datafusion::sql::sqlparser::ast::{Expr, FunctionArguments};
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 use shoal_arrow::table_kind::TableKind;
+use shoal_formats::csv::CsvOptions;
 use shoal_ports::{TableFile, TableSource};
 use shoal_sql::ShoalDialect;
 use shoal_tables::scan::Compression;
@@ -40,6 +41,12 @@ pub(crate) fn check_reading(name: &str, format: Format, text: &str) -> Result<()
 /// [`Error::Invalid`] if the text is not a list of CSV options.
 pub fn lines_above_rows(reading: &str) -> Result<(Option<bool>, usize)> {
     Ok(parse_options(TableKind::Csv, reading)?.header_and_skipped_lines())
+}
+
+/// Parses stored CSV options, for the command line.
+#[doc(hidden)]
+pub fn stored_csv_options(reading: &str) -> Result<CsvOptions> {
+    parse_options(TableKind::Csv, reading).map(ReadOptions::into_csv)
 }
 
 fn parse_options(kind: TableKind, text: &str) -> Result<ReadOptions> {

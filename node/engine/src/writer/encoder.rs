@@ -10,6 +10,7 @@ use parquet::basic::Compression;
 use parquet::file::metadata::ParquetMetaData;
 use parquet::file::properties::WriterProperties;
 use serde::{Deserialize, Serialize};
+use shoal_formats::write::{CsvStyle, TypeSet, conform, json_lines, plain_schema, unique_names};
 use shoal_types::{Error, Result};
 
 use super::lines::LinesEncoder;
@@ -26,7 +27,7 @@ pub(crate) enum FileFormat {
         compression: String,
     },
     Csv {
-        delimiter: u8,
+        style: CsvStyle,
         has_header: bool,
     },
     Json,
@@ -58,7 +59,7 @@ impl FileFormat {
         match self {
             Self::Parquet { .. } | Self::NamedParquet(WriteCodec::None) => "parquet".into(),
             Self::NamedParquet(codec) => format!("{}.parquet", names_of(*codec).0),
-            Self::Csv { delimiter: b'\t', .. } => "tsv".into(),
+            Self::Csv { style, .. } if style.separator == '\t' => "tsv".into(),
             Self::Csv { .. } => "csv".into(),
             Self::Json => "jsonl".into(),
             Self::Lines { ending, codec: WriteCodec::Gzip, .. } => format!("{ending}.gz"),
@@ -82,8 +83,13 @@ fn names_of(codec: WriteCodec) -> (&'static str, &'static str) {
 
 pub(super) enum FileEncoder {
     Parquet(Box<ArrowWriter<Vec<u8>>>),
-    Csv { delimiter: u8, is_header_due: bool },
-    Json,
+    /// These two have the columns with the types and names that are written.
+    Csv {
+        schema: SchemaRef,
+        style: CsvStyle,
+        is_header_due: bool,
+    },
+    Json(SchemaRef),
     Lines(Box<LinesEncoder>),
 }
 
@@ -100,10 +106,12 @@ impl FileEncoder {
                     ArrowWriterOptions::new().with_properties(properties.build()).with_skip_arrow_metadata(true);
                 Self::Parquet(Box::new(ArrowWriter::try_new_with_options(Vec::new(), schema, options)?))
             }
-            FileFormat::Csv { delimiter, has_header } => {
-                Self::Csv { delimiter: *delimiter, is_header_due: *has_header }
-            }
-            FileFormat::Json => Self::Json,
+            FileFormat::Csv { style, has_header } => Self::Csv {
+                schema: plain_schema(&schema, TypeSet::Text),
+                style: style.clone(),
+                is_header_due: *has_header,
+            },
+            FileFormat::Json => Self::Json(unique_names(&plain_schema(&schema, TypeSet::Text))),
             FileFormat::NamedParquet(codec) => {
                 Self::new(&FileFormat::Parquet { compression: names_of(*codec).1.into() }, schema)?
             }
@@ -116,24 +124,15 @@ impl FileEncoder {
 
     /// Takes rows, and returns the bytes that are complete.
     pub(super) fn write(&mut self, rows: &RecordBatch) -> DfResult<Bytes> {
-        let mut bytes = Vec::new();
-        match self {
-            Self::Parquet(writer) => {
-                writer.write(rows)?;
-                bytes = std::mem::take(writer.inner_mut());
+        let bytes = match self {
+            Self::Parquet(writer) => writer.write(rows).map(|()| std::mem::take(writer.inner_mut()))?,
+            Self::Csv { schema, style, is_header_due } => {
+                let lines = style.rows(&conform(rows, schema)?)?;
+                (if std::mem::take(is_header_due) { style.header(schema) + &lines } else { lines }).into_bytes()
             }
-            Self::Csv { delimiter, is_header_due } => {
-                let builder = arrow::csv::WriterBuilder::new().with_delimiter(*delimiter);
-                builder.with_header(std::mem::take(is_header_due)).build(&mut bytes).write(rows)?;
-            }
-            Self::Json => {
-                let builder = arrow::json::WriterBuilder::new().with_explicit_nulls(true);
-                let mut writer = builder.build::<_, arrow::json::writer::LineDelimited>(&mut bytes);
-                writer.write(rows)?;
-                writer.finish()?;
-            }
-            Self::Lines(lines) => bytes = lines.write(rows)?,
-        }
+            Self::Json(schema) => json_lines(&conform(rows, schema)?)?,
+            Self::Lines(lines) => lines.write(rows)?,
+        };
         Ok(bytes.into())
     }
 
@@ -142,7 +141,7 @@ impl FileEncoder {
         let mut writer = match self {
             Self::Parquet(writer) => writer,
             Self::Lines(lines) => return Ok((lines.finish()?.into(), None)),
-            Self::Csv { .. } | Self::Json => return Ok((Bytes::new(), None)),
+            Self::Csv { .. } | Self::Json(_) => return Ok((Bytes::new(), None)),
         };
         let footer = writer.finish()?;
         Ok((std::mem::take(writer.inner_mut()).into(), Some(footer)))

@@ -16,17 +16,15 @@ use futures::{SinkExt, StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_arrow::schema_codec::decode_schema;
-use shoal_delta::{
-    NewFile, file_statistics, partition_folder, partition_value, plain_partition_folder, plain_partition_value,
-};
+use shoal_delta::{NewFile, file_statistics, partition_folder, partition_value, plain_partition_value};
 use shoal_exec::programs::ProgramRunner;
+use shoal_formats::hive::FolderEscapes;
 use shoal_sql::RowAction;
 use shoal_types::{Error, Manifest, Result, is_remote_url};
 
 use super::assign::assign;
 use super::commit::RowCounts;
 use super::encoder::FileEncoder;
-use super::folder::hive_folder;
 use super::{FileLayout, FileNames};
 
 /// A file is closed once it has this many bytes.
@@ -38,6 +36,9 @@ const FEW_ROWS_BYTES: usize = 4 << 20;
 
 /// All tasks together hand over at most this much.
 const HANDED_OVER_BYTES_MAX: usize = 1 << 30;
+
+/// What file systems allow.
+const FOLDER_NAME_BYTES_MAX: usize = 255;
 
 /// The label of the committing task's files. It sorts behind those of the writing tasks.
 pub(super) const REST: &str = "rest";
@@ -191,6 +192,22 @@ impl<'a> FileWriter<'a> {
         self.layout.partition_columns.iter().map(|at| self.schema.field(*at).name().clone()).collect()
     }
 
+    /// Names the folder of files without a log. Readers take the values from it, so it cannot be shortened.
+    fn plain_folder(&self, escapes: FolderEscapes, values: &[Option<String>]) -> DfResult<String> {
+        let mut folder = String::new();
+        for (name, value) in self.partition_names().iter().zip(values) {
+            escapes.push_folder(&mut folder, name, value.as_deref());
+        }
+        if escapes == FolderEscapes::Portable && folder.split('/').any(|name| name.len() > FOLDER_NAME_BYTES_MAX) {
+            let what = format!("a partition value is too long for the name of a folder: '{folder:.100}…'");
+            return Err(external(Error::invalid(
+                what,
+                "partition by another column, or write a table with CREATE TABLE",
+            )));
+        }
+        Ok(folder)
+    }
+
     /// Writes rows of one partition, into as many files as they need.
     async fn write_run(&mut self, partition_values: Vec<Option<String>>, rows: &RecordBatch) -> DfResult<()> {
         let may_split = !matches!(self.layout.names, FileNames::One(_));
@@ -230,8 +247,8 @@ impl<'a> FileWriter<'a> {
         let (output, ending) = (self.runner.output, self.layout.format.ending());
         let folder = match self.layout.names {
             FileNames::Unique(_) => partition_folder(&self.partition_names(), &partition_values),
-            FileNames::Hadoop(_) => hive_folder(&self.partition_names(), &partition_values),
-            _ => plain_partition_folder(&self.partition_names(), &partition_values).map_err(external)?,
+            FileNames::Hadoop(_) => self.plain_folder(FolderEscapes::Hive, &partition_values)?,
+            _ => self.plain_folder(FolderEscapes::Portable, &partition_values)?,
         };
         let part = format!("{folder}part-{}-{:04}", self.label, self.finished.len());
         let path = match &self.layout.names {

@@ -15,9 +15,6 @@ use super::files::WrittenFile;
 
 const SUCCESS: &str = "_SUCCESS";
 
-/// What stands for NULL and for the empty text in a folder's name.
-const NO_VALUE: &str = "__HIVE_DEFAULT_PARTITION__";
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum FolderMode {
     /// The folder must be empty.
@@ -69,17 +66,4 @@ async fn publish_one_by_one(
         stream::iter(removals).buffer_unordered(FILES_AT_ONCE).try_collect::<()>().await?;
     }
     store.publish(job, folder, SUCCESS, marker).await
-}
-
-/// Returns the folder of a partition as Hive spells it. Spark decodes each escape as one character, so letters
-/// beyond ASCII must stay as they are.
-pub(super) fn hive_folder(names: &[String], values: &[Option<String>]) -> String {
-    let escaped = |text: &str| -> String {
-        let is_special = |letter: char| letter.is_ascii_control() || "\"#%'*/:=?\\{[]^".contains(letter);
-        text.chars().map(|it| if is_special(it) { format!("%{:02X}", u32::from(it)) } else { it.into() }).collect()
-    };
-    let part = |(name, value): (&String, &Option<String>)| {
-        format!("{}={}/", escaped(name), escaped(value.as_deref().filter(|it| !it.is_empty()).unwrap_or(NO_VALUE)))
-    };
-    names.iter().zip(values).map(part).collect()
 }

@@ -19,7 +19,6 @@ mod csv;
 mod limits;
 mod parquet;
 mod parquet_cuts;
-mod quotes;
 mod records;
 mod scan;
 mod spool;
@@ -33,7 +32,6 @@ use shoal_ports::Cutter;
 use shoal_types::Format;
 
 pub use limits::CutLimits;
-pub(crate) use quotes::Quotes;
 
 use crate::csv::separator;
 use records::RecordCutter;

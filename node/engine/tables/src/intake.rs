@@ -5,7 +5,8 @@
 //! Arrow, Parquet ─▶ columns by name ────────▶ casts ──┴─▶ batches, and the bad records with their reasons
 //! ```
 //!
-//! A value is taken only if its column holds it exactly. `docs/streams-sql.md` has the rules.
+//! The parsers, and what is sniffed, are those of a query. A value is taken only if its column holds it exactly.
+//! `docs/streams-sql.md` has the rules.
 
 mod columnar;
 mod csv;
@@ -13,6 +14,7 @@ mod horizon;
 mod json;
 mod members;
 mod nested;
+mod spellings;
 #[cfg(test)]
 mod tests;
 mod values;
@@ -25,9 +27,12 @@ use arrow::datatypes::{FieldRef, SchemaRef};
 use arrow::error::ArrowError;
 use bytes::Bytes;
 use shoal_arrow::batches::BATCH_ROWS;
+use shoal_formats::detection::format_of_head;
+use shoal_formats::encoding::Encoding;
 use shoal_ports::{Records, RejectedRecord};
 use shoal_types::{Error, Format, Result};
 
+use self::spellings::FileSpellings;
 use self::values::{RowFaults, ValueText};
 
 pub use self::horizon::Horizon;
@@ -95,16 +100,20 @@ impl IntakeTarget {
     /// Stops after more than `rejected_max` bad records. Also returns what the place of a record counts.
     fn take_file(&self, format: Format, bytes: &Bytes, rejected_max: usize) -> Result<(IntakeRows, &'static str)> {
         let bytes = self.unpacked(bytes)?;
-        let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes);
-        let mut rows = RecordCollector::new(self, rejected_max);
         let format = match format {
-            Format::Bytes | Format::Text | Format::Gzip => sniff(text),
+            Format::Bytes | Format::Text | Format::Gzip => format_of_head(&bytes),
             told => told,
         };
+        let encoding = if format.is_text() { Encoding::of_bytes(&bytes) } else { Encoding::Utf8 };
+        let text = encoding.decoded_whole(&bytes).ok_or_else(|| self.bad("it is no whole text".into(), RESEND))?;
+        let mut rows = RecordCollector::new(self, rejected_max);
         match format {
             _ if text.is_empty() => {}
-            Format::Json => json::read(&mut rows, text, None)?,
-            Format::Csv => csv::read_file(&mut rows, text)?,
+            Format::Json => {
+                rows.spellings = Some(FileSpellings::new(None));
+                json::read(&mut rows, &text, None)?;
+            }
+            Format::Csv => csv::read_file(&mut rows, &text)?,
             Format::Arrow => columnar::read_arrow(&mut rows, &bytes)?,
             Format::Parquet => columnar::read_parquet(&mut rows, &bytes)?,
             other => {
@@ -116,7 +125,7 @@ impl IntakeTarget {
     }
 
     fn unpacked(&self, bytes: &Bytes) -> Result<Bytes> {
-        if !bytes.starts_with(&[0x1f, 0x8b]) {
+        if format_of_head(bytes) != Format::Gzip {
             return Ok(bytes.clone());
         }
         let mut plain = Vec::new();
@@ -136,17 +145,6 @@ impl IntakeTarget {
 
 const RESEND: &str = "nothing of it was appended; correct it, and send it again";
 
-fn sniff(bytes: &[u8]) -> Format {
-    match bytes {
-        [b'P', b'A', b'R', b'1', ..] => Format::Parquet,
-        [b'A', b'R', b'R', b'O', b'W', b'1', ..] | [0xff, 0xff, 0xff, 0xff, ..] => Format::Arrow,
-        [b'O', b'b', b'j', 1, ..] => Format::Avro,
-        [0x28, 0xb5, 0x2f, 0xfd, ..] => Format::Zstd,
-        _ if matches!(bytes.trim_ascii_start().first(), Some(b'{' | b'[')) => Format::Json,
-        _ => Format::Csv,
-    }
-}
-
 /// Collects records, and converts them a batch at a time.
 struct RecordCollector<'a> {
     target: &'a IntakeTarget,
@@ -154,6 +152,8 @@ struct RecordCollector<'a> {
     texts: Vec<Vec<ValueText<'a>>>,
     /// The place and the bytes of each record that waits.
     origins: Vec<(u64, &'a [u8])>,
+    /// `None` for messages, whose values must not depend on their neighbours.
+    spellings: Option<FileSpellings>,
     taken: IntakeRows,
     bytes: usize,
     rejected_max: usize,
@@ -162,7 +162,15 @@ struct RecordCollector<'a> {
 impl<'a> RecordCollector<'a> {
     fn new(target: &'a IntakeTarget, rejected_max: usize) -> Self {
         let texts = vec![Vec::new(); target.schema.fields().len()];
-        Self { target, texts, origins: Vec::new(), taken: IntakeRows::default(), bytes: 0, rejected_max }
+        Self {
+            target,
+            texts,
+            origins: Vec::new(),
+            spellings: None,
+            taken: IntakeRows::default(),
+            bytes: 0,
+            rejected_max,
+        }
     }
 
     fn wants_more(&self) -> bool {
@@ -184,6 +192,9 @@ impl<'a> RecordCollector<'a> {
     fn convert(&mut self) -> Result<()> {
         let (target, origins, mut faults) = (self.target, std::mem::take(&mut self.origins), RowFaults::new());
         let column = |(field, texts): (&FieldRef, &mut Vec<ValueText<'a>>)| {
+            if let Some(spellings) = &mut self.spellings {
+                spellings.standardize(texts, field, &mut faults);
+            }
             values::parse_column(&std::mem::take(texts), field, target.ignores_unknown, &mut faults)
         };
         let columns = target.schema.fields().iter().zip(&mut self.texts).map(column).collect::<Result<_, _>>();

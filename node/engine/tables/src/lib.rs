@@ -28,7 +28,7 @@
 #[doc(hidden)]
 pub mod chunker;
 #[doc(hidden)]
-pub mod csv;
+pub use shoal_formats::csv;
 #[doc(hidden)]
 pub mod delta_scan;
 #[doc(hidden)]

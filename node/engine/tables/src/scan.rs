@@ -10,7 +10,6 @@ mod avro;
 mod avro;
 mod bytes;
 mod csv;
-mod encoding;
 mod exec;
 mod fault;
 mod ipc;
@@ -29,12 +28,12 @@ use crate::workbook::SheetRegion;
 
 pub(crate) use avro::avro_schema;
 pub use bytes::{Compression, MAGIC_BYTES, read_prefix};
-pub use encoding::Encoding;
-pub(crate) use encoding::encoding_hint;
 pub use exec::RecordScanExec;
 pub use ipc::{arrow_batches, arrow_schema};
 pub(crate) use locate::lines_before;
 pub use records::{RecordEnd, RecordSyntax};
+pub use shoal_formats::encoding::Encoding;
+pub(crate) use shoal_formats::encoding::encoding_hint;
 
 /// The serializable description of a scan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

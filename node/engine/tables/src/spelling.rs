@@ -201,6 +201,17 @@ impl SpelledColumn {
         self.target.function().call(vec![text, lit(self.assumed_spelling().name()), lit(column)])
     }
 
+    /// Returns a value in standard spelling, if the column has one spelling and that fits.
+    pub(crate) fn standardize(&self, text: &str) -> Option<String> {
+        let spelling = self.spelling().filter(|_| self.with_unit.is_none())?;
+        if !self.is_dates() {
+            return number::standardize(text.trim(), spelling);
+        }
+        let date = date::WrittenDate::parse(text).filter(|date| !date.has_more)?;
+        let time = date.read(spelling)?;
+        Some(if date.time.is_some() { time.to_string() } else { time.date().to_string() })
+    }
+
     /// Reads a constant that is compared with the column. Also returns whether it is an ISO date.
     pub fn read_constant(&self, text: &str) -> Option<(ScalarValue, bool)> {
         let spelling = self.assumed_spelling();

@@ -2,19 +2,13 @@
 //!
 //! A file appears only once it is complete.
 
-mod cells;
 mod column_widths;
-mod csv;
-mod json;
 mod markdown;
 mod output;
 mod output_format;
 mod partitions;
-mod plain_types;
 mod progress;
 mod table;
-mod unique_names;
-mod write_options;
 mod writer;
 mod xlsx;
 
@@ -34,7 +28,7 @@ use crate::stdout;
 
 pub use output_format::{OutputFormat, RowFormat};
 pub use progress::Progress;
-pub use write_options::WriteOptions;
+pub use shoal_formats::write::WriteOptions;
 
 /// Receives the rows of an answer, batch by batch, and writes them out.
 pub struct Sink {

@@ -69,19 +69,20 @@ pub(super) fn export(statement: &ScriptStatement) -> Result<Option<Export>> {
     Ok(Some(Export {
         query: ScriptStatement { sql: query + source, line: statement.line },
         file: text_of(&tokens[to + 1].token).unwrap_or_default().to_owned(),
-        options: options(&after_file)?,
+        options: copy_options(&after_file)?,
     }))
 }
 
 /// Reads `[WITH] (NAME value, NAME (value, …), NAME)`, PostgreSQL's older `CSV HEADER DELIMITER AS ';'`, and
 /// DataFusion's `STORED AS x PARTITIONED BY (…)`.
-fn options(mut tokens: &[&Token]) -> Result<Vec<(String, Vec<String>)>> {
+pub(crate) fn copy_options(mut tokens: &[&Token]) -> Result<Vec<(String, Vec<String>)>> {
     let mut options: Vec<(String, Vec<String>)> = Vec::new();
     while let [first, rest @ ..] = tokens {
         tokens = rest;
         let name = match first {
             Token::LParen | Token::RParen | Token::Comma => continue,
             Token::Word(word) => word.value.to_ascii_uppercase(),
+            Token::SingleQuotedString(name) if !matches!(rest, [] | [Token::RParen, ..]) => name.to_ascii_uppercase(),
             other => return Err(wrong(format!("COPY has {other} where the name of an option belongs"))),
         };
         let option = match name.as_str() {

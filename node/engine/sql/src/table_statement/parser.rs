@@ -3,8 +3,6 @@
 //! sqlparser's own statements accept the clauses of twenty dialects. This grammar takes only those
 //! that have an effect, so any other is a syntax error.
 
-use std::collections::BTreeMap;
-
 use datafusion::common::DataFusionError;
 use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{Ident, ObjectName, Query, SetExpr, With};
@@ -19,6 +17,7 @@ use super::{CopyTo, DropKind, Insert, InsertColumns, TableAction, TableStatement
 use crate::dialect::ShoalDialect;
 use crate::limits::{self, checked};
 use crate::parameters::Parameters;
+use crate::script::copy_options;
 use crate::shorthand::parse_with_shorthand;
 use crate::statement::{check_length, tokenize};
 use crate::syntax_error::explain;
@@ -265,32 +264,12 @@ impl StatementParser {
         let target = self.inner.parse_literal_string()?;
         let is_folder = target.ends_with('/');
         let name = TableName::of(&ObjectName::from(vec![Ident::with_quote('\'', target)]))?;
-        self.take("WITH");
-        let options = self.copy_options()?;
-        Ok((name, TableAction::Copy(Box::new(CopyTo { is_folder, options, query }))))
-    }
-
-    /// `(FORMAT csv, HEADER, PARTITION_BY (a, b))`.
-    fn copy_options(&mut self) -> ParseResult<BTreeMap<String, Vec<String>>> {
-        if !self.inner.consume_token(&Token::LParen) {
-            return Ok(BTreeMap::new());
+        let mut tokens = Vec::new();
+        while !matches!(self.inner.peek_token_ref().token, Token::SemiColon | Token::EOF) {
+            tokens.push(self.inner.next_token().token);
         }
-        let value = |parser: &mut Parser| match parser.peek_token().token {
-            Token::Number(..) => parser.parse_literal_uint().map(|number| number.to_string()),
-            _ => parser.parse_identifier().map(|value| value.value),
-        };
-        let options = self.inner.parse_comma_separated(|parser| {
-            let name = parser.parse_identifier()?.value.to_ascii_lowercase();
-            let _ = parser.consume_token(&Token::Eq);
-            let values = match parser.peek_token().token {
-                Token::Comma | Token::RParen => Vec::new(),
-                Token::LParen => values_of(parser.parse_parenthesized_column_list(IsOptional::Mandatory, false)?),
-                _ => vec![value(parser)?],
-            };
-            Ok((name, values))
-        })?;
-        self.inner.expect_token(&Token::RParen)?;
-        Ok(options.into_iter().collect())
+        let options = copy_options(&tokens.iter().collect::<Vec<_>>())?;
+        Ok((name, TableAction::Copy(Box::new(CopyTo { is_folder, options, query }))))
     }
 
     /// Consumes these words, which are separated by spaces, if they come next.

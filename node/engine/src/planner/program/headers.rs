@@ -53,9 +53,7 @@ pub(super) async fn warn_of_headers(
         .take(INSPECTED_FILES_MAX)
     {
         let text = prefix(snapshot, store, HEAD_BYTES).await?;
-        let lines = &text[..memchr::memrchr(b'\n', &text).map_or(text.len(), |last| last + 1)];
-        let head = SniffedHeader::of(lines, separator(&snapshot.name, &text, false), &CsvOptions::default());
-        if head.is_ok_and(|head| head.has_header) {
+        if SniffedHeader::of_head(&snapshot.name, &text, &CsvOptions::default()).is_ok_and(|head| head.has_header) {
             report.warn(&format!(
                 "only the first part of a split file has its header; --header gives it to each: '{}' seems to have one",
                 snapshot.name

@@ -32,3 +32,25 @@ impl FindCut for CsvScan {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::chunker::scan::ends_record;
+    use crate::csv::quotes::Quotes;
+
+    proptest! {
+        #[test]
+        fn the_last_boundary_of_a_text_in_pieces_is_that_of_the_whole(text in "(\u{feff})?[a,\"\r\n]{0,40}", piece in 1usize..9) {
+            let text = text.as_bytes();
+            let mut quotes = Quotes::new(b',');
+            let ends = text.chunks(piece).enumerate().filter_map(|(at, bytes)| Some(at * piece + quotes.advance(bytes)?));
+            let end = ends.fold(0, usize::max);
+            let rule = BoundaryRule::Csv { delimiter: b',' };
+            let last = (0..=text.len()).rev().find(|to| *to == 0 || text[to - 1] == b'\n' && ends_record(rule, &text[..*to]));
+            prop_assert_eq!(Some(end), last);
+        }
+    }
+}

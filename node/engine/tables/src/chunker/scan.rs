@@ -3,7 +3,7 @@
 use memchr::{memchr, memrchr};
 
 use super::limits::CutLimits;
-use super::quotes::{is_mark, opens};
+use crate::csv::quotes::Quotes;
 
 /// The rule for where a record may end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub(super) fn ends_record(rule: BoundaryRule, bytes: &[u8]) -> bool {
     match rule {
         BoundaryRule::Anywhere => true,
         BoundaryRule::Lines | BoundaryRule::Csv { .. } => {
-            !scan.in_quotes && bytes.last().is_none_or(|byte| *byte == b'\n')
+            !scan.quotes.is_some_and(|quotes| quotes.is_open()) && bytes.last().is_none_or(|byte| *byte == b'\n')
         }
     }
 }
@@ -85,11 +85,10 @@ impl NearestBoundaries {
 pub(super) struct BoundaryScan {
     rule: BoundaryRule,
     limits: CutLimits,
-    /// No cut was made yet, so the bytes may start with a byte order mark.
-    at_start: bool,
     /// The number of bytes scanned.
     seen: usize,
-    in_quotes: bool,
+    /// Set for CSV.
+    quotes: Option<Quotes>,
     ends: NearestBoundaries,
 }
 
@@ -106,13 +105,18 @@ impl FindCut for BoundaryScan {
     }
 
     fn restart(&mut self, _: usize) {
-        *self = Self { at_start: false, ..Self::new(self.rule, self.limits) };
+        *self = Self::new(self.rule, self.limits);
+        if let Some(quotes) = &mut self.quotes {
+            // Only the start of a file has a byte order mark.
+            quotes.advance(b"\n");
+        }
     }
 }
 
 impl BoundaryScan {
     pub(super) fn new(rule: BoundaryRule, limits: CutLimits) -> Self {
-        Self { rule, limits, at_start: true, seen: 0, in_quotes: false, ends: NearestBoundaries::default() }
+        let quotes = if let BoundaryRule::Csv { delimiter } = rule { Some(Quotes::new(delimiter)) } else { None };
+        Self { rule, limits, seen: 0, quotes, ends: NearestBoundaries::default() }
     }
 
     /// Picks a cut when no record ends within the maximum size.
@@ -137,49 +141,25 @@ impl BoundaryScan {
                 self.note(bytes, self.seen, bytes.len());
                 self.seen = bytes.len();
             }
-            BoundaryRule::Csv { delimiter } => self.advance_csv(bytes, delimiter),
+            BoundaryRule::Csv { .. } => self.advance_csv(bytes),
         }
     }
 
-    fn advance_csv(&mut self, bytes: &[u8], delimiter: u8) {
-        while let Some(quote) = memchr(b'"', &bytes[self.seen..]).map(|at| self.seen + at) {
-            if !self.in_quotes {
-                self.note(bytes, self.seen, quote);
-                self.in_quotes = self.opens(bytes, quote, delimiter);
-                self.seen = quote + 1;
-                if self.ends.after.is_some() {
-                    return;
-                }
-                continue;
-            }
-            match bytes.get(quote + 1) {
-                Some(b'"') => self.seen = quote + 2,
-                Some(_) => {
-                    self.in_quotes = false;
-                    self.seen = quote + 1;
-                }
-                // The next byte decides whether this quote closes the field.
-                None => {
-                    self.seen = quote;
-                    return;
-                }
+    fn advance_csv(&mut self, bytes: &[u8]) {
+        let CutLimits { target_bytes: target, min_bytes: min, .. } = self.limits;
+        while let Some(quotes) = self.quotes.as_mut().filter(|_| self.seen < bytes.len() && self.ends.after.is_none()) {
+            // Up to the target the last boundary counts, and behind it the first.
+            let (from, line_end) = (self.seen, || memchr(b'\n', &bytes[self.seen..]).map(|at| self.seen + at + 1));
+            self.seen = if from < target { target.min(bytes.len()) } else { line_end().unwrap_or(bytes.len()) };
+            match quotes.advance(&bytes[from..self.seen]).map(|end| from + end) {
+                Some(end) if end > target => self.ends.after = Some(end),
+                Some(end) if end >= min => self.ends.before = Some(end),
+                _ => {}
             }
         }
-        if !self.in_quotes {
-            self.note(bytes, self.seen, bytes.len());
-        }
-        self.seen = bytes.len();
     }
 
-    /// Whether the quote is at the start of a field.
-    fn opens(&self, bytes: &[u8], quote: usize, delimiter: u8) -> bool {
-        match quote.checked_sub(1).and_then(|before| bytes.get(before)) {
-            None => true,
-            Some(before) => opens(*before, delimiter) || self.at_start && is_mark(&bytes[..quote]),
-        }
-    }
-
-    /// Records the boundaries in `bytes[from..to]`, which is outside quotes, so every newline ends a record.
+    /// Records the boundaries in `bytes[from..to]`, where every newline ends a record.
     fn note(&mut self, bytes: &[u8], from: usize, to: usize) {
         let CutLimits { target_bytes: target, min_bytes: min, .. } = self.limits;
         let (near, far) = (from.max(min - 1)..to.min(target), from.max(target)..to);

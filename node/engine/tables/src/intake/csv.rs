@@ -1,104 +1,87 @@
 //! Reads CSV. An empty field is NULL, and `""` is an empty text.
 
-use memchr::{memchr, memchr_iter};
+use arrow::datatypes::{DataType, FieldRef};
+use memchr::{memchr_iter, memchr2};
 use shoal_types::Result;
 
 use super::RecordCollector;
 use super::members::ColumnFinder;
-use super::values::ValueText;
-use crate::csv::{CsvDialect, RecordParser};
+use super::spellings::FileSpellings;
+use crate::csv::{CsvDialect, CsvOptions, RecordFit, RecordParser, SniffedHeader};
 
-/// Reads a text whose first record names its columns. That line also tells the delimiter.
+/// Reads a file whose first record names its columns.
 pub(super) fn read_file<'a>(rows: &mut RecordCollector<'a>, text: &'a [u8]) -> Result<()> {
-    let head = text.trim_ascii_start();
-    let head = &head[..memchr(b'\n', head).unwrap_or(head.len())];
-    let delimiter = b"|\t;,".iter().copied().max_by_key(|delimiter| memchr_iter(*delimiter, head).count());
-    let mut records = RecordReader::new(text, delimiter.unwrap_or(b','));
-    let Some(Record { line, fields, .. }) = records.next() else { return Ok(()) };
-    let target = rows.target;
-    let header = fields.and_then(|names| {
-        let written = names.iter().map(|name| name.as_deref().unwrap_or_default().trim_ascii());
-        Ok((ColumnFinder::new(target.schema.fields(), target.ignores_unknown).places(written)?, names.len()))
-    });
-    let (places, width) = header
-        .map_err(|why| target.bad(format!("line {line}: {why}"), "CSV begins with a line that names its columns"))?;
-    while rows.wants_more()
-        && let Some(Record { line, bytes, fields }) = records.next()
-    {
-        let spread = |mut fields: Vec<ValueText<'a>>| places.iter().map(|place| fields[(*place)?].take()).collect();
-        rows.push(line, bytes, fields.and_then(|fields| of_width(fields, width)).map(spread))?;
-    }
-    Ok(())
+    let Some(head) = SniffedHeader::with_header("", text, &CsvOptions::default()) else { return Ok(()) };
+    let (target, (above, records)) = (rows.target, text.split_at(head.dialect.skipped_bytes as usize));
+    let finder = ColumnFinder::new(target.schema.fields(), target.ignores_unknown);
+    let places = finder.places(head.names.iter().map(String::as_str)).map_err(|why| {
+        let line = 1 + count_lines(above.trim_ascii_end());
+        target.bad(format!("line {line}: {why}"), "CSV begins with a line that names its columns")
+    })?;
+    rows.spellings = Some(FileSpellings::new(head.dialect.evident_decimal()));
+    let layout = RecordLayout { dialect: head.dialect, width: head.names.len(), places };
+    layout.read(rows, records, |lines| 1 + lines, count_lines(above))
 }
 
 /// Reads records that have a field for each column, in their order.
 pub(super) fn read_message<'a>(rows: &mut RecordCollector<'a>, text: &'a [u8], place: u64) -> Result<()> {
     let width = rows.target.schema.fields().len();
-    RecordReader::new(text, b',').try_for_each(|Record { bytes, fields, .. }| {
-        rows.push(place, bytes, fields.and_then(|fields| of_width(fields, width)))
-    })
+    let layout = RecordLayout { dialect: CsvDialect::new(b','), width, places: (0..width).map(Some).collect() };
+    layout.read(rows, text, |_| place, 0)
 }
 
-fn of_width(fields: Vec<ValueText<'_>>, width: usize) -> Result<Vec<ValueText<'_>>, String> {
-    if fields.len() == width { Ok(fields) } else { Err(format!("it has {} fields instead of {width}", fields.len())) }
+struct RecordLayout {
+    dialect: CsvDialect,
+    width: usize,
+    /// For each column of the source, its field in a record.
+    places: Vec<Option<usize>>,
 }
 
-struct Record<'a> {
-    line: u64,
-    bytes: &'a [u8],
-    fields: Result<Vec<ValueText<'a>>, String>,
-}
-
-/// Feeds the parser line by line, so that the place and the bytes of each record are known.
-struct RecordReader<'a> {
-    parser: RecordParser,
-    rest: &'a [u8],
-    line: u64,
-}
-
-impl<'a> RecordReader<'a> {
-    fn new(text: &'a [u8], delimiter: u8) -> Self {
-        Self { parser: RecordParser::new(&CsvDialect::new(delimiter)), rest: text, line: 1 }
-    }
-
-    fn advance(&mut self, bytes: usize) -> &'a [u8] {
-        let (taken, rest) = self.rest.split_at(bytes);
-        self.line += memchr_iter(b'\n', taken).count() as u64;
-        self.rest = rest;
-        taken
-    }
-
-    fn fields(&self) -> Result<Vec<ValueText<'a>>, String> {
-        if self.parser.len() == 0 {
-            return Err("a quote in it never closes".into());
+impl RecordLayout {
+    /// Feeds the parser line by line, so that the bytes of each record are known, and the `lines` above it.
+    fn read<'a>(
+        &self,
+        rows: &mut RecordCollector<'a>,
+        mut text: &'a [u8],
+        place: impl Fn(u64) -> u64,
+        mut lines: u64,
+    ) -> Result<()> {
+        let (mut parser, columns) = (RecordParser::new(&self.dialect), rows.target.schema.fields());
+        while rows.wants_more()
+            && let Some(start) = text.iter().position(|byte| !matches!(byte, b'\n' | b'\r'))
+        {
+            parser.clear();
+            let mut end = start;
+            while parser.is_empty() && end < text.len() {
+                let rest = &text[end..];
+                end += parser.push(&rest[..memchr2(b'\n', b'\r', rest).map_or(rest.len(), |at| at + 1)], 1);
+            }
+            if parser.is_empty() {
+                parser.push(b"\n", 1);
+            }
+            let (place, record) = (place(lines + count_lines(&text[..start])), &text[start..end]);
+            (lines, text) = (lines + count_lines(&text[..end]), &text[end..]);
+            let row = match (!parser.is_empty()).then(|| parser.fit(0, self.width, false)) {
+                None => Err("a quote in it never closes".into()),
+                Some(RecordFit::Blank) => continue,
+                Some(RecordFit::Ragged) => Err(format!("it has {} fields instead of {}", parser.width(0), self.width)),
+                Some(RecordFit::Row) => parser.texts().map_err(|_| "it is not UTF-8".into()).map(|texts| {
+                    let value = |(at, column): (&Option<usize>, &FieldRef)| {
+                        let (at, of) = ((*at)?, column.data_type());
+                        let value = self.dialect.value(at, texts.field(0, at));
+                        let takes_empty = of.is_string() || matches!(of, DataType::Binary | DataType::BinaryView);
+                        (!value.is_empty() || takes_empty && texts.is_empty_text(0, at))
+                            .then(|| value.to_owned().into())
+                    };
+                    self.places.iter().zip(columns).map(value).collect()
+                }),
+            };
+            rows.push(place, record, row)?;
         }
-        let texts = self.parser.texts().map_err(|_| "it is not UTF-8")?;
-        let field = |at: usize| {
-            let text = texts.field(0, at);
-            (!text.is_empty() || texts.is_empty_text(0, at)).then(|| text.to_owned().into())
-        };
-        Ok((0..self.parser.width(0)).map(field).collect())
+        Ok(())
     }
 }
 
-impl<'a> Iterator for RecordReader<'a> {
-    type Item = Record<'a>;
-
-    fn next(&mut self) -> Option<Record<'a>> {
-        self.advance(self.rest.iter().take_while(|byte| matches!(byte, b'\n' | b'\r')).count());
-        if self.rest.is_empty() {
-            return None;
-        }
-        self.parser.clear();
-        let mut length = 0;
-        while self.parser.len() == 0 && length < self.rest.len() {
-            let rest = &self.rest[length..];
-            let piece = memchr::memchr2(b'\n', b'\r', rest).map_or(rest.len(), |end| end + 1);
-            length += self.parser.push(&rest[..piece], 1);
-        }
-        if self.parser.len() == 0 {
-            self.parser.push(b"\n", 1);
-        }
-        Some(Record { line: self.line, fields: self.fields(), bytes: self.advance(length) })
-    }
+fn count_lines(text: &[u8]) -> u64 {
+    memchr_iter(b'\n', text).count() as u64
 }

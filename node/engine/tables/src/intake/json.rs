@@ -4,7 +4,8 @@ use memchr::{memchr_iter, memmem};
 use shoal_types::Result;
 
 use super::RecordCollector;
-use super::members::{ColumnFinder, JsonMembers};
+use super::members::ColumnFinder;
+use crate::json::{JsonParser, JsonReadError};
 
 /// Reads all objects of a text. Their place is `message`, or else their line.
 pub(super) fn read<'a>(rows: &mut RecordCollector<'a>, text: &'a [u8], message: Option<u64>) -> Result<()> {
@@ -14,6 +15,7 @@ pub(super) fn read<'a>(rows: &mut RecordCollector<'a>, text: &'a [u8], message: 
         true => (text.len() - text.trim_ascii_start().len() + 1, text.trim_ascii_end().len() - 1),
         false => (0, text.len()),
     };
+    let valid = std::str::from_utf8(text).unwrap_or_default();
     let (mut line, mut counted, mut is_damaged) = (1, 0, false);
     while rows.wants_more() {
         at += text[at..end].iter().take_while(|byte| byte.is_ascii_whitespace() || is_array && **byte == b',').count();
@@ -27,10 +29,10 @@ pub(super) fn read<'a>(rows: &mut RecordCollector<'a>, text: &'a [u8], message: 
         // records would be parsed to the end of the text.
         let next_record = || memmem::find(rest, b"\n{").unwrap_or(rest.len());
         let candidate = if is_damaged { &rest[..next_record()] } else { rest };
-        let mut objects = serde_json::Deserializer::from_slice(candidate).into_iter::<JsonMembers<'a>>();
-        let (length, row) = match objects.next() {
-            Some(Ok(members)) => (objects.byte_offset(), names.spread(members)),
-            Some(Err(error)) => {
+        let mut parser = JsonParser::with_valid(candidate, valid.get(at..at + candidate.len()).unwrap_or_default());
+        let (length, row) = match parser.raw_members() {
+            Ok(members) => (parser.at(), names.spread(&members)),
+            Err(JsonReadError::Syntax { what, .. } | JsonReadError::Misfit { value: what, .. }) => {
                 is_damaged = true;
                 let first_line = rest.iter().position(|byte| *byte == b'\n').unwrap_or(rest.len());
                 let is_object = rest.starts_with(b"{");
@@ -41,18 +43,11 @@ pub(super) fn read<'a>(rows: &mut RecordCollector<'a>, text: &'a [u8], message: 
                 } else {
                     first_line
                 };
-                (length, Err(no_object(&error)))
+                (length, Err(format!("it is no JSON object: {what}")))
             }
-            None => break,
         };
         rows.push(message.unwrap_or(line), &rest[..length], row)?;
         at += length;
     }
     Ok(())
-}
-
-fn no_object(error: &serde_json::Error) -> String {
-    // The parser counts its lines from the start of the record.
-    let words = error.to_string();
-    format!("it is no JSON object: {}", words.rsplit_once(" at line ").map_or(&*words, |(what, _)| what))
 }

@@ -1,22 +1,16 @@
-//! Takes a JSON object apart, and finds the columns of its members.
+//! Finds the columns of a record's fields.
 
-use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::collections::HashMap;
-use std::fmt;
 
 use arrow::datatypes::Fields;
-use serde::Deserialize;
-use serde::de::{Deserializer, MapAccess, Visitor};
-use serde_json::value::RawValue;
 use shoal_types::Result;
 
 use super::values::ValueText;
 use crate::csv::shorten_value;
 
 /// Returns the content of a string, the JSON of any other value, and `None` for `null`.
-pub(super) fn text_of(value: &RawValue) -> Result<ValueText<'_>, String> {
-    let json = value.get();
+pub(super) fn text_of(json: &str) -> Result<ValueText<'_>, String> {
     match json.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
         Some(content) if !content.contains('\\') => Ok(Some(content.into())),
         Some(_) => match serde_json::from_str::<String>(json) {
@@ -24,36 +18,6 @@ pub(super) fn text_of(value: &RawValue) -> Result<ValueText<'_>, String> {
             Err(_) => Err(format!("the text {} is not Unicode", shorten_value(json))),
         },
         None => Ok((json != "null").then_some(json.into())),
-    }
-}
-
-/// The members of an object in their order, with values that are not parsed yet.
-pub(super) struct JsonMembers<'a>(pub Vec<(Cow<'a, str>, &'a RawValue)>);
-
-impl<'de> Deserialize<'de> for JsonMembers<'de> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(MembersVisitor)
-    }
-}
-
-#[derive(Deserialize)]
-struct Key<'a>(#[serde(borrow)] Cow<'a, str>);
-
-struct MembersVisitor;
-
-impl<'de> Visitor<'de> for MembersVisitor {
-    type Value = JsonMembers<'de>;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an object")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-        let mut members = Vec::with_capacity(8);
-        while let Some((Key(name), value)) = map.next_entry::<Key<'de>, &'de RawValue>()? {
-            members.push((name, value));
-        }
-        Ok(JsonMembers(members))
     }
 }
 
@@ -90,9 +54,10 @@ impl<'f> ColumnFinder<'f> {
         }
     }
 
-    /// Returns the text of each column.
-    pub(super) fn spread<'a>(&self, JsonMembers(members): JsonMembers<'a>) -> Result<Vec<ValueText<'a>>, String> {
-        let places = self.places(members.iter().map(|(name, _)| name.as_ref()))?;
+    /// Returns the text of each column, given the members of a JSON object as written.
+    pub(super) fn spread<'a>(&self, members: &[(&'a str, &'a str)]) -> Result<Vec<ValueText<'a>>, String> {
+        let names = members.iter().map(|(name, _)| text_of(name)).collect::<Result<Vec<_>, _>>()?;
+        let places = self.places(names.iter().map(|name| name.as_deref().unwrap_or_default()))?;
         places.into_iter().map(|place| place.map_or(Ok(None), |at| text_of(members[at].1))).collect()
     }
 

@@ -6,10 +6,10 @@ use arrow::array::{ArrayRef, ListArray, MapArray, StructArray};
 use arrow::buffer::{NullBuffer, OffsetBuffer};
 use arrow::datatypes::{DataType, Field, FieldRef, Fields};
 use arrow::error::ArrowError;
-use serde_json::value::RawValue;
 
-use super::members::{ColumnFinder, JsonMembers, text_of};
+use super::members::{ColumnFinder, text_of};
 use super::values::{self, RowFaults, ValueText, misfit};
+use crate::json::JsonParser;
 
 /// Splits each value into rows of its parts, and converts those as columns of their own.
 pub(super) fn parse_column(
@@ -71,13 +71,15 @@ pub(super) fn parse_column(
 
 /// Returns a row for each item of a list and each entry of a map, and one row for a struct.
 fn split<'a>(json: &'a str, of: &DataType, names: &ColumnFinder<'_>) -> Result<Vec<Vec<ValueText<'a>>>, String> {
+    let mut parser = JsonParser::with_valid(json.as_bytes(), json);
+    let is_all = |parser: &JsonParser<'_>| json[parser.at()..].trim_ascii().is_empty();
     if let DataType::List(_) = of {
-        let items: Vec<&RawValue> = serde_json::from_str(json).map_err(|_| "it is no JSON array")?;
+        let items = parser.raw_items().ok().filter(|_| is_all(&parser)).ok_or("it is no JSON array")?;
         return items.into_iter().map(|item| Ok(vec![text_of(item)?])).collect();
     }
-    let members: JsonMembers<'a> = serde_json::from_str(json).map_err(|_| "it is no JSON object")?;
+    let members = parser.raw_members().ok().filter(|_| is_all(&parser)).ok_or("it is no JSON object")?;
     match of {
-        DataType::Struct(_) => Ok(vec![names.spread(members)?]),
-        _ => members.0.into_iter().map(|(key, value)| Ok(vec![Some(key), text_of(value)?])).collect(),
+        DataType::Struct(_) => Ok(vec![names.spread(&members)?]),
+        _ => members.into_iter().map(|(key, value)| Ok(vec![text_of(key)?, text_of(value)?])).collect(),
     }
 }

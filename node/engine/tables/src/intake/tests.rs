@@ -114,6 +114,26 @@ fn bad_records_are_set_aside_with_their_lines_and_the_first_refuses_a_push() {
 }
 
 #[test]
+fn a_spelling_is_taken_only_where_the_file_leaves_no_doubt() {
+    for (of, text, wanted, bad) in [
+        (DataType::Decimal128(9, 2), "v;x\n1.250,40;\n2,5;\n", &["1250.40", "2.50"][..], &[][..]),
+        (DataType::Float64, "v;x\n1.250;\n7;\n", &["7.0"], &[2]),
+        (DataType::Float64, "v;x\n1.250;2,5\n", &["1250.0"], &[]),
+        (DataType::Float64, "v;x\n1,5e-3;\n", &["0.0015"], &[]),
+        (DataType::Float64, "v,x\n1.250,\n\"3,5\",\n", &["1.25"], &[3]),
+        (DataType::Float64, "{\"v\": 1.125}\n{\"v\": \"3,5\"}", &["1.125"], &[2]),
+        (DataType::Int64, "v,x\n\"1,000,000\",\n\"\",\n", &["1000000", "NULL"], &[]),
+        (DataType::Date32, "v\n01/02/2026\n15/02/2026\n", &["2026-02-01", "2026-02-15"], &[]),
+        (DataType::Date32, "v\n01/02/2026\n", &[], &[2]),
+        (DataType::Utf8, "v\na;b\nc;d\n", &["a;b", "c;d"], &[]),
+    ] {
+        let taken = IntakeTarget { ignores_unknown: true, ..target(&[("v", of)]) }.take_in(&file(text)).unwrap();
+        assert_eq!(rows(&taken), wanted, "{text}");
+        assert_eq!(places(&taken), bad, "{text}");
+    }
+}
+
+#[test]
 fn a_time_beyond_the_horizon_makes_its_record_bad() {
     for unit in [TimeUnit::Second, TimeUnit::Millisecond, TimeUnit::Microsecond, TimeUnit::Nanosecond] {
         let of = DataType::Timestamp(unit, None);

@@ -203,6 +203,35 @@ impl<'t> JsonParser<'t> {
         self.written(start)
     }
 
+    /// Reads an object. Returns the name and the value of each member, as written.
+    pub(crate) fn raw_members(&mut self) -> Result<Vec<(&'t str, &'t str)>> {
+        if self.byte()? != b'{' {
+            return self.expected("`{`");
+        }
+        let (mut members, mut before) = (Vec::with_capacity(8), self.at);
+        let mut is_more = self.object()?.is_some();
+        while is_more {
+            let name = self.written(before)?.trim_matches(|sign| sign != '"');
+            members.push((name, self.raw()?));
+            before = self.at;
+            is_more = self.next_name()?.is_some();
+        }
+        Ok(members)
+    }
+
+    /// Reads an array. Returns its items as written.
+    pub(crate) fn raw_items(&mut self) -> Result<Vec<&'t str>> {
+        if self.byte()? != b'[' {
+            return self.expected("`[`");
+        }
+        let (mut items, mut next) = (Vec::new(), self.array()?);
+        while next.is_some() {
+            items.push(self.raw()?);
+            next = self.next_item()?;
+        }
+        Ok(items)
+    }
+
     fn skip_at(&mut self, peek: JsonType, depth: usize) -> Result<()> {
         if depth > DEPTH_MAX {
             return self.expected("fewer values within each other");

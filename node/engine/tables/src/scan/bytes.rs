@@ -8,7 +8,7 @@ use datafusion::common::{DataFusionError, Result as DfResult};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, Format, Result};
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncReadExt};
 use tokio_util::io::{ReaderStream, StreamReader};
 
@@ -31,7 +31,7 @@ const REMOTE_PREFIX_PIECE_BYTES: u64 = 512 << 10;
 const UNPACKED_PIECE_BYTES: usize = 64 << 10;
 
 /// So many bytes at the start of a file tell how it is compressed.
-pub const MAGIC_BYTES: usize = 10;
+pub const MAGIC_BYTES: usize = Format::HEAD_BYTES;
 
 /// How a file is compressed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,17 +65,12 @@ impl Compression {
 
     /// The compression that the first [`MAGIC_BYTES`] of a file show, if any.
     pub fn of_magic(start: &[u8]) -> Option<Self> {
-        match start {
-            [0x1f, 0x8b, 8, ..] => Some(Self::Gzip),
-            // Text may begin with the letters, so the mark of a block or of the end must follow.
-            [b'B', b'Z', b'h', b'1'..=b'9', rest @ ..]
-                if rest.starts_with(b"1AY&SY") || rest.starts_with(b"\x17rE8P\x90") =>
-            {
-                Some(Self::Bzip2)
-            }
-            [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => Some(Self::Xz),
+        match (Format::of("", start), start) {
+            (Format::Gzip, _) => Some(Self::Gzip),
+            (Format::Bzip2, _) => Some(Self::Bzip2),
             // A frame, or the skippable one with which pzstd begins.
-            [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50, 0x2a, 0x4d, 0x18, ..] => Some(Self::Zstd),
+            (Format::Zstd, _) | (_, [0x50, 0x2a, 0x4d, 0x18, ..]) => Some(Self::Zstd),
+            (_, [0xfd, b'7', b'z', b'X', b'Z', 0, ..]) => Some(Self::Xz),
             _ => None,
         }
     }

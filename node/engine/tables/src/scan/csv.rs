@@ -9,9 +9,9 @@ use shoal_arrow::batches::BATCH_ROWS;
 
 use super::fault::BadRecord;
 use super::{BatchDecoder, RecordScan, ScanFile, encoding_hint};
-use crate::chunker::Quotes;
+use crate::csv::quotes::Quotes;
 use crate::csv::values::{holds, widen_to_hold};
-use crate::csv::{CsvDialect, ParsedColumn, RecordParser, column, shorten_value, type_name};
+use crate::csv::{CsvDialect, ParsedColumn, RecordFit, RecordParser, column, shorten_value, type_name};
 
 /// A batch ends early once its fields have this many bytes.
 const BATCH_BYTES_MAX: usize = 8 << 20;
@@ -172,24 +172,10 @@ impl CsvDecode {
     fn rows(&self) -> Result<Vec<usize>, ArrowError> {
         let mut rows = Vec::with_capacity(self.records.len());
         for record in 0..self.records.len() {
-            let width = self.records.width(record);
-            let is_row = width == self.width || {
-                let is_blank = |field: &[u8]| field.trim_ascii().is_empty();
-                let fits = if width < self.width {
-                    self.dialect.pads
-                } else {
-                    // Trailing delimiters add no values.
-                    self.records.fields(record).skip(self.width).all(is_blank)
-                };
-                // A line of whitespace counts as an empty line.
-                let is_nothing = width == 1 && is_blank(self.records.field(record, 0));
-                if !fits && !is_nothing && !self.dialect.drops {
-                    return Err(self.ragged(record).into());
-                }
-                fits && !is_nothing
-            };
-            if is_row {
-                rows.push(record);
+            match self.records.fit(record, self.width, self.dialect.pads) {
+                RecordFit::Row => rows.push(record),
+                RecordFit::Ragged if !self.dialect.drops => return Err(self.ragged(record).into()),
+                RecordFit::Ragged | RecordFit::Blank => {}
             }
         }
         Ok(rows)
@@ -262,7 +248,7 @@ impl BatchDecoder for CsvDecode {
 
     fn finish(&mut self, out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         self.records.finish();
-        if self.is_open() && self.records.len() > 0 {
+        if self.is_open() && !self.records.is_empty() {
             // The rest of the input would become one value.
             let hint = "close it, or write a quote that belongs to the value twice; where quotes mean nothing: \
                         read_csv('…', quote => '')";

@@ -36,6 +36,11 @@ pub(super) fn is_marked(text: &str, has_points: bool) -> bool {
 
 /// Reads a number whose thousands are set apart by the other mark, by a space or by an apostrophe.
 pub(super) fn read(text: &str, spelling: Spelling) -> Option<f64> {
+    standardize(text, spelling)?.parse().ok()
+}
+
+/// Returns the digits of such a number, with a decimal point.
+pub(super) fn standardize(text: &str, spelling: Spelling) -> Option<String> {
     let (decimal, thousands) = if spelling == Spelling::DecimalComma { (',', '.') } else { ('.', ',') };
     let unsigned = text.strip_prefix('-').unwrap_or(text);
     let (whole, fraction) = unsigned.split_once(decimal).unwrap_or((unsigned, "0"));
@@ -56,7 +61,7 @@ pub(super) fn read(text: &str, spelling: Spelling) -> Option<f64> {
     if !is_grouped || !groups.iter().all(is_digits) || !is_digits(&fraction) || whole.len() > DIGITS_MAX {
         return None;
     }
-    format!("{}{whole}.{fraction}", &text[..text.len() - unsigned.len()]).parse().ok()
+    Some(format!("{}{whole}.{fraction}", &text[..text.len() - unsigned.len()]))
 }
 
 #[cfg(test)]

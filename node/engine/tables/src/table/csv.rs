@@ -9,7 +9,7 @@ use super::column_names::unique_names;
 use super::records::{SampledFile, bad};
 use super::text_fallback::TEXT_FALLBACKS_MAX;
 use super::types::merge;
-use crate::csv::values::{DecimalMark, float, holds, integer, widen_to_hold};
+use crate::csv::values::{float, holds, integer, widen_to_hold};
 use crate::csv::{
     ColumnRef, CsvDialect, CsvOptions, RecordParser, SniffedHeader, ValueFormats, line_of, shorten_value, type_name,
 };
@@ -116,11 +116,9 @@ pub(super) fn sample(
     Ok(())
 }
 
-/// Makes a sniffer for the text columns of a file. Only a file with semicolons has had to show its decimal point.
+/// Makes a sniffer for the text columns of a file.
 pub(super) fn spelling_sniffer(dialect: &CsvDialect, told: &CsvOptions) -> SpellingSniffer {
-    let sniffed =
-        Some(dialect.spelling.decimal).filter(|mark| *mark != DecimalMark::Point || dialect.delimiter == b';');
-    SpellingSniffer::new(told.date.as_deref().or(told.timestamp.as_deref()), told.decimal.or(sniffed))
+    SpellingSniffer::new(told.date.as_deref().or(told.timestamp.as_deref()), told.decimal.or(dialect.evident_decimal()))
 }
 
 /// The type inferred for a column so far.

@@ -8,9 +8,7 @@ use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
 use datafusion::catalog::Session;
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
 use datafusion::logical_expr::Expr;
-
-/// The value that Hive and Spark put in a directory name for NULL.
-const NO_VALUE: &str = "__HIVE_DEFAULT_PARTITION__";
+pub use shoal_formats::hive::partition_pairs;
 
 /// The columns whose values come from each file's path.
 #[derive(Debug, Clone, Default)]
@@ -138,29 +136,6 @@ fn column<'a>(values: impl IntoIterator<Item = &'a Option<String>>, field: &Fiel
     Ok(cast(&text, field.data_type())?)
 }
 
-/// Parses the `name=value` directories of a path.
-pub fn partition_pairs(path: &str) -> impl Iterator<Item = (String, Option<String>)> {
-    let directories = path.rsplit_once('/').map_or("", |(directories, _)| directories);
-    directories.split('/').filter_map(|part| {
-        let (name, value) = part.split_once('=')?;
-        let value = (value != NO_VALUE).then(|| percent_decode(value));
-        (!name.is_empty()).then(|| (percent_decode(name), value))
-    })
-}
-
-/// Decodes percent escapes, such as `%3A` for a colon. Invalid escapes stay as they are.
-fn percent_decode(text: &str) -> String {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((first, behind)) = rest.split_first() {
-        let code = behind.get(..2).filter(|code| *first == b'%' && code.iter().all(u8::is_ascii_hexdigit));
-        let code = code.and_then(|code| u8::from_str_radix(std::str::from_utf8(code).ok()?, 16).ok());
-        bytes.push(code.unwrap_or(*first));
-        rest = if code.is_some() { &behind[2..] } else { behind };
-    }
-    String::from_utf8(bytes).unwrap_or_else(|_| text.to_owned())
-}
-
 fn type_of<'a>(values: impl Iterator<Item = &'a str> + Clone) -> DataType {
     let all = |is: fn(&str) -> bool| values.clone().all(is) && values.clone().next().is_some();
     if all(|value| value.parse::<i64>().is_ok_and(|number| number.to_string() == value)) {
@@ -203,6 +178,6 @@ mod tests {
         let (fields, values) = check(&["at=10%3A30/x%20y=100%/a", "at=__HIVE_DEFAULT_PARTITION__/a"]);
         assert_eq!(fields[1].0, "x y");
         assert_eq!(values, [[Some("10:30".into()), Some("100%".into())], [None, None]]);
-        assert_eq!(percent_decode("%ff%zz%"), "%ff%zz%");
+        assert_eq!(check(&["k=%ff%zz%/a"]).1, [[Some("%ff%zz%".into())]]);
     }
 }

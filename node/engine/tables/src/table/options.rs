@@ -114,6 +114,11 @@ impl ReadOptions {
         (self.csv.header, self.csv.skipped_lines)
     }
 
+    #[doc(hidden)]
+    pub fn into_csv(self) -> CsvOptions {
+        self.csv
+    }
+
     /// Applies one argument, such as `delim => ';'`.
     fn take(&mut self, kind: TableKind, function: &str, argument: &FunctionArg) -> Result<()> {
         let (name, value) = match argument {
@@ -175,7 +180,7 @@ impl ReadOptions {
         match name {
             "dateformat" | "date_format" | "decimal_separator" | "thousands" => self.csv(name, option)?,
             "types" | "dtypes" | "column_types" => self.csv.types = option.types()?,
-            "columns" => self.csv.columns(option)?,
+            "columns" => option.set_columns(&mut self.csv)?,
             "ignore_errors" => self.csv.drops = option.truth()?,
             // The parser detects the layout itself.
             "format" => match option.text()?.as_str() {
@@ -214,7 +219,7 @@ impl ReadOptions {
             "timestampformat" | "timestamp_format" => csv.timestamp = Some(option.format()?),
             "names" | "column_names" => csv.names = option.texts()?,
             "types" | "dtypes" | "column_types" => csv.types = option.types()?,
-            "columns" => csv.columns(option)?,
+            "columns" => option.set_columns(csv)?,
             "all_varchar" => csv.is_all_text = option.truth()?,
             "null_padding" => csv.pads = option.truth()?,
             "ignore_errors" => csv.drops = option.truth()?,
@@ -228,19 +233,6 @@ impl ReadOptions {
     }
 }
 
-impl CsvOptions {
-    /// Sets the names and types of all columns.
-    fn columns(&mut self, option: &NamedOption<'_>) -> Result<()> {
-        self.types = option.types()?;
-        let name = |(column, _): &(ColumnRef, String)| match column {
-            ColumnRef::Named(name) => name.clone(),
-            ColumnRef::At(at) => format!("column_{}", at + 1),
-        };
-        self.names = self.types.iter().map(name).collect();
-        Ok(())
-    }
-}
-
 /// An option and the value that it was given.
 struct NamedOption<'a> {
     function: &'a str,
@@ -249,6 +241,17 @@ struct NamedOption<'a> {
 }
 
 impl NamedOption<'_> {
+    /// Sets the names and types of all columns.
+    fn set_columns(&self, csv: &mut CsvOptions) -> Result<()> {
+        csv.types = self.types()?;
+        let name = |(column, _): &(ColumnRef, String)| match column {
+            ColumnRef::Named(name) => name.clone(),
+            ColumnRef::At(at) => format!("column_{}", at + 1),
+        };
+        csv.names = csv.types.iter().map(name).collect();
+        Ok(())
+    }
+
     fn wrong(&self, wanted: &str) -> Error {
         let Self { function, name, value } = self;
         Error::invalid(format!("{name} => {value} is not understood"), format!("{function} wants {wanted} for {name}"))

@@ -23,7 +23,8 @@ fn begin(path: &Path, options: &str, batch: &RecordBatch) -> Result<Sink, Failur
         (parts.next().unwrap(), parts.collect())
     };
     let given: Vec<_> = options.split_whitespace().map(option).collect();
-    let (shape, options) = WriteOptions::default().of_copy(path, &given)?;
+    let options = WriteOptions::default().with(&given)?;
+    let shape = OutputFormat::of_copy(path, &options)?;
     let mut sink = Sink::new(shape, Some(path.to_owned())).with_options(options);
     sink.begin(&batch.schema())?;
     Ok(sink)

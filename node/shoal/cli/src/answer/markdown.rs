@@ -5,8 +5,8 @@ use std::io::Write;
 use arrow::array::RecordBatch;
 use arrow::datatypes::Schema;
 use arrow::error::ArrowError;
+use shoal_formats::write::{CellFormatter, NestedFormat};
 
-use super::cells::{CellFormatter, NestedFormat};
 use crate::terminal::escape_controls;
 
 /// Writes the header and the delimiter row. Numeric columns are right-aligned.

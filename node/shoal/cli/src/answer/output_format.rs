@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::Path;
 
 use clap::ValueEnum;
+use shoal_formats::write::{FormatKind, WriteOptions};
 
 use crate::failure::Failure;
 
@@ -63,6 +64,11 @@ impl RowFormat {
         matches!(self, Self::Csv | Self::Tsv)
     }
 
+    /// The separator that CSV or TSV has by default.
+    pub(super) fn separator(self) -> char {
+        if self == Self::Tsv { '\t' } else { ',' }
+    }
+
     fn from_extension(ending: &str) -> Option<Self> {
         EXTENSIONS.iter().find(|(_, endings)| endings.contains(&ending)).map(|(format, _)| *format)
     }
@@ -83,7 +89,7 @@ pub enum Compression {
 }
 
 impl Compression {
-    pub(super) fn from_extension(ending: &str) -> Option<Self> {
+    fn from_extension(ending: &str) -> Option<Self> {
         match ending {
             "gz" | "gzip" => Some(Self::Gzip),
             "zst" | "zstd" => Some(Self::Zstd),
@@ -134,8 +140,49 @@ impl OutputFormat {
         Ok(Self { format, compression })
     }
 
+    /// Chooses the format of a `COPY` to `file`.
+    ///
+    /// # Errors
+    /// Names an option that does not apply to the format, or contradicts the file's name.
+    pub fn of_copy(file: &Path, options: &WriteOptions) -> Result<Self, Failure> {
+        let named = |name: &str| {
+            let hint = "it writes csv, tsv, json, parquet, arrow, xlsx and markdown";
+            RowFormat::from_str(name, true).map_err(|_| Failure::usage(format!("COPY does not write {name}"), hint))
+        };
+        let is_csv_implied = (options.has_csv_option() || !options.partition_by.is_empty()) && !Self::is_named_by(file);
+        let asked = options.format.as_deref().map(named).transpose()?.or(is_csv_implied.then_some(RowFormat::Csv));
+        let shape = Self::choose(asked, Some(file));
+        let shape = shape.map_err(|failure| failure.hinting("name the format, for example: (FORMAT parquet)"))?;
+        let kind = match shape.format {
+            format if format.is_separated() => FormatKind::Separated(format.separator()),
+            RowFormat::Xlsx => FormatKind::Workbook,
+            _ => FormatKind::Other,
+        };
+        options.check(&shape.format.to_string(), kind)?;
+        if options.overwrites == Some(false) && file.is_file() {
+            return Err(WriteOptions::file_exists(&file.to_string_lossy()).into());
+        }
+        Ok(Self { compression: shape.compression_of(options)?, ..shape })
+    }
+
+    fn compression_of(self, options: &WriteOptions) -> Result<Compression, Failure> {
+        let Some(name) = options.compression.as_deref() else { return Ok(self.compression) };
+        let refused = |known| Failure::from(options.wrong_compression(&self.format.to_string(), known));
+        let asked = match name {
+            _ if self.format == RowFormat::Parquet => options.parquet_codec().map(|_| Compression::None)?,
+            "none" | "uncompressed" => Compression::None,
+            _ if self.format.is_binary() => return Err(refused("none")),
+            _ => Compression::from_extension(name).ok_or_else(|| refused("gzip, zstd or none"))?,
+        };
+        if ![Compression::None, asked].contains(&self.compression) {
+            let what = format!("COMPRESSION {name} contradicts the ending of the file's name");
+            return Err(Failure::request(what, "leave out one of them"));
+        }
+        Ok(asked)
+    }
+
     /// Whether the extension of `file` names a format. `.txt` may hold any text.
-    pub(super) fn is_named_by(file: &Path) -> bool {
+    fn is_named_by(file: &Path) -> bool {
         Self::choose(None, Some(file)).is_ok_and(|shape| shape.format != RowFormat::Table)
     }
 

@@ -4,7 +4,6 @@
 //! one file is open at a time. The folder gets its name once it is whole.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt;
@@ -15,9 +14,10 @@ use arrow::array::RecordBatch;
 use arrow::compute::interleave_record_batch;
 use arrow::datatypes::{Schema, SchemaRef};
 use arrow::error::ArrowError;
+use shoal_formats::hive::FolderEscapes;
+use shoal_formats::write::{CellFormatter, NestedFormat};
 use tempfile::TempDir;
 
-use super::cells::{CellFormatter, NestedFormat};
 use super::{OutputFormat, Sink, WriteOptions};
 use crate::failure::Failure;
 use crate::guarded::check_local_overwrite;
@@ -30,9 +30,6 @@ const PARTITIONS_MAX: usize = 10_000;
 
 /// The rows of a batch that goes to a file.
 const BATCH_ROWS: usize = 8192;
-
-/// What Hive and Spark write for NULL.
-const NO_VALUE: &str = "__HIVE_DEFAULT_PARTITION__";
 
 pub(super) struct PartitionWriter {
     folder: PathBuf,
@@ -71,11 +68,13 @@ impl PartitionWriter {
             return Err(Failure::request("PARTITION_BY leaves no column for the files", "name fewer columns"));
         }
         let folder = folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
-        check_replaceable(&folder, options.overwrites)?;
+        check_replaceable(&folder, options.overwrites == Some(true))?;
         let staging = hidden_folder_beside(&folder).map_err(|error| Failure::file("write", &folder, &error))?;
+        let mut options = options.clone();
+        options.partition_by.clear();
         Ok(Self {
             file_schema: Arc::new(schema.project(&others).map_err(failed)?),
-            options: WriteOptions { partition_by: Vec::new(), ..options.clone() },
+            options,
             folder,
             staging,
             shape,
@@ -97,7 +96,7 @@ impl PartitionWriter {
             for (cells, field) in columns.iter_mut().zip(keys.schema_ref().fields()) {
                 value.clear();
                 let has_value = cells.write(row, &mut value).map_err(failed)?;
-                push_folder(&mut path, field.name(), has_value.then_some(&value));
+                FolderEscapes::Portable.push_folder(&mut path, field.name(), has_value.then_some(&value));
             }
             self.partitions.entry(path.clone()).or_default().rows.push((self.batches.len(), row));
         }
@@ -116,7 +115,7 @@ impl PartitionWriter {
     /// Writes the last files, and renames the folder into place.
     pub(super) fn finish(mut self) -> Result<(), Failure> {
         self.write_files()?;
-        check_replaceable(&self.folder, self.options.overwrites)?;
+        check_replaceable(&self.folder, self.options.overwrites == Some(true))?;
         replace(&self.folder, self.staging).map_err(|error| Failure::file("write", &self.folder, &error))
     }
 
@@ -167,30 +166,6 @@ fn key_columns(schema: &Schema, names: &[String]) -> Result<Vec<usize>, Failure>
         }
     }
     Ok(keys)
-}
-
-/// Appends `name=value/`, with percent escapes for all that a path or a reader could take for something else.
-fn push_folder(path: &mut String, name: &str, value: Option<&str>) {
-    fn push_escaped(path: &mut String, text: &str, escapes_first: bool) {
-        for (at, c) in text.char_indices() {
-            if (c.is_alphanumeric() || matches!(c, '-' | '_' | '.')) && !(escapes_first && at == 0) {
-                path.push(c);
-                continue;
-            }
-            for byte in c.encode_utf8(&mut [0; 4]).bytes() {
-                // Writing to a string cannot fail.
-                let _ = write!(path, "%{byte:02X}");
-            }
-        }
-    }
-    // Readers skip folders that begin like hidden ones.
-    push_escaped(path, name, name.starts_with(['.', '_']));
-    path.push('=');
-    match value {
-        Some(value) => push_escaped(path, value, value == NO_VALUE || value.eq_ignore_ascii_case("null")),
-        None => path.push_str(NO_VALUE),
-    }
-    path.push('/');
 }
 
 /// Refuses a folder that has files: they would mix with the new ones, or be lost.

@@ -5,9 +5,9 @@ use std::io::Write;
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use arrow::error::ArrowError;
+use shoal_formats::write::{CellFormatter, NestedFormat};
 use unicode_width::UnicodeWidthStr;
 
-use super::cells::{CellFormatter, NestedFormat};
 use super::column_widths::{ColumnWidths, fit_columns};
 use crate::terminal::escape_controls;
 

@@ -1,21 +1,22 @@
 //! Hands rows to the writer of their format.
 
-use std::io::IsTerminal;
+use std::io::{IsTerminal, Write};
 
-use arrow::array::RecordBatch;
-use arrow::datatypes::SchemaRef;
+use arrow::array::{ArrayRef, AsArray, RecordBatch};
+use arrow::datatypes::{DataType, Float32Type, Float64Type, SchemaRef};
 use arrow::error::ArrowError;
 use parquet::arrow::ArrowWriter;
 use parquet::errors::ParquetError;
 use parquet::file::properties::WriterProperties;
+use shoal_formats::write::{CsvStyle, TypeSet, conform, json_lines, plain_schema, unique_names};
 
-use super::csv::CsvWriter;
-use super::json::JsonWriter;
 use super::output::Output;
-use super::plain_types::{conform, plain_schema};
 use super::table::Table;
 use super::xlsx::XlsxWriter;
-use super::{RowFormat, WriteOptions, markdown, unique_names};
+use super::{RowFormat, WriteOptions, markdown};
+use crate::terminal::escape_controls;
+
+const NOT_FINITE: &str = "NaN and infinite numbers are null, as JSON has none; CSV and Parquet have";
 
 /// The writer of one format, with its schema.
 pub(super) struct Writer {
@@ -27,8 +28,8 @@ pub(super) struct Writer {
 enum FormatWriter {
     Table(Table, Output),
     Markdown(Output),
-    Csv(CsvWriter, Output),
-    Json(JsonWriter, Output),
+    Csv { style: CsvStyle, is_shown: bool, out: Output },
+    Json { has_non_finite: bool, out: Output },
     ArrowStream(Box<arrow::ipc::writer::StreamWriter<Output>>),
     ArrowFile(Box<arrow::ipc::writer::FileWriter<Output>>),
     Parquet(Box<ArrowWriter<Output>>),
@@ -44,11 +45,16 @@ impl Writer {
         is_file: bool,
         mut out: Output,
     ) -> Result<Self, ArrowError> {
-        let schema = plain_schema(schema, format);
+        let types = match format {
+            RowFormat::Arrow => TypeSet::Arrow,
+            RowFormat::Parquet => TypeSet::Parquet,
+            _ => TypeSet::Text,
+        };
+        let schema = plain_schema(schema, types);
         // Tables, CSV and sheets allow duplicate column names. The other formats would lose a column.
         let schema = match format {
             RowFormat::Table | RowFormat::Markdown | RowFormat::Csv | RowFormat::Tsv | RowFormat::Xlsx => schema,
-            RowFormat::Json | RowFormat::Arrow | RowFormat::Parquet => unique_names::unique_names(&schema),
+            RowFormat::Json | RowFormat::Arrow | RowFormat::Parquet => unique_names(&schema),
         };
         let to = match format {
             RowFormat::Table => {
@@ -62,11 +68,13 @@ impl Writer {
             }
             RowFormat::Csv | RowFormat::Tsv => {
                 let is_shown = !is_file && std::io::stdout().is_terminal();
-                let mut separated = CsvWriter::new(options.separator(format), options, is_shown);
-                separated.header(&schema, &mut out)?;
-                FormatWriter::Csv(separated, out)
+                let style = options.csv_style(format.separator());
+                if !options.omits_header {
+                    write_lines(&style.header(&schema), is_shown, &mut out)?;
+                }
+                FormatWriter::Csv { style, is_shown, out }
             }
-            RowFormat::Json => FormatWriter::Json(JsonWriter::default(), out),
+            RowFormat::Json => FormatWriter::Json { has_non_finite: false, out },
             RowFormat::Arrow if is_file => {
                 FormatWriter::ArrowFile(Box::new(arrow::ipc::writer::FileWriter::try_new(out, &schema)?))
             }
@@ -74,7 +82,9 @@ impl Writer {
                 FormatWriter::ArrowStream(Box::new(arrow::ipc::writer::StreamWriter::try_new(out, &schema)?))
             }
             RowFormat::Parquet => {
-                let properties = WriterProperties::builder().set_compression(options.parquet_codec);
+                let codec = options.parquet_codec().map_err(|error| ArrowError::ExternalError(error.into()))?;
+                let codec = codec.unwrap_or("zstd(1)").parse().map_err(from_parquet)?;
+                let properties = WriterProperties::builder().set_compression(codec);
                 let writer = ArrowWriter::try_new(out, SchemaRef::clone(&schema), Some(properties.build()));
                 FormatWriter::Parquet(Box::new(writer.map_err(from_parquet)?))
             }
@@ -93,8 +103,11 @@ impl Writer {
         match &mut self.to {
             FormatWriter::Table(table, _) => table.push(&batch),
             FormatWriter::Markdown(out) => markdown::rows(&batch, out),
-            FormatWriter::Csv(separated, out) => separated.rows(&batch, out),
-            FormatWriter::Json(objects, out) => objects.rows(&batch, out),
+            FormatWriter::Csv { style, is_shown, out } => write_lines(&style.rows(&batch)?, *is_shown, out),
+            FormatWriter::Json { has_non_finite, out } => {
+                *has_non_finite |= batch.columns().iter().any(is_not_finite);
+                Ok(out.write_all(&json_lines(&batch)?)?)
+            }
             FormatWriter::ArrowStream(writer) => writer.write(&batch),
             FormatWriter::ArrowFile(writer) => writer.write(&batch),
             FormatWriter::Parquet(writer) => writer.write(&batch).map_err(from_parquet),
@@ -109,8 +122,8 @@ impl Writer {
                 let note = table.print(&mut out)?;
                 (out, note)
             }
-            FormatWriter::Markdown(out) | FormatWriter::Csv(_, out) => (out, None),
-            FormatWriter::Json(objects, out) => (out, objects.note()),
+            FormatWriter::Markdown(out) | FormatWriter::Csv { out, .. } => (out, None),
+            FormatWriter::Json { has_non_finite, out } => (out, has_non_finite.then(|| NOT_FINITE.into())),
             FormatWriter::ArrowStream(mut writer) => {
                 writer.finish()?;
                 (writer.into_inner()?, None)
@@ -125,6 +138,20 @@ impl Writer {
                 (out, None)
             }
         })
+    }
+}
+
+/// Lines that a terminal shows must not have control characters.
+fn write_lines(lines: &str, is_shown: bool, out: &mut Output) -> Result<(), ArrowError> {
+    let lines = if is_shown { escape_controls(lines, &['\n', '\t']) } else { lines.into() };
+    Ok(out.write_all(lines.as_bytes())?)
+}
+
+fn is_not_finite(column: &ArrayRef) -> bool {
+    match column.data_type() {
+        DataType::Float64 => column.as_primitive::<Float64Type>().iter().flatten().any(|value| !value.is_finite()),
+        DataType::Float32 => column.as_primitive::<Float32Type>().iter().flatten().any(|value| !value.is_finite()),
+        _ => false,
     }
 }
 

@@ -9,10 +9,10 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, Schema};
 use arrow::error::ArrowError;
 use rust_xlsxwriter::{ExcelDateTime, Format, Workbook, Worksheet, XlsxError};
+use shoal_formats::write::{CellFormatter, NestedFormat};
 use unicode_width::UnicodeWidthStr;
 
 use super::WriteOptions;
-use super::cells::{CellFormatter, NestedFormat};
 
 /// Excel's limits for a sheet and a cell.
 const ROWS_MAX: usize = 1 << 20;
@@ -63,7 +63,7 @@ impl XlsxWriter {
         if let Some(name) = &options.sheet {
             sheet.set_name(name).map_err(from_xlsx)?;
         }
-        if options.has_header {
+        if !options.omits_header {
             let bold = Format::new().set_bold();
             for (field, at) in fields.iter().zip(0..) {
                 sheet.write_string_with_format(0, at, field.name(), &bold).map_err(from_xlsx)?;
@@ -71,7 +71,7 @@ impl XlsxWriter {
             sheet.set_freeze_panes(1, 0).map_err(from_xlsx)?;
         }
         let columns = fields.iter().map(|field| Column::of(field.data_type(), field.name().width())).collect();
-        Ok(Self { workbook, columns, rows: options.has_header.into() })
+        Ok(Self { workbook, columns, rows: (!options.omits_header).into() })
     }
 
     pub(super) fn rows(&mut self, batch: &RecordBatch) -> Result<(), ArrowError> {

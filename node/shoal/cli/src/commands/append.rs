@@ -1,6 +1,6 @@
 mod batches;
 mod body;
-mod csv_record;
+mod csv_splice;
 mod splice;
 mod to_source;
 mod to_table;
@@ -11,6 +11,7 @@ use std::time::Duration;
 use clap::Args;
 use futures::stream;
 use indicatif::ProgressBar;
+use shoal_formats::csv::CsvOptions;
 use shoal_gateway::view::ObjectView;
 use shoal_gateway::{Client, ClientError};
 use shoal_table_guard::TableFormat;
@@ -39,11 +40,10 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// The most times that an object's end is read again because others changed it.
 const INSPECTIONS_MAX: u32 = 50;
 
-/// Parses the stored options of a CSV. Returns whether the file has a header, if
-/// the options say so, and the number of lines to skip above it.
+/// Parses the stored options of a CSV.
 ///
 /// The options are SQL, so the binary supplies the engine's parser.
-pub type CsvOptionsParser = fn(&str) -> Result<(Option<bool>, usize), Error>;
+pub type CsvOptionsParser = fn(&str) -> Result<CsvOptions, Error>;
 
 /// Append rows to a table or a source, or lines to a text. Either all of them are appended, or none.
 #[derive(Debug, Args)]
@@ -58,7 +58,7 @@ pub type CsvOptionsParser = fn(&str) -> Result<(Option<bool>, usize), Error>;
   shoal append new.csv shop.orders                      into a table, by the names of the columns
 
 Each append is applied once and whole, even while others append. The object is created if it does not exist. A \
-further CSV must have the same columns in the same order, and its header is dropped. A file begins on a new line. \
+further CSV must have the same columns and separator, and its header is dropped. A file begins on a new line. \
 Data from a pipe may continue a row or line. A long object that was appended to has an ETag of the form HASH-N, \
 which is no hash of its content.
 

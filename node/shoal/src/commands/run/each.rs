@@ -5,8 +5,6 @@ use std::path::Path;
 
 use shoal_cli::failure::Failure;
 
-const UTF_8_MARK: &[u8] = b"\xef\xbb\xbf";
-
 /// The lines of a file, without their line ends.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct EachLines {
@@ -47,7 +45,7 @@ fn without_byte_order_mark(bytes: Vec<u8>) -> Vec<u8> {
     let unit_of: fn([u8; 2]) -> u16 = match bytes.as_slice() {
         [0xff, 0xfe, ..] => u16::from_le_bytes,
         [0xfe, 0xff, ..] => u16::from_be_bytes,
-        other => return other.strip_prefix(UTF_8_MARK).unwrap_or(other).to_vec(),
+        other => return other[shoal_formats::encoding::mark_bytes(other)..].to_vec(),
     };
     let units: Option<Vec<u16>> =
         bytes[2..].chunks(2).map(|pair| <[u8; 2]>::try_from(pair).ok().map(unit_of)).collect();

@@ -74,7 +74,8 @@ pub(super) async fn write(
     // A peer writes to a URL itself, and answers with the files.
     if let Some(export) = statement.export()?.filter(|export| !is_remote_url(&export.file)) {
         let path = PathBuf::from(export.file);
-        let (shape, options) = options.of_copy(&path, &export.options)?;
+        let options = options.with(&export.options)?;
+        let shape = OutputFormat::of_copy(&path, &options)?;
         return rows(session, &named.within(&export.query), shape, options, Some(path)).await;
     }
     rows(session, &named.within(statement), shape, options, file).await

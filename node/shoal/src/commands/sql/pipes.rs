@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use clap::ValueEnum;
 use shoal_cli::compression::{HEAD_BYTES, decompress_head, detect_format};
+use shoal_formats::csv::{CsvOptions, RecordFit, SniffedHeader, first_records};
 use shoal_host::SystemFiles;
 use shoal_ports::{LocalFiles, TableFile, TableSource, TableStore};
 use shoal_types::{Error, Format, JobId, Result};
@@ -178,8 +179,8 @@ fn guess_extension(head: &[u8], declared: Option<PipeFormat>) -> String {
     format!("{}{packed}", format.ending())
 }
 
-/// Guesses a text format. JSON starts with an object or an array of objects. CSV has equally many
-/// separators in its first two lines. Anything else is plain lines.
+/// Guesses a text format. JSON starts with an object or an array of objects. CSV has several
+/// columns, which its first row fits. Anything else is plain lines.
 fn text_format(head: &[u8]) -> PipeFormat {
     if head.starts_with(&[0xff, 0xfe]) || head.starts_with(&[0xfe, 0xff]) {
         // UTF-16, as spreadsheets save it.
@@ -191,16 +192,12 @@ fn text_format(head: &[u8]) -> PipeFormat {
     if matches!(inside('{'), Some(Some('"' | '}'))) || matches!(inside('['), Some(Some('{' | ']'))) {
         return PipeFormat::Json;
     }
-    // Ignore separators inside quotes.
-    let bare = text.split('"').step_by(2).collect::<Vec<_>>().join("");
-    let mut lines = bare.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let (first, second) = (lines.next().unwrap_or_default(), lines.next());
-    let separates = |separator: char| {
-        let count = |line: &str| line.matches(separator).count();
-        count(first) > 0 && second.is_none_or(|second| count(second) == count(first))
+    let separates = |head: &SniffedHeader| {
+        let rows = first_records(&head.dialect, &text.as_bytes()[head.dialect.skipped_bytes as usize..], true);
+        head.width > 1 && (rows.is_empty() || rows.fit(0, head.names.len(), false) != RecordFit::Ragged)
     };
-    match ['\t', ',', ';', '|'].into_iter().find(|separator| separates(*separator)) {
-        Some('\t') => PipeFormat::Tsv,
+    match SniffedHeader::with_header("", text.as_bytes(), &CsvOptions::default()).filter(separates) {
+        Some(head) if head.dialect.delimiter == b'\t' => PipeFormat::Tsv,
         Some(_) => PipeFormat::Csv,
         None if is_column(text) => PipeFormat::Csv,
         None => PipeFormat::Text,
@@ -230,6 +227,7 @@ mod tests {
             ("{\"a\": 1}\n", "json"),
             ("\u{feff}[\n  {\"a\": 1}]", "json"),
             ("[2026-01-01] started, and well\n[2026-01-02] ended\n", "txt"),
+            ("sep=;\na;b;c\n1;2;3\n", "csv"),
             ("one\ntwo\n", "txt"),
             ("id\n1\n2.5\n", "csv"),
             ("PAR1\u{15}\u{4}and so on", "parquet"),

@@ -1,12 +1,13 @@
 //! Cuts an input into batches of whole records, each of which is one append to a source.
 
 use bytes::{Bytes, BytesMut};
+use shoal_formats::csv::quotes::Quotes;
+use shoal_formats::csv::{CsvOptions, HEAD_BYTES, SniffedHeader, separator};
+use shoal_formats::encoding::{Encoding, mark_bytes};
 use shoal_types::Format;
 
 /// The size at which an input is cut. A smaller file is one append.
 pub(super) const BATCH_BYTES: usize = 32 << 20;
-
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// Records that can be read without the rest of their input.
 #[derive(Debug, PartialEq, Eq)]
@@ -21,8 +22,8 @@ pub(super) struct Batch {
 pub(super) struct Batcher {
     format: Format,
     waiting: BytesMut,
-    /// The header of a CSV, once the first batch is taken. Each later batch begins with it.
-    header: Option<Bytes>,
+    /// The header and the delimiter of a CSV, once the first batch is taken. Later batches get that header.
+    header: Option<(Bytes, u8)>,
     lines_taken: u64,
 }
 
@@ -39,87 +40,57 @@ impl Batcher {
         self.waiting.len()
     }
 
-    /// Takes the whole records among the first `bytes_max` bytes, or else the first record.
+    /// Takes the whole records among the first `bytes_max` bytes, or else all whole records.
     pub(super) fn take(&mut self, bytes_max: usize) -> Option<Batch> {
-        let mut ends = self.record_ends();
-        let first = ends.next()?;
-        let end = ends.take_while(|end| *end <= bytes_max).last().unwrap_or(first);
-        Some(self.take_up_to(end, first))
+        let end =
+            self.records_end(bytes_max.min(self.waiting.len())).or_else(|| self.records_end(self.waiting.len()))?;
+        if self.format != Format::Csv || self.header.is_some() {
+            return Some(self.take_up_to(end));
+        }
+        let dialect = SniffedHeader::with_header("", &self.waiting[..end], &CsvOptions::default())?.dialect;
+        let batch = self.take_up_to(end);
+        self.header = Some((Bytes::copy_from_slice(&batch.bytes[..dialect.skipped_bytes as usize]), dialect.delimiter));
+        Some(batch)
     }
 
     /// Takes what is left at the end of the input.
     pub(super) fn finish(&mut self) -> Option<Batch> {
-        (!self.waiting.is_empty()).then(|| self.take_up_to(self.waiting.len(), 0))
+        (!self.waiting.is_empty()).then(|| self.take_up_to(self.waiting.len()))
     }
 
-    fn take_up_to(&mut self, end: usize, first_end: usize) -> Batch {
+    fn take_up_to(&mut self, end: usize) -> Batch {
         let records = self.waiting.split_to(end).freeze();
         let lines_before = self.lines_taken;
         self.lines_taken += count_lines(&records);
         match &self.header {
-            Some(header) => Batch {
+            Some((header, _)) => Batch {
                 bytes: [header.clone(), records].concat().into(),
                 line_offset: lines_before - count_lines(header),
             },
-            None => {
-                self.header = (self.format == Format::Csv).then(|| Bytes::copy_from_slice(&records[..first_end]));
-                Batch { bytes: records, line_offset: lines_before }
-            }
+            None => Batch { bytes: records, line_offset: lines_before },
         }
     }
 
-    /// The offsets behind each whole record that waits. There are none where the input cannot be cut.
-    fn record_ends(&self) -> impl Iterator<Item = usize> {
-        let is_csv = self.format == Format::Csv;
-        let is_cut = is_csv || self.format == Format::Json && (self.lines_taken > 0 || has_json_lines(&self.waiting));
-        let mut field = CsvField::Start;
-        let bytes = if is_cut { &self.waiting[..] } else { &[] };
-        bytes.iter().enumerate().filter_map(move |(at, byte)| {
-            if is_csv {
-                field = field.after(*byte);
+    /// The end of the last whole record among the first `bytes`. There is none where the input cannot be cut.
+    fn records_end(&self, bytes: usize) -> Option<usize> {
+        let (text, head) = (&self.waiting[..bytes], &self.waiting[..self.waiting.len().min(HEAD_BYTES)]);
+        match (self.format, &self.header) {
+            (Format::Csv, Some((_, delimiter))) => Quotes::new(*delimiter).advance(text),
+            (Format::Csv, None) if !Encoding::of_bytes(head).is_utf_16() => {
+                Quotes::new(separator("", head, false)).advance(text)
             }
-            (*byte == b'\n' && field != CsvField::Quoted).then_some(at + 1)
-        })
-    }
-}
-
-/// Where in a field of a CSV a byte stands. A quote counts only at the start, so `5" disk` is plain text.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum CsvField {
-    Start,
-    Plain,
-    Quoted,
-    AfterQuote,
-}
-
-impl CsvField {
-    const fn after(self, byte: u8) -> Self {
-        match (self, byte) {
-            (Self::Quoted, b'"') => Self::AfterQuote,
-            (Self::Quoted, _) | (Self::Start | Self::AfterQuote, b'"') => Self::Quoted,
-            (_, b',' | b'\n') => Self::Start,
-            _ => Self::Plain,
+            (Format::Json, _) if self.lines_taken > 0 || has_json_lines(&self.waiting) => {
+                text.iter().rposition(|byte| *byte == b'\n').map(|at| at + 1)
+            }
+            _ => None,
         }
     }
 }
 
 /// Whether the first line is a whole object, so that this is no array and not printed for people.
 fn has_json_lines(head: &[u8]) -> bool {
-    let first = without_mark(head).trim_ascii_start().split(|byte| *byte == b'\n').next().unwrap_or_default();
+    let first = head[mark_bytes(head)..].trim_ascii_start().split(|byte| *byte == b'\n').next().unwrap_or_default();
     first.starts_with(b"{") && first.trim_ascii_end().ends_with(b"}")
-}
-
-/// The format of an input whose name does not tell it.
-pub(super) fn format_of_head(head: &[u8]) -> Format {
-    match (Format::of("rows.arrow", head), without_mark(head).trim_ascii_start().first()) {
-        (Format::Bytes, Some(b'{' | b'[')) => Format::Json,
-        (Format::Bytes, _) => Format::Csv,
-        (format, _) => format,
-    }
-}
-
-fn without_mark(head: &[u8]) -> &[u8] {
-    head.strip_prefix(BYTE_ORDER_MARK).unwrap_or(head)
 }
 
 fn count_lines(text: &[u8]) -> u64 {
@@ -168,18 +139,18 @@ mod tests {
     }
 
     #[test]
+    fn each_batch_has_the_lines_above_the_header_too() {
+        let batches = cut(Format::Csv, "sep=;\n# note\nid;x\n1;\"a\nb\"\n2;c\n", || 1);
+        let rows: Vec<_> = batches.iter().map(|(batch, _)| batch.strip_prefix("sep=;\n# note\nid;x\n")).collect();
+        assert_eq!(rows, [Some(""), Some("1;\"a\nb\"\n"), Some("2;c\n")]);
+    }
+
+    #[test]
     fn json_is_cut_only_if_it_has_one_object_a_line() {
         let lines = cut(Format::Json, "{\"a\":1}\n{\"a\":2}", || 3);
         assert_eq!(lines, [("{\"a\":1}\n".into(), 0), ("{\"a\":2}".into(), 1)]);
         for whole in ["[{\"a\":1},\n{\"a\":2}\n]\n", "{\n  \"a\": 1\n}\n"] {
             assert_eq!(cut(Format::Json, whole, || 3), [(whole.into(), 0)]);
         }
-    }
-
-    #[test]
-    fn the_first_bytes_tell_the_format() {
-        let heads: [&[u8]; 5] = [b"\xef\xbb\xbf {", b"a,b\n", b"PAR1", b"\xff\xff\xff\xff", b"\x1f\x8b\x08"];
-        let formats = [Format::Json, Format::Csv, Format::Parquet, Format::Arrow, Format::Gzip];
-        assert_eq!(heads.map(format_of_head), formats);
     }
 }

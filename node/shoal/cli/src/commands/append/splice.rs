@@ -1,18 +1,21 @@
 //! Splices a file's rows onto an object: drops a repeated header and adds a missing line break.
 
+use shoal_formats::csv::CsvOptions;
+use shoal_formats::encoding::{Encoding, mark_bytes};
 use shoal_types::{Error, Format, Result};
 
 use super::CsvOptionsParser;
-use super::csv_record::{Record, guess_separator, is_number, last_record, parse_record};
 use crate::compression::{HEAD_BYTES, decompress_head, detect_format};
 
-const AS_IS_HINT: &str = "or put it beside the object, under one prefix: a query reads them together; --as-is appends the bytes \
+const UTF_16: &str = "UTF-16";
+
+pub(super) const AS_IS_HINT: &str = "or put it beside the object, under one prefix: a query reads them together; --as-is appends the bytes \
                      whatever they are";
 
 /// The adjustments between an object and the source that follows it.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Splice {
-    /// Leading bytes of the source to skip: a byte-order mark and a header.
+    /// Leading bytes of the source to skip: all that stands above its rows.
     pub(super) skipped: usize,
     /// Whether to insert a line break before the source.
     pub(super) breaks_line: bool,
@@ -21,17 +24,19 @@ pub(super) struct Splice {
 /// The start and end of the rows that the object has so far.
 #[derive(Debug, Clone)]
 pub(super) struct ExistingRows {
-    name: String,
+    pub(super) name: String,
     format: Format,
     /// The first and the last bytes, up to [`HEAD_BYTES`] each.
-    head: Vec<u8>,
-    tail: Vec<u8>,
+    pub(super) head: Vec<u8>,
+    pub(super) tail: Vec<u8>,
+    /// The options that were stored with a CSV.
+    pub(super) options: CsvOptions,
 }
 
 impl ExistingRows {
     /// Describes the object `name` by its first and last bytes.
     pub(super) fn of(name: &str, format: Format, head: Vec<u8>, tail: Vec<u8>) -> Self {
-        Self { name: name.to_owned(), format, head, tail }
+        Self { name: name.to_owned(), format, head, tail, options: CsvOptions::default() }
     }
 
     /// Applies the read options that were stored with the object.
@@ -40,18 +45,19 @@ impl ExistingRows {
     /// [`Error::Invalid`] if the options skip leading lines, which an appended file would also have.
     pub(super) fn read_as(mut self, reading: Option<&str>, parse_csv_options: CsvOptionsParser) -> Result<Self> {
         let Some(reading) = reading.filter(|_| self.format == Format::Csv) else { return Ok(self) };
-        match parse_csv_options(reading)? {
-            (_, lines @ 1..) if !self.head.is_empty() => Err(Error::invalid(
+        self.options = parse_csv_options(reading)?;
+        let lines = self.options.skipped_lines;
+        if lines > 0 && !self.head.is_empty() {
+            return Err(Error::invalid(
                 format!("'{}' is read without its first {lines} lines, which another file would bring too", self.name),
                 "append the rows alone: tail -n +N FILE | shoal append --as-is NAME",
-            )),
-            // Without a header, every line is a row.
-            (Some(false), _) => {
-                self.format = Format::Text;
-                Ok(self)
-            }
-            _ => Ok(self),
+            ));
         }
+        // Without a header, every line is a row.
+        if self.options.header == Some(false) {
+            self.format = Format::Text;
+        }
+        Ok(self)
     }
 
     /// Whether the object has a header and ends in a line break. Concurrent appends then cannot
@@ -60,7 +66,7 @@ impl ExistingRows {
         !self.head.is_empty() && !self.lacks_final_newline()
     }
 
-    fn lacks_final_newline(&self) -> bool {
+    pub(super) fn lacks_final_newline(&self) -> bool {
         self.tail.last().is_some_and(|last| !matches!(last, b'\n' | b'\r'))
     }
 
@@ -78,7 +84,7 @@ impl ExistingRows {
     /// A pipe (`is_stream`) may continue a row. It is taken to do so if it cannot start a new one.
     ///
     /// # Errors
-    /// [`Error::Invalid`] if the source has other columns or another format.
+    /// [`Error::Invalid`] if the source has other columns, or another format, dialect or encoding.
     pub(super) fn join(&self, source: &str, head: &[u8], is_stream: bool) -> Result<Splice> {
         let found = detect_format(head);
         if self.is_compressed() {
@@ -96,6 +102,17 @@ impl ExistingRows {
         }
         if self.head.is_empty() {
             return Ok(Splice::default());
+        }
+        if matches!(self.format, Format::Csv | Format::Json) {
+            // A further piece of UTF-16 has no byte order mark.
+            if is_stream
+                && self.head.contains(&0)
+                && !matches!(head, [0xff, 0xfe, ..] | [0xfe, 0xff, ..])
+                && head.contains(&0)
+            {
+                return Ok(Splice::default());
+            }
+            self.check_encoding(source, head)?;
         }
         match self.format {
             Format::Csv => self.join_csv(source, head, is_stream),
@@ -121,59 +138,31 @@ impl ExistingRows {
         if self.head.is_empty() || Format::of_name(inner) != Format::Csv {
             return Ok(Splice::default());
         }
-        let (ours, theirs) = (decompress_head(found, &self.head), decompress_head(found, head));
-        let separator = guess_separator(inner, &ours);
-        if !ours.is_empty() && parse_record(&ours, separator).is_same_header(&parse_record(&theirs, separator)) {
+        let ours = Self::of(inner, Format::Csv, decompress_head(found, &self.head), Vec::new());
+        if ours.join(source, &decompress_head(found, head), false)?.skipped > 0 {
             let what = format!("{source} has a header, which would stand among the rows of '{}'", self.name);
             return Err(Error::invalid(what, format!("compress it without the header; {AS_IS_HINT}")));
         }
         Ok(Splice::default())
     }
 
-    fn join_csv(&self, source: &str, head: &[u8], is_stream: bool) -> Result<Splice> {
-        let separator = guess_separator(&self.name, &self.head);
-        let mark = bom_bytes(head);
-        let (ours, theirs) = (
-            parse_record(&self.head[self::bom_bytes(&self.head)..], separator),
-            parse_record(&head[mark..], separator),
-        );
-        if ours.is_same_header(&theirs) {
-            return Ok(Splice { skipped: mark + theirs.end, breaks_line: self.lacks_final_newline() });
-        }
-        let is_row = theirs.cells.len() == ours.cells.len();
-        // The tail of a small object is the whole object.
-        let last = last_record(&self.tail, separator, self.head.len() == self.tail.len() && self.head == self.tail);
-        if is_stream && (self.lacks_final_newline() || last.is_torn) {
-            // The two halves of a torn row have one cell more than a row. Two whole rows have twice as many.
-            let is_ended = last.cells.len() == ours.cells.len() && !last.is_torn;
-            // If the header itself may be torn, the next row gives the number of columns.
-            let next = parse_record(&head[mark + theirs.end..], separator);
-            let is_alike = ours.is_ended || !next.is_ended || next.cells.len() == ours.cells.len();
-            let breaks_line = ours.cells.len() > 1 && is_ended && is_row && !theirs.is_torn && is_alike;
-            return Ok(Splice { skipped: 0, breaks_line });
-        }
-        if is_stream && (theirs.is_torn || !theirs.is_ended || head.is_empty()) {
-            return Ok(Splice::default());
-        }
-        if !head.is_empty() && (!is_row || looks_like_header(&ours, &theirs, &head[mark + theirs.end..], separator)) {
-            return Err(Error::invalid(
-                format!(
-                    "{source} has other columns than '{}': {}; there they are: {}",
-                    self.name,
-                    theirs.cells.join(", "),
-                    ours.cells.join(", ")
-                ),
-                format!(
-                    "bring them into that order: shoal sql --local \"SELECT {} FROM '…'\" -o same.csv; {AS_IS_HINT}",
-                    ours.cells.join(", ")
-                ),
-            ));
-        }
-        Ok(Splice { skipped: mark, breaks_line: self.lacks_final_newline() })
+    /// Refuses a source whose characters would be read in the encoding of the object, and be others there.
+    fn check_encoding(&self, source: &str, head: &[u8]) -> Result<()> {
+        let (ours, theirs) =
+            (encoding_of(&self.head).or(encoding_of(&self.tail)), encoding_of(&head[mark_bytes(head)..]));
+        let what = match (ours, theirs) {
+            (Some(UTF_16), _) => format!("'{}' is UTF-16, whose rows cannot be joined", self.name),
+            (_, Some(UTF_16)) => format!("{source} is UTF-16, and '{}' is not", self.name),
+            (Some(ours), Some(theirs)) if ours != theirs => {
+                format!("{source} is {theirs}, and '{}' is {ours}", self.name)
+            }
+            _ => return Ok(()),
+        };
+        Err(Error::invalid(what, format!("convert it, for example with iconv; {AS_IS_HINT}")))
     }
 
     fn join_json(&self, source: &str, head: &[u8], is_stream: bool) -> Result<Splice> {
-        let first = |bytes: &[u8]| bytes[bom_bytes(bytes)..].iter().copied().find(|byte| !byte.is_ascii_whitespace());
+        let first = |bytes: &[u8]| bytes[mark_bytes(bytes)..].iter().copied().find(|byte| !byte.is_ascii_whitespace());
         let last = self.tail.iter().copied().rfind(|byte| !byte.is_ascii_whitespace());
         if is_stream && (last != Some(b'}') || first(head) != Some(b'{')) {
             return Ok(Splice::default());
@@ -185,40 +174,20 @@ impl ExistingRows {
                 return Err(Error::invalid(what, hint));
             }
         }
-        Ok(Splice { skipped: bom_bytes(head), breaks_line: self.lacks_final_newline() })
+        Ok(Splice { skipped: mark_bytes(head), breaks_line: self.lacks_final_newline() })
     }
 }
 
-/// The length of a leading byte-order mark. Only the start of a file may have one.
-fn bom_bytes(bytes: &[u8]) -> usize {
-    if bytes.starts_with("\u{feff}".as_bytes()) { "\u{feff}".len() } else { 0 }
-}
-
-/// Whether the first record looks like a header: a cell names a column, or is text above numbers.
-fn looks_like_header(ours: &Record, theirs: &Record, mut rest: &[u8], separator: u8) -> bool {
-    /// The most rows that are sampled.
-    const ROWS_MAX: usize = 20;
-    let is_word = |cell: &str| {
-        let missing = ["", "na", "n/a", "null", "none", "nan", "-", "inf"];
-        !is_number(cell) && !missing.contains(&cell.trim().to_ascii_lowercase().as_str())
-    };
-    let is_name =
-        |cell: &String| is_word(cell) && ours.cells.iter().any(|name| name.trim().eq_ignore_ascii_case(cell.trim()));
-    if theirs.cells.iter().any(is_name) {
-        return true;
+/// Names the encoding of a piece of text, which may begin and end within a character. ASCII fits most, and has none.
+fn encoding_of(piece: &[u8]) -> Option<&'static str> {
+    if Encoding::of_bytes(piece).is_utf_16() {
+        return Some(UTF_16);
     }
-    let mut rows = Vec::new();
-    while rows.len() < ROWS_MAX && !rest.is_empty() {
-        let row = parse_record(rest, separator);
-        rest = &rest[row.end..];
-        if row.is_ended && row.cells.len() == theirs.cells.len() {
-            rows.push(row.cells);
-        }
+    let text = &piece[piece.iter().take(3).take_while(|byte| matches!(byte, 0x80..0xc0)).count()..];
+    match std::str::from_utf8(text) {
+        Err(error) if text[..error.valid_up_to()].is_ascii() => error.error_len().map(|_| "in a code page"),
+        _ => (!text.is_ascii()).then_some("UTF-8"),
     }
-    theirs.cells.iter().enumerate().any(|(at, cell)| {
-        let mut below = rows.iter().map(|row| row[at].trim()).filter(|cell| !cell.is_empty()).peekable();
-        is_word(cell) && below.peek().is_some() && below.all(is_number)
-    })
 }
 
 #[cfg(test)]
@@ -265,6 +234,29 @@ mod tests {
         }
         let told = rows("b/x.csv", "id,city\n").join("'more'", b"city,id\n", false).unwrap_err().to_string();
         assert!(told.contains("city, id") && told.contains("id, city"), "{told}");
+    }
+
+    #[test]
+    fn a_file_of_another_dialect_or_encoding_is_refused_by_what_differs() {
+        for (content, more, said) in [
+            ("id,x\n1,a\n", &b"id;x\n2;b\n"[..], "separator"),
+            ("id,x\n1,a\n", b"id, x\n2, b\n", "space"),
+            ("id, x\n1, a\n", b"2,b\n", "space"),
+            ("id;x\n1;2,5\n", b"id;x\n2;3.5\n", "decimal"),
+            ("id,x\n1,a\n", b"Sales,\nid,x\n2,b\n", "above"),
+            ("id,x\n1,ü\n", b"id,x\n2,\xfc\n", "code page"),
+            ("id,x\n1,a\n", b"\xff\xfei\0d\0,\0x\0\n\0", "UTF-16"),
+        ] {
+            let error = rows("b/x.csv", content).join("'more'", more, false).unwrap_err().to_string();
+            assert!(error.contains(said), "{error}");
+        }
+    }
+
+    #[test]
+    fn only_what_a_query_takes_for_no_row_is_dropped() {
+        check("id,x\n1,a\n", "# note\n\nid,x,\n2,b,\n", false, Some("id,x\n1,a\n2,b,\n"));
+        check("sep=;\nid;x\n1;a\n", "sep=;\nid;x\n2;b\n", false, Some("sep=;\nid;x\n1;a\n2;b\n"));
+        check("Ada,30\nIvo,25\n", "Ada,30\n", false, Some("Ada,30\nIvo,25\nAda,30\n"));
     }
 
     #[test]

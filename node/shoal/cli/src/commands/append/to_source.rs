@@ -5,12 +5,13 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::time::Duration;
 
 use bytes::Bytes;
+use shoal_formats::detection::format_of_head;
 use shoal_gateway::{ClientError, parse_request_id};
 use shoal_types::{Format, ObjectName, RequestId};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
-use super::batches::{BATCH_BYTES, Batch, Batcher, format_of_head};
+use super::batches::{BATCH_BYTES, Batch, Batcher};
 use super::{TRIES, send_until_known};
 use crate::compression::detect_format;
 use crate::failover::Failover;

@@ -7,13 +7,13 @@ use arrow::array::AsArray;
 use arrow::datatypes::Int64Type;
 use arrow::ipc::reader::StreamReader;
 use futures::{StreamExt, stream};
+use shoal_formats::detection::format_of_head;
 use shoal_gateway::view::JobStateView;
 use shoal_gateway::{Client, SqlUpdate};
 use shoal_ports::STAGING_FOLDER;
 use shoal_runtime::{ContentOptions, PutCondition};
 use shoal_types::{Error, Format, JobOptions, ObjectName, Query, RequestId};
 
-use super::batches::format_of_head;
 use super::to_source::{format_of_name, read_in_background};
 use crate::failover::Failover;
 use crate::failure::Failure;

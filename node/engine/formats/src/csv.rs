@@ -8,19 +8,20 @@
 mod columns;
 mod empties;
 mod options;
+pub mod quotes;
 mod records;
 mod simple;
 mod sniffer;
-pub(crate) mod values;
+pub mod values;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use columns::{ParsedColumn, column};
-pub(crate) use options::ColumnRef;
+pub use columns::{ParsedColumn, column};
+pub use options::ColumnRef;
 pub use options::CsvOptions;
-pub(crate) use records::{RecordParser, line_of};
-pub use sniffer::{HEAD_BYTES, SniffError, SniffedHeader, separator};
-pub(crate) use values::{ValueFormats, shorten_value, type_name};
+pub use records::{RecordFit, RecordParser, TextRecords, line_of};
+pub use sniffer::{HEAD_BYTES, SniffError, SniffedHeader, first_records, separator};
+pub use values::{ValueFormats, shorten_value, type_name};
 
 /// The CSV dialect of one file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,7 +34,7 @@ pub struct CsvDialect {
     pub comment: Option<u8>,
     /// The number of bytes before the first row: the preamble and the header.
     pub skipped_bytes: u64,
-    pub(crate) spelling: ValueFormats,
+    pub spelling: ValueFormats,
     /// Values that are NULL, besides the empty one.
     pub nulls: Vec<String>,
     /// A space follows every delimiter and is not part of the value.
@@ -61,8 +62,13 @@ impl CsvDialect {
     }
 
     /// Whether a cutter that uses `delimiter` finds this dialect's record boundaries.
-    pub(crate) fn ends_as_cut(&self, delimiter: u8) -> bool {
+    pub fn ends_as_cut(&self, delimiter: u8) -> bool {
         self.delimiter == delimiter && self.quote == Some(b'"') && self.escape.is_none() && self.comment.is_none()
+    }
+
+    /// Returns the decimal mark, unless it is a mere default. Only a file with semicolons has had to show its point.
+    pub fn evident_decimal(&self) -> Option<values::DecimalMark> {
+        Some(self.spelling.decimal).filter(|mark| *mark != values::DecimalMark::Point || self.delimiter == b';')
     }
 
     /// Returns a field's value, without the space after the delimiter.
@@ -76,11 +82,3 @@ impl CsvDialect {
         text.is_empty() || self.nulls.iter().any(|null| null == text)
     }
 }
-
-/// The former name of [`CsvDialect`].
-#[deprecated(note = "use `CsvDialect`")]
-pub type Dialect = CsvDialect;
-
-/// The former name of [`CsvOptions`].
-#[deprecated(note = "use `CsvOptions`")]
-pub type Options = CsvOptions;

@@ -1,8 +1,8 @@
 //! Detects text encodings and transcodes them to UTF-8.
 
+use arrow::error::ArrowError;
 use bytes::{Bytes, BytesMut};
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use datafusion::common::{DataFusionError, Result as DfResult};
 use encoding_rs::{DecoderResult, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ use shoal_types::{Error, Result};
 /// UTF-16 without a byte order mark is detected from this many bytes.
 const LOOKED_AT_BYTES: usize = 1 << 10;
 
-const UTF_8_MARK: &[u8] = b"\xef\xbb\xbf";
+pub(crate) const UTF_8_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// The character encoding of a file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,12 +51,16 @@ impl Encoding {
             )),
         }
     }
+}
 
+// The engine exports the type without these.
+#[doc(hidden)]
+impl Encoding {
     /// Detects the encoding from a file's first bytes.
     ///
     /// UTF-16 is detected by its byte order mark, or by a zero in every other byte. Windows-1252, which includes
     /// Latin-1, is detected by the letters that it would produce.
-    pub(crate) fn of_bytes(head: &[u8]) -> Self {
+    pub fn of_bytes(head: &[u8]) -> Self {
         let other = |encoding: &'static encoding_rs::Encoding| Self::Other(encoding.name().to_owned());
         if head.starts_with(b"\xff\xfe") {
             return other(UTF_16LE);
@@ -78,14 +82,14 @@ impl Encoding {
     }
 
     /// Whether a part of the file that starts after a newline can be decoded alone.
-    pub(crate) fn can_be_split(&self) -> bool {
+    pub fn can_be_split(&self) -> bool {
         match self {
             Self::Utf8 => true,
             Self::Other(_) => self.known().is_some_and(|known| known.is_single_byte() && known.is_ascii_compatible()),
         }
     }
 
-    pub(crate) fn is_utf_16(&self) -> bool {
+    pub fn is_utf_16(&self) -> bool {
         self.known().is_some_and(|known| known == UTF_16LE || known == UTF_16BE)
     }
 
@@ -97,11 +101,11 @@ impl Encoding {
     }
 
     /// Transcodes a stream to UTF-8, and strips the byte order mark if `begins_file`. UTF-8 input is not validated.
-    pub(crate) fn decoded(
+    pub fn decoded<E: From<ArrowError> + Send + 'static>(
         &self,
-        bytes: BoxStream<'static, DfResult<Bytes>>,
+        bytes: BoxStream<'static, Result<Bytes, E>>,
         begins_file: bool,
-    ) -> BoxStream<'static, DfResult<Bytes>> {
+    ) -> BoxStream<'static, Result<Bytes, E>> {
         let Some(encoding) = self.known() else {
             return if begins_file { without_mark(bytes) } else { bytes };
         };
@@ -118,14 +122,23 @@ impl Encoding {
             let piece = bytes.try_next().await?;
             let ended = piece.is_none();
             let text = decode(&mut decoder, &piece.unwrap_or_default(), ended)
-                .ok_or_else(|| broken(format!("it is not {}, as which it is read", encoding.name())))?;
+                .ok_or_else(|| ArrowError::CsvError(format!("it is not {}, as which it is read", encoding.name())))?;
             Ok(Some((text, (bytes, decoder, ended))))
         })
         .boxed()
     }
 
+    /// Transcodes a whole text to UTF-8, without its byte order mark. Returns `None` if it is not of this encoding.
+    /// UTF-8 input is not validated.
+    pub fn decoded_whole(&self, text: &Bytes) -> Option<Bytes> {
+        match self.known() {
+            Some(encoding) => decode(&mut encoding.new_decoder_with_bom_removal(), text, true),
+            None => Some(text.slice(mark_bytes(text)..)),
+        }
+    }
+
     /// Transcodes a prefix of a text to UTF-8, dropping a truncated last character.
-    pub(crate) fn decoded_head(&self, mut head: Vec<u8>) -> Vec<u8> {
+    pub fn decoded_head(&self, mut head: Vec<u8>) -> Vec<u8> {
         match self.known() {
             Some(encoding) => {
                 let mut decoder = encoding.new_decoder_with_bom_removal();
@@ -135,13 +148,16 @@ impl Encoding {
                 text.into_bytes()
             }
             None => {
-                if head.starts_with(UTF_8_MARK) {
-                    head.drain(..UTF_8_MARK.len());
-                }
+                head.drain(..mark_bytes(&head));
                 head
             }
         }
     }
+}
+
+/// Returns the length of a text's UTF-8 byte order mark, or 0 if it has none.
+pub fn mark_bytes(text: &[u8]) -> usize {
+    if text.starts_with(UTF_8_MARK) { UTF_8_MARK.len() } else { 0 }
 }
 
 /// Guesses the encoding of a text that is not UTF-8. Returns `None` if it is UTF-8, perhaps with a few broken
@@ -167,7 +183,7 @@ fn guess_encoding(text: &[u8]) -> Option<&'static encoding_rs::Encoding> {
 }
 
 /// Builds a hint that shows how to give `function` the text's likely encoding.
-pub(crate) fn encoding_hint(function: &str, text: &[u8]) -> String {
+pub fn encoding_hint(function: &str, text: &[u8]) -> String {
     let name = guess_encoding(text).unwrap_or(WINDOWS_1252).name().to_ascii_lowercase();
     format!("say how its characters are written; it looks like {function}('…', encoding => '{name}')")
 }
@@ -180,12 +196,10 @@ fn decode(decoder: &mut encoding_rs::Decoder, bytes: &[u8], last: bool) -> Optio
     matches!(result, DecoderResult::InputEmpty).then(|| text.freeze())
 }
 
-fn broken(what: String) -> DataFusionError {
-    DataFusionError::ArrowError(Box::new(arrow::error::ArrowError::CsvError(what)), None)
-}
-
 /// Strips a leading UTF-8 byte order mark from a stream.
-fn without_mark(bytes: BoxStream<'static, DfResult<Bytes>>) -> BoxStream<'static, DfResult<Bytes>> {
+fn without_mark<E: Send + 'static>(
+    bytes: BoxStream<'static, Result<Bytes, E>>,
+) -> BoxStream<'static, Result<Bytes, E>> {
     stream::try_unfold((bytes.fuse(), true), |(mut bytes, at_begin)| async move {
         let Some(mut piece) = bytes.try_next().await? else { return Ok(None) };
         if at_begin {
@@ -194,9 +208,7 @@ fn without_mark(bytes: BoxStream<'static, DfResult<Bytes>>) -> BoxStream<'static
                 let Some(next) = bytes.try_next().await? else { break };
                 piece = [piece, next].concat().into();
             }
-            if piece.starts_with(UTF_8_MARK) {
-                piece = piece.slice(UTF_8_MARK.len()..);
-            }
+            piece = piece.slice(mark_bytes(&piece)..);
         }
         Ok(Some((piece, (bytes, false))))
     })
@@ -209,7 +221,8 @@ mod tests {
 
     async fn check(encoding: Encoding, bytes: &[u8], wanted: &str) {
         for piece in 1..=bytes.len() {
-            let pieces: Vec<_> = bytes.chunks(piece).map(|piece| Ok(Bytes::copy_from_slice(piece))).collect();
+            let pieces: Vec<_> =
+                bytes.chunks(piece).map(|piece| Ok::<_, ArrowError>(Bytes::copy_from_slice(piece))).collect();
             let text: Vec<Bytes> = encoding.decoded(stream::iter(pieces).boxed(), true).try_collect().await.unwrap();
             assert_eq!(String::from_utf8(text.concat()).unwrap(), wanted, "in pieces of {piece}");
         }

@@ -3,16 +3,16 @@
 use arrow::datatypes::DataType;
 use shoal_types::Format;
 
+use super::quotes::Quotes;
 use super::values::{DecimalMark, float, holds, may_be_thousands, widen_to_hold};
 use super::{CsvDialect, CsvOptions, RecordParser, ValueFormats};
+use crate::encoding::{UTF_8_MARK, mark_bytes};
 
 /// The delimiter is sniffed from this many bytes. The cutter and the reader sniff the same bytes, so they agree.
 pub const HEAD_BYTES: usize = 64 << 10;
 
 /// The sniffer reads at most this many records.
 const RECORDS_MAX: usize = 100;
-
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// A file's sniffed dialect and column names.
 #[derive(Debug, Clone)]
@@ -21,6 +21,8 @@ pub struct SniffedHeader {
     /// The names as written. They are empty strings if the file has no header.
     pub names: Vec<String>,
     pub has_header: bool,
+    /// The number of fields in the first record, with those that trailing delimiters make.
+    pub width: usize,
 }
 
 /// The reason why sniffing failed, and the remedy.
@@ -33,9 +35,9 @@ pub struct SniffError {
 /// Sniffs the delimiter from the file's name and the first [`HEAD_BYTES`] of `head`. `is_whole` says that `head` is the
 /// entire file.
 pub fn separator(name: &str, head: &[u8], is_whole: bool) -> u8 {
-    let mark = if head.starts_with(BYTE_ORDER_MARK) { BYTE_ORDER_MARK.len() } else { 0 };
+    let mark = mark_bytes(head);
     // Leave room for a byte order mark, which a reader may have stripped.
-    let end = head.len().min(HEAD_BYTES - BYTE_ORDER_MARK.len() + mark);
+    let end = head.len().min(HEAD_BYTES - UTF_8_MARK.len() + mark);
     let is_whole = is_whole && end == head.len();
     let head = &head[mark..end];
     let above = Preamble::of(head, 0, Some(b'#'));
@@ -43,6 +45,26 @@ pub fn separator(name: &str, head: &[u8], is_whole: bool) -> u8 {
 }
 
 impl SniffedHeader {
+    /// Sniffs the file `name` by its first bytes. Fewer than [`HEAD_BYTES`] are all of it.
+    pub fn of_head(name: &str, head: &[u8], told: &CsvOptions) -> Result<Self, SniffError> {
+        let is_whole = head.len() < HEAD_BYTES;
+        let separator = told.delimiter.unwrap_or_else(|| separator(name, head, is_whole));
+        let end = Quotes::new(separator).advance(&head[..head.len().min(8 * HEAD_BYTES)]).filter(|_| !is_whole);
+        Self::of(&head[..end.unwrap_or(head.len())], separator, told)
+    }
+
+    /// Like [`Self::of_head`], for a file that must have a header. Returns `None` if it has no records.
+    pub fn with_header(name: &str, head: &[u8], told: &CsvOptions) -> Option<Self> {
+        let mut told = CsvOptions { header: Some(true), ..told.clone() };
+        let mut found = Self::of_head(name, head, &told).ok()?;
+        if found.width == 1 && told.delimiter.is_none() {
+            // Only the values of the one column have that delimiter.
+            told.delimiter = Some(Format::delimiter_of_name(name));
+            found = Self::of_head(name, head, &told).ok()?;
+        }
+        found.has_header.then_some(found)
+    }
+
     /// Sniffs the file whose first (or only) records are `text`. Uses `separator` unless the query gives another.
     pub fn of(text: &[u8], separator: u8, told: &CsvOptions) -> Result<Self, SniffError> {
         if told.comment.is_some() && text.contains(&b'\r') && !text.contains(&b'\n') {
@@ -61,9 +83,10 @@ impl SniffedHeader {
         }
         let mut records = read(&dialect, &text[begin..]);
         // The preamble's last comment is the header if it has as many fields as the rows.
+        let is_number = |field: &[u8]| float(str_of(field), DecimalMark::Point).is_some();
         if let Some(comment) = above.last_comment
             && told.comment.is_none()
-            && is_data(&records, &dialect.spelling)
+            && (is_data(&records, &dialect.spelling) || records.len() == 1 && records.fields(0).any(is_number))
         {
             let with_comment = read(&dialect, &text[comment..]);
             if with_comment.len() > 1 && with_comment.width(0) == with_comment.width(1) {
@@ -72,9 +95,9 @@ impl SniffedHeader {
         }
         dialect.spelling.decimal = told.decimal.unwrap_or_else(|| decimal(&records, dialect.delimiter));
         dialect.is_spaced = is_spaced(&records, dialect.delimiter);
-        if records.len() == 0 {
+        if records.is_empty() {
             dialect.skipped_bytes = begin as u64;
-            return Ok(Self { dialect, names: Vec::new(), has_header: false });
+            return Ok(Self { dialect, names: Vec::new(), has_header: false, width: 0 });
         }
         let has_header = told.header.unwrap_or_else(|| !is_data(&records, &dialect.spelling));
         let width = common_width(&records);
@@ -96,7 +119,7 @@ impl SniffedHeader {
             vec![String::new(); width]
         };
         dialect.skipped_bytes = begin as u64;
-        Ok(Self { dialect, names, has_header })
+        Ok(Self { dialect, names, has_header, width: records.width(0) })
     }
 }
 
@@ -111,7 +134,7 @@ struct Preamble {
 
 impl Preamble {
     fn of(text: &[u8], skipped_lines: usize, comment: Option<u8>) -> Self {
-        let mut above = Self { bytes: if text.starts_with(BYTE_ORDER_MARK) { 3 } else { 0 }, ..Self::default() };
+        let mut above = Self { bytes: mark_bytes(text), ..Self::default() };
         for _ in 0..skipped_lines {
             above.bytes += line(&text[above.bytes..]).1;
         }
@@ -143,7 +166,7 @@ fn line(text: &[u8]) -> (&[u8], usize) {
 }
 
 /// Parses the first records, leaving out a truncated one.
-fn first_records(dialect: &CsvDialect, head: &[u8], is_whole: bool) -> RecordParser {
+pub fn first_records(dialect: &CsvDialect, head: &[u8], is_whole: bool) -> RecordParser {
     let mut records = RecordParser::new(dialect);
     records.push(head, RECORDS_MAX);
     if is_whole && records.len() < RECORDS_MAX {
@@ -358,6 +381,7 @@ mod tests {
         check("sep=;\na;b\n1;2\n", ';', &["a", "b"], "1;2\n");
         check("# by station 7\n# in mm\nx,y\n1,2\n", ',', &["x", "y"], "1,2\n");
         check("#x,y\n1,2\n3,4\n", ',', &["#x", "y"], "1,2\n3,4\n");
+        check("#,y\n1,a\n", ',', &["#", "y"], "1,a\n");
         check("a,b,c,\n1,2,3\n4,5,6\n", ',', &["a", "b", "c"], "1,2,3\n4,5,6\n");
         check("a,b,\n1,2,\n4,5,\n", ',', &["a", "b"], "1,2,\n4,5,\n");
         check("a,\"b\nc\"\n1,2\n", ',', &["a", "b\nc"], "1,2\n");

@@ -15,13 +15,13 @@ use super::records::TextRecords;
 use super::{CsvDialect, values};
 
 /// A parsed column, or the first row whose value does not fit the column's type.
-pub(crate) enum ParsedColumn {
+pub enum ParsedColumn {
     Whole(ArrayRef),
     Misfit { row: usize },
 }
 
 /// Parses field `at` of the records `rows` as a column of `data_type`.
-pub(crate) fn column(
+pub fn column(
     texts: &TextRecords<'_>,
     rows: &[usize],
     at: usize,

@@ -7,24 +7,24 @@ use arrow::json::writer::{EncoderOptions, NullableEncoder, make_encoder};
 use arrow::util::display::{ArrayFormatter, FormatOptions};
 
 /// How lists, structs and maps are written.
-pub(crate) struct NestedFormat {
+pub struct NestedFormat {
     /// `None` selects the form for people, in which strings have no quotes.
     json: Option<EncoderOptions>,
 }
 
 impl NestedFormat {
-    pub(crate) fn for_people() -> Self {
+    pub fn for_people() -> Self {
         Self { json: None }
     }
 
     /// Writes nested values as JSON, which distinguishes strings from numbers and delimits values.
-    pub(crate) fn as_json() -> Self {
+    pub fn as_json() -> Self {
         Self { json: Some(EncoderOptions::default().with_explicit_nulls(true)) }
     }
 }
 
 /// Formats the values of one column of a batch.
-pub(crate) struct CellFormatter<'a> {
+pub struct CellFormatter<'a> {
     nulls: Option<NullBuffer>,
     values: Values<'a>,
 }
@@ -36,7 +36,7 @@ enum Values<'a> {
 
 impl<'a> CellFormatter<'a> {
     /// Creates a formatter for each column of the batch.
-    pub(crate) fn for_columns(batch: &'a RecordBatch, nested: &'a NestedFormat) -> Result<Vec<Self>, ArrowError> {
+    pub fn for_columns(batch: &'a RecordBatch, nested: &'a NestedFormat) -> Result<Vec<Self>, ArrowError> {
         let columns = batch.columns().iter().zip(batch.schema_ref().fields());
         let cells = columns.map(|(column, field)| {
             let values = match &nested.json {
@@ -51,7 +51,7 @@ impl<'a> CellFormatter<'a> {
     }
 
     /// Appends a value to `text`. For NULL, appends nothing and returns `false`.
-    pub(crate) fn write(&mut self, row: usize, text: &mut String) -> Result<bool, ArrowError> {
+    pub fn write(&mut self, row: usize, text: &mut String) -> Result<bool, ArrowError> {
         if self.nulls.as_ref().is_some_and(|nulls| nulls.is_null(row)) {
             return Ok(false);
         }

@@ -2,24 +2,17 @@
 
 use memchr::{memchr, memrchr};
 
-/// The UTF-8 byte order mark, which may start a file.
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+use crate::encoding::UTF_8_MARK;
 
 /// Whether a quote after the byte `before` opens a quoted field. It does so only at the start of a field; elsewhere, as
 /// in `5" disk`, it is an ordinary byte.
-pub(super) fn opens(before: u8, delimiter: u8) -> bool {
+fn opens(before: u8, delimiter: u8) -> bool {
     matches!(before, b'\n' | b'\r') || before == delimiter
 }
 
-/// Whether `bytes` is exactly a byte order mark.
-pub(super) fn is_mark(bytes: &[u8]) -> bool {
-    bytes == BYTE_ORDER_MARK
-}
-
-/// Tracks the quote state of a CSV stream by [the cutter's rule](super::scan::BoundaryRule::Csv). The stream must
-/// start at a record boundary.
+/// Tracks the quote state of a CSV stream. The stream must start at a record boundary.
 #[derive(Debug)]
-pub(crate) struct Quotes {
+pub struct Quotes {
     delimiter: u8,
     /// The number of bytes seen, while they may still be a byte order mark.
     mark: Option<usize>,
@@ -36,12 +29,12 @@ enum QuoteState {
 }
 
 impl Quotes {
-    pub(crate) fn new(delimiter: u8) -> Self {
+    pub fn new(delimiter: u8) -> Self {
         Self { delimiter, mark: Some(0), before: b'\n', state: QuoteState::Outside }
     }
 
     /// Consumes the next bytes. Returns the offset after the last record that ends in them, if any.
-    pub(crate) fn advance(&mut self, bytes: &[u8]) -> Option<usize> {
+    pub fn advance(&mut self, bytes: &[u8]) -> Option<usize> {
         let (mut at, mut end) = (self.pass_mark(bytes), None);
         while at < bytes.len() {
             let quote = || memchr(b'"', &bytes[at..]).map(|found| at + found);
@@ -70,13 +63,13 @@ impl Quotes {
     }
 
     /// Whether the bytes so far end inside quotes.
-    pub(crate) fn is_open(&self) -> bool {
+    pub fn is_open(&self) -> bool {
         self.state == QuoteState::Inside
     }
 
     fn pass_mark(&mut self, bytes: &[u8]) -> usize {
         let Some(seen) = self.mark else { return 0 };
-        let wanted = &BYTE_ORDER_MARK[seen..];
+        let wanted = &UTF_8_MARK[seen..];
         let passed = wanted.iter().zip(bytes).take_while(|(wanted, byte)| wanted == byte).count();
         let is_whole = passed == wanted.len();
         self.before = if is_whole { b'\n' } else { bytes[..passed].last().copied().unwrap_or(self.before) };
@@ -87,10 +80,7 @@ impl Quotes {
 
 #[cfg(test)]
 mod tests {
-    use proptest::prelude::*;
-
     use super::*;
-    use crate::chunker::scan::{BoundaryRule, ends_record};
 
     fn ends(text: &[u8], piece: usize) -> (usize, bool) {
         let (mut quotes, mut at, mut end) = (Quotes::new(b','), 0, 0);
@@ -116,17 +106,6 @@ mod tests {
             for piece in 1..=text.len().max(1) {
                 assert_eq!(ends(text.as_bytes(), piece), expected, "{text:?} in pieces of {piece}");
             }
-        }
-    }
-
-    proptest! {
-        #[test]
-        fn it_is_where_the_cutter_has_it(text in "(\u{feff})?[a,\"\r\n]{0,40}", piece in 1usize..9) {
-            let text = text.as_bytes();
-            let (end, _) = ends(text, piece);
-            let rule = BoundaryRule::Csv { delimiter: b',' };
-            let last = (0..=text.len()).rev().find(|to| *to == 0 || text[to - 1] == b'\n' && ends_record(rule, &text[..*to]));
-            prop_assert_eq!(Some(end), last);
         }
     }
 }

@@ -8,6 +8,8 @@ use super::CsvDialect;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct QuoteSyntax {
     pub quote: u8,
+    /// Without a word for NULL, writers put `""` for it where the line would be blank.
+    pub fields_min: usize,
     escape: Option<u8>,
     delimiter: u8,
     comment: Option<u8>,
@@ -18,7 +20,8 @@ impl QuoteSyntax {
     pub(super) fn of(dialect: &CsvDialect) -> Option<Self> {
         let CsvDialect { quote, escape, delimiter, comment, nulls, .. } = dialect;
         let quote = quote.filter(|_| !nulls.iter().any(String::is_empty))?;
-        Some(Self { quote, escape: *escape, delimiter: *delimiter, comment: *comment })
+        let fields_min = if nulls.is_empty() { 2 } else { 1 };
+        Some(Self { quote, fields_min, escape: *escape, delimiter: *delimiter, comment: *comment })
     }
 }
 

@@ -7,23 +7,31 @@ use arrow::compute::cast;
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
 use arrow::error::ArrowError;
 
-use super::RowFormat;
 use super::cells::{CellFormatter, NestedFormat};
 
+/// The types that a format has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TypeSet {
+    Arrow,
+    Parquet,
+    /// Those of JSON, which also is how a cell holds a nested value.
+    Text,
+}
+
 /// Returns the columns as `format` gets them.
-pub(super) fn plain_schema(schema: &Schema, format: RowFormat) -> SchemaRef {
+pub fn plain_schema(schema: &Schema, format: TypeSet) -> SchemaRef {
     let fields: Vec<FieldRef> = schema.fields().iter().map(|field| plain_field(field, format)).collect();
     Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()))
 }
 
 /// Returns a batch with the names and types of `schema`, which [`plain_schema`] has made.
-pub(super) fn conform(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch, ArrowError> {
+pub fn conform(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch, ArrowError> {
     let columns = batch.columns().iter().zip(schema.fields()).map(|(column, field)| convert(column, field.data_type()));
     let rows = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
     RecordBatch::try_new_with_options(Arc::clone(schema), columns.collect::<Result<_, _>>()?, &rows)
 }
 
-fn plain_field(field: &FieldRef, format: RowFormat) -> FieldRef {
+fn plain_field(field: &FieldRef, format: TypeSet) -> FieldRef {
     let plain = plain_type(field.data_type(), format);
     // A union has its NULLs in its members.
     let is_nullable = field.is_nullable() || matches!(field.data_type(), DataType::Union(..));
@@ -33,19 +41,19 @@ fn plain_field(field: &FieldRef, format: RowFormat) -> FieldRef {
     }
 }
 
-fn plain_type(data_type: &DataType, format: RowFormat) -> DataType {
+fn plain_type(data_type: &DataType, format: TypeSet) -> DataType {
     let plain = |field: &FieldRef| plain_field(field, format);
     match data_type {
-        _ if format == RowFormat::Arrow => data_type.clone(),
+        _ if format == TypeSet::Arrow => data_type.clone(),
         DataType::Union(..) => DataType::Utf8,
-        DataType::Struct(fields) if fields.is_empty() && format == RowFormat::Parquet => DataType::Utf8,
+        DataType::Struct(fields) if fields.is_empty() && format == TypeSet::Parquet => DataType::Utf8,
         DataType::Struct(fields) => DataType::Struct(fields.iter().map(plain).collect()),
         DataType::List(item) => DataType::List(plain(item)),
         DataType::LargeList(item) => DataType::LargeList(plain(item)),
         DataType::ListView(item) => DataType::ListView(plain(item)),
         DataType::LargeListView(item) => DataType::LargeListView(plain(item)),
         DataType::FixedSizeList(item, size) => DataType::FixedSizeList(plain(item), *size),
-        DataType::Map(entries, is_sorted) if format == RowFormat::Parquet => DataType::Map(plain(entries), *is_sorted),
+        DataType::Map(entries, is_sorted) if format == TypeSet::Parquet => DataType::Map(plain(entries), *is_sorted),
         DataType::Map(entries, _) => DataType::Map(with_text_keys(&plain(entries)), false),
         DataType::Dictionary(_, values) if values.is_nested() => plain_type(values, format),
         DataType::RunEndEncoded(_, values) => plain_type(values.data_type(), format),
@@ -97,7 +105,7 @@ fn texts(array: &ArrayRef) -> Result<StringArray, ArrowError> {
         };
         return Ok((0..union.len()).map(text).collect());
     }
-    let plain = convert(array, &plain_type(array.data_type(), RowFormat::Csv))?;
+    let plain = convert(array, &plain_type(array.data_type(), TypeSet::Text))?;
     let (batch, nested) = (RecordBatch::try_from_iter([("value", plain)])?, NestedFormat::as_json());
     let mut cells = CellFormatter::for_columns(&batch, &nested)?.remove(0);
     let text = |row: usize| {

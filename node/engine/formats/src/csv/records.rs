@@ -3,7 +3,6 @@
 use std::ops::Range;
 
 use csv_core::{ReadRecordResult, Reader, ReaderBuilder};
-use shoal_arrow::batches::BATCH_ROWS;
 
 use super::CsvDialect;
 use super::empties::{QuoteSyntax, empty_in_quotes};
@@ -13,11 +12,14 @@ use super::simple::{Boundary, SimpleSyntax};
 const STEP_BYTES: usize = 1 << 10;
 const STEP_FIELDS: usize = 1 << 6;
 
+/// The search for a line holds this many records at once.
+const HELD_RECORDS_MAX: usize = 8192;
+
 /// Parses a byte stream into the fields of records, however the stream is divided.
 ///
-/// Skips blank lines and comments. [Simple](super::simple) records are kept as they were written. The general parser
+/// Skips blank lines and comments. Simple records are kept as they were written. The general parser
 /// takes the others, the first one, and those that the stream divides.
-pub(crate) struct RecordParser {
+pub struct RecordParser {
     reader: Reader,
     step_data: Vec<u8>,
     step_ends: Vec<usize>,
@@ -46,8 +48,18 @@ struct RecordOffset {
     is_as_written: bool,
 }
 
+/// How a record relates to the columns of its file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RecordFit {
+    Row,
+    /// A line of whitespace, which counts as an empty line.
+    Blank,
+    /// It has too few fields, or too many.
+    Ragged,
+}
+
 impl RecordParser {
-    pub(crate) fn new(dialect: &CsvDialect) -> Self {
+    pub fn new(dialect: &CsvDialect) -> Self {
         let mut builder = ReaderBuilder::new();
         builder.delimiter(dialect.delimiter).comment(dialect.comment);
         match dialect.quote {
@@ -71,7 +83,7 @@ impl RecordParser {
     }
 
     /// Consumes bytes until it holds `max` records. Returns the number of bytes consumed.
-    pub(crate) fn push(&mut self, bytes: &[u8], max: usize) -> usize {
+    pub fn push(&mut self, bytes: &[u8], max: usize) -> usize {
         let (mut taken, mut begin) = (0, 0);
         while taken < bytes.len() && self.len() < max {
             if let Some(simple) = self.simple.filter(|_| self.is_between_records) {
@@ -124,7 +136,7 @@ impl RecordParser {
     /// Notes which fields of the last record are quoted empty strings. `written` is the raw record, or its tail.
     fn note_empties(&mut self, written: &[u8]) {
         let width = self.width(self.len() - 1);
-        let Some(empties) = self.empties.filter(|_| width > 1) else { return };
+        let Some(empties) = self.empties.filter(|empties| width >= empties.fields_min) else { return };
         if !written.windows(2).any(|pair| pair == [empties.quote; 2]) && !self.unended.contains(&empties.quote) {
             return;
         }
@@ -138,7 +150,7 @@ impl RecordParser {
     }
 
     /// Ends the input. An incomplete record becomes the last record.
-    pub(crate) fn finish(&mut self) {
+    pub fn finish(&mut self) {
         self.step(&[]);
         if self.is_between_records {
             self.note_empties(&[]);
@@ -147,18 +159,36 @@ impl RecordParser {
     }
 
     #[inline]
-    pub(crate) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.starts.len() - 1
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
     }
 
     /// Returns the number of fields in a record.
     #[inline]
-    pub(crate) fn width(&self, record: usize) -> usize {
+    pub fn width(&self, record: usize) -> usize {
         self.starts[record + 1].field - self.starts[record].field
     }
 
+    /// Compares a record with a file of so many `columns`. With `pads`, a short record is a row.
+    #[inline]
+    pub fn fit(&self, record: usize, columns: usize, pads: bool) -> RecordFit {
+        let is_blank = |field: &[u8]| field.trim_ascii().is_empty();
+        match self.width(record) {
+            width if width == columns => RecordFit::Row,
+            1 if is_blank(self.field(record, 0)) => RecordFit::Blank,
+            width if width < columns && pads => RecordFit::Row,
+            // Trailing delimiters add no values.
+            width if width > columns && self.fields(record).skip(columns).all(is_blank) => RecordFit::Row,
+            _ => RecordFit::Ragged,
+        }
+    }
+
     /// Returns a field's bytes, which are empty if the record is too short.
-    pub(crate) fn field(&self, record: usize, at: usize) -> &[u8] {
+    pub fn field(&self, record: usize, at: usize) -> &[u8] {
         &self.data[self.range(record, at).0]
     }
 
@@ -175,12 +205,12 @@ impl RecordParser {
         (begin + usize::from(is_quoted)..self.ends[field] - usize::from(is_quoted), is_quoted)
     }
 
-    pub(crate) fn fields(&self, record: usize) -> impl Iterator<Item = &[u8]> {
+    pub fn fields(&self, record: usize) -> impl Iterator<Item = &[u8]> {
         (0..self.width(record)).map(move |at| self.field(record, at))
     }
 
     /// Returns the complete records as text. Fails with the first record that is not UTF-8.
-    pub(crate) fn texts(&self) -> Result<TextRecords<'_>, usize> {
+    pub fn texts(&self) -> Result<TextRecords<'_>, usize> {
         let bytes = &self.data[..self.bytes()];
         let all = std::str::from_utf8(bytes);
         let up_to = all.map_or_else(|error| error.valid_up_to(), str::len);
@@ -199,12 +229,12 @@ impl RecordParser {
     }
 
     /// Returns the size of the complete records in bytes.
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.starts.last().map_or(0, |next| next.byte)
     }
 
     /// Drops the complete records and keeps the incomplete one.
-    pub(crate) fn clear(&mut self) {
+    pub fn clear(&mut self) {
         let next = self.starts.last().copied().unwrap_or_default();
         self.data.drain(..next.byte);
         self.ends.drain(..next.field);
@@ -230,7 +260,7 @@ impl RecordParser {
 }
 
 /// Records that are valid UTF-8.
-pub(crate) struct TextRecords<'a> {
+pub struct TextRecords<'a> {
     records: &'a RecordParser,
     text: &'a str,
 }
@@ -238,16 +268,18 @@ pub(crate) struct TextRecords<'a> {
 impl TextRecords<'_> {
     /// Returns a field, which is empty if the record is too short.
     #[inline]
-    pub(crate) fn field(&self, record: usize, at: usize) -> &str {
+    pub fn field(&self, record: usize, at: usize) -> &str {
         &self.text[self.records.range(record, at).0]
     }
 
     /// Whether an empty field was written as a quoted empty string.
-    pub(crate) fn is_empty_text(&self, record: usize, at: usize) -> bool {
+    pub fn is_empty_text(&self, record: usize, at: usize) -> bool {
         let RecordParser { quoted, starts, empties, .. } = self.records;
         if starts[record].is_as_written {
             let (range, is_quoted) = self.records.range(record, at);
-            return is_quoted && range.is_empty() && empties.is_some() && self.records.width(record) > 1;
+            return is_quoted
+                && range.is_empty()
+                && empties.is_some_and(|it| self.records.width(record) >= it.fields_min);
         }
         at < self.records.width(record) && quoted.binary_search(&(starts[record].field + at)).is_ok()
     }
@@ -255,12 +287,12 @@ impl TextRecords<'_> {
 
 /// Returns the line on which a record starts. `record` counts from 0. A record spans several lines if a quoted value
 /// contains newlines.
-pub(crate) fn line_of(dialect: &CsvDialect, text: &[u8], begins_file: bool, record: u64) -> Option<usize> {
+pub fn line_of(dialect: &CsvDialect, text: &[u8], begins_file: bool, record: u64) -> Option<usize> {
     let mut at = if begins_file { usize::try_from(dialect.skipped_bytes).ok()? } else { 0 };
     let (mut records, mut left) = (RecordParser::new(dialect), record);
     while left > 0 {
-        at += records.push(text.get(at..)?, usize::try_from(left).unwrap_or(usize::MAX).min(BATCH_ROWS));
-        if records.len() == 0 {
+        at += records.push(text.get(at..)?, usize::try_from(left).unwrap_or(usize::MAX).min(HELD_RECORDS_MAX));
+        if records.is_empty() {
             return None;
         }
         left -= records.len() as u64;

@@ -9,14 +9,12 @@ use arrow::datatypes::{DataType, TimeUnit};
 use chrono::{NaiveDate, NaiveDateTime};
 use serde::{Deserialize, Serialize};
 
-use crate::table::widen;
-
 /// Integers up to this convert to floats exactly.
 const EXACT_FLOAT_MAX: u64 = 1 << 53;
 
 /// The formats of numbers, dates and timestamps in a file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ValueFormats {
+pub struct ValueFormats {
     pub decimal: DecimalMark,
     /// The thousands separator, such as the point in `1.234,56`.
     pub thousands: Option<char>,
@@ -45,7 +43,7 @@ impl DecimalMark {
 }
 
 /// Whether `mark` could be a thousands separator in the number, as in `12,345`.
-pub(crate) fn may_be_thousands(text: &str, mark: char) -> bool {
+pub fn may_be_thousands(text: &str, mark: char) -> bool {
     let text = text.trim_ascii();
     let digits = text.strip_prefix('-').unwrap_or(text);
     digits.split_once(mark).is_some_and(|(whole, rest)| {
@@ -57,7 +55,7 @@ pub(crate) fn may_be_thousands(text: &str, mark: char) -> bool {
 const SHOWN_CHARS_MAX: usize = 60;
 
 /// Shortens a value for an error message.
-pub(crate) fn shorten_value(text: &str) -> String {
+pub fn shorten_value(text: &str) -> String {
     match text.char_indices().nth(SHOWN_CHARS_MAX) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),
@@ -65,7 +63,7 @@ pub(crate) fn shorten_value(text: &str) -> String {
 }
 
 /// Returns the SQL name of a type.
-pub(crate) fn type_name(data_type: &DataType) -> String {
+pub fn type_name(data_type: &DataType) -> String {
     match data_type {
         DataType::Boolean => "BOOLEAN".into(),
         DataType::Int64 => "BIGINT".into(),
@@ -77,7 +75,7 @@ pub(crate) fn type_name(data_type: &DataType) -> String {
 }
 
 /// Whether `text` parses as `data_type` without loss.
-pub(crate) fn holds(data_type: &DataType, text: &str, spelling: &ValueFormats) -> bool {
+pub fn holds(data_type: &DataType, text: &str, spelling: &ValueFormats) -> bool {
     match data_type {
         DataType::Null => false,
         DataType::Boolean => boolean(text).is_some(),
@@ -90,7 +88,7 @@ pub(crate) fn holds(data_type: &DataType, text: &str, spelling: &ValueFormats) -
 }
 
 /// Returns the narrowest type that holds both `text` and the values of `known`.
-pub(crate) fn widen_to_hold(known: &DataType, text: &str, spelling: &ValueFormats) -> DataType {
+pub fn widen_to_hold(known: &DataType, text: &str, spelling: &ValueFormats) -> DataType {
     const GUESSES: [DataType; 6] = [
         DataType::Int64,
         DataType::Float64,
@@ -100,13 +98,19 @@ pub(crate) fn widen_to_hold(known: &DataType, text: &str, spelling: &ValueFormat
         DataType::Timestamp(TimeUnit::Nanosecond, None),
     ];
     let own = GUESSES.into_iter().find(|guess| holds(guess, text, spelling)).unwrap_or(DataType::Utf8View);
-    let both = widen(known, &own, true).unwrap_or(DataType::Utf8View);
+    let both = match (known, &own) {
+        (DataType::Null, _) | (DataType::Int64, DataType::Float64) | (DataType::Date32, DataType::Timestamp(..)) => own,
+        (DataType::Float64, DataType::Int64) | (DataType::Timestamp(..), DataType::Date32) => known.clone(),
+        (DataType::Timestamp(one, _), DataType::Timestamp(other, _)) => DataType::Timestamp(*one.max(other), None),
+        _ if *known == own => own,
+        _ => DataType::Utf8View,
+    };
     if holds(&both, text, spelling) { both } else { DataType::Utf8View }
 }
 
 /// Removes the thousands separators from a number. Other text is unchanged.
 #[inline]
-pub(crate) fn strip_thousands<'a>(text: &'a str, spelling: &ValueFormats) -> Cow<'a, str> {
+pub fn strip_thousands<'a>(text: &'a str, spelling: &ValueFormats) -> Cow<'a, str> {
     match spelling.thousands {
         Some(mark) if text.contains(mark) => strip_mark(text, mark, spelling),
         _ => Cow::Borrowed(text),
@@ -121,7 +125,7 @@ fn strip_mark<'a>(text: &'a str, mark: char, spelling: &ValueFormats) -> Cow<'a,
     if is_grouped { Cow::Owned(text.replace(mark, "")) } else { Cow::Borrowed(text) }
 }
 
-pub(crate) fn boolean(text: &str) -> Option<bool> {
+pub fn boolean(text: &str) -> Option<bool> {
     let text = text.trim_ascii();
     if text.eq_ignore_ascii_case("true") {
         Some(true)
@@ -134,7 +138,7 @@ pub(crate) fn boolean(text: &str) -> Option<bool> {
 
 /// Parses an integer without a plus sign or leading zeros. Ignores surrounding whitespace.
 #[inline]
-pub(crate) fn integer(text: &str) -> Option<i64> {
+pub fn integer(text: &str) -> Option<i64> {
     match leading_digits(text.as_bytes(), 0) {
         (value, digits @ 1..=18) if digits == text.len() && (digits == 1 || !text.starts_with('0')) => {
             Some(value as i64)
@@ -168,7 +172,7 @@ fn any_integer(text: &str) -> Option<i64> {
 ///
 /// An exponent needs a sign or a preceding fraction, as programs write it: `12E5` is more likely a code.
 #[inline]
-pub(crate) fn float(text: &str, decimal: DecimalMark) -> Option<f64> {
+pub fn float(text: &str, decimal: DecimalMark) -> Option<f64> {
     (decimal == DecimalMark::Point).then(|| usual_float(text)).flatten().or_else(|| any_float(text, decimal))
 }
 
@@ -239,7 +243,7 @@ fn any_float(text: &str, decimal: DecimalMark) -> Option<f64> {
 }
 
 /// Parses a date as days since 1970.
-pub(crate) fn date(text: &str, spelling: &ValueFormats) -> Option<i32> {
+pub fn date(text: &str, spelling: &ValueFormats) -> Option<i32> {
     let text = text.trim_ascii();
     let day = match &spelling.date {
         Some(format) => NaiveDate::parse_from_str(text, format).ok()?,
@@ -250,7 +254,7 @@ pub(crate) fn date(text: &str, spelling: &ValueFormats) -> Option<i32> {
 }
 
 /// Parses a date with an optional time and no offset, as `unit`s since 1970.
-pub(crate) fn timestamp(text: &str, unit: TimeUnit, spelling: &ValueFormats) -> Option<i64> {
+pub fn timestamp(text: &str, unit: TimeUnit, spelling: &ValueFormats) -> Option<i64> {
     let text = text.trim_ascii();
     let time = match &spelling.timestamp {
         Some(format) => NaiveDateTime::parse_from_str(text, format).ok(),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use arrow::datatypes::{Schema, SchemaRef};
 
 /// Gives each column a unique name: the second `id` becomes `id_1`.
-pub(crate) fn unique_names(schema: &SchemaRef) -> SchemaRef {
+pub fn unique_names(schema: &SchemaRef) -> SchemaRef {
     let mut taken: HashSet<String> = schema.fields().iter().map(|field| field.name().clone()).collect();
     if taken.len() == schema.fields().len() {
         return Arc::clone(schema);

@@ -1,0 +1,26 @@
+//! Tells the format of rows that come without a file's name.
+
+use shoal_types::Format;
+
+/// Returns the format by the first bytes. A text is JSON if it begins like an object or an array, and else CSV.
+pub fn format_of_head(head: &[u8]) -> Format {
+    // These are the byte order marks, and the other half of a character in UTF-16.
+    let is_passed = |byte: &u8| byte.is_ascii_whitespace() || matches!(byte, 0 | 0xef | 0xbb | 0xbf | 0xfe | 0xff);
+    match (Format::of("rows.arrow", head), head.iter().find(|byte| !is_passed(byte))) {
+        (Format::Bytes, Some(b'{' | b'[')) => Format::Json,
+        (Format::Bytes, _) => Format::Csv,
+        (format, _) => format,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_bytes_tell_the_format() {
+        let heads: [&[u8]; 5] = [b"\xef\xbb\xbf {", b"a,b\n", b"PAR1", b"\xff\xff\xff\xff", b"\x1f\x8b\x08"];
+        let formats = [Format::Json, Format::Csv, Format::Parquet, Format::Arrow, Format::Gzip];
+        assert_eq!(heads.map(format_of_head), formats);
+    }
+}
