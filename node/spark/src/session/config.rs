@@ -152,6 +152,8 @@ mod tests {
             ("spark.sql.crossJoin.enabled", "true"),
             ("spark.databricks.delta.optimizeWrite.enabled", "true"),
             ("spark.hadoop.fs.s3a.endpoint", "x"),
+            ("spark.hadoop.google.cloud.auth.service.account.enable", "true"),
+            ("spark.sql.dynamicPartitionPruning.enabled", "true"),
         ] {
             assert!(check(key, value).is_ok(), "{key}");
         }

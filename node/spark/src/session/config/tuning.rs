@@ -17,6 +17,7 @@ const TUNING: &[&str] = &[
     "leafNodeDefaultParallelism", "limit.", "max", "metadataCacheTTLSeconds", "objectHashAggregate.", "optimize",
     "pivotMaxValues", "requireAllClusterKeys", "shuffle", "sort.", "sortMergeJoinExec.", "statistics.",
     "subexpressionElimination.", "subquery.", "transposeMaxValues", "window.", "windowExec.",
+    "dynamicPartitionPruning.", "tungsten.",
     // Reading and writing files.
     "csv.filterPushdown.", "files.max", "files.min", "files.openCostInBytes", "filesourceTableRelationCacheSize",
     "json.filterPushdown.", "parquet.aggregatePushdown", "parquet.block.", "parquet.columnarReader", "parquet.enable",
@@ -25,11 +26,13 @@ const TUNING: &[&str] = &[
     "sources.outputCommitterClass", "sources.parallelPartitionDiscovery.", "sources.useV1SourceList", "sources.v2.",
     "mapreduce.fileoutputcommitter.algorithm.", "mapreduce.fileoutputcommitter.cleanup",
     "mapreduce.input.fileinputformat.list-status.", "mapreduce.input.fileinputformat.split.",
-    "mapreduce.outputcommitter.",
+    "mapreduce.outputcommitter.", "io.compression.codecs", "parquet.cacheMetadata", "parquet.fs.optimized.",
+    // Clusters and logins. The peers have their own.
+    "aws.", "google.cloud.auth.", "hadoop.security.", "yarn.",
     // Delta.
     "autoCompact.", "checkpoint", "logStore.", "merge.", "properties.defaults.autoOptimize.",
     "properties.defaults.checkpoint", "properties.defaults.dataSkipping", "retentionDurationCheck.",
-    "snapshotPartitions", "stats.", "vacuum.",
+    "preview.", "snapshotPartitions", "stats.", "vacuum.",
     // Logs and displays.
     "cli.", "dataFrameQueryContext.", "debug", "error.", "event.", "planChange", "pyspark.", "queryExecutionListeners",
     "redaction.", "stackTraces", "ui.",
