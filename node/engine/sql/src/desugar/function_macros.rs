@@ -87,8 +87,8 @@ const RULES: &[(&str, &str)] = &[
     ("mod(a, b)", "a % b"),
     ("sign(x)", "signum(x)"),
     ("xor(a, b)", "a XOR b"),
-    ("isinf(x)", "abs(x) = CAST('inf' AS DOUBLE)"),
-    ("isfinite(x)", "abs(x) < CAST('inf' AS DOUBLE)"),
+    ("isinf(x)", "abs(CAST(x AS DOUBLE)) = CAST('inf' AS DOUBLE)"),
+    ("isfinite(x)", "abs(CAST(x AS DOUBLE)) < CAST('inf' AS DOUBLE)"),
     // Conditions.
     ("if(c, a, b)", "CASE WHEN c THEN a ELSE b END"),
     ("iif(c, a, b)", "CASE WHEN c THEN a ELSE b END"),
