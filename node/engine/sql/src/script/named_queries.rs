@@ -62,6 +62,10 @@ impl NamedQueries {
         {
             return Ok(None);
         }
+        if !definition.placed.only_reads() {
+            let what = format!("AS in the definition of {} is not followed by a query", definition.name);
+            return Err(Error::invalid(what, "a query begins with SELECT, FROM, VALUES or WITH"));
+        }
         let mut query = self.within(&definition.placed);
         let reads_copy = || query.tables().iter().any(|table| self.is_copy(table));
         // A view may hide a function such as `random`.
@@ -360,6 +364,13 @@ mod tests {
             let copy = NamedQueries::default().take_copy(&all[0], Some(&all[1..])).unwrap();
             assert_eq!(copy.is_some(), is_copied, "{script}");
         }
+    }
+
+    #[test]
+    fn a_table_is_not_made_of_a_statement_that_writes() {
+        assert!(
+            NamedQueries::default().take_copy(&statements("CREATE TEMP TABLE t AS DELETE FROM s.t")[0], None).is_err()
+        );
     }
 
     #[test]
