@@ -153,7 +153,7 @@ fn arithmetic_error(error: &ArrowError) -> Error {
             let what = what.trim_start_matches("Overflow happened on: ");
             (
                 format!("a result is too large for its type: {what}"),
-                "cast one side first, as: cast(… AS DECIMAL(38, 0))",
+                "cast one side first, as: cast(… AS DECIMAL(38, 0)); one with a fraction as DOUBLE",
             )
         }
         error => match diagnostics::uncastable(&error.to_string()) {

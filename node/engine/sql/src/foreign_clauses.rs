@@ -23,6 +23,7 @@ const CLAUSES: &[(&str, &str, &str, &str)] = &[
     ("", "EXCLUDE CURRENT", "EXCLUDE in a frame", FRAME),
     ("", "EXCLUDE GROUP", "EXCLUDE in a frame", FRAME),
     ("", "EXCLUDE TIES", "EXCLUDE in a frame", FRAME),
+    ("", "POSITIONAL JOIN", "POSITIONAL JOIN", "number the rows of both sides with row_number(), and join on that"),
     ("DROP", "CASCADE", "CASCADE", "leave it out, and drop each table and view by a statement of its own"),
     ("DROP", "RESTRICT", "RESTRICT", "leave it out"),
     ("DROP", ",", "DROP of several names", "drop each by a statement of its own"),
@@ -51,6 +52,7 @@ const CLAUSES: &[(&str, &str, &str, &str)] = &[
     ("CREATE", "SORTED BY", "SORTED BY", LAYOUT),
     ("CREATE", "STORED AS", "STORED AS", "leave it out for a Delta table; CREATE EXTERNAL TABLE names files of other formats"),
     ("CREATE", "ON COMMIT", "ON COMMIT", "leave it out: a temporary table lasts for its script"),
+    ("CREATE", "ROW FORMAT", "ROW FORMAT", "leave it out for a Delta table; CREATE EXTERNAL TABLE names files of other formats"),
     ("CREATE", "ENGINE", "ENGINE", "leave it out: every table is a Delta table"),
     ("INSERT", "OR REPLACE", "INSERT OR REPLACE", UPSERT),
     ("INSERT", "OR IGNORE", "INSERT OR IGNORE", UPSERT),
@@ -68,12 +70,19 @@ const CLAUSES: &[(&str, &str, &str, &str)] = &[
     ("UPDATE", "INNER JOIN", "UPDATE … JOIN", "write UPDATE shop.t SET … FROM other WHERE …"),
     ("MERGE", "EVOLUTION", "WITH SCHEMA EVOLUTION", "add the columns first: ALTER TABLE … ADD COLUMN"),
     ("MERGE", "USING (", "USING (columns) in MERGE", "write the condition: ON t.id = s.id"),
+    ("MERGE", "BY NAME", "INSERT BY NAME in MERGE", "write INSERT *, which takes the columns by name"),
+    ("MERGE", "JOIN", "a join behind USING", "join in a subquery: USING (SELECT …) AS changes"),
     ("ALTER", ", ADD", "a second ADD", "list the columns: ADD COLUMNS (a INT, b INT)"),
 ];
 
 /// Returns the name of the clause that `behind` begins with, and a hint. `before` is the statement up to there.
 pub(crate) fn foreign_clause(before: &str, behind: &str) -> Option<(&'static str, &'static str)> {
     let verb = leading_words(before, 1).pop().map(|(word, _)| word).unwrap_or_default();
+    let upper = before.to_ascii_uppercase();
+    if upper.rsplit_once("PARTITIONED BY").is_some_and(|(_, list)| list.contains('(') && !list.contains(')')) {
+        let hint = "declare or compute each column with the others, and list only the names, with commas";
+        return Some(("a type or an expression in PARTITIONED BY", hint));
+    }
     let mut tokens = Tokenizer::new(&ShoalDialect, behind).tokenize().ok()?;
     tokens.retain(|token| !matches!(token, Token::Whitespace(_)));
     let begins_with = |words: &str| {

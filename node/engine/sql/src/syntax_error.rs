@@ -108,6 +108,8 @@ mod tests {
             ("CREATE TABLE s.t SHALLOW CLONE s.u", "CLONE"),
             ("CREATE TABLE s.t LIKE s.u", "CREATE TABLE … LIKE"),
             ("INSERT OR REPLACE INTO s.t VALUES (1)", "INSERT OR REPLACE"),
+            ("CREATE TABLE s.t (a INT) PARTITIONED BY (b INT)", "PARTITIONED BY"),
+            ("SELECT * FROM a x POSITIONAL JOIN b y", "POSITIONAL JOIN"),
             ("DELETE FROM s.t LIMIT 1", "LIMIT"),
             ("MERGE WITH SCHEMA EVOLUTION INTO s.t USING u ON true WHEN MATCHED THEN DELETE", "SCHEMA EVOLUTION"),
             ("SELECT 1 FROM t USING SAMPLE 10", "USING SAMPLE"),

@@ -34,11 +34,15 @@ pub(crate) fn assign(values: &ArrayRef, to: &DataType, name: &str) -> Result<Arr
         let value: String = value.chars().take(SHOWN_CHARS_MAX).collect();
         // Literals of any kind arrive as texts.
         let from = if values.data_type().is_string() { String::new() } else { sql_type_name(values.data_type()) + " " };
+        // CAST knows no structs or maps, and would take a number for days.
+        let can_cast = !(to.is_nested() || values.data_type().is_numeric() && to.is_temporal());
         let to = sql_type_name(to);
+        let or_cast =
+            if can_cast { format!(", or let it become NULL with TRY_CAST(… AS {to})") } else { String::new() };
         let reason = if let ArrowError::SchemaError(reason) = error { format!(": {reason}") } else { String::new() };
         Error::invalid(
             format!("the {from}value '{value}' does not fit the column {name}, which is {to}{reason}"),
-            format!("nothing was changed; correct the value, or let it become NULL with TRY_CAST(… AS {to})"),
+            format!("nothing was changed; correct the value{or_cast}"),
         )
     })
 }

@@ -173,7 +173,8 @@ impl StatementParser {
     }
 
     pub(super) fn alter(&mut self) -> ParseResult<(TableName, TableAction)> {
-        const HINT: &str = "for other changes: CREATE OR REPLACE TABLE shop.t AS SELECT … FROM shop.t";
+        const HINT: &str = "for other changes: CREATE OR REPLACE TABLE shop.t AS SELECT … FROM shop.t; \
+                            repeat the partitions and properties that SHOW CREATE TABLE gives";
         if !self.take("TABLE") {
             return refuse(format!("ALTER {} is not supported", self.inner.peek_token()), "use CREATE OR REPLACE");
         }
