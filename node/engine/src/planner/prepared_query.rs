@@ -256,7 +256,10 @@ async fn snapshot_files(
             ));
         }
         let found = found?;
-        refuse_lake_folder(pattern, &found, planning).await?;
+        // A name that stands for a file means no folder of that name.
+        if planning.alias_target(pattern).is_none_or(|target| Format::of_name(&target) == Format::Bytes) {
+            refuse_lake_folder(pattern, &found, planning).await?;
+        }
         members.push((found.len(), wanted));
         files.extend(found);
     }
