@@ -39,6 +39,11 @@ impl ExistingRows {
         if all.is_empty() || is_stream && ended.is_empty() {
             return Ok(Splice::default());
         }
+        let line = text.split(|byte| *byte == b'\n').next().unwrap_or_default().trim_ascii();
+        if ours.dialect.delimiter == b',' && line.starts_with(b"{\"") && line.ends_with(b"}") {
+            let hint = format!("write it as CSV: shoal sql --local \"FROM '…'\" -o rows.csv; {AS_IS_HINT}");
+            return Err(Error::invalid(format!("{source} is JSON, and '{name}' is CSV"), hint));
+        }
         if (1..all.len()).any(|at| is_header(&ours, &cells(&all, at))) {
             let what = format!("{source} has other lines above the one that names the columns of '{name}'");
             return Err(Error::invalid(

@@ -174,6 +174,11 @@ impl ExistingRows {
                 return Err(Error::invalid(what, hint));
             }
         }
+        if first(head).is_some_and(|byte| byte != b'{') {
+            let what = format!("{source} does not begin with a JSON object, as the rows of '{}' do", self.name);
+            let hint = format!("write it as lines: shoal sql --local \"FROM '…'\" -o lines.jsonl; {AS_IS_HINT}");
+            return Err(Error::invalid(what, hint));
+        }
         Ok(Splice { skipped: mark_bytes(head), breaks_line: self.lacks_final_newline() })
     }
 }
@@ -300,6 +305,8 @@ mod tests {
         let json = |content: &str, more: &str| joined("b/x.jsonl", content, more, false);
         assert_eq!(json("{\"a\":1}", "{\"a\":2}\n").as_deref(), Some("{\"a\":1}\n{\"a\":2}\n"));
         assert_eq!(json("{\"a\":1}\n", "[{\"a\":2}]"), None);
+        assert_eq!(json("{\"a\":1}\n", "a\n2\n"), None);
+        check("a,b\n1,2\n", "{\"a\": 3, \"b\": 4}\n", false, None);
         assert_eq!(json("[{\"a\":1}]", "{\"a\":2}"), None);
         assert_eq!(joined("b/x.jsonl", "{\"a\":1", ",\"b\":2}\n", true).as_deref(), Some("{\"a\":1,\"b\":2}\n"));
         assert_eq!(joined("b/x.txt", "one", "two", false).as_deref(), Some("one\ntwo"));
