@@ -17,7 +17,15 @@ fn changed_midway(peer: &Peer, args: &[&str], file: &str, change: impl FnOnce(&P
     let mut command = isolated(SHOAL);
     command.args(args).env("SHOAL_PEER", &peer.gateway).stdin(Stdio::null()).stderr(Stdio::piped());
     let child = command.spawn().unwrap();
-    wait("some of the file to be read", || (bytes_read(&child, file) > 0).then_some(()));
+    wait("some of the file to be read", || {
+        let has_begun = bytes_read(&child, file) > 0;
+        if !has_begun {
+            // The command may first ask what has the name. The peer gets time for that, and not for the whole file.
+            let moment = format!("kill -CONT {0}; sleep 0.01; kill -STOP {0}", peer.pid());
+            assert!(Command::new("sh").args(["-c", &moment]).status().unwrap().success());
+        }
+        has_begun.then_some(())
+    });
     change(Path::new(file));
     signal(peer.pid(), "-CONT");
     let output = child.wait_with_output().unwrap();
