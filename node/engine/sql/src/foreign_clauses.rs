@@ -80,7 +80,7 @@ pub(crate) fn foreign_clause(before: &str, behind: &str) -> Option<(&'static str
     let verb = leading_words(before, 1).pop().map(|(word, _)| word).unwrap_or_default();
     let upper = before.to_ascii_uppercase();
     if upper.rsplit_once("PARTITIONED BY").is_some_and(|(_, list)| list.contains('(') && !list.contains(')')) {
-        let hint = "declare or compute each column with the others, and list only the names, with commas";
+        let hint = "declare or compute each column with the others, and list only the names: (day, city)";
         return Some(("a type or an expression in PARTITIONED BY", hint));
     }
     let mut tokens = Tokenizer::new(&ShoalDialect, behind).tokenize().ok()?;
