@@ -12,8 +12,8 @@ use super::*;
 use crate::compute::log_name;
 use crate::host::Death;
 
-/// Each stage takes a while, and the last one does so after its commit.
-const WRITE: &str = "input = 'b/words'\noutput = 'b/t'\ngroups = 256\nmap = { seconds_per_gb = 200.0 }\n\
+/// Its first stage takes seconds.
+const WRITE: &str = "input = 'b/words'\noutput = 'b/t'\ngroups = 256\nmap = { seconds_per_gb = 2e6 }\n\
                      reduce = { tasks = 1, seconds_per_gb = 20.0 }";
 
 fn request() -> (JobWork, JobOptions) {
