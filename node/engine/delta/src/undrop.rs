@@ -48,7 +48,7 @@ impl DeltaLog {
         }
         self.create_tombstone(version, json!({ "commitInfo": commit_info })).await?;
         self.finish_drop().await?;
-        // Whoever has finished it, the table is back if it goes on behind this tombstone.
+        // Another peer may have finished it. The table is back if its log goes on after this tombstone.
         let tombstone = self.find_entry(version).await?.and_then(|entry| self.trash_entry_of(&entry));
         if tombstone.is_some_and(|its| its.is(kept)) { Ok(()) } else { Err(self.not_undropped()) }
     }

@@ -1,4 +1,4 @@
-//! Writes whose outcome is unknown: what their clients are told, and how the log is asked about them.
+//! Errors and log searches for writes whose outcome is unknown.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What a write's client and the list of jobs are told agrees with the table's log, whenever peers die.
+//! The reported outcome of a write agrees with the table's log, whenever peers die.
 
 use std::collections::BTreeSet;
 

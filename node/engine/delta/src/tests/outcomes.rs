@@ -1,4 +1,4 @@
-//! What a writer is told when its store fails or another engine cleans the log up, and what the log tells later.
+//! Outcomes of commits when the store fails or another engine cleans up the log.
 
 use shoal_types::Error;
 
