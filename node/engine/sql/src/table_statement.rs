@@ -69,7 +69,7 @@ pub enum TableAction {
         kind: DropKind,
         if_exists: bool,
         /// How long a table can be undropped, if the statement says so. `PURGE` is zero.
-        retain_hours: Option<u64>,
+        retain_ms: Option<u64>,
     },
     Undrop {
         /// Chooses among the dropped tables of one name.
@@ -84,7 +84,7 @@ pub enum TableAction {
     },
     Optimize,
     Vacuum {
-        retain_hours: Option<u64>,
+        retain_ms: Option<u64>,
         /// Whether the retention may be shorter than the table's.
         is_forced: bool,
         is_dry_run: bool,

@@ -68,7 +68,7 @@ pub(crate) async fn plan_catalog_change(catalog: &Catalog<'_>, source: &QuerySou
         Err(error) => Err(Error::invalid(format!("{name} cannot be the name of a schema"), error.hint())),
     };
     let (change, purges): (CatalogChange, bool) = wire::decode(&source.bytes)?;
-    let drop = |kind, if_exists| TableAction::Drop { kind, if_exists, retain_hours: purges.then_some(0) };
+    let drop = |kind, if_exists| TableAction::Drop { kind, if_exists, retain_ms: purges.then_some(0) };
     let (words, name, action) = match change {
         CatalogChange::CreateSchema { name, if_not_exists } => {
             ("CREATE SCHEMA", schema(name)?, TableAction::CreateSchema { if_not_exists })

@@ -8,16 +8,15 @@ use shoal_types::{Error, JobPlan, LiveKind, Result};
 
 use super::request::{StatementRequest, rows_in};
 use super::undrop::delete_expired;
-use super::vacuum::HOUR_MS;
 use crate::catalog::{CatalogEntry, SCHEMA_FILE};
 use crate::writer::{RowCounts, change_summary};
 
-/// `retain_hours` is how long a table can be undropped, if not as long as it says itself.
+/// `retain_ms` is how long a table can be undropped, if not as long as it says itself.
 pub(super) async fn plan(
     request: &StatementRequest<'_>,
     kind: DropKind,
     if_exists: bool,
-    retain_hours: Option<u64>,
+    retain_ms: Option<u64>,
 ) -> Result<JobPlan> {
     let (name, catalog) = (request.name, request.catalog);
     let log = catalog.log(&name.folder)?;
@@ -29,7 +28,7 @@ pub(super) async fn plan(
     }
     if kind == DropKind::Table && catalog.entry(&name.folder).await?.is_none() {
         // A repeated purge must not go on to the earlier tables of the name.
-        let purges = retain_hours == Some(0) && (!request.is_repeated() || log.is_half_dropped().await?);
+        let purges = retain_ms == Some(0) && (!request.is_repeated() || log.is_half_dropped().await?);
         if purges && log.purge_dropped().await? || log.finish_drop().await? == Some(DropEnd::Dropped) {
             return without_count(request);
         }
@@ -50,7 +49,7 @@ pub(super) async fn plan(
                     Error::invalid(error.to_string(), format!("say DROP TABLE {} RETAIN 24 HOURS", name.as_sql()))
                 })
             };
-            match retain_hours.map_or_else(of_table, |hours| Ok(hours.saturating_mul(HOUR_MS)))? {
+            match retain_ms.map_or_else(of_table, Ok)? {
                 0 => log.drop_table(&table.snapshot, &request.id).await?,
                 retain_ms => log.drop_to_trash(&table.snapshot, &request.id, retain_ms).await?,
             }
@@ -58,7 +57,7 @@ pub(super) async fn plan(
             request.answer(&change_summary(&name.shown, None, counts)?)
         }
         (CatalogEntry::View(view, file), _) if view.is_external == (kind == DropKind::Table) => {
-            if retain_hours.is_some_and(|hours| hours > 0) {
+            if retain_ms.is_some_and(|ms| ms > 0) {
                 let what = format!("the external table {name} has no files of its own, and cannot be undropped");
                 return Err(Error::invalid(what, "leave out RETAIN; SHOW CREATE TABLE gives its definition"));
             }

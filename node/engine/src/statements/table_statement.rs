@@ -47,16 +47,16 @@ pub(super) async fn plan(
         TableAction::Comment { column, text } => {
             Box::pin(alter::comment(request, column.as_deref(), text.as_deref())).await
         }
-        TableAction::Drop { kind, if_exists, retain_hours } => {
-            Box::pin(drop::plan(request, *kind, *if_exists, *retain_hours)).await
+        TableAction::Drop { kind, if_exists, retain_ms } => {
+            Box::pin(drop::plan(request, *kind, *if_exists, *retain_ms)).await
         }
         TableAction::Undrop { id } => Box::pin(undrop::plan(request, id.as_deref())).await,
         TableAction::ShowDropped => Box::pin(undrop::show(request)).await,
         TableAction::Restore(version) => Box::pin(restore::restore(request, *version)).await,
         TableAction::Repair { is_dry_run } => Box::pin(restore::repair(request, *is_dry_run)).await,
         TableAction::Optimize => Box::pin(optimize::plan(request)).await,
-        TableAction::Vacuum { retain_hours, is_forced, is_dry_run } => {
-            Box::pin(vacuum::plan(request, *retain_hours, *is_forced, *is_dry_run)).await
+        TableAction::Vacuum { retain_ms, is_forced, is_dry_run } => {
+            Box::pin(vacuum::plan(request, *retain_ms, *is_forced, *is_dry_run)).await
         }
         TableAction::History { limit } => history::plan(request, *limit).await,
         TableAction::ShowCreate => show_create::plan(request).await,

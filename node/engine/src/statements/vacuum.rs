@@ -9,11 +9,9 @@ use shoal_types::{Error, JobPlan, Result};
 use super::request::{StatementRequest, batch};
 use super::undrop::delete_expired;
 
-pub(super) const HOUR_MS: u64 = 3_600_000;
-
 pub(super) async fn plan(
     request: &StatementRequest<'_>,
-    retain_hours: Option<u64>,
+    retain_ms: Option<u64>,
     is_forced: bool,
     is_dry_run: bool,
 ) -> Result<JobPlan> {
@@ -22,20 +20,23 @@ pub(super) async fn plan(
     let of_table = table.snapshot.metadata.file_retention_ms().map_err(|error| {
         Error::invalid(error.to_string(), format!("name a retention: VACUUM {name} RETAIN 168 HOURS FORCE"))
     });
-    let retain_ms = match retain_hours {
+    let retain_ms = match retain_ms {
         None => of_table?,
-        Some(hours) if is_forced || is_dry_run => hours.saturating_mul(HOUR_MS),
-        Some(hours) => match (hours.saturating_mul(HOUR_MS), of_table?) {
-            (asked_ms, least_ms) if asked_ms >= least_ms => asked_ms,
-            (_, least_ms) => {
+        Some(asked_ms) if is_forced || is_dry_run => asked_ms,
+        Some(asked_ms) => match of_table? {
+            least_ms if asked_ms >= least_ms => asked_ms,
+            least_ms => {
                 return Err(Error::invalid(
                     format!(
                         "{} keeps removed files for {} hours; a shorter retention can delete the files of a write \
                          under way",
                         request.name,
-                        least_ms.div_ceil(HOUR_MS)
+                        hours(least_ms)
                     ),
-                    format!("if nothing else uses the table now, say VACUUM {name} RETAIN {hours} HOURS FORCE"),
+                    format!(
+                        "if nothing else uses the table now, say VACUUM {name} RETAIN {} HOURS FORCE",
+                        hours(asked_ms)
+                    ),
                 ));
             }
         },
@@ -49,4 +50,9 @@ pub(super) async fn plan(
     let names = StringArray::from_iter_values(files.iter().map(|file| &file.file.name));
     let bytes = Int64Array::from_iter_values(files.iter().map(|file| file.bytes.cast_signed()));
     request.answer(&batch([("file", Arc::new(names)), ("bytes", Arc::new(bytes))])?)
+}
+
+/// Rounds up to thousandths of an hour.
+fn hours(ms: u64) -> f64 {
+    ms.div_ceil(3_600) as f64 / 1_000.0
 }

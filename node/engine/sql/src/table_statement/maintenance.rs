@@ -7,28 +7,37 @@ use super::parser::{ParseResult, StatementParser, refuse};
 use crate::table_name::{TableName, is_bare};
 use crate::time_travel::{AS_OF_ARGUMENT, version_of};
 
+const UNITS_MS: [(&str, f64); 3] = [("MINUTE", 60_000.0), ("HOUR", 3_600_000.0), ("DAY", 86_400_000.0)];
+
 impl StatementParser {
     /// `VACUUM name [RETAIN n HOURS] [FORCE] [DRY RUN]`.
     pub(super) fn vacuum(&mut self) -> ParseResult<(TableName, TableAction)> {
-        let (name, retain_hours) = (self.table_name()?, self.retain_hours()?);
+        let (name, retain_ms) = (self.table_name()?, self.retain_ms()?);
         let (is_forced, is_dry_run) = (self.take("FORCE"), self.take("DRY RUN"));
         let is_forced = is_forced || self.take("FORCE");
-        if is_forced && retain_hours.is_none() {
+        if is_forced && retain_ms.is_none() {
             return refuse("FORCE belongs to a retention", "say VACUUM name RETAIN 1 HOUR FORCE, or leave it out");
         }
-        Ok((name, TableAction::Vacuum { retain_hours, is_forced, is_dry_run }))
+        Ok((name, TableAction::Vacuum { retain_ms, is_forced, is_dry_run }))
     }
 
-    /// `RETAIN n HOURS` or `RETAIN n DAYS`, if that comes next.
-    pub(super) fn retain_hours(&mut self) -> ParseResult<Option<u64>> {
-        let Some(count) = self.number_after("RETAIN")? else { return Ok(None) };
-        if self.take("DAYS") || self.take("DAY") {
-            return Ok(Some(count.saturating_mul(24)));
+    /// `RETAIN n HOURS`, `DAYS` or `MINUTES` in ms, if that comes next. The number may have a fraction.
+    pub(super) fn retain_ms(&mut self) -> ParseResult<Option<u64>> {
+        if !self.take("RETAIN") {
+            return Ok(None);
         }
-        if !self.take("HOUR") {
-            self.expect("HOURS")?;
+        let count = match self.inner.next_token().token {
+            Token::Number(text, _) => text.parse::<f64>().ok(),
+            _ => None,
+        };
+        let unit = UNITS_MS.into_iter().find(|(word, _)| self.take(word) || self.take(&format!("{word}S")));
+        match count.zip(unit) {
+            Some((count, (_, unit_ms))) => Ok(Some((count * unit_ms).round() as u64)),
+            None => refuse(
+                "RETAIN needs a number that is not negative, and a unit",
+                "say RETAIN 168 HOURS, RETAIN 7 DAYS or RETAIN 30 MINUTES",
+            ),
         }
-        Ok(Some(count))
     }
 
     /// `RESTORE [TABLE] name [TO] VERSION AS OF n`. Its clause has become an argument among the tokens.

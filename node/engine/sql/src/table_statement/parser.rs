@@ -237,12 +237,12 @@ impl StatementParser {
         let if_exists = self.take("IF EXISTS");
         let name = self.inner.parse_object_name(false)?;
         let name = if kind == DropKind::Schema { TableName::of_schema(&name)? } else { TableName::of(&name)? };
-        let retain_hours = match kind {
+        let retain_ms = match kind {
             DropKind::Table if self.take("PURGE") => Some(0),
-            DropKind::Table => self.retain_hours()?,
+            DropKind::Table => self.retain_ms()?,
             DropKind::View | DropKind::Schema => None,
         };
-        Ok((name, TableAction::Drop { kind, if_exists, retain_hours }))
+        Ok((name, TableAction::Drop { kind, if_exists, retain_ms }))
     }
 
     fn copy(&mut self) -> ParseResult<(TableName, TableAction)> {
