@@ -181,6 +181,25 @@ def test_a_sink_stops_rather_than_change_a_value(mesh: shoal.Mesh) -> None:
     mesh.sql("DROP SOURCE exact.s CASCADE")
 
 
+def test_a_sink_waits_while_its_table_is_dropped(mesh: shoal.Mesh) -> None:
+    mesh.sql("CREATE SOURCE gone.s (n INT)")
+    mesh.sql("CREATE SINK gone.out FROM gone.s WITH (connector = 'delta', table = 'gone.t', interval = '100 ms')")
+
+    def sink() -> Any:
+        return next(it for it in mesh.streams() if it.name == "gone/out")
+
+    mesh.append("gone.s", {"n": 1})
+    wait_until(lambda: sink().rows == 1)
+    mesh.sql("DROP TABLE gone.t")
+    mesh.append("gone.s", {"n": 2})
+    wait_until(lambda: "UNDROP TABLE gone.t" in (sink().error or ""))
+    mesh.sql("UNDROP TABLE gone.t")
+    wait_until(lambda: sink().rows == 2)
+    assert rows(mesh, "FROM gone.t ORDER BY n") == [{"n": 1}, {"n": 2}]
+    assert sink().error is None
+    mesh.sql("DROP SOURCE gone.s CASCADE")
+
+
 def test_producers_followers_and_watchers_go_on_when_their_peer_is_killed() -> None:
     peers = LocalMesh(3)
     peer, mesh = peers.gateways[0], shoal.connect(peers.gateways[0])

@@ -14,7 +14,7 @@ use shoal_exec::exchange::{OutputSelection, SpillDir, TaskOutputs, is_quick_to_s
 use shoal_exec::operators::Cancellation;
 use shoal_ports::{
     CommitSearch, Compute, Cutter, DescriptionDetail, FrameStream, Intake, LiveCompute, Merge, Planning, Records,
-    RemoteStores, Rows, SourceDescription, Step, StepIo, StepOutput, TableDelivery, TaskIo,
+    RemoteStores, Rows, SourceDescription, Step, StepIo, StepOutput, TableCompute, TableDelivery, TaskIo,
 };
 use shoal_sql::{STACK_BYTES, may_write, tables_of};
 use shoal_tables::chunker::{CutLimits, cutter, ends_record};
@@ -33,7 +33,7 @@ use crate::front_end::{FrontEnd, FrontEnds, SqlQuery};
 use crate::live;
 use crate::planner::{Fragment, PlanCache, PlanIdentity, Planner, SessionPool, cancellable, check_reading};
 use crate::session::{SessionResources, running_state, runtime_env};
-use crate::statements::{CatalogChange, find_commit, plan_delivery, plan_source};
+use crate::statements::{CatalogChange, MissingTable, find_commit, plan_delivery, plan_source, purge_expired};
 use crate::task::{BuildSides, MemoryBudget, PerStage, TaskRunner, WorkerContext};
 
 /// The number of an output's frames that are encoded ahead of the transport.
@@ -271,7 +271,7 @@ impl Compute for Engine {
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<JobPlan>> {
         let worker = Arc::clone(&self.worker);
-        self.spawn(async move { plan_delivery(&worker.planner, delivery, &planning).await })
+        self.spawn(async move { plan_delivery(&worker.planner, delivery, MissingTable::Create, &planning).await })
     }
 
     fn plan_program(&self, job: Arc<ProgramJob>, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
@@ -293,6 +293,10 @@ impl Compute for Engine {
     }
 
     fn live(&self) -> Option<&dyn LiveCompute> {
+        Some(self)
+    }
+
+    fn table_compute(&self) -> Option<&dyn TableCompute> {
         Some(self)
     }
 
@@ -398,6 +402,21 @@ impl Compute for Engine {
 
     fn ends_record(&self, name: &str, format: Format, bytes: &[u8]) -> bool {
         ends_record(name, format, bytes)
+    }
+}
+
+impl TableCompute for Engine {
+    fn plan_later_delivery(
+        &self,
+        delivery: TableDelivery,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<JobPlan>> {
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { plan_delivery(&worker.planner, delivery, MissingTable::Refuse, &planning).await })
+    }
+
+    fn purge_expired(&self, table: String, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<()>> {
+        self.spawn(async move { purge_expired(&table, &planning).await })
     }
 }
 

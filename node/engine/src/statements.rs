@@ -43,11 +43,12 @@ use crate::front_end::{QueryDerivation, SqlQuery};
 use crate::planner::Planner;
 
 pub use catalog_change::{CatalogChange, catalog_folder, schema_drop_check};
-pub(crate) use delivery::plan_delivery;
+pub(crate) use delivery::{MissingTable, plan_delivery};
 pub(crate) use explain::stage_texts;
 pub(crate) use output_guard::OutputChange;
 pub(crate) use repeated::find_commit;
 pub(crate) use summarize::summarize;
+pub(crate) use undrop::purge_expired;
 
 /// Plans the job of a source of any front end.
 pub(crate) async fn plan_source(

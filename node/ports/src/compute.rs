@@ -11,7 +11,7 @@ use shoal_types::{
     TaskSpec, shown_url,
 };
 
-use crate::{ByteStream, LiveCompute, LiveStore, RemoteStores, TableDelivery, TableStore};
+use crate::{ByteStream, LiveCompute, LiveStore, RemoteStores, TableCompute, TableDelivery, TableStore};
 
 /// The frames of one bucket of an output: an Arrow IPC stream cut at its
 /// messages. The first frame is the schema message; the end-of-stream mark is
@@ -113,6 +113,11 @@ pub trait Compute: Send + Sync {
 
     /// The engine's part in streams; `None` if it has none.
     fn live(&self) -> Option<&dyn LiveCompute> {
+        None
+    }
+
+    /// The engine's part in the background work on tables; `None` if it has none.
+    fn table_compute(&self) -> Option<&dyn TableCompute> {
         None
     }
 
@@ -260,6 +265,17 @@ pub trait Planning: Send + Sync {
     /// Where tables and views are kept; `None` where there are none.
     fn table_store(&self) -> Option<Arc<dyn TableStore>> {
         None
+    }
+
+    /// The same store, for deleting what a table no longer needs. That is no effect of the statement, so it leaves
+    /// no doubt about the outcome of one that fails.
+    fn cleanup_store(&self) -> Option<Arc<dyn TableStore>> {
+        self.table_store()
+    }
+
+    /// Has the mesh call [`TableCompute::purge_expired`] for a dropped table, `after_ms` from now.
+    fn schedule_purge(&self, _table: &str, _after_ms: u64) -> BoxFuture<'static, Result<()>> {
+        futures::future::ready(Ok(())).boxed()
     }
 
     /// Where sources, materialized views and sinks are kept; `None` without a mesh.

@@ -14,6 +14,7 @@ mod rng;
 mod spawner;
 mod store;
 mod streams;
+mod table_compute;
 mod table_store;
 mod transport;
 
@@ -38,6 +39,7 @@ pub use store::{RegisterPut, Store, StoreUsage};
 pub use streams::{
     Intake, LiveCompute, LiveStore, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo, StepOutput,
 };
+pub use table_compute::TableCompute;
 pub use table_store::{STAGING_FOLDER, StoredFile, TRASH_FOLDER, TableStore};
 pub use transport::{Flow, FlowReader, FlowWriter, Inbound, Reply, Transport, TransportStats};
 

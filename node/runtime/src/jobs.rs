@@ -27,6 +27,7 @@ mod submission;
 mod submitter;
 mod sweep;
 mod table_store;
+mod table_trash;
 pub(crate) mod tables;
 mod takeover;
 mod title;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use serde_json::json;
 use shoal_delta::StreamProgress;
 use shoal_ports::{Planning, TableDelivery};
-use shoal_sql::{Parameters, TableAction, TableStatement, parse_table_statement};
+use shoal_sql::{Parameters, TableAction, TableName, TableStatement, parse_table_statement};
 use shoal_types::{Error, JobPlan, Query, QuerySource, Result};
 use uuid::Uuid;
 
@@ -22,9 +22,18 @@ use crate::writer::{RowCounts, change_summary};
 const CREATE: &str = "CREATE TABLE $table AS SELECT * FROM $input WHERE _append > $after AND _append <= $until";
 const INSERT: &str = "INSERT INTO $table BY NAME SELECT * FROM $input WHERE _append > $after AND _append <= $until";
 
+/// What a delivery does if its table does not exist.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum MissingTable {
+    Create,
+    /// A new table would lack the earlier rows, and take the name that `UNDROP` needs.
+    Refuse,
+}
+
 pub(crate) async fn plan_delivery(
     planner: &Planner,
     mut delivery: TableDelivery,
+    if_missing: MissingTable,
     planning: &Arc<dyn Planning>,
 ) -> Result<JobPlan> {
     // The catalogue looks a name up once, so the commit builds on the version that is read here.
@@ -38,6 +47,9 @@ pub(crate) async fn plan_delivery(
             let summary = change_summary(&delivery.table, Some(table.snapshot.version), RowCounts::default())?;
             return planner.constant_job(text, &summary, planning);
         }
+    }
+    if stored.is_none() && if_missing == MissingTable::Refuse && catalog.entry(&delivery.table).await?.is_none() {
+        return Err(table_is_gone(&catalog, &delivery.table).await?);
     }
     if let Some(CatalogEntry::Live(input)) = catalog.entry(&delivery.input).await? {
         lossless::check_columns(columns_of(&input.definition)?.as_ref(), stored.as_deref())?;
@@ -57,6 +69,19 @@ pub(crate) async fn plan_delivery(
         TableAction::Insert(insert) => Box::pin(insert::plan(request, insert)).await,
         _ => Err(Error::bug("a sink's statement writes no rows")),
     }
+}
+
+async fn table_is_gone(catalog: &Catalog<'_>, folder: &str) -> Result<Error> {
+    let name = TableName::of_folder(folder);
+    let sql = name.as_sql();
+    let undrop = match catalog.log(folder)?.dropped_tables().await?.is_empty() {
+        true => String::new(),
+        false => format!("UNDROP TABLE {sql}, or "),
+    };
+    Ok(Error::not_found(
+        format!("the table {name} was dropped, so the sink waits"),
+        format!("it goes on after {undrop}CREATE TABLE {sql} with the sink's columns; DROP SINK ends it"),
+    ))
 }
 
 fn bind(text: &str, delivery: &TableDelivery) -> Result<(QuerySource, TableStatement)> {

@@ -51,7 +51,12 @@ pub(super) async fn plan(
             };
             match retain_ms.map_or_else(of_table, Ok)? {
                 0 => log.drop_table(&table.snapshot, &request.id).await?,
-                retain_ms => log.drop_to_trash(&table.snapshot, &request.id, retain_ms).await?,
+                retain_ms => {
+                    log.drop_to_trash(&table.snapshot, &request.id, retain_ms).await?;
+                    if let Err(error) = catalog.planning.schedule_purge(&name.folder, retain_ms).await {
+                        tracing::warn!(%error, table = %name, "a dropped table stays until the next DROP or VACUUM");
+                    }
+                }
             }
             let counts = RowCounts { deleted: rows_in(&table.snapshot.files), ..RowCounts::default() };
             request.answer(&change_summary(&name.shown, None, counts)?)

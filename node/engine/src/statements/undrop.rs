@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use arrow::array::{ArrayRef, Int64Array, StringArray, TimestampMillisecondArray};
 use shoal_delta::{DeltaLog, DropEnd, DroppedTable, Trash};
+use shoal_ports::Planning;
 use shoal_sql::{TableName, quoted_text};
 use shoal_types::{Error, JobPlan, Result};
 
@@ -79,4 +80,14 @@ pub(super) async fn delete_expired(log: &DeltaLog) {
             tracing::warn!(%error, beside = log.folder(), "cannot delete the dropped tables that have expired");
         }
     }
+}
+
+/// Like [`delete_expired`], for the mesh's own round. It fails if a table stays.
+pub(crate) async fn purge_expired(table: &str, planning: &Arc<dyn Planning>) -> Result<()> {
+    let Some(store) = planning.table_store() else { return Ok(()) };
+    let log = DeltaLog::new(store, table);
+    for (trash, _) in log.trashes() {
+        trash.delete_expired().await?;
+    }
+    Ok(())
 }

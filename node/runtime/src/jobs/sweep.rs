@@ -66,7 +66,7 @@ impl Jobs {
         Ok(all)
     }
 
-    fn is_sweeper(&self) -> bool {
+    pub(super) fn is_sweeper(&self) -> bool {
         let version = &self.config.info.version;
         self.members.look(|table| {
             let mut lower = table.live().take_while(|(peer, _)| *peer < self.me);
@@ -116,7 +116,7 @@ impl Jobs {
         self.take_over(record, etag, verdict).await.map(|()| None)
     }
 
-    async fn remove_listed(&self, entry: &ObjectEntry) -> Result<()> {
+    pub(super) async fn remove_listed(&self, entry: &ObjectEntry) -> Result<()> {
         match self.metadata.remove(&entry.name, &PutCondition::IfMatch(entry.manifest.etag.clone()).into(), true).await
         {
             Ok(_) | Err(Error::Conflict { .. }) => Ok(()),

@@ -185,6 +185,16 @@ impl Planning for Tables {
         Some(Arc::new(GuardedStore { store, caller: self.caller(), has_written }))
     }
 
+    fn cleanup_store(&self) -> Option<Arc<dyn TableStore>> {
+        let store = self.remote.table_store()?;
+        Some(Arc::new(GuardedStore { store, caller: self.caller(), has_written: Arc::default() }))
+    }
+
+    fn schedule_purge(&self, table: &str, after_ms: u64) -> BoxFuture<'static, Result<()>> {
+        let (jobs, job, table) = (self.jobs.clone(), self.planned.id, table.to_owned());
+        async move { jobs.schedule_purge(job, table, after_ms).await }.boxed()
+    }
+
     fn live_store(&self) -> Option<Arc<dyn LiveStore>> {
         self.live.clone()
     }

@@ -108,6 +108,7 @@ impl Actor for Supervisor {
             services.spawn("keys", services.keys.clone().run_refresh()),
             services.spawn("standby", services.jobs.clone().watch_coordinators()),
             services.spawn("sweep", services.jobs.clone().run_sweeps()),
+            services.spawn("trash", services.jobs.clone().run_table_purges()),
             services.spawn("uploads", services.objects.clone().run_upload_expiry()),
             services.spawn("keepers", services.streams.clone().run_keepers()),
             services.spawn("secrets", services.membership.clone().run_secret_rotation()),

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::{TryStreamExt, future};
 use shoal_ports::{Endpoint, TableDelivery};
 use shoal_types::{Error, Live, Mark, ObjectName, Result};
@@ -14,6 +15,9 @@ use super::{Pipe, PipeStop};
 
 /// One commit to a table takes about so many bytes of the log.
 const COMMIT_BYTES_MAX: u64 = 256 << 20;
+
+/// The memo of a sink whose table has existed. Such a sink never creates it.
+const HAS_HAD_TABLE: &[u8] = b"table";
 
 impl Pipe {
     pub(super) async fn deliver(&mut self, endpoint: &Endpoint) -> Result<(), PipeStop> {
@@ -29,9 +33,14 @@ impl Pipe {
     }
 
     pub(super) async fn deliver_to_table(&mut self, folder: &str, interval: Duration) -> Result<(), PipeStop> {
-        if self.input()?.1.append == 0 {
+        if self.live.memo.is_empty() {
             // The table is there before the first row is.
-            self.write_table(folder, 0).await?;
+            self.write_table(folder, self.input()?.1.append).await?;
+            let note = |sink: &mut Live| {
+                sink.memo = Bytes::from_static(HAS_HAD_TABLE);
+                Ok(())
+            };
+            self.commit(&[], note).await?;
         }
         loop {
             let input = self.wait_for_appends().await?;
@@ -53,7 +62,11 @@ impl Pipe {
         let tables = self.streams.jobs.step_tables(format!("delivering '{}'", self.name), self.live.creator.clone());
         let (table, sink) = (folder.to_owned(), format!("shoal-{:016x}", self.live.id));
         let delivery = TableDelivery { table, sink, input: input.to_string(), after: from.append, until };
-        let plan = self.streams.ports.compute.plan_delivery(delivery, tables.clone()).await?;
+        let compute = &self.streams.ports.compute;
+        let plan = match compute.table_compute().filter(|_| !self.live.memo.is_empty()) {
+            Some(engine) => engine.plan_later_delivery(delivery, tables.clone()).await?,
+            None => compute.plan_delivery(delivery, tables.clone()).await?,
+        };
         // The planner has read the input anew. If it still has these appends, it had them then.
         self.streams.read_input(&self.name, &self.live, 0).await?;
         tables.run(plan).try_for_each(|_| future::ok(())).await
