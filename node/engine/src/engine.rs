@@ -114,6 +114,7 @@ impl Engine {
             plans: PlanCache::default(),
             answers: Default::default(),
             delta_snapshots: Default::default(),
+            upkeep_times: Default::default(),
             iceberg_scans: Default::default(),
             sessions: SessionPool::default(),
             remote,

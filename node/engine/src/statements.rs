@@ -30,6 +30,7 @@ mod show_tables;
 mod summarize;
 mod table_statement;
 mod undrop;
+mod upkeep;
 mod vacuum;
 
 use std::sync::Arc;
@@ -49,6 +50,7 @@ pub(crate) use output_guard::OutputChange;
 pub(crate) use repeated::find_commit;
 pub(crate) use summarize::summarize;
 pub(crate) use undrop::purge_expired;
+pub(crate) use upkeep::UpkeepTimes;
 
 /// Plans the job of a source of any front end.
 pub(crate) async fn plan_source(

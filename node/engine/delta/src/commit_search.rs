@@ -1,10 +1,9 @@
 //! Searches the log for a transaction whose writer has not learned its outcome.
 
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::TryStreamExt;
 use shoal_types::Result;
 
 use crate::history::describe;
-use crate::log::CONCURRENT_CALLS;
 use crate::{DeltaLog, HistoryEntry};
 
 /// How far the clocks of a table's writers may differ.
@@ -22,12 +21,10 @@ pub enum TransactionStatus {
 impl DeltaLog {
     /// Looks for the transaction `id`, which began at `since_ms`. It reads all entries since then, newest first.
     pub async fn transaction_status(&self, id: &str, since_ms: i64) -> Result<TransactionStatus> {
-        let listing = self.list().await?;
-        let newest_first: Vec<_> = listing.entries().rev().map(|(at, file)| (at, file.clone())).collect();
-        let reads = stream::iter(newest_first).map(|(at, file)| self.read_entry_unless_deleted(at, file));
-        let mut entries = reads.buffered(CONCURRENT_CALLS);
-        let mut is_complete = listing.latest_version().is_none();
-        while let Some(Some(entry)) = entries.try_next().await? {
+        let tail = self.list_tail().await?;
+        let mut entries = self.read_backward(&tail);
+        let mut is_complete = tail.latest_version().is_none();
+        while let Some(entry) = entries.try_next().await? {
             if entry.actions.info.transaction_id() == Some(id) {
                 return Ok(TransactionStatus::Committed(describe(entry)));
             }

@@ -1,7 +1,6 @@
 //! Tells the files of a table from others in its folder. `VACUUM` and `DROP` delete only what passes here.
 
 use std::collections::{HashMap, HashSet};
-use std::pin::pin;
 
 use futures::TryStreamExt;
 use shoal_ports::{STAGING_FOLDER, StoredFile, TableSource};
@@ -12,7 +11,7 @@ use crate::actions::Actions;
 use crate::log::{LOG_FOLDER, LogListing};
 
 /// The folder of the change data feed, within the table's.
-const CHANGE_DATA_FOLDER: &str = "_change_data";
+pub(crate) const CHANGE_DATA_FOLDER: &str = "_change_data";
 
 impl DeltaLog {
     /// The path of every file that the log mentions, with the time of its last removal.
@@ -33,7 +32,7 @@ impl DeltaLog {
         };
         // A checkpoint forgets old removals, and old entries may have been cleaned up.
         note(self.file_actions(listing, version).await?, None);
-        let mut entries = pin!(self.read_entries(listing));
+        let mut entries = self.read_entries(listing);
         while let Some(entry) = entries.try_next().await? {
             let committed_ms = entry.timestamp_ms();
             note(entry.actions, Some(committed_ms));

@@ -6,7 +6,7 @@ use std::sync::{Arc, PoisonError};
 
 use delta_kernel::actions::deletion_vector::DeletionVectorDescriptor;
 use delta_kernel::{Engine, KernelResult};
-use futures::future::try_join_all;
+use futures::{StreamExt, TryStreamExt, stream};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 use shoal_ports::StoredFile;
@@ -16,9 +16,16 @@ use url::Url;
 use crate::actions::{DeletionVector, FileAction};
 use crate::kernel::ROOT;
 use crate::log::CONCURRENT_CALLS;
+use crate::log_tail::BEHIND_LOG;
 use crate::{DeltaLog, Snapshot};
 
 const ESCAPED_IN_URI: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'=').remove(b'-').remove(b'_').remove(b'.');
+
+/// Asking for one file costs about as much as listing this many names.
+const NAMES_PER_LOOKUP: u64 = 16;
+
+/// More files are found by a listing, however long the table's history is.
+const LOOKUPS_MAX: usize = 1_000;
 
 /// A Parquet file that is part of a table.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -86,12 +93,7 @@ impl DeltaLog {
         };
         let unknown = files.iter().zip(&known).filter(|(_, known)| known.is_none());
         let names: Vec<_> = unknown.map(|(file, _)| self.name_of(&file.path)).collect();
-        let found = if names.len() <= CONCURRENT_CALLS {
-            let finds: Vec<_> = names.iter().map(|name| self.store.find(name)).collect();
-            try_join_all(finds).await?.into_iter().flatten().collect()
-        } else {
-            self.store.list(self.folder(), None).await?
-        };
+        let found = self.find_all(snapshot, names).await?;
         let found: HashMap<_, _> = found.iter().map(|file| (self.path_of(file), file)).collect();
         let mut located = located.lock().unwrap_or_else(PoisonError::into_inner);
         let choose = |(file, known): (&DataFile, Option<StoredFile>)| {
@@ -102,6 +104,19 @@ impl DeltaLog {
             })
         };
         Ok(files.iter().zip(known).map(choose).collect())
+    }
+
+    /// Finds at least these files. A listing also passes those of all earlier versions, so few are asked for by name.
+    async fn find_all(&self, snapshot: &Snapshot, names: Vec<String>) -> Result<Vec<StoredFile>> {
+        let is_cheaper = names.len() <= LOOKUPS_MAX && names.len() as u64 * NAMES_PER_LOOKUP <= snapshot.version;
+        if names.len() <= CONCURRENT_CALLS || is_cheaper {
+            let finds: Vec<_> = names.iter().map(|name| self.store.find(name)).collect();
+            let found: Vec<_> = stream::iter(finds).buffered(CONCURRENT_CALLS).boxed().try_collect().await?;
+            return Ok(found.into_iter().flatten().collect());
+        }
+        let behind_log = self.name_of(BEHIND_LOG);
+        let skips_log = snapshot.has_long_log() && names.iter().all(|name| *name > behind_log);
+        self.store.list(self.folder(), skips_log.then_some(behind_log.as_str())).await
     }
 
     /// The error for a file that a snapshot needs and the store lacks.

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use chrono::DateTime;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
 
-use crate::log::{CONCURRENT_CALLS, LogListing, VersionEntry};
+use crate::log::VersionEntry;
 use crate::{DeltaLog, Snapshot, SnapshotCache};
 
 const HISTORY_HINT: &str = "DESCRIBE HISTORY lists the versions of a table";
@@ -42,7 +42,7 @@ impl DeltaLog {
         let version = match as_of {
             AsOf::Version(version) => version,
             AsOf::TimestampMs(time) if time >= latest.timestamp_ms => latest.version,
-            AsOf::TimestampMs(time) => self.version_at(&self.list().await?, time).await?,
+            AsOf::TimestampMs(time) => self.version_at(latest.version, time).await?,
         };
         if version == latest.version {
             return Ok(Some(latest));
@@ -59,7 +59,7 @@ impl DeltaLog {
         {
             return Ok(Some(known));
         }
-        let listing = self.list().await?;
+        let listing = self.list_for(version).await?;
         let first = listing.entries().take(1).filter(|(at, _)| *at == 0).chain(listing.checkpoints()).next();
         if let Some((first, _)) = first.filter(|(first, _)| version < *first) {
             return Err(no_version(format!("its log was cleaned up, and the earliest is {first}")));
@@ -75,39 +75,48 @@ impl DeltaLog {
 
     /// The versions that the log still has, newest first.
     pub async fn history(&self) -> Result<Vec<HistoryEntry>> {
-        let listing = self.list().await?;
-        let mut history: Vec<_> = self.read_entries(&listing).map_ok(describe).try_collect().await?;
-        history.reverse();
+        self.recent_history(usize::MAX).await
+    }
+
+    /// Like [`DeltaLog::history`], and reads no more than `limit` versions.
+    pub async fn recent_history(&self, limit: usize) -> Result<Vec<HistoryEntry>> {
+        let tail = self.list_tail().await?;
+        let (mut entries, mut history) = (self.read_backward(&tail).take(limit), Vec::new());
+        while let Some(entry) = entries.try_next().await? {
+            history.push(describe(entry));
+        }
         Ok(history)
     }
 
     /// The version that the transaction `id` has committed, if it is among the latest thousand.
     pub async fn find_transaction(&self, id: &str) -> Result<Option<HistoryEntry>> {
-        let listing = self.list().await?;
-        let latest = listing.entries().rev().take(SEARCHED_VERSIONS_MAX);
-        let reads: Vec<_> = latest.map(|(at, file)| self.read_entry_unless_deleted(at, file.clone())).collect();
-        let mut entries = stream::iter(reads).buffered(CONCURRENT_CALLS);
+        let tail = self.list_tail().await?;
+        let mut entries = self.read_backward(&tail).take(SEARCHED_VERSIONS_MAX);
         while let Some(entry) = entries.try_next().await? {
-            if let Some(entry) = entry.filter(|entry| entry.actions.info.transaction_id() == Some(id)) {
+            if entry.actions.info.transaction_id() == Some(id) {
                 return Ok(Some(describe(entry)));
             }
         }
         Ok(None)
     }
 
-    /// Bisects the entries, whose times rise with their versions.
-    async fn version_at(&self, listing: &LogListing, time_ms: i64) -> Result<u64> {
-        let entries: Vec<_> = listing.entries().collect();
-        let (mut low, mut high, mut later_ms) = (0, entries.len(), None);
+    /// Bisects the entries up to `latest`, whose times rise with their versions. Returns the last version at or before
+    /// a time, unless its entry is gone, and the time of the next one.
+    pub(crate) async fn search_by_time(&self, latest: u64, time_ms: i64) -> Result<(Option<u64>, Option<i64>)> {
+        let (mut low, mut high, mut found, mut later_ms) = (0u64, latest.saturating_add(1), None, None);
         while low < high {
             let middle = low.midpoint(high);
-            let (version, file) = entries[middle];
-            match self.read_entry(version, file.clone()).await?.timestamp_ms() {
-                committed_ms if committed_ms <= time_ms => low = middle + 1,
-                committed_ms => (high, later_ms) = (middle, Some(committed_ms)),
+            match self.find_entry(middle).await?.map(|entry| entry.timestamp_ms()) {
+                Some(committed_ms) if committed_ms > time_ms => (high, later_ms) = (middle, Some(committed_ms)),
+                committed_ms => (low, found) = (middle + 1, committed_ms.map(|_| middle)),
             }
         }
-        low.checked_sub(1).map(|at| entries[at].0).ok_or_else(|| {
+        Ok((found, later_ms))
+    }
+
+    async fn version_at(&self, latest: u64, time_ms: i64) -> Result<u64> {
+        let (found, later_ms) = self.search_by_time(latest, time_ms).await?;
+        found.ok_or_else(|| {
             let show = |ms| DateTime::from_timestamp_millis(ms).map_or(format!("{ms} ms"), |time| time.to_string());
             let earliest = later_ms.map(|ms| format!(": its earliest is of {}", show(ms))).unwrap_or_default();
             let what = format!("the table '{}' has no version as old as {}{earliest}", self.folder(), show(time_ms));

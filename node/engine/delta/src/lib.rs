@@ -7,6 +7,7 @@
 //! | module | job |
 //! |---|---|
 //! | `log`, `actions` | name, read and parse the entries of the log |
+//! | `log_tail` | finds what one version needs of a long log |
 //! | `kernel`, `replay` | replay the log and write checkpoints with `delta_kernel` |
 //! | `snapshot`, `cache`, `history` | give the table at its latest or an earlier version |
 //! | `data_file` | finds a snapshot's files and their deleted rows |
@@ -15,6 +16,8 @@
 //! | `transaction`, `commit` | detect conflicts and commit exactly once |
 //! | `commit_search` | tells whether a transaction was committed |
 //! | `progress` | tells how far a stream has been written |
+//! | `appends` | tells which rows were appended between two versions |
+//! | `compaction`, `log_cleanup` | choose small files to join, and delete old entries |
 //! | `contents`, `vacuum` | tell a table's files from others, and delete the unused ones |
 //! | `drop_table`, `trash`, `undrop` | drop tables, keep them for a time, and bring them back |
 //! | `restore` | brings back an earlier version, and finds lost files |
@@ -22,15 +25,19 @@
 //! This crate is internal to Shoal and may change in any release. Use `shoal-engine` instead.
 
 mod actions;
+mod appends;
 mod cache;
 mod commit;
 mod commit_search;
+mod compaction;
 mod contents;
 mod data_file;
 mod drop_table;
 mod history;
 mod kernel;
 mod log;
+mod log_cleanup;
+mod log_tail;
 mod metadata;
 mod partition;
 mod progress;
@@ -59,7 +66,7 @@ pub use metadata::TableMetadata;
 pub use partition::{partition_folder, partition_value, plain_partition_value};
 pub use protocol::ColumnMapping;
 pub use schema::storable_type;
-pub use settings::{DROP_RETENTION, FILE_RETENTION, checked_properties};
+pub use settings::{DROP_RETENTION, FILE_RETENTION, Upkeep, checked_properties};
 pub use snapshot::Snapshot;
 pub use statistics::file_statistics;
 pub use transaction::{Isolation, PartitionTest, PartitionValues, Transaction};

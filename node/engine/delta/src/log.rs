@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use futures::{Stream, StreamExt, stream};
+use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt, future, stream};
 use serde::{Deserialize, Serialize};
 use shoal_ports::{StoredFile, TableStore};
 use shoal_types::{Error, Result};
@@ -31,7 +32,7 @@ pub(crate) struct VersionEntry {
 
 /// Identifies the file of the log that a version was read from.
 ///
-/// A drop deletes entries oldest first. So while the anchor exists, every later entry
+/// A drop and a cleanup delete entries oldest first. So while the anchor exists, every later entry
 /// belongs to the same table, and none of them has been deleted.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 pub(crate) struct LogAnchor {
@@ -82,9 +83,14 @@ impl DeltaLog {
         self.name_of(&format!("{LOG_FOLDER}/{version:020}.json"))
     }
 
+    /// Lists the whole log. [`DeltaLog::list_tail`] costs less.
     pub(crate) async fn list(&self) -> Result<LogListing> {
-        let folder = self.name_of(LOG_FOLDER);
-        Ok(LogListing { files: self.store.list(&folder, None).await?.into(), prefix_bytes: folder.len() + 1 })
+        Ok(self.listing_of(self.store.list(&self.name_of(LOG_FOLDER), None).await?))
+    }
+
+    /// `files` are sorted by name.
+    pub(crate) fn listing_of(&self, files: Vec<StoredFile>) -> LogListing {
+        LogListing { files: files.into(), prefix_bytes: self.name_of(LOG_FOLDER).len() + 1 }
     }
 
     pub(crate) async fn find_entry(&self, version: u64) -> Result<Option<VersionEntry>> {
@@ -92,7 +98,7 @@ impl DeltaLog {
         self.read_entry_unless_deleted(version, file).await
     }
 
-    /// Reads an entry that a drop may have deleted since it was found.
+    /// Reads an entry that a drop or a cleanup may have deleted since it was found.
     pub(crate) async fn read_entry_unless_deleted(
         &self,
         version: u64,
@@ -111,10 +117,11 @@ impl DeltaLog {
         Ok(VersionEntry { version, file, actions })
     }
 
-    /// Reads all listed entries, oldest first.
-    pub(crate) fn read_entries(&self, listing: &LogListing) -> impl Stream<Item = Result<VersionEntry>> + Send + '_ {
-        let reads: Vec<_> = listing.entries().map(|(version, file)| self.read_entry(version, file.clone())).collect();
-        stream::iter(reads).buffered(CONCURRENT_CALLS)
+    /// Reads the listed entries that are still there, oldest first.
+    pub(crate) fn read_entries(&self, listing: &LogListing) -> BoxStream<'_, Result<VersionEntry>> {
+        let listed: Vec<_> = listing.entries().map(|(version, file)| (version, file.clone())).collect();
+        let reads = stream::iter(listed).map(move |(version, file)| self.read_entry_unless_deleted(version, file));
+        reads.buffered(CONCURRENT_CALLS).try_filter_map(future::ok).boxed()
     }
 
     pub(crate) async fn exists(&self, anchor: &LogAnchor) -> Result<bool> {

@@ -5,7 +5,7 @@ use shoal_types::Result;
 use crate::replay::open;
 use crate::{DeltaLog, Snapshot};
 
-/// The latest entries that are searched before the whole log is replayed. A sink usually wrote the last.
+/// The latest entries that are searched before the log is replayed. A sink usually wrote the last.
 const RECENT_ENTRIES: u64 = 4;
 
 impl DeltaLog {
@@ -18,7 +18,7 @@ impl DeltaLog {
                 return Ok(Some(found));
             }
         }
-        let (files, app_id) = (self.list().await?.files, app_id.to_owned());
+        let (files, app_id) = (self.list_for(latest).await?.files, app_id.to_owned());
         self.with_kernel(files, move |kernel| open(kernel, latest)?.get_app_id_version(&app_id, kernel)).await
     }
 }

@@ -62,7 +62,7 @@ impl DeltaLog {
     /// Writes the checkpoint of a version that follows `anchor`, and `_last_checkpoint`.
     pub(crate) async fn write_checkpoint(&self, version: u64, anchor: &LogAnchor) -> Result<()> {
         let write = move |kernel: &Kernel| open(kernel, version)?.checkpoint(kernel, None).map(drop);
-        let written = self.with_kernel(self.list().await?.files, write).await;
+        let written = self.with_kernel(self.list_for(version).await?.files, write).await;
         if !self.exists(anchor).await? {
             // The table was dropped meanwhile, and its successor must not inherit these.
             for name in [&format!("{version:020}.checkpoint.parquet"), "_last_checkpoint"] {

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use shoal_types::Result;
 
+use crate::log_tail::BEHIND_LOG;
 use crate::settings::behind_prefix;
 use crate::{DataFile, DeltaLog, Snapshot, Transaction};
 
@@ -45,7 +46,9 @@ impl DeltaLog {
     /// The data files of a snapshot that cannot be read, each with the path that the store lacks: its own, or its
     /// deletion vector's.
     pub async fn lost_files(&self, snapshot: &Snapshot) -> Result<Vec<(DataFile, String)>> {
-        let stored = self.store.list(self.folder(), None).await?;
+        let behind_log = self.name_of(BEHIND_LOG);
+        let skips_log = snapshot.has_long_log() && snapshot.files.iter().all(|file| file.path.as_str() > BEHIND_LOG);
+        let stored = self.store.list(self.folder(), skips_log.then_some(behind_log.as_str())).await?;
         let listed: HashSet<&str> = stored.iter().map(|file| self.path_of(file)).collect();
         let mut lost = Vec::new();
         for file in &snapshot.files {

@@ -16,15 +16,69 @@ pub const FILE_RETENTION: &str = "delta.deletedFileRetentionDuration";
 /// The property that says how long a dropped table can be undropped.
 pub const DROP_RETENTION: &str = "shoal.droppedTableRetentionDuration";
 
-/// The properties that a new table may set. Delta's others need features that Shoal does not write.
-const SETTABLE: [&str; 4] = [APPEND_ONLY, CHECKPOINT_INTERVAL, FILE_RETENTION, DROP_RETENTION];
+const AUTO_COMPACT: &str = "delta.autoOptimize.autoCompact";
+const AUTO_VACUUM: &str = "shoal.autoVacuum";
+const LOG_CLEANUP: &str = "delta.enableExpiredLogCleanup";
+const LOG_RETENTION: &str = "delta.logRetentionDuration";
+
+/// The properties that can be set. Delta's others need features that Shoal does not write.
+const SETTABLE: [&str; 8] = [
+    APPEND_ONLY,
+    AUTO_COMPACT,
+    CHECKPOINT_INTERVAL,
+    FILE_RETENTION,
+    LOG_CLEANUP,
+    LOG_RETENTION,
+    AUTO_VACUUM,
+    DROP_RETENTION,
+];
 
 /// Versions between two checkpoints, unless the table says otherwise.
 const CHECKPOINT_VERSIONS: u64 = 100;
 
-const DAY_MS: u64 = 86_400_000;
+pub(crate) const DAY_MS: u64 = 86_400_000;
+
+/// What a writer does for a table before it writes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Upkeep {
+    pub compacts: bool,
+    /// It deletes files that were removed so long ago.
+    pub file_retention_ms: Option<u64>,
+    /// It deletes the part of the log that is older.
+    pub log_retention_ms: Option<u64>,
+}
 
 impl TableMetadata {
+    /// A sink does all that the table does not turn off, and other writers what it turns on. A retention that is not
+    /// understood deletes nothing.
+    pub fn upkeep(&self, is_sink: bool) -> Upkeep {
+        let is_on = |key, default| self.setting(key).map_or(default, |it| matches!(it.as_str(), "true" | "auto"));
+        let log_retention = self.setting(LOG_RETENTION);
+        let cleans_log = is_on(LOG_CLEANUP, is_sink || log_retention.is_some());
+        let log_retention_ms = log_retention.map_or(Ok(30 * DAY_MS), |value| duration_ms(LOG_RETENTION, &value));
+        Upkeep {
+            compacts: is_on(AUTO_COMPACT, is_sink),
+            file_retention_ms: self.file_retention_ms().ok().filter(|_| is_on(AUTO_VACUUM, is_sink)),
+            log_retention_ms: log_retention_ms.ok().filter(|_| cleans_log),
+        }
+    }
+
+    /// Sets properties, in the place of those that differ in capitals.
+    pub fn set_properties(&mut self, given: &BTreeMap<String, String>) -> Result<()> {
+        for (key, value) in checked_properties(given)? {
+            self.properties.retain(|its, _| !is_reserved(&key) || !its.eq_ignore_ascii_case(&key));
+            self.properties.insert(key, value);
+        }
+        Ok(())
+    }
+
+    /// Removes a property, and returns whether the table had it.
+    pub fn unset_property(&mut self, key: &str) -> Result<bool> {
+        let (is_setting, count) = (settable(key)?.is_some(), self.properties.len());
+        self.properties.retain(|its, _| if is_setting { !its.eq_ignore_ascii_case(key) } else { its != key });
+        Ok(self.properties.len() < count)
+    }
+
     /// How long removed files stay: a week, unless the table says otherwise.
     pub fn file_retention_ms(&self) -> Result<u64> {
         self.setting(FILE_RETENTION).map_or(Ok(7 * DAY_MS), |value| duration_ms(FILE_RETENTION, &value))
@@ -60,12 +114,8 @@ impl TableMetadata {
 pub fn checked_properties(given: &BTreeMap<String, String>) -> Result<BTreeMap<String, String>> {
     let mut checked = BTreeMap::new();
     for (key, value) in given {
-        let (key, value) = match SETTABLE.into_iter().find(|known| known.eq_ignore_ascii_case(key)) {
+        let (key, value) = match settable(key)? {
             Some(key) => (key, checked_value(key, value.trim().to_ascii_lowercase())?),
-            None if behind_prefix(key, "delta.").or(behind_prefix(key, "shoal.")).is_some() => {
-                let hint = format!("of Delta's properties and its own it writes: {}", SETTABLE.join(", "));
-                return Err(Error::invalid(format!("Shoal does not write tables with the property {key}"), hint));
-            }
             None => (key.as_str(), value.clone()),
         };
         if checked.insert(key.to_owned(), value).is_some() {
@@ -75,19 +125,40 @@ pub fn checked_properties(given: &BTreeMap<String, String>) -> Result<BTreeMap<S
     Ok(checked)
 }
 
+/// The usual spelling of a setting; `None` for a property of the user's own.
+fn settable(key: &str) -> Result<Option<&'static str>> {
+    let known = SETTABLE.into_iter().find(|known| known.eq_ignore_ascii_case(key));
+    if known.is_none() && is_reserved(key) {
+        let hint = format!("of Delta's properties and its own it writes: {}", SETTABLE.join(", "));
+        return Err(Error::invalid(format!("Shoal does not write tables with the property {key}"), hint));
+    }
+    Ok(known)
+}
+
+fn is_reserved(key: &str) -> bool {
+    behind_prefix(key, "delta.").or(behind_prefix(key, "shoal.")).is_some()
+}
+
 pub(crate) fn behind_prefix<'a>(key: &'a str, prefix: &str) -> Option<&'a str> {
     key.split_at_checked(prefix.len()).filter(|(start, _)| start.eq_ignore_ascii_case(prefix)).map(|(_, rest)| rest)
 }
 
 fn checked_value(key: &str, value: String) -> Result<String> {
     match key {
-        APPEND_ONLY if value.parse::<bool>().is_err() => Err(not_understood(key, &value, "write 'true' or 'false'")),
+        APPEND_ONLY | AUTO_COMPACT | AUTO_VACUUM | LOG_CLEANUP if value.parse::<bool>().is_err() => {
+            Err(not_understood(key, &value, "write 'true' or 'false'"))
+        }
         CHECKPOINT_INTERVAL if !value.parse::<i32>().is_ok_and(|versions| versions > 0) => {
             Err(not_understood(key, &value, "write a number of commits, such as '100'"))
         }
-        FILE_RETENTION | DROP_RETENTION => {
-            duration_ms(key, &value)?;
-            Ok(format!("interval {}", value.trim_start_matches("interval").trim()))
+        FILE_RETENTION | LOG_RETENTION | DROP_RETENTION => {
+            let (ms, text) = (duration_ms(key, &value)?, value.trim_start_matches("interval").trim());
+            // Other engines read only a whole number of one unit.
+            let units = ["second", "minute", "hour", "day", "week"];
+            let is_plain = text.split_once(' ').is_some_and(|(count, unit)| {
+                count.parse::<u64>().is_ok() && units.contains(&unit.trim_end_matches('s'))
+            });
+            Ok(if is_plain { format!("interval {text}") } else { format!("interval {} seconds", ms.div_ceil(1_000)) })
         }
         _ => Ok(value),
     }

@@ -10,6 +10,9 @@ use crate::log::{LogAnchor, VersionEntry};
 use crate::protocol::Protocol;
 use crate::{ColumnMapping, DataFile, DeltaLog, TableMetadata};
 
+/// How many places of removed files are remembered, beyond one for each live file.
+const STALE_LOCATIONS_MAX: usize = 256;
+
 /// A table at one version: its columns and its data files.
 #[derive(Debug, Clone)]
 pub struct Snapshot {
@@ -79,6 +82,10 @@ impl Snapshot {
             let mut located = located.lock().unwrap_or_else(PoisonError::into_inner);
             for (path, _) in &replaced {
                 located.remove(path);
+            }
+            // A view may have looked for files after their removal.
+            if located.len() > 2 * self.files.len() + STALE_LOCATIONS_MAX {
+                located.clear();
             }
         }
         replaced.extend(added.keys().cloned());

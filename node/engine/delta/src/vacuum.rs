@@ -1,14 +1,30 @@
 //! Finds and deletes the files in a table's folder that no version needs any more.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use futures::future::try_join_all;
 use shoal_ports::{StoredFile, TableFile};
 use shoal_types::{Error, Result};
 
-use crate::contents::{foreign_table_of, is_change_data, is_named_like_data, is_staged};
+use crate::contents::{CHANGE_DATA_FOLDER, foreign_table_of, is_change_data, is_named_like_data, is_staged};
 use crate::log::CONCURRENT_CALLS;
+use crate::log_tail::BEHIND_LOG;
+use crate::replay::open;
+use crate::settings::DAY_MS;
 use crate::{DeltaLog, Snapshot};
+
+/// The files in a table's folder, and the paths that its log mentions with the time of their last removal.
+type Survey = (Vec<StoredFile>, HashMap<String, Option<u64>>);
+
+/// How long unused files stay.
+#[derive(Clone, Copy)]
+struct Retention {
+    removed_ms: u64,
+    /// For those that the log does not mention.
+    unknown_ms: u64,
+    /// Of those, only Parquet files whose names begin so are deleted.
+    prefix: &'static str,
+}
 
 /// The files that the versions after a snapshot have added and removed, as far as they were read.
 struct LaterVersions<'a> {
@@ -32,14 +48,33 @@ impl DeltaLog {
         retain_ms: u64,
         now_ms: u64,
     ) -> Result<Vec<StoredFile>> {
-        let stored = self.store.list(self.folder(), None).await?;
-        let listed: HashSet<&str> = stored.iter().map(|file| self.path_of(file)).collect();
-        let has_second_format = listed.iter().any(|path| foreign_table_of(path) == Some(""));
-        let second_format = has_second_format.then(|| "it is an Iceberg or Hudi table too".to_owned());
-        if let Some(why) = snapshot.protocol.obstacle_to_vacuum().or(second_format) {
+        self.unused_files(snapshot, Retention { removed_ms: retain_ms, unknown_ms: retain_ms, prefix: "" }, now_ms)
+            .await
+    }
+
+    /// Like [`DeltaLog::unreferenced_files`], for a vacuum that nobody has asked for. A file that the log does not
+    /// mention must be named like a writer's, and be a day old: its write may be under way.
+    pub async fn expired_files(&self, snapshot: &Snapshot, retain_ms: u64, now_ms: u64) -> Result<Vec<StoredFile>> {
+        let retention = Retention { removed_ms: retain_ms, unknown_ms: retain_ms.max(DAY_MS), prefix: "part-" };
+        self.unused_files(snapshot, retention, now_ms).await
+    }
+
+    async fn unused_files(&self, snapshot: &Snapshot, retention: Retention, now_ms: u64) -> Result<Vec<StoredFile>> {
+        if let Some(why) = snapshot.protocol.obstacle_to_vacuum() {
             return Err(self.cannot_vacuum(&why));
         }
-        let mentioned = self.mentioned_files(&self.list().await?, snapshot.version).await?;
+        let owns_orphans = !self.may_be_partition().await?;
+        let (stored, mentioned) = match self.survey_by_checkpoint(snapshot, retention, owns_orphans).await? {
+            Some(survey) => survey,
+            None => {
+                let stored = self.store.list(self.folder(), None).await?;
+                (stored, self.mentioned_files(&self.list().await?, snapshot.version).await?)
+            }
+        };
+        let listed: HashSet<&str> = stored.iter().map(|file| self.path_of(file)).collect();
+        if listed.iter().any(|path| foreign_table_of(path) == Some("")) {
+            return Err(self.cannot_vacuum("it is an Iceberg or Hudi table too"));
+        }
         let mut later = LaterVersions::after(snapshot);
         later.catch_up(self).await?;
         let mut used = later.added;
@@ -55,22 +90,67 @@ impl DeltaLog {
                 used.insert(path);
             }
         }
-        let owns_orphans = !self.may_be_partition().await?;
-        let is_old = |since_ms: u64| now_ms.saturating_sub(since_ms) >= retain_ms;
+        let is_old = |since_ms: u64, retain_ms: u64| now_ms.saturating_sub(since_ms) >= retain_ms;
         let is_expired = |file: &&StoredFile| {
             let path = self.path_of(file);
-            let since_ms = match mentioned.get(path) {
-                _ if is_staged(path) || is_change_data(path) && path.ends_with(".parquet") => file.modified_ms,
+            let (since_ms, retain_ms) = match mentioned.get(path) {
+                _ if is_staged(path) || is_change_data(path) && path.ends_with(".parquet") => {
+                    (file.modified_ms, retention.unknown_ms)
+                }
                 _ if path.split('/').any(TableFile::is_hidden) => return false,
-                Some(removed_ms) => removed_ms.unwrap_or(file.modified_ms),
-                None if owns_orphans && is_named_like_data(path, "") => file.modified_ms,
+                Some(removed_ms) => (removed_ms.unwrap_or(file.modified_ms), retention.removed_ms),
+                None if owns_orphans && is_named_like_data(path, retention.prefix) => {
+                    (file.modified_ms, retention.unknown_ms)
+                }
                 None => return false,
             };
-            !used.contains(path) && is_old(since_ms)
+            !used.contains(path) && is_old(since_ms, retain_ms)
         };
         let writes = self.local_writes(&stored).await?;
-        let killed = writes.iter().filter(|files| files.iter().all(|file| is_old(file.modified_ms))).flatten();
+        let is_killed = |files: &&Vec<StoredFile>| files.iter().all(|it| is_old(it.modified_ms, retention.unknown_ms));
+        let killed = writes.iter().filter(is_killed).flatten();
         Ok(self.without_nested(&stored).into_iter().filter(is_expired).chain(killed).cloned().collect())
+    }
+
+    /// Surveys a table with a long log without reading all of that. A checkpoint has the removals within the table's
+    /// retention, so a file that it does not mention was removed earlier, or never committed.
+    ///
+    /// Returns `None` if only the whole log can tell.
+    async fn survey_by_checkpoint(
+        &self,
+        snapshot: &Snapshot,
+        retention: Retention,
+        owns_orphans: bool,
+    ) -> Result<Option<Survey>> {
+        if !snapshot.has_long_log() || !owns_orphans {
+            return Ok(None);
+        }
+        let (version, tail) = (snapshot.version, self.list_for(snapshot.version).await?);
+        let remembered = self.with_kernel(tail.files.clone(), move |kernel| {
+            Ok(open(kernel, version)?.table_properties().deleted_file_retention_duration)
+        });
+        let remembered_ms = remembered.await?.map_or(u128::from(7 * DAY_MS), |time| time.as_millis());
+        if u128::from(retention.removed_ms) > remembered_ms {
+            return Ok(None);
+        }
+        let mentioned = self.mentioned_files(&tail, version).await?;
+        let mut stored = Vec::new();
+        if mentioned.keys().all(|path| path.as_str() > BEHIND_LOG) {
+            for before_log in [".hoodie", CHANGE_DATA_FOLDER] {
+                stored.extend(self.store.list(&self.name_of(before_log), None).await?);
+            }
+            stored.extend(self.store.list(self.folder(), Some(&self.name_of(BEHIND_LOG))).await?);
+        } else {
+            stored = self.store.list(self.folder(), None).await?;
+        }
+        // Such as the files that Spark puts into folders with random names.
+        let is_unexplained = |file: &StoredFile| {
+            let path = self.path_of(file);
+            let is_visible = path.ends_with(".parquet") && !path.split('/').any(TableFile::is_hidden);
+            is_visible && !mentioned.contains_key(path) && !is_named_like_data(path, "")
+        };
+        let has_unexplained = self.without_nested(&stored).into_iter().any(is_unexplained);
+        Ok((!has_unexplained).then_some((stored, mentioned)))
     }
 
     /// Deletes [unreferenced files](DeltaLog::unreferenced_files), and returns them. It spares those that a version

@@ -60,6 +60,12 @@ pub enum TableAction {
         columns: DeclaredColumns,
         if_not_exists: bool,
     },
+    /// ALTER TABLE … SET TBLPROPERTIES.
+    SetProperties(BTreeMap<String, String>),
+    UnsetProperties {
+        keys: Vec<String>,
+        if_exists: bool,
+    },
     /// COMMENT ON. `None` as the text removes the comment.
     Comment {
         column: Option<String>,

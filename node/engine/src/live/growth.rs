@@ -61,6 +61,10 @@ impl Catalog<'_> {
         let known: HashMap<&str, &DataFile> = before.files.iter().map(|file| (file.path.as_str(), file)).collect();
         let added: Vec<DataFile> =
             now.files.iter().filter(|file| known.get(file.path.as_str()) != Some(file)).cloned().collect();
-        Ok((now.files.len() - added.len() == before.files.len()).then_some(added))
+        if now.files.len() - added.len() == before.files.len() {
+            return Ok(Some(added));
+        }
+        // Compaction removes files, and no rows.
+        table.log.appended_files(&before, now).await
     }
 }

@@ -10,7 +10,7 @@ use shoal_delta::{ColumnMapping, DataFile, DeltaLog, Snapshot};
 use shoal_ports::{Planning, TableFile};
 use shoal_sql::TableName;
 use shoal_tables::snapshot::FileSnapshot;
-use shoal_tables::table::{DeltaFile, DeltaTable, PathReference, TABLE_FILES_MAX, TableSnapshot};
+use shoal_tables::table::{DeltaFile, DeltaTable, PathReference, TableSnapshot};
 use shoal_types::{Error, Result};
 
 use super::uncommitted_files::refuse_uncommitted;
@@ -18,6 +18,9 @@ use crate::catalog::half_dropped;
 
 /// Deleted rows travel in the plan, in runs of adjacent rows of about eight bytes each.
 pub(super) const DELETED_RUNS_MAX: usize = 4_000_000;
+
+/// The planner holds all files of a lake table. A scan reads only those that its filters leave, and has its own limit.
+pub(super) const LOGGED_FILES_MAX: usize = 1_000_000;
 
 /// How many folders of a pattern are checked for a table's log, the outermost first.
 const CHECKED_FOLDERS_MAX: usize = 32;
@@ -40,13 +43,10 @@ pub(crate) async fn delta_table_snapshot(
     planning: &Arc<dyn Planning>,
 ) -> Result<TableSnapshot> {
     let (table, files) = (log.folder(), selection.only.unwrap_or(&snapshot.files));
-    if files.len() > TABLE_FILES_MAX {
+    if files.len() > LOGGED_FILES_MAX {
         return Err(Error::invalid(
-            format!("the table '{table}' has {} files; a table has at most {TABLE_FILES_MAX}", files.len()),
-            format!(
-                "OPTIMIZE {} joins up to {TABLE_FILES_MAX} small files at a time, within each partition",
-                TableName::of_folder(table).as_sql()
-            ),
+            format!("the table '{table}' has {} files; a table has at most {LOGGED_FILES_MAX}", files.len()),
+            format!("OPTIMIZE {} joins the small files of each partition", TableName::of_folder(table).as_sql()),
         ));
     }
     let (schema, mapping) = (snapshot.metadata.schema()?, snapshot.column_mapping()?);

@@ -6,15 +6,15 @@ use shoal_iceberg::{AsOf, DataFile, IcebergTable, IdentityValue, ScanOptions, Sn
 use shoal_sql::TableVersion;
 use shoal_tables::delta_scan::MAPPED_NAMES_KEY;
 use shoal_tables::snapshot::FileSnapshot;
-use shoal_tables::table::{DeltaFile, DeltaTable, TABLE_FILES_MAX, TableSnapshot};
+use shoal_tables::table::{DeltaFile, DeltaTable, TableSnapshot};
 use shoal_types::{Error, Result, shown_url};
 
-use super::delta_table::DELETED_RUNS_MAX;
+use super::delta_table::{DELETED_RUNS_MAX, LOGGED_FILES_MAX};
 use crate::catalog::Catalog;
 use crate::front_end::{IcebergOptions, TableRequest};
 
 const SCAN_OPTIONS: ScanOptions =
-    ScanOptions { files_max: TABLE_FILES_MAX, deleted_runs_max: DELETED_RUNS_MAX, mapped_names_key: MAPPED_NAMES_KEY };
+    ScanOptions { files_max: LOGGED_FILES_MAX, deleted_runs_max: DELETED_RUNS_MAX, mapped_names_key: MAPPED_NAMES_KEY };
 
 impl Catalog<'_> {
     /// Returns the Iceberg table that a request names, in the snapshot that it asks for, and keeps its files.

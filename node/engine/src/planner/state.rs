@@ -24,6 +24,7 @@ pub(crate) struct Planner {
     pub plans: PlanCache,
     pub answers: AnswerCache,
     pub delta_snapshots: shoal_delta::SnapshotCache,
+    pub upkeep_times: crate::statements::UpkeepTimes,
     pub iceberg_scans: shoal_iceberg::ScanCache,
     pub sessions: SessionPool,
     /// The stores outside the mesh, if the engine reaches any.

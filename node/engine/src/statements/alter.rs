@@ -1,4 +1,6 @@
-//! `ALTER TABLE … ADD COLUMN` and `COMMENT ON`: they change a definition, and no file of rows.
+//! `ALTER TABLE` and `COMMENT ON`: they change a definition, and no file of rows.
+
+use std::collections::BTreeMap;
 
 use arrow::datatypes::{Field, Schema};
 use shoal_delta::{Isolation, TableMetadata};
@@ -41,6 +43,32 @@ pub(super) async fn add_columns(
         return request.summary(Some(table.snapshot.version));
     }
     commit(request, &table, "ADD COLUMNS", table.snapshot.metadata.with_schema(&Schema::new(fields))?).await
+}
+
+pub(super) async fn set_properties(
+    request: &StatementRequest<'_>,
+    properties: &BTreeMap<String, String>,
+) -> Result<JobPlan> {
+    let table = request.catalog.table(request.name).await?;
+    let mut metadata = table.snapshot.metadata.clone();
+    metadata.set_properties(properties)?;
+    commit(request, &table, "SET TBLPROPERTIES", metadata).await
+}
+
+pub(super) async fn unset_properties(
+    request: &StatementRequest<'_>,
+    keys: &[String],
+    if_exists: bool,
+) -> Result<JobPlan> {
+    let table = request.catalog.table(request.name).await?;
+    let mut metadata = table.snapshot.metadata.clone();
+    for key in keys {
+        if !metadata.unset_property(key)? && !if_exists {
+            let hint = format!("see what it has with: SHOW CREATE TABLE {}", request.name.as_sql());
+            return Err(Error::invalid(format!("{} has no property {key}", request.name), hint));
+        }
+    }
+    commit(request, &table, "UNSET TBLPROPERTIES", metadata).await
 }
 
 pub(super) async fn comment(

@@ -14,22 +14,28 @@ pub(super) async fn check_droppable(catalog: &Catalog<'_>, name: &TableName) -> 
     let Some(entry) = catalog.entry(&name.folder).await? else { return Ok(()) };
     let what = match &entry {
         CatalogEntry::View(..) => return Ok(()),
-        CatalogEntry::Table(_) if is_created_by_name(catalog, &name.folder).await? => return Ok(()),
-        CatalogEntry::Table(_) => format!("{name} is the folder '{}', which was not created by that name", name.folder),
+        CatalogEntry::Table(_) => match is_created_by_name(catalog, &name.folder).await? {
+            Some(true) => return Ok(()),
+            Some(false) => format!("{name} is the folder '{}', which was not created by that name", name.folder),
+            None => {
+                format!("the log of {name} was cleaned up, and no longer tells whether it was created by that name")
+            }
+        },
         CatalogEntry::Live(_) => format!("the {} {name} is a stream, which only Shoal's SQL drops", entry.kind()),
     };
     let statement = format!("DROP {} {}", entry.keywords(), name.as_sql());
     Err(Error::invalid(what, format!("nothing was dropped; if it is to go, run this in shoal sql: {statement}")))
 }
 
-async fn is_created_by_name(catalog: &Catalog<'_>, folder: &str) -> Result<bool> {
+/// `None` if the first entry is gone.
+async fn is_created_by_name(catalog: &Catalog<'_>, folder: &str) -> Result<Option<bool>> {
     let store = catalog.store()?;
-    let Some(first) = store.find(&format!("{folder}/_delta_log/{:020}.json", 0)).await? else { return Ok(false) };
+    let Some(first) = store.find(&format!("{folder}/_delta_log/{:020}.json", 0)).await? else { return Ok(None) };
     let begins_with = |text: &Value, start: &str| text.as_str().is_some_and(|text| text.starts_with(start));
     let entry = store.read(&first).await?;
     let mut actions = serde_json::Deserializer::from_slice(&entry).into_iter::<Value>().map_while(Result::ok);
-    Ok(actions.any(|action| {
+    Ok(Some(actions.any(|action| {
         let info = &action["commitInfo"];
         begins_with(&info["engineInfo"], "Shoal/") && begins_with(&info["operation"], "CREATE")
-    }))
+    })))
 }

@@ -98,6 +98,8 @@ fn commits(action: &TableAction) -> bool {
             | TableAction::Insert(_)
             | TableAction::ChangeRows(_)
             | TableAction::AddColumns { .. }
+            | TableAction::SetProperties(_)
+            | TableAction::UnsetProperties { .. }
             | TableAction::Comment { .. }
             | TableAction::Optimize
             | TableAction::Restore(_)

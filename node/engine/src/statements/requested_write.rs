@@ -13,6 +13,7 @@ use super::copy::has_output;
 use super::create_table::{claim_folder, storable_field};
 use super::repeated;
 use super::request::{ColumnMapping, StatementRequest, find_column, rows_in};
+use super::upkeep::{Writer, keep_table};
 use crate::catalog::{Catalog, CatalogEntry};
 use crate::front_end::{ParsedQuery, WriteFormat, WriteMode, WriteRequest};
 use crate::planner::{PreparedQuery, Sink};
@@ -29,8 +30,11 @@ pub(crate) async fn plan_requested_write(
         Error::invalid(what, "name one folder without * or ?, in the mesh or in a store")
     })?;
     catalog.planning.check_write(&folder)?;
-    let query = &Box::pin(catalog.prepare_settled(source, parsed)).await?;
     let (name, id) = (&TableName::of_folder(&folder), repeated::transaction_id(catalog.planning));
+    if matches!(write.format, WriteFormat::Table { .. }) {
+        Box::pin(keep_table(catalog, name, Writer::Statement, task_memory_bytes)).await?;
+    }
+    let query = &Box::pin(catalog.prepare_settled(source, parsed)).await?;
     let request =
         &StatementRequest { catalog, source, text: query.parsed.text(), name, task_memory_bytes, id, progress: None };
     let files = match &write.format {

@@ -4,6 +4,7 @@ use shoal_sql::{TableAction, TableStatement};
 use shoal_types::{JobPlan, QuerySource, Result};
 
 use super::request::StatementRequest;
+use super::upkeep::{Writer, keep_table};
 use super::{
     alter, change_rows, copy, create_live, create_table, create_view, drop, history, insert, optimize, repeated,
     restore, show_create, undrop, vacuum,
@@ -29,6 +30,9 @@ pub(super) async fn plan(
     if !only_reads {
         catalog.planning.check_write(&statement.name.folder)?;
     }
+    if matches!(statement.action, TableAction::CreateTable(_) | TableAction::Insert(_) | TableAction::ChangeRows(_)) {
+        Box::pin(keep_table(catalog, &statement.name, Writer::Statement, task_memory_bytes)).await?;
+    }
     let id = repeated::transaction_id(catalog.planning);
     let request =
         &StatementRequest { catalog, source, text, name: &statement.name, task_memory_bytes, id, progress: None };
@@ -43,6 +47,10 @@ pub(super) async fn plan(
         TableAction::ChangeRows(change) => Box::pin(change_rows::plan(request, change)).await,
         TableAction::AddColumns { columns, if_not_exists } => {
             Box::pin(alter::add_columns(request, columns, *if_not_exists)).await
+        }
+        TableAction::SetProperties(properties) => Box::pin(alter::set_properties(request, properties)).await,
+        TableAction::UnsetProperties { keys, if_exists } => {
+            Box::pin(alter::unset_properties(request, keys, *if_exists)).await
         }
         TableAction::Comment { column, text } => {
             Box::pin(alter::comment(request, column.as_deref(), text.as_deref())).await

@@ -64,7 +64,7 @@ pub(crate) use unions::flatten_unions;
 pub(crate) use uuids::uuid_text;
 pub use view::ComputedColumns;
 
-/// A table has at most this many files.
+/// A table of plain files has at most this many, and a scan of a lake table reads no more.
 pub const TABLE_FILES_MAX: usize = 100_000;
 
 /// A table reference in a query, and the snapshots of its files.

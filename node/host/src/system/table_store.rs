@@ -24,7 +24,9 @@ impl TableStore for LocalTableStore {
                 for (part, is_folder) in entries(&folder)? {
                     let name = format!("{folder}/{part}");
                     if is_folder {
-                        waiting.push(name);
+                        // All names in the folder sort before this one.
+                        let end = format!("{name}0");
+                        waiting.extend((end > after).then_some(name));
                     } else if name > after {
                         files.extend(find(&name)?);
                     }

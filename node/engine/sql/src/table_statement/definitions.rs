@@ -6,6 +6,7 @@ use datafusion::sql::sqlparser::ast::{
     FunctionArg, FunctionArgExpr, FunctionArgOperator, Ident, ObjectName, Query, TableAlias, TableAliasColumnDef,
 };
 use datafusion::sql::sqlparser::parser::IsOptional;
+use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::parser::{ParseResult, StatementParser, refuse, values_of};
@@ -90,12 +91,10 @@ impl StatementParser {
     fn properties(&mut self) -> ParseResult<BTreeMap<String, String>> {
         self.inner.expect_token(&Token::LParen)?;
         let properties = self.inner.parse_comma_separated(|parser| {
-            let key = parser.parse_object_name(false)?;
-            let key: Vec<&str> =
-                key.0.iter().filter_map(|part| part.as_ident()).map(|part| part.value.as_str()).collect();
+            let key = property_key(parser)?;
             parser.expect_token(&Token::Eq)?;
             let value = parser.parse_value()?.value;
-            Ok((key.join("."), value.clone().into_string().unwrap_or_else(|| value.to_string())))
+            Ok((key, value.clone().into_string().unwrap_or_else(|| value.to_string())))
         })?;
         self.inner.expect_token(&Token::RParen)?;
         Ok(properties.into_iter().collect())
@@ -179,8 +178,18 @@ impl StatementParser {
             return refuse(format!("ALTER {} is not supported", self.inner.peek_token()), "use CREATE OR REPLACE");
         }
         let name = self.table_name()?;
+        if self.take("SET TBLPROPERTIES") {
+            return Ok((name, TableAction::SetProperties(self.properties()?)));
+        }
+        if self.take("UNSET TBLPROPERTIES") {
+            let if_exists = self.take("IF EXISTS");
+            self.inner.expect_token(&Token::LParen)?;
+            let keys = self.inner.parse_comma_separated(property_key)?;
+            self.inner.expect_token(&Token::RParen)?;
+            return Ok((name, TableAction::UnsetProperties { keys, if_exists }));
+        }
         if !self.take("ADD") {
-            return refuse("ALTER TABLE can only ADD COLUMN", HINT);
+            return refuse("ALTER TABLE can only ADD COLUMN, and SET or UNSET TBLPROPERTIES", HINT);
         }
         let _ = self.take("COLUMN") || self.take("COLUMNS");
         let if_not_exists = self.take("IF NOT EXISTS");
@@ -211,3 +220,10 @@ impl StatementParser {
 
 const EXTERNAL: &str = "for example: CREATE EXTERNAL TABLE raw.orders STORED AS CSV LOCATION 'raw/orders/*.csv' \
                         OPTIONS (delim => ';'); the formats are CSV, PARQUET, JSON, AVRO and XLSX";
+
+/// Reads `'delta.appendOnly'`, or the same without quotes.
+fn property_key(parser: &mut Parser<'_>) -> Result<String, ParserError> {
+    let key = parser.parse_object_name(false)?;
+    let parts: Vec<&str> = key.0.iter().filter_map(|part| part.as_ident()).map(|part| part.value.as_str()).collect();
+    Ok(parts.join("."))
+}

@@ -27,7 +27,9 @@ use super::group::{Split, partitions};
 use super::parquet::{FOOTERS_AT_ONCE, footer, row_groups};
 use super::types::table_type;
 use super::uuids;
-use super::{ComputedColumns, MeshTable, OpenTable, PathColumns, ScanFormat, TableSnapshot, TypeGuesses};
+use super::{
+    ComputedColumns, MeshTable, OpenTable, PathColumns, ScanFormat, TABLE_FILES_MAX, TableSnapshot, TypeGuesses,
+};
 use crate::delta_scan::{ColumnSource, DeltaScan, DeltaScanExec, DeltaScanFile, file_schema, find_field};
 use crate::scan::ScanSlice;
 use crate::snapshot::{FileSnapshot, SnapshotStore};
@@ -83,6 +85,8 @@ pub(crate) struct OpenDelta {
     /// The columns that files hold, as they name them.
     stored: SchemaRef,
     is_mapped: bool,
+    /// Whether it is a Delta table, which `OPTIMIZE` takes.
+    is_delta: bool,
     /// The columns that have one value in each file.
     constants: PathColumns,
     /// For each file, by the index of a stored column.
@@ -143,6 +147,7 @@ pub(super) fn open(table: &TableSnapshot, delta: &DeltaTable, footers: &Arc<File
         sources,
         stored,
         is_mapped: delta.physical_schema.is_some(),
+        is_delta: delta.table_id.is_some(),
         constants,
         fallbacks,
         deleted_rows: delta.files.iter().map(|file| file.deleted_rows.clone()).collect(),
@@ -186,6 +191,10 @@ impl OpenDelta {
         // The search of a DELETE can do with the log alone, so that whole partitions can be deleted unread.
         let needs_only_log = self.sources.contains(&ColumnSource::RowPosition)
             && !sources.iter().any(|source| matches!(source, ColumnSource::Stored(_)));
+        let is_only_counted = projection.is_empty() && statistics.num_rows.is_exact() == Some(true);
+        if kept.len() > TABLE_FILES_MAX && !needs_only_log && !is_only_counted {
+            return Err(external(self.too_many_files(&snapshots)));
+        }
         let lost: Vec<_> = snapshots.iter().filter_map(FileSnapshot::as_lost).collect();
         if let Some(needed) = lost.iter().find(|file| !needs_only_log || file.rows.is_none()) {
             return Err(external(needed.error.clone()));
@@ -232,6 +241,21 @@ impl OpenDelta {
             paths: PathColumns::new(self.constants.fields.clone(), kept.iter().map(values).collect()),
         };
         MeshTable::new(plain, Arc::clone(store), target, true).parquet(&partitions, session, Some(&projection), limit)
+    }
+
+    fn too_many_files(&self, files: &[FileSnapshot]) -> Error {
+        let mut folder = files.first().and_then(|file| file.name.rsplit_once('/')).map_or("", |(folder, _)| folder);
+        while let Some((above, _)) = folder.rsplit_once('/').filter(|(_, last)| last.contains('=')) {
+            folder = above;
+        }
+        let remedy = match self.is_delta {
+            true => format!("join small files: OPTIMIZE '{}'", folder.replace('\'', "''")),
+            false => "compact the table with the engine that wrote it".to_owned(),
+        };
+        Error::invalid(
+            format!("the query reads {} files of '{folder}'; a scan reads at most {TABLE_FILES_MAX}", files.len()),
+            format!("rule files out by a filter, as on a partition column, or {remedy}"),
+        )
     }
 
     /// Whether each file has all wanted columns under the table's names, so that field ids make no difference.

@@ -1,0 +1,167 @@
+//! Keeps a table small before a write: compacts it, and deletes replaced files and old log entries.
+//!
+//! It runs with the writer's rights and wherever the table lies, so no peer has to search for tables. Each task does
+//! a bounded amount of work, and its failure does not fail the write. See `docs/design/upkeep.md`.
+
+use std::collections::HashMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use chrono::Utc;
+use shoal_delta::{DeltaLog, Snapshot, Upkeep};
+use shoal_sql::TableName;
+use shoal_types::{QuerySource, Result};
+
+use super::optimize::{GATHERED_BYTES_MAX, ROUND_FILES_MAX, run_round};
+use super::request::StatementRequest;
+use crate::catalog::{Catalog, CatalogEntry, CatalogTable};
+
+/// The time between two vacuums, and between two cleanups of the log, unless their retention is shorter.
+const VACUUM_EVERY_MS: u64 = 3_600_000;
+const LOG_CLEANUP_EVERY_MS: u64 = 600_000;
+
+/// The pause after a compaction that has failed.
+const COMPACTION_PAUSE_MS: u64 = 600_000;
+
+/// The files that are deleted before one write.
+const VACUUMED_FILES_MAX: usize = 5_000;
+
+/// The times that an engine remembers. Beyond that it forgets all.
+const TIMES_MAX: usize = 10_000;
+
+/// The statement of a compaction. Its query reads the chosen files, whatever table it names.
+const COMPACTION: &str = "OPTIMIZE small.files";
+
+/// Who is about to write.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Writer {
+    Statement,
+    Sink,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Task {
+    Compaction,
+    Vacuum,
+    LogCleanup,
+}
+
+/// When each task last ran for a table, by its id; for compaction, when it last failed.
+#[derive(Default)]
+pub(crate) struct UpkeepTimes(Mutex<HashMap<(String, Task), u64>>);
+
+/// Does what is due for the table in `name`, if there is one.
+///
+/// The table may have a new version afterwards, so the statement must not have read it yet.
+pub(super) async fn keep_table(
+    catalog: &Catalog<'_>,
+    name: &TableName,
+    writer: Writer,
+    task_memory_bytes: u64,
+) -> Result<()> {
+    // A repeated statement is about to search the log for its own commit.
+    if catalog.planning.is_repeated() || catalog.planning.caller().check_write(&name.folder).is_err() {
+        return Ok(());
+    }
+    let Some(CatalogEntry::Table(table)) = catalog.entry(&name.folder).await? else { return Ok(()) };
+    let upkeep = table.snapshot.metadata.upkeep(writer == Writer::Sink);
+    if upkeep == Upkeep::default() || table.snapshot.check_writable(false).is_err() {
+        return Ok(());
+    }
+    let (times, now_ms) = (&catalog.planner.upkeep_times, Utc::now().timestamp_millis().unsigned_abs());
+    let has_failed = |at_ms: u64| now_ms.abs_diff(at_ms) < COMPACTION_PAUSE_MS;
+    if upkeep.compacts
+        && !times.get(&table.snapshot, Task::Compaction).is_some_and(has_failed)
+        && let Err(error) = compact(catalog, name, &table, task_memory_bytes, now_ms).await
+    {
+        tracing::warn!(%error, table = %name, "cannot compact a table");
+        times.set(&table.snapshot, Task::Compaction, now_ms);
+    }
+
+    let Some(CatalogEntry::Table(CatalogTable { snapshot, .. })) = catalog.entry(&name.folder).await? else {
+        return Ok(());
+    };
+    let Some(store) = catalog.planning.cleanup_store() else { return Ok(()) };
+    let log = DeltaLog::new(store, &name.folder);
+    let now_ms = Utc::now().timestamp_millis().unsigned_abs();
+    // The vacuum comes first, since old entries tell it when files were removed.
+    for (task, retain_ms, every_ms) in [
+        (Task::Vacuum, upkeep.file_retention_ms, VACUUM_EVERY_MS),
+        (Task::LogCleanup, upkeep.log_retention_ms, LOG_CLEANUP_EVERY_MS),
+    ] {
+        let Some(retain_ms) = retain_ms else { continue };
+        if !times.claim(&snapshot, task, every_ms.min(retain_ms), now_ms) {
+            continue;
+        }
+        let is_done = match task {
+            Task::Vacuum => vacuum(&log, &snapshot, retain_ms, now_ms).await,
+            _ => log.clean_log(&snapshot, now_ms.saturating_sub(retain_ms).cast_signed()).await,
+        };
+        match is_done {
+            Ok(true) => {}
+            // The next write goes on.
+            Ok(false) => times.set(&snapshot, task, 0),
+            Err(error) => tracing::warn!(%error, table = %name, ?task, "cannot delete what a table no longer needs"),
+        }
+    }
+    Ok(())
+}
+
+async fn compact(
+    catalog: &Catalog<'_>,
+    name: &TableName,
+    table: &CatalogTable,
+    task_memory_bytes: u64,
+    now_ms: u64,
+) -> Result<()> {
+    let (mut files, mut bytes) = (table.snapshot.files_due_for_compaction(now_ms.cast_signed()), 0);
+    files.truncate(ROUND_FILES_MAX);
+    files.retain(|file| {
+        bytes += file.bytes;
+        bytes <= GATHERED_BYTES_MAX
+    });
+    let (source, id) = (&QuerySource::sql(COMPACTION), String::new());
+    let request = StatementRequest { catalog, source, text: COMPACTION, name, task_memory_bytes, id, progress: None };
+    run_round(&request, table, files).await
+}
+
+/// Returns whether nothing is left to delete.
+async fn vacuum(log: &DeltaLog, snapshot: &Snapshot, retain_ms: u64, now_ms: u64) -> Result<bool> {
+    let files = log.expired_files(snapshot, retain_ms, now_ms).await?;
+    log.vacuum(snapshot, &files[..files.len().min(VACUUMED_FILES_MAX)]).await?;
+    Ok(files.len() <= VACUUMED_FILES_MAX)
+}
+
+impl UpkeepTimes {
+    /// Returns whether a task is due, and then notes that it runs.
+    ///
+    /// A process may live for one statement. If it knows of no run, the first write of each period does the work.
+    fn claim(&self, table: &Snapshot, task: Task, every_ms: u64, now_ms: u64) -> bool {
+        let period_start_ms = || {
+            let committed_ms = table.timestamp_ms.unsigned_abs();
+            committed_ms - committed_ms % every_ms.max(1)
+        };
+        let mut times = self.lock();
+        let last_ms = times.entry((table.metadata.id.clone(), task)).or_insert_with(period_start_ms);
+        let is_due = now_ms.abs_diff(*last_ms) >= every_ms;
+        if is_due {
+            *last_ms = now_ms;
+        }
+        is_due
+    }
+
+    fn get(&self, table: &Snapshot, task: Task) -> Option<u64> {
+        self.lock().get(&(table.metadata.id.clone(), task)).copied()
+    }
+
+    fn set(&self, table: &Snapshot, task: Task, at_ms: u64) {
+        self.lock().insert((table.metadata.id.clone(), task), at_ms);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<(String, Task), u64>> {
+        let mut times = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if times.len() > TIMES_MAX {
+            times.clear();
+        }
+        times
+    }
+}
