@@ -2,6 +2,9 @@
 //!
 //! The result is a DOUBLE, as in DuckDB, and correct to its last digit, as in PostgreSQL.
 //! DataFusion truncates after a few digits.
+//!
+//! A divisor of zero is an error. A literal with a point makes it an infinity or NaN, as it does among other numbers:
+//! `100.0 * part / total` has a value whatever the type of its columns.
 
 use std::sync::Arc;
 
@@ -9,10 +12,11 @@ use arrow::array::{Array, ArrayRef, AsArray, Float64Array};
 use arrow::compute::cast;
 use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, Decimal128Type};
 use arrow::error::ArrowError;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue, exec_err, plan_err};
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::{
-    ColumnarValue, ExprSchemable, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+    ColumnarValue, Expr, ExprSchemable, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 
@@ -67,24 +71,55 @@ impl ExprPlanner for DecimalDivisionPlanner {
         };
         let is_exact = |of: &DataType| of.is_decimal() || of.is_integer();
         match (left.is_decimal() || right.is_decimal()) && is_exact(&left) && is_exact(&right) {
-            true => Ok(PlannerResult::Planned(quotient().call(vec![expr.left, expr.right]))),
+            true => Ok(PlannerResult::Planned(divide(expr.left, expr.right))),
             false => Ok(PlannerResult::Original(expr)),
         }
     }
 }
 
+/// Divides exact numbers whose literals are decimals already.
+pub(crate) fn divide(above: Expr, below: Expr) -> Expr {
+    let function =
+        if has_decimal_literal(&above) || has_decimal_literal(&below) { float_quotient() } else { quotient() };
+    function.call(vec![above, below])
+}
+
+/// A cast gives its own type, whatever the literals in it.
+fn has_decimal_literal(operand: &Expr) -> bool {
+    let found = operand.apply(|part| {
+        Ok(match part {
+            Expr::Literal(ScalarValue::Decimal128(..), _) => TreeNodeRecursion::Stop,
+            Expr::Cast(_) | Expr::TryCast(_) => TreeNodeRecursion::Jump,
+            _ => TreeNodeRecursion::Continue,
+        })
+    });
+    matches!(found, Ok(TreeNodeRecursion::Stop))
+}
+
 pub(crate) fn quotient() -> Arc<ScalarUDF> {
-    Arc::new(ScalarUDF::from(Quotient { signature: Signature::user_defined(Volatility::Immutable) }))
+    Quotient::function(false)
+}
+
+pub(crate) fn float_quotient() -> Arc<ScalarUDF> {
+    Quotient::function(true)
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct Quotient {
     signature: Signature,
+    /// Whether a divisor of zero gives what IEEE 754 says, and no error.
+    takes_zero: bool,
+}
+
+impl Quotient {
+    fn function(takes_zero: bool) -> Arc<ScalarUDF> {
+        Arc::new(ScalarUDF::from(Self { signature: Signature::user_defined(Volatility::Immutable), takes_zero }))
+    }
 }
 
 impl ScalarUDFImpl for Quotient {
     fn name(&self) -> &'static str {
-        "quotient"
+        if self.takes_zero { "float_quotient" } else { "quotient" }
     }
 
     fn signature(&self) -> &Signature {
@@ -125,6 +160,7 @@ impl ScalarUDFImpl for Quotient {
                         return Ok(None);
                     }
                     match below.value(at) {
+                        0 if self.takes_zero => Ok(Some(above.value(at) as f64 / 0.0)),
                         0 => Err(ArrowError::DivideByZero),
                         divisor => Ok(Some(ratio(above.value(at), divisor, above_scale - below_scale))),
                     }
@@ -138,7 +174,7 @@ impl ScalarUDFImpl for Quotient {
                     below.as_primitive::<arrow::datatypes::Float64Type>(),
                 );
                 let one = |(above, below): (Option<f64>, Option<f64>)| match (above, below) {
-                    (Some(_), Some(0.0)) => Err(ArrowError::DivideByZero),
+                    (Some(_), Some(0.0)) if !self.takes_zero => Err(ArrowError::DivideByZero),
                     (Some(above), Some(below)) => Ok(Some(above / below)),
                     _ => Ok(None),
                 };

@@ -16,7 +16,7 @@ use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator, lit};
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 use shoal_arrow::function_names::{CHOOSING_FUNCTIONS, WITH_LITERALS};
 
-use crate::decimal_divide::quotient;
+use crate::decimal_divide::{divide, quotient};
 use crate::expressions::compared_operands;
 
 /// Plans the operator [`WITH_LITERALS`].
@@ -77,7 +77,7 @@ impl Literals<'_> {
                 return match self.meet(vec![left.as_mut(), right.as_mut()]) {
                     NumberKind::Integer => NumberKind::Integer,
                     NumberKind::Decimal => {
-                        *expr = quotient().call(vec![std::mem::take(left.as_mut()), std::mem::take(right.as_mut())]);
+                        *expr = divide(std::mem::take(left.as_mut()), std::mem::take(right.as_mut()));
                         NumberKind::Other
                     }
                     NumberKind::Literal | NumberKind::Other => NumberKind::Other,
