@@ -117,7 +117,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-listener", &["shoal-types"]),
     ("shoal-s3", &["shoal-types", "shoal-runtime"]),
     ("shoal-webhdfs", &["shoal-types", "shoal-listener", "shoal-runtime"]),
-    ("shoal-gateway", &["shoal-types", "shoal-listener", "shoal-runtime"]),
+    ("shoal-gateway", &["shoal-types", "shoal-listener", "shoal-runtime", "shoal-table-guard"]),
     (
         "shoal-cli",
         &[

@@ -126,3 +126,14 @@ def test_a_wrong_target_is_refused_and_nothing_is_written(folder: Path, argument
     with pytest.raises(shoal.Error, match=said):
         shoal.Folder().put({"n": [1]}, **arguments)
     assert shoal.Folder().ls() == []
+
+
+def test_a_plain_file_takes_no_place_of_a_table(session: Any, table: str, folder: Path) -> None:
+    frame, place = pa.table({"n": [1]}), table.replace(".", "/")
+    session.put(frame, table=table)
+    (folder / "a.csv").write_text("n\n2\n")
+    for source, name in [("a.csv", place), ("a.csv", f"{place}/"), (frame, f"{place}/day=1/more.parquet")]:
+        with pytest.raises(shoal.Error, match="table"):
+            session.put(source, name)
+    assert not [found for found in session.ls(place) if found.name.endswith((place, ".csv", "more.parquet"))]
+    assert session.put("a.csv", f"{place}/lost.csv").name == f"{place}/lost.csv"

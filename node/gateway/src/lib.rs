@@ -79,6 +79,7 @@ mod reply;
 mod requests;
 mod routes;
 mod server;
+mod table_guard;
 pub mod view;
 
 pub use api::Api;
@@ -100,6 +101,8 @@ pub const APPEND_ID_HEADER: &str = "x-shoal-append-id";
 /// Which PUT or copy it is, as 32 hex digits: asked for again under the same id,
 /// it is not refused for its own sake.
 pub const REQUEST_ID_HEADER: &str = "x-shoal-request-id";
+/// Which tables a put, an append or a copy looks for before it writes: `name` (the default), `folders` or `none`.
+pub const GUARD_HEADER: &str = "x-shoal-guard";
 /// The MD5 that a body must have, in base64 (RFC 1864).
 pub const CONTENT_MD5_HEADER: &str = "content-md5";
 /// The MD5 of an object's content, in hex, in answers that have one; with

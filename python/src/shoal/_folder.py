@@ -22,6 +22,9 @@ from ._process import Engine, engine
 from ._python import Python
 from ._session import Session
 
+#: The files that make a folder a Delta, Hudi or Iceberg table, or a view.
+_TABLE_LOGS = ("_delta_log/*", ".hoodie/*", "metadata/*.metadata.json*", "_shoal_view.json")
+
 
 class Folder(Session):
     """The folder in which the program runs. Tables are its files.
@@ -87,8 +90,9 @@ class Folder(Session):
     def _exists(self, table: str) -> bool:
         return os.path.exists(table)
 
-    def _put(self, source: Any, name: str) -> Object:
+    def _put(self, source: Any, name: str, guard: str) -> Object:
         self._check_write()
+        _refuse_tables(name, guard)
         if isinstance(source, (str, os.PathLike)):
             path = existing_file(source)
             _write(name, lambda partial: shutil.copyfile(path, partial))
@@ -122,6 +126,15 @@ class Folder(Session):
 def _file(name: str) -> Object:
     stat = os.stat(name)
     return Object(name, stat.st_size, datetime.fromtimestamp(stat.st_mtime, timezone.utc))
+
+
+def _refuse_tables(name: str, guard: str) -> None:
+    """Refuses what a peer refuses: the name of a table, and with ``folders`` a name within one."""
+    path = Path(name).resolve()
+    for folder in [path, *path.parents] if guard == "folders" else [path]:
+        if any(next(folder.glob(log), None) for log in _TABLE_LOGS):
+            what = f"cannot write '{name}': '{folder}' is the folder of a table, which plain files do not change"
+            raise Error(what, "name a place outside it; rows go into a table with put(…, table=…, mode='append')")
 
 
 def _write(name: str, write: Callable[[str], Any]) -> None:

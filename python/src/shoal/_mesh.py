@@ -173,14 +173,14 @@ class Mesh(Session):
         page = self._json("GET", "objects", {"prefix": f"{table}/", "limit": 1})
         return bool(page["objects"])
 
-    def _put(self, source: Any, name: str) -> Object:
+    def _put(self, source: Any, name: str, guard: str) -> Object:
         if not isinstance(source, (str, os.PathLike)):
             write, table = writer_of(name), to_arrow(source)
             with tempfile.TemporaryDirectory(prefix="shoal-") as folder:
                 path = os.path.join(folder, "frame")
                 write(table, path)
-                return self._put_file(path, name)
-        return self._put_file(existing_file(source), name)
+                return self._put_file(path, name, guard)
+        return self._put_file(existing_file(source), name, guard)
 
     def _upload_frame(self, gateway: Gateway, table: pa.Table, cleanup: ExitStack) -> str:
         with tempfile.TemporaryDirectory(prefix="shoal-") as folder:
@@ -192,7 +192,7 @@ class Mesh(Session):
         self._remove_stale_frames()
         there = self._frames_folder() + temporary_name(path)
         cleanup.callback(self._remove_quietly, there)
-        self._put_file(path, there)
+        self._put_file(path, there, "none")
         return there
 
     def _store_blob(self, data: bytes) -> str:
@@ -200,7 +200,7 @@ class Mesh(Session):
         name = f"{self._frames_folder()}{uuid.uuid4().hex}.bin"
 
         def put(peer: Gateway) -> None:
-            with peer.ask("PUT", object_path(name), body=data) as response:
+            with peer.ask("PUT", object_path(name), headers={"x-shoal-guard": "none"}, body=data) as response:
                 peer.json_of(response)
 
         self._with_failover(put)
@@ -236,9 +236,9 @@ class Mesh(Session):
         """A small answer of this peer or, if it is gone, of another one."""
         return self._with_failover(lambda peer: peer.json(method, path, parameters), is_repeatable=method == "GET")
 
-    def _put_file(self, path: str, name: str) -> Object:
+    def _put_file(self, path: str, name: str, guard: str) -> Object:
         def put(peer: Gateway) -> Object:
-            headers = {"Content-Length": str(os.path.getsize(path))}
+            headers = {"Content-Length": str(os.path.getsize(path)), "x-shoal-guard": guard}
             with open(path, "rb") as body, peer.ask("PUT", object_path(name), headers=headers, body=body) as response:
                 return object_of(peer.json_of(response))
 

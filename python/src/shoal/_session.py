@@ -213,7 +213,9 @@ class Session(ABC):
         target = choose_target(name, table, mode, partition_by)
         if isinstance(target, Target):
             return target.write_source(self, source)
-        return self._put(source, target_of(source, target))
+        # A file under its whole name is meant as it is, even within a table: so a lost file is put back.
+        is_exact = isinstance(source, (str, os.PathLike)) and not target.endswith("/")
+        return self._put(source, target_of(source, target), "name" if is_exact else "folders")
 
     @abstractmethod
     def ls(self, prefix: str = "") -> Listing[Object]:
@@ -224,8 +226,8 @@ class Session(ABC):
         """The members, and what is wrong."""
 
     @abstractmethod
-    def _put(self, source: Any, name: str) -> Object:
-        """Stores a file or a frame under exactly this name."""
+    def _put(self, source: Any, name: str, guard: str) -> Object:
+        """Stores a file or a frame under exactly this name. ``guard`` is the value of ``x-shoal-guard``."""
 
     @abstractmethod
     def _gateway(self, before: Gateway | None = None) -> Gateway:

@@ -6,8 +6,8 @@ use serde::de::DeserializeOwned;
 use shoal_types::ObjectName;
 
 use super::{ANSWER_TIME_MAX, Client, ClientError, Result};
-use crate::MARK_HEADER;
 use crate::reply::ErrorBody;
+use crate::{GUARD_HEADER, MARK_HEADER};
 
 /// The longest JSON answer that is read, in bytes: a page of 1,000 names of
 /// 1 KiB with all that is said of each is well below, as is a job with 2,000
@@ -31,7 +31,8 @@ impl Client {
     }
 
     pub(super) fn request(&self, method: Method, url: Url) -> RequestBuilder {
-        self.http.request(method, url).header(MARK_HEADER, "1")
+        // The commands ask the guard themselves, once for all their files.
+        self.http.request(method, url).header(MARK_HEADER, "1").header(GUARD_HEADER, "none")
     }
 
     /// A small answer, parsed.

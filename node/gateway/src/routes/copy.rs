@@ -6,10 +6,10 @@ use shoal_runtime::CopyVersion;
 use shoal_types::{Error, Etag, ObjectName};
 
 use crate::caller::AsCaller;
-use crate::condition;
 use crate::query::{NoParameters, QueryString};
 use crate::reply::ErrorReply;
 use crate::view::ObjectView;
+use crate::{condition, table_guard};
 
 /// What is to get another name.
 #[derive(Debug, Serialize, Deserialize)]
@@ -44,6 +44,7 @@ pub(crate) async fn copy(
             return Err(Error::invalid("a copy of two versions", "send 'version', or 'former'").into());
         }
     };
+    table_guard::check_write(&peer, &to, &headers).await?;
     let manifest = peer.copy(from, to.clone(), version, condition::of_write(&headers)?).await?;
     Ok((StatusCode::CREATED, Json(ObjectView::new(&to, &manifest))))
 }

@@ -19,7 +19,7 @@ use crate::caller::AsCaller;
 use crate::query::{self, NoParameters, QueryString, RouteParameters};
 use crate::reply::ErrorReply;
 use crate::view::{ManifestView, ObjectPage, ObjectView, StoredView};
-use crate::{APPEND_ID_HEADER, FORMAT_HEADER, condition};
+use crate::{APPEND_ID_HEADER, FORMAT_HEADER, condition, table_guard};
 
 /// Names in one page of a listing, at most and by default.
 const LIST_LIMIT_MAX: u32 = 1000;
@@ -135,6 +135,7 @@ async fn put_object(
 ) -> Result<StoredView> {
     let name = ObjectName::new(name)?;
     whole(headers)?;
+    table_guard::check_write(peer, &name, headers).await?;
     let conditional = condition::of_write(headers)?;
     let options = ContentOptions { format: format_of(headers)?, md5: condition::md5(headers)? };
     let PutOutcome { manifest, there_bytes } = match reading {
@@ -169,6 +170,7 @@ async fn append_to(
 ) -> Result<ObjectView> {
     let name = ObjectName::new(name)?;
     whole(headers)?;
+    table_guard::check_write(peer, &name, headers).await?;
     let version = condition::of_append(headers)?;
     let id = condition::id(headers, APPEND_ID_HEADER)?.unwrap_or_else(|| peer.new_append_id());
     let manifest = peer.append(name.clone(), format_of(headers)?, id, version, body).await?;
