@@ -14,6 +14,7 @@
 
 mod assign;
 mod commit;
+mod compressor;
 mod encoder;
 mod exec;
 mod files;

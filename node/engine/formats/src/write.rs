@@ -4,6 +4,7 @@ mod cells;
 mod csv;
 mod options;
 mod plain_types;
+mod target;
 mod unique_names;
 
 use arrow::array::RecordBatch;
@@ -14,6 +15,7 @@ pub use cells::{CellFormatter, NestedFormat};
 pub use csv::CsvStyle;
 pub use options::{FormatKind, WriteOptions};
 pub use plain_types::{TypeSet, conform, plain_schema};
+pub use target::{Compression, CopyTarget};
 pub use unique_names::unique_names;
 
 /// Returns one JSON object for each row, with explicit nulls. NaN and infinite numbers are null too.

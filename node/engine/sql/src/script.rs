@@ -59,7 +59,15 @@ impl ScriptStatement {
     /// # Errors
     /// The COPY is malformed.
     pub fn export(&self) -> Result<Option<Export>> {
-        Ok(copy::export(self)?.filter(|export| !export.file.starts_with("shoal://")))
+        Ok(self.any_export()?.filter(|export| !export.file.starts_with("shoal://")))
+    }
+
+    /// Like [`Self::export`], also for `shoal://…`.
+    ///
+    /// # Errors
+    /// The COPY is malformed.
+    pub fn any_export(&self) -> Result<Option<Export>> {
+        copy::export(self)
     }
 
     /// Like [`Self::export`], for a caller that knows no option but the format. Returns `None` for other statements.

@@ -131,6 +131,7 @@ impl ParsedQuery for SqlQuery {
 
 fn table_request(table: TableRef, hidden: HiddenColumns) -> Result<TableRequest> {
     let TableRef { path, patterns, spelling, kind, function, options, folder, version } = table;
+    let patterns = patterns.iter().map(|pattern| pattern.trim_start_matches("shoal://").to_owned()).collect();
     let is_delta = function == "delta_scan";
     let iceberg =
         (function == "iceberg_scan").then(|| IcebergOptions::from_arguments(&options, version)).transpose()?;

@@ -4,22 +4,22 @@ use arrow::datatypes::{Field, Schema};
 use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::encode_schema;
 use shoal_delta::storable_type;
-use shoal_formats::write::{FormatKind, WriteOptions};
+use shoal_formats::write::{Compression, CopyTarget, FormatKind, WriteOptions};
 use shoal_ports::{STAGING_FOLDER, StoredFile};
 use shoal_sql::{CopyTo, QueryPart};
 use shoal_types::{Error, Format, JobPlan, Result};
 
 use super::OutputChange;
 use super::request::{ColumnMapping, StatementRequest};
+use crate::front_end::WriteCodec;
 use crate::planner::Sink;
 use crate::writer::{FileFormat, FileLayout, FileNames, WriteDestination, WritePlan};
 
 pub(super) async fn plan(request: &StatementRequest<'_>, copy: &CopyTo) -> Result<JobPlan> {
     let (target, options) = (request.name.folder.as_str(), WriteOptions::default().with(&copy.options)?);
     let (parent, last) = target.rsplit_once('/').unwrap_or((".", target));
-    let is_bucket = parent.ends_with(":/");
-    let is_one_file = !copy.is_folder && !is_bucket && last.contains('.') && options.partition_by.is_empty();
-    let format = file_format(&options, is_one_file.then_some(last))?;
+    let written = CopyTarget::of(&format!("{target}{}", if copy.is_folder { "/" } else { "" }), &options)?;
+    let (is_one_file, format) = (written.is_one_file, file_format(&options, &written)?);
     let overwrites = options.overwrites == Some(true);
     let (folder, names) =
         if is_one_file { (parent, FileNames::One(last.to_owned())) } else { (target, FileNames::Parts) };
@@ -67,20 +67,22 @@ pub(super) fn has_output(folder: &str, files: &[StoredFile]) -> bool {
     files.iter().any(|stored| !stored.file.name.starts_with(&staging))
 }
 
-/// Chooses the format by the options, or else by the ending of the one `file`. A folder has Parquet by default.
-fn file_format(options: &WriteOptions, file: Option<&str>) -> Result<FileFormat> {
-    let ending = file.and_then(|file| file.rsplit('.').next()).map(str::to_ascii_lowercase);
-    let ending = ending.as_deref();
-    if let Some(ending @ ("gz" | "zst" | "bz2" | "xz")) = ending {
-        return Err(Error::invalid(format!("a peer writes no .{ending} files"), "Parquet is compressed by itself"));
-    }
-    let name = options.format.as_deref().or(ending).unwrap_or("parquet");
-    let separator = if name == "tsv" || ending == Some("tsv") { '\t' } else { ',' };
-    let format = Format::of_name(&format!("file.{name}"));
-    let file_format = match format {
-        Format::Parquet => FileFormat::Parquet { compression: options.parquet_codec()?.unwrap_or("snappy").into() },
-        Format::Json => FileFormat::Json,
-        Format::Csv => FileFormat::Csv { style: options.csv_style(separator), has_header: !options.omits_header },
+fn file_format(options: &WriteOptions, target: &CopyTarget) -> Result<FileFormat> {
+    let (name, separator) = (target.format_name.as_str(), target.separator);
+    let (text, kind) = match target.format() {
+        Format::Parquet if target.compression != Compression::None => {
+            let what = "Parquet is compressed within, not as a whole";
+            return Err(Error::invalid(what, "end the name in .parquet, .csv.gz or .jsonl.gz"));
+        }
+        Format::Parquet => {
+            options.check(name, FormatKind::Other)?;
+            return Ok(FileFormat::Parquet { compression: options.parquet_codec()?.unwrap_or("snappy").into() });
+        }
+        Format::Json => (FileFormat::Json, FormatKind::Other),
+        Format::Csv => {
+            let csv = FileFormat::Csv { style: options.csv_style(separator), has_header: !options.omits_header };
+            (csv, FormatKind::Separated(separator))
+        }
         _ => {
             return Err(Error::invalid(
                 format!("a peer does not write {name}"),
@@ -88,9 +90,10 @@ fn file_format(options: &WriteOptions, file: Option<&str>) -> Result<FileFormat>
             ));
         }
     };
-    if format != Format::Parquet && !matches!(options.compression.as_deref(), None | Some("none" | "uncompressed")) {
-        return Err(options.wrong_compression(name, "none; a peer compresses only Parquet"));
-    }
-    options.check(name, if format == Format::Csv { FormatKind::Separated(separator) } else { FormatKind::Other })?;
-    Ok(file_format)
+    options.check(name, kind)?;
+    Ok(match options.text_compression(name, target.compression)? {
+        Compression::None => text,
+        Compression::Gzip => FileFormat::Compressed(text.into(), WriteCodec::Gzip),
+        Compression::Zstd => FileFormat::Compressed(text.into(), WriteCodec::Zstd),
+    })
 }

@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize};
 use shoal_formats::write::{CsvStyle, TypeSet, conform, json_lines, plain_schema, unique_names};
 use shoal_types::{Error, Result};
 
-use super::lines::LinesEncoder;
+use super::compressor::Compressor;
+use super::lines::text_lines;
 use crate::front_end::WriteCodec;
 
 /// A row group ends at the first of these. It is the unit of a scan, and what a writer holds in memory.
@@ -40,6 +41,8 @@ pub(crate) enum FileFormat {
         separator: String,
         codec: WriteCodec,
     },
+    /// CSV or JSON with gzip or zstd.
+    Compressed(Box<FileFormat>, WriteCodec),
 }
 
 impl FileFormat {
@@ -62,10 +65,17 @@ impl FileFormat {
             Self::Csv { style, .. } if style.separator == '\t' => "tsv".into(),
             Self::Csv { .. } => "csv".into(),
             Self::Json => "jsonl".into(),
-            Self::Lines { ending, codec: WriteCodec::Gzip, .. } => format!("{ending}.gz"),
-            Self::Lines { ending, codec: WriteCodec::Zstd, .. } => format!("{ending}.zst"),
-            Self::Lines { ending, .. } => ending.clone(),
+            Self::Lines { ending, codec, .. } => format!("{ending}{}", text_ending(*codec)),
+            Self::Compressed(text, codec) => text.ending() + text_ending(*codec),
         }
+    }
+}
+
+fn text_ending(codec: WriteCodec) -> &'static str {
+    match codec {
+        WriteCodec::Gzip => ".gz",
+        WriteCodec::Zstd => ".zst",
+        _ => "",
     }
 }
 
@@ -81,7 +91,12 @@ fn names_of(codec: WriteCodec) -> (&'static str, &'static str) {
     }
 }
 
-pub(super) enum FileEncoder {
+pub(super) struct FileEncoder {
+    rows: RowEncoder,
+    compressor: Compressor,
+}
+
+enum RowEncoder {
     Parquet(Box<ArrowWriter<Vec<u8>>>),
     /// These two have the columns with the types and names that are written.
     Csv {
@@ -90,11 +105,37 @@ pub(super) enum FileEncoder {
         is_header_due: bool,
     },
     Json(SchemaRef),
-    Lines(Box<LinesEncoder>),
+    Lines {
+        /// `None` once it is written.
+        header: Option<String>,
+        separator: String,
+    },
 }
 
 impl FileEncoder {
     pub(super) fn new(format: &FileFormat, schema: SchemaRef) -> DfResult<Self> {
+        let codec = match format {
+            FileFormat::Lines { codec, .. } | FileFormat::Compressed(_, codec) => *codec,
+            _ => WriteCodec::None,
+        };
+        Ok(Self { rows: RowEncoder::new(format, schema)?, compressor: Compressor::new(codec)? })
+    }
+
+    /// Takes rows, and returns the bytes that are complete.
+    pub(super) fn write(&mut self, rows: &RecordBatch) -> DfResult<Bytes> {
+        Ok(self.compressor.write(self.rows.write(rows)?)?.into())
+    }
+
+    /// Returns the last bytes, and the footer of a Parquet file.
+    pub(super) fn finish(self) -> DfResult<(Bytes, Option<ParquetMetaData>)> {
+        let RowEncoder::Parquet(mut writer) = self.rows else { return Ok((self.compressor.finish()?.into(), None)) };
+        let footer = writer.finish()?;
+        Ok((std::mem::take(writer.inner_mut()).into(), Some(footer)))
+    }
+}
+
+impl RowEncoder {
+    fn new(format: &FileFormat, schema: SchemaRef) -> DfResult<Self> {
         Ok(match format {
             FileFormat::Parquet { compression } => {
                 let properties = WriterProperties::builder()
@@ -115,35 +156,23 @@ impl FileEncoder {
             FileFormat::NamedParquet(codec) => {
                 Self::new(&FileFormat::Parquet { compression: names_of(*codec).1.into() }, schema)?
             }
-            FileFormat::Lines { has_header, separator, codec, .. } => {
+            FileFormat::Lines { has_header, separator, .. } => {
                 let header = schema.fields().first().filter(|_| *has_header).map(|field| field.name().clone());
-                Self::Lines(Box::new(LinesEncoder::new(header, separator.clone(), *codec)?))
+                Self::Lines { header, separator: separator.clone() }
             }
+            FileFormat::Compressed(text, _) => Self::new(text, schema)?,
         })
     }
 
-    /// Takes rows, and returns the bytes that are complete.
-    pub(super) fn write(&mut self, rows: &RecordBatch) -> DfResult<Bytes> {
-        let bytes = match self {
+    fn write(&mut self, rows: &RecordBatch) -> DfResult<Vec<u8>> {
+        Ok(match self {
             Self::Parquet(writer) => writer.write(rows).map(|()| std::mem::take(writer.inner_mut()))?,
             Self::Csv { schema, style, is_header_due } => {
                 let lines = style.rows(&conform(rows, schema)?)?;
                 (if std::mem::take(is_header_due) { style.header(schema) + &lines } else { lines }).into_bytes()
             }
             Self::Json(schema) => json_lines(&conform(rows, schema)?)?,
-            Self::Lines(lines) => lines.write(rows)?,
-        };
-        Ok(bytes.into())
-    }
-
-    /// Returns the last bytes, and the footer of a Parquet file.
-    pub(super) fn finish(self) -> DfResult<(Bytes, Option<ParquetMetaData>)> {
-        let mut writer = match self {
-            Self::Parquet(writer) => writer,
-            Self::Lines(lines) => return Ok((lines.finish()?.into(), None)),
-            Self::Csv { .. } | Self::Json(_) => return Ok((Bytes::new(), None)),
-        };
-        let footer = writer.finish()?;
-        Ok((std::mem::take(writer.inner_mut()).into(), Some(footer)))
+            Self::Lines { header, separator } => text_lines(rows, header.take().as_deref(), separator)?,
+        })
     }
 }

@@ -28,7 +28,7 @@ use crate::stdout;
 
 pub use output_format::{OutputFormat, RowFormat};
 pub use progress::Progress;
-pub use shoal_formats::write::WriteOptions;
+pub use shoal_formats::write::{CopyTarget, WriteOptions};
 
 /// Receives the rows of an answer, batch by batch, and writes them out.
 pub struct Sink {

@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::Path;
 
 use clap::ValueEnum;
+pub(crate) use shoal_formats::write::Compression;
 use shoal_formats::write::{FormatKind, WriteOptions};
 
 use crate::failure::Failure;
@@ -80,24 +81,6 @@ impl fmt::Display for RowFormat {
     }
 }
 
-/// The compression of a whole file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Compression {
-    None,
-    Gzip,
-    Zstd,
-}
-
-impl Compression {
-    fn from_extension(ending: &str) -> Option<Self> {
-        match ending {
-            "gz" | "gzip" => Some(Self::Gzip),
-            "zst" | "zstd" => Some(Self::Zstd),
-            _ => None,
-        }
-    }
-}
-
 /// The format and compression of an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OutputFormat {
@@ -166,19 +149,13 @@ impl OutputFormat {
     }
 
     fn compression_of(self, options: &WriteOptions) -> Result<Compression, Failure> {
-        let Some(name) = options.compression.as_deref() else { return Ok(self.compression) };
-        let refused = |known| Failure::from(options.wrong_compression(&self.format.to_string(), known));
-        let asked = match name {
-            _ if self.format == RowFormat::Parquet => options.parquet_codec().map(|_| Compression::None)?,
-            "none" | "uncompressed" => Compression::None,
-            _ if self.format.is_binary() => return Err(refused("none")),
-            _ => Compression::from_extension(name).ok_or_else(|| refused("gzip, zstd or none"))?,
-        };
-        if ![Compression::None, asked].contains(&self.compression) {
-            let what = format!("COMPRESSION {name} contradicts the ending of the file's name");
-            return Err(Failure::request(what, "leave out one of them"));
+        let format = self.format.to_string();
+        match options.compression.as_deref() {
+            _ if self.format.is_text() => Ok(options.text_compression(&format, self.compression)?),
+            _ if self.format == RowFormat::Parquet => Ok(options.parquet_codec().map(|_| Compression::None)?),
+            None | Some("none" | "uncompressed") => Ok(Compression::None),
+            Some(_) => Err(options.wrong_compression(&format, "none").into()),
         }
-        Ok(asked)
     }
 
     /// Whether the extension of `file` names a format. `.txt` may hold any text.

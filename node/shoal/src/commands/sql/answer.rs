@@ -3,11 +3,11 @@
 use std::io::IsTerminal;
 use std::path::PathBuf;
 
-use shoal_cli::answer::{OutputFormat, Sink, WriteOptions};
+use shoal_cli::answer::{CopyTarget, OutputFormat, Sink, WriteOptions};
 use shoal_cli::failure::Failure;
 use shoal_engine::{Named, NamedQueries, ScriptStatement};
 use shoal_gateway::view::JobView;
-use shoal_types::is_remote_url;
+use shoal_types::{Format, is_remote_url};
 
 use super::analyze;
 use super::origin::Origin;
@@ -78,7 +78,19 @@ pub(super) async fn write(
         let shape = OutputFormat::of_copy(&path, &options)?;
         return rows(session, &named.within(&export.query), shape, options, Some(path)).await;
     }
-    rows(session, &named.within(statement), shape, options, file).await
+    let escaping = if session.escapes_formulas() { escaping_formulas(statement)? } else { None };
+    rows(session, &named.within(escaping.as_ref().unwrap_or(statement)), shape, options, file).await
+}
+
+/// Gives `--escape-formulas` to a peer's COPY of CSV, unless that says itself whether to escape them.
+fn escaping_formulas(statement: &ScriptStatement) -> Result<Option<ScriptStatement>, Failure> {
+    const OPTION: &str = "ESCAPE_FORMULAS";
+    let Some(export) = statement.any_export()? else { return Ok(None) };
+    let target = CopyTarget::of(&export.file, &WriteOptions::default().with(&export.options)?)?;
+    let is_wanted = target.format() == Format::Csv && export.options.iter().all(|(name, _)| name != OPTION);
+    let mut escaping = statement.clone();
+    escaping.sql += &format!("\n, {OPTION}");
+    Ok(is_wanted.then_some(escaping))
 }
 
 async fn rows(
