@@ -27,6 +27,7 @@ mod same_choice;
 mod same_inputs;
 mod show_create;
 mod show_tables;
+mod stored_types;
 mod summarize;
 mod table_statement;
 mod undrop;

@@ -15,6 +15,9 @@ use crate::ColumnMapping;
 /// The key of a column's comment, in Arrow's and in Delta's field metadata.
 pub(crate) const COMMENT: &str = "comment";
 
+/// The field metadata that Arrow's and Delta's schemas share: the comment, and how a text spells dates or numbers.
+const SHARED_METADATA: [&str; 2] = [COMMENT, "shoal.spelling"];
+
 pub(crate) const TIMESTAMP_WITHOUT_ZONE: &str = "timestamp_ntz";
 
 #[derive(Serialize, Deserialize, Clone, Debug)]
@@ -160,23 +163,24 @@ impl DeltaField {
             let what = format!("the column '{name}' has the type {data_type}, which a Delta table cannot hold");
             Error::invalid(what, "cast it to another type, such as VARCHAR")
         })?;
-        let comment = field.metadata().get(COMMENT).map(|comment| (COMMENT.to_owned(), comment.as_str().into()));
-        let metadata = comment.into_iter().collect();
+        let shared = |key: &str| Some((key.to_owned(), Value::from(field.metadata().get(key)?.as_str())));
+        let metadata = SHARED_METADATA.into_iter().filter_map(shared).collect();
         Ok(Self { name: field.name().clone(), data_type, nullable: field.is_nullable(), metadata })
     }
 
     pub(crate) fn to_arrow(&self, mapping: ColumnMapping) -> Result<Field, String> {
         let text = |key: &str| self.metadata.get(key).and_then(Value::as_str);
-        let (name, metadata) = match mapping {
-            ColumnMapping::None => (None, text(COMMENT).map(|comment| (COMMENT.to_owned(), comment.to_owned()))),
+        let shared = |key: &str| Some((key.to_owned(), text(key)?.to_owned()));
+        let (name, metadata): (_, HashMap<_, _>) = match mapping {
+            ColumnMapping::None => (None, SHARED_METADATA.into_iter().filter_map(shared).collect()),
             ColumnMapping::Name | ColumnMapping::Id => {
                 let id = self.metadata.get("delta.columnMapping.id").filter(|_| mapping == ColumnMapping::Id);
                 let id = id.map(|id| (PARQUET_FIELD_ID_META_KEY.to_owned(), id.to_string()));
-                (text("delta.columnMapping.physicalName"), id)
+                (text("delta.columnMapping.physicalName"), id.into_iter().collect())
             }
         };
         let field = Field::new(name.unwrap_or(&self.name), self.data_type.to_arrow(mapping)?, self.nullable);
-        Ok(field.with_metadata(metadata.into_iter().collect::<HashMap<_, _>>()))
+        Ok(field.with_metadata(metadata))
     }
 }
 

@@ -12,6 +12,7 @@ pub mod quotes;
 mod records;
 mod simple;
 mod sniffer;
+mod type_names;
 pub mod values;
 
 use serde::{Deserialize, Serialize};
@@ -21,6 +22,7 @@ pub use options::ColumnRef;
 pub use options::CsvOptions;
 pub use records::{RecordFit, RecordParser, TextRecords, line_of};
 pub use sniffer::{HEAD_BYTES, SniffError, SniffedHeader, first_records, separator};
+pub use type_names::sql_type;
 pub use values::{ValueFormats, shorten_value, type_name};
 
 /// The CSV dialect of one file.

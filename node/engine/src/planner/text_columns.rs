@@ -22,7 +22,7 @@ use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue, Table
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, ident, lit};
 use shoal_arrow::error::external;
-use shoal_sql::KEEP_SPELLINGS;
+use shoal_sql::{KEEP_SPELLINGS, TARGET_TABLE};
 use shoal_tables::snapshot::SnapshotStore;
 use shoal_tables::spelling::{SpelledColumn, carrier_name};
 use shoal_tables::table::{ComputedColumns, TextFallback, TypeGuesses};
@@ -122,7 +122,9 @@ impl TextColumns {
         };
         let (rewritten, uses) = uses::rewrite(plan, &self.spelled)?;
         let required = typed.len();
-        for (at, (SpelledOrigin { column, .. }, used)) in self.spelled.iter().zip(uses).enumerate() {
+        for (at, (SpelledOrigin { table, column }, mut used)) in self.spelled.iter().zip(uses).enumerate() {
+            // A statement that changes rows writes this text again.
+            used.as_text |= table.table() == TARGET_TABLE;
             let is_typed = typed.contains(&at);
             if is_typed || used.as_value {
                 column.check().map_err(external)?;

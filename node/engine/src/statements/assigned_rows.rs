@@ -3,7 +3,7 @@
 //! The writer converts values and knows no files. The spelling of a column is known to the planner alone, so the
 //! query converts these.
 
-use arrow::datatypes::{DataType, Schema};
+use arrow::datatypes::{DataType, FieldRef, Schema};
 use shoal_sql::{AssignedColumn, QueryPart};
 use shoal_types::Result;
 
@@ -14,11 +14,24 @@ impl StatementRequest<'_> {
     /// Returns the query that gives the rows for a table. `given` are the columns of `rows`.
     pub(super) async fn assigned_rows(
         &self,
-        rows: PreparedQuery,
+        mut rows: PreparedQuery,
         given: &Schema,
         mapping: &ColumnMapping,
         table: &Schema,
     ) -> Result<PreparedQuery> {
+        let mut stored = vec![None; given.fields().len()];
+        for (field, at) in table.fields().iter().zip(&mapping.sources) {
+            at.iter().for_each(|at| stored[*at] = Some(field.data_type().clone()));
+        }
+        // A union may hide what was inferred of one of its files.
+        let is_converted = |(to, from): (&Option<DataType>, &FieldRef)| match to {
+            Some(to) if to.is_string() => !from.data_type().is_string() || rows.tables.len() > 1,
+            Some(to) => (to.is_decimal() || to.is_nested()) && to != from.data_type(),
+            None => false,
+        };
+        if stored.iter().zip(given.fields()).any(is_converted) {
+            self.read_as_stored(&mut rows, &stored).await?;
+        }
         let is_value = |of: &DataType| of.is_temporal() || of.is_numeric();
         let (mut targets, mut reads_values) = (vec![None; given.fields().len()], false);
         for (field, at) in table.fields().iter().zip(&mapping.sources) {
@@ -31,7 +44,7 @@ impl StatementRequest<'_> {
                 reads_values |= is_value(to);
             }
         }
-        if !reads_values || rows.tables.iter().all(|table| table.delta.is_some()) {
+        if !reads_values || !rows.tables.iter().any(|table| table.may_have_spellings()) {
             return Ok(rows);
         }
         self.prepare_like(&rows, QueryPart::AssignedRows(targets), None).await

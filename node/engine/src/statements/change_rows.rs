@@ -49,12 +49,13 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     let columns: Vec<String> = snapshot.metadata.schema()?.fields().iter().map(|field| field.name().clone()).collect();
     let target = |only, with_row_ids| Some((&table, FileSelection { only, with_row_ids }));
     // A wrong statement fails before any row is read, and also if no row matches.
-    let checked = request.prepare(QueryPart::ChangedRows(columns.clone()), target(Some(&[]), false)).await?;
+    let mut checked = request.prepare(QueryPart::ChangedRows(columns.clone()), target(Some(&[]), false)).await?;
     if change.has_using() {
         let joined = request.prepare_like(&checked, QueryPart::JoinedTables, target(Some(&[]), false)).await?;
         request.schema_of(&joined).await?;
     }
     request.schema_of(&checked).await.map_err(without_own_columns)?;
+    request.read_as_stored(&mut checked, &[]).await?;
 
     let search = match change.removes_rows() {
         true => Some(request.prepare_like(&checked, QueryPart::TouchedFiles, target(None, true)).await?),

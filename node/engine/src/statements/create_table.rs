@@ -6,6 +6,7 @@ use arrow::datatypes::{Field, Schema};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_delta::{DropEnd, Isolation, TableMetadata, checked_properties, storable_type};
 use shoal_sql::{CreateTable, DeclaredColumns, IfExists, QueryPart};
+use shoal_tables::spelling::store_spellings;
 use shoal_types::{Error, JobPlan, Result};
 
 use super::request::{ColumnMapping, StatementRequest, names, rows_in};
@@ -28,14 +29,16 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
         Some(query) => Some(request.schema_of(query).await?),
         None => None,
     };
-    let fields = match (&create.columns, &given) {
+    let mut fields: Vec<Field> = match (&create.columns, &given) {
         (Some(columns), _) => declared_fields(request, columns).await?,
         (None, given) => {
             given.iter().flat_map(|given| given.fields()).map(|field| storable_field(field)).collect::<Result<_>>()?
         }
     };
+    let width = fields.len();
+    store_spellings(&mut fields);
     let schema = Schema::new(fields);
-    if let Some(given) = given.as_ref().filter(|given| given.fields().len() != schema.fields().len()) {
+    if let Some(given) = given.as_ref().filter(|given| given.fields().len() != width) {
         let what = format!("the table has the columns {}, and the query gives {}", names(&schema), names(given));
         return Err(Error::invalid(what, "give as many; they meet by position"));
     }

@@ -15,6 +15,7 @@ use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, Sca
 use shoal_arrow::error::external;
 use shoal_arrow::type_names::sql_type_name;
 use shoal_sql::RowAction;
+use shoal_tables::intake::{can_take, parse_json_texts};
 use shoal_types::{Error, Result};
 
 /// An error shows this many characters of a value.
@@ -102,6 +103,8 @@ fn convert(values: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
         _ if from.is_string() && to.is_integer() => {
             strictly(values, to).or_else(|_| strictly(&strictly(values, &DataType::Decimal128(38, 0))?, to))
         }
+        // CSV has nested values as JSON.
+        _ if from.is_string() && to.is_nested() && can_take(to) => parse_json_texts(values, to),
         // Arrow would take a number for days or microseconds, and a value for a list of one.
         _ if from.is_numeric() && to.is_temporal() || from.is_temporal() && to.is_numeric() => Err(unrelated()),
         _ if to.is_nested() && !from.is_nested() => Err(unrelated()),

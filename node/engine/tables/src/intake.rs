@@ -36,6 +36,7 @@ use self::spellings::FileSpellings;
 use self::values::{RowFaults, ValueText};
 
 pub use self::horizon::Horizon;
+pub use self::nested::parse_json_texts;
 pub use self::values::can_take;
 
 /// The rows of one call take at most this many bytes, and so do its records when they are unpacked.

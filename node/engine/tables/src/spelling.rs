@@ -16,7 +16,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::csv::shorten_value;
 use crate::csv::values::DecimalMark;
-pub use carrier::carrier_name;
+pub(crate) use carrier::stored_spellings;
+pub use carrier::{carrier_name, store_spellings};
 use function::SpelledType;
 pub(crate) use function::functions;
 pub use function::is_reader;

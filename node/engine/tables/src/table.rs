@@ -36,8 +36,10 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
 use datafusion::common::{ColumnStatistics, Statistics};
 use serde::{Deserialize, Serialize};
+use shoal_arrow::table_kind::TableKind;
 use shoal_types::Format;
 
+use crate::csv::ColumnRef;
 use crate::scan::{Compression, RecordFormat, ScanFile};
 use crate::snapshot::FileSnapshot;
 use crate::spelling::SpelledColumn;
@@ -81,6 +83,26 @@ pub struct TableSnapshot {
 }
 
 impl TableSnapshot {
+    /// Whether the files are CSV or JSON, whose types are inferred.
+    pub fn infers_types(&self) -> bool {
+        let is_inferred = |file: &FileSnapshot| matches!(format_of(file), Format::Csv | Format::Json);
+        match self.reference.kind {
+            TableKind::Csv | TableKind::Json => true,
+            TableKind::ByName => self.delta.is_none() && self.snapshots.iter().any(is_inferred),
+            _ => false,
+        }
+    }
+
+    /// Gives an SQL type to a column of CSV or JSON, unless the query gives it one or the files' paths have it.
+    pub fn read_column_as(&mut self, column: &str, sql_type: &str) {
+        let names = self.snapshots.iter().map(|file| &file.name).chain(&self.skipped);
+        let is_in_paths = names.flat_map(|name| partition_pairs(name)).any(|(name, _)| name == column);
+        if self.infers_types() && (self.reference.options.no_paths || !is_in_paths) {
+            // Of two types for one column, the later counts.
+            self.reference.options.csv.types.insert(0, (ColumnRef::Named(column.to_owned()), sql_type.to_owned()));
+        }
+    }
+
     /// Returns how many files are opened at the same time: `usual`, or more if each takes a request to another store.
     fn files_at_once(&self, usual: usize) -> usize {
         if self.snapshots.iter().any(FileSnapshot::is_remote) { 4 * usual } else { usual }

@@ -58,7 +58,11 @@ pub fn column(
         },
         // These types are never inferred; only a query can give them.
         other => {
-            let texts = fields.texts();
+            let mut texts = fields.texts();
+            if !other.is_string() {
+                let standard = |text| values::standard_text(text, other, spelling);
+                texts = rows.iter().map(|row| fields.get(*row).map(standard)).collect();
+            }
             let safe = CastOptions { safe: true, ..CastOptions::default() };
             let values = cast_with_options(&texts, other, &safe)?;
             match (0..texts.len()).find(|row| texts.is_valid(*row) && values.is_null(*row)) {

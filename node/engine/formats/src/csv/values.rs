@@ -125,6 +125,20 @@ fn strip_mark<'a>(text: &'a str, mark: char, spelling: &ValueFormats) -> Cow<'a,
     if is_grouped { Cow::Owned(text.replace(mark, "")) } else { Cow::Borrowed(text) }
 }
 
+/// Writes a field as Arrow's cast to `data_type` reads it: a number without the marks of its file, and no blanks.
+pub(super) fn standard_text<'a>(text: &'a str, data_type: &DataType, spelling: &ValueFormats) -> Cow<'a, str> {
+    if !data_type.is_numeric() {
+        return text.trim_ascii().into();
+    }
+    let number = strip_thousands(text.trim_ascii(), spelling);
+    match spelling.decimal {
+        DecimalMark::Point => number,
+        DecimalMark::CommaUnlessThousands if may_be_thousands(&number, ',') => number,
+        // A point is no decimal mark here, so it becomes what no cast takes.
+        _ => number.replace('.', "_").replace(',', ".").into(),
+    }
+}
+
 pub fn boolean(text: &str) -> Option<bool> {
     let text = text.trim_ascii();
     if text.eq_ignore_ascii_case("true") {

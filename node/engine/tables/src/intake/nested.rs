@@ -2,14 +2,26 @@
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, ListArray, MapArray, StructArray};
+use arrow::array::{Array, ArrayRef, AsArray, ListArray, MapArray, StructArray};
 use arrow::buffer::{NullBuffer, OffsetBuffer};
+use arrow::compute::cast;
 use arrow::datatypes::{DataType, Field, FieldRef, Fields};
 use arrow::error::ArrowError;
 
 use super::members::{ColumnFinder, text_of};
 use super::values::{self, RowFaults, ValueText, misfit};
 use crate::json::JsonParser;
+
+/// Reads texts of JSON as lists, structs or maps, as a source does.
+///
+/// # Errors
+/// A text is no such value.
+pub fn parse_json_texts(texts: &dyn Array, to: &DataType) -> Result<ArrayRef, ArrowError> {
+    let (texts, mut faults) = (cast(texts, &DataType::Utf8View)?, RowFaults::new());
+    let texts: Vec<ValueText<'_>> = texts.as_string_view().iter().map(|text| text.map(Into::into)).collect();
+    let values = parse_column(&texts, &Field::new("", to.clone(), true), false, &mut faults);
+    faults.into_values().next().map_or(values, |why| Err(ArrowError::CastError(why)))
+}
 
 /// Splits each value into rows of its parts, and converts those as columns of their own.
 pub(super) fn parse_column(

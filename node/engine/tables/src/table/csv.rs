@@ -11,7 +11,8 @@ use super::text_fallback::TEXT_FALLBACKS_MAX;
 use super::types::merge;
 use crate::csv::values::{float, holds, integer, widen_to_hold};
 use crate::csv::{
-    ColumnRef, CsvDialect, CsvOptions, RecordParser, SniffedHeader, ValueFormats, line_of, shorten_value, type_name,
+    ColumnRef, CsvDialect, CsvOptions, RecordParser, SniffedHeader, ValueFormats, line_of, shorten_value, sql_type,
+    type_name,
 };
 use crate::scan::encoding_hint;
 use crate::snapshot::FileSnapshot;
@@ -192,7 +193,7 @@ pub(super) fn apply_given_types(schema: Schema, told: &CsvOptions) -> Result<(Sc
                 format!("the columns are {}", names.join(", ")),
             ));
         };
-        fields[at] = Field::new(fields[at].name(), super::types::sql_type(name)?, true).into();
+        fields[at] = Field::new(fields[at].name(), sql_type(name)?, true).into();
         columns.push(fields[at].name().clone());
     }
     Ok((Schema::new(fields), columns))

@@ -33,6 +33,7 @@ use super::{
 use crate::delta_scan::{ColumnSource, DeltaScan, DeltaScanExec, DeltaScanFile, file_schema, find_field};
 use crate::scan::ScanSlice;
 use crate::snapshot::{FileSnapshot, SnapshotStore};
+use crate::spelling::stored_spellings;
 
 /// The column with the index of a row's file among the table's files.
 pub const FILE_ID_COLUMN: &str = "__shoal_file";
@@ -160,7 +161,7 @@ pub(super) fn open(table: &TableSnapshot, delta: &DeltaTable, footers: &Arc<File
         scan_format: ScanFormat::Delta(Box::new(open)),
         snapshots: table.snapshots.clone(),
         splits,
-        guesses: TypeGuesses { computed, ..TypeGuesses::default() },
+        guesses: TypeGuesses { computed, spelled: stored_spellings(&logical), ..TypeGuesses::default() },
         paths: PathColumns::default(),
     })
 }

@@ -5,9 +5,8 @@ use serde::{Deserialize, Serialize};
 use shoal_arrow::table_kind::TableKind;
 use shoal_types::{Error, Result};
 
-use super::types::sql_type;
 use crate::csv::values::DecimalMark;
-use crate::csv::{ColumnRef, CsvOptions};
+use crate::csv::{ColumnRef, CsvOptions, sql_type};
 use crate::scan::{Compression, Encoding, RecordSyntax};
 use crate::workbook::CellRange;
 

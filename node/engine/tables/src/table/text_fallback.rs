@@ -6,7 +6,7 @@ use arrow::datatypes::DataType;
 use serde::{Deserialize, Serialize};
 use shoal_types::Error;
 
-use super::types::sql_type;
+use crate::csv::sql_type;
 use crate::csv::values::may_be_thousands;
 use crate::scan::lines_before;
 use crate::snapshot::{FileSnapshot, SnapshotStore};
