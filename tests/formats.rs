@@ -119,3 +119,74 @@ const REFUSED: [(&str, &str); 5] = [
     ("(COMPRESSION snappy)", "COMPRESSION snappy"),
     ("(FORCE_QUOTE n)", "no option FORCE_QUOTE"),
 ];
+
+#[test]
+fn a_peers_copy_compresses_and_escapes_formulas() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    for (target, options, file, start) in [
+        ("a.csv.gz", "", "a.csv.gz", &[0x1f, 0x8b]),
+        ("b.tsv.zst", "-- a comment", "b.tsv.zst", &[0x28, 0xb5]),
+        ("c/", "(FORMAT csv, COMPRESSION gzip)", "c/part-rest-0000.csv.gz", &[0x1f, 0x8b]),
+        ("d.csv", "CSV HEADER", "d.csv", b"n,"),
+    ] {
+        let copy = format!("COPY (SELECT 1 AS n, '=1+1' AS f) TO 'shoal://out/{target}' {options}");
+        peer.ok(&["sql", &copy, "--escape-formulas"]);
+        assert!(peer.shoal(&["cat", &format!("out/{file}")]).stdout.starts_with(start), "{target}");
+        assert_eq!(sql(peer, &format!("FROM 'shoal://out/{target}'")), "n,f\n1,'=1+1\n", "{target}");
+    }
+    peer.ok(&["sql", "COPY (SELECT '=1' AS f) TO 'shoal://out/e.jsonl.gz'", "--escape-formulas"]);
+    assert_eq!(sql(peer, "FROM 'out/e.jsonl.gz'"), "f\n=1\n");
+}
+
+#[test]
+fn an_append_with_a_row_that_a_query_refuses_leaves_the_object_as_it_is() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    for (name, row, bad, said) in
+        [("a.csv", "1,2\n", "3\n", "row 30001"), ("b.jsonl", "{\"a\": 1}\n", "{\"a\": }\n", "line 30001")]
+    {
+        let object = format!("grown/{name}");
+        peer.ok(&["put", &mesh.file(name, row.as_bytes()), &object]);
+        let more = mesh.file(name, (row.repeat(30_000) + bad + row).as_bytes());
+        assert!(peer.fails(1, &["append", &more, &object]).contains(said), "{name}");
+        assert_eq!(peer.ok(&["cat", &object]), row);
+        peer.ok(&["append", "--as-is", &more, &object]);
+    }
+}
+
+#[test]
+fn rows_for_a_table_never_become_an_object_of_its_name() {
+    let mesh = Mesh::of(1);
+    let (peer, file) = (&mesh.peers[0], mesh.file("a.csv", b"flag,code\nTRUE,1.50\n"));
+    sql(peer, "CREATE TABLE s.t (flag VARCHAR, code VARCHAR)");
+    let status = |method, name: &str, guard| {
+        ask(&peer.gateway, method, &format!("/v1/objects/{name}"), &["x-shoal: 1", guard], b"1").status
+    };
+    assert_eq!([status("PUT", "s/t", "x-other: 1"), status("POST", "s/t", "x-other: 1")], [400, 400]);
+    assert_eq!(status("PUT", "s/t/a.csv", "x-shoal-guard: folders"), 400);
+    assert_eq!(status("PUT", "s/u/a.csv", "x-shoal-guard: folders"), 201);
+    sql(peer, "DROP TABLE s.t");
+    for name in ["s/t", "s.t"] {
+        assert!(peer.fails(1, &["append", &file, name]).contains("UNDROP TABLE s.t"), "{name}");
+    }
+    peer.ok(&["append", &file, "s/other"]);
+    sql(peer, "UNDROP TABLE s.t");
+    peer.ok(&["append", &file, "s/t"]);
+    assert_eq!(sql(peer, "FROM s.t"), "flag,code\nTRUE,1.50\n");
+}
+
+#[test]
+fn a_table_takes_back_what_copy_wrote_of_it() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    let row = "[1, NULL] AS items, {'a': 'x', 'b': [DATE '2026-01-15']} AS pair, MAP {'k': 0.5} AS named, '1.50' AS code, \
+               '123456789012345678.25'::DECIMAL(20, 2) AS total";
+    sql(peer, &format!("CREATE TABLE s.t AS SELECT {row}"));
+    let rows = sql(peer, "FROM s.t");
+    for file in ["a.csv", "b.jsonl"].map(|name| mesh.path(name)) {
+        sql(peer, &format!("COPY s.t TO '{file}'; TRUNCATE s.t"));
+        peer.ok(&["append", &file, "s.t"]);
+        assert_eq!(sql(peer, "FROM s.t"), rows, "{file}");
+    }
+}

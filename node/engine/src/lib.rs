@@ -74,6 +74,8 @@ pub use shoal_sql::{
     statements,
 };
 pub use shoal_tables::chunker::{CutLimits, cutter};
+#[doc(hidden)]
+pub use shoal_tables::json::check_objects as check_json_objects;
 pub use shoal_tables::scan::{Encoding, RecordEnd, RecordSyntax, arrow_batches, arrow_schema};
 pub use shoal_tables::table::{ReadOptions, partition_pairs};
 pub use statements::{CatalogChange, catalog_folder, schema_drop_check};

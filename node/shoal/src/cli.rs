@@ -122,7 +122,10 @@ impl Command {
             Self::Run(args) => args.run().await,
             #[cfg(feature = "spark")]
             Self::Spark(args) => args.run().await,
-            Self::Object(command) => command.run(shoal_engine::stored_csv_options).await,
+            Self::Object(command) => {
+                let (csv_options, json_objects) = (shoal_engine::stored_csv_options, shoal_engine::check_json_objects);
+                command.run(shoal_cli::commands::EngineParsers { csv_options, json_objects }).await
+            }
             Self::Job(args) => args.run().await,
             #[cfg(feature = "bench")]
             Self::Bench(args) => args.run().await,

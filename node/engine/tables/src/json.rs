@@ -19,6 +19,31 @@ pub(crate) use kind::{InferredType, complete, has_lines, infer_sample};
 pub(crate) use objects::{ObjectFinder, line_end, may_be_cut};
 pub(crate) use text::{JsonParser, JsonType};
 
+/// Checks that a text has only objects, and returns where the last whole one ends. If `is_more`, the text may end inside
+/// an object.
+///
+/// # Errors
+/// The offset of the first fault, and what it is.
+pub fn check_objects(text: &[u8], is_more: bool) -> Result<usize, (usize, String)> {
+    let mut at = 0;
+    loop {
+        at = text.len() - text[at..].trim_ascii_start().len();
+        let mut row = JsonParser::new(&text[at..]);
+        match text.get(at) {
+            None => return Ok(at),
+            Some(b'{') => {}
+            Some(_) => return Err((at, "a row is an object, and this is none".into())),
+        }
+        match row.skip().map_err(|error| error.offset_by(at)) {
+            Ok(_) => at += row.at(),
+            Err(error) if is_more && may_be_cut(&error, text.len()) => return Ok(at),
+            Err(JsonReadError::Syntax { what, at } | JsonReadError::Misfit { value: what, at, .. }) => {
+                return Err((at, what));
+            }
+        }
+    }
+}
+
 /// The reason why an object cannot be read.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum JsonReadError {

@@ -33,7 +33,7 @@ mod zone;
 
 use clap::Subcommand;
 
-pub use self::append::CsvOptionsParser;
+pub use self::append::EngineParsers;
 pub use self::credentials::CredentialsArgs;
 pub use self::dev::{DevArgs, run_spark_program};
 pub use self::down::DownArgs;
@@ -93,10 +93,10 @@ pub enum ObjectCommand {
 }
 
 impl ObjectCommand {
-    pub fn run(self, parse_csv_options: CsvOptionsParser) -> CommandFuture {
+    pub fn run(self, parsers: EngineParsers) -> CommandFuture {
         match self {
             Self::Put(args) => Box::pin(args.run()),
-            Self::Append(args) => Box::pin(args.run(parse_csv_options)),
+            Self::Append(args) => Box::pin(args.run(parsers)),
             Self::Get(args) => Box::pin(args.run()),
             Self::Cat(args) => Box::pin(args.run()),
             Self::Cp(args) => Box::pin(args.run()),

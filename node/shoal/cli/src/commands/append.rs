@@ -1,6 +1,8 @@
 mod batches;
 mod body;
 mod csv_splice;
+mod dropped_table;
+mod row_check;
 mod splice;
 mod to_source;
 mod to_table;
@@ -40,10 +42,16 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// The most times that an object's end is read again because others changed it.
 const INSPECTIONS_MAX: u32 = 50;
 
-/// Parses the stored options of a CSV.
-///
-/// The options are SQL, so the binary supplies the engine's parser.
-pub type CsvOptionsParser = fn(&str) -> Result<CsvOptions, Error>;
+/// Returns the end of the last whole JSON object of a text that may go on, or else the offset and the words of a fault.
+type JsonCheck = fn(&[u8], bool) -> Result<usize, (usize, String)>;
+
+/// The engine's parsers that an append needs. The binary supplies them.
+#[derive(Debug, Clone, Copy)]
+pub struct EngineParsers {
+    /// Parses the stored options of a CSV, which are SQL.
+    pub csv_options: fn(&str) -> Result<CsvOptions, Error>,
+    pub json_objects: JsonCheck,
+}
 
 /// Append rows to a table or a source, or lines to a text. Either all of them are appended, or none.
 #[derive(Debug, Args)]
@@ -90,7 +98,7 @@ pub struct AppendArgs {
 }
 
 impl AppendArgs {
-    pub(crate) async fn run(self, parse_csv_options: CsvOptionsParser) -> Result<(), Failure> {
+    pub(crate) async fn run(self, parsers: EngineParsers) -> Result<(), Failure> {
         let word = self.files_and_name.last().and_then(|name| name.to_str()).unwrap_or_default();
         if let Some((client, name)) = find_dotted(word, &self.target).await {
             return self.append_to_source(client, name).await;
@@ -114,8 +122,7 @@ impl AppendArgs {
         let progress = transfer::progress(length);
         let readings = sources.into_iter().map(Upload::new).collect();
         let as_is = self.as_is || self.format == Some(Format::Bytes);
-        let append =
-            Append { client, name, readings, format: self.format, as_is, id, version, progress, parse_csv_options };
+        let append = Append { client, name, readings, format: self.format, as_is, id, version, progress, parsers };
         let again =
             async || say(format!("hint: nothing or all of it was appended; to go on, run it again with --id {id}"));
         let ended = interruptible(append.execute(), again).await;
@@ -142,6 +149,13 @@ impl AppendArgs {
         let Ok(name) = object_name::parse_stream(word.trim_end_matches('/')) else { return Ok(None) };
         let Ok(client) = self.target.client() else { return Ok(None) };
         let format = mesh_guard(&client, &[]).await?.table_at(name.as_str()).await?;
+        if format.is_none() {
+            dropped_table::refuse(&client, &name).await?;
+        }
+        if format.is_none() && !word.contains('/') && Format::of_name(word) == Format::Bytes {
+            let hint = format!("see the tables with: shoal sql \"SHOW TABLES\"; an object is named {name}");
+            return Err(Failure::usage(format!("there is no table or source {word}"), hint));
+        }
         Ok((format == Some(TableFormat::Delta)).then_some((client, name)))
     }
 
@@ -196,7 +210,7 @@ struct Append {
     id: RequestId,
     version: Option<Etag>,
     progress: ProgressBar,
-    parse_csv_options: CsvOptionsParser,
+    parsers: EngineParsers,
 }
 
 impl Append {
@@ -253,7 +267,7 @@ impl Append {
     }
 
     async fn send_after(&self, rows: Option<ExistingRows>, version: Option<&Etag>) -> Result<ObjectView, ClientError> {
-        let body = body(self.readings.clone(), rows, self.progress.clone());
+        let body = body(self.readings.clone(), rows, self.parsers.json_objects, self.progress.clone());
         self.client.append(&self.name, self.format, self.id, version, body).await
     }
 
@@ -285,7 +299,7 @@ impl Append {
             match (head, tail) {
                 (Ok(head), Ok(tail)) => {
                     let rows = ExistingRows::of(name, there.format, head, tail);
-                    return Ok((Some(rows.read_as(there.read.as_deref(), self.parse_csv_options)?), Some(etag)));
+                    return Ok((Some(rows.read_as(there.read.as_deref(), self.parsers)?), Some(etag)));
                 }
                 // The object changed meanwhile.
                 (Err(ClientError::Shoal(Error::Conflict { .. } | Error::NotFound { .. })), _)

@@ -7,6 +7,8 @@ use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use indicatif::ProgressBar;
 use shoal_types::Result;
 
+use super::JsonCheck;
+use super::row_check::RowCheck;
 use super::splice::ExistingRows;
 use crate::compression::HEAD_BYTES;
 use crate::transfer::{Source, Upload};
@@ -15,17 +17,20 @@ use crate::transfer::{Source, Upload};
 pub(super) fn body(
     readings: Vec<Upload>,
     rows: Option<ExistingRows>,
+    json_check: JsonCheck,
     progress: ProgressBar,
 ) -> BoxStream<'static, Result<Bytes>> {
-    let body = Body { readings: readings.into(), rows, progress, current: None };
+    let body = Body { readings: readings.into(), rows, json_check, progress, current: None, check: None };
     stream::try_unfold(body, async |mut body| Ok(body.next().await?.map(|piece| (piece, body)))).boxed()
 }
 
 struct Body {
     readings: VecDeque<Upload>,
     rows: Option<ExistingRows>,
+    json_check: JsonCheck,
     progress: ProgressBar,
     current: Option<BoxStream<'static, Result<Bytes>>>,
+    check: Option<RowCheck>,
 }
 
 impl Body {
@@ -36,8 +41,10 @@ impl Body {
                     if let Some(rows) = &mut self.rows {
                         rows.push(&piece);
                     }
+                    self.check.iter_mut().try_for_each(|check| check.push(&piece))?;
                     return Ok(Some(piece));
                 }
+                self.check.take().map(RowCheck::finish).transpose()?;
                 self.current = None;
             }
             let Some(reading) = self.readings.pop_front() else { return Ok(None) };
@@ -46,6 +53,8 @@ impl Body {
             if let Some(rows) = &self.rows {
                 let head = head(&mut pieces).await?;
                 let joint = rows.join(&source.to_string(), &head, source == Source::Stdin)?;
+                let is_stream = source == Source::Stdin;
+                self.check = rows.row_check(source.to_string(), &head, is_stream, &joint, self.json_check);
                 let line_break = joint.breaks_line.then(|| Ok(Bytes::from_static(b"\n")));
                 let head = Some(head.slice(joint.skipped..)).filter(|head| !head.is_empty());
                 // Add no line break if the source had only a header.
@@ -89,7 +98,10 @@ mod tests {
         ];
         let rows = ExistingRows::of("b/x.csv", Format::Csv, Vec::new(), Vec::new());
         let sent = async |rows| -> Vec<u8> {
-            let pieces: Vec<Bytes> = body(readings.clone(), rows, ProgressBar::hidden()).try_collect().await.unwrap();
+            let pieces: Vec<Bytes> = body(readings.clone(), rows, |text, _| Ok(text.len()), ProgressBar::hidden())
+                .try_collect()
+                .await
+                .unwrap();
             pieces.concat()
         };
         assert_eq!(sent(Some(rows)).await, b"id,x\n1,a\n2,b\n3,c");

@@ -41,8 +41,7 @@ impl ExistingRows {
         }
         let line = text.split(|byte| *byte == b'\n').next().unwrap_or_default().trim_ascii();
         if ours.dialect.delimiter == b',' && line.starts_with(b"{\"") && line.ends_with(b"}") {
-            let hint = format!("write it as CSV: shoal sql --local \"FROM '…'\" -o rows.csv; {AS_IS_HINT}");
-            return Err(Error::invalid(format!("{source} is JSON, and '{name}' is CSV"), hint));
+            return Err(Error::invalid(format!("{source} is JSON, and '{name}' is CSV"), rewrite_hint(&ours)));
         }
         if (1..all.len()).any(|at| is_header(&ours, &cells(&all, at))) {
             let what = format!("{source} has other lines above the one that names the columns of '{name}'");
@@ -53,13 +52,9 @@ impl ExistingRows {
         }
         let is_ragged = all.fit(0, ours.names.len(), ours.dialect.pads) == RecordFit::Ragged;
         if is_ragged || looks_like_header(&ours, &cells(&all, 0), &ended) {
-            let (theirs, ours) = (cells(&all, 0).join(", "), self.first_cells(&ours).join(", "));
-            return Err(Error::invalid(
-                format!("{source} has other columns than '{name}': {theirs}; there they are: {ours}"),
-                format!(
-                    "bring them into that order: shoal sql --local \"SELECT {ours} FROM '…'\" -o same.csv; {AS_IS_HINT}"
-                ),
-            ));
+            let (theirs, its) = (cells(&all, 0).join(", "), self.first_cells(&ours).join(", "));
+            let what = format!("{source} has other columns than '{name}': {theirs}; there they are: {its}");
+            return Err(Error::invalid(what, rewrite_hint(&ours)));
         }
         let told = CsvOptions { header: Some(false), delimiter: Some(ours.dialect.delimiter), ..self.options.clone() };
         if let Ok(mut theirs) = SniffedHeader::of_head(name, head, &told) {
@@ -72,7 +67,7 @@ impl ExistingRows {
 
     /// Refuses `rows` that would mean something else among those of the object, or change what these mean.
     fn check_dialect(&self, source: &str, ours: &SniffedHeader, theirs: &SniffedHeader, rows: &[u8]) -> Result<()> {
-        let (ours, theirs) = (&ours.dialect, &theirs.dialect);
+        let (hint, ours, theirs) = (rewrite_hint(ours), &ours.dialect, &theirs.dialect);
         let has_rows = !self.head[ours.skipped_bytes as usize..].trim_ascii().is_empty();
         let marks = [ours.evident_decimal(), theirs.evident_decimal()];
         let difference = match () {
@@ -86,7 +81,6 @@ impl ExistingRows {
             }
             () => return Ok(()),
         };
-        let hint = format!("write both alike: shoal sql --local \"FROM '…'\" -o same.csv; {AS_IS_HINT}");
         Err(Error::invalid(format!("{source} is written otherwise than '{}': {difference}", self.name), hint))
     }
 
@@ -97,7 +91,7 @@ impl ExistingRows {
     }
 
     /// Returns the number of fields on the object's last line, or `None` if it ends inside quotes.
-    fn last_width(&self, ours: &SniffedHeader) -> Option<usize> {
+    pub(super) fn last_width(&self, ours: &SniffedHeader) -> Option<usize> {
         let parse = |start: &[u8]| parse_all(&ours.dialect, &[start, &self.tail].concat());
         let is_regular = |(records, _): &(RecordParser, bool)| {
             (1..records.len().saturating_sub(1)).all(|at| records.fit(at, ours.names.len(), false) != RecordFit::Ragged)
@@ -108,6 +102,20 @@ impl ExistingRows {
         let (records, is_closed) = inside.filter(|inside| inside.0.len() > 1 && is_regular(inside)).unwrap_or(outside);
         is_closed.then(|| records.width(records.len() - 1))
     }
+}
+
+/// Advises the statement that writes a file like the object, if there is one.
+fn rewrite_hint(ours: &SniffedHeader) -> String {
+    let CsvDialect { delimiter, is_spaced, spelling, .. } = &ours.dialect;
+    if !ours.has_header || *is_spaced || spelling.decimal != DecimalMark::Point {
+        return format!("write it like the object, {AS_IS_HINT}");
+    }
+    let columns: Vec<_> = ours.names.iter().map(|name| format!("\\\"{}\\\"", name.replace('"', "\\\"\\\""))).collect();
+    let (columns, delimiter) = (columns.join(", "), char::from(*delimiter).escape_default());
+    format!(
+        "write it like the object: shoal sql --local \"COPY (SELECT {columns} FROM '…') TO 'same.csv' (DELIMITER \
+         '{delimiter}')\"; {AS_IS_HINT}"
+    )
 }
 
 /// Parses a text as if a letter and a line break followed. Also returns whether these ended a record.

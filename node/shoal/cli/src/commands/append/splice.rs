@@ -1,12 +1,14 @@
 //! Splices a file's rows onto an object: drops a repeated header and adds a missing line break.
 
-use shoal_formats::csv::CsvOptions;
+use shoal_formats::csv::{CsvOptions, SniffedHeader};
 use shoal_formats::encoding::{Encoding, mark_bytes};
 use shoal_types::{Error, Format, Result};
 
-use super::CsvOptionsParser;
+use super::row_check::RowCheck;
+use super::{EngineParsers, JsonCheck};
 use crate::compression::{HEAD_BYTES, decompress_head, detect_format};
 
+const UTF_8: &str = "UTF-8";
 const UTF_16: &str = "UTF-16";
 
 pub(super) const AS_IS_HINT: &str = "or put it beside the object, under one prefix: a query reads them together; --as-is appends the bytes \
@@ -31,21 +33,24 @@ pub(super) struct ExistingRows {
     pub(super) tail: Vec<u8>,
     /// The options that were stored with a CSV.
     pub(super) options: CsvOptions,
+    /// Whether options were stored with it, in any format.
+    has_options: bool,
 }
 
 impl ExistingRows {
     /// Describes the object `name` by its first and last bytes.
     pub(super) fn of(name: &str, format: Format, head: Vec<u8>, tail: Vec<u8>) -> Self {
-        Self { name: name.to_owned(), format, head, tail, options: CsvOptions::default() }
+        Self { name: name.to_owned(), format, head, tail, options: CsvOptions::default(), has_options: false }
     }
 
     /// Applies the read options that were stored with the object.
     ///
     /// # Errors
     /// [`Error::Invalid`] if the options skip leading lines, which an appended file would also have.
-    pub(super) fn read_as(mut self, reading: Option<&str>, parse_csv_options: CsvOptionsParser) -> Result<Self> {
+    pub(super) fn read_as(mut self, reading: Option<&str>, parsers: EngineParsers) -> Result<Self> {
+        self.has_options = reading.is_some();
         let Some(reading) = reading.filter(|_| self.format == Format::Csv) else { return Ok(self) };
-        self.options = parse_csv_options(reading)?;
+        self.options = (parsers.csv_options)(reading)?;
         let lines = self.options.skipped_lines;
         if lines > 0 && !self.head.is_empty() {
             return Err(Error::invalid(
@@ -121,6 +126,35 @@ impl ExistingRows {
         }
     }
 
+    /// Returns the check of a source that has been joined. There is none if it continues a row, or if the object does
+    /// not tell what a row is.
+    pub(super) fn row_check(
+        &self,
+        source: String,
+        head: &[u8],
+        is_stream: bool,
+        splice: &Splice,
+        json_check: JsonCheck,
+    ) -> Option<RowCheck> {
+        let (encoding, may_continue) =
+            (encoding_of(&self.head).or(encoding_of(&self.tail)), is_stream && *splice == Splice::default());
+        match self.format {
+            _ if self.head.is_empty() || encoding == Some(UTF_16) => None,
+            Format::Csv if !self.options.drops => {
+                let ours =
+                    SniffedHeader::of_head(&self.name, &self.head, &self.options).ok().filter(|it| it.width > 0)?;
+                let continues = may_continue && (self.lacks_final_newline() || self.last_width(&ours).is_none());
+                (!continues).then(|| RowCheck::of_csv(source, is_stream, ours, &self.options, encoding == Some(UTF_8)))
+            }
+            Format::Json if !self.has_options && encoding.or(encoding_of(head)).is_none_or(|it| it == UTF_8) => {
+                let begins_row =
+                    self.tail.trim_ascii_end().ends_with(b"}") && head.trim_ascii_start().starts_with(b"{");
+                (!may_continue || begins_row).then(|| RowCheck::of_json(source, is_stream, json_check))
+            }
+            _ => None,
+        }
+    }
+
     fn is_compressed(&self) -> bool {
         matches!(self.format, Format::Gzip | Format::Zstd | Format::Bzip2)
     }
@@ -191,7 +225,7 @@ fn encoding_of(piece: &[u8]) -> Option<&'static str> {
     let text = &piece[piece.iter().take(3).take_while(|byte| matches!(byte, 0x80..0xc0)).count()..];
     match std::str::from_utf8(text) {
         Err(error) if text[..error.valid_up_to()].is_ascii() => error.error_len().map(|_| "in a code page"),
-        _ => (!text.is_ascii()).then_some("UTF-8"),
+        _ => (!text.is_ascii()).then_some(UTF_8),
     }
 }
 

@@ -3,7 +3,7 @@
 //! The inputs are put into the table's staging folder, and one `INSERT` reads them there. `VACUUM` collects those of a
 //! command that was killed.
 
-use arrow::array::AsArray;
+use arrow::array::{AsArray, RecordBatch};
 use arrow::datatypes::Int64Type;
 use arrow::ipc::reader::StreamReader;
 use futures::{StreamExt, stream};
@@ -69,22 +69,10 @@ impl TableAppend {
 
     /// Returns the number of inserted rows.
     async fn insert(&self, staged: &[ObjectName]) -> Result<u64, SubmissionError> {
-        let quoted = |name: &ObjectName| format!("'{}'", name.as_str().replace('\'', "''"));
-        let reads: Vec<_> = staged.iter().map(|name| format!("SELECT * FROM {}", quoted(name))).collect();
-        let sql = format!("INSERT INTO {} BY NAME {}", quoted(&self.table), reads.join(" UNION ALL BY NAME "));
-        let request = JobRequest::Sql { query: Query::new(&sql), only_reads: false };
+        let reads: Vec<_> = staged.iter().map(|name| format!("SELECT * FROM {}", quoted(name.as_str()))).collect();
+        let sql = format!("INSERT INTO {} BY NAME {}", quoted(self.table.as_str()), reads.join(" UNION ALL BY NAME "));
         let options = JobOptions { request_id: Some(self.id), ..JobOptions::default() };
-        let (mut submission, mut answer) = (Submission::start(self.failover.clone(), request, options).await?, vec![]);
-        while let Some(update) = submission.next().await? {
-            match update {
-                SubmissionUpdate::Update(SqlUpdate::Frame(frame)) => answer.extend_from_slice(&frame),
-                SubmissionUpdate::Update(SqlUpdate::Summary(job)) if job.state == JobStateView::Done => {
-                    return Ok(inserted_rows(&answer).unwrap_or(0));
-                }
-                SubmissionUpdate::Update(_) | SubmissionUpdate::Moved => {}
-            }
-        }
-        Err(Failure::mesh("the insert did not come to its end", "").into())
+        Ok(inserted_rows(&answer(self.failover.clone(), &sql, false, options).await?).unwrap_or(0))
     }
 
     fn failure(&self, error: SubmissionError) -> Failure {
@@ -97,8 +85,36 @@ impl TableAppend {
     }
 }
 
-fn inserted_rows(answer: &[u8]) -> Option<u64> {
-    let summary = StreamReader::try_new(answer, None).ok()?.next()?.ok()?;
-    let inserted = summary.column_by_name("inserted")?.as_primitive_opt::<Int64Type>()?.iter().next()??;
+pub(super) fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
+}
+
+/// Runs a statement whose answer is small.
+pub(super) async fn answer(
+    failover: Failover,
+    sql: &str,
+    only_reads: bool,
+    options: JobOptions,
+) -> Result<Vec<RecordBatch>, SubmissionError> {
+    let request = JobRequest::Sql { query: Query::new(sql), only_reads };
+    let (mut submission, mut frames) = (Submission::start(failover, request, options).await?, vec![]);
+    while let Some(update) = submission.next().await? {
+        match update {
+            SubmissionUpdate::Update(SqlUpdate::Frame(frame)) => frames.extend_from_slice(&frame),
+            SubmissionUpdate::Update(SqlUpdate::Summary(job)) if job.state == JobStateView::Done => {
+                return Ok(StreamReader::try_new(&frames[..], None)
+                    .into_iter()
+                    .flatten()
+                    .map_while(Result::ok)
+                    .collect());
+            }
+            SubmissionUpdate::Update(_) | SubmissionUpdate::Moved => {}
+        }
+    }
+    Err(Failure::mesh("the statement did not come to its end", "").into())
+}
+
+fn inserted_rows(answer: &[RecordBatch]) -> Option<u64> {
+    let inserted = answer.first()?.column_by_name("inserted")?.as_primitive_opt::<Int64Type>()?.iter().next()??;
     inserted.try_into().ok()
 }
