@@ -60,6 +60,35 @@ fn a_request_that_is_repeated_at_any_peer_is_one_job() {
 }
 
 #[test]
+fn a_job_that_is_removed_or_has_expired_is_gone_and_its_write_is_still_made_once() {
+    let mesh = Mesh::of(2);
+    let [first, second] = &mesh.peers[..] else { panic!("two peers") };
+    let query = detach(first, &["sql", "SELECT md5(CAST(value AS VARCHAR)) FROM range(5000)"]);
+    let create = ["sql", "CREATE TABLE shop.t AS SELECT 1 AS n", "--request-id", "create"];
+    let write = detach(first, &create);
+    for id in [&query, &write] {
+        second.ok(&["job", "result", id]);
+    }
+    assert_eq!(second.json(&["job", "rm", &query, &write, "--json"]), json!({ "removed": [query, write] }));
+    for (peer, id) in [(first, &query), (second, &write)] {
+        assert!(!peer.ok(&["job", "ls"]).contains(id.as_str()));
+        for command in ["show", "result", "rm"] {
+            assert!(peer.fails(1, &["job", command, id]).contains("there is no job"), "{command}");
+        }
+    }
+    second.ok(&create);
+
+    // Its DELETE commits nothing at first, so no log could tell of it.
+    let script = "DELETE FROM shop.t WHERE n = 2; INSERT INTO shop.t VALUES (2)";
+    let load = ["sql", script, "--request-id", "load", "--keep", "0.001", "--format", "csv"];
+    assert_eq!(first.ok(&load), second.ok(&load));
+    assert_eq!(csv(first, "SELECT count(*) AS c, sum(n) AS s FROM shop.t"), "c,s\n2,3\n");
+
+    let endless = detach(first, &["sql", ENDLESS]);
+    assert!(second.fails(1, &["job", "rm", &endless]).contains("shoal job cancel"));
+}
+
+#[test]
 fn a_job_ends_or_says_what_it_waits_for() {
     let mesh = Mesh::with(2, &["--allow-exec"]);
     let [first, second] = &mesh.peers[..] else { panic!("two peers") };

@@ -180,9 +180,13 @@ fn check_jobs(other_peer: &Peer, admin: &Client, reader: &Client) {
     assert!(shown.contains("shop-reader") && admin.shoal(&["job", "ls"]).contains("shop-writer"), "{shown}");
     let all = jobs(admin);
     let foreign = all.iter().find(|job| job["key"] == "writer").unwrap()["id"].as_str().unwrap();
-    for (method, route) in [("GET", ""), ("GET", "/result"), ("GET", "/logs"), ("GET", "/report"), ("DELETE", "")] {
+    for (method, route) in
+        [("GET", ""), ("GET", "/result"), ("GET", "/logs"), ("GET", "/report"), ("DELETE", ""), ("DELETE", "/record")]
+    {
         assert_eq!(elsewhere.ask(method, &format!("/v1/jobs/{foreign}{route}"), "").0, 404, "{method} {route}");
     }
+    elsewhere.shoal(&["job", "rm", own[0]["id"].as_str().unwrap()]);
+    assert!(jobs(admin).iter().all(|job| job["id"] != own[0]["id"]));
 }
 
 fn check_commands(first: &Peer, second: &Peer) {

@@ -143,6 +143,12 @@ impl Client {
         self.send(request).await.map(drop)
     }
 
+    /// Removes a job that has ended, with its stored answer.
+    pub async fn remove_job(&self, id: &str) -> Result<()> {
+        let request = self.request(Method::DELETE, self.url(&["jobs", id, "record"])).timeout(ANSWER_TIME_MAX);
+        self.send(request).await.map(drop)
+    }
+
     /// Starts a query. Dropping the rows cancels it.
     pub async fn sql(&self, query: &Query) -> Result<Rows> {
         self.submit_sql(query, &JobOptions::default()).await

@@ -30,6 +30,7 @@
 //!   GET    /v1/jobs/ID/logs             what its programs wrote to their standard error
 //!   GET    /v1/jobs/ID/report           their counters, failed items and dropped files
 //!   DELETE /v1/jobs/ID                  cancels
+//!   DELETE /v1/jobs/ID/record           removes a job that has ended, with its stored answer
 //!   GET    /v1/health?quick=            whether everything is at full replication -> lines
 //!   POST   /v1/recover                  {lost?, confirm?} -> lines
 //!   POST   /v1/scrub                    {who, bytes_per_second?} -> lines

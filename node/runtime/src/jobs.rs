@@ -17,6 +17,7 @@ pub(crate) mod publication;
 mod queue;
 mod record;
 pub(crate) mod remote;
+mod removal;
 mod rights;
 pub(crate) mod serve;
 mod shared_pins;
@@ -31,6 +32,7 @@ mod table_trash;
 pub(crate) mod tables;
 mod takeover;
 mod title;
+mod tombstone;
 pub(crate) mod worker;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -362,8 +364,8 @@ impl Jobs {
         inner.finished.push_back(ending);
     }
 
-    /// The end that this peer remembers is not the job's: another coordinator goes on.
-    fn disown(&self, job: JobId) {
+    /// Forgets the end of a job: another coordinator goes on, or the job was removed.
+    pub(crate) fn disown(&self, job: JobId) {
         lock(&self.inner).finished.retain(|ending| ending.details.summary.id != job);
     }
 

@@ -207,6 +207,10 @@ pub enum Request {
         kind: crate::LiveKind,
         options: std::collections::BTreeMap<String, String>,
     },
+    /// The job was removed: its coordinator forgets it. Answered by [`Response::Done`].
+    JobForget {
+        job: JobId,
+    },
 }
 
 /// Where a page of [`Request::ListReferencedChunks`] begins.

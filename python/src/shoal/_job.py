@@ -81,6 +81,10 @@ class JobHandle:
         """Ends the job everywhere. Nothing happens if it has ended."""
         self._ask("DELETE")
 
+    def remove(self) -> None:
+        """Removes the job and its stored answer, once it has ended. A write that is repeated is still made once."""
+        self._ask("DELETE", "/record")
+
     def why(self) -> list[str]:
         """What the job waits for, the gravest first. ``status().details["waits"]`` has the same for programs."""
         return [wait["message"] for wait in self._ask("GET").get("waits", [])]

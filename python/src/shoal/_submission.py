@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import http.client
+import secrets
 import time
-import uuid
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Literal, Union
@@ -24,6 +24,8 @@ LOSSES_MAX = 2
 #: How long a request is repeated while the mesh recovers from a death, and the pause between tries, in seconds.
 RECOVERY_SECONDS_MAX = 30.0
 RETRY_SECONDS = 0.2
+#: Marks a request id that the user has not named. The mesh forgets it an hour after the answer has arrived.
+DRAWN_ID_PREFIX = b"drawn-id".hex()
 #: The kinds of errors that may pass while the mesh recovers.
 PASSING = frozenset({"unreachable", "no_quorum", "timeout", "busy", "stale_layout", "not_ready"})
 
@@ -80,7 +82,7 @@ class Submission:
             raise Error("detach, keep and request_id need a mesh", "start a peer with: shoal up -d; then connect()")
         self._needs_options = bool(self._parameters)
         if session._is_mesh and body is not None:
-            self._parameters.setdefault("request_id", uuid.uuid4().hex)
+            self._parameters.setdefault("request_id", DRAWN_ID_PREFIX + secrets.token_hex(8))
         self._request_id = self._parameters.get("request_id")
         self._is_write = is_write or options.detach
         self._is_resent = False

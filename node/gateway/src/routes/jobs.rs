@@ -101,6 +101,16 @@ pub(crate) async fn cancel(
     Ok(StatusCode::NO_CONTENT)
 }
 
+/// `DELETE /v1/jobs/ID/record`: removes a job that has ended, with its stored answer.
+pub(crate) async fn remove(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+    Path(id): Path<String>,
+) -> Result<StatusCode, ErrorReply> {
+    peer.remove_job(parse(&id)?).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
 fn parse(id: &str) -> Result<JobId, Error> {
     id.parse().map_err(|error| Error::invalid(format!("{error}"), "see the jobs with: shoal job ls"))
 }

@@ -45,6 +45,8 @@ pub(super) struct Follower {
     is_submitter: bool,
     /// The options of its client's request, if that is a write. It may be made although the follower loses it.
     write: Option<JobOptions>,
+    /// Whether the user has repeated the request, and so knows its id.
+    is_repeat: bool,
     link: Option<CoordinatorLink>,
     /// The answer, while it is read.
     frames: Option<FrameStream>,
@@ -60,7 +62,14 @@ impl Follower {
     pub(super) fn submitter(jobs: &Arc<Jobs>, job: JobId, request: &JobRecord) -> Self {
         let mut follower = Self::onlooker(jobs, job);
         follower.write = (request.is_durable && !request.options.is_detached).then_some(request.options);
-        follower.is_submitter = true;
+        (follower.is_submitter, follower.is_repeat) = (true, request.repeats.is_some());
+        follower
+    }
+
+    /// For a request that has found its job.
+    pub(super) fn repeater(jobs: &Arc<Jobs>, job: JobId, request: &JobRecord) -> Self {
+        let mut follower = Self::submitter(jobs, job, request);
+        follower.is_repeat = !request.options.is_resent;
         follower
     }
 
@@ -70,6 +79,7 @@ impl Follower {
             job,
             is_submitter: false,
             write: None,
+            is_repeat: false,
             link: None,
             frames: None,
             outputs: None,
@@ -97,7 +107,7 @@ impl Follower {
             let mut follower = follower?;
             let update = follower.next_update().await.map_err(|error| follower.explain(error));
             if matches!(update, Ok(Update::Summary(_))) && follower.write.as_ref().is_some_and(needs_receipt) {
-                follower.jobs.record_receipt(job);
+                follower.jobs.record_receipt(job, follower.is_repeat);
             }
             let goes_on = !matches!(update, Err(_) | Ok(Update::Summary(_)));
             Some((update, goes_on.then_some(follower)))

@@ -128,6 +128,10 @@ impl Jobs {
             let deadline = self.ports.clock.now() + self.config.timing.call;
             for _ in 0..CANCEL_TRIES {
                 outcome = match self.locate(job).await {
+                    // It may have been removed.
+                    Ok(JobLocation::Ended(it)) if is_expired(&it.details, self.ports.clock.wall_ms()) => {
+                        return self.find(job).await.map(drop);
+                    }
                     Ok(JobLocation::Ended(_)) => return Ok(()),
                     Ok(JobLocation::Running(peer)) => self.call(peer, Request::JobCancel { job }).await.map(drop),
                     Err(error) if error.class() == ErrorClass::Retry => Err(error),
@@ -153,6 +157,7 @@ impl Jobs {
             }
         }
         let record = self.read_record(job).await?.map(|(record, _)| record).filter(|record| record.job == job);
+        let record = record.filter(|record| !record.is_expired(self.ports.clock.wall_ms()));
         record.and_then(|record| Some(record.ending()?.report.clone())).ok_or_else(|| {
             let what = format!("there is no finished job {job} on any peer that answers");
             Error::not_found(what, "see the jobs with: shoal job ls")

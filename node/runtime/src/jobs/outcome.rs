@@ -3,11 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_ports::CommitSearch;
 use shoal_types::{Error, JobId, JobOptions, JobWork, QuerySource, Result};
 
 use crate::jobs::Jobs;
-use crate::jobs::record::RecordWriter;
+use crate::jobs::record::name_of;
 use crate::jobs::tables::Tables;
 
 /// How long the record of a write is kept by default if its outcome was in doubt: its client may come back late.
@@ -54,17 +55,20 @@ pub(super) fn needs_receipt(options: &JobOptions) -> bool {
 
 impl Jobs {
     /// Notes in the record of a write that its client has the answer, so that the record expires as usual.
-    pub(super) fn record_receipt(self: &Arc<Self>, job: JobId) {
+    /// It then leaves no tombstone if the client has drawn the request's id and no user has repeated it.
+    pub(super) fn record_receipt(self: &Arc<Self>, job: JobId, is_repeat: bool) {
         let jobs = self.clone();
         self.spawn("job receipt", async move {
             jobs.ports.clock.sleep(RECEIPT_DELAY).await;
             if let Ok(Some((mut record, etag))) = jobs.read_record(job).await
                 && record.job == job
                 && record.awaits_receipt()
+                && let Ok(name) = name_of(job)
             {
                 record.options.keep_ms = Some(JobOptions::ATTACHED_KEEP_MS);
+                record.is_remembered = is_repeat || record.options.request_id.is_some_and(|id| !id.is_drawn());
                 // If this fails, the record is only kept longer.
-                let _ = RecordWriter::after(etag).write(&jobs, &record).await;
+                let _ = jobs.put_record(&name, &record, PutCondition::IfMatch(etag)).await;
             }
         });
     }

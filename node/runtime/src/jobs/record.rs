@@ -8,11 +8,13 @@ mod writer;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use futures::TryStreamExt;
+use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
+use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_types::{
-    Caller, Error, Etag, JobDetails, JobId, JobOptions, JobPlan, JobState, JobSummary, JobWait, JobWork, Key, KeyLabel,
-    Manifest, ObjectName, PeerId, ProgramReport, Result, wire,
+    Caller, Error, Etag, Format, JobDetails, JobId, JobOptions, JobPlan, JobState, JobSummary, JobWait, JobWork, Key,
+    KeyLabel, Manifest, ObjectName, PeerId, ProgramReport, Result, wire,
 };
 
 pub(crate) use self::writer::{RecordWriteOutcome, RecordWriter};
@@ -30,6 +32,9 @@ pub(super) const KEY_BYTES: usize = 7;
 
 /// The ETag of an ended job's record ends in this and its expiry, so a listing tells both.
 const UNTIL: &str = "-until-";
+
+/// It comes before that if the record leaves a tombstone.
+const REMEMBERED: &str = "-remembered";
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct JobRecord {
@@ -52,6 +57,9 @@ pub(crate) struct JobRecord {
     /// The first job of the request, if this one repeats a write whose outcome was unknown. It too is stored behind.
     #[serde(skip)]
     pub(crate) repeats: Option<FirstRun>,
+    /// Whether it is an ended write whose request may be repeated after the record's expiry. The ETag tells it.
+    #[serde(skip)]
+    pub(crate) is_remembered: bool,
 }
 
 /// The first job of a request. A write's transaction has its id from it.
@@ -210,13 +218,18 @@ pub(super) fn key_of(job: JobId) -> String {
     job.as_bytes()[..KEY_BYTES].iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn name_of(job: JobId) -> Result<ObjectName> {
+pub(super) fn name_of(job: JobId) -> Result<ObjectName> {
     ObjectName::system(&format!("{RECORDS}{}", key_of(job)))
 }
 
 /// Until when a listed record is kept; `None` while its job runs.
 pub(super) fn listed_expiry(manifest: &Manifest) -> Option<u64> {
     manifest.etag.0.rsplit_once(UNTIL)?.1.parse().ok()
+}
+
+/// Whether a listed record leaves a tombstone.
+pub(super) fn is_listed_as_remembered(manifest: &Manifest) -> bool {
+    manifest.etag.0.contains(REMEMBERED)
 }
 
 impl Jobs {
@@ -235,6 +248,33 @@ impl Jobs {
     }
 
     pub(super) async fn decode_record(&self, manifest: &Manifest) -> Result<JobRecord> {
-        JobRecord::decode(&self.objects.read(manifest, None).try_collect::<BytesMut>().await?)
+        let record = JobRecord::decode(&self.objects.read(manifest, None).try_collect::<BytesMut>().await?)?;
+        Ok(JobRecord { is_remembered: is_listed_as_remembered(manifest), ..record })
+    }
+
+    /// Puts a record that no coordinator writes any more. Returns false if the condition does not hold.
+    pub(super) async fn put_record(
+        &self,
+        name: &ObjectName,
+        record: &JobRecord,
+        condition: PutCondition,
+    ) -> Result<bool> {
+        let stored = self.store_record(name, record).await?;
+        match self.objects.name_if(name, &stored.content, condition).await {
+            Ok(()) => Ok(true),
+            Err(Error::Conflict { .. } | Error::NotFound { .. }) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Stores the bytes of a record, with its ETag and without a name.
+    async fn store_record(&self, name: &ObjectName, record: &JobRecord) -> Result<UnpublishedObject> {
+        let body = stream::iter([record.encode()]).boxed();
+        let mut stored = self.objects.store_unnamed_as(name, Format::Bytes.into(), body).await?;
+        if let Some(until_ms) = record.kept_until_ms() {
+            let mark = if record.is_remembered { REMEMBERED } else { "" };
+            stored.content.etag = Etag(format!("{}{mark}{UNTIL}{until_ms}", stored.content.etag));
+        }
+        Ok(stored)
     }
 }

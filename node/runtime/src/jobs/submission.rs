@@ -17,6 +17,7 @@ use crate::jobs::coordinator::{CoordinatorArgs, JobOrigin};
 use crate::jobs::follower::Follower;
 use crate::jobs::record::{JobProgress, JobRecord, KEY_BYTES, RecordWriteOutcome, RecordWriter};
 use crate::jobs::tables::{PlannedJob, Tables};
+use crate::jobs::tombstone::used_for_other_work;
 use crate::keys::audit;
 
 impl Jobs {
@@ -51,9 +52,11 @@ impl Jobs {
             let mut writer = self.keeps_records().then(Arc::<RecordWriter>::default);
             let _starting = self.mark_starting(record.job);
             if let Some(writer) = writer.as_mut().filter(|_| record.is_durable) {
+                self.restore_record(&record).await?;
                 // A round is repeated only if another submission of the request has replaced the record.
                 while writer.write(self, &record).await? != RecordWriteOutcome::Stored {
                     let (earlier, etag) = self.earlier_run(&record).await?;
+                    check_answer(&earlier, &record)?;
                     let may_repeat = record.work().is_some_and(|work| !matches!(**work, JobWork::Program { .. }));
                     if !earlier.is_unsettled() || !may_repeat || earlier.job == record.job {
                         return Ok(self.join(earlier.job, &record));
@@ -111,6 +114,7 @@ impl Jobs {
             progress: JobProgress::Running { work, plan: Arc::new(plan), number: 0, version: String::new() },
             caller: whole.caller.clone(),
             repeats: None,
+            is_remembered: false,
         };
         let origin = JobOrigin::Subquery { is_step: whole.is_step, runs_programs: whole.runs_programs };
         self.start_followed(CoordinatorArgs { jobs: self.clone(), record, writer: None, origin, files: Vec::new() })
@@ -161,6 +165,7 @@ impl Jobs {
             progress: JobProgress::Planning { work: Arc::new(work), tries: 0, began_ms: submitted_ms },
             caller,
             repeats: None,
+            is_remembered: false,
         })
     }
 
@@ -187,8 +192,7 @@ impl Jobs {
         let found = self.read_record(record.job).await?;
         let (earlier, etag) = found.ok_or_else(|| self.not_ready("the record of the request has just expired"))?;
         if earlier.digest != record.digest {
-            let what = format!("this request id was used for other work, by job {}", earlier.job);
-            return Err(Error::invalid(what, "give each request an id of its own"));
+            return Err(used_for_other_work(earlier.job));
         }
         Ok((earlier, etag))
     }
@@ -197,9 +201,19 @@ impl Jobs {
     fn join(self: &Arc<Self>, job: JobId, request: &JobRecord) -> Answer {
         match request.options.is_detached {
             true => detached(job),
-            false => Follower::submitter(self, job, request).into_answer(),
+            false => Follower::repeater(self, job, request).into_answer(),
         }
     }
+}
+
+/// Fails if a client would wait for the answer of a write whose tombstone lacks it.
+fn check_answer(earlier: &JobRecord, request: &JobRecord) -> Result<()> {
+    let is_lost = earlier.ending().is_some_and(|ending| ending.failure.is_none() && ending.answer.is_none());
+    if is_lost && earlier.is_remembered && !request.options.is_detached {
+        let what = format!("this write was made already, by job {}, and its answer is no longer kept", earlier.job);
+        return Err(Error::invalid(what, "nothing was written again; to write again, take a new request id"));
+    }
+    Ok(())
 }
 
 fn detached(job: JobId) -> Answer {

@@ -12,11 +12,15 @@ use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_types::{Error, JobStanding, ObjectEntry, Result};
 
 use crate::jobs::Jobs;
-use crate::jobs::record::{JobRecord, RECORDS, listed_expiry};
+use crate::jobs::record::{JobRecord, RECORDS, is_listed_as_remembered, listed_expiry};
 use crate::jobs::stored_answer::ANSWERS;
+use crate::jobs::tombstone::MOVE_AFTER_MS;
 
 /// The interval of sweeps. Each lists all records.
 const SWEEP_EVERY: Duration = Duration::from_secs(300);
+
+/// The interval of those that list all tombstones too.
+const TOMBSTONES_EVERY: Duration = Duration::from_secs(6 * 3_600);
 
 /// A peer sweeps once it has been the sweeper for so long, and again so long after a failure.
 const SETTLE: Duration = Duration::from_secs(2);
@@ -34,6 +38,7 @@ impl Jobs {
     /// Sweeps for as long as this peer has the lowest id among the live peers of its build.
     pub(crate) async fn run_sweeps(self: Arc<Self>) {
         let (mut due, mut orphans) = (None, BTreeSet::new());
+        let mut tombstones_due = self.ports.clock.now() + SWEEP_EVERY;
         while self.keeps_records() {
             let (seen, now) = (self.members.version(), self.ports.clock.now());
             due = self.is_sweeper().then(|| due.unwrap_or(now + SETTLE));
@@ -46,6 +51,9 @@ impl Jobs {
                         SETTLE
                     }
                 };
+                if pause == SWEEP_EVERY && tombstones_due <= now && self.sweep_tombstones().await.is_ok() {
+                    tombstones_due = now + TOMBSTONES_EVERY;
+                }
                 due = Some(self.ports.clock.now() + pause);
                 continue;
             }
@@ -88,7 +96,7 @@ impl Jobs {
         kept.retain(|entry| listed_expiry(&entry.manifest).is_none());
         let revivals: Vec<_> = kept.iter().map(|entry| self.revive(entry, orphans)).collect();
         let revived: Vec<_> = stream::iter(revivals).buffer_unordered(SWEPT_AT_ONCE).collect().await;
-        let removals: Vec<_> = expired.iter().map(|entry| self.remove_listed(entry)).collect();
+        let removals: Vec<_> = expired.iter().map(|entry| self.remove_expired(entry, now_ms)).collect();
         let removed: Vec<_> = stream::iter(removals).buffer_unordered(SWEPT_AT_ONCE).collect().await;
         *orphans = revived.into_iter().filter_map(Result::transpose).collect::<Result<_>>()?;
         removed.into_iter().collect()
@@ -114,6 +122,15 @@ impl Jobs {
             false => return Ok(Some(etag.0)),
         };
         self.take_over(record, etag, verdict).await.map(|()| None)
+    }
+
+    /// Deletes a record or an answer. The record of a write may leave a tombstone first.
+    async fn remove_expired(&self, entry: &ObjectEntry, now_ms: u64) -> Result<()> {
+        let may_move = listed_expiry(&entry.manifest).is_some_and(|ms| ms.saturating_add(MOVE_AFTER_MS) <= now_ms);
+        if is_listed_as_remembered(&entry.manifest) && !(may_move && self.write_tombstone(entry, now_ms).await?) {
+            return Ok(());
+        }
+        self.remove_listed(entry).await
     }
 
     pub(super) async fn remove_listed(&self, entry: &ObjectEntry) -> Result<()> {

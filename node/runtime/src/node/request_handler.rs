@@ -67,6 +67,10 @@ impl Services {
             Request::JobList => Ok(Response::Jobs(self.jobs.summaries().await)),
             Request::JobShow { job } => Ok(Response::Job(self.jobs.details(job).await.map(|it| it.summary))),
             Request::IsJobRunning { job } => Ok(Response::Runs(self.jobs.standing(job) == JobStanding::Runs)),
+            Request::JobForget { job } => {
+                self.jobs.disown(job);
+                Ok(Response::Done)
+            }
             Request::JobCancel { job } => {
                 self.jobs.cancel(job);
                 Ok(Response::Done)

@@ -9,6 +9,11 @@ pub fn request_id() -> Result<RequestId> {
     bytes().map(RequestId::from_bytes)
 }
 
+/// Draws an id for a job. The mesh forgets such an id an hour after the client has its answer.
+pub fn job_request_id() -> Result<RequestId> {
+    bytes().map(|random| RequestId::drawn(u64::from_le_bytes(random)))
+}
+
 pub(crate) fn bytes<const N: usize>() -> Result<[u8; N]> {
     let mut bytes = [0; N];
     generator()?.fill_bytes(&mut bytes);

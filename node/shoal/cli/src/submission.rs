@@ -51,7 +51,7 @@ impl Submission {
         mut options: JobOptions,
     ) -> Result<Self, SubmissionError> {
         let needs_options = options != JobOptions::default();
-        options.request_id = Some(options.request_id.map_or_else(random::request_id, Ok)?);
+        options.request_id = Some(options.request_id.map_or_else(random::job_request_id, Ok)?);
         let mut sender =
             Sender { failover, request, options, needs_options, is_unnamed: false, job: None, losses: Vec::new() };
         let rows = sender.connect().await?;

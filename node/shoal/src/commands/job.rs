@@ -15,7 +15,7 @@ use shoal_types::JobOptions;
 use super::run;
 use super::sql::source::Source;
 
-/// List, watch and cancel jobs, and fetch their results. Any peer answers for any job.
+/// List, watch, cancel and remove jobs, and fetch their results. Any peer answers for any job.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal job ls
@@ -24,7 +24,8 @@ use super::sql::source::Source;
   shoal job why jzq5kx4d6rm2w3ha               what it waits for
   shoal job result jzq5kx4d6rm2w3ha -o a.csv   the answer of a job that was started with --detach
   shoal job logs jzq5kx4d6rm2w3ha              what its programs wrote to stderr
-  shoal job cancel jzq5kx4d6rm2w3ha")]
+  shoal job cancel jzq5kx4d6rm2w3ha
+  shoal job rm jzq5kx4d6rm2w3ha                frees the space of its stored answer")]
 pub(crate) struct JobArgs {
     #[command(subcommand)]
     command: Command,

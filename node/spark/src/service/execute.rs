@@ -44,14 +44,14 @@ impl CallerService {
 
 /// It is the same at every peer, so a write is made once wherever it is sent again.
 fn request_id(session: &str, operation: &str) -> RequestId {
-    let mut id = [0; 16];
+    let mut id = [0; 8];
     blake3::Hasher::new()
         .update(session.as_bytes())
         .update(b"/")
         .update(operation.as_bytes())
         .finalize_xof()
         .fill(&mut id);
-    RequestId::from_bytes(id)
+    RequestId::drawn(u64::from_le_bytes(id))
 }
 
 impl PlanRunner {

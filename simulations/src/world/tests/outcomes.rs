@@ -16,18 +16,27 @@ use crate::host::Death;
 const WRITE: &str = "input = 'b/words'\noutput = 'b/t'\ngroups = 256\nmap = { seconds_per_gb = 2e6 }\n\
                      reduce = { tasks = 1, seconds_per_gb = 20.0 }";
 
-fn request() -> (JobWork, JobOptions) {
-    let options = JobOptions { request_id: Some(RequestId::from_bytes([7; 16])), ..JobOptions::default() };
+/// An id that the user has named.
+const NAMED: RequestId = RequestId::from_bytes([7; 16]);
+
+const DAY: Duration = Duration::from_secs(86_400);
+
+fn request(id: RequestId) -> (JobWork, JobOptions) {
+    let options = JobOptions { request_id: Some(id), ..JobOptions::default() };
     (JobWork::Query(Query::new(WRITE)), options)
 }
 
 impl Mesh {
     /// Submits the write, for a client that dies with its peer.
     async fn begin_write(&self) -> JobId {
+        self.begin_write_as(NAMED).await
+    }
+
+    async fn begin_write_as(&self, id: RequestId) -> JobId {
         let mut random = Random::from_seed(1);
         let words: Bytes = (0..8_192).map(|_| random.next_u64() as u8).collect();
         self.put_bytes(0, "b/words", words, PutCondition::Always).await.unwrap();
-        let (peer, (work, options)) = (self.peer(0), request());
+        let (peer, (work, options)) = (self.peer(0), request(id));
         let answer = self.ask(async move { peer.submit(work, options, Vec::new()).await.unwrap() }).await;
         let job = answer.job;
         self.world.at_host(HostId(0), async move { drop(answer.updates.try_collect::<Vec<_>>().await) });
@@ -35,7 +44,11 @@ impl Mesh {
     }
 
     async fn repeat_write(&self) -> Result<Vec<Update>> {
-        let (peer, (work, options)) = (self.peer(1), request());
+        self.repeat_write_as(NAMED).await
+    }
+
+    async fn repeat_write_as(&self, id: RequestId) -> Result<Vec<Update>> {
+        let (peer, (work, options)) = (self.peer(1), request(id));
         self.ask(async move { peer.submit(work, options, Vec::new()).await?.updates.try_collect().await }).await
     }
 
@@ -47,6 +60,20 @@ impl Mesh {
     async fn state_of(&self, job: JobId) -> JobState {
         let peer = self.peer(2);
         self.ask(async move { peer.job_details(job).await.unwrap().summary.state }).await
+    }
+
+    async fn pass_until_done(&self, job: JobId) {
+        while self.state_of(job).await != JobState::Done {
+            self.pass(SECOND / 10).await;
+        }
+    }
+
+    /// Cuts the power of all peers for so long, and lets them sweep afterwards.
+    async fn black_out(&self, time: Duration) {
+        self.world.hosts().into_iter().for_each(|host| self.world.crash(host, Death::Power));
+        self.pass(time).await;
+        self.world.hosts().into_iter().for_each(|host| self.world.start(host));
+        self.pass(60 * SECOND).await;
     }
 
     async fn pass_until_commit(&self) {
@@ -90,22 +117,33 @@ fn after_a_power_cut_a_write_is_done_if_the_log_has_it_and_a_late_repeat_makes_i
 }
 
 #[test]
-fn a_write_is_remembered_for_hours_only_if_its_answer_may_be_lost() {
-    for (is_cut, commits) in [(true, 1), (false, 2)] {
+fn a_write_is_remembered_for_hours_only_if_its_id_is_named_or_its_answer_may_be_lost() {
+    let drawn = RequestId::drawn(7);
+    for (id, is_cut, commits) in [(drawn, true, 1), (drawn, false, 2), (NAMED, false, 1)] {
         mesh_of(3, 1, |mesh| async move {
-            let job = mesh.begin_write().await;
-            while mesh.state_of(job).await != JobState::Done {
-                mesh.pass(SECOND / 10).await;
-            }
+            mesh.pass_until_done(mesh.begin_write_as(id).await).await;
             mesh.pass(if is_cut { SECOND } else { 10 * SECOND }).await;
-            mesh.world.hosts().into_iter().for_each(|host| mesh.world.crash(host, Death::Power));
-            mesh.pass(7_200 * SECOND).await;
-            mesh.world.hosts().into_iter().for_each(|host| mesh.world.start(host));
-            mesh.pass(60 * SECOND).await;
-            mesh.repeat_write().await.unwrap();
+            mesh.black_out(7_200 * SECOND).await;
+            mesh.repeat_write_as(id).await.unwrap();
             assert_eq!(mesh.commits().await, commits);
         });
     }
+}
+
+#[test]
+fn a_removed_write_is_remembered_for_a_year_and_no_longer() {
+    mesh_of(3, 1, |mesh| async move {
+        let (job, peer) = (mesh.begin_write().await, mesh.peer(1));
+        mesh.pass_until_done(job).await;
+        mesh.ask(async move { peer.remove_job(job).await.unwrap() }).await;
+        for (days, commits) in [(2, 1), (2, 1), (370, 2)] {
+            mesh.black_out(days * DAY).await;
+            let peer = mesh.peer(0);
+            assert!(mesh.ask(async move { peer.job(job).await }).await.is_err());
+            mesh.repeat_write().await.unwrap();
+            assert_eq!(mesh.commits().await, commits, "after {days} days");
+        }
+    });
 }
 
 #[test]

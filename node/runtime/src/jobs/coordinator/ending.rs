@@ -53,6 +53,8 @@ impl CoordinatorState {
         details.kept_until_ms = kept_for_ms.map(|ms| now_ms.saturating_add(ms));
         let mut report = self.program_reports.total();
         report.merge(&self.planning_report);
+        let may_be_made = self.record.is_durable && failure.as_ref().is_none_or(Error::is_unknown_outcome);
+        self.record.is_remembered = may_be_made && self.record.options.request_id.is_some() && self.is_write();
         let ending = Arc::new(JobEnding { details, report, failure, answer, key: self.record.key() });
         (self.record.progress, self.phase) = (JobProgress::Ended(ending.clone()), CoordinatorPhase::Ended(ending));
         if !self.recording.has_begun() {

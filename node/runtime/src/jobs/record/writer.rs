@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
-use futures::{StreamExt, stream};
 use shoal_objects::metadata::conditional_write::PutCondition;
-use shoal_types::{Error, ErrorClass, Etag, Format, Result};
+use shoal_types::{Error, ErrorClass, Etag, Result};
 use tokio::sync::Mutex;
 
-use super::{JobProgress, JobRecord, UNTIL, name_of};
+use super::{JobProgress, JobRecord, name_of};
 use crate::jobs::Jobs;
 
 /// How often a write is tried, as long as the time limit of a name has not passed.
@@ -81,14 +80,11 @@ impl RecordWriter {
 impl LastVersion {
     /// One compare-and-set. `None` if it is to be tried again on the version that was found.
     async fn replace(&mut self, jobs: &Jobs, record: &JobRecord) -> Result<Option<RecordWriteOutcome>> {
-        let (name, body) = (name_of(record.job)?, stream::iter([record.encode()]).boxed());
-        let stored = jobs.objects.store_unnamed_as(&name, Format::Bytes.into(), body).await?;
-        let mut manifest = stored.content.clone();
-        if let Some(until_ms) = record.kept_until_ms() {
-            manifest.etag = Etag(format!("{}{UNTIL}{until_ms}", manifest.etag));
-        }
+        let name = name_of(record.job)?;
+        let stored = jobs.store_record(&name, record).await?;
+        let manifest = &stored.content;
         let condition = self.etag.clone().map_or(PutCondition::IfAbsent, PutCondition::IfMatch);
-        let found = match jobs.objects.name_if(&name, &manifest, condition).await {
+        let found = match jobs.objects.name_if(&name, manifest, condition).await {
             Ok(()) => Some((record.clone(), manifest.etag.clone())),
             Err(Error::Conflict { .. } | Error::NotFound { .. }) => jobs.read_record(record.job).await?,
             Err(error) => return Err(error),
@@ -118,5 +114,6 @@ impl LastVersion {
 
 /// Whether the record of an earlier run has nothing that a repeated request needs.
 fn is_replaceable(record: &JobRecord, now_ms: u64) -> bool {
-    record.is_expired(now_ms) || !record.is_durable && record.ending().is_some_and(|ending| ending.answer.is_none())
+    record.is_expired(now_ms) && !record.is_remembered_at(now_ms)
+        || !record.is_durable && record.ending().is_some_and(|ending| ending.answer.is_none())
 }

@@ -204,6 +204,16 @@ impl Peer {
         self.services.jobs.cancel_anywhere(id).await
     }
 
+    /// Removes a job that has ended, with its stored answer. A write that is repeated afterwards is still made once.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if there is no such job; [`Error::Invalid`] if it has not ended.
+    pub async fn remove_job(&self, id: JobId) -> Result<()> {
+        self.check_job(id).await?;
+        audit::job(&self.caller, "remove a job", id);
+        self.services.jobs.remove_ended(id).await
+    }
+
     /// Call it before a stopping peer drops its clients: their jobs are then left to other peers, not cancelled.
     pub fn hand_over_jobs(&self) {
         self.services.jobs.begin_to_stop();

@@ -164,7 +164,7 @@ impl AppendArgs {
             let what = format!("'{table}' is a table, which has neither bytes nor an ETag");
             return Err(Failure::usage(what, "leave out --as-is and --if-match"));
         }
-        let id = self.id.map_or_else(random::request_id, Ok)?;
+        let id = self.id.map_or_else(random::job_request_id, Ok)?;
         TableAppend { failover: Failover::new(client), table, format: self.format, id }.run(self.inputs()?).await
     }
 

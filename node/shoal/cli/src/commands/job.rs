@@ -1,4 +1,5 @@
 mod events;
+mod rm;
 mod show;
 mod watch;
 
@@ -71,6 +72,7 @@ pub enum JobCommand {
         #[command(flatten)]
         target: Target,
     },
+    Rm(rm::RemoveArgs),
 }
 
 impl JobCommand {
@@ -107,6 +109,7 @@ impl JobCommand {
                 stdout::text(&printable(&report))
             }
             JobCommand::Why { id, json, target } => show::why(&target.client()?.job_details(&id).await?, json),
+            JobCommand::Rm(args) => args.run().await,
             JobCommand::Cancel { id, target } => {
                 let client = target.client()?;
                 client.cancel(&id).await?;

@@ -21,8 +21,8 @@ pub struct JobFlags {
     #[arg(long, value_name = "TIME", value_parser = parse_duration_ms, help_heading = "Job")]
     keep: Option<u64>,
 
-    /// Any text that names this submission. A write or a detached job that is repeated under it is made once, for as
-    /// long as the job is kept.
+    /// Any text that names this submission. A write that is repeated under it within a year is made once; so is a
+    /// detached query while its job is kept.
     #[arg(long, value_name = "TEXT", value_parser = parse_request_id, help_heading = "Job")]
     request_id: Option<RequestId>,
 }
