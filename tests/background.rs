@@ -55,6 +55,28 @@ fn two_commands_on_two_machines_make_a_mesh_that_outlives_them_until_told() {
 }
 
 #[test]
+fn a_peer_starts_again_as_it_was_started_and_keeps_nothing_of_a_start_that_fails() {
+    let dir = tempfile::tempdir().unwrap();
+    let (dir, taken) = (dir.path(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let _down = Down(dir);
+    let ok = |args: &[&str]| said(args, shoal(dir, args));
+    said(&["up"], up(dir, &["--new", "--local-access", "owner", "--https", "127.0.0.1:0"]));
+    let kept = ok(&["up", "--show-options"]);
+    assert!(kept.contains("--local-access owner\n") && !kept.contains("--new"), "{kept}");
+    ok(&["down"]);
+
+    complained(1, &["up"], shoal(dir, &["up", "-d", "--s3", &taken.local_addr().unwrap().to_string()]));
+    ok(&["up", "-d"]);
+    assert!(ok(&["status"]).contains("https://127.0.0.1:"));
+    assert_eq!(ok(&["up", "--show-options"]), kept);
+    ok(&["down"]);
+
+    let started = shoal(dir, &["up", "-d", "--forget", "https"]);
+    assert!(String::from_utf8_lossy(&started.stderr).contains("warning: this start drops --https 127.0.0.1:0"));
+    assert!(!ok(&["status"]).contains("https://"));
+}
+
+#[test]
 fn a_peer_that_does_not_start_in_the_background_says_why_where_it_was_started() {
     let dir = tempfile::tempdir().unwrap();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

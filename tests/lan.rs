@@ -80,12 +80,17 @@ impl Drop for Lan {
 impl Machine {
     /// A peer that knows nothing but the secret.
     pub(crate) fn up(&mut self) {
+        self.up_with(&[]);
+    }
+
+    pub(crate) fn up_with(&mut self, options: &[&str]) {
         std::fs::create_dir_all(&self.dir).unwrap();
         let log = std::fs::File::create(self.dir.join("log")).unwrap();
         let child = isolated("ip")
             .args(["netns", "exec", &self.namespace, SHOAL, "up", "--slots", "2", "--name", &self.name, "--dir"])
             .arg(&self.dir)
             .args(["--zone", &self.name])
+            .args(options)
             .env("SHOAL_SECRET", SECRET)
             .env("RUST_LOG", "info")
             .stdin(Stdio::null())
@@ -93,6 +98,12 @@ impl Machine {
             .stderr(log)
             .spawn();
         self.peer = Some(child.unwrap());
+    }
+
+    /// Gives the machine another address, as a new lease does.
+    pub(crate) fn move_to(&self, address: &str) {
+        ip(&format!("-n {} addr flush dev eth0", self.namespace)).unwrap();
+        ip(&format!("-n {} addr add {address}/24 dev eth0", self.namespace)).unwrap();
     }
 
     /// Runs a command on this machine, which asks its peer.

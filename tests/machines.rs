@@ -2,7 +2,7 @@
 //! other, a minority decides nothing, and afterwards there is one mesh again.
 
 use crate::lan::{Lan, Machine};
-use crate::mesh::{said, wait};
+use crate::mesh::{SHOAL, isolated, said, wait};
 
 fn members(machine: &Machine, state: &str) -> Option<usize> {
     let status = machine.status()?;
@@ -61,4 +61,28 @@ fn five_machines_find_each_other_are_cut_in_two_and_become_one_again() {
     let listed: Vec<String> = lan.machines.iter().map(|machine| said(&["ls"], machine.shoal(&["ls", "b/"]))).collect();
     assert!(listed.iter().all(|names| *names == listed[0]), "{listed:?}");
     said(&["put"], put(&lan.machines[3], "b/after"));
+}
+
+#[test]
+#[ignore = "needs root"]
+fn a_machine_with_a_new_address_tells_clients_and_has_a_certificate_for_it() {
+    let mut lan = Lan::of(1).expect("network namespaces");
+    lan.machines[0].up_with(&["--new", "--no-mdns", "--https", "0.0.0.0:7443"]);
+    settle(&lan.machines);
+    let (machine, authority) = (&lan.machines[0], lan.dir.path().join("mesh.pem"));
+    std::fs::write(&authority, said(&["cert"], machine.shoal(&["cert"]))).unwrap();
+    let exports = said(&["key"], machine.shoal(&["key", "new", "guest", "--env"]));
+    let key = exports.lines().find_map(|line| line.strip_prefix("export SHOAL_KEY=")).unwrap();
+    let invite = || said(&["invite"], machine.shoal(&["invite"]));
+    let old_invite = invite();
+
+    machine.move_to("10.77.0.13");
+    let url = "https://10.77.0.13:7443";
+    wait("the new URL", || (machine.status()?["members"][0]["faces"]["https"] == url).then_some(()));
+    wait("a new invite", || (invite() != old_invite).then_some(()));
+    // A client that is not pinned compares the certificate's names with the URL.
+    machine.enter();
+    let mut client = isolated(SHOAL);
+    client.args(["status", "--peer", url]).env("SHOAL_KEY", key).env("SHOAL_CA_FILE", &authority);
+    wait("a certificate for the new address", || client.output().unwrap().status.success().then_some(()));
 }

@@ -88,6 +88,11 @@ impl RunningPeer {
         start_in_span(parts, remote).await
     }
 
+    /// Where other peers reach it now. That differs from `addresses` once the machine has got other ones.
+    pub fn current_addresses(&self) -> Vec<String> {
+        self.transport.addresses()
+    }
+
     /// Says goodbye to the others, then ends everything.
     pub async fn stop(self) {
         self.peer.stop().await;

@@ -93,7 +93,7 @@ impl Services {
                 Ok(Response::ChunkSums(self.repair.chunk_trees.sums_unless(layout, from, branch, total)))
             }
             Request::CleanupStatus(layout) => Ok(Response::CleanupStatus(self.metadata.cleanup_status.is_done(layout))),
-            Request::Faces => Ok(Response::Faces(self.faces.own.get().cloned())),
+            Request::Faces => Ok(Response::Faces(shoal_cluster::common::lock(&self.faces.own).clone())),
             Request::MayConnect { kind, options } => self.streams.may_connect(kind, &options).map(|()| Response::Done),
             Request::RunsPrograms => Ok(Response::Runs(self.ports.compute.runs_programs())),
             Request::ProgramLogs { job } => Ok(Response::ProgramLogs(self.ports.compute.program_logs(job))),

@@ -1,10 +1,9 @@
 //! The addresses at which members serve clients.
 //!
-//! A peer publishes its own once, when it starts, so an answer holds for the
-//! incarnation that gave it.
+//! A peer publishes its own when it starts, and again when its machine gets another address.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, OnceLock};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
@@ -19,11 +18,14 @@ const ASKED_AT_ONCE: usize = 64;
 /// How long all of them together have to answer.
 const ASKED_FOR: Duration = Duration::from_secs(1);
 
+/// The age at which a member's answer is asked for again.
+const ASKED_EVERY: Duration = Duration::from_secs(15);
+
 #[derive(Debug, Default)]
 pub(crate) struct KnownFaces {
-    pub(crate) own: OnceLock<Faces>,
-    /// The answers of others, by peer and incarnation.
-    others: Mutex<BTreeMap<(PeerId, u64), Faces>>,
+    pub(crate) own: Mutex<Option<Faces>>,
+    /// The answers of others, by peer and incarnation, and when each was last asked.
+    others: Mutex<BTreeMap<(PeerId, u64), (Faces, Duration)>>,
 }
 
 impl Services {
@@ -35,13 +37,18 @@ impl Services {
         lock(&self.faces.others).retain(|(peer, incarnation), _| live.get(peer) == Some(incarnation));
         let answers = stream::iter(live).map(|member| self.learn_faces(member)).buffer_unordered(ASKED_AT_ONCE);
         answers.take_until(self.ports.clock.sleep(ASKED_FOR)).collect::<()>().await;
-        let own = self.faces.own.get().map(|faces| (self.me, faces.clone()));
-        lock(&self.faces.others).iter().map(|((peer, _), faces)| (*peer, faces.clone())).chain(own).collect()
+        let own = lock(&self.faces.own).clone().map(|faces| (self.me, faces));
+        lock(&self.faces.others).iter().map(|((peer, _), (faces, _))| (*peer, faces.clone())).chain(own).collect()
     }
 
     async fn learn_faces(&self, member: (PeerId, u64)) {
-        if lock(&self.faces.others).contains_key(&member) {
-            return;
+        let now = self.ports.clock.now();
+        if let Some((_, asked_at)) = lock(&self.faces.others).get_mut(&member) {
+            if now < *asked_at + ASKED_EVERY {
+                return;
+            }
+            // A member that does not answer delays one request in each interval.
+            *asked_at = now;
         }
         let faces = match self.call(member.0, Request::Faces).await {
             Ok(Response::Faces(Some(faces))) => faces,
@@ -49,6 +56,6 @@ impl Services {
             Err(Error::BadFrame { .. }) => Faces::new(),
             Ok(_) | Err(_) => return,
         };
-        lock(&self.faces.others).insert(member, faces);
+        lock(&self.faces.others).insert(member, (faces, now));
     }
 }

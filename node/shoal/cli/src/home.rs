@@ -4,6 +4,7 @@
 //!   DIR/identity    the peer's key: 32 bytes, readable by its owner alone
 //!   DIR/secret      the mesh's secret, likewise
 //!   DIR/authority   the mesh's certificate authority with its key, likewise, if the peer uses TLS
+//!   DIR/options.json  the options of its last start
 //!   DIR/chunks/ …   the store: chunks, registers, and the lock of the process that uses them
 //!   DIR/spill/      what does not fit into memory; emptied at every start
 //!   DIR/log         what it logs in the background
@@ -207,6 +208,19 @@ impl Home {
 
     pub fn store_authority(&self, authority: &SecretText) -> Result<(), Failure> {
         write_private(&self.dir.join("authority"), authority.reveal().as_bytes())
+    }
+
+    pub fn options_file(&self) -> PathBuf {
+        self.dir.join("options.json")
+    }
+
+    /// Reads the options that `shoal up` keeps.
+    pub fn stored_options(&self) -> Result<Option<Vec<u8>>, Failure> {
+        if self.dir.is_dir() { read_bounded(&self.options_file()) } else { Ok(None) }
+    }
+
+    pub fn store_options(&self, options: &[u8]) -> Result<(), Failure> {
+        write_private(&self.options_file(), options)
     }
 
     /// Reads the replication factor from the legacy file `replicas`. Up to wire version 6, the

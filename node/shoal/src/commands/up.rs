@@ -1,6 +1,8 @@
+mod addresses;
 mod certificates;
 mod detach;
 mod faces;
+mod kept_options;
 pub(super) mod ports;
 
 use std::ffi::OsString;
@@ -30,6 +32,8 @@ use shoal_remote::{Allowed, RemoteConfig};
 use shoal_runtime::{Peer, StopReason, ready_layout, remembered_name, remembered_secrets};
 use shoal_types::{Layout, PeerInfo, RoleChange, SecretText};
 use tokio::signal::unix::{SignalKind, signal};
+
+use self::kept_options::{KeptArgs, KeptOptions};
 
 /// How long requests in flight may take when the peer stops. Slower ones are cut off, and their
 /// clients ask another peer.
@@ -72,6 +76,10 @@ const GATEWAY_PORT: u16 = 7480;
   shoal up --drain                                  hands its data over before it stops
   shoal up --spot-notice aws                        hands it over when the machine is reclaimed
   shoal up --dir /data/shoal --gateway 127.0.0.1:0
+  shoal up --show-options                           the options that it keeps from earlier starts
+  shoal up --forget allow-exec                      as before, but runs no programs
+
+A peer starts again as it was started: its directory keeps the options, until they are given anew or dropped.
 
 The mesh's secret comes from SHOAL_SECRET, --secret-file, an invite or the data directory, and is drawn at \
 the first start. On a local network peers with the same secret find each other by themselves.
@@ -198,17 +206,26 @@ pub(crate) struct UpArgs {
 
     #[command(flatten)]
     faces: faces::FaceArgs,
+
+    #[command(flatten)]
+    kept: KeptArgs,
 }
 
 impl UpArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
+        let home = Home::locate(self.dir.as_deref())?;
+        let (args, options) = KeptOptions::apply(std::env::args_os().skip(1).collect(), &home)?;
+        if args.kept.show_options { options.show(&args.kept) } else { args.start(&options).await }
+    }
+
+    async fn start(self, options: &KeptOptions) -> Result<(), Failure> {
         let allowed = Allowed::parse(&self.allow_remote).map_err(|error| Failure::usage(&error, error.hint()))?;
         if self.allow_exec && self.faces.local_access == LocalAccess::All && self.parent.is_none() {
             say("warning: every account of this machine can run programs as this user, and so read the mesh's secret");
             say("hint: --local-access owner asks other accounts for a key");
         }
         if self.detach {
-            return detach::run(&self).await;
+            return detach::run(&self, options).await;
         }
         let memory = self.memory.unwrap_or_else(memory_bytes);
         if memory < MEMORY_SHORT_BYTES && std::env::var_os(PURGE_VAR).is_none() {
@@ -222,6 +239,7 @@ impl UpArgs {
             end_with_parent(parent)?;
         }
         let invite = self.invite.as_deref().map(read_invite).transpose()?;
+        options.announce();
         let join: Vec<String> =
             self.join.iter().chain(invite.iter().flat_map(|invite| &invite.addresses)).cloned().collect();
         let spot_watch = self.spot.watch()?;
@@ -286,6 +304,9 @@ impl UpArgs {
             })?,
             signal = interrupts.next() => return Err(Failure::signalled(signal)),
         };
+        if self.parent.is_none() {
+            options.store(&home);
+        }
         if let Some(bytes) = self.remote_cache {
             running.peer.limit_remote_cache(bytes);
         }
@@ -300,7 +321,7 @@ impl UpArgs {
             name,
             gateway: serving.address().to_string(),
             listen: running.addresses.clone(),
-            faces: faces.urls.clone(),
+            faces: faces.publish(&running.peer, &running.addresses),
         };
         home.write_peer_file(&announced)?;
         // Logs are stored and shared, so the invite is shown only on a terminal.
@@ -314,6 +335,7 @@ impl UpArgs {
         let stopped = running.peer.clone();
         let reason = tokio::select! {
             reason = stopped.stopped() => reason,
+            never = addresses::follow(&running, &faces, &home, announced) => match never {},
             signal = interrupts.next() => {
                 say("stopping; once more to end at once");
                 interrupts.end_at_next(signal);

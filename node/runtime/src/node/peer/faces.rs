@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use shoal_cluster::common::lock;
 use shoal_types::{Error, Faces, PeerId, Result, SecretText};
 
 use super::Peer;
@@ -16,12 +17,12 @@ impl Peer {
         self.services.certificate_authority(proposal).await
     }
 
-    /// Tells the other members where this peer serves clients. Only the first call counts.
+    /// Tells the other members where this peer serves clients. A later call replaces that.
     pub fn publish_faces(&self, faces: Faces) {
-        self.services.faces.own.get_or_init(|| faces);
+        *lock(&self.services.faces.own) = Some(faces);
     }
 
-    /// Where the live members serve clients. Each is asked once; one that does not answer
+    /// Where the live members serve clients. Each is asked every 15 s at most; one that does not answer
     /// within a second is left out.
     pub async fn faces(&self) -> BTreeMap<PeerId, Faces> {
         self.services.live_faces().await

@@ -8,6 +8,7 @@ use shoal_cli::home::Home;
 use shoal_listener::{Authority, Identity, Tls};
 use shoal_runtime::Peer;
 use shoal_types::{Result, SecretText};
+use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 /// The interval between looks at the user's files.
@@ -54,12 +55,12 @@ impl CertificateFiles {
     }
 }
 
-/// Presents a certificate for `hosts` from the mesh's authority, and renews it.
+/// Presents a certificate for `hosts` from the mesh's authority, and renews it when it is old or they change.
 ///
 /// A mesh gets its authority when the first client needs it. Until then it holds
 /// no data, and so can still give way to another mesh that it meets. A copy in the
 /// data directory lets a peer start TLS without a quorum.
-pub(super) async fn issue_from_mesh(tls: Tls, peer: Peer, home: Home, hosts: Vec<String>) {
+pub(super) async fn issue_from_mesh(tls: Tls, peer: Peer, home: Home, mut hosts: watch::Receiver<Vec<String>>) {
     let mut known = home.stored_authority();
     let mut is_needed = known.is_some();
     let mut presented: Option<(SecretText, SystemTime)> = None;
@@ -69,7 +70,8 @@ pub(super) async fn issue_from_mesh(tls: Tls, peer: Peer, home: Home, hosts: Vec
             Some(by) == known.as_ref() && at.elapsed().is_ok_and(|age| age < RENEW_AFTER)
         };
         if let Some(authority) = known.as_ref().filter(|_| !presented.as_ref().is_some_and(is_current)) {
-            match Authority::from_pem(authority.reveal()).and_then(|authority| authority.issue(&hosts)) {
+            let names = hosts.borrow_and_update().clone();
+            match Authority::from_pem(authority.reveal()).and_then(|authority| authority.issue(&names)) {
                 Ok(identity) => tls.present(identity),
                 Err(error) => tracing::error!(%error, "this peer has no new TLS certificate"),
             }
@@ -78,7 +80,13 @@ pub(super) async fn issue_from_mesh(tls: Tls, peer: Peer, home: Home, hosts: Vec
             }
             presented = Some((authority.clone(), SystemTime::now()));
         }
-        is_needed |= timeout(pause, tls.wanted()).await.is_ok();
+        tokio::select! {
+            wanted = timeout(pause, tls.wanted()) => is_needed |= wanted.is_ok(),
+            Ok(()) = hosts.changed() => {
+                presented = None;
+                continue;
+            }
+        }
         match read_authority(&peer, is_needed).await {
             Ok(authority) => known = authority.or(known),
             Err(error) => tracing::debug!(%error, "cannot read the mesh's certificate authority"),

@@ -15,7 +15,7 @@ use shoal_cli::stdout;
 use shoal_gateway::Client;
 use shoal_gateway::view::StatusView;
 
-use super::{INVITE_VAR, UpArgs, read_invite, without_invite};
+use super::{INVITE_VAR, KeptOptions, UpArgs, read_invite, without_invite};
 
 /// The interval between checks of the peer.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -30,7 +30,7 @@ const LOG_BYTES_MAX: u64 = 16 << 20;
 const START_LOG_BYTES_MAX: u64 = 16 << 10;
 
 /// Starts the peer, and waits until it can be used.
-pub(super) async fn run(args: &UpArgs) -> Result<(), Failure> {
+pub(super) async fn run(args: &UpArgs, options: &KeptOptions) -> Result<(), Failure> {
     // Read the invite here: the background process has no terminal.
     let invite = args.invite.as_deref().map(read_invite).transpose()?;
     let home = Home::locate(args.dir.as_deref())?;
@@ -42,6 +42,7 @@ pub(super) async fn run(args: &UpArgs) -> Result<(), Failure> {
             format!("stop it with: shoal down{dir}; or run another beside it: shoal up -d --dir DIR"),
         ));
     }
+    options.announce();
     let log = home.log_file();
     let (mut file, begins) = open_log(&log)?;
     let invite = invite.map(|invite| invite.to_text().map_err(|error| Failure::request(error, ""))).transpose()?;

@@ -15,6 +15,7 @@ use shoal_host::{RunningPeer, host_name};
 use shoal_listener::{Limits, Listener, Protocol, Serving, Tls};
 use shoal_runtime::Peer;
 use shoal_types::Faces;
+use tokio::sync::watch;
 
 use super::certificates::{self, CertificateFiles};
 use super::ports;
@@ -142,7 +143,10 @@ impl FaceArgs {
             (Some(tls), Some((chain, key))) => Some(CertificateFiles::present(tls, chain, key)?),
             (None, None) if !self.tls => None,
             (Some(_), None) => None,
-            (None, _) => return Err(Failure::usage("nothing is served with TLS", "add --https 0.0.0.0:7443")),
+            (None, _) => {
+                let hint = "add --https 0.0.0.0:7443; or, if they are kept from before: --forget tls,tls-cert";
+                return Err(Failure::usage("nothing is served with TLS", hint));
+            }
         };
         if let Some(tls) = &tls {
             api.show_authority_of(tls.clone());
@@ -161,24 +165,16 @@ pub(super) struct BoundFaces {
 }
 
 impl BoundFaces {
-    /// Serves each face, and publishes their URLs to the other members.
+    /// Serves each face. Clients learn of them by [`ServedFaces::publish`].
     pub(super) fn serve(self, running: &RunningPeer, home: &Home) -> ServedFaces {
-        let mut hosts = self.public_hosts.clone();
-        hosts.extend(running.addresses.iter().filter_map(|address| parse_host(address.rsplit_once(':')?.0).ok()));
-        hosts.extend(parse_host(&host_name()));
-        hosts.extend(["localhost", "127.0.0.1", "::1"].map(String::from));
-        let mut served = ServedFaces { urls: Faces::new(), servings: Vec::new() };
+        let (mut endpoints, mut servings) = (Vec::new(), Vec::new());
         for (face, listener) in self.faces {
-            let (ip, is_tls) = (listener.address().ip(), listener.is_tls());
-            let is_public = ip.is_unspecified() || (is_tls && !self.public_hosts.is_empty());
-            let host = if is_public { hosts[0].clone() } else { ip.to_string() };
-            served.urls.insert(face.name.into(), url(face.protocol, is_tls, &host, listener.address().port()));
-            hosts.extend((!ip.is_unspecified()).then(|| ip.to_string()));
+            let (address, is_tls) = (listener.address(), listener.is_tls());
+            endpoints.push(Endpoint { name: face.name, protocol: face.protocol, address, is_tls });
             let router = (face.router)(running.peer.clone(), is_tls);
-            served.servings.push(listener.serve_over(face.protocol, router, face.limits));
+            servings.push(listener.serve_over(face.protocol, router, face.limits));
         }
-        hosts.sort();
-        hosts.dedup();
+        let (certified, hosts) = watch::channel(urls_and_hosts(&endpoints, &self.public_hosts, &running.addresses).1);
         match (self.tls, self.files) {
             (Some(tls), Some(files)) => drop(tokio::spawn(files.follow(tls))),
             (Some(tls), None) => {
@@ -186,18 +182,57 @@ impl BoundFaces {
             }
             (None, _) => {}
         }
-        running.peer.publish_faces(served.urls.clone());
-        served
+        ServedFaces { endpoints, public_hosts: self.public_hosts, certified, servings }
     }
+}
+
+/// Where and how a face listens.
+struct Endpoint {
+    name: &'static str,
+    protocol: Protocol,
+    address: SocketAddr,
+    is_tls: bool,
+}
+
+/// The URLs of the faces and the names for the certificate, given the peer's addresses for other peers.
+fn urls_and_hosts(endpoints: &[Endpoint], public_hosts: &[String], addresses: &[String]) -> (Faces, Vec<String>) {
+    let mut hosts = public_hosts.to_vec();
+    hosts.extend(addresses.iter().filter_map(|address| parse_host(address.rsplit_once(':')?.0).ok()));
+    hosts.extend(parse_host(&host_name()));
+    hosts.extend(["localhost", "127.0.0.1", "::1"].map(String::from));
+    let mut urls = Faces::new();
+    for face in endpoints {
+        let ip = face.address.ip();
+        let is_public = ip.is_unspecified() || (face.is_tls && !public_hosts.is_empty());
+        let host = if is_public { hosts[0].clone() } else { ip.to_string() };
+        urls.insert(face.name.into(), url(face.protocol, face.is_tls, &host, face.address.port()));
+        hosts.extend((!ip.is_unspecified()).then(|| ip.to_string()));
+    }
+    hosts.sort();
+    hosts.dedup();
+    (urls, hosts)
 }
 
 /// Faces that serve.
 pub(super) struct ServedFaces {
-    pub(super) urls: Faces,
+    endpoints: Vec<Endpoint>,
+    public_hosts: Vec<String>,
+    /// The names that a certificate from the mesh has.
+    certified: watch::Sender<Vec<String>>,
     servings: Vec<Serving>,
 }
 
 impl ServedFaces {
+    /// Tells members and the certificate where the faces are, given the peer's addresses. Returns their URLs.
+    pub(super) fn publish(&self, peer: &Peer, addresses: &[String]) -> Faces {
+        let (urls, hosts) = urls_and_hosts(&self.endpoints, &self.public_hosts, addresses);
+        if *self.certified.borrow() != hosts {
+            self.certified.send_replace(hosts);
+        }
+        peer.publish_faces(urls.clone());
+        urls
+    }
+
     /// Waits at most `grace` for the requests under way.
     pub(super) async fn stop(self, grace: Duration) {
         join_all(self.servings.into_iter().map(|serving| serving.stop(grace))).await;
