@@ -43,6 +43,7 @@ mod memory;
 mod metrics;
 mod names;
 mod objects;
+mod outcomes;
 mod page;
 mod phases;
 mod programs;

@@ -90,10 +90,20 @@ impl PlanRunner {
     }
 }
 
+/// Replaces the advice to repeat a write under its request id, which a Spark program cannot give.
+fn without_request_id(error: Error) -> Error {
+    match &error {
+        Error::Invalid { what, .. } if error.is_unknown_outcome() => {
+            Error::invalid(what, "before you write again, look at the output, or at DESCRIBE HISTORY of the table")
+        }
+        _ => error,
+    }
+}
+
 impl JobRows {
     /// Returns the next batch, or `None` once the job is done. Do not call it after that.
     pub(crate) async fn next(&mut self) -> Result<Option<RecordBatch>> {
-        while let Some(update) = self.updates.try_next().await? {
+        while let Some(update) = self.updates.try_next().await.map_err(without_request_id)? {
             match update {
                 Update::Event(..) => {}
                 Update::Frame(frame) => {

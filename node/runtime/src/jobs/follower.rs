@@ -28,7 +28,7 @@ use crate::jobs::Jobs;
 use crate::jobs::answer::{Answer, AnswerEncoding, Update};
 use crate::jobs::coordinator::CoordinatorMsg;
 use crate::jobs::lookup::JobLocation;
-use crate::jobs::outcome::{Remedy, needs_receipt, unknown_outcome};
+use crate::jobs::outcome::{Remedy, needs_receipt, repeated_failure, unknown_outcome};
 use crate::jobs::record::{JobEnding, JobRecord};
 use crate::jobs::stored_answer::not_kept;
 
@@ -123,6 +123,7 @@ impl Follower {
             Some(options) if !has_failed && !self.jobs.is_stopping() => {
                 unknown_outcome(&error, Remedy::Repeat, options)
             }
+            Some(_) if has_failed && self.is_repeat && !error.is_unknown_outcome() => repeated_failure(error, self.job),
             Some(_) | None => error,
         }
     }

@@ -48,6 +48,19 @@ pub(super) fn unknown_outcome(cause: &Error, remedy: Remedy, options: &JobOption
     }
 }
 
+/// The error of a failed write for a client that has repeated it. The cause may be long gone.
+pub(super) fn repeated_failure(mut failure: Error, job: JobId) -> Error {
+    let remedy = format!("job {job} has ended so under this request id; to try again, first run: shoal job rm {job}");
+    match &mut failure {
+        Error::Invalid { hint, .. }
+        | Error::NotFound { hint, .. }
+        | Error::BadData { hint, .. }
+        | Error::Forbidden { hint, .. } => *hint = if hint.is_empty() { remedy } else { format!("{hint}; {remedy}") },
+        other => return Error::invalid(other.to_string(), remedy),
+    }
+    failure
+}
+
 /// Whether a write with these options is kept for [`DOUBTED_KEEP_MS`] unless its client gets the answer.
 pub(super) fn needs_receipt(options: &JobOptions) -> bool {
     options.request_id.is_some() && options.keep_ms.is_none() && !options.is_detached

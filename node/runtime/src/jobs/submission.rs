@@ -192,7 +192,7 @@ impl Jobs {
         let found = self.read_record(record.job).await?;
         let (earlier, etag) = found.ok_or_else(|| self.not_ready("the record of the request has just expired"))?;
         if earlier.digest != record.digest {
-            return Err(used_for_other_work(earlier.job));
+            return Err(used_for_other_work(&earlier));
         }
         Ok((earlier, etag))
     }

@@ -71,7 +71,7 @@ impl Jobs {
             };
             let Some(earlier) = earlier else { return Ok(()) };
             if earlier.digest != request.digest {
-                return Err(used_for_other_work(earlier.job));
+                return Err(used_for_other_work(&earlier));
             }
             let until_ms = now_ms.saturating_add(request.options.kept_for_ms().max(JobOptions::ATTACHED_KEEP_MS));
             let restored = earlier.into_tombstone(without_url_secrets(&title_of(work)), until_ms);
@@ -122,9 +122,14 @@ impl Jobs {
     }
 }
 
-pub(super) fn used_for_other_work(earlier: JobId) -> Error {
-    let what = format!("this request id was used for other work, by job {earlier}");
-    Error::invalid(what, "give each request an id of its own")
+pub(super) fn used_for_other_work(earlier: &JobRecord) -> Error {
+    let (job, has_failed) = (earlier.job, earlier.ending().is_some_and(|ending| ending.failure.is_some()));
+    // A corrected script must keep its id, or its earlier writes are made again.
+    let hint = match has_failed && !earlier.is_unsettled() {
+        true => format!("that job has failed; to use its id again, first run: shoal job rm {job}"),
+        false => "give each request an id of its own".to_owned(),
+    };
+    Error::invalid(format!("this request id was used for other work, by job {job}"), hint)
 }
 
 fn tombstone_name(job: JobId) -> Result<ObjectName> {

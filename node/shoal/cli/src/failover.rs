@@ -3,8 +3,9 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use shoal_gateway::view::StatusView;
+use shoal_gateway::view::{JobStateView, StatusView};
 use shoal_gateway::{Client, ClientError};
+use shoal_types::RequestId;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -18,6 +19,9 @@ const STATUS_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// The time limit for a peer to show that it is there.
 const PROBE_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// How long an interrupted command waits to hear how its write has ended.
+const OUTCOME_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// How long a request is repeated while the mesh recovers from a death, and the pause between tries.
 pub(crate) const RECOVERY_TIME_MAX: Duration = Duration::from_secs(30);
@@ -35,6 +39,8 @@ struct FailoverState {
     known: watch::Sender<Option<KnownPeers>>,
     /// The attached job that an interrupt cancels.
     job: Mutex<Option<String>>,
+    /// The request id of a write that was sent and has not been answered.
+    write: Mutex<Option<RequestId>>,
 }
 
 /// The peers that the client can reach, the living first.
@@ -55,6 +61,7 @@ impl Failover {
             remembered,
             known: watch::Sender::new(None),
             job: Mutex::default(),
+            write: Mutex::default(),
         });
         tokio::spawn(refresh(Arc::downgrade(&shared)));
         Self(shared)
@@ -84,13 +91,28 @@ impl Failover {
         }
     }
 
-    /// Cancels the attached job, if there is one.
+    /// Cancels the attached job, if there is one. Tells the user if a write was made all the same, or may be.
     pub async fn cancel_job(&self) {
-        let job = lock(&self.0.job).take();
-        if let Some(job) = job {
+        let (job, write) = (lock(&self.0.job).take(), lock(&self.0.write).take());
+        let cancel = async {
+            let (job, client) = (job?, self.client());
             // Ignore errors: the answer's connection is already closed, which cancels the job too.
-            let _ = self.client().cancel(&job).await;
+            let _ = client.cancel(&job).await;
+            if write.is_some() { client.job(&job).await.ok() } else { None }
+        };
+        let ended = timeout(OUTCOME_TIME_MAX, cancel).await.ok().flatten();
+        let Some(id) = write else { return };
+        match ended.filter(|job| job.shown_state() != "unknown").map(|job| job.state) {
+            Some(JobStateView::Done) => say("warning: the write was made before it could be cancelled"),
+            Some(JobStateView::Cancelled | JobStateView::Failed) => {}
+            _ => say(format_args!(
+                "warning: the write may still be made; repeated with --request-id {id}, it is made once"
+            )),
         }
+    }
+
+    pub(crate) fn set_write(&self, request: Option<RequestId>) {
+        *lock(&self.0.write) = request;
     }
 
     pub(crate) fn set_job(&self, job: Option<&str>) {

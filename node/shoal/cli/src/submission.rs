@@ -52,6 +52,7 @@ impl Submission {
     ) -> Result<Self, SubmissionError> {
         let needs_options = options != JobOptions::default();
         options.request_id = Some(options.request_id.map_or_else(random::job_request_id, Ok)?);
+        failover.set_write(options.request_id.filter(|_| request.is_write()));
         let mut sender =
             Sender { failover, request, options, needs_options, is_unnamed: false, job: None, losses: Vec::new() };
         let rows = sender.connect().await?;
@@ -73,6 +74,7 @@ impl Submission {
                 },
                 Ok(Some(SqlUpdate::Summary(job))) => {
                     self.sender.failover.set_job(None);
+                    self.sender.failover.set_write(None);
                     if job.state == JobStateView::Done {
                         self.received.finish()?;
                     }

@@ -132,7 +132,8 @@ impl SqlArgs {
             let what = format!("there are {answers} statements, and a file holds one answer");
             return Err(Failure::usage(what, "run them one by one; or write all answers as text: --format csv > FILE"));
         }
-        let writes = statements.iter().any(|statement| !statement.only_reads() && !statement.is_temporary());
+        let is_write = |statement: &ScriptStatement| !statement.only_reads() && !statement.is_temporary();
+        let (writes, last_write) = (statements.iter().any(is_write), statements.iter().rposition(is_write));
         let session = self.session(is_stdin_taken)?.single(statements.len() == 1).writing(writes);
         let work = async {
             let (mut named, mut answers) = (NamedQueries::default(), 0);
@@ -147,12 +148,16 @@ impl SqlArgs {
                 {
                     continue;
                 }
-                // Separate answers by a blank line, except in JSON lines.
+                // Separate answers by a blank line, except in JSON lines. The next answer meets the same errors.
                 if answers > 0 && shape.format != RowFormat::Json {
-                    stdout::line("")?;
+                    let _ = stdout::line("");
                 }
                 answers += 1;
-                self.answer(&session, statement, &named, shape).await.map_err(about)?;
+                match self.answer(&session, statement, &named, shape).await {
+                    // A reader that has left, such as `head`, must not cost the script its writes.
+                    Err(Failure::Silent(0)) if last_write.is_some_and(|last| at < last) => {}
+                    answered => answered.map_err(about)?,
+                }
             }
             Ok(())
         };

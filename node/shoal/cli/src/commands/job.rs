@@ -117,7 +117,10 @@ impl JobCommand {
                     Ok(job) if matches!(job.state, JobStateView::Done | JobStateView::Failed) => {
                         eprintln!("job {id} had ended already: {}", job.shown_state());
                     }
-                    _ => eprintln!("job {id} is cancelled"),
+                    Ok(job) if job.state == JobStateView::Cancelled => eprintln!("job {id} is cancelled"),
+                    _ => {
+                        eprintln!("job {id} is told to end, and a commit may still be made; see: shoal job watch {id}")
+                    }
                 }
                 Ok(())
             }

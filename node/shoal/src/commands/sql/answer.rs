@@ -12,6 +12,7 @@ use shoal_types::{Format, is_remote_url};
 use super::analyze;
 use super::origin::Origin;
 use super::session::Session;
+use super::source::WriteAnswer;
 
 pub(super) struct AnswerSummary {
     pub(super) job: JobView,
@@ -103,6 +104,12 @@ async fn rows(
     let mut sink = Sink::new(shape, file.clone()).with_options(options);
     let job = match statement.analyzed() {
         Some(query) => analyze::run(session, &query, &mut sink).await?,
+        None if !statement.only_reads() => {
+            let mut answer = WriteAnswer(Ok(sink));
+            let job = session.answer_into(statement, &mut answer).await?;
+            answer.finish();
+            return Ok(AnswerSummary { job, origin: session.origin(statement), file });
+        }
         None => session.answer(statement, Some(&mut sink)).await?.job,
     };
     sink.finish()?;

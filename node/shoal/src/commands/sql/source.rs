@@ -122,6 +122,38 @@ impl Receiver for Sink {
     }
 }
 
+/// Takes the answer of a write. The write is made by then, so a sink that fails must not fail the statement.
+pub(super) struct WriteAnswer(pub(super) Result<Sink, Failure>);
+
+impl WriteAnswer {
+    fn attempt(&mut self, step: impl FnOnce(&mut Sink) -> Result<(), Failure>) -> Result<(), Failure> {
+        if let Ok(Err(failure)) = self.0.as_mut().map(step) {
+            self.0 = Err(failure);
+        }
+        Ok(())
+    }
+
+    pub(super) fn finish(self) {
+        if let Err(Failure::Message { message, .. }) = self.0.and_then(Sink::finish) {
+            say(format_args!("warning: the statement is done, but its answer is lost: {message}"));
+        }
+    }
+}
+
+impl Receiver for WriteAnswer {
+    fn begin(&mut self, schema: &SchemaRef) -> Result<(), Failure> {
+        self.attempt(|sink| sink.begin(schema))
+    }
+
+    fn write(&mut self, rows: &RecordBatch) -> Result<(), Failure> {
+        self.attempt(|sink| sink.write(rows))
+    }
+
+    fn restart(&mut self) -> bool {
+        self.0.as_mut().is_ok_and(Sink::restart)
+    }
+}
+
 /// Keeps the events of a job, and discards its rows.
 #[derive(Default)]
 pub(super) struct Events {
