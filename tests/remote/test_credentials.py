@@ -67,6 +67,20 @@ def test_a_session_token_is_sent(shoal: Shoal, s3: Minio, query: str) -> None:
     assert "403" in user.error(query)
 
 
+def test_a_profiles_role_is_assumed_at_a_real_token_service(
+    shoal: Shoal, s3: Minio, proxy: FaultyProxy, query: str
+) -> None:
+    (shoal.home / ".aws").mkdir()
+    (shoal.home / ".aws/config").write_text(
+        f"[profile base]\naws_access_key_id = {Minio.KEY_ID}\naws_secret_access_key = {Minio.SECRET}\n"
+        "[default]\nrole_arn = arn:aws:iam::123456789012:role/reader\nsource_profile = base\nservices = local\n"
+        f"[services local]\ns3 =\n  endpoint_url = {proxy.endpoint}\n"
+        f"sts =\n  endpoint_url = http://127.0.0.1:{s3.port}\n"
+    )
+    assert shoal.without(*KEYS, "AWS_ENDPOINT_URL").rows(query) == [(7,)]
+    assert proxy.requests and all("x-amz-security-token" in it.headers for it in proxy.requests)
+
+
 @pytest.mark.slow
 def test_the_longest_scope_wins_over_others_and_the_environment(
     shoal: Shoal, s3: Minio, proxy: FaultyProxy, query: str, folder: str

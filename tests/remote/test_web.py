@@ -106,6 +106,7 @@ def test_tls_needs_a_certificate_that_the_machine_trusts(shoal: Shoal, s3: Minio
             assert "certificate" in user.error(query).lower()
         assert server.requests == []
         assert user.given(SSL_CERT_FILE="authority.pem").rows(union(queries)) == numbered([totals(TABLE)] * 2)
+        assert user.given(AWS_CA_BUNDLE="authority.pem").rows(queries[1]) == totals(TABLE)
 
 
 @pytest.mark.slow

@@ -7,10 +7,10 @@ use shoal_types::{Error, Result};
 
 use crate::RemoteConfig;
 use crate::backoff::Backoff;
-use crate::credentials::{self, CredentialFile, Settings};
+use crate::credentials::{self, CredentialFile, Origin, Settings};
 use crate::guard::Guard;
 use crate::http::Http;
-use crate::location::Location;
+use crate::location::{Location, Service};
 
 pub(crate) struct Context {
     pub(crate) config: RemoteConfig,
@@ -45,15 +45,32 @@ impl Context {
             named.extend(source.credentials().await?);
         }
         let Some(credential) = credentials::choose(&named, location) else {
-            return credentials::of_environment(location, environment);
+            return self.settings_of_environment(location);
         };
-        let settings = Settings::of_credential(credential)?;
+        let mut settings = Settings::of_credential(credential)?;
+        // Only the owner names files on the peer, and so decides whom it trusts.
+        settings.fill("ca_bundle", environment.get(&["AWS_CA_BUNDLE"]).filter(|_| location.service == Service::S3));
         // Any user of the mesh can add a credential, so its endpoint needs the owner's consent too.
-        if let Some(endpoint) = settings.get("endpoint") {
+        for endpoint in settings.endpoints() {
             self.guard.locate(endpoint).map_err(|error| {
                 Error::invalid(format!("the endpoint of the credential '{}': {error}", credential.name), error.hint())
             })?;
         }
+        Ok(settings)
+    }
+
+    fn settings_of_environment(&self, location: &Location) -> Result<Settings> {
+        let mut settings = credentials::of_environment(location, &self.config.environment)?;
+        if settings.uses_machine_role && !self.config.instance_role {
+            return Err(Error::invalid(
+                format!("{} takes its keys from the machine's role, which is used only on request", settings.origin),
+                "set SHOAL_INSTANCE_ROLE=1, or start the peer with --instance-role",
+            ));
+        }
+        let is_cloud = matches!(location.service, Service::S3 | Service::Azure | Service::Google);
+        let is_unset =
+            settings.origin == Origin::Environment && !settings.has_keys() && settings.get("anonymous").is_none();
+        settings.uses_machine_role |= self.config.instance_role && is_cloud && is_unset;
         Ok(settings)
     }
 }

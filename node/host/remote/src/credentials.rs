@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use shoal_types::{Credential, Error, Result, SecretText};
 
 pub use file::CredentialFile;
-pub(crate) use settings::{Origin, Settings};
+pub(crate) use settings::{Origin, Role, Settings};
 
 use crate::guard::Guard;
 use crate::location::{Location, Prefix, Service};
@@ -25,9 +25,23 @@ const CREDENTIAL_BYTES_MAX: usize = 32 << 10;
 /// The settings that a named credential may have. None of them names a file on the peer.
 fn known_settings(service: Service) -> &'static [&'static str] {
     match service {
-        Service::S3 => {
-            &["access_key_id", "secret_access_key", "session_token", "region", "endpoint", "url_style", "anonymous"]
-        }
+        Service::S3 => &[
+            "access_key_id",
+            "secret_access_key",
+            "session_token",
+            "region",
+            "endpoint",
+            "url_style",
+            "anonymous",
+            "role_arn",
+            "external_id",
+            "role_session_name",
+            "duration_seconds",
+            "sts_endpoint",
+            "request_payer",
+            "server_side_encryption",
+            "sse_kms_key_id",
+        ],
         Service::Azure => &[
             "account",
             "account_key",
@@ -40,7 +54,7 @@ fn known_settings(service: Service) -> &'static [&'static str] {
             "endpoint",
             "anonymous",
         ],
-        Service::Google => &["service_account_key", "token", "endpoint", "anonymous"],
+        Service::Google => &["service_account_key", "token", "endpoint", "anonymous", "user_project"],
         Service::Web => &["token", "user", "password"],
         Service::Broker => &["user", "password", "mechanism", "token"],
         Service::Hdfs => &[],
@@ -93,7 +107,7 @@ pub fn check_credential(credential: &Credential) -> Result<()> {
         return Err(Error::invalid(format!("the credential '{name}' is longer than 32 KiB"), ""));
     }
     let settings = Settings::of_credential(credential)?;
-    if let Some(endpoint) = settings.get("endpoint") {
+    for endpoint in settings.endpoints() {
         Guard::new(&Allowed::Everything)?.locate(endpoint)?;
     }
     Ok(())
@@ -102,13 +116,21 @@ pub fn check_credential(credential: &Credential) -> Result<()> {
 /// The settings of a credential for `scope`, as the environment and the clouds' files give them.
 pub fn settings_from_environment(scope: &str, environment: &Environment) -> Result<BTreeMap<String, SecretText>> {
     let service = Prefix::parse(scope)?.service();
-    let settings = of_service(service, None, environment)?;
+    let mut settings = of_service(service, None, environment)?;
     let portable = ["secret_access_key", "account_key", "sas_token", "client_secret", "token", "service_account_key"];
-    if portable.iter().all(|key| settings.get(key).is_none()) {
+    let roles = std::mem::take(&mut settings.roles);
+    if portable.iter().all(|key| settings.get(key).is_none()) || roles.len() > 1 {
+        let hint = match roles.is_empty() {
+            true => settings.remedy(service),
+            false => "a credential has keys and at most one role; give each peer this environment instead".into(),
+        };
         return Err(Error::invalid(
             format!("the environment has no keys for '{scope}' that other machines could use"),
-            settings.remedy(service),
+            hint,
         ));
+    }
+    for (key, value) in roles.iter().flat_map(Role::entries) {
+        settings.fill(key, value);
     }
     let known = known_settings(service).iter();
     Ok(known.filter_map(|key| Some((key.to_string(), SecretText::new(settings.get(key)?)))).collect())

@@ -1,14 +1,20 @@
 //! Why a request failed, and the error that a user gets for it.
 
+mod advice;
+
 use std::error::Error as StdError;
 use std::fmt;
 
 use reqwest::StatusCode;
 use reqwest::header::HeaderMap;
+use serde_json::Value;
 use shoal_types::{Error, RemoteFile, shown_url};
 
 use crate::credentials::{Origin, Settings};
 use crate::location::{Location, Service};
+
+/// The longest refusal that is parsed as JSON.
+const JSON_BYTES_MAX: usize = 64 << 10;
 
 /// A failure whose texts may still hold secrets. [`Fault::explain`] removes them.
 #[derive(Debug, Clone)]
@@ -20,6 +26,10 @@ pub(crate) enum Fault {
     Exists,
     Changed,
     Other(String),
+    /// A token service gave no token, so the store was not asked.
+    NoToken(Box<Fault>),
+    /// The metadata service gave no keys, so the store was not asked.
+    NoMachineRole(Box<Fault>),
     /// An error that is ready for the user.
     Explained(Error),
 }
@@ -40,7 +50,14 @@ impl Refusal {
         let body = String::from_utf8_lossy(body);
         let header = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
         let code = element(&body, "Code").or(header("x-ms-error-code")).or(header("x-minio-error-code"));
-        let message = element(&body, "Message").and_then(|message| message.lines().next());
+        // Token services, OneLake and web services answer in JSON.
+        let json =
+            if body.len() <= JSON_BYTES_MAX { serde_json::from_str(&body).unwrap_or_default() } else { Value::Null };
+        let field = |paths: &[&str]| paths.iter().find_map(|path| json.pointer(path)?.as_str());
+        let code = code.or(field(&["/error", "/error/code", "/error/status", "/Error/Code"]));
+        let message = element(&body, "Details").or(element(&body, "Message"));
+        let message = message.or(field(&["/error_description", "/error/message", "/Error/Message", "/message"]));
+        let message = message.and_then(|message| message.lines().next());
         let region = header("x-amz-bucket-region").or(element(&body, "Region"));
         let is_region =
             |region: &&str| !region.is_empty() && region.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
@@ -76,6 +93,29 @@ impl Fault {
         fault.ok_or_else(|| causes().last().unwrap_or(error).to_string())
     }
 
+    /// Attributes a failure to the token service, unless its source is known.
+    pub(crate) fn of_token_service(self) -> Self {
+        match self {
+            Self::Explained(_) | Self::NoToken(_) | Self::NoMachineRole(_) => self,
+            cause => Self::NoToken(Box::new(cause)),
+        }
+    }
+
+    pub(crate) fn of_metadata_service(self) -> Self {
+        Self::NoMachineRole(Box::new(self))
+    }
+
+    /// The cause in words, which may hold secrets.
+    fn reason(&self) -> String {
+        match self {
+            Self::Refused(refusal) => refusal.to_string(),
+            Self::Unreachable(why) | Self::Other(why) => why.clone(),
+            Self::NoToken(cause) | Self::NoMachineRole(cause) => cause.reason(),
+            Self::Explained(error) => error.to_string(),
+            Self::Missing | Self::Exists | Self::Changed => "the server refuses the request".into(),
+        }
+    }
+
     /// The error for a user who wanted to `verb` a location.
     pub(crate) fn explain(self, verb: &str, location: &Location, settings: &Settings) -> Error {
         let what = |why: &str| format!("cannot {verb} '{}': {why}", shown_url(&location.url));
@@ -92,9 +132,28 @@ impl Fault {
                 "try again; a larger dfs.blocksize on the NameNode makes it rarer",
             ),
             Self::Other(why) => Error::invalid(what(&settings.scrub(&why)), ""),
-            Self::Unreachable(why) => Error::invalid(
-                what(&settings.scrub(&why)),
-                "check the address, and that the server is up and can be reached from every peer",
+            Self::Unreachable(why) => {
+                Error::invalid(what(&settings.scrub(&why)), advice::for_silence(&why, location.service))
+            }
+            Self::NoToken(cause) => {
+                let (origin, why) = (&settings.origin, settings.scrub(&cause.reason()));
+                let hint = match (*cause, settings.roles.last()) {
+                    (Self::Unreachable(why), _) => advice::for_silence(&why, location.service).into(),
+                    (_, Some(role)) => {
+                        format!("check that the role {} exists, and trusts the identity in {origin}", role.arn)
+                    }
+                    (_, None) => {
+                        format!("check the identity in {origin}; renew its secret or its login if that has expired")
+                    }
+                };
+                Error::invalid(what(&format!("the token service gave no token for {origin}: {why}")), hint)
+            }
+            Self::NoMachineRole(cause) => Error::invalid(
+                what(&format!(
+                    "the metadata service gave no keys for the machine's role: {}",
+                    settings.scrub(&cause.reason())
+                )),
+                "attach a role or an identity to the machine, or give keys with: shoal credentials add",
             ),
             Self::Refused(refusal) if refusal.lacks_bucket() => Error::not_found(
                 what(&format!("there is no bucket '{}'", location.bucket)),
@@ -104,17 +163,21 @@ impl Fault {
                 let answer = settings.scrub(&refusal.to_string());
                 let is_about_keys = matches!(refusal.status.as_u16(), 401 | 403)
                     || ["Token", "Auth"].iter().any(|word| refusal.code.contains(word));
-                let is_anonymous = !settings.has_keys() && !matches!(settings.origin, Origin::Named(_));
+                let is_anonymous =
+                    !settings.has_keys() && !settings.uses_machine_role && !matches!(settings.origin, Origin::Named(_));
                 if refusal.is_transient() {
                     let hint = "the server is overloaded or failing; try again later";
                     Error::invalid(what(&format!("{answer}, also after retries")), hint)
+                } else if let Some(hint) = advice::for_known_cause(&refusal) {
+                    Error::invalid(what(&answer), hint)
                 } else if !is_about_keys {
                     Error::invalid(what(&answer), "")
                 } else if is_anonymous && location.service != Service::Web {
                     let why = format!("no credentials were found, and {answer}");
                     Error::invalid(what(&why), settings.remedy(location.service))
                 } else {
-                    Error::invalid(what(&answer), settings.remedy(location.service))
+                    let other_cause = advice::for_denial(&refusal, verb, location.service, settings);
+                    Error::invalid(what(&answer), settings.remedy(location.service) + other_cause)
                 }
             }
         }
@@ -124,6 +187,12 @@ impl Fault {
 impl From<Error> for Fault {
     fn from(error: Error) -> Self {
         Self::Explained(error)
+    }
+}
+
+impl From<Fault> for object_store::Error {
+    fn from(fault: Fault) -> Self {
+        Self::Generic { store: "remote", source: Box::new(fault) }
     }
 }
 
@@ -144,7 +213,8 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the server answers {}", self.status)?;
         match (self.code.as_str(), self.message.as_str()) {
-            ("", _) => Ok(()),
+            ("", "") => Ok(()),
+            ("", message) => write!(f, " ({})", message.trim_end_matches('.')),
             (code, "") => write!(f, " ({code})"),
             (code, message) => write!(f, " ({code}: {})", message.trim_end_matches('.')),
         }

@@ -1,7 +1,8 @@
 //! Sends HTTP requests: only to permitted addresses, counted, and again if they fail.
 
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,8 +10,8 @@ use futures::StreamExt;
 use object_store::client::{HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody, HttpService};
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::header::RETRY_AFTER;
-use reqwest::{Client, redirect};
-use shoal_types::RemoteStats;
+use reqwest::{Certificate, Client, redirect};
+use shoal_types::{Error, RemoteStats};
 use tokio::net::lookup_host;
 use url::Url;
 
@@ -33,6 +34,9 @@ const UPLOAD_RATE_MIN: u64 = 32 << 10;
 /// The longest answer that is read into memory: a page of a listing, or that of a service.
 const BUFFERED_BYTES_MAX: usize = 256 << 20;
 
+/// The CA bundles whose clients are kept. Beyond it all are dropped, and made again as needed.
+const BUNDLES_MAX: usize = 16;
+
 /// How the body of a successful answer is read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BodyMode {
@@ -42,11 +46,20 @@ pub(crate) enum BodyMode {
     Buffered,
 }
 
-#[derive(Debug)]
-pub(crate) struct Http {
-    /// Clients are built at first use, because they load the system's certificates.
+/// Clients that trust the same authorities. They are built at first use, because they load the system's certificates.
+#[derive(Debug, Default)]
+pub(crate) struct Clients {
+    /// Those that are trusted beside the system's.
+    authorities: Vec<Certificate>,
     downloads: OnceLock<Result<Client, Fault>>,
     uploads: OnceLock<Result<Client, Fault>>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Http {
+    usual: Arc<Clients>,
+    /// By the hash of the bundle's content.
+    by_bundle: Mutex<HashMap<blake3::Hash, Arc<Clients>>>,
     has_proxy: bool,
     retry_pause: Duration,
     pub(crate) requests: AtomicU64,
@@ -58,8 +71,8 @@ impl Http {
     pub(crate) fn new(config: &RemoteConfig) -> Self {
         let proxies = ["HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "ALL_PROXY", "all_proxy"];
         Self {
-            downloads: OnceLock::new(),
-            uploads: OnceLock::new(),
+            usual: Arc::default(),
+            by_bundle: Mutex::default(),
             has_proxy: config.environment.get(&proxies).is_some(),
             retry_pause: config.retry_pause,
             requests: AtomicU64::new(0),
@@ -76,8 +89,38 @@ impl Http {
         }
     }
 
+    /// The clients that also trust the authorities in a PEM file, if one is named.
+    pub(crate) fn clients(&self, ca_bundle: Option<&str>) -> Result<Arc<Clients>, Fault> {
+        let Some(path) = ca_bundle else { return Ok(self.usual.clone()) };
+        let invalid = |why: String| {
+            let hint = "AWS_CA_BUNDLE, or ca_bundle in the profile, names a file of certificates in PEM";
+            Error::invalid(format!("cannot use the CA bundle '{path}': {why}"), hint)
+        };
+        let pem = std::fs::read(path).map_err(|error| invalid(error.to_string()))?;
+        let authorities = Certificate::from_pem_bundle(&pem).ok().filter(|all| !all.is_empty());
+        let authorities = authorities.ok_or_else(|| invalid("it holds no certificates".into()))?;
+        let mut kept = self.by_bundle.lock().unwrap_or_else(PoisonError::into_inner);
+        if kept.len() >= BUNDLES_MAX {
+            kept.clear();
+        }
+        Ok(kept
+            .entry(blake3::hash(&pem))
+            .or_insert_with(|| Arc::new(Clients { authorities, ..Clients::default() }))
+            .clone())
+    }
+
     /// Returns the first answer that is not a transient failure. It follows no redirect.
     pub(crate) async fn send(&self, request: HttpRequest, reading: BodyMode) -> Result<HttpResponse, Fault> {
+        self.send_by(&self.usual, request, reading).await
+    }
+
+    /// Like [`Http::send`], by other clients than the usual ones.
+    pub(crate) async fn send_by(
+        &self,
+        clients: &Clients,
+        request: HttpRequest,
+        reading: BodyMode,
+    ) -> Result<HttpResponse, Fault> {
         let url = Url::parse(&request.uri().to_string()).map_err(|error| Fault::Other(error.to_string()))?;
         let host = url.host_str().unwrap_or_default();
         check_host(host)?;
@@ -88,9 +131,9 @@ impl Http {
             check_addresses(host, answer)?;
         }
         let client = match request.body().content_length() {
-            0 => self.downloads.get_or_init(|| client(SILENCE_MAX)),
+            0 => clients.downloads.get_or_init(|| client(SILENCE_MAX, &clients.authorities)),
             // The read timeout also runs while a body is sent, so `attempt` limits that by its length.
-            _ => self.uploads.get_or_init(|| client(SILENCE_MAX * 120)),
+            _ => clients.uploads.get_or_init(|| client(SILENCE_MAX * 120, &clients.authorities)),
         };
         let client = client.clone()?;
         let mut backoff = Backoff::new(self.retry_pause);
@@ -156,7 +199,7 @@ async fn buffer(body: HttpResponseBody) -> Result<Bytes, HttpError> {
     Ok(bytes.into())
 }
 
-fn client(read_timeout: Duration) -> Result<Client, Fault> {
+fn client(read_timeout: Duration, authorities: &[Certificate]) -> Result<Client, Fault> {
     let builder = || {
         Client::builder()
             .user_agent(concat!("shoal/", env!("CARGO_PKG_VERSION")))
@@ -164,11 +207,15 @@ fn client(read_timeout: Duration) -> Result<Client, Fault> {
             .redirect(redirect::Policy::none())
             .connect_timeout(CONNECT_TIME_MAX)
             .read_timeout(read_timeout)
+            .no_gzip()
             // Several connections carry more than the streams of one.
             .http1_only()
     };
     // A machine without certificates can still reach servers by plain HTTP.
-    let client = builder().build().or_else(|_| builder().tls_certs_only([]).build());
+    let client = builder()
+        .tls_certs_merge(authorities.to_vec())
+        .build()
+        .or_else(|_| builder().tls_certs_only(authorities.to_vec()).build());
     client.map_err(|error| Fault::Other(format!("cannot make an HTTP client: {error}")))
 }
 

@@ -102,9 +102,11 @@ impl Location {
             return Err(malformed(url, "its host is not valid"));
         }
         let key = key.strip_suffix('/').unwrap_or(key);
-        let is_bad = |segment: &str| matches!(segment, "" | "." | "..") || segment.contains(char::is_control);
-        if !key.is_empty() && key.split('/').any(is_bad) {
-            return Err(malformed(url, "a part of its path is empty, '.' or '..', or has a control character"));
+        if !key.is_empty() && !is_valid_key(key) {
+            let error = malformed(url, "a part of its path is empty, '.' or '..', or has a control character");
+            let hint =
+                "if the store has such a key, rename it with the store's own tools, or leave it out by a pattern";
+            return Err(Error::invalid(error.to_string(), hint));
         }
         Ok(Self { url: url.into(), base, service, host, bucket: bucket.into(), key: key.into() })
     }
@@ -200,6 +202,11 @@ impl Prefix {
             Self::Below(top) => 1 + top.bucket.len() + top.key.len(),
         }
     }
+}
+
+/// Whether a key can be sent. Clients and servers would take some others for the path of another file.
+pub(crate) fn is_valid_key(key: &str) -> bool {
+    key.split('/').all(|segment| !matches!(segment, "" | "." | "..") && !segment.contains(char::is_control))
 }
 
 /// The host of an account's blobs, from that of its blobs or its data lake.

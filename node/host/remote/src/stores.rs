@@ -1,5 +1,7 @@
 //! Reads, lists and writes the stores that `object_store` speaks to.
 
+mod assumed_role;
+mod azure;
 mod clients;
 mod conditional_put;
 mod connector;
@@ -7,6 +9,7 @@ mod copy;
 #[cfg(feature = "hdfs")]
 mod hdfs;
 mod listing;
+mod odd_keys;
 mod upload;
 
 use std::collections::{HashMap, HashSet};

@@ -1,5 +1,7 @@
 //! Decisions as pure functions, and requests against a scripted server on loopback.
 
+mod aws;
+mod clouds;
 mod credentials;
 mod guard;
 mod s3;

@@ -41,7 +41,7 @@ impl Web {
 
     pub(crate) async fn head(&self, location: &Location) -> Result<Option<RemoteFile>> {
         let Some(answer) = self.fetch(location, Some(0..1)).await? else { return Ok(None) };
-        if let Some(file) = answer.file() {
+        if let Some(file) = answer.file().filter(|file| answer.can_be_read_again(file)) {
             return Ok(Some(file));
         }
         let whole = (answer.status() == StatusCode::OK).then_some(answer);

@@ -17,6 +17,7 @@ pub(super) fn settings(environment: &Environment) -> Result<Settings> {
         settings.fill("anonymous", Some("true"));
         return Ok(settings);
     }
+    settings.fill("user_project", environment.get(&["GOOGLE_CLOUD_QUOTA_PROJECT"]));
     settings.fill("token", environment.get(&["GOOGLE_OAUTH_ACCESS_TOKEN"]));
     settings.fill("service_account_key", environment.get(&["GOOGLE_SERVICE_ACCOUNT_KEY"]));
     let path = environment.path(FILE_VAR, ".config/gcloud/application_default_credentials.json");

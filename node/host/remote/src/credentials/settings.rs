@@ -6,7 +6,7 @@ use std::fmt;
 use shoal_types::{Credential, Error, Result};
 use url::Url;
 
-use super::azure;
+use super::{aws, azure};
 use crate::location::Service;
 
 /// The settings that prove who asks.
@@ -24,13 +24,32 @@ const KEYS: [&str; 10] = [
 ];
 
 /// The settings that an error may quote.
-const PUBLIC: [&str; 6] = ["region", "endpoint", "account", "url_style", "anonymous", "mechanism"];
+const PUBLIC: [&str; 14] = [
+    "region",
+    "endpoint",
+    "sts_endpoint",
+    "account",
+    "url_style",
+    "anonymous",
+    "mechanism",
+    "role_arn",
+    "role_session_name",
+    "duration_seconds",
+    "request_payer",
+    "server_side_encryption",
+    "sse_kms_key_id",
+    "user_project",
+];
 
 /// Each setting that is useless without another.
-const NEEDS: [(&str, &str); 6] = [
+const NEEDS: [(&str, &str); 10] = [
     ("access_key_id", "secret_access_key"),
     ("secret_access_key", "access_key_id"),
     ("session_token", "access_key_id"),
+    ("role_arn", "access_key_id"),
+    ("external_id", "role_arn"),
+    ("role_session_name", "role_arn"),
+    ("duration_seconds", "role_arn"),
     ("client_secret", "client_id"),
     ("client_secret", "tenant_id"),
     ("password", "user"),
@@ -54,10 +73,42 @@ impl fmt::Display for Origin {
     }
 }
 
+/// A role of Amazon's, and how it is assumed.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Role {
+    pub(crate) arn: String,
+    pub(crate) external_id: Option<String>,
+    pub(crate) session_name: Option<String>,
+    pub(crate) duration_seconds: Option<String>,
+}
+
+impl Role {
+    /// `entry` gives the value of a setting, by the name that it has in a profile.
+    pub(super) fn new<'a>(arn: &str, entry: impl Fn(&str) -> Option<&'a str>) -> Self {
+        let [external_id, session_name, duration_seconds] =
+            ["external_id", "role_session_name", "duration_seconds"].map(|key| entry(key).map(str::to_owned));
+        Self { arn: arn.into(), external_id, session_name, duration_seconds }
+    }
+
+    /// The inverse of [`Role::new`].
+    pub(super) fn entries(&self) -> [(&'static str, Option<&str>); 4] {
+        [
+            ("role_arn", Some(self.arn.as_str())),
+            ("external_id", self.external_id.as_deref()),
+            ("role_session_name", self.session_name.as_deref()),
+            ("duration_seconds", self.duration_seconds.as_deref()),
+        ]
+    }
+}
+
 /// It has no `Debug`, because it holds secrets.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Settings {
     pub(crate) origin: Origin,
+    /// Whether the keys come from the cloud's metadata service.
+    pub(crate) uses_machine_role: bool,
+    /// The roles that are assumed: the first with the keys, and each other with the one before.
+    pub(crate) roles: Vec<Role>,
     values: BTreeMap<String, String>,
 }
 
@@ -70,6 +121,14 @@ impl Settings {
         }
         if let Some(text) = settings.values.remove("connection_string") {
             azure::read_connection_string(&text, &mut settings)?;
+        }
+        if let Some(role) = settings.get("role_arn").map(|arn| Role::new(arn, |key| settings.get(key))) {
+            settings.roles.push(role);
+            let endpoint = settings.get("endpoint").filter(|url| aws::may_serve_tokens(url)).map(str::to_owned);
+            settings.fill("sts_endpoint", endpoint.as_deref());
+        } else if settings.get("sts_endpoint").is_some() {
+            let what = format!("{} has 'sts_endpoint' and no 'role_arn'", settings.origin);
+            return Err(Error::invalid(what, "see: shoal credentials add --help"));
         }
         settings.checked()
     }
@@ -89,6 +148,21 @@ impl Settings {
         self.get("anonymous") != Some("true") && KEYS.iter().any(|key| self.values.contains_key(*key))
     }
 
+    /// The servers that these settings name: the store and its token service.
+    pub(crate) fn endpoints(&self) -> impl Iterator<Item = &str> {
+        ["endpoint", "sts_endpoint"].into_iter().filter_map(|key| self.get(key))
+    }
+
+    /// Whether requests to S3 say that the requester pays for them.
+    pub(crate) fn pays_requests(&self) -> bool {
+        self.get("request_payer").is_some_and(|payer| !payer.eq_ignore_ascii_case("false"))
+    }
+
+    /// How S3 is asked to encrypt what is written.
+    pub(crate) fn encryption(&self) -> Option<&str> {
+        self.get("server_side_encryption").or(self.get("sse_kms_key_id").map(|_| "aws:kms"))
+    }
+
     /// Checks the values, which go into headers and host names, and completes the endpoint.
     pub(crate) fn checked(mut self) -> Result<Self> {
         let origin = self.origin.clone();
@@ -97,6 +171,9 @@ impl Settings {
             NEEDS.iter().find(|(has, lacks)| self.get(has).is_some() && self.get(lacks).is_none())
         {
             return Err(invalid(format!("has '{has}' and no '{lacks}'")));
+        }
+        if self.encryption() == Some("AES256") && self.get("sse_kms_key_id").is_some() {
+            return Err(invalid("has an 'sse_kms_key_id', which the encryption AES256 does not use".into()));
         }
         for (key, value) in &mut self.values {
             let (is_valid, wanted) = match key.as_str() {
@@ -108,15 +185,25 @@ impl Settings {
                 ),
                 "anonymous" => (matches!(value.as_str(), "true" | "false"), "true or false"),
                 "url_style" => (matches!(value.as_str(), "path" | "virtual"), "path or virtual"),
+                "request_payer" => (
+                    matches!(value.to_ascii_lowercase().as_str(), "requester" | "true" | "false"),
+                    "requester, true or false",
+                ),
+                "server_side_encryption" => {
+                    (matches!(value.as_str(), "AES256" | "aws:kms" | "aws:kms:dsse"), "AES256, aws:kms or aws:kms:dsse")
+                }
+                "duration_seconds" => (value.parse::<u32>().is_ok(), "a number"),
                 "mechanism" => (
                     matches!(value.as_str(), "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512"),
                     "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512",
                 ),
-                "endpoint" => (complete_endpoint(value), "a URL such as https://HOST:PORT, without a user or a query"),
+                "endpoint" | "sts_endpoint" => {
+                    (complete_endpoint(value), "a URL such as https://HOST:PORT, without a user or a query")
+                }
                 "service_account_key" => {
                     (super::google::is_service_account(value), "the JSON of a service account's key")
                 }
-                "access_key_id" | "session_token" | "token" | "sas_token" => {
+                "access_key_id" | "session_token" | "token" | "sas_token" | "sse_kms_key_id" | "user_project" => {
                     (value.chars().all(|c| c.is_ascii_graphic()), "ASCII without spaces")
                 }
                 "account_key" => (data_encoding::BASE64.decode(value.as_bytes()).is_ok(), "in Base64"),
@@ -157,7 +244,13 @@ impl Settings {
                 return "renew a signed URL, or store a token or password with: shoal credentials add".into();
             }
         };
+        if let Some(role) = self.roles.last() {
+            return format!("check that the role {} from {} may do this", role.arn, self.origin);
+        }
         match &self.origin {
+            _ if self.uses_machine_role => {
+                "the machine's role was used: grant it this access, or give keys with: shoal credentials add".into()
+            }
             Origin::Named(name) => format!(
                 "check that the credential '{name}' is valid and may do this; \
                  change it with: shoal credentials add {name} … --replace"
@@ -166,7 +259,7 @@ impl Settings {
                 "check that the keys from {origin} are valid and may do this; give others with: shoal credentials add"
             ),
             Origin::AwsProfile(name) => format!(
-                "the AWS profile '{name}' gets its keys by SSO, a role or a program, which Shoal does not run; \
+                "the AWS profile '{name}' gets its keys by a login, an MFA code or a program, which Shoal does not run; \
                  export them with: eval \"$(aws configure export-credentials --format env)\""
             ),
             Origin::Environment => format!(

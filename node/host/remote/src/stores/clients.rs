@@ -4,20 +4,26 @@
 //! client is told what to do then: to go without, or to use the machine's role if the owner has
 //! asked for that. The role's tokens are fetched by a client of their own, which no URL reaches.
 
+use std::fmt::Debug;
 use std::sync::Arc;
 
-use object_store::RetryConfig;
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use async_trait::async_trait;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential, AwsCredentialProvider};
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::GoogleCloudStorageBuilder;
+use object_store::{CredentialProvider, RetryConfig, StaticCredentialProvider};
 use shoal_types::Error;
 
-use super::connector::Connector;
+use super::assumed_role::{AssumedRole, Identity};
+use super::azure::{AzureStore, Container};
+use super::connector::{Connector, Server};
 use super::{Store, Target};
 use crate::context::Context;
-use crate::credentials::{Origin, Settings};
+use crate::credentials::Settings;
 use crate::fault::Fault;
 use crate::location::Service;
+
+type Provider<T> = Arc<dyn CredentialProvider<Credential = T>>;
 
 pub(super) async fn connect(context: &Context, target: &Target, region: &str) -> Result<Store, Fault> {
     match target.service {
@@ -39,31 +45,15 @@ fn s3(context: &Context, Target { bucket, settings, .. }: &Target, region: &str)
         .with_region(region)
         .with_retry(retries(context))
         .with_disable_bulk_delete(true);
-    if uses_role(context, settings) {
-        let mut role = builder.clone();
-        for (key, variable) in [
-            (AmazonS3ConfigKey::ContainerCredentialsRelativeUri, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"),
-            (AmazonS3ConfigKey::ContainerCredentialsFullUri, "AWS_CONTAINER_CREDENTIALS_FULL_URI"),
-            (AmazonS3ConfigKey::ContainerAuthorizationTokenFile, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
-            (AmazonS3ConfigKey::MetadataEndpoint, "AWS_EC2_METADATA_SERVICE_ENDPOINT"),
-        ] {
-            if let Some(value) = context.config.environment.get(&[variable]) {
-                role = role.with_config(key, value.trim_end_matches('/'));
-            }
-        }
-        builder = builder.with_credentials(role.build()?.credentials().clone());
-    } else {
-        builder = builder.with_skip_signature(!settings.has_keys());
-    }
-    for (key, setting) in [
-        (AmazonS3ConfigKey::AccessKeyId, "access_key_id"),
-        (AmazonS3ConfigKey::SecretAccessKey, "secret_access_key"),
-        (AmazonS3ConfigKey::Token, "session_token"),
-        (AmazonS3ConfigKey::WebIdentityTokenFile, "web_identity_token_file"),
-        (AmazonS3ConfigKey::RoleArn, "role_arn"),
-    ] {
-        if let Some(value) = settings.get(setting) {
-            builder = builder.with_config(key, value);
+    builder = match aws_keys(context, settings, &builder)? {
+        Some(keys) => builder.with_credentials(keys).with_request_payer(settings.pays_requests()),
+        None => builder.with_skip_signature(true),
+    };
+    for (key, value) in
+        [("server_side_encryption", settings.encryption()), ("sse_kms_key_id", settings.get("sse_kms_key_id"))]
+    {
+        if let Some(value) = value {
+            builder = builder.with_config(key.parse()?, value);
         }
     }
     let endpoint = settings.get("endpoint");
@@ -75,8 +65,59 @@ fn s3(context: &Context, Target { bucket, settings, .. }: &Target, region: &str)
         Some(endpoint) => builder.with_endpoint(endpoint),
         None => builder,
     };
+    let is_google = endpoint.is_some_and(|endpoint| endpoint.ends_with("//storage.googleapis.com"));
+    let server = if is_google { Server::GoogleStore(None) } else { Server::Store };
     let builder = builder.with_virtual_hosted_style_request(is_virtual);
-    Ok(Arc::new(builder.with_http_connector(Connector(context.http.clone())).build()?))
+    Ok(Arc::new(builder.with_http_connector(connector(context, settings, endpoint, server)?).build()?))
+}
+
+/// The source of the keys that sign requests to S3; `None` if they are anonymous.
+fn aws_keys(
+    context: &Context,
+    settings: &Settings,
+    builder: &AmazonS3Builder,
+) -> Result<Option<AwsCredentialProvider>, Fault> {
+    let mut identity = if settings.uses_machine_role {
+        let mut role = builder.clone();
+        for (key, variable) in [
+            (AmazonS3ConfigKey::ContainerCredentialsRelativeUri, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"),
+            (AmazonS3ConfigKey::ContainerCredentialsFullUri, "AWS_CONTAINER_CREDENTIALS_FULL_URI"),
+            (AmazonS3ConfigKey::ContainerAuthorizationTokenFile, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
+            (AmazonS3ConfigKey::MetadataEndpoint, "AWS_EC2_METADATA_SERVICE_ENDPOINT"),
+        ] {
+            if let Some(value) = context.config.environment.get(&[variable]) {
+                role = role.with_config(key, value.trim_end_matches('/'));
+            }
+        }
+        Identity::Keys(attribute(role.build()?.credentials(), Fault::of_metadata_service))
+    } else if !settings.has_keys() {
+        return Ok(None);
+    } else if let Some(path) = settings.get("web_identity_token_file") {
+        Identity::TokenFile(path.into())
+    } else {
+        let [key_id, secret_key, token] =
+            ["access_key_id", "secret_access_key", "session_token"].map(|key| settings.get(key).map(str::to_owned));
+        let keys =
+            AwsCredential { key_id: key_id.unwrap_or_default(), secret_key: secret_key.unwrap_or_default(), token };
+        Identity::Keys(Arc::new(StaticCredentialProvider::new(keys)))
+    };
+    let region = settings.get("region").unwrap_or("us-east-1");
+    let amazons = format!("https://sts.{region}.amazonaws.com{}", if region.starts_with("cn-") { ".cn" } else { "" });
+    let endpoint = settings.get("sts_endpoint").unwrap_or(&amazons);
+    for role in &settings.roles {
+        identity = Identity::Keys(Arc::new(AssumedRole {
+            role: role.clone(),
+            identity,
+            endpoint: endpoint.into(),
+            region: region.into(),
+            connector: connector(context, settings, Some(endpoint), Server::TokenService)?,
+            cached: Default::default(),
+        }));
+    }
+    match identity {
+        Identity::Keys(keys) => Ok(Some(keys)),
+        Identity::TokenFile(_) => Err(Error::bug("a web identity has no role").into()),
+    }
 }
 
 fn azure(context: &Context, Target { host, bucket, settings, .. }: &Target) -> Result<Store, Fault> {
@@ -89,13 +130,16 @@ fn azure(context: &Context, Target { host, bucket, settings, .. }: &Target) -> R
             ),
         )));
     };
-    let mut builder =
-        MicrosoftAzureBuilder::new().with_account(account).with_container_name(bucket).with_retry(retries(context));
-    match settings.get("endpoint") {
-        Some(endpoint) => builder = builder.with_endpoint(endpoint.into()),
-        None if !host.is_empty() => builder = builder.with_endpoint(format!("https://{host}")),
-        None => {}
-    }
+    let endpoint = match settings.get("endpoint") {
+        Some(endpoint) => endpoint.to_owned(),
+        None if host.is_empty() => format!("https://{account}.blob.core.windows.net"),
+        None => format!("https://{host}"),
+    };
+    let mut builder = MicrosoftAzureBuilder::new()
+        .with_account(account)
+        .with_container_name(bucket)
+        .with_endpoint(endpoint.clone())
+        .with_retry(retries(context));
     for (key, setting) in [
         (AzureConfigKey::AccessKey, "account_key"),
         (AzureConfigKey::SasKey, "sas_token"),
@@ -110,13 +154,22 @@ fn azure(context: &Context, Target { host, bucket, settings, .. }: &Target) -> R
             builder = builder.with_config(key, value);
         }
     }
-    builder = if uses_role(context, settings) {
-        let role = builder.clone().build()?;
-        builder.with_credentials(role.credentials().clone())
+    let credentials = if settings.uses_machine_role {
+        Some(attribute(builder.clone().build()?.credentials(), Fault::of_metadata_service))
+    } else if settings.has_keys() {
+        let tokens = builder.clone().with_http_connector(connector(context, settings, None, Server::TokenService)?);
+        Some(attribute(tokens.build()?.credentials(), Fault::of_token_service))
     } else {
-        builder.with_skip_signature(!settings.has_keys())
+        None
     };
-    Ok(Arc::new(builder.with_http_connector(Connector(context.http.clone())).build()?))
+    builder = match &credentials {
+        Some(credentials) => builder.with_credentials(credentials.clone()),
+        None => builder.with_skip_signature(true),
+    };
+    let connector = connector(context, settings, None, Server::Store)?;
+    let inner = builder.with_http_connector(connector.clone()).build()?;
+    let container = Container { endpoint, account: account.into(), name: bucket.clone(), credentials, connector };
+    Ok(Arc::new(AzureStore { inner, container: Arc::new(container) }))
 }
 
 fn google(context: &Context, Target { bucket, settings, .. }: &Target) -> Result<Store, Fault> {
@@ -124,30 +177,58 @@ fn google(context: &Context, Target { bucket, settings, .. }: &Target) -> Result
     let endpoint = settings.get("endpoint").unwrap_or("https://storage.googleapis.com");
     let builder =
         GoogleCloudStorageBuilder::new().with_bucket_name(bucket).with_base_url(endpoint).with_retry(retries(context));
-    let builder = if uses_role(context, settings) {
-        let role = builder.clone().build()?;
-        builder.with_credentials(role.credentials().clone())
+    let builder = if settings.uses_machine_role {
+        let role = attribute(builder.clone().build()?.credentials(), Fault::of_metadata_service);
+        builder.with_credentials(role)
     } else if !settings.has_keys() {
         builder.with_bearer_token("").with_skip_signature(true)
-    } else if let Some(key) = settings.get("service_account_key") {
-        builder.with_service_account_key(key)
-    } else if let Some(path) = settings.get("application_credentials") {
-        builder.with_application_credentials(path)
     } else {
-        builder.with_bearer_token(settings.get("token").unwrap_or_default())
+        let tokens = builder.clone().with_http_connector(connector(context, settings, None, Server::TokenService)?);
+        let tokens = match (settings.get("service_account_key"), settings.get("application_credentials")) {
+            (Some(key), _) => tokens.with_service_account_key(key),
+            (None, Some(path)) => tokens.with_application_credentials(path),
+            (None, None) => tokens.with_bearer_token(settings.get("token").unwrap_or_default()),
+        };
+        // The library's message may quote the key.
+        let tokens = tokens.build().map_err(|_| {
+            let what = format!("the Google key in {} is neither a service account's nor a user's", settings.origin);
+            Error::invalid(what, "give the JSON file as Google made it, or a token in GOOGLE_OAUTH_ACCESS_TOKEN")
+        })?;
+        builder.with_credentials(attribute(tokens.credentials(), Fault::of_token_service))
     };
-    // The library's message may quote the key.
-    let store = builder.with_http_connector(Connector(context.http.clone())).build().map_err(|_| {
-        let what = format!("the Google key in {} is neither a service account's nor a user's", settings.origin);
-        Error::invalid(what, "give the JSON file as Google made it, or a token in GOOGLE_OAUTH_ACCESS_TOKEN")
-    })?;
-    Ok(Arc::new(store))
+    let server = Server::GoogleStore(settings.get("user_project").and_then(|project| project.parse().ok()));
+    Ok(Arc::new(builder.with_http_connector(connector(context, settings, None, server)?).build()?))
 }
 
-fn uses_role(context: &Context, settings: &Settings) -> bool {
-    let is_unset =
-        settings.origin == Origin::Environment && !settings.has_keys() && settings.get("anonymous").is_none();
-    context.config.instance_role && is_unset
+/// The connector for a server. One at a plain HTTP endpoint needs no CA bundle.
+fn connector(
+    context: &Context,
+    settings: &Settings,
+    endpoint: Option<&str>,
+    server: Server,
+) -> Result<Connector, Fault> {
+    let ca_bundle = settings.get("ca_bundle").filter(|_| endpoint.is_none_or(|url| url.starts_with("https:")));
+    Ok(Connector { http: context.http.clone(), clients: context.http.clients(ca_bundle)?, server })
+}
+
+/// Wraps a source of credentials, so that its failures are not taken for answers of the store.
+fn attribute<T: Debug + Send + Sync + 'static>(source: &Provider<T>, mark: fn(Fault) -> Fault) -> Provider<T> {
+    Arc::new(AttributedProvider { source: source.clone(), mark })
+}
+
+#[derive(Debug)]
+struct AttributedProvider<T> {
+    source: Provider<T>,
+    mark: fn(Fault) -> Fault,
+}
+
+#[async_trait]
+impl<T: Debug + Send + Sync + 'static> CredentialProvider for AttributedProvider<T> {
+    type Credential = T;
+
+    async fn get_credential(&self) -> object_store::Result<Arc<T>> {
+        self.source.get_credential().await.map_err(|error| (self.mark)(Fault::from(error)).into())
+    }
 }
 
 /// The library retries only what [`Connector`] cannot see: an error inside a successful answer.

@@ -10,13 +10,28 @@ use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
+use reqwest::header::{ACCEPT_ENCODING, HeaderValue};
 use reqwest::{Method, StatusCode};
 
+use super::odd_keys::escape_keys;
 use crate::fault::{Fault, Refusal, element};
-use crate::http::{BodyMode, Http};
+use crate::http::{BodyMode, Clients, Http};
 
 #[derive(Debug, Clone)]
-pub(super) struct Connector(pub(super) Arc<Http>);
+pub(super) struct Connector {
+    pub(super) http: Arc<Http>,
+    pub(super) clients: Arc<Clients>,
+    pub(super) server: Server,
+}
+
+/// What answers the requests of a [`Connector`].
+#[derive(Debug, Clone)]
+pub(super) enum Server {
+    Store,
+    /// Google's store, with the project that is billed if the requester pays.
+    GoogleStore(Option<HeaderValue>),
+    TokenService,
+}
 
 impl HttpConnector for Connector {
     fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
@@ -33,11 +48,21 @@ impl HttpService for Connector {
 }
 
 impl Connector {
-    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, Fault> {
+    pub(super) async fn send(&self, mut request: HttpRequest) -> Result<HttpResponse, Fault> {
         let mut query = request.uri().query().unwrap_or_default().split('&');
         let is_listing = query.any(|pair| matches!(pair, "list-type=2" | "comp=list"));
         let is_read = matches!(*request.method(), Method::GET | Method::HEAD) && !is_listing;
-        let response = self.0.send(request, if is_read { BodyMode::Streamed } else { BodyMode::Buffered }).await?;
+        if let Server::GoogleStore(project) = &self.server {
+            // Otherwise Google unpacks a file with `Content-Encoding: gzip`, and sends neither its length nor ranges.
+            if is_read {
+                request.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
+            }
+            if let Some(project) = project {
+                request.headers_mut().insert("x-goog-user-project", project.clone());
+            }
+        }
+        let reading = if is_read { BodyMode::Streamed } else { BodyMode::Buffered };
+        let response = self.http.send_by(&self.clients, request, reading).await?;
         let status = response.status();
         if status.is_success() && !is_listing {
             let header = |name: &str| response.headers().get(name).map(|value| value.as_bytes());
@@ -52,18 +77,22 @@ impl Connector {
         }
         let refusal = Refusal::new(status, &head.headers, &body);
         Err(match status {
+            _ if matches!(self.server, Server::TokenService) => Fault::Refused(refusal),
             StatusCode::NOT_FOUND if !refusal.lacks_bucket() && !is_listing => Fault::Missing,
             StatusCode::PRECONDITION_FAILED if is_read => Fault::Changed,
             StatusCode::PRECONDITION_FAILED | StatusCode::NOT_MODIFIED if !refusal.code.starts_with("Lease") => {
                 Fault::Exists
             }
-            StatusCode::CONFLICT if matches!(refusal.code.as_str(), "BlobAlreadyExists" | "") => Fault::Exists,
+            StatusCode::CONFLICT if matches!(refusal.code.as_str(), "BlobAlreadyExists" | "PathAlreadyExists" | "") => {
+                Fault::Exists
+            }
             _ => Fault::Refused(refusal),
         })
     }
 }
 
 /// A page of a listing without the entries whose names end in a slash, which would be taken for files.
+/// Its odd keys are escaped.
 ///
 /// It fails for a page that would be taken for a shorter listing than there is.
 fn checked_page(xml: &str) -> Result<String, Fault> {
@@ -86,7 +115,9 @@ fn checked_page(xml: &str) -> Result<String, Fault> {
             _ => part,
         };
     }
-    Ok(page)
+    // A page has its own `Prefix` too, which is not looked at.
+    let names: &[&str] = if name == "Name" { &["<Name>"] } else { &["<Key>", "<Prefix>"] };
+    Ok(names.iter().fold(page, |page, opening| escape_keys(&page, opening)))
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use object_store::path::Path;
 use shoal_ports::RemoteFolder;
 use shoal_types::{RemoteFile, Result};
 
+use super::odd_keys::unescape_key;
 use super::{Stores, file_of};
 use crate::fault::Fault;
 use crate::location::{Location, Service};
@@ -51,8 +52,8 @@ impl Stores {
         let list =
             self.with("list", folder, |store, path| async move { Ok(store.list_with_delimiter(Some(&path)).await?) });
         let listed = list.await?;
-        let inner = listed.common_prefixes.iter().filter(|prefix| prefix.as_ref() != folder.key);
-        let mut folders: Vec<String> = inner.filter_map(|prefix| Some(prefix.filename()?.to_owned())).collect();
+        let mut folders: Vec<String> =
+            listed.common_prefixes.iter().filter_map(|prefix| listed_folder(folder, prefix)).collect();
         folders.sort_unstable();
         let is_parent = |name: &str| folders.binary_search_by(|folder| folder.as_str().cmp(name)).is_ok();
         let objects =
@@ -65,7 +66,14 @@ impl Stores {
 
 /// `None` for the folder itself, and for Hadoop's mark of a folder.
 fn listed_file(folder: &Location, meta: &ObjectMeta) -> Option<RemoteFile> {
-    let key: &str = meta.location.as_ref();
+    let key = unescape_key(meta.location.as_ref());
     let is_marker = key == folder.key || meta.size == 0 && key.ends_with("_$folder$");
-    (!is_marker).then(|| file_of(folder, meta))
+    (!is_marker).then(|| RemoteFile { url: format!("{}{key}", folder.base), ..file_of(folder, meta) })
+}
+
+/// The last part of a prefix. `None` for the folder itself, and for a part that would lead to another folder.
+fn listed_folder(folder: &Location, prefix: &Path) -> Option<String> {
+    let key = unescape_key(prefix.as_ref());
+    let name = key.strip_suffix('/').unwrap_or(&key).rsplit('/').next()?;
+    (key != folder.key && !matches!(name, "" | "." | "..")).then(|| name.to_owned())
 }

@@ -155,3 +155,19 @@ async fn a_store_that_ignores_conditions_is_refused_and_another_is_probed_once()
         assert_eq!(methods.collect::<Vec<_>>(), ["PUT", "PUT", "DELETE"]);
     }
 }
+
+#[tokio::test]
+async fn odd_keys_are_listed_by_their_names_and_never_read_as_others() {
+    let keys = ["d/../a", "d//a&amp;b", "d/a", "d/b&#x1;", "shoal-odd-key:61"];
+    let prefixes = ["d//", "d/../", "d/e/"].map(|it| format!("<CommonPrefixes><Prefix>{it}</Prefix></CommonPrefixes>"));
+    let server = Server::start(move |_| page(&keys, &prefixes.concat()));
+    let remote = signed(&server);
+    let files = remote.list("s3://b", None).await.unwrap();
+    let listed: Vec<&str> = files.iter().map(|file| &file.url["s3://b/".len()..]).collect();
+    assert_eq!(listed, ["d/../a", "d//a&b", "d/a", "d/b\u{1}", "shoal-odd-key:61"]);
+    assert_eq!(remote.list_folder("s3://b/d/").await.unwrap().folders, ["e"]);
+    for odd in &files[..2] {
+        assert!(complaint(remote.read(odd, 0..1).await).contains("leave it out by a pattern"));
+    }
+    assert_eq!(server.requests().len(), 2);
+}

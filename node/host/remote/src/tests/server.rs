@@ -12,7 +12,7 @@ pub(super) struct Request {
     /// `GET /path?query`.
     pub(super) line: String,
     headers: Vec<(String, String)>,
-    pub(super) body_bytes: usize,
+    pub(super) body: Vec<u8>,
 }
 
 impl Request {
@@ -88,8 +88,8 @@ fn read_request(connection: &TcpStream, number: usize) -> Option<Request> {
     let line = lines.next()?.strip_suffix(" HTTP/1.1")?.to_owned();
     let headers =
         lines.filter_map(|line| line.split_once(": ").map(|(key, value)| (key.into(), value.into()))).collect();
-    let mut request = Request { number, line, headers, body_bytes: 0 };
-    request.body_bytes = request.header("content-length").parse().unwrap_or(0);
-    reader.read_exact(&mut vec![0; request.body_bytes]).ok()?;
+    let mut request = Request { number, line, headers, body: Vec::new() };
+    request.body = vec![0; request.header("content-length").parse().unwrap_or(0)];
+    reader.read_exact(&mut request.body).ok()?;
     Some(request)
 }

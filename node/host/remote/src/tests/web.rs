@@ -13,6 +13,12 @@ const CONTENT: &[u8] = b"0123456789abcdefghijklmnopqrstuvwxyz";
 
 type Script = fn(&Request) -> Vec<u8>;
 
+/// The headers of an export that is made for each request, one a second.
+fn dated_now(request: &Request) -> String {
+    let now = format!("Wed, 21 Oct 2015 07:28:{:02} GMT", request.number);
+    format!("date: {now}\r\nlast-modified: {now}\r\n")
+}
+
 fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     encoder.write_all(bytes).unwrap();
@@ -21,7 +27,13 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 
 #[tokio::test]
 async fn every_kind_of_server_gives_the_same_bytes() {
-    let scripts: [(&str, Script); 8] = [
+    let scripts: [(&str, Script); 11] = [
+        ("dated now", |request| answer(200, &dated_now(request), CONTENT)),
+        ("a new ETag each time", |request| answer(200, &format!("etag: \"{}\"\r\n", request.number), CONTENT)),
+        ("dated now, with ranges", |request| match request.header("range") {
+            "bytes=0-0" => answer(206, &(dated_now(request) + "content-range: bytes 0-0/36\r\n"), b"0"),
+            _ => answer(200, &dated_now(request), CONTENT),
+        }),
         ("ranges", |request| request.serve(CONTENT, "1")),
         ("no ranges", |_| answer(200, "etag: W/\"1\"\r\n", CONTENT)),
         ("no version", |_| answer(200, "", CONTENT)),

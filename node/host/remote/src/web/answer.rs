@@ -1,7 +1,7 @@
 //! What the headers of a web server's answer say about a file.
 
 use std::ops::Range;
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures::{StreamExt, TryStreamExt};
 use object_store::client::{HttpError, HttpResponse};
@@ -10,6 +10,12 @@ use shoal_types::{RemoteFile, shown_url};
 
 use crate::body::Body;
 use crate::fault::Fault;
+
+/// A `Last-Modified` that is younger may be the time of the request. RFC 9110, 8.8.2.2, has this bound.
+const SETTLED_AGE_MIN: Duration = Duration::from_secs(60);
+
+/// A whole answer up to this length is always kept. A longer one is fetched when it is read, and may be streamed.
+const KEPT_BYTES_MAX: u64 = 64 << 20;
 
 pub(super) struct WebResponse {
     /// The URL that was asked for, before any redirect.
@@ -26,6 +32,16 @@ impl WebResponse {
     pub(super) fn file(&self) -> Option<RemoteFile> {
         let (bytes, version) = (self.file_bytes()?, self.validator()?);
         Some(RemoteFile { url: self.url.clone(), bytes, version, modified_ms: self.modified_ms() })
+    }
+
+    /// Whether a later request is likely to find the same version of `file`. A script's export gets a new one each time.
+    pub(super) fn can_be_read_again(&self, file: &RemoteFile) -> bool {
+        let now = self.time("date").unwrap_or_else(SystemTime::now);
+        let is_dated_now = self.time("last-modified").is_some_and(|modified| modified + SETTLED_AGE_MIN > now);
+        match self.status() {
+            StatusCode::OK => file.bytes > KEPT_BYTES_MAX && !is_dated_now,
+            _ => self.header("etag").is_some() || !is_dated_now,
+        }
     }
 
     /// Whether the answer is from another version than `file`, or does not show that it is from that.
@@ -51,7 +67,7 @@ impl WebResponse {
     }
 
     pub(super) fn modified_ms(&self) -> u64 {
-        let time = self.header("last-modified").and_then(|text| httpdate::parse_http_date(text).ok());
+        let time = self.time("last-modified");
         time.and_then(|time| time.duration_since(UNIX_EPOCH).ok()).map_or(0, |since| since.as_millis() as u64)
     }
 
@@ -87,6 +103,10 @@ impl WebResponse {
     /// `("0-9", "100")` of `bytes 0-9/100`.
     fn content_range(&self) -> Option<(&str, &str)> {
         self.header("content-range")?.strip_prefix("bytes ")?.split_once('/')
+    }
+
+    fn time(&self, header: &str) -> Option<SystemTime> {
+        httpdate::parse_http_date(self.header(header)?).ok()
     }
 
     fn header(&self, name: &str) -> Option<&str> {

@@ -46,10 +46,12 @@ enum CredentialsCommand {
 #[derive(Debug, Args)]
 #[command(after_help = "Settings:
   s3://     access_key_id, secret_access_key, session_token, region, endpoint,
-            url_style (path or virtual), anonymous (true)
+            url_style (path or virtual), anonymous (true), request_payer (requester);
+            server_side_encryption (AES256, aws:kms or aws:kms:dsse), sse_kms_key_id;
+            role_arn, with external_id, role_session_name, duration_seconds, sts_endpoint
   az://     account with account_key, sas_token, token, or client_id, client_secret and tenant_id;
             connection_string, endpoint, anonymous
-  gs://     service_account_key, token, endpoint, anonymous
+  gs://     service_account_key, token, endpoint, anonymous, user_project
   https://  token, or user and password
   kafka://  user, password, mechanism (PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512)
   nats://   token, or user and password
