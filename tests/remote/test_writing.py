@@ -170,6 +170,35 @@ def test_a_write_that_is_refused_changes_nothing(mesh: Shoal, s3: Minio, proxy: 
     assert read_by_deltalake(s3, url, "SELECT n FROM t") == [(1,)]
 
 
+def test_files_are_written_in_place_and_those_of_a_failed_write_are_no_rows(
+    shoal: Shoal, s3: Minio, proxy: FaultyProxy, folder: str
+) -> None:
+    url = s3.url(folder)
+
+    def data_files() -> list[str]:
+        return [key for key in s3.keys(f"{folder}/") if "_delta_log" not in key]
+
+    shoal.sql(f"CREATE TABLE '{url}' PARTITIONED BY (p) AS SELECT 1 AS n, 'a b' AS p")
+    committed = data_files()
+    puts = [it for it in proxy.requests if it.method == "PUT" and "_delta_log" not in it.path]
+    assert len(puts) == len(committed) == 1 and "x-amz-copy-source" not in puts[0].headers
+
+    proxy.inject(refuse(403, "AccessDenied"), lambda it: it.method == "PUT" and "second" in it.path, times=1)
+    assert "AccessDenied" in shoal.error(f"INSERT INTO '{url}' VALUES (2, 'first'), (3, 'second')")
+    assert len(data_files()) == 2 and shoal.rows(f"SELECT n FROM '{url}'") == [(1,)]
+    shoal.sql(f"VACUUM '{url}' RETAIN 0 HOURS FORCE")
+    assert data_files() == committed
+
+    def vacuum_afterwards(request: Request, forward: Forward) -> Response:
+        response = forward(request)
+        shoal.sql(f"VACUUM '{url}' RETAIN 0 HOURS FORCE")
+        return response
+
+    proxy.inject(vacuum_afterwards, lambda it: it.method == "PUT" and it.path.endswith(".parquet"), times=1)
+    assert "removed before it was committed" in shoal.error(f"INSERT INTO '{url}' VALUES (4, 'a')")
+    assert read_by_deltalake(s3, url, "SELECT n FROM t") == [(1,)]
+
+
 def test_copy_writes_files_and_partitions(writer: Shoal, s3: Minio, folder: str) -> None:
     url, table = s3.url(folder), trips(0, 100)
     s3.put(f"{folder}/source.parquet", encode(table, "parquet"))

@@ -9,8 +9,8 @@
 //!           query
 //! ```
 //!
-//! Files without a name are given up with their job, so a statement that fails leaves nothing. See
-//! `docs/design/writes.md`.
+//! Files without a name are given up with their job, so a statement that fails leaves nothing. A table in another
+//! store is the exception: its files are written in place. See `docs/design/writes.md`.
 
 mod assign;
 mod commit;
@@ -19,6 +19,7 @@ mod encoder;
 mod exec;
 mod files;
 mod folder;
+mod in_place;
 mod lines;
 mod read_partitions;
 mod single_match;

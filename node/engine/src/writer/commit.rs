@@ -18,7 +18,7 @@ use shoal_types::{Error, JobId, ProgramOutput, Result, wire};
 
 use super::files::{FileWriter, REST, WriteReport, WrittenFile};
 use super::folder::publish_in_folder;
-use super::{FileLayout, FileNames, WriteDestination, WritePlan};
+use super::{FileLayout, FileNames, WriteDestination, WritePlan, in_place};
 
 /// The files that get their names, or lose them, at the same time.
 pub(super) const FILES_AT_ONCE: usize = 16;
@@ -210,6 +210,7 @@ impl TableCommit<'_> {
         }
         self.log.check_store().await?;
         publish(&self.store, runner.output.task.job, self.log.folder(), &files).await?;
+        in_place::check_present(&self.store, self.log.folder(), &files).await?;
         let rows = files.iter().map(|it| it.rows).sum();
         let added: Vec<NewFile> = files.into_iter().map(|it| it.file).collect();
         let RowCounts { inserted, updated, deleted } = self.counts;

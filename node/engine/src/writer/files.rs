@@ -21,11 +21,12 @@ use shoal_exec::programs::ProgramRunner;
 use shoal_formats::hive::FolderEscapes;
 use shoal_sql::RowAction;
 use shoal_types::{Error, Manifest, Result, is_remote_url};
+use uuid::Uuid;
 
 use super::assign::assign;
 use super::commit::RowCounts;
 use super::encoder::FileEncoder;
-use super::{FileLayout, FileNames};
+use super::{FileLayout, FileNames, in_place};
 
 /// A file is closed once it has this many bytes.
 const FILE_BYTES_TARGET: u64 = 128 << 20;
@@ -252,6 +253,10 @@ impl<'a> FileWriter<'a> {
         };
         let part = format!("{folder}part-{}-{:04}", self.label, self.finished.len());
         let path = match &self.layout.names {
+            // It gets its name at once, so no other file may ever have that. Another plan repeats attempt numbers.
+            FileNames::Unique(id) if is_remote_url(&self.layout.folder) => {
+                format!("{part}-{id}-{}_{:08x}.{ending}", output.attempt, Uuid::new_v4().as_fields().0)
+            }
             FileNames::Unique(id) => format!("{part}-{id}-{}.{ending}", output.attempt),
             FileNames::Parts => format!("{part}.{ending}"),
             FileNames::One(name) => name.clone(),
@@ -268,6 +273,7 @@ impl<'a> FileWriter<'a> {
         let stored = match self.layout.names {
             // A store shows one file whole or not at all, so it need not be staged.
             FileNames::One(_) if is_remote_url(target) => self.runner.io.upload(format!("{target}/{path}"), pieces),
+            FileNames::Unique(_) if is_remote_url(target) => in_place::upload(self.runner, target, &path, pieces),
             _ => self.runner.io.store(output.task.job, target.clone(), path.clone(), pieces),
         };
         let encoder = FileEncoder::new(&self.layout.format, Arc::clone(&schema))?;

@@ -98,6 +98,8 @@ impl RemoteFiles {
         if let Some(other) = others.first().filter(|_| !output.overwrites) {
             return Err(occupied(other));
         }
+        // A key that no URL can name cannot be deleted, and must stop the job before it has changed anything.
+        others.iter().try_for_each(|url| self.jobs.remote_stores(url).map(drop))?;
         let is_marked = has_marker || !others.is_empty() || has_staged && files.len() > 1;
         if is_marked {
             self.mark(job, &marker, output.overwrites).await?;
