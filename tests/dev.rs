@@ -75,3 +75,23 @@ fn a_mesh_with_a_place_finds_its_data_again() {
     let get = ["dev", "-n", "3", "--dir", place, "--", SHOAL, "get", "b/f", "-"];
     assert_eq!(said(&get, alone(dir.path(), &get, None)), "kept");
 }
+
+#[test]
+fn s3_in_a_query_means_the_mesh_while_it_serves_s3() {
+    let dir = tempfile::tempdir().unwrap();
+    let script = r#"set -e
+        "$0" sql "COPY (SELECT 7 AS n) TO 'shoal://raw/a.csv'" >&2
+        "$0" sql "CREATE TABLE 's3://raw/t' AS FROM 's3://raw/*.csv'" >&2
+        "$0" sql --format csv "FROM raw.t""#;
+    let with_s3 = ["dev", "-n", "1", "--dir", "mesh", "--s3", "--", "sh", "-c", script, SHOAL];
+    // The peers inherit another endpoint, which must not be asked.
+    let other = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut command = isolated(SHOAL);
+    command
+        .args(with_s3)
+        .current_dir(dir.path())
+        .env("AWS_ENDPOINT_URL_S3", format!("http://{}", other.local_addr().unwrap()));
+    assert_eq!(said(&with_s3, command.output().unwrap()), "n\n7\n");
+    let without = ["dev", "-n", "1", "--dir", "mesh", "--", SHOAL, "credentials", "ls", "--json"];
+    assert!(!said(&without, alone(dir.path(), &without, None)).contains("shoal-dev"));
+}

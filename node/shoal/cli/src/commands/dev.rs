@@ -1,4 +1,5 @@
 mod command;
+mod own_store;
 mod variables;
 
 use std::path::PathBuf;
@@ -28,7 +29,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
   shoal dev -n 3 -- sh -c 'shoal put data/ d/ && shoal sql \"SELECT count(*) FROM '\\''d/*.csv'\\''\"'
 
 COMMAND finds the first peer in SHOAL_PEER, and all gateways in SHOAL_DEV_PEERS, separated by commas. \
-With --s3 it gets AWS_ENDPOINT_URL, a region and an admin key; with --webhdfs, SHOAL_WEBHDFS and HADOOP_USER_NAME; \
+With --s3 it gets AWS_ENDPOINT_URL, a region and an admin key, and s3:// in a query means this mesh; with --webhdfs, SHOAL_WEBHDFS and HADOOP_USER_NAME; \
 with --spark, SPARK_REMOTE. \
 Its exit code becomes that of this command.")]
 pub struct DevArgs {

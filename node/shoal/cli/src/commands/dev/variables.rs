@@ -2,6 +2,7 @@
 
 use shoal_types::{KeyName, Rights};
 
+use super::own_store;
 use crate::failure::Failure;
 use crate::local_mesh::LocalMesh;
 
@@ -33,6 +34,9 @@ impl Variables {
         variables.add_addresses("SHOAL_PEER", "SHOAL_DEV_PEERS", &mesh.gateways());
         variables.add_spark(&mesh.urls("spark"));
         let (s3, webhdfs) = (mesh.urls("s3"), mesh.urls("webhdfs"));
+        if s3.is_empty() {
+            own_store::forget(&mesh.client(0)?).await?;
+        }
         if s3.is_empty() && webhdfs.is_empty() {
             return Ok(variables);
         }
@@ -42,7 +46,8 @@ impl Variables {
             client.remove_key(&name).await?;
         }
         let new = client.create_key(&name, &Rights { is_admin: true, ..Rights::default() }, None).await?;
-        if !s3.is_empty() {
+        if let Some(endpoint) = s3.first() {
+            own_store::register(&client, endpoint, &new.key.access_key_id, new.secret_access_key.reveal()).await?;
             variables.add_addresses("AWS_ENDPOINT_URL", "SHOAL_DEV_S3", &s3);
             variables.unset.extend(OUTRANKING);
             variables.set.extend([
