@@ -236,6 +236,26 @@ fn a_bare_name_lasts_for_the_script_and_copy_writes_where_the_command_runs() {
 }
 
 #[test]
+fn a_path_of_the_mesh_may_begin_with_its_scheme() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    peer.ok(&["sql", "COPY (SELECT 7 AS n) TO 'shoal://b/a.csv'; CREATE TABLE 'shoal://b/t' AS SELECT 7 AS n"]);
+    peer.ok(&["cp", "shoal://b/a.csv", "shoal://b/d/"]);
+    for table in [
+        "'shoal://b/a.csv'",
+        "'shoal://b/d/'",
+        "read_csv(['shoal://b/*.csv'])",
+        "'shoal://b/t'",
+        "'shoal://b/t' VERSION AS OF 0",
+        "delta_scan('shoal://b/t')",
+    ] {
+        assert_eq!(rows(peer, &format!("FROM {table}")), ["7"], "{table}");
+    }
+    assert_eq!(rows(peer, "SHOW TABLES FROM 'shoal://b'"), rows(peer, "SHOW TABLES FROM 'b'"));
+    assert_eq!(peer.ok(&["cat", "shoal://b/d/a.csv"]), "n\n7\n");
+}
+
+#[test]
 fn a_temporary_table_keeps_its_rows_and_leaves_nothing() {
     let mesh = Mesh::of(1);
     let peer = &mesh.peers[0];

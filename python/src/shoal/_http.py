@@ -146,9 +146,14 @@ class Gateway:
         return PeerLost(f"the peer at {self.address} was lost: {why}", "ask again, or another peer", "unreachable")
 
 
+def plain_path(path: str) -> str:
+    """A path without ``shoal://``, which every path of the mesh may begin with."""
+    return path.removeprefix("shoal://")
+
+
 def object_path(name: str) -> str:
     """The path of an object's route."""
-    return "objects/" + quote(name)
+    return "objects/" + quote(plain_path(name))
 
 
 def _checked_address(address: str) -> str:

@@ -18,7 +18,7 @@ from ._error import Error
 from ._frames import to_arrow
 from ._function import Function, pack
 from ._futures import with_inputs
-from ._http import Gateway
+from ._http import Gateway, plain_path
 from ._job import JobHandle
 from ._listing import Listing, Object
 from ._printed import Printed
@@ -104,7 +104,7 @@ class Mapped(Answer):
             printed.read_log()
             printed.end()
 
-        head = {**self._work.head, "output": folder, "overwrite": overwrite}
+        head = {**self._work.head, "output": plain_path(folder), "overwrite": overwrite}
         options = replace(self._work.options, detach=detach, keep=keep)
         work = replace(self._work, kind="stored", head=head, options=options)
         if detach:

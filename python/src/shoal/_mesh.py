@@ -18,7 +18,7 @@ import pyarrow as pa
 from ._error import Error
 from ._files import existing_file, temporary_name, write_arrow, writer_of
 from ._frames import to_arrow
-from ._http import Gateway, PeerLost, object_path
+from ._http import Gateway, PeerLost, object_path, plain_path
 from ._listing import Job, Listing, Object, Status, job_of, object_of, status_of
 from ._login import Login
 from ._python import Python
@@ -93,7 +93,7 @@ class Mesh(Session):
         found: Listing[Object] = Listing()
         after: str | None = None
         while True:
-            page = self._json("GET", "objects", {"prefix": prefix, "after": after})
+            page = self._json("GET", "objects", {"prefix": plain_path(prefix), "after": after})
             found.extend(object_of(view) for view in page["objects"])
             if not page["more"] or not page["objects"]:
                 return found
@@ -170,7 +170,7 @@ class Mesh(Session):
             return None
 
     def _exists(self, table: str) -> bool:
-        page = self._json("GET", "objects", {"prefix": f"{table}/", "limit": 1})
+        page = self._json("GET", "objects", {"prefix": f"{plain_path(table)}/", "limit": 1})
         return bool(page["objects"])
 
     def _put(self, source: Any, name: str, guard: str) -> Object:

@@ -22,7 +22,7 @@ import pyarrow as pa
 from ._error import Error, error_of
 from ._files import existing_file
 from ._frames import is_frame, to_arrow
-from ._http import Gateway, PeerLost
+from ._http import Gateway, PeerLost, plain_path
 from ._listing import _Listed
 
 if TYPE_CHECKING:
@@ -176,6 +176,7 @@ class _Patience:
 
 def _path(name: str) -> str:
     """``live.bids`` is ``live/bids``, as in SQL."""
+    name = plain_path(name)
     return "appends/" + quote(name if "/" in name else name.replace(".", "/", 1))
 
 

@@ -76,7 +76,7 @@ pub use script::{
 };
 pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, parse_with};
 pub use statement_tables::tables_of;
-pub use table_name::{CATALOG, INFORMATION_SCHEMA, TableName, quoted_name, quoted_text, table_folder};
+pub use table_name::{CATALOG, INFORMATION_SCHEMA, TableName, plain_path, quoted_name, quoted_text, table_folder};
 pub use table_refs::{TableRef, table_refs};
 pub use table_statement::{
     AssignedColumn, CopyTo, CreateLive, CreateTable, CreateView, DeclaredColumns, DropKind, IfExists, Insert,

@@ -10,6 +10,7 @@ use crate::desugar::unwrap_counts;
 use crate::dialect::ShoalDialect;
 use crate::keyword_names::keywords_as_names;
 use crate::parameters::Parameters;
+use crate::table_name::plain_path;
 use crate::time_travel::clauses_as_arguments;
 use crate::words::{blank, leading_words};
 use crate::{limits, shorthand, time_windows, unsupported};
@@ -123,7 +124,7 @@ fn query_after(sql: &str, end: usize) -> String {
 
 /// Parses the options of SHOW TABLES: `FROM prefix`, `LIKE 'pattern'`.
 fn tables(options: &str, parameters: &Parameters) -> Result<ParsedStatement> {
-    let (mut below, mut like) = (None, None);
+    let (mut below, mut like) = (None::<String>, None);
     let mut rest = options.trim().trim_end_matches(';').trim();
     while !rest.is_empty() {
         let (word, value) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
@@ -146,6 +147,7 @@ fn tables(options: &str, parameters: &Parameters) -> Result<ParsedStatement> {
         *place = Some(value.to_owned());
         rest = behind.trim_start();
     }
+    let below = below.map(|below| plain_path(&below).to_owned());
     let (statement, _) = parse_query("SELECT 1", parameters)?;
     Ok(ParsedStatement { statement, kind: StatementKind::ShowTables { below, like } })
 }

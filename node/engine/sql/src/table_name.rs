@@ -100,11 +100,16 @@ impl fmt::Display for TableName {
 
 const NAMES: &str = "a table is SCHEMA.TABLE, as in shop.orders, or a folder in quotes, as in 'lake/orders/'";
 
+/// Returns a path without `shoal://`, which every path of the mesh may begin with.
+pub fn plain_path(path: &str) -> &str {
+    path.trim_start_matches("shoal://")
+}
+
 /// Returns the folder in which a table of this name would be; `None` for a glob or a web address.
 pub fn table_folder(path: &[String]) -> Option<String> {
     match path {
         [folder] => {
-            let folder = folder.trim_start_matches("shoal://").trim_end_matches('/');
+            let folder = plain_path(folder).trim_end_matches('/');
             let has_folders = !folder.contains("://") || is_remote_url(folder) && !is_web_url(folder);
             let is_one = !folder.is_empty() && !folder.contains(['*', '?', '\0']) && has_folders;
             is_one.then(|| folder.to_owned())

@@ -20,7 +20,7 @@ use shoal_arrow::error::planning_error;
 use shoal_arrow::table_kind::TableKind;
 use shoal_types::{Error, Result, shown_url};
 
-use crate::table_name::{normalized_path, table_folder};
+use crate::table_name::{normalized_path, plain_path, table_folder};
 use crate::table_statement;
 use crate::time_travel::{TableVersion, version_argument};
 use crate::walk::walk;
@@ -77,7 +77,7 @@ impl FoundTables {
             version: None,
             path,
             spelling: self.spellings.get(&pattern).cloned(),
-            patterns: vec![pattern],
+            patterns: vec![plain_path(&pattern).to_owned()],
             kind: TableKind::ByName,
             function: String::new(),
             options: Vec::new(),
@@ -174,7 +174,7 @@ fn stored_table(name: &ObjectName, call: &TableFunctionArgs, function: &str) -> 
             }
             _ => return Ok(None),
         };
-    let (folder, pattern) = (table_folder(&path), path.join("."));
+    let (folder, pattern) = (table_folder(&path), plain_path(&path.join(".")).to_owned());
     let arguments: Vec<String> = call.args.iter().map(ToString::to_string).collect();
     let (path, patterns) = (vec![format!("{name}({})", arguments.join(", "))], vec![pattern]);
     let (kind, function) = (TableKind::ByName, function.to_owned());
@@ -199,7 +199,7 @@ fn one_view(given: &Expr) -> Error {
 fn patterns(files: &Expr) -> Option<Vec<String>> {
     match files {
         Expr::Value(value) => match &value.value {
-            Value::SingleQuotedString(pattern) => Some(vec![pattern.clone()]),
+            Value::SingleQuotedString(pattern) => Some(vec![plain_path(pattern).to_owned()]),
             _ => None,
         },
         Expr::Array(several) if !several.elem.is_empty() => {

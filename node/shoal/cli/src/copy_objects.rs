@@ -42,11 +42,11 @@ pub(crate) enum CopyMode {
 #[derive(Debug, Args)]
 pub(crate) struct CopyOptions {
     /// Objects, or patterns.
-    #[arg(value_name = "SRC", required = true)]
+    #[arg(value_name = "SRC", required = true, value_parser = crate::object_name::argument)]
     pub(crate) sources: Vec<String>,
 
     /// BUCKET/KEY, or a prefix that ends in a slash.
-    #[arg(value_name = "DST")]
+    #[arg(value_name = "DST", value_parser = crate::object_name::argument)]
     pub(crate) target_name: String,
 
     /// Everything below each SRC, which is a bucket or a path, to the same place below DST.

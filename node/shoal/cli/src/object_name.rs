@@ -1,9 +1,16 @@
 //! Parses object names from the command line.
 
+use std::convert::Infallible;
+
 use shoal_types::{BucketName, ObjectName};
 
 use crate::failure::Failure;
 use crate::selection::folder;
+
+/// Parses an argument that names objects. As in a query, it may begin with `shoal://`.
+pub fn argument(word: &str) -> Result<String, Infallible> {
+    Ok(word.trim_start_matches("shoal://").to_owned())
+}
 
 /// Parses an object name.
 ///

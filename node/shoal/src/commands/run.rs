@@ -52,7 +52,7 @@ pub(crate) struct RunArgs {
     command: Option<String>,
 
     /// What is read: an object or file, a folder, or a pattern in quotes. May be given several times.
-    #[arg(short, long, value_name = "NAME", required_unless_present = "each")]
+    #[arg(short, long, value_name = "NAME", required_unless_present = "each", value_parser = shoal_cli::object_name::argument)]
     input: Vec<String>,
 
     /// A command that reads lines and prints lines, each a key, a tab and a value.
@@ -86,7 +86,7 @@ pub(crate) struct RunArgs {
 
     /// Where the output goes: an empty folder, or one that is not there. It appears once all of it is there.
     /// Without it, the output is printed.
-    #[arg(short, long, value_name = "FOLDER")]
+    #[arg(short, long, value_name = "FOLDER", value_parser = shoal_cli::object_name::argument)]
     output: Option<String>,
 
     /// Replace what is in the output folder.

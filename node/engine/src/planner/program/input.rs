@@ -12,6 +12,7 @@ use shoal_arrow::error::{planning_error, refuse_unknown_schemes};
 use shoal_arrow::object_pieces::pieces_schema;
 use shoal_exec::programs::{ArgumentList, ArgumentsExec, CommandTemplate, OutputNames, ProgramFeed};
 use shoal_ports::Planning;
+use shoal_sql::plain_path;
 use shoal_tables::csv::CsvDialect;
 use shoal_tables::json::NewMembers;
 use shoal_tables::scan::{Compression, Encoding, RecordFormat, RecordScan, RecordScanExec, ScanFile, ScanSlice};
@@ -220,10 +221,10 @@ fn batches(table: &[u8]) -> Result<Arc<dyn ExecutionPlan>> {
 
 /// The objects that names, folders and patterns stand for, each once.
 async fn pin_files(patterns: &[String], planning: &Arc<dyn Planning>) -> Result<Vec<FileSnapshot>> {
-    refuse_unknown_schemes(patterns.iter().map(String::as_str))?;
+    refuse_unknown_schemes(patterns.iter().map(|pattern| plain_path(pattern)))?;
     let (mut snapshots, mut names) = (Vec::new(), BTreeSet::new());
     for pattern in patterns {
-        for file in planning.resolve(pattern.clone()).await? {
+        for file in planning.resolve(plain_path(pattern).to_owned()).await? {
             if names.insert(file.name.clone()) {
                 snapshots.push(FileSnapshot::new(file)?);
             }
@@ -249,7 +250,7 @@ fn names_below(patterns: &[String]) -> OutputNames {
 /// The folder that a name, folder or pattern is in, with `/` behind it. What it
 /// stands for keeps the rest of its name.
 fn folder_of(pattern: &str) -> String {
-    let pattern = pattern.trim_start_matches("shoal://");
+    let pattern = plain_path(pattern);
     let literal = pattern.find(['*', '?', '[', '{']).unwrap_or(pattern.len());
     let end = if literal < pattern.len() || pattern.ends_with('/') {
         pattern[..literal].rfind('/').map_or(0, |at| at + 1)

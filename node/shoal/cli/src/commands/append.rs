@@ -98,7 +98,12 @@ pub struct AppendArgs {
 }
 
 impl AppendArgs {
-    pub(crate) async fn run(self, parsers: EngineParsers) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self, parsers: EngineParsers) -> Result<(), Failure> {
+        if let Some(last) = self.files_and_name.last_mut()
+            && let Some(Ok(name)) = last.to_str().map(crate::object_name::argument)
+        {
+            *last = name.into();
+        }
         let word = self.files_and_name.last().and_then(|name| name.to_str()).unwrap_or_default();
         if let Some((client, name)) = find_dotted(word, &self.target).await {
             return self.append_to_source(client, name).await;

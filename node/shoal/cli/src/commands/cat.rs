@@ -25,7 +25,7 @@ no chunks."
 )]
 pub struct CatArgs {
     /// Objects, or patterns. The matches of a pattern come in byte order of their names.
-    #[arg(value_name = "NAME", required_unless_present = "chunk")]
+    #[arg(value_name = "NAME", required_unless_present = "chunk", value_parser = crate::object_name::argument)]
     names: Vec<String>,
 
     /// Chunks by their hashes, as 'shoal stat --json' lists them, rather than objects by name.

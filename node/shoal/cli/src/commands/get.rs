@@ -34,7 +34,7 @@ If one of several fails, it is reported and the others are fetched; the exit cod
 )]
 pub struct GetArgs {
     /// An object, a prefix that ends in a slash, or a pattern.
-    #[arg(value_name = "NAME")]
+    #[arg(value_name = "NAME", value_parser = crate::object_name::argument)]
     name: String,
 
     /// A file, a directory, or - for stdout; by default the working directory.

@@ -40,7 +40,7 @@ pub struct PutArgs {
     sources: Vec<PathBuf>,
 
     /// BUCKET/KEY, or a prefix that ends in a slash.
-    #[arg(value_name = "TARGET")]
+    #[arg(value_name = "TARGET", value_parser = crate::object_name::argument)]
     target_name: String,
 
     /// The format, which decides how rows are read and where chunks are cut. By default the name's

@@ -18,7 +18,7 @@ use crate::{object_name, stdout, units};
   shoal stat app/config.json --version 3f2a91c04b7d"
 )]
 pub struct StatArgs {
-    #[arg(value_name = "NAME")]
+    #[arg(value_name = "NAME", value_parser = crate::object_name::argument)]
     name: String,
 
     /// The version whose ETag starts with this, as `shoal ls --versions` shows it.

@@ -23,7 +23,7 @@ use crate::target::Target;
 Each row has the number of its append as _append, and its time as _at. If the peer dies, another one goes on: \
 no row is missed or printed twice.")]
 pub struct TailArgs {
-    #[arg(value_name = "NAME")]
+    #[arg(value_name = "NAME", value_parser = crate::object_name::argument)]
     name: String,
 
     /// Begin behind the append with this number.
