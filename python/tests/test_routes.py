@@ -111,6 +111,7 @@ ROWS = [
     Row("DELETE /v1/credentials/{name}", ADMIN, "/v1/credentials/c", status=204),
     Row("GET /v1/keys", ADMIN),
     Row("POST /v1/keys", ADMIN, body={"name": "made"}, status=201),
+    Row("POST /v1/keys/{name}/adopt", ADMIN, "/v1/keys/made/adopt", {"from": "plain"}),
     Row("DELETE /v1/keys/{name}", ADMIN, "/v1/keys/made", status=204),
 ]
 

@@ -112,11 +112,15 @@ def test_a_copy_needs_the_right_to_read_its_source(mesh: Mesh, s3: Any, made: st
 
 
 def test_links_and_forms_need_no_key_of_their_own(mesh: Mesh, s3: Any, made: str) -> None:
-    key, place = mesh.key, {"Bucket": made, "Key": "a b"}
+    key = mesh.key
+    place: dict[str, Any] = {"Bucket": made, "Key": "a b"}
     for signature in ["s3", "s3v4"]:
         link = client(mesh.s3, key, signature).generate_presigned_url
         assert send("PUT", link("put_object", place), signature.encode())[0] == 200
         assert send("GET", link("get_object", place)) == (200, signature.encode())
+        assert send("PUT", link("put_object", place), b"", {"Content-Disposition": "inline"})[0] == 403
+        assert send("PUT", link("put_object", place) + "&x-amz-meta-a=1", b"")[0] == 403
+        assert send("PUT", link("put_object", place | {"Metadata": {"a": "1"}}), b"", {"x-amz-meta-a": "1"})[0] == 200
     assert send("PUT", link("put_object", place), b"", {"x-amz-copy-source": f"{made}/other"})[0] == 403
 
     form = client(mesh.s3, key).generate_presigned_post(made, "form")
@@ -125,7 +129,9 @@ def test_links_and_forms_need_no_key_of_their_own(mesh: Mesh, s3: Any, made: str
         "".join(f'--cut\r\nContent-Disposition: form-data; name="{k}"\r\n\r\n{v}\r\n' for k, v in fields)
         + "--cut--\r\n"
     )
-    assert send("POST", form["url"], body.encode(), {"Content-Type": "multipart/form-data; boundary=cut"})[0] == 204
+    kind = {"Content-Type": "multipart/form-data; boundary=cut"}
+    assert send("POST", form["url"] + "?x-amz-meta-a=1", body.encode(), kind)[0] == 403
+    assert send("POST", form["url"], body.encode(), kind)[0] == 204
     assert read(s3, made, "form") == b"from a browser"
 
 

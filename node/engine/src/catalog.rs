@@ -210,7 +210,7 @@ impl<'a> Catalog<'a> {
             let whole = if folder.is_empty() { name.clone() } else { format!("{folder}/{name}") };
             match self.entry(&whole).await {
                 Ok(entry) => Ok(entry.map(|entry| (name, entry))),
-                Err(error @ (Error::Invalid { .. } | Error::BadData { .. })) => {
+                Err(error @ (Error::Invalid { .. } | Error::BadData { .. } | Error::Forbidden { .. })) => {
                     tracing::info!(%error, folder = whole, "a table is not listed");
                     Ok(None)
                 }

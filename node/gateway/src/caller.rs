@@ -5,7 +5,7 @@
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::header::{AUTHORIZATION, USER_AGENT};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, Method};
+use axum::http::{HeaderMap, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::Response;
 use shoal_listener::Connection;
@@ -33,22 +33,28 @@ impl<S: Sync> FromRequestParts<S> for AsCaller {
     }
 }
 
-/// Refuses a request without a caller, unless it asks for what is public.
+/// Refuses a request without a caller, unless it asks for what is public. Every refusal of a key is audited.
 pub(crate) async fn identify(
     State((peer, local_access)): State<(Peer, LocalAccess)>,
     request: Request,
     next: Next,
 ) -> Result<Response, ErrorReply> {
     let (mut parts, body) = request.into_parts();
-    if !is_public(&parts.method, parts.uri.path()) {
-        let connection = parts.extensions.get::<Connection>();
-        let peer = match bearer(&parts.headers) {
-            Some(token) => peer.authenticate(token, connection.map(|connection| connection.client().ip())).await?,
-            None => check_keyless(connection, &parts.headers, local_access).await.map(|()| peer)?,
-        };
-        parts.extensions.insert(AsCaller(peer));
+    if is_public(&parts.method, parts.uri.path()) {
+        return Ok(next.run(Request::from_parts(parts, body)).await);
     }
-    Ok(next.run(Request::from_parts(parts, body)).await)
+    let connection = parts.extensions.get::<Connection>();
+    let peer = match bearer(&parts.headers) {
+        Some(token) => peer.authenticate(token, connection.map(|connection| connection.client().ip())).await?,
+        None => check_keyless(connection, &parts.headers, local_access).await.map(|()| peer)?,
+    };
+    parts.extensions.insert(AsCaller(peer.clone()));
+    let (method, uri) = (parts.method.clone(), parts.uri.clone());
+    let response = next.run(Request::from_parts(parts, body)).await;
+    if response.status() == StatusCode::FORBIDDEN {
+        peer.audit_refusal(method.as_str(), uri.path());
+    }
+    Ok(response)
 }
 
 /// The page's own files and the authority's certificate: a client needs them before it can send a key.

@@ -34,7 +34,7 @@ use shoal_runtime::Peer;
 
 pub(crate) use copy::CopyRequest;
 pub(crate) use credentials::CredentialRequest;
-pub(crate) use keys::KeyRequest;
+pub(crate) use keys::{AdoptionRequest, KeyRequest};
 pub(crate) use recover::RecoverRequest;
 pub(crate) use rename::RenameRequest;
 pub(crate) use scrub::ScrubRequest;
@@ -103,6 +103,7 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/key", get(keys::own))
         .route("/v1/keys", get(keys::list).post(keys::create).layer(DefaultBodyLimit::max(KEY_BYTES_MAX)))
         .route("/v1/keys/{name}", delete(keys::remove))
+        .route("/v1/keys/{name}/adopt", post(keys::adopt).layer(DefaultBodyLimit::max(KEY_BYTES_MAX)))
         .route("/v1/copy", post(copy::copy).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))
         .route("/v1/transfers", post(transfers::transfer).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))
         .route("/v1/transfers/list", post(transfers::list).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))

@@ -24,7 +24,7 @@ pub use examination::ExaminationView;
 pub use health::{ConditionView, DiskView, HealthProgressView, HealthView, LastScrubView, MemberHealthView};
 pub use job::{EventView, JobStateView, JobView, TimedEvent};
 pub use job_details::{JobDetailsView, ListedJobView, WaitView};
-pub use key::{KeyView, NewKeyView};
+pub use key::{AdoptionView, KeyView, NewKeyView};
 pub use moving::{MeshMovingView, MovingView};
 
 pub use object::{BucketView, ChunkView, ManifestView, ObjectPage, ObjectView, StoredView, VersionPage, VersionView};
@@ -35,5 +35,5 @@ pub use run_options::RunOptions;
 pub use run_report::RunReport;
 pub use scrub::{MemberScrubView, ScrubView};
 pub use status::{LayoutMemberView, LayoutView, MemberView, RemoteCacheView, StatusView};
-pub use stream::StreamView;
+pub use stream::{OwnedStreamView, StreamView};
 pub use transfer::{TransferProgressView, TransferView};

@@ -66,6 +66,7 @@ use crate::jobs::record::{JobEnding, is_expired};
 use crate::jobs::standby::Standbys;
 use crate::jobs::worker::WorkerMsg;
 use crate::jobs::worker::slots::express_slots;
+use crate::keys::Keys;
 
 /// A job that has a coordinator here.
 struct RunningJob {
@@ -109,6 +110,7 @@ pub(crate) struct Jobs {
     chunks: Arc<Chunks>,
     gc: Arc<Gc>,
     objects: Arc<Objects>,
+    pub(crate) keys: Arc<Keys>,
     pub(crate) actor: ActorHandle<WorkerMsg>,
     /// Supervises the coordinators.
     supervisor: OnceLock<ActorCell>,
@@ -138,13 +140,20 @@ impl Drop for JobStartGuard<'_> {
 }
 
 impl Jobs {
-    pub(crate) fn new(metadata: &Arc<Metadata>, gc: &Arc<Gc>, chunks: &Arc<Chunks>, objects: &Arc<Objects>) -> Self {
+    pub(crate) fn new(
+        metadata: &Arc<Metadata>,
+        gc: &Arc<Gc>,
+        chunks: &Arc<Chunks>,
+        objects: &Arc<Objects>,
+        keys: &Arc<Keys>,
+    ) -> Self {
         Self {
             node: metadata.node.clone(),
             metadata: metadata.clone(),
             chunks: chunks.clone(),
             gc: gc.clone(),
             objects: objects.clone(),
+            keys: keys.clone(),
             actor: ActorHandle::default(),
             supervisor: OnceLock::new(),
             live_stores: OnceLock::new(),

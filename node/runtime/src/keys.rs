@@ -17,7 +17,7 @@ use shoal_cluster::common::lock;
 use shoal_cluster::common::node::Node;
 use shoal_objects::metadata::Metadata;
 use shoal_objects::objects::Objects;
-use shoal_types::{Error, ErrorClass, Key, KeyId, KeyToken, Result};
+use shoal_types::{Caller, Error, ErrorClass, Key, KeyId, KeyToken, Result};
 use tokio::sync::{Mutex as AsyncMutex, Notify};
 
 use self::penalty::Penalty;
@@ -93,7 +93,9 @@ impl Keys {
                 let token: KeyToken = token.parse()?;
                 let stored =
                     self.find(token.id()).await?.filter(|stored| stored.token == token).ok_or_else(unknown_key)?;
-                self.check_expiry(&stored.key).map(|()| stored.key)
+                self.check_expiry(&stored.key)
+                    .inspect_err(|_| audit::refusal(&Caller::Key(stored.key.clone()), "use an expired key", None))?;
+                Ok::<_, Error>(stored.key)
             };
             let proved: Result<Arc<Key>> = proved.await;
             if matches!(proved, Err(Error::Unauthenticated { .. })) {
@@ -107,6 +109,28 @@ impl Keys {
     pub(crate) async fn require(&self, id: Option<KeyId>) -> Result<(Arc<Key>, KeyToken)> {
         let StoredKey { key, token } = self.find(id.ok_or_else(unknown_key)?).await?.ok_or_else(unknown_key)?;
         self.check_expiry(&key).map(|()| (key, token))
+    }
+
+    /// How a key has ended, as in "the key 'ada' has expired"; `None` while it is valid.
+    pub(crate) async fn ending_of(&self, key: &Key) -> Result<Option<String>> {
+        let how = if key.is_expired(self.ports.clock.wall_ms()) {
+            "has expired"
+        } else if self.find(key.id).await?.is_none() {
+            "was removed"
+        } else {
+            return Ok(None);
+        };
+        Ok(Some(format!("the key '{}' {how}", key.name)))
+    }
+
+    /// Returns once a key is removed or has expired, and says which. It waits on while the keys cannot be read.
+    pub(crate) async fn until_ended(&self, key: &Key) -> String {
+        loop {
+            if let Ok(Some(ending)) = self.ending_of(key).await {
+                return ending;
+            }
+            self.ports.clock.sleep(REFRESH_EVERY).await;
+        }
     }
 
     /// Counts a wrong key, and waits out its penalty.

@@ -55,7 +55,7 @@ impl Services {
         let repair = Arc::new(Repair::new(&layouts, &metadata, &chunks));
         let objects = Arc::new(Objects::new(&consensus, &metadata, &chunks, &gc));
         let keys = Arc::new(Keys::new(&metadata, &objects));
-        let jobs = Arc::new(Jobs::new(&metadata, &gc, &chunks, &objects));
+        let jobs = Arc::new(Jobs::new(&metadata, &gc, &chunks, &objects, &keys));
         let streams = Streams::new(&metadata, &gc, &objects, &jobs);
         let transfers = Arc::new(Transfers::new(&node, &metadata, &objects));
         let faces = KnownFaces::default();

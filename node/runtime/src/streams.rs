@@ -14,6 +14,7 @@ mod compaction;
 mod gather;
 mod hints;
 mod keeper;
+mod ownership;
 mod pipe;
 mod registry;
 mod rename;
@@ -126,7 +127,8 @@ impl Streams {
             return;
         }
         let reported = self.update(name, live.id, &[], |found| {
-            let is_news = found.read == live.read && found.position == live.position && found.error != text;
+            let is_same = found.read == live.read && found.position == live.position && found.creator == live.creator;
+            let is_news = is_same && found.error != text;
             found.error.clone_from(&text);
             Ok(is_news)
         });

@@ -1,6 +1,7 @@
 //! Keys: what clients prove themselves with, and what they may then do.
 
 mod caller;
+mod reach;
 mod token;
 
 use std::collections::BTreeSet;
@@ -10,6 +11,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 pub use self::caller::Caller;
+pub use self::reach::Reach;
 pub use self::token::KeyToken;
 use crate::{BucketName, Error, KeyId, Result};
 

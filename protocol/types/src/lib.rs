@@ -55,7 +55,7 @@ pub use job::{
     JobWork, OutputId, Query, QuerySource, Salvage, StageInput, StagePlan, StageProgress, StandbyNote, Suspect,
     TaskReport, TaskSpec, TaskTerms,
 };
-pub use key::{Caller, Key, KeyLabel, KeyName, KeyToken, Rights};
+pub use key::{Caller, Key, KeyLabel, KeyName, KeyToken, Reach, Rights};
 pub use layout::{Layout, LayoutId, Member};
 pub use listing::{ListEntry, ListPage, ListQuery, ObjectSummary};
 pub use merkle_tree::MerkleTree;

@@ -22,7 +22,7 @@ pub struct Live {
     /// Rises with each change.
     pub version: u64,
     pub definition: LiveDefinition,
-    /// Its keeper reads tables with these rights.
+    /// Its owner: who has created or adopted it. Its keeper works with these rights, for as long as the key is valid.
     pub creator: Caller,
     /// All names and tables that its rows come from, at any depth. A key must reach them to read it.
     pub origins: Vec<String>,

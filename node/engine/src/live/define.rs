@@ -12,12 +12,12 @@ use shoal_arrow::error::planning_error;
 use shoal_optimizer::WindowShape;
 use shoal_tables::snapshot::ByteSource;
 use shoal_tables::table::TableSnapshot;
-use shoal_types::{Error, LiveDefinition, LiveRef, ObjectName, Result, ViewMode, WatermarkRule};
+use shoal_types::{Error, LiveDefinition, LiveRef, ObjectName, Reach, Result, ViewMode, WatermarkRule};
 
 use super::columns::stored_fields;
 use super::facts::{LiveFacts, SESSION_ENDS, names_and_types, set_columns};
 use super::keep::{FollowedInputs, KeptQuery, TimeRole, roles, timed_windows};
-use super::snapshot::{LiveSnapshot, WantedRows};
+use super::snapshot::{LiveSnapshot, WantedRows, stored_files};
 use crate::catalog::{Catalog, CatalogEntry};
 use crate::planner::{PreparedQuery, settle_types};
 
@@ -100,6 +100,14 @@ async fn note_inputs(
             && matches!(catalog.entry(folder).await?, Some(CatalogEntry::Table(_)))
         {
             bytes_by_folder.insert(folder.clone(), bytes_of(table));
+        }
+    }
+    // The log of a table may name files elsewhere. One of them stands for its bucket.
+    let mut reach = Reach::of(&view.tables);
+    for file in query.tables.iter().flat_map(stored_files) {
+        if !reach.covers(file) {
+            view.tables.push(file.to_owned());
+            reach = Reach::of(&view.tables);
         }
     }
     // Rights are checked for these names too.

@@ -17,6 +17,7 @@ mod attributes;
 mod checksum;
 mod conditions;
 mod copy_source;
+mod coverage;
 mod error;
 mod header;
 mod header_rewrite;

@@ -73,13 +73,15 @@ impl Endpoint {
         let claims_key = request.method() == Method::POST && request.uri().query().is_none()
             || request.headers().contains_key("authorization")
             || header::parameters(request.uri()).any(|(name, _)| name.ends_with("Signature"));
-        let signed = SignatureStatus::default();
-        request.extensions_mut().insert(signed.clone());
+        let signed = SignatureStatus::attach(&mut request);
         let (request, verdict) = watch_body(request)?;
         let answer = self.service.call(request.map(s3s::Body::http_body_unsync)).await;
         let answer = answer.map_err(|error| s3_error!(InternalError, "{error:?}"))?;
         if answer.status() == StatusCode::FORBIDDEN && claims_key && !signed.is_good() {
             self.keys.0.slow_down_wrong_key(client).await;
+        }
+        if answer.status() == StatusCode::FORBIDDEN {
+            signed.audit_refusal();
         }
         verdict.take_error().map_or(Ok(answer), Err)
     }

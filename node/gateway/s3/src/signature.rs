@@ -1,4 +1,4 @@
-//! The rules of signatures that s3s leaves out: the age of a request, and what its signature must cover.
+//! The rules of signatures that s3s leaves out about time: the age of a request, and the life of a link.
 
 use std::time::{Duration, SystemTime};
 
@@ -9,32 +9,18 @@ use s3s::{S3Result, s3_error};
 use crate::header;
 use crate::limits::{CLOCK_SKEW_MAX, LINK_TIME_MAX};
 
-/// Headers that need no signature: they change nothing, or enter it in another way.
-const UNSIGNED: [&str; 3] = ["x-amz-content-sha256", "x-amz-date", "x-amz-user-agent"];
-
 /// Checks a request before its signature is verified.
 pub(crate) fn check(uri: &Uri, headers: &HeaderMap, now: SystemTime) -> S3Result<()> {
-    if let Some(signed) = header::parameter(uri, "X-Amz-SignedHeaders") {
+    if header::parameter(uri, "X-Amz-SignedHeaders").is_some() {
         let seconds = header::parameter(uri, "X-Amz-Expires").and_then(|seconds| seconds.parse().ok());
         if seconds.is_none_or(|seconds| Duration::from_secs(seconds) > LINK_TIME_MAX) {
             return Err(s3_error!(AccessDenied, "X-Amz-Expires is 0 to {} seconds", LINK_TIME_MAX.as_secs()));
         }
-        check_coverage(&signed, headers)?;
     }
-    let Some(authorization) = header::text(headers, "authorization") else { return Ok(()) };
-    if let Some((_, rest)) = authorization.split_once("SignedHeaders=") {
-        check_coverage(rest.split([',', ' ']).next().unwrap_or_default(), headers)?;
+    if header::text(headers, "authorization").is_none() {
+        return Ok(());
     }
     check_clock(headers, now)
-}
-
-/// Otherwise the holder of a link for a put could add `x-amz-copy-source`, and read whatever the key may.
-fn check_coverage(signed: &str, headers: &HeaderMap) -> S3Result<()> {
-    let is_covered = |name: &str| UNSIGNED.contains(&name) || signed.split(';').any(|it| it == name);
-    match headers.keys().find(|name| name.as_str().starts_with("x-amz-") && !is_covered(name.as_str())) {
-        Some(name) => Err(s3_error!(AccessDenied, "the header {name} is not signed: sign it, or leave it out")),
-        None => Ok(()),
-    }
 }
 
 /// Otherwise a request with a V2 signature could be repeated for ever.
@@ -88,10 +74,8 @@ mod tests {
     }
 
     #[test]
-    fn a_link_allows_only_the_headers_that_it_signs() {
-        let link = "/b/k?X-Amz-Expires=60&X-Amz-SignedHeaders=host%3Bx-amz-meta-a";
-        assert_eq!(refusal(link, &[("x-amz-meta-a", "1"), ("content-type", "text/csv")]), None);
-        assert_eq!(refusal(link, &[("x-amz-copy-source", "b/other")]).as_deref(), Some("AccessDenied"));
+    fn a_link_lasts_a_week_at_most() {
+        assert_eq!(refusal("/b/k?X-Amz-Expires=604800&X-Amz-SignedHeaders=host", &[]), None);
         assert_eq!(refusal("/b/k?X-Amz-Expires=604801&X-Amz-SignedHeaders=host", &[]).as_deref(), Some("AccessDenied"));
     }
 }

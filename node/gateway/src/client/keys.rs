@@ -4,8 +4,8 @@ use reqwest::Method;
 use shoal_types::{KeyName, Rights};
 
 use super::{ANSWER_TIME_MAX, Client, Result};
-use crate::routes::KeyRequest;
-use crate::view::{KeyView, NewKeyView};
+use crate::routes::{AdoptionRequest, KeyRequest};
+use crate::view::{AdoptionView, KeyView, NewKeyView};
 
 impl Client {
     /// The key that this client shows; `None` if it is let in without one.
@@ -23,6 +23,13 @@ impl Client {
         let Rights { buckets, is_read_only: read_only, may_exec: exec, is_admin: admin } = rights.clone();
         let body = KeyRequest { name: name.clone(), buckets, read_only, exec, admin, lifetime_ms };
         let request = self.request(Method::POST, self.url(&["keys"])).json(&body);
+        self.parse(self.send(request.timeout(ANSWER_TIME_MAX)).await?).await
+    }
+
+    /// Gives the key `heir` the materialized views, sinks and sources of the key `from`, which may be gone.
+    pub async fn adopt_streams(&self, heir: &KeyName, from: &KeyName) -> Result<AdoptionView> {
+        let request = self.request(Method::POST, self.url(&["keys", heir.as_str(), "adopt"]));
+        let request = request.json(&AdoptionRequest { from: from.clone() });
         self.parse(self.send(request.timeout(ANSWER_TIME_MAX)).await?).await
     }
 

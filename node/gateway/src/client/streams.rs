@@ -10,7 +10,7 @@ use shoal_types::{AppendReceipt, Error, Format, ObjectName, RequestId};
 use super::{Client, ProgressStream, Result};
 use crate::log_parts::{self, PartDecoder};
 use crate::routes::WatchRequest;
-use crate::view::StreamView;
+use crate::view::{OwnedStreamView, StreamView};
 use crate::{APPEND_ID_HEADER, FORMAT_HEADER};
 
 impl Client {
@@ -21,6 +21,16 @@ impl Client {
 
     /// The state of one of them. `NotFound` if the name is an object, or nothing.
     pub async fn stream(&self, name: &ObjectName) -> Result<StreamView> {
+        self.fetch(Method::GET, self.object_url("streams", name)).await
+    }
+
+    /// Like [`Client::streams`], each with the key that it works for.
+    pub async fn streams_with_owners(&self) -> Result<Vec<OwnedStreamView>> {
+        self.fetch(Method::GET, self.url(&["streams"])).await
+    }
+
+    /// Like [`Client::stream`], with the key that it works for.
+    pub async fn stream_with_owner(&self, name: &ObjectName) -> Result<OwnedStreamView> {
         self.fetch(Method::GET, self.object_url("streams", name)).await
     }
 

@@ -13,7 +13,7 @@ use shoal_types::{BucketName, Error, KeyName, Rights};
 use crate::caller::AsCaller;
 use crate::query::{NoParameters, QueryString};
 use crate::reply::ErrorReply;
-use crate::view::{KeyView, NewKeyView};
+use crate::view::{AdoptionView, KeyView, NewKeyView};
 
 /// The body of `POST /v1/keys`. A misspelled limit is refused: ignored, it would give more rights than were meant.
 #[derive(Serialize, Deserialize)]
@@ -29,6 +29,14 @@ pub(crate) struct KeyRequest {
     pub(crate) admin: bool,
     /// How long it is valid; without it for ever.
     pub(crate) lifetime_ms: Option<u64>,
+}
+
+/// The body of `POST /v1/keys/NAME/adopt`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct AdoptionRequest {
+    /// The key that has owned the streams.
+    pub(crate) from: KeyName,
 }
 
 /// `GET /v1/key`: the key of this request, or `null` if it needed none.
@@ -69,4 +77,18 @@ pub(crate) async fn remove(
 ) -> Result<StatusCode, ErrorReply> {
     peer.remove_key(&name.parse()?).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// `POST /v1/keys/NAME/adopt`: gives this key the streams of another.
+pub(crate) async fn adopt(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+    Path(name): Path<String>,
+    body: Bytes,
+) -> Result<Json<AdoptionView>, ErrorReply> {
+    let AdoptionRequest { from } = serde_json::from_slice(&body).map_err(|error| {
+        Error::invalid(format!("the body names no key: {error}"), r#"send {"from": "ada"} as JSON"#)
+    })?;
+    let adopted = peer.adopt_streams(&name.parse()?, &from).await?;
+    Ok(Json(AdoptionView { streams: adopted.iter().map(ToString::to_string).collect() }))
 }

@@ -15,7 +15,7 @@ use crate::caller::AsCaller;
 use crate::lines::{self, Line};
 use crate::query::{NoParameters, QueryString};
 use crate::reply::ErrorReply;
-use crate::view::{ErrorView, StreamView};
+use crate::view::{ErrorView, OwnedStreamView};
 
 /// The least time between two notices to a watcher.
 const CHANGES_APART: Duration = Duration::from_millis(20);
@@ -31,8 +31,8 @@ pub(crate) struct WatchRequest {
 pub(crate) async fn list(
     _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
-) -> Result<Json<Vec<StreamView>>, ErrorReply> {
-    Ok(Json(peer.live_statuses().await?.into_iter().map(StreamView::from).collect()))
+) -> Result<Json<Vec<OwnedStreamView>>, ErrorReply> {
+    Ok(Json(peer.live_statuses_with_owners().await?.into_iter().map(OwnedStreamView::from).collect()))
 }
 
 /// `GET /v1/streams/NAME`.
@@ -40,8 +40,8 @@ pub(crate) async fn show(
     _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     Path(name): Path<String>,
-) -> Result<Json<StreamView>, ErrorReply> {
-    Ok(Json(peer.live_status(ObjectName::new(name)?).await?.into()))
+) -> Result<Json<OwnedStreamView>, ErrorReply> {
+    Ok(Json(peer.live_status_with_owner(ObjectName::new(name)?).await?.into()))
 }
 
 /// `POST /v1/sql/watch`: a line at once, and another whenever something that the query reads may have changed.

@@ -32,6 +32,14 @@ pub struct NewKeyView {
     pub secret_access_key: SecretText,
 }
 
+/// What a key has adopted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct AdoptionView {
+    /// The names of the materialized views, sinks and sources.
+    pub streams: Vec<String>,
+}
+
 impl From<&Key> for KeyView {
     fn from(key: &Key) -> Self {
         let rights = &key.rights;

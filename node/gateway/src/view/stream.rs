@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use shoal_types::{InputStatus, LiveKind, LiveStatus, ViewMode};
+use shoal_types::{InputStatus, KeyName, LiveKind, LiveStatus, ViewMode};
 
 /// The state of a source, a materialized view or a sink.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +39,23 @@ pub struct StreamView {
     /// Why the keeper makes no progress.
     pub error: Option<String>,
     pub modified_ms: u64,
+}
+
+/// A [`StreamView`] with its owner.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct OwnedStreamView {
+    #[serde(flatten)]
+    pub stream: StreamView,
+    /// The name of the key that it works for, and stops with.
+    #[serde(default)]
+    pub owner: Option<String>,
+}
+
+impl From<(LiveStatus, Option<KeyName>)> for OwnedStreamView {
+    fn from((status, owner): (LiveStatus, Option<KeyName>)) -> Self {
+        Self { stream: status.into(), owner: owner.map(|name| name.to_string()) }
+    }
 }
 
 impl From<LiveStatus> for StreamView {

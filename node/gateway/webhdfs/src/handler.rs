@@ -58,6 +58,7 @@ impl Request {
             error => error,
         })?;
         if parameters.text("doas").is_some() {
+            peer.audit_refusal("act for another user", path.place());
             return Err(
                 ExceptionClass::AccessControl.saying("a key cannot act for another user (doas): use that user's key")
             );

@@ -9,7 +9,7 @@ use std::time::Duration;
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::member_table::MemberEntry;
-use shoal_types::{Health, MemberStatus, PeerId, PeerInfo, Result, Status};
+use shoal_types::{Caller, Health, MemberStatus, PeerId, PeerInfo, Result, Status};
 
 use crate::services::Services;
 
@@ -17,7 +17,8 @@ use crate::services::Services;
 const LINKED_WITHIN: Duration = Duration::from_secs(10);
 
 impl Services {
-    pub(crate) fn status(&self) -> ServiceFuture<'_, Result<Status>> {
+    /// Notices name only what lies in the caller's buckets.
+    pub(crate) fn status<'a>(&'a self, caller: &'a Caller) -> ServiceFuture<'a, Result<Status>> {
         Box::pin(async move {
             let layout = self.layout();
             let shares = match layout.clone() {
@@ -74,7 +75,7 @@ impl Services {
             let usage = usage.unwrap_or_default();
             Ok(Status {
                 mesh: layout.as_ref().map(|layout| layout.mesh),
-                notices: self.notices(&members, &unlinked, refusals, &disk),
+                notices: self.notices(caller, &members, &unlinked, refusals, &disk),
                 members,
                 layout: layout.map(|layout| layout.layout().as_ref().clone()),
                 chunks: usage.chunks,

@@ -88,6 +88,8 @@ pub(crate) enum CoordinatorMsg {
     NoteLost(PeerId),
     Tick,
     Cancel,
+    /// The key of the job is removed or has expired.
+    KeyEnded(Error),
     Show(RpcReplyPort<JobDetails>),
     /// Like `Show`, for a listing.
     Brief(RpcReplyPort<JobSummary>),
@@ -186,6 +188,8 @@ pub(crate) struct CoordinatorState {
     _files: Vec<UnpublishedObject>,
     /// Reports changes of the members.
     watch: TaskHandle,
+    /// Reports the end of the job's key.
+    key_watch: Option<TaskHandle>,
     /// Set once the actor is to stop: it handles no further message.
     has_quit: bool,
 }
@@ -233,6 +237,7 @@ impl Actor for Coordinator {
             holds: Vec::new(),
             _files: files,
             watch: jobs.watch_members(&myself),
+            key_watch: jobs.watch_key(&record.caller, &origin, &myself),
             has_quit: false,
             jobs,
             myself,
@@ -254,6 +259,9 @@ impl Actor for Coordinator {
 
     async fn post_stop(&self, _: ActorRef<Self::Msg>, state: &mut CoordinatorState) -> Result<(), ActorProcessingErr> {
         state.watch.abort();
+        if let Some(watch) = state.key_watch.take() {
+            watch.abort();
+        }
         state.abort_step();
         Ok(())
     }
@@ -303,6 +311,7 @@ impl CoordinatorState {
             CoordinatorMsg::Stored(stored) => return self.delivered(stored.map(Some)),
             CoordinatorMsg::Tick => return self.tick(),
             CoordinatorMsg::Cancel => return self.interrupt(Error::Cancelled),
+            CoordinatorMsg::KeyEnded(why) => return self.interrupt(why),
         }
         Vec::new()
     }

@@ -12,6 +12,7 @@ use shoal_ports::{BoxFuture, StoredFile, TableFile, TableSource, TableStore};
 use shoal_types::{Caller, Error, JobId, Manifest, ObjectEntry, Result};
 
 use crate::jobs::Jobs;
+use crate::jobs::tables::PlannedJob;
 
 impl Jobs {
     /// Like [`Jobs::list`], within the caller's buckets.
@@ -61,8 +62,15 @@ fn check_read(caller: &Caller, place: &str) -> Result<()> {
     })
 }
 
-pub(super) fn check_file(caller: &Caller, file: &TableFile) -> Result<()> {
-    caller.check_read(place_of(file))
+impl PlannedJob {
+    /// Refuses a place that the caller may not read, or that lies beyond the job's reach.
+    pub(super) fn check_read(&self, place: &str) -> Result<()> {
+        check_read(&self.caller, place).and_then(|()| self.reach.check(place))
+    }
+
+    pub(super) fn check_file(&self, file: &TableFile) -> Result<()> {
+        self.check_read(place_of(file))
+    }
 }
 
 fn place_of(file: &TableFile) -> &str {
@@ -76,36 +84,36 @@ fn place_of(file: &TableFile) -> &str {
 /// The store of tables as one caller may use it.
 pub(super) struct GuardedStore {
     pub(super) store: Arc<dyn TableStore>,
-    pub(super) caller: Caller,
+    pub(super) job: PlannedJob,
     pub(super) has_written: Arc<AtomicBool>,
 }
 
 impl GuardedStore {
     fn begin_write(&self, name: &str) -> Result<()> {
-        self.caller.check_write(name).map(|()| self.has_written.store(true, SeqCst))
+        self.job.caller.check_write(name).map(|()| self.has_written.store(true, SeqCst))
     }
 }
 
 impl TableStore for GuardedStore {
     fn list(&self, folder: &str, after: Option<&str>) -> BoxFuture<'static, Result<Vec<StoredFile>>> {
-        when(check_read(&self.caller, folder), || self.store.list(folder, after))
+        when(self.job.check_read(folder), || self.store.list(folder, after))
     }
 
     fn folders(&self, folder: &str) -> BoxFuture<'static, Result<Vec<String>>> {
         if !folder.is_empty() {
-            return when(check_read(&self.caller, folder), || self.store.folders(folder));
+            return when(self.job.check_read(folder), || self.store.folders(folder));
         }
-        let caller = self.caller.clone();
+        let caller = self.job.caller.clone();
         let readable = move |buckets: Vec<String>| buckets.into_iter().filter(|it| caller.may_read(it)).collect();
         self.store.folders(folder).map_ok(readable).boxed()
     }
 
     fn find(&self, name: &str) -> BoxFuture<'static, Result<Option<StoredFile>>> {
-        when(check_read(&self.caller, name), || self.store.find(name))
+        when(self.job.check_read(name), || self.store.find(name))
     }
 
     fn read(&self, file: &StoredFile) -> BoxFuture<'static, Result<Bytes>> {
-        when(check_file(&self.caller, &file.file), || self.store.read(file))
+        when(self.job.check_file(&file.file), || self.store.read(file))
     }
 
     fn create(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<bool>> {
@@ -113,7 +121,7 @@ impl TableStore for GuardedStore {
     }
 
     fn check_create(&self, name: &str) -> BoxFuture<'static, Result<()>> {
-        when(self.caller.check_write(name), || self.store.check_create(name))
+        when(self.job.caller.check_write(name), || self.store.check_create(name))
     }
 
     fn replace(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<()>> {
@@ -121,7 +129,7 @@ impl TableStore for GuardedStore {
     }
 
     fn copy(&self, file: &StoredFile, name: &str) -> BoxFuture<'static, Result<()>> {
-        let allowed = check_file(&self.caller, &file.file).and_then(|()| self.begin_write(name));
+        let allowed = self.job.check_file(&file.file).and_then(|()| self.begin_write(name));
         when(allowed, || self.store.copy(file, name))
     }
 

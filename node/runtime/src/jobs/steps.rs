@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, future, stream};
 use shoal_ports::{FrameStream, LiveStore};
-use shoal_types::{Caller, JobPlan, Query};
+use shoal_types::{Caller, JobPlan, Query, Reach};
 
 use crate::jobs::Jobs;
 use crate::jobs::answer::Update;
@@ -20,7 +20,7 @@ impl Jobs {
     }
 
     /// The tables of a step of a view. Its jobs have no record, and are not remembered.
-    pub(crate) fn step_tables(self: &Arc<Self>, title: String, caller: Caller) -> Arc<Tables> {
+    pub(crate) fn step_tables(self: &Arc<Self>, title: String, caller: Caller, reach: Reach) -> Arc<Tables> {
         let planned = PlannedJob {
             id: self.new_job_id(None),
             priority: 0,
@@ -28,6 +28,7 @@ impl Jobs {
             caller,
             is_step: true,
             runs_programs: false,
+            reach,
         };
         Arc::new(Tables::of(self, Query::new(title), planned))
     }

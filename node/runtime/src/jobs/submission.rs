@@ -8,7 +8,8 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{DescriptionDetail, SourceDescription};
 use shoal_types::{
-    Caller, Error, ErrorClass, Etag, JobId, JobOptions, JobPlan, JobWork, Query, QuerySource, RequestId, Result, wire,
+    Caller, Error, ErrorClass, Etag, JobId, JobOptions, JobPlan, JobWork, Query, QuerySource, Reach, RequestId, Result,
+    wire,
 };
 
 use crate::jobs::Jobs;
@@ -87,9 +88,18 @@ impl Jobs {
     ) -> Result<SourceDescription> {
         self.check_caller(&caller)?;
         let (id, runs_programs) = (self.new_job_id(None), self.ports.compute.calls_programs(&source));
-        let planned = PlannedJob { id, priority: 0, is_repeated: false, caller, is_step: false, runs_programs };
+        let planned = PlannedJob {
+            id,
+            priority: 0,
+            is_repeated: false,
+            caller: caller.clone(),
+            is_step: false,
+            runs_programs,
+            reach: Reach::ALL,
+        };
         let query = Query::new(format!("a subquery of the front end {}", source.front_end));
-        self.ports.compute.describe_source(source, detail, Arc::new(Tables::of(self, query, planned))).await
+        let described = self.ports.compute.describe_source(source, detail, Arc::new(Tables::of(self, query, planned)));
+        described.await.inspect_err(|error| audit::job_failure(&caller, id, error))
     }
 
     fn check_caller(&self, caller: &Caller) -> Result<()> {

@@ -12,12 +12,12 @@ use shoal_cluster::common::lock;
 use shoal_objects::gc::holds::Hold;
 use shoal_ports::{BoxFuture, LiveStore, Planning, TableFile, TableSource, TableStore};
 use shoal_types::{
-    Caller, ChunkId, Error, JobId, JobPlan, ObjectName, ProgramReport, Query, RemoteFile, ReplicationFactor, Result,
-    is_remote_url,
+    Caller, ChunkId, Error, JobId, JobPlan, ObjectName, ProgramReport, Query, Reach, RemoteFile, ReplicationFactor,
+    Result, is_remote_url,
 };
 
 use crate::jobs::remote::RemoteFiles;
-use crate::jobs::rights::{GuardedStore, check_file, check_pattern};
+use crate::jobs::rights::{GuardedStore, check_pattern};
 use crate::jobs::{self, Jobs};
 use crate::keys::audit;
 
@@ -53,6 +53,8 @@ pub(crate) struct PlannedJob {
     pub(crate) is_step: bool,
     /// Whether it runs programs, as its subqueries then may.
     pub(crate) runs_programs: bool,
+    /// Where it may read, whatever the caller may.
+    pub(crate) reach: Reach,
 }
 
 /// What was found out about the tables so far.
@@ -81,11 +83,12 @@ impl Tables {
 
     /// The files that a name stands for in the mesh, on this machine, or in another store.
     fn look_up(&self, table: String) -> BoxFuture<'static, Result<Vec<TableFile>>> {
-        let caller = self.caller();
+        let (caller, reach) = (self.caller(), self.planned.reach.clone());
         if is_remote_url(&table) {
             let remote = self.remote.clone();
             return async move {
                 caller.check_read(&table)?;
+                reach.check(&table)?;
                 remote.resolve(&table).await
             }
             .boxed();
@@ -96,6 +99,7 @@ impl Tables {
                 return jobs.blocking(move || files.resolve(&table)).await;
             }
             let found = jobs.resolve_table(&caller, &table).await?;
+            found.iter().try_for_each(|file| reach.check(&file.name))?;
             jobs.retain_files(&found, &known).await?;
             Ok(found)
         }
@@ -130,7 +134,7 @@ impl Planning for Tables {
     }
 
     fn read_remote(&self, file: &RemoteFile, range: Range<u64>) -> BoxFuture<'static, Result<Bytes>> {
-        let (remote, file, allowed) = (self.remote.clone(), file.clone(), self.planned.caller.check_read(&file.url));
+        let (remote, file, allowed) = (self.remote.clone(), file.clone(), self.planned.check_read(&file.url));
         async move {
             allowed?;
             remote.read(&file, range).await.map(|(bytes, _)| bytes)
@@ -182,12 +186,12 @@ impl Planning for Tables {
 
     fn table_store(&self) -> Option<Arc<dyn TableStore>> {
         let (store, has_written) = (self.remote.table_store()?, self.has_written.clone());
-        Some(Arc::new(GuardedStore { store, caller: self.caller(), has_written }))
+        Some(Arc::new(GuardedStore { store, job: self.planned.clone(), has_written }))
     }
 
     fn cleanup_store(&self) -> Option<Arc<dyn TableStore>> {
         let store = self.remote.table_store()?;
-        Some(Arc::new(GuardedStore { store, caller: self.caller(), has_written: Arc::default() }))
+        Some(Arc::new(GuardedStore { store, job: self.planned.clone(), has_written: Arc::default() }))
     }
 
     fn schedule_purge(&self, table: &str, after_ms: u64) -> BoxFuture<'static, Result<()>> {
@@ -206,7 +210,7 @@ impl Planning for Tables {
     fn retain(&self, files: Vec<TableFile>) -> BoxFuture<'static, Result<()>> {
         let (jobs, known) = (self.jobs.clone(), self.known.clone());
         // The log of a table may name files anywhere.
-        let allowed = files.iter().try_for_each(|file| check_file(&self.planned.caller, file));
+        let allowed = files.iter().try_for_each(|file| self.planned.check_file(file));
         async move {
             allowed?;
             jobs.retain_files(&files, &known).await

@@ -13,6 +13,7 @@ mod streams;
 mod uploads;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use ractor::{ActorRef, call};
 use shoal_cluster::common::config::PeerConfig;
@@ -35,6 +36,8 @@ use crate::services::Services;
 pub struct Peer {
     pub(crate) services: Arc<Services>,
     caller: Caller,
+    /// Whether a check of this handle or its clones has logged a refusal.
+    has_refused: Arc<AtomicBool>,
     supervisor: ActorRef<Stop>,
     stopped: watch::Receiver<Option<StopReason>>,
 }
@@ -47,7 +50,7 @@ impl Peer {
         let (stop, stopped) = watch::channel(None);
         let start = SupervisorArgs { services: services.clone(), inbound, stopped: stop };
         let supervisor = Supervisor::start(start).await?;
-        Ok(Peer { services, caller: Caller::Owner, supervisor, stopped })
+        Ok(Peer { services, caller: Caller::Owner, has_refused: Arc::default(), supervisor, stopped })
     }
 
     pub fn id(&self) -> PeerId {

@@ -80,6 +80,11 @@ impl Streams {
                     if !cascades {
                         require_unread(caller, &name, &readers, "drop that first, or all of them with DROP … CASCADE")?;
                     }
+                    if readers.iter().any(|(reader, _)| !caller.may_read(reader.as_str())) {
+                        let what =
+                            format!("'{name}' is read by a view or sink in a bucket that the key does not reach");
+                        return Err(Error::forbidden(what, "that takes a key which may drop all of them"));
+                    }
                     open.push((name, live, true));
                     open.extend(readers.into_iter().map(|(name, live)| (name, live, false)));
                 }
@@ -163,10 +168,12 @@ impl Streams {
 
     /// All names and tables that the rows of a new name come from. The caller must be allowed to read them.
     async fn origins_of(&self, caller: &Caller, definition: &LiveDefinition) -> Result<Vec<String>> {
-        let mut origins: BTreeSet<String> = definition.tables.iter().cloned().collect();
+        let mut origins: BTreeSet<String> =
+            definition.tables.iter().map(|table| table.trim_start_matches("shoal://").to_owned()).collect();
         for LiveRef { name, .. } in &definition.inputs {
             caller.check_read(name.as_str())?;
             let input = self.require(name).await?;
+            check_rows(caller, &input)?;
             super::tail::require_log(name, &input)?;
             origins.extend(input.origins.iter().cloned().chain([name.to_string()]));
         }
@@ -188,9 +195,15 @@ impl Streams {
     }
 }
 
-/// Refuses unless the caller may read all that the rows of a live name come from.
+/// Refuses unless the caller may read all that the rows of a live name come from. The error does not name that.
 pub(crate) fn check_rows(caller: &Caller, live: &Live) -> Result<()> {
-    live.origins.iter().try_for_each(|origin| caller.check_read(origin))
+    match caller.key() {
+        Some(key) if !live.origins.iter().all(|origin| caller.may_read(origin)) => Err(Error::forbidden(
+            format!("the key '{}' has no access to all that this {} reads", key.name, live.definition.kind),
+            "that takes a key which reaches the buckets of its inputs too",
+        )),
+        Some(_) | None => Ok(()),
+    }
 }
 
 pub(super) fn require_unread(

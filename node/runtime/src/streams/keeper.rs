@@ -30,7 +30,7 @@ const ERROR_PAUSE_MAX: Duration = Duration::from_secs(10);
 /// A failure that may pass is recorded once it has come so often in a row.
 const FAILURES_UNTOLD: u32 = 3;
 
-/// The recorded error of a view begins with this if waiting will not help.
+/// The recorded error of a live name begins with this if waiting will not help.
 pub(super) const STOPPED: &str = "it has stopped: ";
 
 pub(super) struct Keeper {
@@ -109,9 +109,7 @@ impl Keeper {
             let now = if is_unhinted { version } else { version.max(*known) };
             std::mem::replace(known, now) < now
         });
-        let notice =
-            |live: &Arc<Live>| Some(format!("the {} '{name}': {}", live.definition.kind, live.error.as_ref()?));
-        *lock(&self.kept.notice) = live.as_ref().and_then(notice);
+        *lock(&self.kept.failing) = live.clone().filter(|live| live.error.is_some());
         let Some(live) = live else {
             self.duties = None;
             return self.clear_marker().await;
@@ -130,8 +128,8 @@ impl Keeper {
             && live.definition.kind == LiveKind::View
             && (error.class() != ErrorClass::Retry || self.failures >= FAILURES_UNTOLD)
         {
-            let stop =
-                has_stopped(error, self.failures).then(|| Error::invalid(format!("{STOPPED}{error}"), error.hint()));
+            let stop = (has_stopped(error, self.failures) && !error.to_string().starts_with(STOPPED))
+                .then(|| Error::invalid(format!("{STOPPED}{error}"), error.hint()));
             streams.report(&name, &live, Some(stop.as_ref().unwrap_or(error))).await;
         }
         next
@@ -174,6 +172,10 @@ impl Duties {
             return Ok(NextCheck::AtHint(PACE));
         }
         self.retention.apply(streams, name, live, delay).await?;
+        if live.definition.kind == LiveKind::View {
+            // Merges read the view's tables too.
+            streams.check_owner(live).await?;
+        }
         if rank == 0 {
             self.compact(streams, name, live);
         }

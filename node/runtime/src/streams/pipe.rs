@@ -30,6 +30,7 @@ use shoal_types::{Error, Live, ObjectName, Position, Result};
 
 use self::owner::ConnectorOwner;
 use self::spec::PipeSpec;
+pub(super) use self::spec::connector_folder;
 use crate::streams::Streams;
 use crate::streams::registry::TaskGuard;
 
@@ -110,6 +111,7 @@ impl Pipe {
     /// Works for as long as nothing stops it.
     async fn attempt(&mut self) -> Result<(), PipeStop> {
         self.live = self.read().await?.ok_or(PipeStop::Overtaken)?;
+        self.streams.check_owner(&self.live).await?;
         let now = self.now();
         (self.began, self.read_at, self.appended_at) = (now, now, now);
         match PipeSpec::of(self.live.definition.kind, &self.live.definition.options, self.live.id)? {
@@ -134,6 +136,7 @@ impl Pipe {
 
     /// Follows each round that went well: notices what others have changed, and clears the error.
     async fn went_well(&mut self) -> Result<(), PipeStop> {
+        self.streams.check_owner(&self.live).await?;
         let now = self.now();
         if now >= self.read_at + REFRESH_EVERY {
             let found = self.read().await?.filter(|found| is_in_place(found, &self.live));
@@ -161,6 +164,7 @@ impl Pipe {
         memo: Option<UnlistedBlock>,
     ) -> Result<(), PipeStop> {
         let (streams, name) = (self.streams.clone(), self.name.clone());
+        streams.check_owner(&self.live).await?;
         append.latest_us = intakes.iter().filter_map(|intake| intake.latest_us).max();
         let rows: Vec<_> = intakes.into_iter().map(|intake| intake.rows).filter(|rows| rows.count > 0).collect();
         let mut unlisted = Vec::from_iter(memo);

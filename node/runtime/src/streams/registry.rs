@@ -18,11 +18,13 @@ use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::objects::request::ContentOptions;
 use shoal_ports::TaskHandle;
 use shoal_types::{
-    BucketName, Error, Format, NameValue, ObjectName, PeerId, RegisterKey, RegisterKind, RegisterSpan, Result, wire,
+    BucketName, Caller, Error, Format, Live, NameValue, ObjectName, PeerId, RegisterKey, RegisterKind, RegisterSpan,
+    Result, wire,
 };
 
 use crate::streams::Streams;
 use crate::streams::keeper::Keeper;
+use crate::streams::ownership::shown_error;
 
 /// The folder of the markers.
 const MARKERS: &str = "live/";
@@ -46,8 +48,8 @@ struct Entry {
 pub(super) struct KeeperHandle {
     /// The latest version that is known here. Each hint counts as a change.
     pub(super) version: Watch<u64>,
-    /// What `status` says about the name, if it has an error.
-    pub(super) notice: Mutex<Option<String>>,
+    /// The value of the name while it has an error, for `status`.
+    pub(super) failing: Mutex<Option<Arc<Live>>>,
 }
 
 /// A task that ends when this is dropped.
@@ -92,7 +94,7 @@ impl Streams {
         self.rank(name)?;
         let mut entries = lock(&self.registry.0);
         let entry = entries.as_mut()?.entry(name.clone()).or_insert_with(|| {
-            let kept = Arc::new(KeeperHandle { version: Watch::new(0), notice: Mutex::default() });
+            let kept = Arc::new(KeeperHandle { version: Watch::new(0), failing: Mutex::default() });
             let (streams, name, shared) = (self.clone(), name.clone(), kept.clone());
             let task = self.spawn("keeper", async move {
                 Keeper::new(streams.clone(), name.clone(), shared).run().await;
@@ -104,10 +106,14 @@ impl Streams {
         Some(entry.kept.clone())
     }
 
-    /// The errors of the names that this peer keeps.
-    pub(crate) fn notices(&self) -> Vec<String> {
+    /// The errors of the names that this peer keeps, in the caller's buckets.
+    pub(crate) fn notices(&self, caller: &Caller) -> Vec<String> {
+        let notice = |(name, entry): (&ObjectName, &Entry)| {
+            let live = lock(&entry.kept.failing).clone().filter(|_| caller.may_read(name.as_str()))?;
+            Some(format!("the {} '{name}': {}", live.definition.kind, shown_error(caller, &live, live.error.clone()?)))
+        };
         let entries = lock(&self.registry.0);
-        entries.iter().flat_map(BTreeMap::values).filter_map(|entry| lock(&entry.kept.notice).clone()).collect()
+        entries.iter().flatten().filter_map(notice).collect()
     }
 
     /// This peer's place among the living keepers of a name, from 0.

@@ -18,7 +18,7 @@ use crate::streams::Streams;
 /// A step takes about so many bytes of each input, so that a view that catches up commits often.
 const STEP_BYTES_MAX: u64 = 32 << 20;
 
-/// What the engine may ask during one step or merge. It plans with the rights of the view's creator.
+/// What the engine may ask during one step or merge. It plans with the rights of the view's owner, within its reach.
 pub(super) struct StepContext {
     streams: Arc<Streams>,
     name: ObjectName,
@@ -98,7 +98,7 @@ impl StepContext {
         Arc::new(Self {
             streams: streams.clone(),
             name: name.clone(),
-            tables: streams.jobs.step_tables(format!("a step of '{name}'"), view.creator.clone()),
+            tables: streams.tables_for(format!("a step of '{name}'"), view),
             stored: Arc::default(),
             _read: streams.gc.holds.hold(chunks),
         })

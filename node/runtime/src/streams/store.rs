@@ -13,6 +13,7 @@ use crate::jobs::tables::PlannedJob;
 use crate::keys::audit;
 use crate::streams::Streams;
 use crate::streams::catalog::check_rows;
+use crate::streams::ownership::{HIDDEN_STATEMENT, sees_definition};
 
 #[derive(Clone)]
 struct StatementStore {
@@ -51,9 +52,15 @@ impl LiveStore for StatementStore {
         let (this, name) = (self.clone(), ObjectName::new(name));
         async move {
             // Whatever is tried next refuses the caller, without telling what is there.
-            let Some(name) = name.ok().filter(|name| this.job.caller.may_read(name.as_str())) else { return Ok(None) };
-            let Some(live) = this.streams.read(&name).await? else { return Ok(None) };
-            check_rows(&this.job.caller, &live)?;
+            let PlannedJob { caller, reach, .. } = &this.job;
+            let is_reached = |name: &ObjectName| caller.may_read(name.as_str()) && reach.covers(name.as_str());
+            let Some(name) = name.ok().filter(is_reached) else { return Ok(None) };
+            let Some(mut live) = this.streams.read(&name).await? else { return Ok(None) };
+            check_rows(caller, &live)?;
+            live.origins.iter().try_for_each(|origin| reach.check(origin))?;
+            if !sees_definition(caller, &live) {
+                Arc::make_mut(&mut live).definition.statement = HIDDEN_STATEMENT.into();
+            }
             lock(&this.holds).push(this.streams.gc.holds.hold(live.chunks().map(|chunk| chunk.id).collect()));
             Ok(Some(live))
         }

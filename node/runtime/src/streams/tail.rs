@@ -9,6 +9,7 @@ use shoal_types::{Error, Live, LiveKind, Mark, ObjectName, Result};
 
 use crate::streams::Streams;
 use crate::streams::keeper::STOPPED;
+use crate::streams::ownership::ADOPT;
 
 /// About so many bytes are read at once, and one segment at least.
 const BATCH_BYTES_MAX: u64 = 8 << 20;
@@ -39,10 +40,11 @@ impl Streams {
         let mut open = vec![(name.clone(), live)];
         while let Some((name, view)) = open.pop() {
             if let Some(why) = view.error.as_deref().and_then(|error| error.strip_prefix(STOPPED)) {
-                return Err(Error::invalid(
-                    format!("the materialized view '{name}' has stopped: {why}"),
-                    "if a row makes its query fail, create it again with a guard such as TRY_CAST or nullif",
-                ));
+                let hint = match why.contains(ADOPT) {
+                    true => "",
+                    false => "if a row makes its query fail, create it again with a guard such as TRY_CAST or nullif",
+                };
+                return Err(Error::invalid(format!("the {} '{name}' has stopped: {why}", view.definition.kind), hint));
             }
             for (input, read) in view.definition.inputs.iter().zip(&view.read) {
                 let found = self.read(&input.name).await?;

@@ -117,3 +117,26 @@ fn a_job_stays_that_of_its_key_through_a_takeover_and_is_shown_to_no_other() {
         }
     });
 }
+
+#[test]
+fn a_job_stops_with_its_key_also_after_a_takeover() {
+    const SPEC: &str = "planning_seconds = 120\ninput = 'b/words'\ngroups = 10\nreduce = { tasks = 2 }";
+    mesh_of(3, 1, |mesh| async move {
+        mesh.put_bytes(0, "b/words", Bytes::from(vec![1; 8192]), PutCondition::Always).await.unwrap();
+        let mut jobs = Vec::new();
+        for (name, lifetime_ms) in [("removed", None), ("expired", Some(60_000))] {
+            let token = mesh.new_key(name, Rights::default(), lifetime_ms).await;
+            let (peer, work) = (mesh.show_key(0, &token).await.unwrap(), JobWork::Query(Query::new(SPEC)));
+            let options = JobOptions { is_detached: true, ..JobOptions::default() };
+            jobs.push(mesh.ask(async move { peer.submit(work, options, Vec::new()).await.unwrap().job }).await);
+        }
+        let peer = mesh.peer(1);
+        mesh.ask(async move { peer.remove_key(&"removed".parse()?).await }).await.unwrap();
+        mesh.world.crash(HostId(0), Death::Kill);
+        mesh.pass(80 * SECOND).await;
+        for (job, why) in jobs.into_iter().zip(["'removed' was removed", "'expired' has expired"]) {
+            let error = mesh.ask(result_at(mesh.peer(1), job)).await.unwrap_err();
+            assert!(error.to_string().contains(why), "{error}");
+        }
+    });
+}

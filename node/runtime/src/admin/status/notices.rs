@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use shoal_types::{DiskState, Error, Health, MemberStatus, PeerId};
+use shoal_types::{Caller, DiskState, Error, Health, MemberStatus, PeerId};
 
 use crate::services::Services;
 
 impl Services {
     pub(super) fn notices(
         &self,
+        caller: &Caller,
         members: &[MemberStatus],
         unlinked: &BTreeSet<PeerId>,
         refusals: Vec<(String, String)>,
@@ -25,7 +26,7 @@ impl Services {
                 "the secret is being changed: the one before admits too until all members know the new one".into(),
             );
         }
-        notices.extend(self.streams.notices());
+        notices.extend(self.streams.notices(caller));
         notices.extend(self.foreign_cluster_notice());
         notices.extend(refusals.iter().map(|(address, why)| of_refusal(address, why)));
         notices

@@ -12,6 +12,7 @@ use crate::jobs::record::{JobEnding, JobProgress};
 use crate::jobs::stored_answer::StoredAnswer;
 use crate::jobs::takeover::is_superseded;
 use crate::jobs::worker::WorkerMsg;
+use crate::keys::audit;
 
 impl CoordinatorState {
     pub(super) fn succeed(&mut self, answer: Option<StoredAnswer>) {
@@ -32,6 +33,7 @@ impl CoordinatorState {
     }
 
     pub(super) fn end_with(&mut self, error: Error) {
+        audit::job_failure(&self.record.caller, self.record.job, &error);
         self.end(JobState::Failed(error.clone()), Some(error), None);
     }
 

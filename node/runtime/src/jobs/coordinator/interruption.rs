@@ -1,12 +1,15 @@
-//! Ends a job early, for a cancellation or a timeout. A write that may be committing is let finish
+//! Ends a job early, for a cancellation, a timeout or the end of its key. A write that may be committing is let finish
 //! first: a job that counts as cancelled must have changed nothing.
 
 use std::time::Duration;
 
+use ractor::ActorRef;
 use shoal_job::Action;
-use shoal_types::Error;
+use shoal_ports::TaskHandle;
+use shoal_types::{Caller, Error};
 
-use super::{CoordinatorPhase, CoordinatorState};
+use super::{CoordinatorMsg, CoordinatorPhase, CoordinatorState, JobOrigin};
+use crate::jobs::Jobs;
 
 /// How long a commit may go on after its job was interrupted.
 const COMMIT_GRACE: Duration = Duration::from_secs(5);
@@ -42,5 +45,22 @@ impl CoordinatorState {
         // Programs without a stage behind them name their output as they go.
         let has_commit = stages.len() > 1 || !self.runs_programs();
         has_commit && stages.last().is_some_and(|last| last.tasks == 1 && last.running + last.done + last.reruns > 0)
+    }
+}
+
+impl Jobs {
+    /// Tells a coordinator when its key ends. A subquery ends with the query or the step that waits for it.
+    pub(super) fn watch_key(
+        &self,
+        caller: &Caller,
+        origin: &JobOrigin,
+        job: &ActorRef<CoordinatorMsg>,
+    ) -> Option<TaskHandle> {
+        let key = caller.key().filter(|_| !matches!(origin, JobOrigin::Subquery { .. }))?.clone();
+        let (keys, job) = (self.keys.clone(), job.clone());
+        Some(self.spawn("job key", async move {
+            let what = format!("the job was stopped: {}", keys.until_ended(&key).await);
+            let _ = job.cast(CoordinatorMsg::KeyEnded(Error::forbidden(what, "submit it again with another key")));
+        }))
     }
 }

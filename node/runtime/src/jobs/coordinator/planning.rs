@@ -7,7 +7,7 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_job::{Action, Job, JobConfig};
 use shoal_ports::CommitSearch;
 use shoal_types::{
-    Error, ErrorClass, FragmentId, JobEvent, JobPlan, JobWork, ProgramInput, Query, Result, Salvage, StandbyNote,
+    Error, ErrorClass, FragmentId, JobEvent, JobPlan, JobWork, ProgramInput, Query, Reach, Result, Salvage, StandbyNote,
 };
 
 use super::task_placement::{self, TaskPlacement};
@@ -101,8 +101,15 @@ impl CoordinatorState {
     pub(super) fn tables(&self, is_repeated: bool) -> Arc<Tables> {
         let (id, priority, caller) =
             (self.record.first_run().job, self.record.options.priority, self.record.caller.clone());
-        let planned =
-            PlannedJob { id, priority, is_repeated, caller, is_step: false, runs_programs: self.runs_programs() };
+        let planned = PlannedJob {
+            id,
+            priority,
+            is_repeated,
+            caller,
+            is_step: false,
+            runs_programs: self.runs_programs(),
+            reach: Reach::ALL,
+        };
         let tables = Tables::of(&self.jobs, query_of(&self.work), planned);
         Arc::new(tables.noting_writes(self.settlement.planner_wrote.clone()))
     }

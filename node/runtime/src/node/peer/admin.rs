@@ -15,7 +15,7 @@ use crate::admin::health::CheckupUpdate;
 impl Peer {
     /// The mesh as this peer sees it. Asks no other peer.
     pub async fn status(&self) -> Result<Status> {
-        self.services.status().await
+        self.services.status(&self.caller).await
     }
 
     /// The progress of repair on all peers together; `here` is that of this peer's

@@ -168,7 +168,11 @@ impl Peer {
     /// The name of the key that has submitted a job; `None` if it came without one.
     pub async fn job_key(&self, id: JobId) -> Result<Option<KeyName>> {
         let key = self.services.jobs.find_key(id).await?;
-        if self.sees(key.as_ref()) { Ok(key.map(|key| key.name)) } else { Err(no_such_job(id)) }
+        if !self.sees(key.as_ref()) {
+            self.audit_refusal("use the job of another", &id.to_string());
+            return Err(no_such_job(id));
+        }
+        Ok(key.map(|key| key.name))
     }
 
     /// The jobs that this peer coordinates now.

@@ -1,6 +1,6 @@
 //! Making, listing and removing keys.
 
-use shoal_types::{Key, KeyName, KeyToken, Result, Rights};
+use shoal_types::{Error, Key, KeyName, KeyToken, ObjectName, Result, Rights};
 
 use super::Peer;
 use crate::keys::audit;
@@ -10,7 +10,7 @@ impl Peer {
     /// gives its token again.
     ///
     /// # Errors
-    /// [`Error::Invalid`](shoal_types::Error::Invalid) if the name is taken, or the rights do not fit together.
+    /// [`Error::Invalid`] if the name is taken, or the rights do not fit together.
     pub async fn create_key(&self, name: KeyName, rights: Rights, lifetime_ms: Option<u64>) -> Result<(Key, KeyToken)> {
         self.check_admin("make keys")?;
         let (key, token) = self.services.keys.create(name, rights, lifetime_ms).await?;
@@ -24,14 +24,34 @@ impl Peer {
         self.services.keys.list().await
     }
 
-    /// Removes a key. No peer with a quorum takes it once this has returned, which takes two seconds.
+    /// Removes a key. No peer with a quorum takes it once this has returned, which takes two seconds. Its jobs,
+    /// transfers, materialized views and connectors stop.
     ///
     /// # Errors
-    /// [`Error::NotFound`](shoal_types::Error::NotFound) if there is none of this name.
+    /// [`Error::NotFound`] if there is none of this name.
     pub async fn remove_key(&self, name: &KeyName) -> Result<()> {
         self.check_admin("remove keys")?;
         self.services.keys.remove(name).await?;
         audit::key_changed(&self.caller, name, "removed");
         Ok(())
+    }
+
+    /// Gives the key `heir` the materialized views, sinks and sources of the key `from`, and returns their names. That
+    /// key may be gone, and `heir` may have its name. Those that have stopped go on where they were.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if there is no key `heir`. [`Error::Invalid`] if it has expired, or could not have created
+    /// one of them; nothing is changed then.
+    pub async fn adopt_streams(&self, heir: &KeyName, from: &KeyName) -> Result<Vec<ObjectName>> {
+        self.check_admin(&format!("give the streams of the key '{from}' to the key '{heir}'"))?;
+        let hint = "make one with: shoal key new NAME";
+        let key = self.services.keys.list().await?.into_iter().find(|key| key.name == *heir);
+        let key = key.ok_or_else(|| Error::not_found(format!("there is no key '{heir}'"), hint))?;
+        if let Some(ending) = self.services.keys.ending_of(&key).await? {
+            return Err(Error::invalid(ending, hint));
+        }
+        let adopted = self.services.streams.adopt(key, from).await?;
+        audit::key_changed(&self.caller, heir, &format!("given {} streams of the key '{from}'", adopted.len()));
+        Ok(adopted)
     }
 }

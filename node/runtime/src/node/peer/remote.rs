@@ -9,14 +9,15 @@ use super::Peer;
 use crate::jobs::remote::RemoteCacheUsage;
 
 impl Peer {
-    /// Has some live peer copy one file from or to a URL. Dropping the stream ends that.
+    /// Has some live peer copy one file from or to a URL. Dropping the stream ends that, and so does the end of the
+    /// caller's key.
     ///
     /// # Errors
     /// [`Error::Invalid`] if this peer's owner does not allow a URL of it.
     pub fn transfer(&self, transfer: Transfer) -> Result<BoxStream<'static, Result<TransferUpdate>>> {
         self.check_read(place_of(&transfer.from))?;
         self.check_write("transfer", place_of(&transfer.to))?;
-        self.services.transfers.start(transfer)
+        Ok(self.while_key_lasts(self.services.transfers.start(transfer)?))
     }
 
     /// The file at `url` if there is one, or with `recursive` all files below it.

@@ -1,24 +1,22 @@
 //! Sources, materialized views and sinks.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
+use futures::FutureExt;
 use futures::future::{Either, select};
-use futures::stream::{self, BoxStream};
-use futures::{FutureExt, StreamExt, TryStreamExt};
+use futures::stream::BoxStream;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_objects::metadata::conditional_write::{ConditionalWrite, PutCondition};
 use shoal_ports::Connector;
-use shoal_types::{AppendReceipt, Error, Format, Live, LiveDefinition, LiveStatus, ObjectName, RequestId, Result};
+use shoal_types::{
+    AppendReceipt, Error, Format, KeyName, Live, LiveDefinition, LiveStatus, ObjectName, RequestId, Result,
+};
 
 use super::Peer;
 use crate::streams::catalog::check_rows;
 use crate::streams::tail::LogRows;
 use crate::streams::watch::LiveVersion;
-
-/// How often a request without an end checks its key.
-const KEY_CHECK_EVERY: Duration = Duration::from_secs(2);
 
 impl Peer {
     /// Gives this peer's sources and sinks their way to brokers and web hooks. Only the first call counts.
@@ -70,16 +68,7 @@ impl Peer {
         self.check_read(name.as_str())?;
         let live = self.services.streams.require(&name).await?;
         check_rows(&self.caller, &live)?;
-        let rows = self.services.streams.tail(name, live, after, follows)?;
-        let guarded =
-            stream::try_unfold((rows, self.clone().key_removed().boxed()), |(mut rows, mut removed)| async move {
-                let next = match select(&mut removed, rows.try_next()).await {
-                    Either::Left((error, _)) => Err(error),
-                    Either::Right((next, _)) => next,
-                };
-                next.map(|next| next.map(|next| (next, (rows, removed))))
-            });
-        Ok(guarded.boxed())
+        Ok(self.while_key_lasts(self.services.streams.tail(name, live, after, follows)?))
     }
 
     /// How far the [tables of a query](Peer::tables_of) are. Take it before the query runs.
@@ -90,7 +79,7 @@ impl Peer {
     /// Waits until the query may have another answer. If it reads other tables than live names,
     /// that is a second at most.
     pub async fn live_changed(&self, seen: &LiveVersion) -> Result<()> {
-        match select(self.clone().key_removed().boxed(), self.services.streams.changed(seen).boxed()).await {
+        match select(self.clone().key_ended().boxed(), self.services.streams.changed(seen).boxed()).await {
             Either::Left((error, _)) => Err(error),
             Either::Right((changed, _)) => changed,
         }
@@ -98,28 +87,29 @@ impl Peer {
 
     /// The state of a live name; [`Error::NotFound`] for an object, or nothing.
     pub async fn live_status(&self, name: ObjectName) -> Result<LiveStatus> {
+        Ok(self.live_status_with_owner(name).await?.0)
+    }
+
+    /// Like [`Peer::live_status`], with the key that it works for. It has none if it was created without one, or does
+    /// nothing in the background.
+    pub async fn live_status_with_owner(&self, name: ObjectName) -> Result<(LiveStatus, Option<KeyName>)> {
         self.check_read(name.as_str())?;
         self.services.streams.status_of(&self.caller, &name).await
     }
 
     /// The state of all live names in the caller's buckets, by name.
     pub async fn live_statuses(&self) -> Result<Vec<LiveStatus>> {
+        Ok(self.live_statuses_with_owners().await?.into_iter().map(|(status, _)| status).collect())
+    }
+
+    /// Like [`Peer::live_statuses`], each as in [`Peer::live_status_with_owner`].
+    pub async fn live_statuses_with_owners(&self) -> Result<Vec<(LiveStatus, Option<KeyName>)>> {
         self.services.streams.statuses(&self.caller).await
     }
 
     /// Moves a live name that nothing reads. If it `replaces`, one of the same kind at `to` is dropped.
     pub async fn rename_live(&self, from: ObjectName, to: ObjectName, replaces: bool) -> Result<()> {
         self.services.streams.rename(&self.caller, &from.for_clients()?, &to.for_clients()?, replaces).await
-    }
-
-    /// Ends when the caller's key is no longer valid.
-    async fn key_removed(self) -> Error {
-        loop {
-            if let Err(error @ Error::Unauthenticated { .. }) = self.check_key_is_valid().await {
-                return error;
-            }
-            self.services.ports.clock.sleep(KEY_CHECK_EVERY).await;
-        }
     }
 
     /// Removes an object, or a live name that nothing reads.

@@ -59,7 +59,7 @@ impl Pipe {
 
     async fn write_table(&self, folder: &str, until: u64) -> Result<()> {
         let (input, from) = self.input()?;
-        let tables = self.streams.jobs.step_tables(format!("delivering '{}'", self.name), self.live.creator.clone());
+        let tables = self.streams.tables_for(format!("delivering '{}'", self.name), &self.live);
         let (table, sink) = (folder.to_owned(), format!("shoal-{:016x}", self.live.id));
         let delivery = TableDelivery { table, sink, input: input.to_string(), after: from.append, until };
         let compute = &self.streams.ports.compute;
@@ -78,6 +78,8 @@ impl Pipe {
             let (name, read) = self.input()?;
             let input = self.streams.read_input(&self.name, &self.live, 0).await?;
             if input.log.end.append > read.append {
+                // The input is read first, so no row that came after the key had ended gets past this.
+                self.streams.check_owner(&self.live).await?;
                 return Ok(input);
             }
             self.went_well().await?;

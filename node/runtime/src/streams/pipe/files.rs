@@ -52,7 +52,7 @@ impl Pipe {
         };
         let mut missed = BTreeSet::new();
         loop {
-            let tables = self.streams.jobs.step_tables(format!("feeding '{}'", self.name), self.live.creator.clone());
+            let tables = self.streams.tables_for(format!("feeding '{}'", self.name), &self.live);
             let store = tables.table_store().ok_or_else(|| Error::bug("a mesh has no store of tables"))?;
             let mut files = list(&store, folder).await?;
             // A name is forgotten only when two listings in a row lack it.

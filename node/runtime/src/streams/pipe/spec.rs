@@ -116,6 +116,15 @@ impl Streams {
     }
 }
 
+/// The folder that a connector reads or writes; `None` for a broker, a web hook, or no connector.
+pub(in crate::streams) fn connector_folder(definition: &LiveDefinition) -> Option<String> {
+    definition.connector()?;
+    match PipeSpec::of(definition.kind, &definition.options, 0).ok()? {
+        PipeSpec::Files { folder, .. } | PipeSpec::Table { folder, .. } => Some(folder),
+        PipeSpec::Broker { .. } | PipeSpec::Outlet(_) => None,
+    }
+}
+
 fn allow_only(connector: &str, options: &BTreeMap<String, String>, known: &[&str]) -> Result<()> {
     let Some(name) = options.keys().find(|name| !known.contains(&name.as_str())) else { return Ok(()) };
     let what = format!("the connector '{connector}' has no option '{name}'");

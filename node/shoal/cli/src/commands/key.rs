@@ -1,7 +1,10 @@
+mod work;
+
 use clap::{Args, Subcommand};
 use shoal_gateway::view::{KeyView, NewKeyView};
 use shoal_types::{BucketName, KeyName, Rights};
 
+use self::work::{AdoptArgs, RmArgs};
 use crate::failure::Failure;
 use crate::target::Target;
 use crate::{CommandFuture, stdout, timestamps, units};
@@ -14,6 +17,7 @@ use crate::{CommandFuture, stdout, timestamps, units};
   shoal key new ops --admin
   eval \"$(shoal key new backup --env)\"              for shoal, aws and hadoop in this shell
   shoal key ls
+  shoal key adopt ada-2 --from ada                  its views, sinks and sources go on
   shoal key rm ada
 
 One key serves the command, Python, HTTP, the live page, S3 and WebHDFS. Its secret is shown once.")]
@@ -34,12 +38,10 @@ enum KeyCommand {
         #[command(flatten)]
         target: Target,
     },
-    /// Remove a key. Its jobs and transfers that are under way go on.
-    Rm {
-        name: String,
-        #[command(flatten)]
-        target: Target,
-    },
+    /// Remove a key. Its jobs, transfers, materialized views and connectors stop.
+    Rm(RmArgs),
+    /// Give a key the materialized views, sinks and sources of another.
+    Adopt(AdoptArgs),
 }
 
 #[derive(Debug, Args)]
@@ -91,12 +93,8 @@ impl KeyArgs {
                 let keys = target.client()?.keys().await?;
                 if json { stdout::json(&keys) } else { list(&keys) }
             }
-            KeyCommand::Rm { name, target } => {
-                let name = parse_name(&name)?;
-                target.client()?.remove_key(&name).await?;
-                eprintln!("the key '{name}' is removed");
-                Ok(())
-            }
+            KeyCommand::Rm(args) => args.run().await,
+            KeyCommand::Adopt(args) => args.run().await,
         }
     }
 }

@@ -1,6 +1,6 @@
 use clap::Args;
 use shoal_gateway::Client;
-use shoal_gateway::view::StreamView;
+use shoal_gateway::view::{OwnedStreamView, StreamView};
 use shoal_types::{LiveKind, ObjectName, ViewMode};
 
 use crate::failure::Failure;
@@ -23,7 +23,7 @@ pub struct StreamsArgs {
 
 impl StreamsArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        let streams = self.target.client()?.streams().await?;
+        let streams = self.target.client()?.streams_with_owners().await?;
         if self.json {
             return stdout::json(&streams);
         }
@@ -42,7 +42,7 @@ impl StreamsArgs {
                 stream.error.clone().unwrap_or_default(),
             ]
         };
-        let rows: Vec<_> = streams.iter().map(row).collect();
+        let rows: Vec<_> = streams.iter().map(|owned| row(&owned.stream)).collect();
         stdout::table(&["NAME", "KIND", "ROWS", "BEHIND", "LAG", "LATE", "ERROR"], &rows)
     }
 }
@@ -55,7 +55,8 @@ pub(super) async fn find_dotted(word: &str, target: &Target) -> Option<(Client, 
 }
 
 /// The lines of `shoal stat`. Those without a value are not shown.
-pub(super) async fn describe(client: &Client, stream: StreamView) -> Result<Vec<(&'static str, String)>, Failure> {
+pub(super) async fn describe(client: &Client, owned: OwnedStreamView) -> Result<Vec<(&'static str, String)>, Failure> {
+    let OwnedStreamView { stream, owner, .. } = owned;
     let members = client.status().await?.members;
     let keeper = members.into_iter().find(|member| Some(&member.id) == stream.keeper.as_ref());
     let columns: Vec<_> = stream.columns.iter().map(|(name, kind)| format!("{name} {kind}")).collect();
@@ -87,6 +88,7 @@ pub(super) async fn describe(client: &Client, stream: StreamView) -> Result<Vec<
         ("watermark", watermark.map(|time| time.to_string()).unwrap_or_default()),
         ("position", position.join(" ")),
         ("readers", stream.readers.join(", ")),
+        ("owner", owner.map(|name| format!("the key '{name}'")).unwrap_or_default()),
         ("keeper", keeper.map(|member| member.name).or(stream.keeper).unwrap_or_default()),
         ("error", stream.error.unwrap_or_default()),
         ("modified", format!("{} UTC", units::time(stream.modified_ms))),
