@@ -1,6 +1,49 @@
-//! A query that is too large for a peer does not end the peer.
+//! Queries and uploads that are too large for a peer do not end the peer.
 
-use crate::mesh::Mesh;
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
+
+use crate::http::ask;
+use crate::mesh::{Mesh, PATIENCE, Peer};
+
+const MIB: usize = 1 << 20;
+
+/// Sends the head of a request whose body has `bytes`.
+fn begin_upload(peer: &Peer, method: &str, path: &str, bytes: usize) -> TcpStream {
+    let (host, mut socket) = (&peer.gateway, TcpStream::connect(&peer.gateway).unwrap());
+    socket.set_write_timeout(Some(PATIENCE)).unwrap();
+    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    let head = format!("{method} {path} HTTP/1.1\r\nHost: {host}\r\nx-shoal: 1\r\nContent-Length: {bytes}\r\n\r\n");
+    socket.write_all(head.as_bytes()).unwrap();
+    socket
+}
+
+#[test]
+fn stalled_uploads_neither_fill_the_memory_nor_hold_up_another() {
+    let mesh = Mesh::with(1, &["--memory", "512MiB"]);
+    let peer = &mesh.peers[0];
+    let content: Vec<u8> = (0..=250).collect::<Vec<u8>>().repeat(20 * MIB / 251);
+    let (first, rest) = content.split_at(15 * MIB);
+    // 720 MiB, of which no chunk is complete. Half of them are appends.
+    let stall = |number: usize| {
+        let method = ["PUT", "POST"][number % 2];
+        let mut socket = begin_upload(peer, method, &format!("/v1/objects/b/{number}"), content.len());
+        socket.write_all(first).unwrap();
+        socket
+    };
+    let stalled: Vec<TcpStream> = (0..48).map(stall).collect();
+    assert!(ask(&peer.gateway, "PUT", "/v1/objects/b/quick", &[], &content).status < 300);
+    for mut socket in &stalled[44..] {
+        socket.write_all(rest).unwrap();
+        let mut status = String::new();
+        BufReader::new(socket).read_line(&mut status).unwrap();
+        assert!(status.starts_with("HTTP/1.1 20"), "{status}");
+    }
+    assert!(peer.memory("VmHWM") < 512 << 20, "{}", peer.memory("VmHWM"));
+    for name in ["quick", "46", "47"] {
+        assert!(ask(&peer.gateway, "GET", &format!("/v1/objects/b/{name}"), &[], b"").body == content, "{name}");
+    }
+}
 
 #[test]
 fn a_query_too_large_for_a_peer_fails_by_name_and_works_as_the_hint_says() {

@@ -17,7 +17,7 @@ use shoal_ports::{
     RemoteStores, Rows, SourceDescription, Step, StepIo, StepOutput, TableCompute, TableDelivery, TaskIo,
 };
 use shoal_sql::{STACK_BYTES, may_write, tables_of};
-use shoal_tables::chunker::{CutLimits, cutter, ends_record};
+use shoal_tables::chunker::{CutLimits, SpoolDir, cutter_in, ends_record};
 use shoal_tables::parquet_scan::ColumnCache;
 use shoal_tables::table::SchemaCorrections;
 use shoal_types::{
@@ -63,6 +63,10 @@ impl Engine {
     /// Creates an engine for `peer`, and empties its spill directory.
     pub fn new(config: EngineConfig, peer: PeerId) -> Result<Arc<Self>> {
         Self::with_front_ends(config, peer, Vec::new())
+    }
+
+    fn spool_dir(&self) -> Arc<SpoolDir> {
+        Arc::new(SpoolDir { path: self.worker.planner.config.spill_dir.clone(), peer: self.peer })
     }
 
     /// Creates an engine that accepts queries from these front ends as well as SQL.
@@ -398,7 +402,11 @@ impl Compute for Engine {
     }
 
     fn cutter(&self, name: &str, format: Format) -> Box<dyn Cutter> {
-        cutter(name, format, CutLimits::default())
+        cutter_in(Some(self.spool_dir()), name, format, CutLimits::default())
+    }
+
+    fn spool(&self) -> Option<Box<dyn shoal_ports::Spool>> {
+        Some(self.spool_dir().spool())
     }
 
     fn ends_record(&self, name: &str, format: Format, bytes: &[u8]) -> bool {

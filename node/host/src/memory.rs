@@ -1,6 +1,7 @@
 //! How a peer shares out its memory.
 
 use shoal_engine::EngineConfig;
+use shoal_runtime::PeerConfig;
 
 const MIB: u64 = 1 << 20;
 
@@ -9,6 +10,9 @@ const BASE_BYTES: u64 = 256 * MIB;
 
 /// What one task may need: chunks on their way to it and from here, and what its operators take.
 const SLOT_BYTES: u64 = 384 * MIB;
+
+/// The usual length of a chunk.
+const CHUNK_BYTES: usize = 16 << 20;
 
 /// How many tasks a peer runs at once if nothing else is said.
 pub fn slots(cores: usize, memory_bytes: u64) -> u32 {
@@ -32,6 +36,8 @@ pub(crate) struct MemoryShares {
     pub working: u64,
     /// Decoded columns at most, while tasks leave room.
     pub columns: u64,
+    /// Bytes of uploads on their way to their owners. They are part of the quarter, or of [`BASE_BYTES`].
+    pub uploads: u64,
 }
 
 impl MemoryShares {
@@ -44,7 +50,15 @@ impl MemoryShares {
             exchange,
             working: (bytes / 4 * 3).saturating_sub(BASE_BYTES + exchange).max(128 * MIB),
             columns: (bytes / 8).clamp(32 * MIB, 8192 * MIB),
+            uploads: (bytes / 8).clamp(128 * MIB, 4096 * MIB),
         }
+    }
+
+    /// Lowers the bounds on copies that come from other peers, and on those that follow a put, for a small peer.
+    pub(crate) fn limit_copies(&self, config: &mut PeerConfig) {
+        let (bounds, bytes) = (&mut config.bounds, usize::try_from(self.uploads / 2).unwrap_or(usize::MAX));
+        bounds.inbound_chunks = bounds.inbound_chunks.min(bytes / CHUNK_BYTES);
+        bounds.lagging_bytes = bounds.lagging_bytes.min(bytes);
     }
 }
 
@@ -63,9 +77,10 @@ mod tests {
     #[test]
     fn the_shares_fit_into_any_memory_from_512_mib_on() {
         for bytes in (4..8192).map(|steps| steps * 128 * MIB) {
-            let MemoryShares { own_chunks, remote_chunks, remote_files, exchange, working, columns } =
+            let MemoryShares { own_chunks, remote_chunks, remote_files, exchange, working, columns, uploads } =
                 MemoryShares::of(bytes);
             assert!(own_chunks + remote_chunks + remote_files + exchange + working + BASE_BYTES <= bytes, "{bytes}");
+            assert!(uploads <= bytes / 4, "{bytes}");
             assert!(columns <= working, "{bytes}");
         }
     }

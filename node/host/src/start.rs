@@ -181,13 +181,16 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
         files: parts.files,
     };
     let mut config = PeerConfig::new(info);
-    config.bounds.chunk_cache_bytes = MemoryShares::of(parts.memory_bytes).remote_chunks;
+    let shares = MemoryShares::of(parts.memory_bytes);
+    config.bounds.chunk_cache_bytes = shares.remote_chunks;
+    shares.limit_copies(&mut config);
     config.secrets = secrets;
     (config.join, config.form) = (parts.join, parts.form);
     match Peer::start(config, ports, inbound).await {
         Ok(peer) => {
             peer.use_connector(connectors);
-            peer.limit_remote_cache(MemoryShares::of(parts.memory_bytes).remote_files);
+            peer.limit_remote_cache(shares.remote_files);
+            peer.limit_upload_memory(shares.uploads);
             Ok(RunningPeer { peer, addresses, transport, spawner })
         }
         Err(error) => {

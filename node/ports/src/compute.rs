@@ -171,6 +171,11 @@ pub trait Compute: Send + Sync {
     /// Cuts the bytes of a new object into chunks, by its format.
     fn cutter(&self, name: &str, format: Format) -> Box<dyn Cutter>;
 
+    /// A new temporary file, if the engine has a disk.
+    fn spool(&self) -> Option<Box<dyn crate::Spool>> {
+        None
+    }
+
     /// Whether an object of this name and format can be read with these options,
     /// which are written as in SQL: `delim => ';', header => false`.
     ///
@@ -432,6 +437,17 @@ pub trait Cutter: Send {
     /// bytes, all of it. `false` where it does not have all of it any more.
     fn turn_plain(&mut self) -> bool {
         false
+    }
+
+    /// Where it keeps its bytes. One that reports none is never asked to spill.
+    fn memory(&self) -> crate::CutterMemory {
+        crate::CutterMemory::default()
+    }
+
+    /// Moves its bytes to disk, with `next` behind them, and cuts nothing. The next push or finish
+    /// reads them back. The chunks are the same as without.
+    fn spill(&mut self, _next: &[Bytes]) -> Result<()> {
+        Err(Error::bug("a cutter that holds no memory was asked to spill"))
     }
 }
 

@@ -12,6 +12,7 @@ mod programs;
 mod remote;
 mod rng;
 mod spawner;
+mod spool;
 mod store;
 mod streams;
 mod table_compute;
@@ -35,6 +36,7 @@ pub use programs::{AnswerEnd, ByteStream, Launch, Program, ProgramEvent, Program
 pub use remote::{CredentialSource, RemoteFolder, RemoteStores};
 pub use rng::Rng;
 pub use spawner::{Spawner, TaskHandle};
+pub use spool::{CutterMemory, Spool};
 pub use store::{RegisterPut, Store, StoreUsage};
 pub use streams::{
     Intake, LiveCompute, LiveStore, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo, StepOutput,

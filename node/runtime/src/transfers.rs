@@ -37,6 +37,9 @@ use self::assignment::Assignments;
 /// The transfers that a peer makes at once. Each holds a few chunks or parts in memory.
 const COPIES_AT_ONCE: usize = 16;
 
+/// What a copy holds of its source and of the parts for a URL. Fewer run at once if uploads have less memory.
+const COPY_BYTES: u64 = 64 << 20;
+
 /// The most attempts at one transfer. A peer that declines it is not counted.
 const ATTEMPTS_MAX: u32 = 4;
 

@@ -21,6 +21,8 @@ mod parquet;
 mod parquet_cuts;
 mod records;
 mod scan;
+#[cfg(test)]
+mod spill_tests;
 mod spool;
 #[cfg(test)]
 mod tests;
@@ -28,10 +30,13 @@ mod tests;
 mod unit_tests;
 mod units;
 
+use std::sync::Arc;
+
 use shoal_ports::Cutter;
 use shoal_types::Format;
 
 pub use limits::CutLimits;
+pub use spool::SpoolDir;
 
 use crate::csv::separator;
 use records::RecordCutter;
@@ -43,28 +48,33 @@ use units::{UnitScan, UnitWalker};
 
 /// Makes a cutter for the object `name`. A CSV's delimiter is sniffed from its first bytes; the name breaks ties.
 pub fn cutter(name: &str, format: Format, limits: CutLimits) -> Box<dyn Cutter> {
+    cutter_in(None, name, format, limits)
+}
+
+/// Like [`cutter`]. It spills to `dir`, or else to the system's directory for temporary files.
+pub fn cutter_in(dir: Option<Arc<SpoolDir>>, name: &str, format: Format, limits: CutLimits) -> Box<dyn Cutter> {
     let max_bytes = limits.max_bytes.max(1);
     let target_bytes = limits.target_bytes.clamp(1, max_bytes);
     let limits = CutLimits { target_bytes, max_bytes, min_bytes: limits.min_bytes.clamp(1, target_bytes) };
     match format {
-        Format::Parquet => Box::new(parquet::ParquetCutter::new(name, limits)),
-        Format::Csv => Box::new(RecordCutter::new(csv::CsvScan::new(name, limits), limits)),
-        Format::Json | Format::Text => by_records(BoundaryRule::Lines, limits),
-        Format::Bytes => by_records(BoundaryRule::Anywhere, limits),
-        Format::Avro => by_units(units::Avro::default(), limits),
-        Format::Arrow => by_units(units::Arrow::default(), limits),
-        Format::Gzip => by_units(units::Bgzf, limits),
-        Format::Zstd => by_units(units::Zstd::default(), limits),
-        Format::Bzip2 => by_units(units::Bzip2::default(), limits),
+        Format::Parquet => Box::new(parquet::ParquetCutter::new(name, limits, dir)),
+        Format::Csv => Box::new(RecordCutter::new(csv::CsvScan::new(name, limits), limits, dir)),
+        Format::Json | Format::Text => by_records(BoundaryRule::Lines, limits, dir),
+        Format::Bytes => by_records(BoundaryRule::Anywhere, limits, dir),
+        Format::Avro => by_units(units::Avro::default(), limits, dir),
+        Format::Arrow => by_units(units::Arrow::default(), limits, dir),
+        Format::Gzip => by_units(units::Bgzf, limits, dir),
+        Format::Zstd => by_units(units::Zstd::default(), limits, dir),
+        Format::Bzip2 => by_units(units::Bzip2::default(), limits, dir),
     }
 }
 
-fn by_records(rule: BoundaryRule, limits: CutLimits) -> Box<dyn Cutter> {
-    Box::new(RecordCutter::new(BoundaryScan::new(rule, limits), limits))
+fn by_records(rule: BoundaryRule, limits: CutLimits, dir: Option<Arc<SpoolDir>>) -> Box<dyn Cutter> {
+    Box::new(RecordCutter::new(BoundaryScan::new(rule, limits), limits, dir))
 }
 
-fn by_units(units: impl UnitWalker + 'static, limits: CutLimits) -> Box<dyn Cutter> {
-    Box::new(RecordCutter::new(UnitScan::new(units, limits), limits))
+fn by_units(units: impl UnitWalker + 'static, limits: CutLimits, dir: Option<Arc<SpoolDir>>) -> Box<dyn Cutter> {
+    Box::new(RecordCutter::new(UnitScan::new(units, limits), limits, dir))
 }
 
 /// Whether `bytes`, which start at a record boundary, also end at one.

@@ -32,6 +32,9 @@ const TLS_HANDSHAKE: u8 = 0x16;
 const NOT_TLS: &[u8] = b"HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n\
                          This port speaks TLS: ask for https:// instead of http://.\n";
 
+/// The buffer of a connection of HTTP/1. An upload that waits holds about three of them.
+const BUFFER_BYTES: usize = 128 << 10;
+
 /// Requests at once on a connection of HTTP/2.
 const STREAMS_MAX: u32 = 128;
 
@@ -131,6 +134,7 @@ impl Server {
             Protocol::Http1 => {
                 let mut http = http1::Builder::new();
                 http.max_header_size(self.limits.head_bytes);
+                http.max_buf_size(BUFFER_BYTES.max(2 * self.limits.head_bytes));
                 self.until_stopped(http.serve_connection(stream, service), http1::Connection::graceful_shutdown).await
             }
             Protocol::Http2 => {

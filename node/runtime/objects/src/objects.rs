@@ -5,6 +5,7 @@ pub(crate) mod append_payload;
 pub mod bucket_records;
 pub(crate) mod copy;
 pub(crate) mod format_detection;
+pub mod held_bytes;
 pub(crate) mod ingest;
 pub(crate) mod md5_hasher;
 pub mod multipart;
@@ -16,6 +17,7 @@ pub mod streams;
 pub(crate) mod tail_merge;
 pub mod unpublished;
 pub(crate) mod upload;
+pub mod upload_memory;
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -28,6 +30,7 @@ use crate::gc::Gc;
 use crate::metadata::Metadata;
 use crate::metadata::key_locks::KeyLocks;
 use crate::objects::bucket_records::KnownBuckets;
+use crate::objects::upload_memory::UploadMemory;
 
 /// Puts, appends, copies and reads objects for the clients of this peer.
 pub struct Objects {
@@ -39,6 +42,7 @@ pub struct Objects {
     /// Locks a name during an append.
     append_locks: KeyLocks,
     known_buckets: KnownBuckets,
+    upload_memory: UploadMemory,
 }
 
 impl Objects {
@@ -51,6 +55,7 @@ impl Objects {
             gc: gc.clone(),
             append_locks: KeyLocks::default(),
             known_buckets: KnownBuckets::default(),
+            upload_memory: UploadMemory::default(),
         }
     }
 }

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use futures::TryStreamExt;
 use futures::stream::BoxStream;
 use shoal_cluster::common::ServiceFuture;
+use shoal_objects::objects::held_bytes::HeldBytes;
 use shoal_ports::{Intake, Records};
 use shoal_types::{AppendReceipt, Error, Format, Live, LiveKind, ObjectName, RequestId, Result};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -18,19 +19,17 @@ pub const APPEND_BYTES_MAX: usize = 64 << 20;
 /// Appends that one peer works on at once. The bodies of others are not read meanwhile.
 const APPENDS_MAX: usize = 256;
 
-/// Of those, so many may have more than [`SHORT_BYTES_MAX`].
-const LONG_APPENDS_MAX: usize = 4;
-const SHORT_BYTES_MAX: usize = 512 << 10;
+/// The memory that an append takes while it is decoded and stored, as a multiple of its body.
+const DECODED_TIMES: usize = 3;
 
 /// Lets appends in, first come, first served.
 pub(super) struct AppendAdmission {
     all: Arc<Semaphore>,
-    long: Arc<Semaphore>,
 }
 
 impl Default for AppendAdmission {
     fn default() -> Self {
-        Self { all: Arc::new(Semaphore::new(APPENDS_MAX)), long: Arc::new(Semaphore::new(LONG_APPENDS_MAX)) }
+        Self { all: Arc::new(Semaphore::new(APPENDS_MAX)) }
     }
 }
 
@@ -46,23 +45,23 @@ impl Streams {
     ) -> ServiceFuture<'a, Result<AppendReceipt>> {
         Box::pin(async move {
             require_source(name, source)?;
-            let (mut permits, mut bytes) = (vec![self.admit(&self.admission.all).await?], BytesMut::new());
+            let (mut permits, mut bytes) =
+                (vec![self.admit(&self.admission.all).await?], HeldBytes::new(&self.objects));
             // A sender that stalls must not keep its place.
             while let Some(piece) = self.timeout("reading an append", self.config.timing.chunk, body.try_next()).await?
             {
-                let length = bytes.len() + piece.len();
-                if length > APPEND_BYTES_MAX {
+                if bytes.length() + piece.len() > APPEND_BYTES_MAX {
                     return Err(Error::invalid(
                         format!("one append to the source '{name}' has at most {} MiB", APPEND_BYTES_MAX >> 20),
                         "nothing was added; send it in several appends",
                     ));
                 }
-                if length > SHORT_BYTES_MAX && bytes.len() <= SHORT_BYTES_MAX {
-                    permits.push(self.admit(&self.admission.long).await?);
-                }
-                bytes.extend_from_slice(&piece);
+                bytes.push(piece).await?;
             }
-            let records = Records::Pushed { format: format.unwrap_or(Format::Bytes), bytes: bytes.freeze() };
+            let work_bytes = DECODED_TIMES * bytes.length();
+            let (bytes, room) = bytes.load(work_bytes).await?;
+            permits.extend(room);
+            let records = Records::Pushed { format: format.unwrap_or(Format::Bytes), bytes };
             let intake = self.engine()?.intake(name, &source.definition, records).await?;
             self.append(name, source, id, intake, permits).await
         })

@@ -10,12 +10,14 @@ use shoal_objects::objects::request::{ContentMd5, ContentOptions};
 use shoal_ports::ByteStream;
 use shoal_types::{Error, Location, Result, Transfer, TransferOutcome, shown_url};
 
-use crate::transfers::Transfers;
+use crate::transfers::{COPIES_AT_ONCE, COPY_BYTES, Transfers};
 
 impl Transfers {
     /// Copies the current version of a file, and counts its bytes in `read`.
     pub(super) async fn copy(&self, transfer: &Transfer, read: &Arc<AtomicU64>) -> Result<TransferOutcome> {
-        let _slot = self.slots.acquire().await.map_err(|_| Error::Cancelled)?;
+        let fit = (self.objects.upload_memory_bytes() / COPY_BYTES).clamp(1, COPIES_AT_ONCE as u64);
+        let slots = (COPIES_AT_ONCE as u64).div_ceil(fit) as u32;
+        let _slots = self.slots.acquire_many(slots).await.map_err(|_| Error::Cancelled)?;
         let _request = ClientRequest::begin(&self.node);
         let (from_version, content) = self.open(&transfer.from).await?;
         read.store(0, Relaxed);

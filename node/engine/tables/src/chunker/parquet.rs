@@ -3,15 +3,16 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use parquet::file::metadata::ParquetMetaData;
-use shoal_ports::{Cut, Cutter};
+use shoal_ports::{Cut, Cutter, CutterMemory};
 use shoal_types::{Error, Format, Result};
 
 use super::limits::CutLimits;
 use super::parquet_cuts::{Extent, cuts};
-use super::spool::Spool;
+use super::spool::{Spool, SpoolDir};
 
 /// Cuts a Parquet file between its row groups.
 ///
@@ -49,12 +50,12 @@ impl ParquetCutter {
     /// A file that turns out not to be Parquet goes to the plain cutter in pieces of this size.
     const PLAIN_PIECE_BYTES: u64 = 1 << 20;
 
-    pub(super) fn new(name: &str, limits: CutLimits) -> Self {
-        Self::with_memory(name, limits, Self::SPOOL_MEMORY_BYTES_MAX)
+    pub(super) fn new(name: &str, limits: CutLimits, dir: Option<Arc<SpoolDir>>) -> Self {
+        Self { spool: Spool::new(Self::SPOOL_MEMORY_BYTES_MAX, dir), ..Self::with_memory(name, limits, 0) }
     }
 
     pub(super) fn with_memory(name: &str, limits: CutLimits, memory_bytes_max: usize) -> Self {
-        Self { name: name.to_owned(), limits, spool: Spool::new(memory_bytes_max), state: CutterState::TakingIn }
+        Self { name: name.to_owned(), limits, spool: Spool::new(memory_bytes_max, None), state: CutterState::TakingIn }
     }
 
     /// Returns the remaining cuts. The first call plans them, and needs the whole file.
@@ -183,6 +184,22 @@ impl Cutter for ParquetCutter {
             Some(cut) => Ok(vec![self.spool.read(cut.start, cut.end)?]),
             None => Ok(Vec::new()),
         }
+    }
+
+    fn memory(&self) -> CutterMemory {
+        if let Some(held_bytes) = self.spool.memory_bytes() {
+            return CutterMemory::in_memory(held_bytes);
+        }
+        let next = match &self.state {
+            CutterState::GivingOut(cuts) => cuts.front().map_or(0, |cut| cut.end - cut.start),
+            CutterState::TakingIn | CutterState::Plain { .. } => self.spool.len().min(self.limits.max_bytes as u64),
+        };
+        CutterMemory::on_disk(next as usize, false)
+    }
+
+    fn spill(&mut self, next: &[Bytes]) -> Result<()> {
+        self.spool.spill()?;
+        next.iter().try_for_each(|bytes| self.push(bytes.clone()).map(drop))
     }
 
     fn turn_plain(&mut self) -> bool {

@@ -1,19 +1,36 @@
 //! Buffers an object in memory or in a temporary file.
 
 use std::fs::File;
-use std::io::Write;
+use std::io::{ErrorKind, Write};
 use std::os::unix::fs::FileExt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::path::PathBuf;
+use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use parquet::errors::ParquetError;
 use parquet::file::metadata::{ParquetMetaData, ParquetMetaDataReader};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, PeerId, Result};
+
+/// The directory of a peer's spools.
+#[derive(Debug)]
+pub struct SpoolDir {
+    pub path: PathBuf,
+    pub peer: PeerId,
+}
+
+impl SpoolDir {
+    /// Returns a spool that keeps nothing in memory.
+    pub fn spool(self: Arc<Self>) -> Box<dyn shoal_ports::Spool> {
+        Box::new(Spool::new(0, Some(self)))
+    }
+}
 
 /// Buffers an object's bytes until all have arrived. Past a memory limit they move to an unnamed temporary file, which
 /// disappears with the process.
 pub(super) struct Spool {
     memory_bytes_max: usize,
+    dir: Option<Arc<SpoolDir>>,
     place: SpoolStorage,
     len: u64,
 }
@@ -23,26 +40,54 @@ enum SpoolStorage {
     File(File),
 }
 
+impl shoal_ports::Spool for Spool {
+    fn append(&mut self, bytes: &[u8]) -> Result<()> {
+        self.push(bytes)
+    }
+
+    fn read_all(&mut self) -> Result<Bytes> {
+        self.read(0, self.len)
+    }
+}
+
 impl Spool {
-    pub(super) fn new(memory_bytes_max: usize) -> Self {
-        Self { memory_bytes_max, place: SpoolStorage::Memory(BytesMut::new()), len: 0 }
+    pub(super) fn new(memory_bytes_max: usize, dir: Option<Arc<SpoolDir>>) -> Self {
+        Self { memory_bytes_max, dir, place: SpoolStorage::Memory(BytesMut::new()), len: 0 }
     }
 
     pub(super) fn len(&self) -> u64 {
         self.len
     }
 
-    pub(super) fn push(&mut self, bytes: &[u8]) -> Result<()> {
-        if let SpoolStorage::Memory(memory) = &mut self.place
-            && memory.len() + bytes.len() > self.memory_bytes_max
-        {
-            let mut file = tempfile::tempfile().map_err(complain)?;
-            file.write_all(memory).map_err(complain)?;
+    /// Returns the memory that it holds, or `None` if its bytes are in a file.
+    pub(super) fn memory_bytes(&self) -> Option<usize> {
+        match &self.place {
+            SpoolStorage::Memory(memory) => Some(memory.capacity()),
+            SpoolStorage::File(_) => None,
+        }
+    }
+
+    /// Moves the bytes to a file, unless they are in one.
+    pub(super) fn spill(&mut self) -> Result<()> {
+        if let SpoolStorage::Memory(memory) = &self.place {
+            let failed = |error| complain(self.dir.as_deref(), &error, memory.len());
+            let file = self.dir.as_ref().map_or_else(tempfile::tempfile, |dir| tempfile::tempfile_in(&dir.path));
+            let mut file = file.map_err(failed)?;
+            file.write_all(memory).map_err(failed)?;
             self.place = SpoolStorage::File(file);
+        }
+        Ok(())
+    }
+
+    pub(super) fn push(&mut self, bytes: &[u8]) -> Result<()> {
+        if self.len + bytes.len() as u64 > self.memory_bytes_max as u64 {
+            self.spill()?;
         }
         match &mut self.place {
             SpoolStorage::Memory(memory) => memory.extend_from_slice(bytes),
-            SpoolStorage::File(file) => file.write_all(bytes).map_err(complain)?,
+            SpoolStorage::File(file) => {
+                file.write_all(bytes).map_err(|error| complain(self.dir.as_deref(), &error, bytes.len()))?;
+            }
         }
         self.len += bytes.len() as u64;
         Ok(())
@@ -58,7 +103,7 @@ impl Spool {
             }
             SpoolStorage::File(file) => {
                 let mut bytes = vec![0; end.saturating_sub(start) as usize];
-                file.read_exact_at(&mut bytes, start).map_err(complain)?;
+                file.read_exact_at(&mut bytes, start).map_err(|error| complain(self.dir.as_deref(), &error, 0))?;
                 Ok(bytes.into())
             }
         }
@@ -83,11 +128,15 @@ fn lend_bytes<T>(memory: &mut BytesMut, read: impl FnOnce(&Bytes) -> T) -> T {
     answer.unwrap_or_else(|panic| resume_unwind(panic))
 }
 
-fn complain(error: std::io::Error) -> Error {
-    Error::invalid(
-        format!("a Parquet file is kept in a temporary file until its end is there, and that failed: {error}"),
-        "set TMPDIR to a directory with room for the file",
-    )
+fn complain(dir: Option<&SpoolDir>, error: &std::io::Error, needed_bytes: usize) -> Error {
+    let why = format!("a part of an upload is kept in a temporary file, and that failed: {error}");
+    match (dir, error.kind()) {
+        (Some(dir), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
+            Error::DiskFull { peer: dir.peer, free_bytes: 0, needed_bytes: needed_bytes as u64 }
+        }
+        (Some(dir), _) => Error::DiskFailed { peer: dir.peer, why },
+        (None, _) => Error::invalid(why, "set TMPDIR to a directory with room for the file"),
+    }
 }
 
 #[cfg(test)]
@@ -97,7 +146,7 @@ mod tests {
     // A panic must not lose the bytes: storing them as plain bytes would fail with a range outside the spool.
     #[test]
     fn a_decoder_that_panics_leaves_the_bytes() {
-        let mut spool = Spool::new(100);
+        let mut spool = Spool::new(100, None);
         spool.push(b"PAR1 or so").unwrap();
         let SpoolStorage::Memory(memory) = &mut spool.place else { panic!("it is small") };
         let caught = catch_unwind(AssertUnwindSafe(|| lend_bytes(memory, |_| resume_unwind(Box::new("odd")))));

@@ -38,6 +38,9 @@ const PAUSE_MS_MAX: u64 = 500;
 /// After this time the name is read again, since the body may have taken long.
 const FRESH: Duration = Duration::from_secs(1);
 
+/// How often the last chunk and the head are in memory while they are joined.
+const MERGE_COPIES: usize = 3;
+
 /// A name, as an append has found it.
 pub struct AppendTarget {
     name: ObjectName,
@@ -98,9 +101,13 @@ impl Objects {
             // format, unless its name says the format.
             let of_new =
                 if of_new.grows() || of_new == Format::of_name(name.as_str()) { of_new } else { Format::Bytes };
-            let payload =
+            let (mut payload, head) =
                 AppendPayload::take_in(self, &name, format_after(&name, &found, format, of_new)?, body).await?;
             let _lock = self.append_locks.of(&name, self.me).await?;
+            let last = found.manifest.as_ref().and_then(|there| there.chunks.last());
+            let merged_bytes = last.map_or(0, |last| last.bytes as usize) + head.length();
+            let _room;
+            (payload.head, _room) = head.load(MERGE_COPIES * merged_bytes).await?;
             let (mut lease, mut tried): (Lease, Option<AppliedRequests>) = (payload.lease, None);
             let mut in_doubt = None;
             let appended = async {

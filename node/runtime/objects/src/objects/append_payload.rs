@@ -7,7 +7,8 @@ use shoal_types::{ChunkRef, Format, ObjectName, Result};
 use crate::gc::lease::Lease;
 use crate::objects::Objects;
 use crate::objects::format_detection::Chunker;
-use crate::objects::ingest::{Ingest, TakenIn};
+use crate::objects::held_bytes::HeldBytes;
+use crate::objects::ingest::{Cuts, Ingest, TakenIn};
 use crate::objects::upload::ChunkUpload;
 
 /// The bytes of an append, cut by themselves.
@@ -26,49 +27,33 @@ pub(super) struct AppendPayload {
 }
 
 impl AppendPayload {
-    /// Reads and cuts the body.
+    /// Reads and cuts the body. The head is returned apart, since it waits within the memory of uploads.
     pub(super) async fn take_in(
         objects: &Arc<Objects>,
         name: &ObjectName,
         format: Format,
         body: BoxStream<'static, Result<Bytes>>,
-    ) -> Result<Self> {
+    ) -> Result<(Self, HeldBytes)> {
         let mut ingest = Ingest::new(objects, Chunker::new(objects, name, Some(format), format), body);
-        let mut parts = Parts { head: None, rest: ChunkUpload::new(objects, objects.metadata.durability(name).await?) };
+        let mut upload = ChunkUpload::new(objects, objects.metadata.durability(name).await?);
+        let (mut head, mut head_hash) = (HeldBytes::new(objects), None);
         loop {
-            let cuts = ingest.next().await?;
-            if cuts.is_empty() {
+            let Cuts { chunks, room } = ingest.next().await?;
+            if chunks.is_empty() {
                 break;
             }
-            parts.push(cuts).await?;
+            for cut in chunks {
+                if head_hash.is_some() {
+                    upload.push_in(cut, room.clone()).await?;
+                    continue;
+                }
+                head.push(cut.clone()).await?;
+                head_hash = Some(objects.blocking(move || Ok(blake3::hash(&cut))).await?);
+            }
         }
-        let (rest, _, lease) = parts.rest.finish().await?;
+        let (rest, _, lease) = upload.finish().await?;
         let TakenIn { bytes, blake3, .. } = ingest.finish().await?;
-        let head = parts.head.unwrap_or_default();
-        let blake3 = match blake3 {
-            Some(hash) => hash,
-            None => {
-                let only = head.clone();
-                objects.blocking(move || Ok(blake3::hash(&only))).await?
-            }
-        };
-        Ok(Self { format, head, rest, lease, bytes, blake3 })
-    }
-}
-
-struct Parts {
-    head: Option<Bytes>,
-    rest: ChunkUpload,
-}
-
-impl Parts {
-    async fn push(&mut self, cuts: Vec<Bytes>) -> Result<()> {
-        for cut in cuts {
-            match &self.head {
-                None => self.head = Some(cut),
-                Some(_) => self.rest.push(cut).await?,
-            }
-        }
-        Ok(())
+        let blake3 = blake3.or(head_hash).unwrap_or_else(|| blake3::hash(&[]));
+        Ok((Self { format, head: Bytes::new(), rest, lease, bytes, blake3 }, head))
     }
 }

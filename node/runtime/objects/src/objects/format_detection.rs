@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
-use shoal_ports::{Cut, Cutter};
+use shoal_ports::{Cut, Cutter, CutterMemory};
 use shoal_types::{Error, Format, ObjectName, Result};
 
 use crate::objects::Objects;
@@ -56,6 +56,14 @@ impl Chunker {
 
     pub(super) fn push(&mut self, piece: Bytes) -> Result<Vec<Cut>> {
         self.cutter.push(piece)
+    }
+
+    pub(super) fn memory(&self) -> CutterMemory {
+        self.cutter.memory()
+    }
+
+    pub(super) fn spill(&mut self, next: &[Bytes]) -> Result<()> {
+        self.cutter.spill(next)
     }
 
     pub(super) fn finish_some(&mut self) -> Result<Vec<Cut>> {

@@ -5,14 +5,13 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use futures::channel::{mpsc, oneshot};
 use futures::{SinkExt, StreamExt};
 use md5::{Digest, Md5};
 use shoal_cluster::common::node::Node;
 use shoal_types::Result;
 
-use crate::objects::ingest::LIGHT_BYTES;
+use crate::objects::ingest::{Batch, LIGHT_BYTES};
 
 /// Batches that wait to be hashed, of about a MiB each.
 const QUEUED_MAX: usize = 8;
@@ -21,7 +20,7 @@ pub(super) enum Md5Hasher {
     /// As long as batches are too short to be worth another thread.
     Here(Md5),
     /// The task ends when `batches` is dropped.
-    Aside { batches: mpsc::Sender<Vec<Bytes>>, hashed: oneshot::Receiver<Md5> },
+    Aside { batches: mpsc::Sender<Arc<Batch>>, hashed: oneshot::Receiver<Md5> },
 }
 
 impl Default for Md5Hasher {
@@ -32,16 +31,16 @@ impl Default for Md5Hasher {
 
 impl Md5Hasher {
     /// Takes the next bytes. Waits only while the queue is full.
-    pub(super) async fn update(&mut self, node: &Arc<Node>, batch: &[Bytes]) -> Result<()> {
+    pub(super) async fn update(&mut self, node: &Arc<Node>, batch: &Arc<Batch>) -> Result<()> {
         if let Self::Here(md5) = self
-            && batch.iter().map(Bytes::len).sum::<usize>() > LIGHT_BYTES
+            && batch.bytes > LIGHT_BYTES
         {
             *self = Self::aside(node, md5.clone());
         }
         match self {
-            Self::Here(md5) => batch.iter().for_each(|piece| md5.update(piece)),
+            Self::Here(md5) => batch.pieces.iter().for_each(|piece| md5.update(piece)),
             Self::Aside { batches, .. } => {
-                batches.feed(batch.to_vec()).await.map_err(|_| node.not_ready("it is stopping"))?;
+                batches.feed(batch.clone()).await.map_err(|_| node.not_ready("it is stopping"))?;
             }
         }
         Ok(())
@@ -59,12 +58,15 @@ impl Md5Hasher {
     }
 
     fn aside(node: &Arc<Node>, mut md5: Md5) -> Self {
-        let ((batches, queue), (done, hashed)) = (mpsc::channel::<Vec<Bytes>>(QUEUED_MAX), oneshot::channel());
+        let ((batches, queue), (done, hashed)) = (mpsc::channel::<Arc<Batch>>(QUEUED_MAX), oneshot::channel());
         let worker = node.clone();
         node.spawn("md5", async move {
             let mut queue = queue.ready_chunks(QUEUED_MAX / 2);
             while let Some(waiting) = queue.next().await {
-                let hash = move || Ok(waiting.iter().flatten().fold(md5, |md5, piece| md5.chain_update(piece)));
+                let hash = move || {
+                    let pieces = waiting.iter().flat_map(|batch| &batch.pieces);
+                    Ok(pieces.fold(md5, |md5, piece| md5.chain_update(piece)))
+                };
                 let Ok(next) = worker.blocking(hash).await else { return };
                 md5 = next;
             }

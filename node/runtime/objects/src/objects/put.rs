@@ -12,7 +12,7 @@ use crate::metadata::conditional_write::ConditionalWrite;
 use crate::metadata::names::{EarlierWrite, WriteOutcome};
 use crate::objects::Objects;
 use crate::objects::format_detection::{Chunker, detect_format};
-use crate::objects::ingest::Ingest;
+use crate::objects::ingest::{Cuts, Ingest};
 use crate::objects::request::{ContentMd5, ContentOptions};
 use crate::objects::upload::ChunkUpload;
 
@@ -104,12 +104,12 @@ impl Objects {
             // manifest.
             let mut small = Vec::new();
             loop {
-                let cuts = ingest.next().await?;
+                let Cuts { chunks: cuts, room } = ingest.next().await?;
                 let is_last = cuts.is_empty();
                 small.extend(cuts);
                 if ingest.bytes() > inline_bytes_max as u64 {
                     for cut in small.drain(..) {
-                        upload.push(cut).await?;
+                        upload.push_in(cut, room.clone()).await?;
                     }
                 }
                 if is_last {

@@ -10,6 +10,7 @@ use shoal_types::{ChunkRef, Error, Manifest, Result};
 use crate::chunks::write::WriteResult;
 use crate::gc::lease::{Lease, LeaseRenewer};
 use crate::objects::Objects;
+use crate::objects::upload_memory::SendingRoom;
 
 /// Sends the chunks of one object, several at once, and lists them in order.
 pub(super) struct ChunkUpload {
@@ -43,6 +44,11 @@ impl ChunkUpload {
     /// [`Error::Invalid`] if an object cannot have so many, before more of them are
     /// sent.
     pub(super) async fn push(&mut self, cut: Bytes) -> Result<()> {
+        self.push_in(cut, Arc::default()).await
+    }
+
+    /// Like [`ChunkUpload::push`]. The chunk keeps `room` until its owners have it.
+    pub(super) async fn push_in(&mut self, cut: Bytes, room: Arc<SendingRoom>) -> Result<()> {
         Manifest::check_chunks(self.chunks.len() + self.on_their_way.len() + 1)?;
         let length = u32::try_from(cut.len()).map_err(|_| Error::bug("a chunk of more than 4 GiB"))?;
         while self.on_their_way.len() >= self.objects.config.bounds.put_chunks {
@@ -53,6 +59,7 @@ impl ChunkUpload {
         let (objects, durability, leased) = (self.objects.clone(), self.durability, renewer.chunks.clone());
         self.objects.spawn("chunk put", async move {
             let kept = objects.chunks.put(cut, durability).await;
+            drop(room);
             if let Ok(kept) = &kept {
                 lock(&leased).push(kept.id);
             }

@@ -92,3 +92,19 @@ async fn an_upload_keeps_its_chunks_until_it_is_aborted_or_forgotten() {
     assert_eq!((services.objects.expire_uploads(now_ms + 8 * DAY_MS).await, referenced(&services)), (Ok(2), 0));
     assert_eq!(services.objects.uploads(&bucket, "", None, 9).await, Ok((Vec::new(), false)));
 }
+
+#[tokio::test]
+async fn uploads_that_each_need_all_the_memory_take_turns_beside_a_stalled_one() {
+    use futures::{StreamExt, stream};
+
+    let services = alone().await;
+    services.objects.limit_upload_memory(2 << 10);
+    let pieces = |byte: u8| stream::iter(vec![Ok(bytes::Bytes::from(vec![byte; 100 << 10])); 4]);
+    let stage = |body| services.objects.stage("a/upload".parse().unwrap(), Format::Bytes.into(), body);
+    let stalled = Box::pin(stage(pieces(0).chain(stream::pending()).boxed()));
+    let others = futures::future::try_join_all((1..9).map(|byte| stage(pieces(byte).boxed())));
+    let futures::future::Either::Right((staged, _)) = futures::future::select(stalled, others).await else {
+        panic!("a body without an end was stored");
+    };
+    assert!(staged.unwrap().iter().all(|staged| staged.manifest().bytes == 400 << 10));
+}

@@ -56,6 +56,11 @@ impl Peer {
     pub fn limit_remote_cache(&self, bytes_max: u64) {
         self.services.jobs.remote_cache.limit(bytes_max);
     }
+
+    /// Sets how much memory all uploads through this peer may take together. What does not fit waits on disk.
+    pub fn limit_upload_memory(&self, bytes_max: u64) {
+        self.services.objects.limit_upload_memory(bytes_max);
+    }
 }
 
 fn place_of(location: &Location) -> &str {
