@@ -90,9 +90,10 @@ impl Engine {
         let operators = config.spill_dir.join("operators");
         let made = SpillDir::new(operators.clone(), peer);
         made.map_err(|error| disk(format!("making {}: {error}", operators.display())))?;
+        let allowance = shoal_arrow::allowance::Allowance::of(config.working_memory_bytes, config.threads);
         let runtime = |name: &str| {
             let mut builder = tokio::runtime::Builder::new_multi_thread();
-            builder.thread_stack_size(STACK_BYTES);
+            builder.thread_stack_size(STACK_BYTES).on_thread_start(move || allowance.apply_to_this_thread());
             let built = builder.worker_threads(config.threads.max(1)).thread_name(name).enable_all().build();
             built.map_err(|error| Error::NotReady { peer, why: format!("no threads for the engine: {error}") })
         };

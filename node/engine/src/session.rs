@@ -160,6 +160,7 @@ pub(crate) fn running_state(env: Arc<RuntimeEnv>) -> SessionState {
     let mut state =
         SessionStateBuilder::new().with_config(settings()).with_runtime_env(env).with_default_features().build();
     register_functions(&mut state);
+    shoal_optimizer::limit_all_sizes(&mut state);
     state
 }
 

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | [`error`] | converts DataFusion's errors to Shoal's, with a hint |
 //! | [`batches`] | sets the sizes of batches and records |
+//! | [`allowance`], [`value_size`] | bound and measure what functions and readers make |
 //! | [`answer_reader`] | decodes result frames into batches |
 //! | [`bloom`] | filters join keys at run time |
 //! | [`fingerprint`] | hashes rows regardless of their order |
@@ -17,6 +18,8 @@
 //!
 //! This crate is internal to Shoal and may change in any release. Use `shoal-engine` instead.
 
+#[doc(hidden)]
+pub mod allowance;
 #[doc(hidden)]
 pub mod answer_reader;
 #[doc(hidden)]
@@ -39,3 +42,5 @@ pub mod schema_codec;
 pub mod table_kind;
 #[doc(hidden)]
 pub mod type_names;
+#[doc(hidden)]
+pub mod value_size;

@@ -1,48 +1,49 @@
-//! Limits the functions that make a large value from a number, such as `range` and `repeat`.
+//! Keeps the results of scalar functions within the [allowance](shoal_arrow::allowance) of a call.
 //!
-//! A task's memory limit covers operators, not the results of functions. So the size of a result is computed from
-//! the arguments, before anything is allocated.
+//! ```text
+//! arguments ─▶ upper bound of the result ─┬─ fits ───────▶ the function
+//!                                         ├─ many rows ──▶ each half by itself, while the real results fit
+//!                                         └─ one row ────▶ refused
+//! ```
+//!
+//! Every function is taken to make about as much as it is given, with constants and shared texts copied for each row.
+//! [`Growth`] lists only those that multiply their arguments.
+
+mod concatenation;
+mod growth;
+mod measure;
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, AsArray};
-use arrow::compute::cast;
-use arrow::compute::kernels::length::length;
-use arrow::datatypes::{DataType, FieldRef, Int64Type, IntervalMonthDayNano, IntervalMonthDayNanoType, TimeUnit};
-use datafusion::common::{Result as DfResult, ScalarValue};
+use arrow::array::ArrayRef;
+use arrow::compute::concat;
+use arrow::datatypes::{DataType, FieldRef};
+use datafusion::common::tree_node::Transformed;
+use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue};
 use datafusion::execution::registry::FunctionRegistry;
 use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::interval_arithmetic::Interval;
+use datafusion::logical_expr::preimage::PreimageResult;
+use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
+use datafusion::logical_expr::sort_properties::{ExprProperties, SortProperties};
 use datafusion::logical_expr::{
-    ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+    ColumnarValue, Documentation, Expr, ExpressionPlacement, Operator, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF,
+    ScalarUDFImpl, Signature, StructFieldMapping, Volatility,
 };
+use shoal_arrow::allowance::{self, MORE_MEMORY};
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_arrow::error::external;
 use shoal_types::Error;
 
-/// One call makes at most this many bytes for a batch of rows.
-const BATCH_BYTES_MAX: usize = 256 << 20;
+use self::growth::Growth;
+use self::measure::{argument_bytes, held_bytes};
 
-/// A larger constant is not folded: it would be part of the plan, and be copied for each row unchecked.
-const CONSTANT_BYTES_MAX: usize = BATCH_BYTES_MAX / BATCH_ROWS;
+/// A function that makes a value from a number, such as `range`, makes at most this many bytes for a batch.
+const COUNTED_BYTES_MAX: usize = 256 << 20;
 
-/// The size of a string view, and the estimate for an item whose size is not known.
-const ITEM_BYTES: f64 = 16.0;
-
-const DAY_NS: f64 = 86_400e9;
-
-const LIMITED: [(&str, Growth); 7] = [
-    ("range", Growth::Series),
-    ("generate_series", Growth::Series),
-    ("repeat", Growth::RepeatText),
-    ("lpad", Growth::Pad),
-    ("rpad", Growth::Pad),
-    ("array_repeat", Growth::RepeatItem),
-    ("array_resize", Growth::Resize),
-];
-
-/// Replaces the registered functions by limited ones.
+/// Replaces the functions that multiply their arguments by limited ones. Their calls may be folded during planning.
 pub(crate) fn limit_sizes(state: &mut SessionState) {
-    for (name, growth) in LIMITED {
+    for (name, growth) in Growth::MULTIPLYING {
         if let Ok(plain) = state.udf(name) {
             // Registration fails only for a read-only registry.
             let _ = state.register_udf(Arc::new(ScalarUDF::from(SizeLimited { plain, growth })));
@@ -50,97 +51,46 @@ pub(crate) fn limit_sizes(state: &mut SessionState) {
     }
 }
 
-/// How the size of a result follows from the arguments.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-enum Growth {
-    Series,
-    RepeatText,
-    Pad,
-    RepeatItem,
-    Resize,
-}
-
-impl Growth {
-    /// Estimates the bytes of the results for `rows` rows.
-    fn bytes(self, args: &[ColumnarValue], rows: usize) -> DfResult<f64> {
-        if args.iter().take(2).any(|arg| arg.data_type().is_null()) && self != Self::RepeatItem {
-            return Ok(0.0);
+/// Limits all other functions, in a session that runs tasks. Planning needs them plain: it knows them by their types.
+pub fn limit_all_sizes(state: &mut SessionState) {
+    let _ = state.register_udf(concatenation::function());
+    let is_plain = |function: &ScalarUDF| !function.inner().is::<SizeLimited>();
+    // Scans recognise `get_field`, which makes nothing.
+    let is_limited = |function: &ScalarUDF| {
+        function.signature().volatility == Volatility::Immutable && function.name() != "get_field"
+    };
+    let functions = state.scalar_functions().iter().filter(|(name, function)| name.as_str() == function.name());
+    let functions: Vec<_> = functions.map(|(_, function)| Arc::clone(function)).collect();
+    for plain in functions.into_iter().filter(|function| is_plain(function) && is_limited(function)) {
+        // An alias may have become the name of another function.
+        let others: Vec<_> = plain.aliases().iter().filter_map(|alias| state.udf(alias).ok()).collect();
+        let is_shadowed = others.iter().any(|other| other.name() != plain.name());
+        if !is_shadowed {
+            let _ = state.register_udf(Arc::new(ScalarUDF::from(SizeLimited { plain, growth: Growth::Linear })));
         }
-        let (item_bytes, counts) = match (self, args) {
-            (Self::Series, _) => (PerRow::same(8.0), series_lengths(args, rows)?),
-            (Self::RepeatText, [text, count]) => (PerRow::of(text, text_bytes)?, PerRow::of(count, numbers)?),
-            (Self::Pad, [_, count, ..]) => (PerRow::same(1.0), PerRow::of(count, numbers)?),
-            (Self::RepeatItem, [item, count]) | (Self::Resize, [_, count, item]) => {
-                (PerRow::of(item, value_bytes)?, PerRow::of(count, numbers)?)
-            }
-            (Self::Resize, [_, count]) => (PerRow::same(ITEM_BYTES), PerRow::of(count, numbers)?),
-            _ => return Ok(0.0),
-        };
-        // `max` also turns the NaN of a NULL into 0.
-        Ok((0..rows).map(|row| (item_bytes.at(row) * counts.at(row)).max(0.0)).sum())
     }
 }
 
-/// A number for each row, or one for all rows. NaN stands for NULL.
-struct PerRow(Vec<f64>);
-
-impl PerRow {
-    fn same(number: f64) -> Self {
-        Self(vec![number])
+/// Replaces a call, or the operator `||`, by its limited function in a session of [`limit_all_sizes`].
+pub fn with_size_limit(expr: Expr, limited: &SessionState) -> Transformed<Expr> {
+    let functions = limited.scalar_functions();
+    match expr {
+        Expr::ScalarFunction(mut call) => {
+            let is_of_call = |function: &&Arc<ScalarUDF>| {
+                function.inner().downcast_ref::<SizeLimited>().is_some_and(|limited| limited.plain == call.func)
+            };
+            let Some(function) = functions.get(call.func.name()).filter(is_of_call) else {
+                return Transformed::no(Expr::ScalarFunction(call));
+            };
+            call.func = Arc::clone(function);
+            Transformed::yes(Expr::ScalarFunction(call))
+        }
+        Expr::BinaryExpr(binary) if binary.op == Operator::StringConcat => match functions.get(concatenation::NAME) {
+            Some(function) => Transformed::yes(function.call(vec![*binary.left, *binary.right])),
+            None => Transformed::no(Expr::BinaryExpr(binary)),
+        },
+        other => Transformed::no(other),
     }
-
-    fn of(arg: &ColumnarValue, measure: fn(&ArrayRef) -> DfResult<Vec<f64>>) -> DfResult<Self> {
-        measure(&arg.to_array(1)?).map(Self)
-    }
-
-    fn at(&self, row: usize) -> f64 {
-        self.0.get(row).or(self.0.first()).copied().unwrap_or(f64::NAN)
-    }
-}
-
-fn series_lengths(args: &[ColumnarValue], rows: usize) -> DfResult<PerRow> {
-    let of = |arg| PerRow::of(arg, numbers);
-    let (start, stop, step) = match args {
-        [stop] => (PerRow::same(0.0), of(stop)?, PerRow::same(1.0)),
-        [start, stop] => (of(start)?, of(stop)?, PerRow::same(1.0)),
-        [start, stop, step] => (of(start)?, of(stop)?, of(step)?),
-        _ => return Ok(PerRow::same(0.0)),
-    };
-    // The function itself refuses a step of 0.
-    let length = |row| if step.at(row) == 0.0 { 0.0 } else { (stop.at(row) - start.at(row)) / step.at(row) };
-    Ok(PerRow((0..rows).map(length).collect()))
-}
-
-/// Returns whole numbers as they are, and times and intervals in nanoseconds.
-fn numbers(values: &ArrayRef) -> DfResult<Vec<f64>> {
-    if let Some(intervals) = values.as_primitive_opt::<IntervalMonthDayNanoType>() {
-        let ns = |interval: IntervalMonthDayNano| {
-            (f64::from(interval.months) * 30.0 + f64::from(interval.days)) * DAY_NS + interval.nanoseconds as f64
-        };
-        return Ok(intervals.iter().map(|interval| interval.map_or(f64::NAN, ns)).collect());
-    }
-    let unit = match values.data_type() {
-        DataType::Date32 => DAY_NS,
-        DataType::Timestamp(TimeUnit::Second, _) => 1e9,
-        DataType::Timestamp(TimeUnit::Millisecond, _) | DataType::Date64 => 1e6,
-        DataType::Timestamp(TimeUnit::Microsecond, _) => 1e3,
-        _ => 1.0,
-    };
-    let whole = cast(values, &DataType::Int64)?;
-    Ok(whole.as_primitive::<Int64Type>().iter().map(|number| number.map_or(f64::NAN, |n| n as f64 * unit)).collect())
-}
-
-fn text_bytes(texts: &ArrayRef) -> DfResult<Vec<f64>> {
-    numbers(&length(texts)?)
-}
-
-fn value_bytes(values: &ArrayRef) -> DfResult<Vec<f64>> {
-    let data_type = values.data_type();
-    if data_type.is_string() || matches!(data_type, DataType::Binary | DataType::LargeBinary | DataType::BinaryView) {
-        return Ok(text_bytes(values)?.into_iter().map(|bytes| bytes.max(0.0) + ITEM_BYTES).collect());
-    }
-    let average = || values.to_data().get_slice_memory_size().unwrap_or(0) / values.len().max(1);
-    Ok(vec![data_type.primitive_width().unwrap_or_else(average).max(1) as f64])
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -150,24 +100,114 @@ struct SizeLimited {
 }
 
 impl SizeLimited {
-    fn too_large(&self, bytes: f64, rows: usize) -> Error {
-        let (name, mib, mib_max) = (self.name(), (bytes / f64::from(1 << 20)).ceil(), BATCH_BYTES_MAX >> 20);
+    fn bytes_max(&self) -> usize {
+        allowance::call_bytes().min(if self.growth.is_counted() { COUNTED_BYTES_MAX } else { usize::MAX })
+    }
+
+    fn too_large(&self, bytes: f64, rows: usize) -> DataFusionError {
+        let name = if self.name() == concatenation::NAME { "||" } else { self.name() };
+        let (mib, mib_max) = ((bytes / f64::from(1 << 20)).ceil(), self.bytes_max() >> 20);
         let rows = if rows == 1 { "one row".to_owned() } else { format!("a batch of {rows} rows") };
         let hint = match self.growth {
             Growth::Series => format!("make rows instead of a list, which has no limit: SELECT * FROM {name}(…)"),
+            _ if self.bytes_max() < COUNTED_BYTES_MAX => format!("ask for shorter values; {MORE_MEMORY}"),
             _ => "ask for shorter values".to_owned(),
         };
-        Error::invalid(format!("{name} would make {mib} MiB for {rows}; the limit is {mib_max} MiB"), hint)
+        external(Error::invalid(format!("{name} would make {mib} MiB for {rows}; the limit is {mib_max} MiB"), hint))
+    }
+
+    /// Calls the function for parts of a batch whose upper bound is too high, and fails once their results are.
+    fn invoke_in_parts(&self, call: ScalarFunctionArgs, bytes_max: f64) -> DfResult<ColumnarValue> {
+        let (rows, returns) = (call.number_rows, call.return_type());
+        let (mut results, mut made) = (Vec::<ArrayRef>::new(), 0.0);
+        let mut parts = vec![(0, rows)];
+        while let Some((start, length)) = parts.pop() {
+            let slice = |arg: &ColumnarValue| match arg {
+                ColumnarValue::Array(values) => ColumnarValue::Array(values.slice(start, length)),
+                ColumnarValue::Scalar(_) => arg.clone(),
+            };
+            let args: Vec<_> = call.args.iter().map(slice).collect();
+            if length == 1 {
+                self.check_row(&args, returns, bytes_max)?;
+            } else if self.growth.bytes(&args, length, returns)? > self.bytes_max() as f64 {
+                parts.extend([(start + length / 2, length - length / 2), (start, length / 2)]);
+                continue;
+            }
+            let part = ScalarFunctionArgs {
+                args,
+                arg_fields: call.arg_fields.clone(),
+                number_rows: length,
+                return_field: Arc::clone(&call.return_field),
+                config_options: Arc::clone(&call.config_options),
+            };
+            let result = self.plain.inner().invoke_with_args(part)?.into_array(length)?;
+            made += held_bytes(&result);
+            if made > bytes_max {
+                return Err(self.too_large(made * rows as f64 / (start + length) as f64, rows));
+            }
+            results.push(result);
+        }
+        Ok(ColumnarValue::Array(concat(&results.iter().map(AsRef::as_ref).collect::<Vec<_>>())?))
+    }
+
+    fn check_row(&self, args: &[ColumnarValue], returns: &DataType, bytes_max: f64) -> DfResult<()> {
+        if !measure::is_variable(returns) || self.growth.bytes(args, 1, returns)? <= bytes_max {
+            return Ok(());
+        }
+        let bytes = self.growth.row_bytes(args, returns)?;
+        if bytes > bytes_max { Err(self.too_large(bytes, 1)) } else { Ok(()) }
     }
 }
 
 impl ScalarUDFImpl for SizeLimited {
+    fn invoke_with_args(&self, call: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
+        // Constant arguments make one value even for a batch without rows.
+        let (rows, plain) = (call.number_rows.max(1), self.plain.inner());
+        let bytes = self.growth.bytes(&call.args, rows, call.return_type())?;
+        if bytes <= self.bytes_max() as f64 {
+            return plain.invoke_with_args(call);
+        }
+        if self.growth.is_counted() {
+            return Err(self.too_large(bytes, rows));
+        }
+        // A result may replace an argument that is in memory already.
+        let largest = call.args.iter().map(|arg| match arg {
+            ColumnarValue::Array(values) => held_bytes(values),
+            ColumnarValue::Scalar(_) => argument_bytes(arg, 1),
+        });
+        let bytes_max = self.bytes_max() as f64 + largest.fold(0.0, f64::max);
+        if bytes <= bytes_max {
+            return plain.invoke_with_args(call);
+        }
+        if rows > 1 && call.args.iter().any(|arg| matches!(arg, ColumnarValue::Array(_))) {
+            return self.invoke_in_parts(call, bytes_max);
+        }
+        self.check_row(&call.args, call.return_type(), bytes_max)?;
+        let result = plain.invoke_with_args(call)?;
+        // A constant is copied for each row later.
+        let bytes = argument_bytes(&result, rows);
+        if bytes > bytes_max { Err(self.too_large(bytes, rows)) } else { Ok(result) }
+    }
+
+    /// A large constant is not folded: it would be part of the plan, and be copied for each row unchecked.
+    fn should_evaluate_const(&self, values: &[&ScalarValue]) -> bool {
+        let args: Vec<_> = values.iter().map(|value| ColumnarValue::Scalar(ScalarValue::clone(value))).collect();
+        let given: f64 = args.iter().filter(|_| !self.growth.is_counted()).map(|arg| argument_bytes(arg, 1)).sum();
+        let bytes_max = given + (self.bytes_max().min(COUNTED_BYTES_MAX) / BATCH_ROWS) as f64;
+        self.plain.inner().should_evaluate_const(values)
+            && self.growth.row_bytes(&args, &DataType::Utf8).is_ok_and(|bytes| bytes <= bytes_max)
+    }
+
     fn name(&self) -> &str {
         self.plain.name()
     }
 
     fn aliases(&self) -> &[String] {
         self.plain.aliases()
+    }
+
+    fn schema_name(&self, args: &[Expr]) -> DfResult<String> {
+        self.plain.inner().schema_name(args)
     }
 
     fn signature(&self) -> &Signature {
@@ -186,18 +226,64 @@ impl ScalarUDFImpl for SizeLimited {
         self.plain.return_field_from_args(args)
     }
 
-    fn should_evaluate_const(&self, args: &[&ScalarValue]) -> bool {
-        let args: Vec<_> = args.iter().map(|arg| ColumnarValue::Scalar(ScalarValue::clone(arg))).collect();
-        self.growth.bytes(&args, 1).is_ok_and(|bytes| bytes <= CONSTANT_BYTES_MAX as f64)
+    fn with_updated_config(&self, config: &datafusion::config::ConfigOptions) -> Option<ScalarUDF> {
+        let plain = Arc::new(self.plain.inner().with_updated_config(config)?);
+        Some(ScalarUDF::from(Self { plain, growth: self.growth }))
     }
 
-    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
-        // Constant arguments make one value even for a batch without rows.
-        let rows = args.number_rows.max(1);
-        let bytes = self.growth.bytes(&args.args, rows)?;
-        if bytes > BATCH_BYTES_MAX as f64 {
-            return Err(external(self.too_large(bytes, rows)));
-        }
-        self.plain.invoke_with_args(args)
+    fn is_strict(&self) -> bool {
+        self.plain.inner().is_strict()
+    }
+
+    fn simplify(&self, args: Vec<Expr>, info: &SimplifyContext) -> DfResult<ExprSimplifyResult> {
+        self.plain.inner().simplify(args, info)
+    }
+
+    fn preimage(&self, args: &[Expr], value: &Expr, info: &SimplifyContext) -> DfResult<PreimageResult> {
+        self.plain.inner().preimage(args, value, info)
+    }
+
+    fn conditional_arguments<'a>(&self, args: &'a [Expr]) -> Option<(Vec<&'a Expr>, Vec<&'a Expr>)> {
+        self.plain.inner().conditional_arguments(args)
+    }
+
+    fn short_circuits(&self) -> bool {
+        self.plain.inner().short_circuits()
+    }
+
+    fn evaluate_bounds(&self, inputs: &[&Interval]) -> DfResult<Interval> {
+        self.plain.inner().evaluate_bounds(inputs)
+    }
+
+    fn propagate_constraints(&self, interval: &Interval, inputs: &[&Interval]) -> DfResult<Option<Vec<Interval>>> {
+        self.plain.inner().propagate_constraints(interval, inputs)
+    }
+
+    fn struct_field_mapping(&self, literals: &[Option<ScalarValue>]) -> Option<StructFieldMapping> {
+        self.plain.inner().struct_field_mapping(literals)
+    }
+
+    fn output_ordering(&self, inputs: &[ExprProperties]) -> DfResult<SortProperties> {
+        self.plain.inner().output_ordering(inputs)
+    }
+
+    fn supports_range_key_locality_analysis(&self, types: &[DataType], literals: &[Option<&ScalarValue>]) -> bool {
+        self.plain.inner().supports_range_key_locality_analysis(types, literals)
+    }
+
+    fn preserves_lex_ordering(&self, inputs: &[ExprProperties]) -> DfResult<bool> {
+        self.plain.inner().preserves_lex_ordering(inputs)
+    }
+
+    fn strictly_order_preserving(&self, inputs: &[ExprProperties]) -> DfResult<bool> {
+        self.plain.inner().strictly_order_preserving(inputs)
+    }
+
+    fn documentation(&self) -> Option<&Documentation> {
+        self.plain.inner().documentation()
+    }
+
+    fn placement(&self, args: &[ExpressionPlacement]) -> ExpressionPlacement {
+        self.plain.inner().placement(args)
     }
 }

@@ -23,12 +23,14 @@ mod range_overflow;
 mod rewrite_expressions;
 mod round_casts;
 mod short_circuit;
+mod size_limits;
 mod time_units;
 
 pub use checked_arithmetic::check_arithmetic;
 pub use compare_floats::CompareFloats;
 pub use overflow::{CheckConstantOverflow, fail_on_overflow};
 pub(crate) use short_circuit::can_fail;
+pub use size_limits::with_size_limits;
 
 use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::LogicalPlan;

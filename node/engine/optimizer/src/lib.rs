@@ -43,6 +43,7 @@ mod window_calls;
 
 pub use analyzer::{
     CheckConstantOverflow, CompareFloats, analyze, analyze_without_dialect, check_arithmetic, fail_on_overflow,
+    with_size_limits,
 };
 pub use bounded_inlining::BoundedInlining;
 pub use field_access::FieldAccessPlanner;
@@ -51,8 +52,8 @@ pub use lambda_variables::RenumberLambdaVariables;
 pub use long_conditions::ReshapeLongConditions;
 pub use push_filters::PushFilters;
 pub use shoal_functions::{
-    FrameAggregator, UTC, aggregate_function, comparable_values, normalize, register, register_exact_division,
-    several_rows_error, volatile, without_alias,
+    FrameAggregator, UTC, aggregate_function, comparable_values, limit_all_sizes, normalize, register,
+    register_exact_division, several_rows_error, volatile, without_alias,
 };
 pub use sort_unions::SortUnions;
 pub use time_windows::{TimeWindow, WindowShape, expand_time_windows, join_intervals, with_columns};

@@ -50,6 +50,7 @@ impl QueryPlanner for PipePlanner {
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         let planner = DefaultPhysicalPlanner::with_extension_planners(vec![Arc::new(Self)]);
         let plan = split_long_chains(with_explicit_window_calls(CompareFloats::rewrite(plan)?)?)?;
+        let plan = shoal_optimizer::with_size_limits(plan, crate::session::functions())?;
         planner.create_physical_plan(&plan, session).await
     }
 }

@@ -122,3 +122,16 @@ async fn a_task_too_large_for_its_peer_names_a_limit_with_which_it_works() {
     assert!(error.to_string().contains("4 MiB") && error.hint().contains("--task-memory 2MiB"), "{error:?}");
     assert_eq!(tight.query(within(2 << 20, sql)).await.unwrap().rows(), 1);
 }
+
+#[tokio::test]
+async fn any_function_is_refused_that_makes_more_than_its_peer_allows() {
+    let tight = mesh(1, |config| EngineConfig { working_memory_bytes: 128 << 20, ..config });
+    let long = format!("'{}'", "x".repeat(30_000));
+    for call in [format!("s || {long}"), format!("concat(s, {long})"), format!("array_append([s], {long})")] {
+        let error = tight.sql(&format!("SELECT count(DISTINCT {call}) FROM a")).await.err().unwrap();
+        assert!(error.to_string().contains("the limit is 64 MiB"), "{error}");
+    }
+    // The constant is copied for some rows at a time, and the results are small.
+    let sql = format!("SELECT id FROM a WHERE id < 9000 AND starts_with({long}, s)");
+    assert_eq!(tight.sql(&sql).await.unwrap().rows(), 0);
+}

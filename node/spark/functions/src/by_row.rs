@@ -10,11 +10,9 @@ use arrow::compute::cast;
 use arrow::datatypes::{ArrowPrimitiveType, DataType, Int64Type, IntervalYearMonthType};
 use datafusion::common::Result;
 use datafusion::logical_expr::ColumnarValue;
+use shoal_arrow::allowance;
 
 use crate::{KernelArguments, error};
-
-/// A function makes at most this many bytes of text for a batch. A task's memory limit does not cover them.
-const BATCH_BYTES_MAX: usize = 1 << 30;
 
 /// A function that multiplies its input, such as `repeat`, makes values of at most this size.
 const VALUE_BYTES_MAX: usize = 64 << 20;
@@ -119,7 +117,7 @@ pub(crate) fn check_value_size(bytes: usize) -> Result<()> {
 
 /// Counts the bytes that a function has made for a batch, and fails if they are too many.
 pub(crate) fn add_to_batch(total: usize, bytes: usize) -> Result<usize> {
-    check_size(total + bytes, BATCH_BYTES_MAX, "a batch of rows").map(|()| total + bytes)
+    check_size(total + bytes, allowance::call_bytes(), "a batch of rows").map(|()| total + bytes)
 }
 
 fn check_size(bytes: usize, most: usize, what: &str) -> Result<()> {

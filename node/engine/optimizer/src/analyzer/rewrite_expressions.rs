@@ -15,7 +15,10 @@ pub(super) fn rewrite_expressions(plan: LogicalPlan, rewrite: Rewrite) -> DfResu
 }
 
 /// Applies `rewrite` to the expressions of one node.
-pub(super) fn rewrite_node(node: LogicalPlan, rewrite: Rewrite) -> DfResult<Transformed<LogicalPlan>> {
+pub(super) fn rewrite_node(
+    node: LogicalPlan,
+    rewrite: impl Fn(Expr, &DFSchema) -> DfResult<Transformed<Expr>>,
+) -> DfResult<Transformed<LogicalPlan>> {
     let mut inputs = DFSchema::empty();
     node.inputs().into_iter().for_each(|input| inputs.merge(input.schema()));
     let names = NamePreserver::new(&node);

@@ -6,6 +6,7 @@ use arrow::array::{Array, ArrayRef, AsArray, UInt32Array};
 use arrow::compute::take;
 use arrow::datatypes::DataType;
 use datafusion::common::{DataFusionError, Result};
+use shoal_arrow::allowance;
 
 use crate::error;
 
@@ -15,8 +16,12 @@ const ELEMENTS_MAX: usize = 1 << 25;
 /// This many bytes of a string count as an element.
 const ELEMENT_BYTES: usize = 8;
 
+fn elements_max() -> usize {
+    ELEMENTS_MAX.min(allowance::call_bytes() / ELEMENT_BYTES)
+}
+
 pub(super) fn check_elements(count: usize) -> Result<()> {
-    if count > ELEMENTS_MAX { Err(too_many_elements()) } else { Ok(()) }
+    if count > elements_max() { Err(too_many_elements()) } else { Ok(()) }
 }
 
 pub(super) fn check_size(array: &dyn Array) -> Result<()> {
@@ -24,7 +29,7 @@ pub(super) fn check_size(array: &dyn Array) -> Result<()> {
 }
 
 pub(super) fn too_many_elements() -> DataFusionError {
-    let what = format!("A function would make more than {ELEMENTS_MAX} elements for one batch of rows.");
+    let what = format!("A function would make more than {} elements for one batch of rows.", elements_max());
     error("COLLECTION_SIZE_LIMIT_EXCEEDED.FUNCTION", format!("{what} Make rows instead, with range or a join."))
 }
 

@@ -1,0 +1,49 @@
+//! How much memory a function or a reader may take at once.
+//!
+//! A task's memory pool counts what operators keep. It cannot stop one call from making more than the peer has. So
+//! functions and readers of files compare what they are about to make with an allowance, which follows from the memory
+//! of all tasks. An engine sets it on its threads: DataFusion passes functions nothing that belongs to a peer.
+
+use std::cell::Cell;
+
+/// No allowance is lower: a record may have as much.
+const BYTES_MIN: usize = crate::batches::RECORD_BYTES_MAX;
+
+/// No function makes more for a batch. Arrow's offsets end at twice as much.
+const CALL_BYTES_MAX: usize = 1 << 30;
+
+/// The advice that goes with each refusal for an allowance.
+pub const MORE_MEMORY: &str = "a peer with more --memory allows more";
+
+thread_local! {
+    static CURRENT: Cell<Allowance> = const { Cell::new(Allowance { call_bytes: CALL_BYTES_MAX, file_bytes: usize::MAX }) };
+}
+
+/// The allowances of one engine.
+#[derive(Debug, Clone, Copy)]
+pub struct Allowance {
+    call_bytes: usize,
+    file_bytes: usize,
+}
+
+impl Allowance {
+    /// Takes half of the memory of all tasks, since values are copied. The calls on all threads share that.
+    pub fn of(working_bytes: u64, threads: usize) -> Self {
+        let half = usize::try_from(working_bytes / 2).unwrap_or(usize::MAX);
+        Self { call_bytes: (half / threads.max(1)).clamp(BYTES_MIN, CALL_BYTES_MAX), file_bytes: half.max(BYTES_MIN) }
+    }
+
+    pub fn apply_to_this_thread(self) {
+        CURRENT.set(self);
+    }
+}
+
+/// Returns how many bytes one call of a function may add to a batch.
+pub fn call_bytes() -> usize {
+    CURRENT.get().call_bytes
+}
+
+/// Returns how many bytes a reader may make of a file at once, if its format allows `bytes_max`.
+pub fn file_bytes(bytes_max: u64) -> u64 {
+    bytes_max.min(CURRENT.get().file_bytes as u64)
+}
