@@ -107,6 +107,25 @@ fn a_long_object_is_appended_to_by_its_last_chunk_alone_and_says_that_its_etag_i
 }
 
 #[test]
+fn a_log_of_small_appends_takes_a_few_times_its_length_and_is_read_whole() {
+    let mesh = Mesh::of(1);
+    let (peer, rows) = (&mesh.peers[0], 14_000u64);
+    let mut csv = "id;note\n".to_owned();
+    csv.extend((0..rows).map(|n| format!("{n};\"one, two\nof {n}\"\n")));
+    // Most pieces end within a line, and many within quotes.
+    for piece in csv.as_bytes().chunks(5_003) {
+        said(&["append"], append(peer, "t/log.csv", piece, &["--as-is"]));
+    }
+    let stored = peer.json(&["status", "--json"])["chunk_bytes"].as_u64().unwrap();
+    assert!(stored < 10 * csv.len() as u64, "{stored} bytes for {}", csv.len());
+    assert!(peer.ok(&["cat", "t/log.csv"]) == csv);
+    let sums = peer.ok(&["sql", "SELECT count(*), sum(id) FROM 't/log.csv'", "--format", "csv"]);
+    assert_eq!(sums.lines().last(), Some(format!("{rows},{}", rows * (rows - 1) / 2).as_str()));
+    peer.ok(&["put", &mesh.file("whole.csv", csv.as_bytes()), "t/whole.csv"]);
+    assert_eq!(stat(peer, "t/log.csv")["etag"], stat(peer, "t/whole.csv")["etag"]);
+}
+
+#[test]
 fn a_csv_that_came_in_pieces_is_queried_as_one() {
     let mesh = Mesh::of(3);
     let mut csv = "id,note\n".to_owned();

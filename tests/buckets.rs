@@ -70,3 +70,36 @@ fn settings_that_cannot_be_kept_are_refused_with_a_hint() {
     assert_eq!(peer.ok(&["bucket", "ls"]), "");
     assert!(peer.ok(&["bucket", "show", "app"]).contains("none"));
 }
+
+#[test]
+fn a_quota_refuses_statements_and_stored_answers_and_a_table_can_still_be_dropped() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    let rows = "SELECT md5(value::VARCHAR) AS m FROM range(20000)";
+    peer.ok(&["sql", &format!("CREATE TABLE b.t AS {rows}")]);
+    peer.ok(&["sql", "CREATE SOURCE b.s (n BIGINT)"]);
+    let key = peer.json(&["key", "new", "team", "--bucket", "b", "--json"]);
+    let set = peer.json(&["bucket", "set", "b", "--quota", "200KiB", "--expire", "1d", "--prefix", "tmp/", "--json"]);
+    assert!(
+        set["used_bytes"].as_u64() > set["quota_bytes"].as_u64() && set["expiry"][0]["objects_s"] == 86_400,
+        "{set}"
+    );
+    for statement in
+        [&format!("INSERT INTO b.t {rows}"), &format!("COPY ({rows}) TO 'b/x.csv'"), "INSERT INTO b.s VALUES (1)"]
+    {
+        assert!(peer.fails(1, &["sql", statement]).contains("the quota is used up"), "{statement}");
+    }
+    peer.ok(&["sql", "DROP TABLE b.t PURGE"]);
+    let as_key = |args: &[&str]| {
+        let mut command = crate::mesh::isolated(crate::mesh::SHOAL);
+        command.args(args).env("SHOAL_PEER", &peer.gateway).env("SHOAL_KEY", key["token"].as_str().unwrap());
+        crate::mesh::feed(command, None)
+    };
+    let answer = |sql: &str| {
+        let job = crate::mesh::said(&[sql], as_key(&["sql", "--detach", sql]));
+        as_key(&["job", "result", job.trim()])
+    };
+    assert!(String::from_utf8_lossy(&answer(rows).stderr).contains("the quota is used up"));
+    assert!(answer(&format!("{rows} LIMIT 2000")).status.success());
+    assert!(peer.json(&["bucket", "show", "b", "--json"])["used_bytes"].as_u64() > Some(30_000));
+}

@@ -235,6 +235,43 @@ fn a_full_disk_is_told_by_put_status_and_health_and_what_is_there_is_still_read(
     mesh.peers[0].ok(&["rm", "b/0.bin"]);
 }
 
+#[test]
+fn status_shows_what_is_removed_and_gc_frees_it_on_all_members() {
+    let mesh = Mesh::of(2);
+    fill(&mesh, 2);
+    mesh.peers[0].ok(&["rm", "b/0.bin"]);
+    let waiting = || mesh.peers[1].json(&["status", "--json"])["garbage"]["bytes"] == OBJECT;
+    crate::mesh::wait("a count of the garbage", || waiting().then_some(()));
+    assert_eq!(mesh.peers[1].json(&["gc", "--dry-run", "--json"])["bytes"], 2 * OBJECT);
+    assert!(mesh.peers[0].ok(&["gc"]).ends_with("freed 2.0 MiB in 2 chunks\n"));
+    assert!(mesh.peers.iter().all(|peer| chunk_files(peer).len() == 1));
+    assert!(mesh.peers[1].shoal(&["cat", "b/1.bin"]).stdout == content(1));
+}
+
+#[test]
+#[ignore = "needs root"]
+fn on_a_full_disk_keys_and_objects_are_removed_and_the_space_comes_back_by_itself() {
+    let mut mesh = Mesh { peers: Vec::new(), dir: tempfile::tempdir().unwrap() };
+    let _disk = SmallDisk::mount(mesh.dir.path().join("peer-1"), "136m");
+    mesh.peers.push(Peer::start(mesh.dir.path(), "peer-1", SECRET, &["--new"]));
+    mesh.settle();
+    let peer = &mesh.peers[0];
+    // So many keys do not fit a manifest.
+    let buckets =
+        Vec::from_iter((0..60).map(|n| format!("--bucket=a-bucket-with-a-name-that-is-as-long-as-they-get-{n:09}")));
+    for key in ["one", "two"] {
+        peer.ok(&["key", "new", key].into_iter().chain(buckets.iter().map(String::as_str)).collect::<Vec<_>>());
+    }
+    fill(&mesh, 4);
+    let rest = mesh.dir.path().join("peer-1/rest");
+    fs::write(&rest, vec![1; 5 << 20]).unwrap();
+    let another = mesh.file("another.bin", &content(9));
+    assert!(peer.fails(3, &["put", &another, "b/another.bin"]).contains("shoal gc"));
+    peer.ok(&["key", "rm", "one"]);
+    peer.ok(&["rm", "-r", "b/"]);
+    crate::mesh::wait("room", || peer.shoal(&["put", &another, "b/another.bin"]).status.success().then_some(()));
+}
+
 /// A library that goes between a process and its syncs: they fail once the file exists.
 #[cfg(target_os = "linux")]
 const SYNCS_FAIL: &str = r#"

@@ -80,6 +80,9 @@ ROWS = [
     Row("GET /v1/buckets/{name}", READERS, "/v1/buckets/b"),
     # A change that is valid takes seconds.
     Row("PATCH /v1/buckets/{name}", ADMIN, "/v1/buckets/b", {"replicas": 99}, 400),
+    Row("GET /v1/limits", ANY_KEY),
+    Row("GET /v1/limits/{name}", READERS, "/v1/limits/b"),
+    Row("PATCH /v1/limits/{name}", ADMIN, "/v1/limits/b", {"uploads_s": 86400}),
     # Jobs
     Row("POST /v1/sql", READERS, body={"sql": "SELECT count(*) FROM 'b/x.csv'"}),
     Row("POST /v1/sql", WRITERS, body={"sql": "CREATE OR REPLACE TABLE b.t AS SELECT 1 AS a"}),
@@ -103,6 +106,9 @@ ROWS = [
     Row("GET /v1/health", ADMIN, "/v1/health?quick=true"),
     Row("GET /v1/examinations", ADMIN),
     Row("POST /v1/scrub", ADMIN, body={"who": "self"}),
+    # Only an admin is told a number.
+    Row("GET /v1/gc", ANY_KEY),
+    Row("POST /v1/gc", ADMIN, body={"dry_run": True}),
     Row("POST /v1/recover", ADMIN, body={}),
     Row("POST /v1/members/{who}/role", ADMIN, "/v1/members/self/role", {"weight": 100}, 204),
     Row("POST /v1/secret/rotate", ADMIN, status=204),

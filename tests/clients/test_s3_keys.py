@@ -67,6 +67,8 @@ def operations(s3: Any, bucket: str) -> list[tuple[str, str, dict[str, Any]]]:
         ("abort_multipart_upload", WRITE, aborted),
         ("delete_objects", WRITE, {"Delete": {"Objects": [{"Key": "b"}]}}),
         ("delete_object", WRITE, {"Key": "a"}),
+        ("put_bucket_lifecycle_configuration", ADMIN, {"LifecycleConfiguration": {"Rules": []}}),
+        ("delete_bucket_lifecycle", ADMIN, {}),
         ("put_bucket_versioning", ADMIN, {"VersioningConfiguration": {"Status": "Suspended"}}),
     ]
 

@@ -6,9 +6,11 @@ mod buckets;
 mod chunks;
 mod copy;
 mod credentials;
+mod garbage;
 mod health;
 mod jobs;
 mod keys;
+mod limits;
 mod members;
 mod metrics;
 mod objects;
@@ -34,6 +36,7 @@ use shoal_runtime::Peer;
 
 pub(crate) use copy::CopyRequest;
 pub(crate) use credentials::CredentialRequest;
+pub(crate) use garbage::GcRequest;
 pub(crate) use keys::{AdoptionRequest, KeyRequest};
 pub(crate) use recover::RecoverRequest;
 pub(crate) use rename::RenameRequest;
@@ -51,7 +54,10 @@ const ROLE_BYTES_MAX: usize = 4 << 10;
 /// The longest change of a bucket, in bytes.
 const BUCKET_BYTES_MAX: usize = 4 << 10;
 
-/// The longest `/v1/scrub` request, in bytes.
+/// The longest change of a bucket's limits, in bytes: all of its rules.
+const LIMITS_BYTES_MAX: usize = 256 << 10;
+
+/// The longest `/v1/scrub` or `/v1/gc` request, in bytes.
 const SCRUB_BYTES_MAX: usize = 4 << 10;
 
 /// The longest `/v1/recover` request, in bytes: the ids of some thousand members.
@@ -77,6 +83,7 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/authority", get(authority::authority))
         .route("/v1/health", get(health::health))
         .route("/v1/scrub", post(scrub::scrub).layer(DefaultBodyLimit::max(SCRUB_BYTES_MAX)))
+        .route("/v1/gc", get(garbage::waiting).post(garbage::collect).layer(DefaultBodyLimit::max(SCRUB_BYTES_MAX)))
         .route("/v1/recover", post(recover::recover).layer(DefaultBodyLimit::max(RECOVER_BYTES_MAX)))
         .route("/v1/examinations", get(status::examinations))
         .route("/v1/secret/rotate", post(status::rotate_secret))
@@ -93,6 +100,11 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route(
             "/v1/buckets/{name}",
             get(buckets::show).patch(buckets::change).layer(DefaultBodyLimit::max(BUCKET_BYTES_MAX)),
+        )
+        .route("/v1/limits", get(limits::list))
+        .route(
+            "/v1/limits/{name}",
+            get(limits::show).patch(limits::change).layer(DefaultBodyLimit::max(LIMITS_BYTES_MAX)),
         )
         .route("/v1/credentials", get(credentials::list))
         .route(

@@ -3,10 +3,12 @@
 
 mod error;
 mod examination;
+mod garbage;
 mod health;
 mod job;
 mod job_details;
 mod key;
+mod limits;
 mod moving;
 mod object;
 mod recovery;
@@ -21,10 +23,12 @@ mod transfer;
 
 pub use error::{ErrorView, kind};
 pub use examination::ExaminationView;
+pub use garbage::{GcView, MemberGcView};
 pub use health::{ConditionView, DiskView, HealthProgressView, HealthView, LastScrubView, MemberHealthView};
 pub use job::{EventView, JobStateView, JobView, TimedEvent};
 pub use job_details::{JobDetailsView, ListedJobView, WaitView};
 pub use key::{AdoptionView, KeyView, NewKeyView};
+pub use limits::LimitsView;
 pub use moving::{MeshMovingView, MovingView};
 
 pub use object::{BucketView, ChunkView, ManifestView, ObjectPage, ObjectView, StoredView, VersionPage, VersionView};

@@ -37,7 +37,7 @@ pub use remote::{CredentialSource, RemoteFolder, RemoteStores};
 pub use rng::Rng;
 pub use spawner::{Spawner, TaskHandle};
 pub use spool::{CutterMemory, Spool};
-pub use store::{RegisterPut, Store, StoreUsage};
+pub use store::{RegisterPut, Store, StoreUsage, WritePriority};
 pub use streams::{
     Intake, LiveCompute, LiveStore, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo, StepOutput,
 };

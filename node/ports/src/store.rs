@@ -1,7 +1,7 @@
 use bytes::Bytes;
 use shoal_types::{
-    Ballot, ChunkId, DiskState, HashedChunk, RegisterEntry, RegisterKey, RegisterPlace, RegisterSpan,
-    ReplicationFactor, Result,
+    Ballot, BucketName, ChunkId, DiskState, HashedChunk, NameValue, RegisterEntry, RegisterKey, RegisterPlace,
+    RegisterSpan, ReplicationFactor, Result, wire,
 };
 
 /// The data on a peer's disk: chunks by hash, and the acceptor state of its registers.
@@ -96,6 +96,12 @@ pub trait Store: Send + Sync {
         self.register_settle()
     }
 
+    /// Gives the space of deleted and shortened registers back to the disk. Other calls for
+    /// registers may wait meanwhile, so it is for a disk that is full.
+    fn register_compact(&self) -> Result<()> {
+        Ok(())
+    }
+
     /// Registers of a span that have accepted a value, in the order of their keys, after
     /// `after`, at most `limit`. The promise in an entry may be outdated.
     fn register_scan(
@@ -114,6 +120,11 @@ pub trait Store: Send + Sync {
 
     /// Whether the disk takes new data. Reads its free space.
     fn disk(&self) -> DiskState;
+
+    /// Whether the disk is full or nearly so. The peer then collects garbage at once.
+    fn is_filling(&self) -> bool {
+        matches!(self.disk(), DiskState::Full { .. } | DiskState::FullForNames { .. })
+    }
 
     #[deprecated(note = "use `chunk_put_verified`")]
     fn chunk_keep(&self, chunk: &HashedChunk, _copies: ReplicationFactor) -> Result<()> {
@@ -143,6 +154,48 @@ pub struct RegisterPut {
     /// Whether it has accepted a value since its durable state. If it has only promised, the
     /// value need not be written again.
     pub accepts: bool,
+}
+
+/// The order in which a filling disk refuses registers: the lowest first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum WritePriority {
+    /// The first promise for a name. A put that is refused here leaves a value at no acceptor.
+    NewName,
+    /// A value that is no tombstone.
+    Change,
+    /// What removals need, and the settings, keys and layouts of the mesh.
+    Removal,
+}
+
+impl WritePriority {
+    pub const ALL: [Self; 3] = [Self::NewName, Self::Change, Self::Removal];
+}
+
+impl RegisterPut {
+    /// How far this write may reach into the reserve of a full disk.
+    pub fn priority(&self) -> WritePriority {
+        /// The folders of the mesh's own bucket that grow with what clients send.
+        const CLIENT_DATA: [&str; 4] = ["jobs/", "answers/", "uploads/", "parts/"];
+        let RegisterEntry { key, accepted, value, .. } = &self.entry;
+        let is_tombstone = |value: &Bytes| {
+            matches!(wire::decode(value), Ok(NameValue::Tombstone { .. } | NameValue::TombstoneWithRequests { .. }))
+        };
+        let (RegisterKey::Object(name) | RegisterKey::Version(name, _)) = key else { return WritePriority::Removal };
+        let is_system = name.bucket() == BucketName::SYSTEM;
+        if is_system && !CLIENT_DATA.iter().any(|folder| name.key().starts_with(folder)) {
+            return WritePriority::Removal;
+        }
+        match self.accepts {
+            true if value.as_ref().is_none_or(is_tombstone) => WritePriority::Removal,
+            true => WritePriority::Change,
+            // A removal for good leaves a tombstone for a version that was never archived.
+            false if *accepted != Ballot::ZERO || matches!(key, RegisterKey::Version(..)) => WritePriority::Removal,
+            // The statements that empty tables need the record of their job.
+            false if is_system && name.key().starts_with(CLIENT_DATA[0]) => WritePriority::Change,
+            false => WritePriority::NewName,
+        }
+    }
 }
 
 impl From<RegisterEntry> for RegisterPut {

@@ -15,7 +15,7 @@ pub enum DiskState {
     Failed { why: String },
     /// The data directory was removed or replaced. Data written now could not be found again.
     Gone { why: String },
-    /// Too full for names as well. Reads still work.
+    /// Too full for new names as well. Reads still work, and removals while anything is free.
     FullForNames { free_bytes: u64, needed_bytes: u64 },
 }
 
@@ -24,6 +24,14 @@ impl DiskState {
     pub const fn takes_names(&self) -> bool {
         matches!(self, Self::Fine | Self::Full { .. })
     }
+}
+
+/// Replicas that nothing refers to any more.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Garbage {
+    pub chunks: u64,
+    pub bytes: u64,
 }
 
 /// The progress or the result of a scrub of one peer.

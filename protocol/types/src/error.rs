@@ -246,7 +246,7 @@ impl Error {
                 "bring back a peer that held it (shoal status shows who is missing), or put the object again".into()
             }
             Self::OutputLost { .. } | Self::Cancelled | Self::BadFrame { .. } => String::new(),
-            Self::DiskFull { .. } => "free some space there (shoal rm), or add a peer".into(),
+            Self::DiskFull { .. } => "free some space there (shoal rm, then shoal gc), or add a peer".into(),
             Self::DiskFailed { .. } => "replace the disk, then restart that peer".into(),
             Self::Exhausted { cause, .. } => cause.hint(),
             Self::OtherReplicas { theirs, .. } => format!(

@@ -11,6 +11,7 @@
 mod applied_requests;
 mod attributes;
 mod bucket;
+mod bucket_limits;
 mod condition;
 mod disaster;
 mod error;
@@ -44,7 +45,8 @@ pub mod wire;
 pub use applied_requests::AppliedRequests;
 pub use attributes::{Attributes, Checksum, StoredObject};
 pub use bucket::{BucketChange, BucketName, BucketSettings};
-pub use condition::{DiskState, LastScrub, PeerCondition, ScrubProgress};
+pub use bucket_limits::{BucketLimits, ExpiryRule, LimitsChange};
+pub use condition::{DiskState, Garbage, LastScrub, PeerCondition, ScrubProgress};
 pub use disaster::{RecoveryRecord, Survivor};
 pub use error::{Error, ErrorClass, Result};
 pub use former_names::*;

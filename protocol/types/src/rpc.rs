@@ -211,6 +211,13 @@ pub enum Request {
     JobForget {
         job: JobId,
     },
+    /// A page of the chunks that the receiver's writers and readers use, after `after`. Answered by
+    /// [`Response::ReferencedChunks`].
+    ListHeldChunks {
+        after: Option<ChunkId>,
+    },
+    /// Later answers to [`Request::ListReferencedChunks`] are to show all that the receiver has accepted by now.
+    RescanReferences(LayoutId),
 }
 
 /// Where a page of [`Request::ListReferencedChunks`] begins.
@@ -333,6 +340,9 @@ pub enum FlowHeader {
     /// Copies one file. The receiver's frames: a `Result<TransferUpdate, Error>` each second, until
     /// it is done or has failed. Closing the flow stops it.
     Transfer(Transfer),
+    /// Deletes the receiver's replicas that nothing refers to, or only counts them. It answers with one
+    /// `Result<Garbage, Error>`.
+    CollectGarbage { is_dry_run: bool },
 }
 
 /// Whether a peer has its slot for writing a contended register.

@@ -230,6 +230,14 @@ impl Store for WitnessedStore {
         self.store.usage()
     }
 
+    fn register_compact(&self) -> Result<()> {
+        self.store.register_compact()
+    }
+
+    fn is_filling(&self) -> bool {
+        self.store.is_filling()
+    }
+
     fn disk(&self) -> DiskState {
         self.store.disk()
     }

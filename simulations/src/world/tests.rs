@@ -1,5 +1,6 @@
 mod asking;
 mod collecting;
+mod collecting_now;
 mod copies;
 mod crowd;
 mod disaster;
@@ -7,6 +8,7 @@ mod history;
 mod jobs;
 mod keys;
 mod leaving;
+mod limits;
 mod links;
 mod listing;
 mod meeting;

@@ -15,6 +15,7 @@ pub(crate) fn to_s3(error: Error) -> S3Error {
         // Of a write without a condition: others were faster.
         Error::Conflict { .. } => S3ErrorCode::SlowDown,
         Error::DiskFull { .. } => S3ErrorCode::Custom("InsufficientStorage".into()),
+        _ if error.is_over_quota() => S3ErrorCode::Custom("QuotaExceeded".into()),
         other => match other.class() {
             ErrorClass::User => S3ErrorCode::InvalidArgument,
             ErrorClass::Retry => S3ErrorCode::SlowDown,
@@ -27,6 +28,8 @@ pub(crate) fn to_s3(error: Error) -> S3Error {
     let mut answer = with_code(code, &error);
     if matches!(error, Error::DiskFull { .. }) {
         answer.set_status_code(StatusCode::INSUFFICIENT_STORAGE);
+    } else if error.is_over_quota() {
+        answer.set_status_code(StatusCode::FORBIDDEN);
     }
     answer
 }

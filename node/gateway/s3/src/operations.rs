@@ -6,6 +6,7 @@ mod complete;
 mod copy;
 mod delete;
 mod get;
+mod lifecycle;
 mod list;
 mod list_uploads;
 mod list_versions;
@@ -57,6 +58,12 @@ operations! {
     list_uploads::list_parts(ListPartsInput) -> ListPartsOutput;
     list_uploads::list_multipart_uploads(ListMultipartUploadsInput) -> ListMultipartUploadsOutput;
 
+    lifecycle::get_bucket_lifecycle_configuration(GetBucketLifecycleConfigurationInput)
+        -> GetBucketLifecycleConfigurationOutput;
+    lifecycle::put_bucket_lifecycle_configuration(PutBucketLifecycleConfigurationInput)
+        -> PutBucketLifecycleConfigurationOutput;
+    lifecycle::delete_bucket_lifecycle(DeleteBucketLifecycleInput) -> DeleteBucketLifecycleOutput;
+
     buckets::list_buckets(ListBucketsInput) -> ListBucketsOutput;
     buckets::create_bucket(CreateBucketInput) -> CreateBucketOutput;
     buckets::head_bucket(HeadBucketInput) -> HeadBucketOutput;
@@ -73,7 +80,5 @@ operations! {
     canned::get_bucket_cors(GetBucketCorsInput) -> GetBucketCorsOutput;
     canned::get_bucket_tagging(GetBucketTaggingInput) -> GetBucketTaggingOutput;
     canned::get_bucket_encryption(GetBucketEncryptionInput) -> GetBucketEncryptionOutput;
-    canned::get_bucket_lifecycle_configuration(GetBucketLifecycleConfigurationInput)
-        -> GetBucketLifecycleConfigurationOutput;
     canned::get_object_lock_configuration(GetObjectLockConfigurationInput) -> GetObjectLockConfigurationOutput;
 }

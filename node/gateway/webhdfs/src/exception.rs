@@ -26,6 +26,7 @@ pub(crate) enum ExceptionClass {
     DirectoryNotEmpty,
     EndOfFile,
     DiskFull,
+    OverQuota,
     /// The request had no effect, and may succeed later or at another peer.
     Retriable,
     Io,
@@ -48,6 +49,7 @@ impl ExceptionClass {
             Self::DirectoryNotEmpty => (StatusCode::FORBIDDEN, "org.apache.hadoop.fs.PathIsNotEmptyDirectoryException"),
             Self::EndOfFile => (StatusCode::FORBIDDEN, "java.io.EOFException"),
             Self::DiskFull => (StatusCode::FORBIDDEN, "org.apache.hadoop.fs.ClusterStorageCapacityExceededException"),
+            Self::OverQuota => (StatusCode::FORBIDDEN, "org.apache.hadoop.hdfs.protocol.DSQuotaExceededException"),
             Self::Retriable => (StatusCode::SERVICE_UNAVAILABLE, "org.apache.hadoop.ipc.RetriableException"),
             Self::Io => (StatusCode::INTERNAL_SERVER_ERROR, "java.io.IOException"),
         }
@@ -57,6 +59,7 @@ impl ExceptionClass {
         match error {
             // An append or a rename that is sent again might be made twice.
             _ if error.is_in_doubt() => Self::Io,
+            _ if error.is_over_quota() => Self::OverQuota,
             Error::Invalid { .. } | Error::BadData { .. } => Self::IllegalArgument,
             Error::Unauthenticated { .. } | Error::Forbidden { .. } => Self::AccessControl,
             Error::NotFound { .. } => Self::FileNotFound,

@@ -2,7 +2,7 @@ use std::io::{self, ErrorKind};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use shoal_ports::Disk;
+use shoal_ports::{Disk, WritePriority};
 use shoal_types::{DiskState, Error, PeerId, Result};
 
 /// Whether the disk can be written: not failed, and not full.
@@ -35,10 +35,14 @@ impl Drop for SpaceReservation<'_> {
 }
 
 impl Health {
-    /// What registers may leave free, as a share of the reserve. Small
-    /// enough that a disk full of chunks still takes deletes for long, and
-    /// large enough that the B-tree never meets the very end of the disk.
+    /// What the values of names leave free, as a share of the reserve. The rest is for removals.
     const REGISTER_RESERVE_SHARE: u64 = 8;
+
+    /// What removals leave free, as a share of the reserve: enough for a peer to start.
+    const REMOVAL_RESERVE_SHARE: u64 = 128;
+
+    /// A row takes up to so many times its bytes in the pages of the B-tree.
+    const PAGE_BYTES_FACTOR: u64 = 2;
 
     /// More than its free space tells, as where a quota is full.
     const UNTOLD: u64 = u64::MAX;
@@ -67,9 +71,23 @@ impl Health {
         refused.map(|()| room)
     }
 
-    /// An error unless registers of `bytes` may be written.
-    pub(crate) fn room_for_registers(&self, bytes: u64) -> Result<()> {
-        self.room(bytes, self.register_reserve_bytes())
+    /// An error unless registers of `bytes` may be written. All but removals also leave room for
+    /// the checkpoint of the `logged_bytes`, without which a log takes nothing more.
+    pub(crate) fn room_for_registers(&self, bytes: u64, priority: WritePriority, logged_bytes: u64) -> Result<()> {
+        let checkpoint_bytes = logged_bytes.saturating_mul(Self::PAGE_BYTES_FACTOR).min(self.reserve_bytes / 2);
+        let kept_bytes = match priority {
+            WritePriority::Removal => self.reserve_bytes / Self::REMOVAL_RESERVE_SHARE,
+            WritePriority::Change => self.register_reserve_bytes() + checkpoint_bytes,
+            _ => self.register_reserve_bytes() / 2 * 3 + checkpoint_bytes,
+        };
+        self.room(bytes, kept_bytes)
+    }
+
+    /// Whether less is free than twice the reserve and a quarter of the `stored_bytes`.
+    pub(crate) fn is_filling(&self, stored_bytes: u64) -> bool {
+        let low_bytes = self.reserve_bytes.saturating_mul(2).saturating_add(stored_bytes / 4);
+        matches!(self.state(), DiskState::Full { .. } | DiskState::FullForNames { .. })
+            || self.disk.free_bytes().is_ok_and(|free_bytes| free_bytes < low_bytes)
     }
 
     fn register_reserve_bytes(&self) -> u64 {

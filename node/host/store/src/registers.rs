@@ -27,7 +27,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
-use shoal_ports::{Disk, RegisterPut};
+use shoal_ports::{Disk, RegisterPut, WritePriority};
 use shoal_types::{Ballot, Error, RegisterEntry, RegisterKey, RegisterPlace, RegisterSpan, Result, wire};
 
 use crate::StoreConfig;
@@ -95,6 +95,16 @@ impl Registers {
                 rows.insert((Table::Promises, key), Some(wire::encode(&entry.promised)?));
             }
         }
+        let bytes = rows.values().flatten().map(|value| value.len() as u64).sum();
+        let room = |priority| self.health.room_for_registers(bytes, priority, self.journal.logged_bytes());
+        // Telling the priorities costs more than asking for the room.
+        if room(WritePriority::NewName).is_err() {
+            let allowed = puts.iter().map(RegisterPut::priority).min().map_or(Ok(()), room);
+            if allowed.is_err() {
+                self.health.note_registers(&allowed);
+                return allowed;
+            }
+        }
         self.commits.commit(rows)
     }
 
@@ -140,6 +150,10 @@ impl Registers {
 
     pub(crate) fn checkpoint(&self) -> Result<()> {
         self.journal.checkpoint()
+    }
+
+    pub(crate) fn compact(&self) -> Result<()> {
+        self.journal.compact()
     }
 
     pub(crate) fn scan(

@@ -109,6 +109,10 @@ impl Store for LocalStore {
         self.registers.checkpoint()
     }
 
+    fn register_compact(&self) -> Result<()> {
+        self.registers.compact()
+    }
+
     fn register_scan(
         &self,
         span: &RegisterSpan,
@@ -142,6 +146,10 @@ impl Store for LocalStore {
 
     fn disk(&self) -> DiskState {
         self.health.state()
+    }
+
+    fn is_filling(&self) -> bool {
+        self.health.is_filling(self.chunks.usage().1)
     }
 
     // Callers of an earlier release use these names.

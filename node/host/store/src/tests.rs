@@ -5,6 +5,7 @@ mod claims;
 mod copies;
 mod faults;
 mod faulty;
+mod full;
 mod kill;
 mod logs;
 mod power;

@@ -117,6 +117,13 @@ impl<F: Folders> TableGuard<F> {
         Ok(())
     }
 
+    /// Returns those of `names` that are no part of a table, a dropped table, a view or an output under way.
+    pub async fn plain_files<'a>(&self, names: &[&'a str]) -> Result<BTreeSet<&'a str>, F::Error> {
+        let tables = self.tables_around(names).await?;
+        let is_own_file = |name: &str| name.split('/').any(|part| part.starts_with("_shoal"));
+        Ok(names.iter().copied().filter(|name| tables.owner_of(name).is_none() && !is_own_file(name)).collect())
+    }
+
     /// Checks that a folder may be removed with all that is below it. That may be whole tables.
     pub async fn check_folder_removal(&self, folder: &str) -> Result<(), F::Error> {
         let folder = folder.trim_end_matches('/');

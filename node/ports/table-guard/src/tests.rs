@@ -49,6 +49,13 @@ fn passes(check: impl Future<Output = Result<()>>) -> bool {
 }
 
 #[test]
+fn no_file_of_a_table_or_a_view_is_a_plain_file() {
+    let names: Vec<&str> = DELTA.into_iter().chain(OTHERS).filter(|name| *name != "live/source").collect();
+    let plain = guard().plain_files(&names).now_or_never().unwrap().unwrap();
+    assert_eq!(Vec::from_iter(plain), ["b/plain/a.csv", "b/plain/metadata/notes.json"]);
+}
+
+#[test]
 fn an_overwrite_is_refused_at_above_and_below_every_kind_of_table() {
     for folder in ["b", "b/t", "b/t/y=1/", "b/ice", "b/ice/data/x", "b/hudi/2026/01", "views", "live", "live/source"] {
         assert!(!passes(guard().check_overwrite(folder)), "{folder}");

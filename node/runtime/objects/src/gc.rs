@@ -3,6 +3,7 @@
 pub mod holds;
 pub(crate) mod lease;
 pub(crate) mod mark_sweep;
+mod on_demand;
 pub(crate) mod references;
 
 use std::ops::Deref;
@@ -13,6 +14,8 @@ use shoal_cluster::layout::Layouts;
 
 use crate::chunks::Chunks;
 use crate::gc::holds::ChunkHolds;
+use crate::gc::lease::LeasedChunks;
+use crate::gc::on_demand::Collections;
 use crate::gc::references::ReferenceTable;
 
 /// Garbage collection of chunks, and what keeps chunks from it.
@@ -24,6 +27,8 @@ pub struct Gc {
     pub holds: ChunkHolds,
     /// What the registers here list, for the members that ask in this round.
     references: ReferenceTable,
+    leased: LeasedChunks,
+    collections: Collections,
 }
 
 impl Gc {
@@ -34,6 +39,8 @@ impl Gc {
             chunks: chunks.clone(),
             holds: ChunkHolds::default(),
             references: ReferenceTable::default(),
+            leased: LeasedChunks::default(),
+            collections: Collections::default(),
         }
     }
 }

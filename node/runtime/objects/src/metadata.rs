@@ -6,6 +6,7 @@ pub(crate) mod attributes;
 pub(crate) mod buckets;
 pub mod conditional_write;
 pub(crate) mod delimited_listing;
+mod expiry;
 pub(crate) mod key_locks;
 pub(crate) mod lifecycle;
 pub(crate) mod listing;

@@ -7,9 +7,11 @@ pub(crate) mod copy;
 pub(crate) mod format_detection;
 pub mod held_bytes;
 pub(crate) mod ingest;
+pub mod limits;
 pub(crate) mod md5_hasher;
 pub mod multipart;
 pub mod put;
+pub mod quota;
 pub mod read;
 pub mod request;
 pub mod staged;
@@ -30,6 +32,7 @@ use crate::gc::Gc;
 use crate::metadata::Metadata;
 use crate::metadata::key_locks::KeyLocks;
 use crate::objects::bucket_records::KnownBuckets;
+use crate::objects::quota::Quotas;
 use crate::objects::upload_memory::UploadMemory;
 
 /// Puts, appends, copies and reads objects for the clients of this peer.
@@ -39,6 +42,7 @@ pub struct Objects {
     metadata: Arc<Metadata>,
     chunks: Arc<Chunks>,
     gc: Arc<Gc>,
+    quotas: Quotas,
     /// Locks a name during an append.
     append_locks: KeyLocks,
     known_buckets: KnownBuckets,
@@ -53,6 +57,7 @@ impl Objects {
             metadata: metadata.clone(),
             chunks: chunks.clone(),
             gc: gc.clone(),
+            quotas: Quotas::default(),
             append_locks: KeyLocks::default(),
             known_buckets: KnownBuckets::default(),
             upload_memory: UploadMemory::default(),

@@ -7,13 +7,13 @@ use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_ports::{ByteStream, FrameStream};
-use shoal_types::{Error, Format, JobId, ObjectName, Result};
+use shoal_types::{Caller, Error, Format, JobId, ObjectName, Result};
 
 use crate::jobs::Jobs;
 use crate::jobs::record::key_of;
 
 /// The folder of the answers. Their names begin with that of their record.
-pub(super) const ANSWERS: &str = "answers/";
+pub(super) const ANSWERS: &str = shoal_objects::objects::quota::ANSWERS;
 
 /// The longest answer that is kept in the record, in bytes.
 const INLINE_BYTES_MAX: usize = 16 << 10;
@@ -26,7 +26,13 @@ pub(crate) enum StoredAnswer {
 }
 
 impl Jobs {
-    pub(super) async fn store_answer(&self, job: JobId, epoch: u32, mut frames: FrameStream) -> Result<StoredAnswer> {
+    pub(super) async fn store_answer(
+        &self,
+        job: JobId,
+        epoch: u32,
+        caller: &Caller,
+        mut frames: FrameStream,
+    ) -> Result<StoredAnswer> {
         let (mut first, mut bytes) = (Vec::new(), 0);
         while bytes <= INLINE_BYTES_MAX {
             let Some(frame) = frames.try_next().await? else { return Ok(StoredAnswer::Inline(first)) };
@@ -36,9 +42,21 @@ impl Jobs {
         let with_length = |frame: Bytes| [Bytes::copy_from_slice(&(frame.len() as u32).to_be_bytes()), frame].map(Ok);
         let frames = stream::iter(first).map(Ok).chain(frames);
         let body = frames.map_ok(move |frame| stream::iter(with_length(frame))).try_flatten().boxed();
-        let name = ObjectName::system(&format!("{ANSWERS}{}/{job}-{epoch}", key_of(job)))?;
+        let payer = self.payer_suffix(caller).await?;
+        let name = ObjectName::system(&format!("{ANSWERS}{}/{job}-{epoch}{payer}", key_of(job)))?;
         self.objects.put(name.clone(), Format::Bytes.into(), None, PutCondition::Always.into(), body).await?;
         Ok(StoredAnswer::Object(name))
+    }
+
+    /// The end of an answer's name, which has it count for the first of the caller's buckets that has a quota.
+    async fn payer_suffix(&self, caller: &Caller) -> Result<String> {
+        let buckets = caller.key().and_then(|key| key.rights.buckets.clone()).unwrap_or_default();
+        for bucket in &buckets {
+            if self.objects.quota(bucket).await?.is_some() {
+                return Ok(format!("@{bucket}"));
+            }
+        }
+        Ok(buckets.first().map(|bucket| format!("@{bucket}")).unwrap_or_default())
     }
 
     pub(super) async fn read_answer(self: &Arc<Self>, job: JobId, answer: &StoredAnswer) -> Result<FrameStream> {

@@ -4,11 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+use futures::{FutureExt, TryStreamExt};
 use shoal_objects::metadata::conditional_write::PutCondition;
-use shoal_objects::objects::request::ContentOptions;
 use shoal_ports::{BoxFuture, StoredFile, TableFile, TableSource, TableStore};
-use shoal_types::{Error, Etag, Format, JobId, Manifest, ObjectName, Result};
+use shoal_types::{Error, Etag, JobId, Manifest, ObjectName, Result};
 
 use crate::jobs::Jobs;
 use crate::jobs::output::in_folder;
@@ -32,9 +31,7 @@ impl Jobs {
     }
 
     async fn put_whole(self: &Arc<Self>, name: &str, content: Bytes, condition: PutCondition) -> Result<()> {
-        let (name, body) = (ObjectName::new(name)?, stream::iter([Ok(content)]).boxed());
-        // As plain bytes, so that no chunker parses what is only ever read whole.
-        self.objects.put(name, ContentOptions::from(Format::Bytes), None, condition.into(), body).await.map(drop)
+        self.objects.put_record(ObjectName::new(name)?, content, condition).await
     }
 }
 

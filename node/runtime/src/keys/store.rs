@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
 use shoal_cluster::common::ServiceFuture;
 use shoal_objects::metadata::conditional_write::PutCondition;
-use shoal_types::{Error, Etag, Format, Key, KeyId, KeyName, KeyToken, ObjectName, Result, Rights, SecretText, wire};
+use shoal_types::{Error, Etag, Key, KeyId, KeyName, KeyToken, ObjectName, Result, Rights, SecretText, wire};
 
 use super::{AGE_MAX, Keys};
 
@@ -116,10 +116,9 @@ impl Keys {
             let mut keys = table.keys.clone();
             change(&mut keys)?;
             let unchanged = table.etag.clone().map_or(PutCondition::IfAbsent, PutCondition::IfMatch);
-            let (name, body) = (ObjectName::system(OBJECT)?, stream::iter([wire::encode(&keys)]).boxed());
-            match self.objects.put(name, Format::Bytes.into(), None, unchanged.into(), body).await {
+            match self.objects.put_record(ObjectName::system(OBJECT)?, wire::encode(&keys)?, unchanged).await {
                 Err(Error::Conflict { .. }) => {}
-                stored => return stored.map(drop),
+                stored => return stored,
             }
         }
         Err(self.not_ready("too many change the keys at once"))

@@ -4,10 +4,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::BytesMut;
+use futures::TryStreamExt;
 use futures::future::{BoxFuture, FutureExt};
-use futures::{StreamExt, TryStreamExt, stream};
 use shoal_objects::metadata::conditional_write::PutCondition;
-use shoal_objects::objects::request::ContentOptions;
 use shoal_ports::CredentialSource;
 use shoal_types::{Credential, Error, ErrorClass, ObjectName, Result, wire};
 use tokio::sync::Mutex;
@@ -71,13 +70,8 @@ impl Services {
         for _ in 0..CHANGE_TRIES {
             let (mut all, unchanged) = self.read_credentials().await?;
             change(&mut all)?;
-            let body = stream::iter([wire::encode(&all)]).boxed();
-            match self
-                .objects
-                .put(ObjectName::system(KEY)?, ContentOptions::default(), None, unchanged.into(), body)
-                .await
-            {
-                Ok(_) => {
+            match self.objects.put_record(ObjectName::system(KEY)?, wire::encode(&all)?, unchanged).await {
+                Ok(()) => {
                     self.ports.clock.sleep(AGE_MAX).await;
                     return Ok(());
                 }

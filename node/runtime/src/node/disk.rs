@@ -1,4 +1,4 @@
-//! Watches whether the data directory still exists.
+//! Watches whether the data directory still exists, and whether its disk fills.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,13 +15,16 @@ impl Services {
     /// Stops the peer once its data directory is gone: it could find nothing that it
     /// claims to hold, and the sooner it counts as dead, the sooner others replace its
     /// copies. A disk that is full or fails to sync can still be read, and the peer
-    /// stays.
+    /// stays. A disk that fills has the mesh collect garbage at once.
     pub(crate) async fn watch_disk(self: Arc<Self>) {
         loop {
             self.ports.clock.sleep(LOOK_EVERY).await;
             let store = self.ports.store.clone();
-            let state = self.blocking(move || Ok(store.disk())).await;
-            if let Ok(DiskState::Gone { why }) = state {
+            let state = self.blocking(move || Ok((store.disk(), store.is_filling()))).await;
+            if let Ok((_, true)) = state {
+                self.gc.relieve_disk();
+            }
+            if let Ok((DiskState::Gone { why }, _)) = state {
                 self.shutdown.notify(StopReason::Failed(format!("its data directory is gone: {why}")));
                 return;
             }

@@ -3,8 +3,10 @@
 mod admin;
 mod buckets;
 mod faces;
+mod garbage;
 pub(crate) mod jobs;
 mod keys;
+mod limits;
 mod objects;
 mod remote;
 mod rights;

@@ -82,6 +82,12 @@ impl Services {
             Request::ListReferencedChunks { layout, beside, from: begin } => {
                 self.gc.references(from, layout, beside, begin).await
             }
+            Request::ListHeldChunks { after } => self.gc.held_chunks(after),
+            Request::RescanReferences(layout) => {
+                self.consensus.flush(layout).await?;
+                self.gc.rescan_references().await;
+                Ok(Response::Done)
+            }
             Request::RecoveryStats => Ok(Response::RecoveryStats(self.repair.recovery())),
             Request::RegisterSums { layout, branch } => {
                 Ok(Response::RegisterSums(self.metadata.register_trees.sums(layout, from, branch)))
@@ -166,6 +172,9 @@ impl Services {
             }
             FlowHeader::Scrub { bytes_per_second } => {
                 self.repair.serve_scrub(bytes_per_second, read_end(flow).await?).await
+            }
+            FlowHeader::CollectGarbage { is_dry_run } => {
+                self.gc.serve_collection(is_dry_run, read_end(flow).await?).await
             }
             FlowHeader::TaskStart { spec, terms } => self.jobs.serve_task(from, spec, terms, flow).await,
             FlowHeader::TaskAwait { output, epoch } => self.jobs.serve_await(output, epoch, flow).await,

@@ -110,6 +110,7 @@ impl Actor for Supervisor {
             services.spawn("sweep", services.jobs.clone().run_sweeps()),
             services.spawn("trash", services.jobs.clone().run_table_purges()),
             services.spawn("uploads", services.objects.clone().run_upload_expiry()),
+            services.spawn("expiry", services.clone().run_expiry()),
             services.spawn("keepers", services.streams.clone().run_keepers()),
             services.spawn("secrets", services.membership.clone().run_secret_rotation()),
         ];

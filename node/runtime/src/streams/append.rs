@@ -84,6 +84,7 @@ impl Streams {
             let append = made.unwrap_or(end.append);
             return Ok(AppendReceipt { append, rows, watermark_us: end.watermark_us, is_repeated: made.is_some() });
         }
+        let _charge = self.objects.charge(name, false, intake.rows.bytes.len() as u64).await?;
         self.gather(name, source.id, id, intake, permits).await
     }
 

@@ -167,6 +167,8 @@ impl Pipe {
         streams.check_owner(&self.live).await?;
         append.latest_us = intakes.iter().filter_map(|intake| intake.latest_us).max();
         let rows: Vec<_> = intakes.into_iter().map(|intake| intake.rows).filter(|rows| rows.count > 0).collect();
+        let bytes = rows.iter().map(|rows| rows.bytes.len() as u64).sum();
+        let _charge = streams.objects.charge(&name, false, bytes).await?;
         let mut unlisted = Vec::from_iter(memo);
         if !rows.is_empty() {
             let (block, stored) = streams.store_rows(&name, streams.concat(rows).await?).await?;

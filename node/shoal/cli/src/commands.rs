@@ -10,6 +10,7 @@ mod doctor;
 mod down;
 mod du;
 mod find;
+mod gc;
 mod get;
 mod health;
 mod invite;
@@ -49,6 +50,7 @@ pub enum MeshCommand {
     Status(status::StatusArgs),
     Health(health::HealthArgs),
     Scrub(scrub::ScrubArgs),
+    Gc(gc::GcArgs),
     Doctor(doctor::DoctorArgs),
     Invite(invite::InviteArgs),
     Leave(leave::LeaveArgs),
@@ -63,6 +65,7 @@ impl MeshCommand {
             Self::Status(args) => Box::pin(args.run()),
             Self::Health(args) => Box::pin(args.run()),
             Self::Scrub(args) => Box::pin(args.run()),
+            Self::Gc(args) => Box::pin(args.run()),
             Self::Doctor(args) => Box::pin(args.run()),
             Self::Invite(args) => Box::pin(args.run()),
             Self::Leave(args) => Box::pin(args.run()),

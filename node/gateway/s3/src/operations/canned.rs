@@ -22,8 +22,6 @@ absent! {
     get_bucket_tagging(GetBucketTaggingInput) -> GetBucketTaggingOutput = NoSuchTagSet;
     get_bucket_encryption(GetBucketEncryptionInput) -> GetBucketEncryptionOutput
         = ServerSideEncryptionConfigurationNotFoundError;
-    get_bucket_lifecycle_configuration(GetBucketLifecycleConfigurationInput) -> GetBucketLifecycleConfigurationOutput
-        = NoSuchLifecycleConfiguration;
     get_object_lock_configuration(GetObjectLockConfigurationInput) -> GetObjectLockConfigurationOutput
         = ObjectLockConfigurationNotFoundError;
 }

@@ -1,12 +1,12 @@
 use std::io::ErrorKind;
 use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use bytes::Bytes;
 use redb::{Durability, ReadableDatabase, TableDefinition};
-use shoal_ports::Disk;
+use shoal_ports::{Disk, WritePriority};
 use shoal_types::{Error, Result};
 
 use super::backend::Backend;
@@ -23,6 +23,9 @@ const NEW_FILE: &str = "registers.new";
 /// no horizon.
 const FORMAT: u32 = 3;
 const FORMAT_FIRST: u32 = 1;
+
+/// Compacting is worth its time once rows of so many bytes have gone.
+const COMPACTED_BYTES_MIN: u64 = 256 << 10;
 
 const META: TableDefinition<'_, &str, u32> = TableDefinition::new("meta");
 const META_FORMAT: &str = "format";
@@ -85,11 +88,14 @@ pub(super) struct Database {
     /// `None` between an error and the next call.
     open: RwLock<Option<redb::Database>>,
     sync_failed: Arc<AtomicBool>,
+    /// By how much rows have shrunk since the last compaction. It is unknown at the start.
+    freed_bytes: AtomicU64,
 }
 
 impl Database {
     pub(super) fn open(disk: Arc<dyn Disk>, health: Arc<Health>, cache_bytes: u64) -> Result<Self> {
-        let database = Self { disk, health, cache_bytes, open: RwLock::new(None), sync_failed: Arc::default() };
+        let (open, freed_bytes) = (RwLock::new(None), AtomicU64::new(COMPACTED_BYTES_MIN));
+        let database = Self { disk, health, cache_bytes, open, sync_failed: Arc::default(), freed_bytes };
         let complain = |error| database.health.error("cannot open the registers", &error);
         let names = database.disk.list("").map_err(complain)?;
         if !names.iter().any(|name| name == FILE) {
@@ -155,7 +161,7 @@ impl Database {
     /// Takes over the rows of the log of that generation, in one commit.
     pub(super) fn checkpoint(&self, rows: &Rows, generation: u64) -> Result<()> {
         let bytes: usize = rows.iter().map(|((_, key), value)| key.len() + value.as_ref().map_or(0, Bytes::len)).sum();
-        self.health.room_for_registers(bytes as u64)?;
+        self.health.room_for_registers(bytes as u64, WritePriority::Removal, 0)?;
         self.checkpoint_below_the_reserve(rows, generation)
     }
 
@@ -169,10 +175,13 @@ impl Database {
                 if rows.peek().is_some() {
                     let mut open = commit.open_table(table.definition())?;
                     for ((_, key), value) in rows {
-                        match value {
-                            Some(value) => drop(open.insert(key.as_slice(), value.as_ref())?),
-                            None => drop(open.remove(key.as_slice())?),
-                        }
+                        let before = match value {
+                            Some(value) => open.insert(key.as_slice(), value.as_ref())?,
+                            None => open.remove(key.as_slice())?,
+                        };
+                        let before = before.map_or(0, |before| before.value().len());
+                        let freed = before.saturating_sub(value.as_ref().map_or(0, Bytes::len));
+                        self.freed_bytes.fetch_add(freed as u64, Ordering::Relaxed);
                     }
                 }
             }
@@ -180,6 +189,22 @@ impl Database {
             commit.commit()?;
             Ok(())
         })
+    }
+
+    /// Moves pages to the front of the file and cuts off its end. All other calls wait.
+    pub(super) fn compact(&self) -> Result<()> {
+        if self.freed_bytes.load(Ordering::Relaxed) < COMPACTED_BYTES_MIN {
+            return Ok(());
+        }
+        self.trustworthy()?;
+        let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
+        let Some(redb) = open.as_mut() else { return Ok(()) };
+        if let Err(error) = guarded(|| Ok(redb.compact()?)) {
+            *open = None;
+            return Err(self.failure(&error));
+        }
+        self.freed_bytes.store(0, Ordering::Relaxed);
+        Ok(())
     }
 
     /// Runs `work` on the open database, and decides what its error means.

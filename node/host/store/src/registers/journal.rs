@@ -8,11 +8,11 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Bound;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use bytes::Bytes;
-use shoal_ports::{Disk, DiskFile};
+use shoal_ports::{Disk, DiskFile, WritePriority};
 use shoal_types::Result;
 
 use super::database::{self, Database, Table, damaged};
@@ -37,6 +37,8 @@ pub(super) struct Journal {
     /// Held during a checkpoint.
     checkpointer: Mutex<()>,
     is_due: AtomicBool,
+    /// The bytes of the records that are not in the database yet.
+    logged_bytes: AtomicU64,
 }
 
 struct LogWriter {
@@ -103,6 +105,7 @@ impl Journal {
             fresh: RwLock::default(),
             checkpointer: Mutex::new(()),
             is_due: AtomicBool::new(false),
+            logged_bytes: AtomicU64::new(0),
         })
     }
 
@@ -122,10 +125,12 @@ impl Journal {
         self.database.trustworthy()?;
         // Notes are few and short, and a peer cannot start without some of them.
         if rows.keys().any(|(table, _)| *table != Table::Notes) {
-            self.health.room_for_registers(record.len() as u64)?;
+            self.health.room_for_registers(record.len() as u64, WritePriority::Removal, 0)?;
         }
+        let before = writer.log.bytes();
         writer.log.append(&record).map_err(|error| self.health.error("cannot write the registers' log", &error))?;
         writer.log.sync().map_err(|error| self.database.sync_failed(&error))?;
+        self.logged_bytes.fetch_add(writer.log.bytes() - before, Ordering::Relaxed);
         // From now on they may be read.
         self.fresh.write().unwrap_or_else(PoisonError::into_inner).rows.extend(rows);
         if writer.log.bytes() >= self.log_bytes {
@@ -142,22 +147,45 @@ impl Journal {
     /// Moves the rows of a log that is long enough to the database. Writes continue meanwhile.
     pub(super) fn checkpoint(&self) -> Result<()> {
         let _one = lock(&self.checkpointer);
-        self.rotate()?;
+        self.checkpoint_if_at_least(self.log_bytes)
+    }
+
+    /// Empties the logs and shortens the database, if rows have gone since that was last done.
+    pub(super) fn compact(&self) -> Result<()> {
+        let _one = lock(&self.checkpointer);
+        // Twice, since the logs take turns.
+        for _ in FILES {
+            self.checkpoint_if_at_least(1)?;
+            let writer = lock(&self.writer);
+            log::shorten(&*writer.spare).map_err(|error| self.health.error("cannot shorten a log", &error))?;
+        }
+        self.database.compact()
+    }
+
+    pub(super) fn logged_bytes(&self) -> u64 {
+        self.logged_bytes.load(Ordering::Relaxed)
+    }
+
+    /// The caller holds `checkpointer`. On `Ok` the database has all rows of the spare log.
+    fn checkpoint_if_at_least(&self, log_bytes: u64) -> Result<()> {
+        self.rotate(log_bytes)?;
         let checkpointing = self.fresh.read().unwrap_or_else(PoisonError::into_inner).checkpointing.clone();
         if let Some((generation, rows)) = checkpointing {
             self.database.checkpoint(&rows, generation)?;
             self.fresh.write().unwrap_or_else(PoisonError::into_inner).checkpointing = None;
+            let writer = lock(&self.writer);
+            self.logged_bytes.store(writer.log.bytes(), Ordering::Relaxed);
         }
         Ok(())
     }
 
     /// Starts the other log, so that the present one can be checkpointed.
-    fn rotate(&self) -> Result<()> {
+    fn rotate(&self, log_bytes: u64) -> Result<()> {
         let mut writer = lock(&self.writer);
         self.database.trustworthy()?;
         let mut fresh = self.fresh.write().unwrap_or_else(PoisonError::into_inner);
         // The last checkpoint has failed, for example on a full disk.
-        if fresh.checkpointing.is_some() || writer.log.bytes() < self.log_bytes {
+        if fresh.checkpointing.is_some() || writer.log.bytes() < log_bytes {
             return Ok(());
         }
         let generation = writer.log.generation;

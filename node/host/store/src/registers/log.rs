@@ -110,6 +110,11 @@ pub(super) fn prepare(file: &dyn DiskFile, generation: u64, salt: &Key) -> io::R
     HEADERS.iter().try_for_each(|at| file.write_at(*at, &header))
 }
 
+/// Cuts off the records of a log that is checkpointed. Its headers keep their room on the disk.
+pub(super) fn shorten(file: &dyn DiskFile) -> io::Result<()> {
+    if file.len()? > RECORDS { file.set_len(RECORDS) } else { Ok(()) }
+}
+
 fn key_of(generation: u64, salt: &Key) -> Key {
     *blake3::keyed_hash(salt, &generation.to_le_bytes()).as_bytes()
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort, call};
-use shoal_ports::{RegisterPut, Store};
+use shoal_ports::{RegisterPut, Store, WritePriority};
 use shoal_register::{Acceptor, Change};
-use shoal_types::{Ballot, Error, LayoutId, RegisterKey, RegisterOp, RegisterReply, Result};
+use shoal_types::{Ballot, BucketName, Error, LayoutId, RegisterKey, RegisterOp, RegisterReply, Result};
 
 use crate::common::fault_injection::InjectedBug;
 use crate::common::lock;
@@ -139,8 +139,10 @@ impl AcceptorState {
         let (store, myself) = (self.consensus.ports.store.clone(), myself.clone());
         self.consensus.ports.spawner.blocking(Box::new(move || {
             let (changes, answers) = decide(&*store, batch);
-            let synced = keep(&*store, &changes);
-            answer(answers, &synced);
+            match keep(&*store, &changes) {
+                Err(Error::DiskFull { .. }) => keep_by_priority(&*store, &changes, answers),
+                synced => answer(answers, &synced),
+            }
             // The actor may have stopped; then nothing follows.
             let _ = myself.cast(AcceptorMsg::Synced);
         }));
@@ -184,7 +186,7 @@ impl AcceptorState {
 }
 
 /// Answers that wait until their promises are on disk.
-type UnsyncedReplies = Vec<(Result<RegisterReply>, RpcReplyPort<Result<RegisterReply>>)>;
+type UnsyncedReplies = Vec<(Result<RegisterReply>, RpcReplyPort<Result<RegisterReply>>, RegisterKey)>;
 
 /// The changes of one batch.
 struct BatchChanges {
@@ -214,7 +216,7 @@ fn decide(store: &dyn Store, batch: Vec<QueuedOperation>) -> (BatchChanges, Unsy
     let mut changes = BatchChanges { puts: BTreeMap::new(), forgotten: Vec::new(), horizon: Ballot::ZERO };
     let mut answers = Vec::with_capacity(batch.len());
     for QueuedOperation { key, op, reply, .. } in batch {
-        answers.push((changes.handle(store, key, &op), reply));
+        answers.push((changes.handle(store, key.clone(), &op), reply, key));
     }
     (changes, answers)
 }
@@ -256,8 +258,22 @@ fn keep(store: &dyn Store, changes: &BatchChanges) -> Result<()> {
     if changes.forgotten.is_empty() { Ok(()) } else { store.register_forget(&changes.forgotten, changes.horizon) }
 }
 
+/// Writes what a full disk still takes of a batch, so that puts beside a removal do not fail it.
+fn keep_by_priority(store: &dyn Store, changes: &BatchChanges, mut answers: UnsyncedReplies) {
+    for priority in WritePriority::ALL.into_iter().rev() {
+        let puts: Vec<RegisterPut> = changes.puts.values().filter(|put| put.priority() == priority).cloned().collect();
+        let keys: BTreeSet<&RegisterKey> = puts.iter().map(|put| &put.entry.key).collect();
+        let theirs: UnsyncedReplies = answers.extract_if(.., |(.., key)| keys.contains(&*key)).collect();
+        if !puts.is_empty() {
+            answer(theirs, &store.register_put(&puts));
+        }
+    }
+    let is_done = changes.forgotten.is_empty();
+    answer(answers, &if is_done { Ok(()) } else { store.register_forget(&changes.forgotten, changes.horizon) });
+}
+
 fn answer(answers: UnsyncedReplies, synced: &Result<()>) {
-    for (answer, reply) in answers {
+    for (answer, reply, _) in answers {
         // The caller may have given up.
         let _ = reply.send(synced.clone().and(answer));
     }
@@ -272,6 +288,15 @@ impl Consensus {
         let registers = self.actor.require(self)?.clone();
         call!(registers, |reply| AcceptorMsg::Operate { layout, key, op, reply })
             .map_err(|_| self.not_ready("its registers have stopped"))?
+    }
+
+    /// Waits until the store shows all operations that have reached the acceptor.
+    pub async fn flush(&self, layout: LayoutId) -> Result<()> {
+        let (key, op) = (RegisterKey::Bucket(BucketName::new(BucketName::SYSTEM)?), RegisterOp::Read);
+        let registers = self.actor.require(self)?.clone();
+        call!(registers, |reply| AcceptorMsg::Operate { layout, key, op, reply })
+            .map_err(|_| self.not_ready("its registers have stopped"))?
+            .map(drop)
     }
 
     /// Answers a read without waiting for the batch: it changes nothing, and the store

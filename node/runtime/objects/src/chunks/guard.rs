@@ -30,6 +30,40 @@ struct GuardState {
     coming: BTreeMap<ChunkId, usize>,
     /// Chunks without a reference; see `collect`.
     unreferenced: BTreeMap<ChunkId, UnreferencedChunk>,
+    /// The chunks that were written or claimed during the [`UseWatch`], if there is one.
+    used: Option<BTreeSet<ChunkId>>,
+}
+
+impl GuardState {
+    fn note_use(&mut self, chunk: ChunkId) {
+        self.unreferenced.remove(&chunk);
+        if let Some(used) = &mut self.used {
+            used.insert(chunk);
+        }
+    }
+}
+
+/// Notes the chunks that are written or claimed while it lives. There is one at a time.
+pub(crate) struct UseWatch<'a>(&'a ChunkGuard);
+
+impl UseWatch<'_> {
+    /// Starts to delete those of `chunks` that nobody has used since the watch began, and returns them.
+    pub(crate) fn start_deletion(&self, mut chunks: Vec<ChunkId>) -> Vec<ChunkId> {
+        let state = &mut *lock(&self.0.0);
+        let is_unused = |chunk: &ChunkId| state.used.as_ref().is_some_and(|used| !used.contains(chunk));
+        chunks.retain(|chunk| is_unused(chunk) && !state.coming.contains_key(chunk) && !state.going.contains(chunk));
+        for chunk in &chunks {
+            state.unreferenced.remove(chunk);
+        }
+        state.going.extend(&chunks);
+        chunks
+    }
+}
+
+impl Drop for UseWatch<'_> {
+    fn drop(&mut self) {
+        lock(&self.0.0).used = None;
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -42,6 +76,11 @@ struct UnreferencedChunk {
 }
 
 impl ChunkGuard {
+    pub(crate) fn watch_uses(&self) -> UseWatch<'_> {
+        lock(&self.0).used = Some(BTreeSet::new());
+        UseWatch(self)
+    }
+
     /// Whether others can count on the copy here, if there is one.
     pub(crate) fn is_kept(&self, chunk: ChunkId) -> bool {
         let state = lock(&self.0);
@@ -55,7 +94,7 @@ impl ChunkGuard {
         let is_free = !state.going.contains(&chunk);
         if is_free {
             *state.coming.entry(chunk).or_default() += 1;
-            state.unreferenced.remove(&chunk);
+            state.note_use(chunk);
         }
         is_free
     }
@@ -64,7 +103,7 @@ impl ChunkGuard {
     /// be kept for it.
     pub(crate) fn claim(&self, chunk: ChunkId) -> bool {
         let mut state = lock(&self.0);
-        state.unreferenced.remove(&chunk);
+        state.note_use(chunk);
         !state.doubtful.contains(&chunk) && !state.going.contains(&chunk)
     }
 
@@ -105,6 +144,7 @@ impl ChunkGuard {
             mark.is_certain |= mark.since + grace * 3 / 4 <= began;
             mark.since + grace <= began
                 && !state.coming.contains_key(chunk)
+                && !state.going.contains(chunk)
                 && state.unreferenced.remove(chunk).is_some()
         });
         state.going.extend(&chunks);
@@ -135,7 +175,9 @@ impl ChunkGuard {
     /// marked, and returns them.
     pub(crate) fn start_deletion(&self, mut chunks: Vec<ChunkId>) -> Vec<ChunkId> {
         let state = &mut *lock(&self.0);
-        chunks.retain(|chunk| state.doubtful.remove(chunk) && !state.coming.contains_key(chunk));
+        chunks.retain(|chunk| {
+            state.doubtful.remove(chunk) && !state.coming.contains_key(chunk) && !state.going.contains(chunk)
+        });
         for chunk in &chunks {
             state.unreferenced.remove(chunk);
         }
@@ -260,6 +302,17 @@ mod tests {
         assert!(surplus.claim(chunk(1)) && !surplus.is_unreferenced(chunk(1)));
         assert!(round(25).is_empty() && round(44).is_empty());
         assert_eq!(round(45), [chunk(1)]);
+    }
+
+    #[test]
+    fn a_copy_that_is_written_or_claimed_during_a_watch_stays() {
+        let guard = ChunkGuard::default();
+        assert!(guard.begin(chunk(1)) && guard.claim(chunk(4)));
+        let watch = guard.watch_uses();
+        assert!(guard.claim(chunk(2)) && guard.begin(chunk(3)));
+        guard.end(chunk(3));
+        assert_eq!(watch.start_deletion((1..=4).map(chunk).collect()), [chunk(4)]);
+        assert!(!guard.claim(chunk(4)) && watch.start_deletion(vec![chunk(4)]).is_empty(), "it is being deleted");
     }
 
     #[test]

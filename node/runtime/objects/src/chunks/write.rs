@@ -58,6 +58,15 @@ impl Chunks {
     /// one is wanted).
     pub(crate) async fn put(self: &Arc<Self>, bytes: Bytes, durability: Durability) -> Result<WriteResult> {
         let hashed = self.blocking(move || Ok(HashedChunk::of(bytes))).await?;
+        self.put_hashed(hashed, durability).await
+    }
+
+    /// Like [`Chunks::put`], for a caller that needs the id first.
+    pub(crate) async fn put_hashed(
+        self: &Arc<Self>,
+        hashed: HashedChunk,
+        durability: Durability,
+    ) -> Result<WriteResult> {
         let Some(synced) = durability.synced else {
             return self.write_replicas(hashed, durability.copies, |_, _| {}).await;
         };

@@ -10,40 +10,74 @@ use shoal_cluster::common::node::Node;
 use shoal_cluster::common::timestamp::Timestamp;
 use shoal_cluster::common::{lock, rpc};
 use shoal_ports::TaskHandle;
-use shoal_types::{ChunkId, LayoutId, PeerId, ReplicationFactor, Request, Response, Result};
+use shoal_types::{ChunkId, ErrorClass, LayoutId, PeerId, ReplicationFactor, Request, Response, Result};
 
 use crate::gc::Gc;
+use crate::gc::holds::{ChunkHolds, Hold};
+
+/// Writes of unknown outcome whose chunks are remembered. The oldest make room.
+const IN_DOUBT_MAX: usize = 4_096;
 
 /// Until when a manifest may list its chunks, by the time from which they were written
-/// or claimed.
-#[derive(Debug, Clone, Copy)]
+/// or claimed. While it lives, they are also kept from a collection on demand.
+#[derive(Clone)]
 pub(crate) struct Lease {
     since: Timestamp,
     /// The layout whose owners have them.
     layout: Option<LayoutId>,
     grace: Duration,
+    holds: LeaseHolds,
+    /// What else is to last until the chunks are listed.
+    _guard: Option<Arc<dyn Send + Sync>>,
+}
+
+type LeaseHolds = Arc<Mutex<Vec<Hold>>>;
+
+/// The chunks that writers here are about to list.
+#[derive(Default)]
+pub(super) struct LeasedChunks {
+    holds: ChunkHolds,
+    in_doubt: Mutex<WritesInDoubt>,
+}
+
+/// Writes of names that may still take effect, by number, with the times at which they began.
+#[derive(Default)]
+struct WritesInDoubt {
+    next: u64,
+    writes: BTreeMap<u64, (Duration, Vec<LeaseHolds>)>,
 }
 
 impl Lease {
     /// A lease for chunks that are written from now on.
     pub(crate) fn new(node: &Node) -> Self {
         let layout = node.layout().map(|layout| layout.id());
-        Self { since: Timestamp::now(node), layout, grace: node.config.timing.grace }
+        Self {
+            since: Timestamp::now(node),
+            layout,
+            grace: node.config.timing.grace,
+            holds: Arc::default(),
+            _guard: None,
+        }
+    }
+
+    /// Keeps `guard` for as long as this lease.
+    pub(crate) fn with_guard<T: Send + Sync + 'static>(self, guard: Option<Arc<T>>) -> Self {
+        Self { _guard: guard.map(|guard| guard as Arc<dyn Send + Sync>), ..self }
     }
 
     /// Whether it is time to renew it.
-    pub(crate) fn is_due(self, node: &Node) -> bool {
+    pub(crate) fn is_due(&self, node: &Node) -> bool {
         self.since.age(node) >= self.grace / 4 || self.is_of_another_layout(node)
     }
 
     /// Whether the chunks must be claimed again before a manifest lists them, to be
     /// asked at the moment of the write.
-    pub(crate) fn expiry(self, node: &Arc<Node>) -> impl Fn() -> bool + Send + Sync + use<> {
-        let node = node.clone();
-        move || self.since.age(&node) >= self.grace / 2 || self.is_of_another_layout(&node)
+    pub(crate) fn expiry(&self, node: &Arc<Node>) -> impl Fn() -> bool + Send + Sync + use<> {
+        let (node, lease) = (node.clone(), self.clone());
+        move || lease.since.age(&node) >= lease.grace / 2 || lease.is_of_another_layout(&node)
     }
 
-    fn is_of_another_layout(self, node: &Node) -> bool {
+    fn is_of_another_layout(&self, node: &Node) -> bool {
         node.layout().map(|layout| layout.id()) != self.layout
     }
 }
@@ -79,6 +113,42 @@ impl Drop for LeaseRenewer {
 }
 
 impl Gc {
+    /// Adds chunks to a lease. Call it before they are written or claimed.
+    pub(crate) fn add_to_lease(&self, lease: &Lease, chunks: Vec<ChunkId>) {
+        lock(&lease.holds).push(self.leased.holds.hold(chunks));
+    }
+
+    /// Runs the `write` of a name that lists the chunks of `leases`. If it is dropped or its outcome is unknown, an
+    /// acceptor may get it later: the chunks then stay leased for half a grace period.
+    pub(crate) async fn list_leased<T>(&self, leases: &[Lease], write: impl Future<Output = Result<T>>) -> Result<T> {
+        let holds: Vec<LeaseHolds> =
+            leases.iter().map(|lease| lease.holds.clone()).filter(|holds| !lock(holds).is_empty()).collect();
+        let number = (!holds.is_empty()).then(|| {
+            let now = self.ports.clock.now();
+            let mut in_doubt = lock(&self.leased.in_doubt);
+            let number = in_doubt.next;
+            in_doubt.next += 1;
+            in_doubt.writes.insert(number, (now, holds));
+            if in_doubt.writes.len() > IN_DOUBT_MAX {
+                in_doubt.writes.pop_first();
+            }
+            number
+        });
+        let written = write.await;
+        let is_settled = written.as_ref().err().is_none_or(|it| it.class() == ErrorClass::User && !it.is_in_doubt());
+        if let Some(number) = number.filter(|_| is_settled) {
+            lock(&self.leased.in_doubt).writes.remove(&number);
+        }
+        written
+    }
+
+    /// The leased chunks in the order of their ids, after `after`, at most `limit`.
+    pub(super) fn leased_page(&self, after: Option<ChunkId>, limit: usize) -> Vec<ChunkId> {
+        let (now, grace) = (self.ports.clock.now(), self.config.timing.grace);
+        lock(&self.leased.in_doubt).writes.retain(|_, (began, _)| now < *began + grace / 2);
+        self.leased.holds.page(after, limit)
+    }
+
     /// Has the owners keep `chunks` for a manifest that is about to list them, with so
     /// many copies each. A chunk that an owner lacks is written again, unless the peer
     /// that stands in for an unresponsive owner has it. Costs a call for some thousand
@@ -93,6 +163,7 @@ impl Gc {
     ) -> ServiceFuture<'a, Result<Lease>> {
         Box::pin(async move {
             let lease = Lease::new(self);
+            self.add_to_lease(&lease, chunks.to_vec());
             let layout = self.require_layout()?;
             let replicas = layout.number(durability.copies);
             let owners = |chunk| layout.owners_where(chunk, replicas, |peer| self.is_live(peer));

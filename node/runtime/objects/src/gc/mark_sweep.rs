@@ -32,7 +32,7 @@ use crate::gc::references::short;
 const PAGE: usize = 1_000;
 
 /// Members asked at once.
-const ASKED_AT_ONCE: usize = 8;
+pub(super) const ASKED_AT_ONCE: usize = 8;
 
 impl Gc {
     /// Runs rounds for as long as the peer lives.
@@ -89,7 +89,7 @@ impl Gc {
         }
     }
 
-    async fn chunk_page(&self, after: Option<ChunkId>) -> Result<Vec<ChunkId>> {
+    pub(super) async fn chunk_page(&self, after: Option<ChunkId>) -> Result<Vec<ChunkId>> {
         let store = self.ports.store.clone();
         self.blocking(move || store.chunk_list(after, PAGE)).await
     }
@@ -120,7 +120,12 @@ impl Gc {
     }
 
     /// All references that one member reports.
-    async fn references_of(&self, member: PeerId, layout: LayoutId, beside: &BTreeSet<ChunkId>) -> Result<Vec<u64>> {
+    pub(super) async fn references_of(
+        &self,
+        member: PeerId,
+        layout: LayoutId,
+        beside: &BTreeSet<ChunkId>,
+    ) -> Result<Vec<u64>> {
         let (mut all, mut from) = (Vec::new(), ReferencesFrom::InUse(None));
         loop {
             let request = Request::ListReferencedChunks { layout, beside: beside.iter().copied().collect(), from };

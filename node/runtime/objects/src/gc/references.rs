@@ -25,7 +25,7 @@ use crate::gc::Gc;
 const REGISTERS_PAGE: usize = 500;
 
 /// References in one page: eight bytes each, so that it fits a frame.
-const REFERENCES_PAGE: usize = 30_000;
+pub(super) const REFERENCES_PAGE: usize = 30_000;
 
 /// References that are kept, of some twelve bytes each. If there are more, the registers
 /// are scanned for each member.
@@ -68,6 +68,11 @@ impl ReferenceRequest {
 }
 
 impl Gc {
+    /// Drops the latest scan, so that later answers show what the registers have by now.
+    pub async fn rescan_references(&self) {
+        *self.references.0.lock().await = None;
+    }
+
     /// A page of the references here to chunks of another peer. An empty page may have
     /// a next one.
     pub async fn references(

@@ -1,6 +1,6 @@
 //! The condition and the id of a write or removal.
 
-use shoal_types::{Etag, RequestId};
+use shoal_types::{Etag, Manifest, RequestId};
 
 /// The condition of a write.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,6 +24,11 @@ pub struct ConditionalWrite {
 }
 
 impl PutCondition {
+    /// The name has this very object, and not one with the same bytes that was put later.
+    pub(crate) fn if_unchanged(manifest: &Manifest) -> Self {
+        Self::IfMatch(Etag(format!("{}@{}", manifest.etag, manifest.modified_ms)))
+    }
+
     /// This condition with the id of a request.
     pub fn asked_as(self, request: RequestId) -> ConditionalWrite {
         ConditionalWrite { condition: self, request: Some(request) }

@@ -84,7 +84,7 @@ impl Metadata {
     }
 
     /// The median of some members' wall clocks, including this peer's.
-    pub(crate) async fn median_clock(&self, layout: &ClusterMap) -> Result<u64> {
+    pub async fn median_clock(&self, layout: &ClusterMap) -> Result<u64> {
         let mut others: Vec<PeerId> = layout.everyone().into_iter().filter(|peer| *peer != self.me).collect();
         while others.len() >= CLOCKS {
             let one = (self.random() % others.len() as u64) as usize;

@@ -401,7 +401,11 @@ fn holds(condition: &PutCondition, found: Option<&Bytes>) -> bool {
         PutCondition::IfAbsent => matches!(manifest(found), Ok(None)),
         PutCondition::IfPresent => !matches!(manifest(found), Ok(None)),
         PutCondition::IfMatch(etag) => NameRecord::of(found.cloned()).is_ok_and(|there| {
-            there.manifest.is_some_and(|it| it.etag == *etag || there.attributes.s3_etag_of(&it) == etag.0)
+            there.manifest.is_some_and(|it| {
+                it.etag == *etag
+                    || there.attributes.s3_etag_of(&it) == etag.0
+                    || *condition == PutCondition::if_unchanged(&it)
+            })
         }),
     }
 }

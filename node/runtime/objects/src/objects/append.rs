@@ -72,7 +72,7 @@ impl Objects {
     /// object must have the same one, unless it is [`Format::Bytes`], which the object
     /// then becomes.
     ///
-    /// Costs the appended bytes and one chunk, however long the object is.
+    /// Costs the appended bytes and about one chunk, however long the object is.
     ///
     /// # Errors
     /// [`Error::Conflict`] if it is another version, if others were faster [`TRIES`]
@@ -96,6 +96,7 @@ impl Objects {
                 return Ok(made);
             }
             expect(&name, &found, version.as_ref())?;
+            let (body, _charge) = self.metered(&name, false, body).await?;
             let (of_new, body) = detect_format(&name, format, body).await?;
             // A new object that is appended to is plain bytes if more bytes would break its
             // format, unless its name says the format.
@@ -108,7 +109,7 @@ impl Objects {
             let merged_bytes = last.map_or(0, |last| last.bytes as usize) + head.length();
             let _room;
             (payload.head, _room) = head.load(MERGE_COPIES * merged_bytes).await?;
-            let (mut lease, mut tried): (Lease, Option<AppliedRequests>) = (payload.lease, None);
+            let (mut lease, mut tried): (Lease, Option<AppliedRequests>) = (payload.lease.clone(), None);
             let mut in_doubt = None;
             let appended = async {
                 for round in 0..TRIES {
@@ -153,7 +154,8 @@ impl Objects {
                     };
                     let begin = if slot.is_some() { ProposalStart::WithSlot } else { ProposalStart::Racing };
                     let appending = PendingAppend { id, appends, begin };
-                    match self.metadata.replace(&name, &found, &manifest, appending, lease.expiry(&self.node)).await {
+                    let replace = self.metadata.replace(&name, &found, &manifest, appending, lease.expiry(&self.node));
+                    match self.gc.list_leased(std::slice::from_ref(&payload.lease), Box::pin(replace)).await {
                         Ok(AppendOutcome::Written) => return Ok(manifest),
                         Ok(AppendOutcome::WasMade(there)) => return Ok(there),
                         Ok(AppendOutcome::Refused) => self.consensus.note_contended(&key),

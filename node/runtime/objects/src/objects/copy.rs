@@ -26,7 +26,7 @@ impl Objects {
     /// `to` does not hold; [`Error::Invalid`] if both are one name and no old version
     /// is to be restored.
     pub fn copy<'a>(
-        &'a self,
+        self: &'a Arc<Self>,
         from: &'a ObjectName,
         to: &'a ObjectName,
         version: &'a CopyVersion,
@@ -51,6 +51,7 @@ impl Objects {
                     };
                 }
             };
+            let _charge = self.charge(to, true, found.bytes).await?;
             // The target bucket may want more copies; and the source may be removed in a
             // moment.
             let lease = self.claim(to, &found).await?;
@@ -82,6 +83,7 @@ impl Objects {
             None => kept,
         };
         attributes.check()?;
+        let _charge = self.charge(&to, true, from.manifest.bytes).await?;
         let (manifest, lease) = self.content_for(&to, from).await?;
         let manifest = Manifest { modified_ms: self.ports.clock.wall_ms(), ..manifest };
         self.write_object(StoredObject { name: to, manifest, attributes }, conditional, lease).await
@@ -102,6 +104,8 @@ impl Objects {
                 return Err(Error::invalid(format!("'{from}' would be renamed to itself"), "give it another name"));
             }
             let source = self.copy_source(from, &CopyVersion::Now).await?;
+            let added_bytes = if from.bucket() == to.bucket() { 0 } else { source.manifest.bytes };
+            let _charge = self.charge(&to, true, added_bytes).await?;
             let (manifest, lease) = self.content_for(&to, &source).await?;
             let renamed = StoredObject { name: to, manifest, attributes: source.attributes };
             let renamed = self.write_object(renamed, &condition.into(), lease).await?;

@@ -109,6 +109,27 @@ impl Objects {
         self.remove_parts(upload.id).await
     }
 
+    /// Aborts the uploads of keys below `prefix` that began by `until_ms`. Returns how many.
+    pub async fn expire_uploads_under(&self, bucket: &BucketName, prefix: &str, until_ms: u64) -> Result<usize> {
+        let mut old = Vec::new();
+        let visit = |it: Upload| old.extend((it.key().starts_with(prefix) && it.began_ms <= until_ms).then_some(it));
+        self.each_upload(&format!("{bucket}/"), visit).await?;
+        for upload in &old {
+            self.abort_upload(upload).await?;
+        }
+        Ok(old.len())
+    }
+
+    /// The bytes of all parts of a bucket's uploads.
+    pub(super) async fn bytes_of_uploads(&self, bucket: &BucketName) -> Result<u64> {
+        let (mut ids, mut bytes) = (Vec::new(), 0);
+        self.each_upload(&format!("{bucket}/"), |upload| ids.push(upload.id)).await?;
+        for id in ids {
+            bytes += self.parts(id, 0, part::Part::NUMBER_MAX).await?.0.iter().map(part::Part::bytes).sum::<u64>();
+        }
+        Ok(bytes)
+    }
+
     pub(super) async fn abort_uploads_of(&self, bucket: &BucketName) -> Result<()> {
         loop {
             let (uploads, more) = self.uploads(bucket, "", None, PAGE).await?;

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::stream::BoxStream;
+use futures::StreamExt;
+use futures::stream::{self, BoxStream};
 use shoal_cluster::common::ServiceFuture;
-use shoal_types::{Attributes, Error, Etag, Manifest, ObjectName, Result};
+use shoal_types::{Attributes, Error, Etag, Format, Manifest, ObjectName, Result};
 
 use crate::gc::lease::Lease;
-use crate::metadata::conditional_write::ConditionalWrite;
+use crate::metadata::conditional_write::{ConditionalWrite, PutCondition};
 use crate::metadata::names::{EarlierWrite, WriteOutcome};
 use crate::objects::Objects;
 use crate::objects::format_detection::{Chunker, detect_format};
@@ -33,17 +34,22 @@ pub(super) struct IngestOptions {
     pub(super) is_lenient: bool,
     /// Content up to this size is stored in the manifest.
     pub(super) inline_bytes_max: usize,
+    /// Whether the bucket's quota may refuse the bytes.
+    pub(super) is_charged: bool,
 }
 
 impl IngestOptions {
     /// That of `shoal put`.
     pub(super) fn of(options: ContentOptions, reading: Option<String>) -> Self {
-        Self { options, reading, is_lenient: false, inline_bytes_max: Manifest::INLINE_BYTES_MAX }
+        Self { options, reading, is_lenient: false, inline_bytes_max: Manifest::INLINE_BYTES_MAX, is_charged: true }
     }
 }
 
 /// How often writing a manifest is retried while the layout changes.
 const LISTING_TRIES: u32 = 8;
+
+/// The longest record that a manifest takes on a full disk. It fits a register.
+const INLINE_RECORD_BYTES_MAX: usize = 768 << 10;
 
 impl Objects {
     /// Stores `body` under `name`. Without a given format, the name and the first bytes
@@ -70,6 +76,21 @@ impl Objects {
         Ok(PutOutcome { manifest, there_bytes })
     }
 
+    /// Stores a record that must be written for space to be freed or a right to be taken away: the keys, or an entry of
+    /// a table's log. No quota refuses it. If the disks take no chunk, it is kept in the manifest.
+    pub async fn put_record(self: &Arc<Self>, name: ObjectName, content: Bytes, condition: PutCondition) -> Result<()> {
+        let take_in = |inline_bytes_max| {
+            let intake =
+                IngestOptions { inline_bytes_max, is_charged: false, ..IngestOptions::of(Format::Bytes.into(), None) };
+            self.take_in_as(&name, intake, stream::iter([Ok(content.clone())]).boxed())
+        };
+        let (stored, lease) = match take_in(Manifest::INLINE_BYTES_MAX).await {
+            Err(Error::DiskFull { .. }) => take_in(INLINE_RECORD_BYTES_MAX).await?,
+            taken_in => taken_in?,
+        };
+        self.write_manifest(&name, &stored.manifest, &condition.into(), lease).await.map(drop)
+    }
+
     /// Stores the bytes that are to have this name, and does not write the name.
     pub(super) async fn take_in(
         self: &Arc<Self>,
@@ -88,7 +109,8 @@ impl Objects {
         body: BoxStream<'static, Result<Bytes>>,
     ) -> ServiceFuture<'a, Result<(PutOutcome, Lease)>> {
         Box::pin(async move {
-            let IngestOptions { options, reading, is_lenient, inline_bytes_max } = intake;
+            let IngestOptions { options, reading, is_lenient, inline_bytes_max, is_charged } = intake;
+            let (body, charge) = if is_charged { self.metered(name, true, body).await? } else { (body, None) };
             let (recognised, body) = detect_format(name, options.format, body).await?;
             if let Some(reading) = &reading {
                 self.ports.compute.check_reading(name.as_str(), recognised, reading)?;
@@ -145,7 +167,7 @@ impl Objects {
                 inline,
                 reading,
             };
-            Ok((PutOutcome { manifest, there_bytes }, lease))
+            Ok((PutOutcome { manifest, there_bytes }, lease.with_guard(charge)))
         })
     }
 
@@ -174,7 +196,9 @@ impl Objects {
     ) -> ServiceFuture<'a, Result<Option<EarlierWrite>>> {
         Box::pin(async move {
             for _ in 0..LISTING_TRIES {
-                match self.metadata.write(name, manifest, attributes, conditional, lease.expiry(&self.node)).await? {
+                let write = self.metadata.write(name, manifest, attributes, conditional, lease.expiry(&self.node));
+                let outcome = self.gc.list_leased(std::slice::from_ref(&lease), Box::pin(write)).await?;
+                match outcome {
                     WriteOutcome::Written => return Ok(None),
                     WriteOutcome::WasWritten(earlier) => return Ok(Some(earlier)),
                     WriteOutcome::TooLate => {

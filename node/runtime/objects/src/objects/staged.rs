@@ -51,8 +51,7 @@ impl Objects {
         options: ContentOptions,
         body: BoxStream<'static, Result<Bytes>>,
     ) -> Result<StagedObject> {
-        let intake = IngestOptions { options, reading: None, is_lenient: true, inline_bytes_max: INLINE_BYTES_MAX };
-        let (stored, lease) = self.take_in_as(&name, intake, body).await?;
+        let (stored, lease) = self.take_in_as(&name, lenient(options), body).await?;
         Ok(StagedObject { name, manifest: stored.manifest, lease })
     }
 
@@ -105,10 +104,16 @@ impl Objects {
     /// Reads content and stores it again, with the chunks that a put in its format would make.
     pub(super) async fn cut_anew(self: &Arc<Self>, name: &ObjectName, content: Manifest) -> Result<(Manifest, Lease)> {
         let options = ContentOptions::from(Some(content.format).filter(|format| format.is_text()));
-        let staged = self.stage(name.clone(), options, self.read(&content, None)).await?;
+        // The bytes were charged as parts, or as a copy.
+        let intake = IngestOptions { is_charged: false, ..lenient(options) };
+        let (stored, lease) = self.take_in_as(name, intake, self.read(&content, None)).await?;
         let Manifest { md5, modified_ms, reading, .. } = content;
-        Ok((Manifest { md5, modified_ms, reading, ..staged.manifest }, staged.lease))
+        Ok((Manifest { md5, modified_ms, reading, ..stored.manifest }, lease))
     }
+}
+
+fn lenient(options: ContentOptions) -> IngestOptions {
+    IngestOptions { is_lenient: true, inline_bytes_max: INLINE_BYTES_MAX, ..IngestOptions::of(options, None) }
 }
 
 #[deprecated(note = "use `StagedObject`")]

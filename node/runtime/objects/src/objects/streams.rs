@@ -71,14 +71,15 @@ impl Objects {
     ) -> ServiceFuture<'a, Result<LiveChangeOutcome>> {
         Box::pin(async move {
             let mut leases: Vec<Lease> =
-                unlisted.iter().filter(|it| !it.content.chunks.is_empty()).map(|it| it.lease).collect();
+                unlisted.iter().filter(|it| !it.content.chunks.is_empty()).map(|it| it.lease.clone()).collect();
             for _ in 0..LISTING_TRIES {
                 let (expiries, mut is_late) = (Vec::from_iter(leases.iter().map(|it| it.expiry(&self.node))), false);
                 let mut in_time = |found: &mut Occupant| -> Result<bool> {
                     is_late = expiries.iter().any(|is_expired| is_expired());
                     Ok(!is_late && change(found)?)
                 };
-                let changed = self.metadata.change_live(name, request, &mut in_time).await?;
+                let write = Box::pin(self.metadata.change_live(name, request, &mut in_time));
+                let changed = self.gc.list_leased(&leases, write).await?;
                 if changed.is_written || !is_late {
                     return Ok(changed);
                 }

@@ -2,22 +2,35 @@
 
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
 use shoal_types::{ChunkRef, Error, Etag, Format, Manifest, ObjectName, Result};
 
 use crate::objects::Objects;
 use crate::objects::append_payload::AppendPayload;
 use crate::objects::upload::ChunkUpload;
 
-/// A last chunk of at least so many bytes that ends with a record is left as it is, and
-/// the appended bytes begin a new one. Otherwise each appended line would rewrite a
-/// full chunk. A much smaller limit would create many chunks.
-const SEALED_BYTES: usize = 4 << 20;
+/// A chunk of at least so many bytes that ends with a record is never rewritten. A much smaller limit would create
+/// many chunks.
+const SEALED_BYTES: u64 = 4 << 20;
+
+/// A shorter last chunk is joined to the next append: its file takes so much anyway.
+const BLOCK_BYTES: usize = 4 << 10;
+
+/// Short chunks are merged once they make one that is so many times as long as the first of them (size-tiered
+/// compaction). A byte is then written about five times on its way to a sealed chunk.
+const FAN_IN: u64 = 8;
+
+/// The most chunks that one append reads. The merging leaves fewer short ones than that.
+const TAIL_CHUNKS_MAX: usize = 128;
+
+/// Chunks that are read at the same time.
+const READ_AT_ONCE: usize = 8;
 
 impl Objects {
     /// The manifest after an append; `before` is that of the existing object, if any,
     /// and `count` the number of this append since the last put. New chunks are on
-    /// their owners. Reads only the last chunk of the object.
+    /// their owners, under the lease of the payload. Reads only the short chunks at the end of the object.
     ///
     /// ```text
     ///   before:    | chunk | chunk | last |
@@ -45,10 +58,15 @@ impl Objects {
         };
         let mut end = ObjectTail { format, last, is_closed: true };
         if !end.last.is_empty() {
-            end = self.ends_record(name, end).await?;
+            end.is_closed = self.ends_record(name, format, end.last.clone()).await?;
         }
-        let all_is_here = kept.is_empty() && payload.rest.is_empty();
-        let joined = all_is_here.then(|| joined(&end.last, &payload.head));
+        // Compressed formats are cut at their members, which only a cutter finds.
+        let may_be_short = format.is_text() || end.is_closed;
+        let is_short = before.is_none_or(|before| before.bytes <= SEALED_BYTES) && kept.len() < TAIL_CHUNKS_MAX;
+        let joined = match payload.rest.is_empty() && (kept.is_empty() || may_be_short && is_short) {
+            true => Some(self.read_joined(&kept, &[&end.last, &payload.head]).await?),
+            false => None,
+        };
         let etag = match (&joined, before) {
             (Some(all), _) => self.etag_of(all.clone()).await?,
             // No peer has all of the content in one place.
@@ -57,9 +75,13 @@ impl Objects {
         };
         let inline = joined.filter(|all| all.len() <= Manifest::INLINE_BYTES_MAX);
         if inline.is_none() {
-            if end.is_closed && end.last.len() >= SEALED_BYTES {
-                kept.extend(before.and_then(|before| before.chunks.last()).cloned());
-                end.last = Bytes::new();
+            if let Some(before) = before.filter(|before| may_be_short && !before.chunks.is_empty()) {
+                let from = first_to_rewrite(&before.chunks, payload.bytes, end.is_closed);
+                end.last = match kept.get(from..) {
+                    Some(merged) => self.read_joined(merged, &[&end.last]).await?,
+                    None => Bytes::new(),
+                };
+                kept = before.chunks[..from].to_vec();
             }
             kept.extend(self.write_tail(name, end, payload).await?);
         }
@@ -79,13 +101,46 @@ impl Objects {
         }
     }
 
-    async fn ends_record(&self, name: &ObjectName, end: ObjectTail) -> Result<ObjectTail> {
+    /// The bytes of `chunks`, followed by `more`.
+    async fn read_joined(&self, chunks: &[ChunkRef], more: &[&Bytes]) -> Result<Bytes> {
+        let reads: Vec<_> = chunks.iter().map(|chunk| self.chunks.read(chunk.id, None)).collect();
+        let mut pieces: Vec<Bytes> = Vec::new();
+        let mut reads = stream::iter(reads).buffered(READ_AT_ONCE);
+        while let Some((piece, _)) = reads.try_next().await? {
+            pieces.push(piece);
+        }
+        pieces.extend(more.iter().filter(|piece| !piece.is_empty()).map(|piece| (*piece).clone()));
+        Ok(if pieces.len() == 1 { pieces.swap_remove(0) } else { pieces.concat().into() })
+    }
+
+    /// Whether a chunk may end behind these bytes, which begin with a record.
+    async fn ends_record(&self, name: &ObjectName, format: Format, bytes: Bytes) -> Result<bool> {
         let (compute, name) = (self.ports.compute.clone(), name.clone());
         self.blocking(move || {
-            let is_closed = compute.ends_record(name.as_str(), end.format, &end.last);
-            Ok(ObjectTail { is_closed, ..end })
+            // A few lines may not tell a CSV's separator, on which it depends where a quote opens.
+            let may_be_quoted = format == Format::Csv
+                && (bytes.len() as u64) < SEALED_BYTES
+                && bytes.iter().filter(|byte| **byte == b'"').count() % 2 == 1;
+            Ok(!may_be_quoted && compute.ends_record(name.as_str(), format, &bytes))
         })
         .await
+    }
+
+    /// Sends the object's last chunk. An unfinished line becomes a chunk of its own, so that the next append rewrites
+    /// only that.
+    async fn push_last(
+        &self,
+        upload: &mut ChunkUpload,
+        name: &ObjectName,
+        format: Format,
+        mut cut: Bytes,
+    ) -> Result<()> {
+        let lines =
+            if format.is_text() { cut.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1) } else { 0 };
+        if (BLOCK_BYTES..cut.len()).contains(&lines) && self.ends_record(name, format, cut.slice(..lines)).await? {
+            upload.push(cut.split_to(lines)).await?;
+        }
+        upload.push(cut).await
     }
 
     /// The chunks of the object's end and of the payload.
@@ -95,12 +150,14 @@ impl Objects {
         end: ObjectTail,
         payload: &AppendPayload,
     ) -> Result<Vec<ChunkRef>> {
-        let mut upload = ChunkUpload::new(self, self.metadata.durability(name).await?);
+        let mut upload = ChunkUpload::new(self, self.metadata.durability(name).await?).under(&payload.lease);
         // It was cut by the object's format at that time, which may have changed since.
         let is_alike = payload.format == end.format;
         if end.last.is_empty() && is_alike {
-            if !payload.head.is_empty() {
+            if !payload.rest.is_empty() {
                 upload.push(payload.head.clone()).await?;
+            } else if !payload.head.is_empty() {
+                self.push_last(&mut upload, name, end.format, payload.head.clone()).await?;
             }
             let (mut chunks, ..) = upload.finish().await?;
             chunks.extend(payload.rest.iter().cloned());
@@ -114,7 +171,7 @@ impl Objects {
         let mut to_read = if cuts_hold { [].iter() } else { payload.rest.iter() };
         loop {
             let is_last = pieces.is_empty();
-            let cuts;
+            let mut cuts;
             (cutter, cuts) = self
                 .blocking(move || {
                     let mut cuts = Vec::new();
@@ -127,8 +184,12 @@ impl Objects {
                     Ok((cutter, cuts))
                 })
                 .await?;
+            let last = if is_last && payload.rest.is_empty() { cuts.pop() } else { None };
             for cut in cuts {
                 upload.push(cut).await?;
+            }
+            if let Some(last) = last {
+                self.push_last(&mut upload, name, end.format, last).await?;
             }
             if is_last {
                 break;
@@ -159,19 +220,44 @@ struct ObjectTail {
     is_closed: bool,
 }
 
-fn joined(last: &Bytes, head: &Bytes) -> Bytes {
-    if last.is_empty() {
-        return head.clone();
+/// The index of the first chunk that is merged with `added` bytes; behind the last if none is. `is_closed` says whether
+/// the last one ends with a record.
+fn first_to_rewrite(chunks: &[ChunkRef], added: u64, is_closed: bool) -> usize {
+    let is_joined = chunks.last().is_some_and(|last| !is_closed || (last.bytes as usize) < BLOCK_BYTES);
+    let (mut from, mut behind) = (chunks.len() - usize::from(is_joined), 0);
+    for (at, chunk) in chunks.iter().enumerate().rev().take(TAIL_CHUNKS_MAX) {
+        let bytes = u64::from(chunk.bytes);
+        if bytes >= SEALED_BYTES || behind >= SEALED_BYTES {
+            break;
+        }
+        behind += bytes;
+        if behind.saturating_add(added) >= (FAN_IN * bytes).min(SEALED_BYTES) {
+            from = at;
+        }
     }
-    let mut all = BytesMut::with_capacity(last.len() + head.len());
-    all.extend_from_slice(last);
-    all.extend_from_slice(head);
-    all.freeze()
+    from
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn appends_of_any_length_write_a_few_times_their_bytes_and_leave_few_chunks() {
+        let chunk = |bytes: u64| ChunkRef { id: shoal_types::ChunkId::of(b""), bytes: bytes as u32 };
+        for added in [2_000, 5_000, 10_000, 100_000, 1_500_000] {
+            let (mut chunks, mut written, appends) = (Vec::new(), 0, (20 << 20) / added);
+            for _ in 0..appends {
+                let from = first_to_rewrite(&chunks, added, true);
+                let merged = added + chunks.drain(from..).map(|chunk| u64::from(chunk.bytes)).sum::<u64>();
+                written += merged;
+                chunks.push(chunk(merged));
+                assert!(chunks.len() < 40, "{added}: {} chunks", chunks.len());
+            }
+            assert!(written <= 7 * added * appends, "{added}: {written} bytes");
+        }
+        assert_eq!(first_to_rewrite(&[chunk(1 << 20), chunk(SEALED_BYTES)], 1, false), 1, "it ends within a record");
+    }
 
     // Chunks that were cut as plain bytes were listed as those of a CSV that another
     // client had put meanwhile, with half a record in each.

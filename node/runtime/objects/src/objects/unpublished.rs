@@ -7,6 +7,7 @@ use futures::stream::BoxStream;
 use shoal_types::{Manifest, ObjectName, Result};
 
 use crate::gc::holds::Hold;
+use crate::gc::lease::Lease;
 use crate::metadata::conditional_write::PutCondition;
 use crate::objects::Objects;
 use crate::objects::request::ContentOptions;
@@ -15,6 +16,8 @@ use crate::objects::request::ContentOptions;
 pub struct UnpublishedObject {
     pub content: Manifest,
     _hold: Hold,
+    /// Has the bytes count against the quota.
+    _lease: Lease,
 }
 
 impl Objects {
@@ -34,9 +37,9 @@ impl Objects {
         options: ContentOptions,
         body: BoxStream<'static, Result<Bytes>>,
     ) -> Result<UnpublishedObject> {
-        let (stored, _) = self.take_in(name, options, None, body).await?;
+        let (stored, _lease) = self.take_in(name, options, None, body).await?;
         let chunks = stored.manifest.chunks.iter().map(|chunk| chunk.id).collect();
-        Ok(UnpublishedObject { content: stored.manifest, _hold: self.gc.holds.hold(chunks) })
+        Ok(UnpublishedObject { content: stored.manifest, _hold: self.gc.holds.hold(chunks), _lease })
     }
 
     /// Gives stored bytes a name, whatever had it before.

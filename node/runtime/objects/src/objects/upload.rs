@@ -5,7 +5,7 @@ use bytes::Bytes;
 use futures::channel::oneshot;
 use shoal_cluster::common::durability::Durability;
 use shoal_cluster::common::lock;
-use shoal_types::{ChunkRef, Error, Manifest, Result};
+use shoal_types::{ChunkRef, Error, HashedChunk, Manifest, Result};
 
 use crate::chunks::write::WriteResult;
 use crate::gc::lease::{Lease, LeaseRenewer};
@@ -38,6 +38,11 @@ impl ChunkUpload {
         }
     }
 
+    /// Has `lease` keep the chunks, in place of a lease of their own.
+    pub(super) fn under(self, lease: &Lease) -> Self {
+        Self { lease: lease.clone(), ..self }
+    }
+
     /// Sends the next chunk.
     ///
     /// # Errors
@@ -57,8 +62,14 @@ impl ChunkUpload {
         let (done, result) = oneshot::channel();
         let renewer = self.renewer.get_or_insert_with(|| LeaseRenewer::new(&self.objects.gc, self.durability));
         let (objects, durability, leased) = (self.objects.clone(), self.durability, renewer.chunks.clone());
+        let lease = self.lease.clone();
         self.objects.spawn("chunk put", async move {
-            let kept = objects.chunks.put(cut, durability).await;
+            let put = async {
+                let hashed = objects.blocking(move || Ok(HashedChunk::of(cut))).await?;
+                objects.gc.add_to_lease(&lease, vec![hashed.id()]);
+                objects.chunks.put_hashed(hashed, durability).await
+            };
+            let kept = put.await;
             drop(room);
             if let Ok(kept) = &kept {
                 lock(&leased).push(kept.id);

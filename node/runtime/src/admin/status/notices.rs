@@ -92,11 +92,11 @@ fn of_disk(disk: &DiskState) -> Option<String> {
         DiskState::Fine => None,
         DiskState::Full { free_bytes, needed_bytes } => Some(format!(
             "the disk of this peer is full ({free_bytes} bytes free, {needed_bytes} needed): it takes no new chunks; \
-             make room on it, or add a peer"
+             make room on it (shoal rm, then shoal gc), or add a peer"
         )),
         DiskState::FullForNames { free_bytes, needed_bytes } => Some(format!(
-            "the disk of this peer is too full even for names ({free_bytes} bytes free, {needed_bytes} needed): nothing \
-             is written to it; make room on it"
+            "the disk of this peer is too full even for names ({free_bytes} bytes free, {needed_bytes} needed): it takes \
+             only removals; make room on it (shoal rm, then shoal gc)"
         )),
         DiskState::Failed { why } => Some(format!(
             "the disk of this peer failed ({why}): nothing is written to it any more; replace it, then restart this peer"

@@ -139,13 +139,14 @@ impl CoordinatorState {
             return self.delivery.submitter.into_iter().for_each(|id| self.delivery.tell(id, note.clone()));
         }
         let (jobs, job, epoch) = (self.jobs.clone(), self.record.job, self.record.epoch);
+        let caller = self.record.caller.clone();
         let mut tries_left = if self.record.options.is_detached { u32::MAX } else { STORING_TRIES };
         self.begin_step("store answer", async move {
             let may_pass =
                 |error: &Error| error.class() == ErrorClass::Retry && !matches!(error, Error::OutputLost { .. });
             loop {
                 tries_left -= 1;
-                match jobs.store_answer(job, epoch, jobs.answer_frames(outputs.clone(), encoding)).await {
+                match jobs.store_answer(job, epoch, &caller, jobs.answer_frames(outputs.clone(), encoding)).await {
                     Err(error) if tries_left > 0 && may_pass(&error) && !matches!(error, Error::DiskFull { .. }) => {
                         tracing::warn!(%error, %job, "could not store the answer of a job yet");
                         jobs.ports.clock.sleep(STORING_PAUSE).await;

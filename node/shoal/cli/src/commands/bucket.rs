@@ -1,7 +1,13 @@
-use clap::{Args, Subcommand};
-use shoal_gateway::view::{BucketView, StatusView};
-use shoal_types::{BucketChange, BucketName, ReplicationFactor};
+mod limits;
 
+use std::collections::BTreeMap;
+
+use clap::{ArgGroup, Args, Subcommand};
+use serde::Serialize;
+use shoal_gateway::view::{BucketView, LimitsView, StatusView};
+use shoal_types::{BucketChange, BucketName, ExpiryRule, ReplicationFactor};
+
+use self::limits::LimitArgs;
 use crate::failure::Failure;
 use crate::target::Target;
 use crate::{stdout, timestamps, units};
@@ -14,6 +20,9 @@ use crate::{stdout, timestamps, units};
   shoal bucket set ledger --copies 5
   shoal bucket set feed --synced 1                  a put waits for one copy; the others follow
   shoal bucket set app --history none --copies default
+  shoal bucket set team --quota 100GiB              writes beyond it are refused
+  shoal bucket set team --expire 7d --prefix tmp/   objects below tmp/ go after a week, also those that are there
+  shoal bucket set team --expire none --prefix tmp/
   shoal bucket show app
   shoal bucket ls --json
 
@@ -45,10 +54,11 @@ enum BucketCommand {
         target: Target,
     },
     /// Change a bucket's settings. Those not given stay as they are.
-    Set(SetArgs),
+    Set(Box<SetArgs>),
 }
 
 #[derive(Debug, Args)]
+#[command(group(ArgGroup::new("expiry").multiple(true)))]
 struct SetArgs {
     #[arg(value_name = "BUCKET")]
     name: BucketName,
@@ -64,6 +74,9 @@ struct SetArgs {
     /// Copies that are on disk before a put is done, or default: all that can be made.
     #[arg(long, value_name = "W", value_parser = parse_copies)]
     synced: Option<u8>,
+
+    #[command(flatten)]
+    limits: LimitArgs,
 
     /// As one JSON object.
     #[arg(long)]
@@ -90,35 +103,101 @@ fn parse_copies(text: &str) -> Result<u8, String> {
     }
 }
 
+/// All settings of a bucket.
+struct Bucket {
+    settings: BucketView,
+    limits: LimitsView,
+}
+
+#[derive(Serialize)]
+struct BucketJson<'a> {
+    #[serde(flatten)]
+    settings: &'a BucketView,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    quota_bytes: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    used_bytes: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expiry: Option<&'a [ExpiryRule]>,
+}
+
+impl Bucket {
+    fn json(&self) -> BucketJson<'_> {
+        let Self { settings, limits } = self;
+        let expiry = Some(limits.expiry.as_slice()).filter(|rules| !rules.is_empty());
+        BucketJson { settings, quota_bytes: limits.quota_bytes, used_bytes: limits.used_bytes, expiry }
+    }
+}
+
 impl BucketArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         match self.command {
-            BucketCommand::Ls { json, target } => {
-                let buckets = target.client()?.buckets().await?;
-                match json {
-                    true => stdout::json(&buckets),
-                    false if buckets.is_empty() => {
-                        eprintln!("no bucket has settings of its own; see: shoal bucket set --help");
-                        Ok(())
-                    }
-                    false => buckets.iter().try_for_each(|bucket| stdout::line(line(bucket))),
-                }
-            }
-            BucketCommand::Show { name, json, target } => show(&target.client()?.bucket(&name).await?, json),
-            BucketCommand::Set(SetArgs { name, history, copies, synced, json, target }) => {
-                let change = BucketChange { history_s: history, replicas: copies, write_copies: synced };
+            BucketCommand::Ls { json, target } => list(&target, json).await,
+            BucketCommand::Show { name, json, target } => {
                 let client = target.client()?;
-                show(&client.change_bucket(&name, &change).await?, json)?;
-                // The setting is applied either way. The note on too few members is only advice.
-                if let (Some(copies), Ok(status)) = (copies, client.status().await)
-                    && let Some(note) = too_few_members_note(copies, &status)
-                {
-                    eprintln!("note: {note}");
-                }
-                Ok(())
+                let settings = client.bucket(&name).await?;
+                show(&Bucket { settings, limits: limits::or_none(client.limits(&name).await)? }, json)
             }
+            BucketCommand::Set(args) => args.run().await,
         }
     }
+}
+
+impl SetArgs {
+    async fn run(self) -> Result<(), Failure> {
+        let Self { name, history, copies, synced, limits, json, target } = self;
+        let change = BucketChange { history_s: history, replicas: copies, write_copies: synced };
+        let (client, limits_change) = (target.client()?, limits.change());
+        // Limits come last: a command that is refused must not leave a rule that deletes.
+        let settings = match change == BucketChange::default() && limits_change.is_some() {
+            true => client.bucket(&name).await?,
+            false => client.change_bucket(&name, &change).await?,
+        };
+        let limits = match &limits_change {
+            Some(change) => client.change_limits(&name, change).await?,
+            None => limits::or_none(client.limits(&name).await)?,
+        };
+        let has_history = settings.history_s > 0;
+        show(&Bucket { settings, limits }, json)?;
+        // The settings are applied either way. The notes are only advice.
+        if let (Some(copies), Ok(status)) = (copies, client.status().await)
+            && let Some(note) = too_few_members_note(copies, &status)
+        {
+            eprintln!("note: {note}");
+        }
+        let change = limits_change.unwrap_or_default();
+        if !has_history && change.versions_s > Some(0) {
+            eprintln!("note: '{name}' keeps no old versions; --history turns that on");
+        }
+        if change.prefix.starts_with(&format!("{name}/")) {
+            eprintln!("note: a prefix is without the bucket, so this rule is for {name}/{}", change.prefix);
+        }
+        Ok(())
+    }
+}
+
+async fn list(target: &Target, json: bool) -> Result<(), Failure> {
+    let client = target.client()?;
+    let plain = |settings: BucketView| (settings.name.clone(), Bucket { settings, limits: LimitsView::default() });
+    let mut buckets: BTreeMap<String, Bucket> = client.buckets().await?.into_iter().map(plain).collect();
+    for limits in limits::or_none(client.all_limits().await)? {
+        let usual = BucketView { name: limits.name.clone(), history_s: 0, replicas: None, write_copies: None };
+        let settings = buckets.remove(&limits.name).map_or(usual, |bucket| bucket.settings);
+        buckets.insert(limits.name.clone(), Bucket { settings, limits });
+    }
+    if json {
+        return stdout::json(&buckets.values().map(Bucket::json).collect::<Vec<_>>());
+    }
+    if buckets.is_empty() {
+        eprintln!("no bucket has settings of its own; see: shoal bucket set --help");
+    }
+    for bucket in buckets.values() {
+        stdout::line(line(&bucket.settings))?;
+        for (label, text) in limits::describe(&bucket.limits) {
+            stdout::line(format_args!("  {label} {text}"))?;
+        }
+    }
+    Ok(())
 }
 
 /// A note for the user if fewer members hold data than there are copies wanted.
@@ -134,10 +213,11 @@ fn too_few_members_note(copies: u8, status: &StatusView) -> Option<String> {
     }
 }
 
-fn show(bucket: &BucketView, json: bool) -> Result<(), Failure> {
+fn show(all: &Bucket, json: bool) -> Result<(), Failure> {
     if json {
-        return stdout::json(bucket);
+        return stdout::json(&all.json());
     }
+    let bucket = &all.settings;
     let default = || "as everywhere in the mesh".to_owned();
     let rows = [
         ("bucket", bucket.name.clone()),
@@ -145,7 +225,9 @@ fn show(bucket: &BucketView, json: bool) -> Result<(), Failure> {
         ("copies", bucket.replicas.map_or_else(default, |copies| copies.to_string())),
         ("synced", bucket.write_copies.map_or_else(|| "all before a put is done".into(), |copies| copies.to_string())),
     ];
-    rows.into_iter().try_for_each(|(name, value)| stdout::line(format_args!("{name:<8} {value}")))
+    rows.into_iter()
+        .chain(limits::describe(&all.limits))
+        .try_for_each(|(name, value)| stdout::line(format_args!("{name:<8} {value}")))
 }
 
 fn line(bucket: &BucketView) -> String {

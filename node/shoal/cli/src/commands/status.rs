@@ -2,7 +2,10 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use clap::Args;
+use serde::Serialize;
 use shoal_gateway::view::{LayoutView, MemberView, StatusView};
+use shoal_gateway::{Client, ClientError};
+use shoal_types::Garbage;
 
 use crate::failure::Failure;
 use crate::interrupt::interruptible;
@@ -30,16 +33,32 @@ pub struct StatusArgs {
     target: Target,
 }
 
+#[derive(Serialize)]
+struct Report {
+    #[serde(flatten)]
+    status: StatusView,
+    /// What waits to be freed on the answering peer's disk.
+    garbage: Option<Garbage>,
+}
+
+impl Report {
+    async fn of(client: &Client) -> Result<Self, ClientError> {
+        let status = client.status().await?;
+        // A peer of an earlier release does not tell.
+        Ok(Self { status, garbage: client.garbage_here().await.ok().flatten() })
+    }
+}
+
 impl StatusArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let client = self.target.client()?;
         let Some(seconds) = self.watch else {
-            let status = client.status().await?;
+            let status = Report::of(&client).await?;
             return if self.json { stdout::json(&status) } else { print(&status) };
         };
         let watching = async {
             loop {
-                match client.status().await {
+                match Report::of(&client).await {
                     Ok(status) if self.json => stdout::json_line(&status)?,
                     Ok(status) => {
                         clear()?;
@@ -60,7 +79,7 @@ fn clear() -> Result<(), Failure> {
     if std::io::stdout().is_terminal() { stdout::text("\x1b[H\x1b[2J") } else { Ok(()) }
 }
 
-fn print(status: &StatusView) -> Result<(), Failure> {
+fn print(Report { status, garbage }: &Report) -> Result<(), Failure> {
     stdout::line(format_args!("mesh    {}", status.mesh.as_deref().unwrap_or("none yet")))?;
     if let Some(layout) = &status.layout {
         stdout::line(format_args!("layout  {}", describe_layout(layout)))?;
@@ -71,6 +90,9 @@ fn print(status: &StatusView) -> Result<(), Failure> {
         units::bytes(status.chunk_bytes),
         units::bytes(status.disk_free_bytes)
     ))?;
+    if let Some(garbage) = garbage.filter(|garbage| garbage.chunks > 0) {
+        stdout::line(format_args!("garbage {} of that waits to be freed; now: shoal gc", units::bytes(garbage.bytes)))?;
+    }
     if let Some(cache) = status.remote_cache {
         let (used, most) = (units::bytes(cache.bytes), units::bytes(cache.bytes_max));
         stdout::line(format_args!("cache   {used} of remote files here, of at most {most}"))?;

@@ -8,9 +8,10 @@ use futures::TryStreamExt;
 use md5::{Digest, Md5};
 use shoal_cluster::common::ServiceFuture;
 use shoal_types::{
-    Attributes, ChunkRef, Error, Etag, Format, Manifest, ObjectName, RequestId, Result, StoredObject, UploadId,
+    Attributes, ChunkId, ChunkRef, Error, Etag, Format, Manifest, ObjectName, RequestId, Result, StoredObject, UploadId,
 };
 
+use crate::gc::lease::Lease;
 use crate::metadata::conditional_write::PutCondition;
 use crate::objects::Objects;
 use crate::objects::multipart::Upload;
@@ -36,7 +37,8 @@ impl Objects {
             let (name, part_bytes) = (upload.name.clone(), parts.iter().map(Part::bytes).collect());
             let attributes =
                 Attributes { s3_etag: Some(s3_etag(&parts)?), part_bytes, ..Attributes::default() }.with(given);
-            let joined = self.join(&name, &parts).await?;
+            let short_parts = Lease::new(self);
+            let joined = self.join(&name, &parts, &short_parts).await?;
             let (manifest, lease) = if joined.format.is_text() || joined.bytes <= Manifest::INLINE_BYTES_MAX as u64 {
                 self.cut_anew(&name, joined).await?
             } else {
@@ -65,12 +67,13 @@ impl Objects {
     }
 
     /// The chunks of all parts, one after the other.
-    async fn join(self: &Arc<Self>, name: &ObjectName, parts: &[Part]) -> Result<Manifest> {
+    async fn join(self: &Arc<Self>, name: &ObjectName, parts: &[Part], lease: &Lease) -> Result<Manifest> {
         let mut chunks = Vec::new();
         for Part { content, .. } in parts {
             chunks.extend_from_slice(&content.chunks);
             if let Some(short) = content.inline.clone().filter(|short| !short.is_empty()) {
                 let (bytes, durability) = (short.len() as u32, self.metadata.durability(name).await?);
+                self.gc.add_to_lease(lease, vec![ChunkId::of(&short)]);
                 chunks.push(ChunkRef { id: self.chunks.put(short, durability).await?.id, bytes });
             }
         }

@@ -119,7 +119,7 @@ pub(super) fn notices(health: &HealthView) -> Vec<String> {
                 "the disk of {name} is full ({why}): it takes no new chunks; make room on it, or add a peer"
             )),
             Some(DiskView::FullForNames) => notices.push(format!(
-                "the disk of {name} is too full even for names ({why}): nothing is written to it; make room on it"
+                "the disk of {name} is too full even for names ({why}): it takes only removals; make room on it"
             )),
             Some(DiskView::Failed) => notices.push(format!(
                 "the disk of {name} failed ({why}): nothing is written to it; replace it, then restart that peer"
