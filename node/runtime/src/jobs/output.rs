@@ -29,7 +29,7 @@ struct OutputsByJob {
 
 /// Dropping one gives up what has no name.
 enum UnpublishedOutput {
-    Chunks { _unpublished: UnpublishedObject },
+    Chunks { _unpublished: Box<UnpublishedObject> },
     Files { _partial: PartialFiles },
     Remote { _staged: StagedFile },
 }
@@ -110,7 +110,7 @@ impl Jobs {
         }
         let unpublished = self.objects.store_unnamed(&in_folder(&folder, &name)?, body).await?;
         let manifest = unpublished.content.clone();
-        self.stored.keep(job, UnpublishedOutput::Chunks { _unpublished: unpublished });
+        self.stored.keep(job, UnpublishedOutput::Chunks { _unpublished: Box::new(unpublished) });
         Ok(manifest)
     }
 
