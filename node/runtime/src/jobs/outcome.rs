@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_ports::CommitSearch;
-use shoal_types::{Error, JobId, JobOptions, JobWork, QuerySource, Result};
+use shoal_types::{Error, ErrorClass, JobId, JobOptions, JobWork, QuerySource, Result};
 
 use crate::jobs::Jobs;
-use crate::jobs::record::name_of;
+use crate::jobs::record::{JobRecord, name_of};
 use crate::jobs::tables::Tables;
 
 /// How long the record of a write is kept by default if its outcome was in doubt: its client may come back late.
@@ -46,6 +46,20 @@ pub(super) fn unknown_outcome(cause: &Error, remedy: Remedy, options: &JobOption
         // Its own hint may say that nothing was changed.
         _ => Error::unknown_outcome(cause, remedy),
     }
+}
+
+/// Whether a request starts a new job, although an earlier one has failed under its id.
+///
+/// It does if the user repeats it, and the cause may have passed. A job that a client has resent is not run again:
+/// the first copy of that request may still arrive, and the client has been told that nothing will be written.
+pub(super) fn is_tried_again(earlier: &JobRecord, request: &JobOptions) -> bool {
+    let may_pass = |failure: &Error| match failure {
+        Error::Cancelled => earlier.is_abandoned,
+        Error::Conflict { .. } => !failure.is_in_doubt(),
+        _ => failure.class() == ErrorClass::Retry,
+    };
+    let failure = earlier.ending().and_then(|ending| ending.failure.as_ref());
+    !request.is_resent && !earlier.options.is_resent && failure.is_some_and(may_pass)
 }
 
 /// The error of a failed write for a client that has repeated it. The cause may be long gone.

@@ -36,6 +36,9 @@ const UNTIL: &str = "-until-";
 /// It comes before that if the record leaves a tombstone.
 const REMEMBERED: &str = "-remembered";
 
+/// It comes before that if the job was stopped because its client had left.
+const ABANDONED: &str = "-abandoned";
+
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct JobRecord {
     pub(crate) job: JobId,
@@ -60,6 +63,9 @@ pub(crate) struct JobRecord {
     /// Whether it is an ended write whose request may be repeated after the record's expiry. The ETag tells it.
     #[serde(skip)]
     pub(crate) is_remembered: bool,
+    /// Whether it was stopped because its client had left. The ETag of an ended job's record tells it.
+    #[serde(skip)]
+    pub(crate) is_abandoned: bool,
 }
 
 /// The first job of a request. A write's transaction has its id from it.
@@ -249,7 +255,8 @@ impl Jobs {
 
     pub(super) async fn decode_record(&self, manifest: &Manifest) -> Result<JobRecord> {
         let record = JobRecord::decode(&self.objects.read(manifest, None).try_collect::<BytesMut>().await?)?;
-        Ok(JobRecord { is_remembered: is_listed_as_remembered(manifest), ..record })
+        let is_abandoned = manifest.etag.0.contains(ABANDONED);
+        Ok(JobRecord { is_remembered: is_listed_as_remembered(manifest), is_abandoned, ..record })
     }
 
     /// Puts a record that no coordinator writes any more. Returns false if the condition does not hold.
@@ -273,7 +280,8 @@ impl Jobs {
         let mut stored = self.objects.store_unnamed_as(name, Format::Bytes.into(), body).await?;
         if let Some(until_ms) = record.kept_until_ms() {
             let mark = if record.is_remembered { REMEMBERED } else { "" };
-            stored.content.etag = Etag(format!("{}{mark}{UNTIL}{until_ms}", stored.content.etag));
+            let cause = if record.is_abandoned { ABANDONED } else { "" };
+            stored.content.etag = Etag(format!("{}{mark}{cause}{UNTIL}{until_ms}", stored.content.etag));
         }
         Ok(stored)
     }

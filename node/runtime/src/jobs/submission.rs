@@ -16,6 +16,7 @@ use crate::jobs::Jobs;
 use crate::jobs::answer::{Answer, AnswerEncoding};
 use crate::jobs::coordinator::{CoordinatorArgs, JobOrigin};
 use crate::jobs::follower::Follower;
+use crate::jobs::outcome::is_tried_again;
 use crate::jobs::record::{JobProgress, JobRecord, KEY_BYTES, RecordWriteOutcome, RecordWriter};
 use crate::jobs::tables::{PlannedJob, Tables};
 use crate::jobs::tombstone::used_for_other_work;
@@ -59,10 +60,13 @@ impl Jobs {
                     let (earlier, etag) = self.earlier_run(&record).await?;
                     check_answer(&earlier, &record)?;
                     let may_repeat = record.work().is_some_and(|work| !matches!(**work, JobWork::Program { .. }));
-                    if !earlier.is_unsettled() || !may_repeat || earlier.job == record.job {
+                    let runs_again = earlier.is_unsettled() || is_tried_again(&earlier, &options);
+                    if !runs_again || !may_repeat || earlier.job == record.job {
                         return Ok(self.join(earlier.job, &record));
                     }
-                    (record.repeats, record.epoch) = (Some(earlier.first_run()), earlier.epoch + 1);
+                    if earlier.is_unsettled() {
+                        (record.repeats, record.epoch) = (Some(earlier.first_run()), earlier.epoch + 1);
+                    }
                     *writer = Arc::new(RecordWriter::after(etag));
                 }
                 if options.is_detached {
@@ -125,6 +129,7 @@ impl Jobs {
             caller: whole.caller.clone(),
             repeats: None,
             is_remembered: false,
+            is_abandoned: false,
         };
         let origin = JobOrigin::Subquery { is_step: whole.is_step, runs_programs: whole.runs_programs };
         self.start_followed(CoordinatorArgs { jobs: self.clone(), record, writer: None, origin, files: Vec::new() })
@@ -176,6 +181,7 @@ impl Jobs {
             caller,
             repeats: None,
             is_remembered: false,
+            is_abandoned: false,
         })
     }
 

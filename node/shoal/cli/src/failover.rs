@@ -106,7 +106,8 @@ impl Failover {
             Some(JobStateView::Done) => say("warning: the write was made before it could be cancelled"),
             Some(JobStateView::Cancelled | JobStateView::Failed) => {}
             _ => say(format_args!(
-                "warning: the write may still be made; repeated with --request-id {id}, it is made once"
+                "warning: the write may still be made; repeat this statement alone with --request-id {id}, and it is \
+                 made once"
             )),
         }
     }

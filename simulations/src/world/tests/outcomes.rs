@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use futures::TryStreamExt;
-use shoal_runtime::{PutCondition, Update};
+use shoal_runtime::{Answer, PutCondition, Update};
 use shoal_types::{JobId, JobOptions, JobState, JobWork, Query, RequestId, Result};
 
 use super::asking::{Mesh, SECOND, mesh_of, name};
@@ -33,14 +33,18 @@ impl Mesh {
     }
 
     async fn begin_write_as(&self, id: RequestId) -> JobId {
+        let answer = self.submit_write(id).await;
+        let job = answer.job;
+        self.world.at_host(HostId(0), async move { drop(answer.updates.try_collect::<Vec<_>>().await) });
+        job
+    }
+
+    async fn submit_write(&self, id: RequestId) -> Answer {
         let mut random = Random::from_seed(1);
         let words: Bytes = (0..8_192).map(|_| random.next_u64() as u8).collect();
         self.put_bytes(0, "b/words", words, PutCondition::Always).await.unwrap();
         let (peer, (work, options)) = (self.peer(0), request(id));
-        let answer = self.ask(async move { peer.submit(work, options, Vec::new()).await.unwrap() }).await;
-        let job = answer.job;
-        self.world.at_host(HostId(0), async move { drop(answer.updates.try_collect::<Vec<_>>().await) });
-        job
+        self.ask(async move { peer.submit(work, options, Vec::new()).await.unwrap() }).await
     }
 
     async fn repeat_write(&self) -> Result<Vec<Update>> {
@@ -155,6 +159,22 @@ fn a_write_that_is_cancelled_before_its_last_task_is_cancelled_and_stays_so() {
         assert_eq!(mesh.state_of(job).await, JobState::Cancelled);
         assert!(mesh.repeat_write().await.is_err());
         assert_eq!(mesh.commits().await, 0);
+    });
+}
+
+#[test]
+fn a_write_whose_client_has_left_is_made_by_a_repeat() {
+    mesh_of(3, 1, |mesh| async move {
+        let answer = mesh.submit_write(NAMED).await;
+        let job = answer.job;
+        mesh.pass(SECOND / 10).await;
+        drop(answer);
+        mesh.pass(SECOND).await;
+        assert_eq!(mesh.state_of(job).await, JobState::Cancelled);
+        for _ in 0..2 {
+            mesh.repeat_write().await.unwrap();
+            assert_eq!(mesh.commits().await, 1);
+        }
     });
 }
 

@@ -81,7 +81,11 @@ impl CoordinatorState {
         match reply {
             FollowerReply::Read(result) if is_submitter => return self.delivered(result.map(|()| None)),
             FollowerReply::Read(_) => {}
-            FollowerReply::Cancel if is_submitter => return self.interrupt(Error::Cancelled),
+            FollowerReply::Cancel if is_submitter => {
+                let has_ended = matches!(self.phase, CoordinatorPhase::Ended(_));
+                self.record.is_abandoned |= self.interruption.is_none() && !has_ended;
+                return self.interrupt(Error::Cancelled);
+            }
             FollowerReply::Cancel | FollowerReply::Left => {
                 self.delivery.followers.remove(&follower);
                 if is_submitter {
