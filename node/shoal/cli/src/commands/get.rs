@@ -1,10 +1,10 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use futures::TryStreamExt;
+use futures::{TryStreamExt, future};
 use shoal_gateway::Client;
 use shoal_gateway::view::ObjectView;
-use shoal_types::ObjectName;
+use shoal_types::{LiveKind, ObjectName};
 
 use crate::batch::BatchTotals;
 use crate::destination::Destination;
@@ -105,7 +105,14 @@ async fn get_all(client: &Client, several: &Selection, dir: Option<&Path>, jobs:
     if dir.as_os_str() == "-" {
         return Err(Failure::usage("several objects cannot all go to stdout", "name a directory, or use: shoal cat"));
     }
-    let names: Vec<String> = several.objects(client).map_ok(|object| object.name).try_collect().await?;
+    let mut names = Vec::new();
+    let mut listed = several.objects(client);
+    while let Some(object) = listed.try_next().await? {
+        match LiveKind::of_etag(&object.etag) {
+            Some(kind) => eprintln!("warning: '{}' is a {kind}, not an object, and is left out", object.name),
+            None => names.push(object.name),
+        }
+    }
     let path_of = |name: &String| dir.join(several.relative(name));
     let is_unchanged =
         async |at: usize| has_content_of(client, &ObjectName::new(names[at].as_str())?, &path_of(&names[at])).await;
@@ -134,7 +141,8 @@ async fn get_all(client: &Client, several: &Selection, dir: Option<&Path>, jobs:
             transfer::set_total(&progress, bytes);
         }
     };
-    let (ended, ()) = futures::join!(tally.run(several.objects(client), room.at_once(), &progress, get), counting);
+    let objects = several.objects(client).try_filter(|object| future::ready(is_fetched(object, &names)));
+    let (ended, ()) = futures::join!(tally.run(objects, room.at_once(), &progress, get), counting);
     progress.finish_and_clear();
     ended?;
     if tally.done + tally.failed == 0 {
@@ -142,6 +150,14 @@ async fn get_all(client: &Client, several: &Selection, dir: Option<&Path>, jobs:
     }
     eprintln!("{}", tally.summary_with_speed());
     tally.outcome()
+}
+
+/// Whether an object of the second listing is fetched, given the sorted names of the first.
+///
+/// A commit since the first is left out: the second may have passed the place of its files before they were written.
+fn is_fetched(object: &ObjectView, first_names: &[String]) -> bool {
+    let is_late_commit = object.name.contains("/_delta_log/") && first_names.binary_search(&object.name).is_err();
+    !is_late_commit && LiveKind::of_etag(&object.etag).is_none()
 }
 
 /// Counts the selected objects and their bytes.
@@ -153,6 +169,19 @@ async fn sum(client: &Client, several: &Selection) -> Result<(u64, u64), Failure
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_commit_that_is_made_during_the_copy_is_left_out() {
+        let first = ["b/t/_delta_log/00.json".to_owned()];
+        let fetches = |name: &str| {
+            let object = serde_json::json!({
+                "name": name, "bytes": 1, "etag": "ab", "format": "bytes", "modified_ms": 0, "chunks": 0
+            });
+            is_fetched(&serde_json::from_value(object).unwrap(), &first)
+        };
+        assert!(fetches("b/t/_delta_log/00.json") && fetches("b/t/Day=1/a.parquet"));
+        assert!(!fetches("b/t/_delta_log/01.json"));
+    }
 
     #[test]
     fn an_object_goes_where_a_copy_would() {
