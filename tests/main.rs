@@ -14,6 +14,7 @@ mod small_disk;
 mod admission;
 mod append;
 mod background;
+mod backup;
 mod bad_input;
 mod bench;
 mod buckets;

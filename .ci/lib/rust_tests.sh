@@ -24,6 +24,7 @@ install_test_tools() {
   local packages=()
   has chromedriver || packages+=(chromium-driver fonts-dejavu-core)
   has ip || packages+=(iproute2)
+  has jq || packages+=(jq)
   has script || packages+=(bsdutils)
   has promtool || packages+=(prometheus)
   [ ${#packages[@]} != 0 ] && [ "$(id -u)" = 0 ] && has apt-get || return 0

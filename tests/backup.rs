@@ -1,0 +1,146 @@
+//! A mesh comes back from a backup. The commands are those of the manual.
+
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::mesh::{Mesh, Peer, SHOAL, isolated, run, said, wait};
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+
+const STATEMENTS: &str = "
+    CREATE TABLE shop.orders PARTITIONED BY (day) AS SELECT 1 AS n, 'a: b' AS day;
+    INSERT INTO shop.orders VALUES (2, 'c');
+    DELETE FROM shop.orders WHERE n = 1;
+    CREATE VIEW shop.total AS SELECT sum(n) AS n FROM shop.orders;
+    CREATE TABLE shop.gone AS SELECT 7 AS n;
+    DROP TABLE shop.gone;
+    CREATE SOURCE live.bids (price DOUBLE, note BYTEA);
+    INSERT INTO live.bids VALUES (1.5, 'x'), ('NaN', NULL);
+    CREATE MATERIALIZED VIEW live.prices AS SELECT price FROM live.bids;
+    CREATE MATERIALIZED VIEW live.draft AS SELECT count(*) AS n FROM live.prices;
+    CREATE SINK live.archive FROM live.prices WITH (connector = 'delta', table = 'shop/prices')";
+
+/// Both kinds of backups keep the answers of these.
+const QUERIES: &str = "
+    FROM shop.orders; FROM shop.orders VERSION AS OF 0; DESCRIBE HISTORY shop.orders; FROM shop.total;
+    SHOW DROPPED TABLES; FROM live.bids ORDER BY price; FROM live.counted; FROM 'raw/zip codes'";
+
+/// The blocks of shell below a heading of the manual.
+fn commands_below(heading: &str) -> Vec<String> {
+    let page = std::fs::read_to_string(format!("{ROOT}/docs/operations.md")).unwrap();
+    let section = page.split_once(&format!("\n### {heading}\n")).unwrap().1.split("\n##").next().unwrap();
+    section.split("```sh\n").skip(1).map(|block| block.split_once("```").unwrap().0.to_owned()).collect()
+}
+
+/// Runs commands in a checkout, with other folders in the place of the manual's. Gives their standard error.
+fn shell(commands: &str, backups: &Path, peer_dir: &Path) -> Result<String, String> {
+    let commands = commands.replace("/backup/", &format!("{}/", backups.display()));
+    let commands = commands.replace("/var/lib/shoal", peer_dir.to_str().unwrap());
+    let path = format!("{}:{}", Path::new(SHOAL).parent().unwrap().display(), std::env::var("PATH").unwrap());
+    let mut bash = isolated("bash");
+    bash.args(["-ec", &commands]).current_dir(ROOT).env("PATH", path).env("SHOAL_DIR", peer_dir);
+    let output = bash.output().unwrap();
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    if output.status.success() { Ok(stderr) } else { Err(stderr) }
+}
+
+/// Gives a mesh something of each kind. Returns the token of a key.
+fn fill(mesh: &Mesh) -> String {
+    let peer = &mesh.peers[0];
+    peer.ok(&["bucket", "set", "raw", "--history", "30d", "--copies", "2", "--quota", "1GiB"]);
+    peer.ok(&["bucket", "set", "raw", "--expire", "7d", "--prefix", "tmp/"]);
+    for content in ["zip\n00001\n", "zip\n1234\n"] {
+        let file = mesh.file("zips", content.as_bytes());
+        peer.ok(&["put", &file, "raw/zip codes", "--format", "csv", "--read", "types => {'zip': 'VARCHAR'}"]);
+    }
+    peer.ok(&["sql", "--request-id", "fill", STATEMENTS]);
+    peer.ok(&["mv", "live/draft", "live/counted"]);
+    peer.json(&["key", "new", "ada", "--json"])["token"].as_str().unwrap().to_owned()
+}
+
+fn contents(gateway: &str) -> (String, Value, Value) {
+    let ok = |args: &[&str]| said(args, run(gateway, args, None));
+    let json = |args: &[&str]| serde_json::from_str::<Value>(&ok(args)).unwrap();
+    let mut buckets = json(&["bucket", "ls", "--json"]);
+    buckets[0]["used_bytes"] = Value::Null;
+    (ok(&["sql", QUERIES, "--format", "csv"]), buckets, json(&["ls", "raw/", "--json"])[0]["read"].clone())
+}
+
+#[test]
+#[ignore = "needs jq"]
+fn an_export_fills_a_new_mesh_with_objects_tables_streams_and_settings() {
+    let [backup, restore, restore_table] = &commands_below("An export")[..] else { panic!("three blocks") };
+    let (old, new) = (Mesh::of(1), Mesh::of(1));
+    let at = |peer: &Peer, commands: &str| shell(commands, old.dir.path(), &peer.dir);
+    let (first, second) = (&old.peers[0], &new.peers[0]);
+    fill(&old);
+    at(first, backup).unwrap();
+    assert!(at(first, backup).unwrap_err().contains("new folder"));
+    assert!(at(first, restore).unwrap_err().contains("not empty"));
+
+    let left = at(second, restore).unwrap();
+    assert!(left.contains("CREATE SINK live.archive") && left.contains("the key ada"), "{left}");
+    assert_eq!(contents(&second.gateway), contents(&first.gateway));
+    at(second, &format!("{} --resume", restore.trim())).unwrap();
+    assert_eq!(contents(&second.gateway), contents(&first.gateway));
+    second.ok(&["sql", "UNDROP TABLE shop.gone; INSERT INTO shop.orders FROM shop.orders"]);
+
+    first.ok(&["sql", "TRUNCATE shop.orders"]);
+    at(first, restore_table).unwrap();
+    assert_eq!(first.ok(&["sql", "SELECT n FROM shop.orders_monday", "--format", "csv"]), "n\n2\n");
+}
+
+/// Stops the peer that runs in the background in a directory.
+struct Background<'a>(&'a Path);
+
+impl Background<'_> {
+    fn announced(&self) -> Value {
+        serde_json::from_slice(&std::fs::read(self.0.join("peer.json")).unwrap()).unwrap()
+    }
+}
+
+impl Drop for Background<'_> {
+    fn drop(&mut self) {
+        let _ = isolated(SHOAL).args(["down", "--dir"]).arg(self.0).output();
+    }
+}
+
+#[test]
+fn a_cold_copy_brings_everything_back_at_other_addresses() {
+    let [backup, restore] = &commands_below("A cold copy")[..] else { panic!("two blocks") };
+    let mut mesh = Mesh::of(2);
+    let token = fill(&mesh);
+    let kept = |gateway: &str| {
+        let versions = ["ls", "--versions", "raw/"];
+        (contents(gateway), said(&versions, run(gateway, &versions, None)))
+    };
+    let before = kept(&mesh.peers[0].gateway);
+    let machines = [mesh.dir.path().join("first"), mesh.dir.path().join("second")];
+    for (peer, machine) in mesh.peers.iter_mut().zip(&machines) {
+        std::fs::create_dir(machine).unwrap();
+        let dir = peer.dir.clone();
+        std::thread::scope(|scope| {
+            scope.spawn(|| shell(backup, machine, &dir).unwrap());
+            peer.ended();
+        });
+        std::fs::remove_dir_all(&dir).unwrap();
+    }
+
+    let [first, second] = [Background(&mesh.peers[0].dir), Background(&mesh.peers[1].dir)];
+    shell(restore, &machines[0], first.0).unwrap();
+    let address = first.announced()["listen"][0].as_str().unwrap().to_owned();
+    shell(&format!("{} --join {address}", restore.trim()), &machines[1], second.0).unwrap();
+    let gateway = second.announced()["gateway"].as_str().unwrap().to_owned();
+    let ok = |args: &[&str]| said(args, run(&gateway, args, None));
+    wait("the mesh to be whole", || run(&gateway, &["health"], None).status.success().then_some(()));
+
+    assert_eq!(kept(&gateway), before);
+    let mut with_key = isolated(SHOAL);
+    with_key.args(["ls", "--peer", &gateway]).env("SHOAL_KEY", token);
+    said(&["ls"], with_key.output().unwrap());
+    ok(&["sql", "--request-id", "fill", STATEMENTS]);
+    ok(&["sql", "INSERT INTO live.bids VALUES (3, NULL)"]);
+    let count = ["sql", "SELECT count(*) AS n, count(DISTINCT price) AS d FROM shop.prices", "--format", "csv"];
+    wait("the sink to go on", || (run(&gateway, &count, None).stdout == b"n,d\n3,3\n").then_some(()));
+}
