@@ -37,6 +37,7 @@ fn the_hints_for_a_script_that_has_failed_lead_to_each_write_once() {
     fails("late.csv");
     peer.ok(&["put", &mesh.file("late.csv", b"n\n2\n"), "in/"]);
     follow(fails("late.csv"));
-    peer.ok(&["sql", "--request-id", "night", &script("late.csv")]);
+    let last = peer.shoal(&["sql", "--request-id", "night", &script("late.csv")]);
+    assert_eq!(String::from_utf8_lossy(&last.stderr).matches("nothing runs again").count(), 1, "{last:?}");
     assert_eq!(peer.ok(&["sql", "SELECT n FROM shop.t ORDER BY n", "--format", "csv"]), "n\n1\n2\n");
 }

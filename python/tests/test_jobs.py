@@ -55,11 +55,14 @@ def test_a_write_that_is_repeated_under_its_request_id_is_made_once(workers: sho
     assert workers.sql("FROM once.t").rows() == [(1,)]
 
 
-def test_a_repeated_write_may_bring_its_data_frame_again(workers: shoal.Mesh) -> None:
+def test_a_repeated_write_may_bring_its_data_frame_again(
+    workers: shoal.Mesh, capsys: pytest.CaptureFixture[str]
+) -> None:
     for _ in range(2):
         tables = {"f": pa.table({"n": [1, 2]})}
         workers.sql("CREATE TABLE once.f AS FROM f WHERE n > $1", params=[1], tables=tables, request_id="f")
     assert workers.sql("FROM once.f").rows() == [(2,)]
+    assert capsys.readouterr().err.count("nothing runs again") == 1
 
 
 def test_a_write_is_made_if_and_only_if_its_job_is_done(workers: shoal.Mesh) -> None:

@@ -116,6 +116,9 @@ pub const MODIFIED_HEADER: &str = "x-shoal-modified-ms";
 /// The job that a stream of records belongs to.
 pub const JOB_HEADER: &str = "x-shoal-job";
 
+/// The response header that tells that an earlier request with the same id has started the job.
+pub const REPEATED_HEADER: &str = "x-shoal-repeated";
+
 #[deprecated(note = "use `ProgressUpdate`")]
 pub type Step<P, R> = ProgressUpdate<P, R>;
 

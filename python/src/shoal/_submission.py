@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import http.client
 import secrets
+import sys
 import time
 from dataclasses import dataclass
 from datetime import timedelta
@@ -122,6 +123,8 @@ class Submission:
             before, self.job = self.job, response.headers.get("x-shoal-job", "")
             if before == self.job:
                 self._losses.clear()
+            if "x-shoal-repeated" in response.headers and not self._is_resent:
+                print(f"job {self.job} has this request id already, so nothing runs again", file=sys.stderr)
             return response
 
     def move_on(self, lost: Error) -> None:

@@ -4,9 +4,9 @@ use bytes::Bytes;
 use reqwest::{Response, StatusCode};
 
 use super::{Client, ClientError, Result};
-use crate::JOB_HEADER;
 use crate::record::{Record, RecordDecoder};
 use crate::view::{JobView, TimedEvent};
+use crate::{JOB_HEADER, REPEATED_HEADER};
 
 /// What arrives while a query runs: events, then the answer's frames, then
 /// the summary.
@@ -40,6 +40,11 @@ impl Rows {
     /// The job's id.
     pub fn job(&self) -> &str {
         &self.job
+    }
+
+    /// Whether an earlier request with the same id has started the job.
+    pub fn is_repeated(&self) -> bool {
+        self.response.headers().contains_key(REPEATED_HEADER)
     }
 
     /// The next update; `None` after the summary. [`ClientError::Cut`] when

@@ -19,7 +19,6 @@ use shoal_runtime::{Answer, Peer, UnpublishedObject, Update};
 use shoal_types::{Error, JobOptions, JobWork, Query, QuerySource, Result};
 
 use self::accept::{AnswerForm, RECORDS_TYPE};
-use crate::JOB_HEADER;
 use crate::caller::AsCaller;
 use crate::job_options::JobParameters;
 use crate::query::{NoParameters, QueryString};
@@ -27,6 +26,7 @@ use crate::record::Record;
 use crate::reply::ErrorReply;
 use crate::routes::rows;
 use crate::view::{ErrorView, EventView, JobView, TimedEvent};
+use crate::{JOB_HEADER, REPEATED_HEADER};
 
 /// The longest body of a `/v1/sql` request, in bytes. Long lists of literals
 /// are written by programs; larger ones belong into a table.
@@ -98,13 +98,14 @@ pub(super) async fn submit(
     options: JobOptions,
     files: Vec<UnpublishedObject>,
 ) -> Result<Response, ErrorReply> {
-    let answer = peer.submit(work, options, files).await?;
+    let (answer, is_repeated) = peer.submit_or_join(work, options, files).await?;
+    let repeated = is_repeated.then_some([(REPEATED_HEADER, "true")]);
     if !options.is_detached {
-        return respond(headers, answer).await;
+        return Ok((repeated, respond(headers, answer).await?).into_response());
     }
     let id = answer.job.to_string();
     let headers = [(JOB_HEADER, id.clone()), ("location", format!("/v1/jobs/{id}"))];
-    Ok((StatusCode::ACCEPTED, headers, Json(serde_json::json!({ "id": id }))).into_response())
+    Ok((StatusCode::ACCEPTED, headers, repeated, Json(serde_json::json!({ "id": id }))).into_response())
 }
 
 fn source_with_parameters(request: &SqlRequest) -> Result<QuerySource> {

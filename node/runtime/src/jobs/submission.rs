@@ -23,14 +23,14 @@ use crate::jobs::tombstone::used_for_other_work;
 use crate::keys::audit;
 
 impl Jobs {
-    /// Starts a job here, unless its request has one. `files` are kept for as long as it runs here.
+    /// Starts a job here, unless its request has one, which the flag tells. `files` are kept for as long as it runs here.
     pub(crate) fn submit(
         self: &Arc<Self>,
         caller: Caller,
         work: JobWork,
         mut options: JobOptions,
         files: Vec<UnpublishedObject>,
-    ) -> ServiceFuture<'_, Result<Answer>> {
+    ) -> ServiceFuture<'_, Result<(Answer, bool)>> {
         Box::pin(async move {
             if options.is_detached && !self.keeps_records() {
                 let what = "a detached job needs a mesh: here the job would end with this process";
@@ -48,7 +48,7 @@ impl Jobs {
                 && earlier.digest == record.digest
                 && self.can_answer(&earlier)
             {
-                return Ok(self.join(earlier.job, &record));
+                return Ok((self.join(earlier.job, &record), true));
             }
             self.check_room()?;
             let mut writer = self.keeps_records().then(Arc::<RecordWriter>::default);
@@ -62,7 +62,7 @@ impl Jobs {
                     let may_repeat = record.work().is_some_and(|work| !matches!(**work, JobWork::Program { .. }));
                     let runs_again = earlier.is_unsettled() || is_tried_again(&earlier, &options);
                     if !runs_again || !may_repeat || earlier.job == record.job {
-                        return Ok(self.join(earlier.job, &record));
+                        return Ok((self.join(earlier.job, &record), true));
                     }
                     if earlier.is_unsettled() {
                         (record.repeats, record.epoch) = (Some(earlier.first_run()), earlier.epoch + 1);
@@ -73,13 +73,8 @@ impl Jobs {
                     self.appoint_standbys(record.job).await;
                 }
             }
-            self.start_followed(CoordinatorArgs {
-                jobs: self.clone(),
-                record,
-                writer,
-                origin: JobOrigin::Client,
-                files,
-            })
+            let start = CoordinatorArgs { jobs: self.clone(), record, writer, origin: JobOrigin::Client, files };
+            Ok((self.start_followed(start)?, false))
         })
     }
 

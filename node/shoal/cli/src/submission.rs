@@ -17,6 +17,7 @@ use self::received::ReceivedBytes;
 pub use self::request::{Files, JobRequest};
 use crate::failover::{Failover, RECOVERY_TIME_MAX, RETRY_AFTER};
 use crate::failure::Failure;
+use crate::interrupt::say;
 use crate::random;
 
 /// A request is given up once so many peers were lost under it, unless its job has outlived them.
@@ -56,6 +57,9 @@ impl Submission {
         let mut sender =
             Sender { failover, request, options, needs_options, is_unnamed: false, job: None, losses: Vec::new() };
         let rows = sender.connect().await?;
+        if rows.is_repeated() && !sender.options.is_resent {
+            say(format_args!("note: job {} has this request id already, so nothing runs again", rows.job()));
+        }
         Ok(Self { sender, rows, received: ReceivedBytes::default() })
     }
 

@@ -41,6 +41,16 @@ impl Peer {
     /// # Errors
     /// [`Error::Busy`] while the queue is full; [`Error::Invalid`] if the request's id was used for other work.
     pub async fn submit(&self, work: JobWork, options: JobOptions, files: Vec<UnpublishedObject>) -> Result<Answer> {
+        Ok(self.submit_or_join(work, options, files).await?.0)
+    }
+
+    /// Like [`Peer::submit`], and tells whether the answer is that of an earlier job of the request.
+    pub async fn submit_or_join(
+        &self,
+        work: JobWork,
+        options: JobOptions,
+        files: Vec<UnpublishedObject>,
+    ) -> Result<(Answer, bool)> {
         if self.services.jobs.calls_programs(&work) {
             self.check_exec()?;
         }
