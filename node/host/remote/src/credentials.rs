@@ -132,6 +132,11 @@ pub fn settings_from_environment(scope: &str, environment: &Environment) -> Resu
     for (key, value) in roles.iter().flat_map(Role::entries) {
         settings.fill(key, value);
     }
+    // A named credential would otherwise ask its store for the role, which this environment does not.
+    if !roles.is_empty() && settings.get("endpoint").is_some_and(aws::may_serve_tokens) {
+        let token_service = settings.token_service();
+        settings.fill("sts_endpoint", Some(&token_service));
+    }
     let known = known_settings(service).iter();
     Ok(known.filter_map(|key| Some((key.to_string(), SecretText::new(settings.get(key)?)))).collect())
 }

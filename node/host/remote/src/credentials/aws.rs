@@ -24,9 +24,12 @@ pub(super) fn settings(environment: &Environment) -> Result<Settings> {
 
     let (profiles, chosen) = (Profiles::read(environment), environment.get(&["AWS_PROFILE", "AWS_DEFAULT_PROFILE"]));
     let name = chosen.unwrap_or("default");
-    let source = chosen.and_then(|name| entry(profiles.profile(name)?, "credential_source"));
+    let of_chosen = |key: &str| entry(profiles.profile(chosen?)?, key);
+    let has_role_of_keys = of_chosen("role_arn").is_some() && of_chosen("web_identity_token_file").is_none();
     match web_identity {
-        _ if source == Some("Environment") => fill_keys_from_profile(&mut settings, &profiles, name)?,
+        _ if has_own_keys && of_chosen("credential_source") != Some("Environment") => {}
+        // Kubernetes gives each pod the variables of a web identity, so they do not overrule this choice.
+        _ if has_role_of_keys => fill_keys_from_profile(&mut settings, &profiles, name)?,
         _ if has_own_keys => {}
         Some((arn, token_file)) => {
             settings.fill("web_identity_token_file", Some(token_file));
@@ -117,7 +120,8 @@ fn fill_keys_from_profile(settings: &mut Settings, profiles: &Profiles, first: &
         let role = entry(profile, "role_arn").filter(|_| roles.is_empty() || !has_keys);
         let is_external = match role {
             Some(_) => profile.contains_key("mfa_serial"),
-            None => EXTERNAL_SOURCES.iter().any(|key| profile.contains_key(*key)),
+            // Some tools write the keys of a login into its profile.
+            None => !has_keys && EXTERNAL_SOURCES.iter().any(|key| profile.contains_key(*key)),
         };
         if is_external {
             settings.origin = Origin::AwsProfile(first.into());

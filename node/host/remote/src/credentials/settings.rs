@@ -153,6 +153,14 @@ impl Settings {
         ["endpoint", "sts_endpoint"].into_iter().filter_map(|key| self.get(key))
     }
 
+    /// The endpoint at which roles are assumed.
+    pub(crate) fn token_service(&self) -> String {
+        let region = self.get("region").unwrap_or("us-east-1");
+        let amazons =
+            || format!("https://sts.{region}.amazonaws.com{}", if region.starts_with("cn-") { ".cn" } else { "" });
+        self.get("sts_endpoint").map_or_else(amazons, str::to_owned)
+    }
+
     /// Whether requests to S3 say that the requester pays for them.
     pub(crate) fn pays_requests(&self) -> bool {
         self.get("request_payer").is_some_and(|payer| !payer.eq_ignore_ascii_case("false"))

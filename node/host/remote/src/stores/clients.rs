@@ -102,15 +102,14 @@ fn aws_keys(
         Identity::Keys(Arc::new(StaticCredentialProvider::new(keys)))
     };
     let region = settings.get("region").unwrap_or("us-east-1");
-    let amazons = format!("https://sts.{region}.amazonaws.com{}", if region.starts_with("cn-") { ".cn" } else { "" });
-    let endpoint = settings.get("sts_endpoint").unwrap_or(&amazons);
+    let endpoint = settings.token_service();
     for role in &settings.roles {
         identity = Identity::Keys(Arc::new(AssumedRole {
             role: role.clone(),
             identity,
-            endpoint: endpoint.into(),
+            endpoint: endpoint.clone(),
             region: region.into(),
-            connector: connector(context, settings, Some(endpoint), Server::TokenService)?,
+            connector: connector(context, settings, Some(&endpoint), Server::TokenService)?,
             cached: Default::default(),
         }));
     }

@@ -38,18 +38,20 @@ fn field(request: &Request, name: &str) -> String {
     found.map(|(_, value)| value.into_owned()).unwrap_or_default()
 }
 
-/// A store and its token service. A role's key is named after it; `old` has expired, and `denied` is refused.
+/// A store and its token service. A role's key is named after it; `old` has expired, `denied` is refused, and `skewed`
+/// lasts by the server's clock alone.
 fn store_with_roles() -> Server {
     Server::start(|request| match field(request, "RoleArn").as_str() {
         "" => request.serve(b"x", "1"),
         "denied" => answer(403, "", b"<Code>AccessDenied</Code><Message>not authorized to assume</Message>"),
         role => {
-            let year = if role == "old" { 2001 } else { 2200 };
+            let year = if matches!(role, "old" | "skewed") { 2001 } else { 2200 };
+            let date = if role == "skewed" { "date: Sun, 31 Dec 2000 23:00:00 GMT\r\n" } else { "" };
             let keys = format!(
                 "<AccessKeyId>{role}</AccessKeyId><SecretAccessKey>s</SecretAccessKey>\
                  <SessionToken>t</SessionToken><Expiration>{year}-01-01T00:00:00Z</Expiration>"
             );
-            answer(200, "", keys.as_bytes())
+            answer(200, date, keys.as_bytes())
         }
     })
 }
@@ -92,6 +94,8 @@ async fn roles_are_assumed_in_turn_and_again_only_when_their_keys_expire() {
          [profile two]\nrole_arn = two\nsource_profile = one\n\
          [profile own]\nrole_arn = own\nsource_profile = own\naws_access_key_id = me\naws_secret_access_key = hush\n\
          [profile web]\nrole_arn = web\nweb_identity_token_file = TOKEN\n\
+         [profile skewed]\nrole_arn = skewed\nsource_profile = base\n\
+         [profile login]\nsso_session = s\naws_access_key_id = kept\naws_secret_access_key = hush\n\
          [profile old]\nrole_arn = old\nsource_profile = base\n"
     ));
     for (profile, expected) in [
@@ -99,6 +103,8 @@ async fn roles_are_assumed_in_turn_and_again_only_when_their_keys_expire() {
         ("own", "me:own own own"),
         ("web", "nobody:web:a-jwt web web"),
         ("old", "base:old old base:old old"),
+        ("skewed", "base:skewed skewed skewed"),
+        ("login", "kept kept"),
     ] {
         let server = store_with_roles();
         let user = user_of(&server, &home, profile);
@@ -107,6 +113,32 @@ async fn roles_are_assumed_in_turn_and_again_only_when_their_keys_expire() {
         }
         assert_eq!(signers(&server).join(" "), expected);
     }
+}
+
+#[tokio::test]
+async fn the_role_of_a_chosen_profile_wins_over_a_pods_identity() {
+    let home = home_with(&format!("{KEYS}[profile one]\nrole_arn = one\nsource_profile = base\n"));
+    let token = format!("{}/token", path(&home));
+    for (profile, expected) in [("one", "base:one one"), ("base", "nobody:pod:a-jwt pod")] {
+        let server = store_with_roles();
+        let variables = [
+            ("HOME", path(&home)),
+            ("AWS_PROFILE", profile),
+            ("AWS_ENDPOINT_URL", server.url.as_str()),
+            ("AWS_ROLE_ARN", "pod"),
+            ("AWS_WEB_IDENTITY_TOKEN_FILE", token.as_str()),
+        ];
+        remote(Allowed::Everything, &variables).get("s3://b/a").await.unwrap();
+        assert_eq!(signers(&server).join(" "), expected);
+    }
+}
+
+#[test]
+fn a_credential_from_the_environment_keeps_amazons_token_service_beside_another_store() {
+    let home = home_with(&format!("{KEYS}[default]\nrole_arn = one\nsource_profile = base\nregion = eu-west-1\n"));
+    let environment = [("HOME", path(&home)), ("AWS_ENDPOINT_URL_S3", "http://s3.test")].into_iter().collect();
+    let settings = settings_from_environment("s3://b", &environment).unwrap();
+    assert_eq!(settings["sts_endpoint"].reveal(), "https://sts.eu-west-1.amazonaws.com");
 }
 
 #[tokio::test]
