@@ -254,6 +254,23 @@ def test_each_store_takes_tables_and_large_files(
     check_copy_of_kilobytes(user, store, f"{folder}/a.csv", 1_500 if name == "hadoop" else 20_000)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["s3", "azure", "hadoop"])
+def test_files_in_partitions_with_odd_values_are_read_vacuumed_and_brought_back(
+    shoal: Shoal, request: pytest.FixtureRequest, folder: str, name: str
+) -> None:
+    store: Store = request.getfixturevalue(name)
+    user, table = shoal.given(**store.environment()), f"'{store.url(folder)}/t'"
+    rows = list(enumerate(["a b", "a+b", "x%3Ay", "10:30", "a/b", "a//b", "..", "a~b", "é#?", "a&b<", "[*]"]))
+    values = ", ".join(f"({n}, '{p}')" for n, p in rows)
+    user.sql(f"CREATE TABLE {table} PARTITIONED BY (p) AS FROM (VALUES {values}) v(n, p)")
+    user.sql(f"UPDATE {table} SET n = n + 100")
+    assert len(user.rows(f"VACUUM {table} RETAIN 0 HOURS FORCE")) == len(rows)
+    assert user.rows(f"VACUUM {table} RETAIN 0 HOURS FORCE") == []
+    user.sql(f"DROP TABLE {table}; UNDROP TABLE {table}")
+    assert user.rows(f"SELECT n - 100, p FROM {table} ORDER BY n") == rows
+
+
 def check_copy_of_kilobytes(user: Shoal, store: Store, key: str, count: int) -> None:
     rows = f"SELECT value AS n, repeat('x', 1000) AS text FROM range({count}) ORDER BY n"
     user.sql(f"COPY ({rows}) TO '{store.url(key)}'")
