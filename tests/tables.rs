@@ -256,6 +256,26 @@ fn a_path_of_the_mesh_may_begin_with_its_scheme() {
 }
 
 #[test]
+fn a_path_with_the_meshs_scheme_is_no_local_file_beside_a_mesh() {
+    let mut mesh = Mesh::of(1);
+    fs::create_dir(mesh.path("b")).unwrap();
+    mesh.file("b/a.csv", b"n\n7\n");
+    let (here, peer_dir) = (mesh.path(""), mesh.peers[0].dir.clone());
+    let refused = |code: i32, args: &[&str]| {
+        let mut command = isolated(SHOAL);
+        command.args(args).current_dir(&here).env("SHOAL_DIR", &peer_dir);
+        let said = crate::mesh::complained(code, args, feed(command, Some(b"n\n1\n")));
+        assert!(said.contains("'shoal://b/") && said.contains("is in the mesh"), "{said}");
+    };
+    refused(1, &["sql", "--local", "FROM 'shoal://b/a.csv'"]);
+    refused(1, &["sql", "FROM stdin, read_csv('shoal://b/*.csv')"]);
+    refused(1, &["run", "--local", "-i", "b/a.csv", "-o", "shoal://b/", "--overwrite", "cat"]);
+    mesh.peers[0].terminate();
+    refused(3, &["sql", "FROM 'shoal://b/a.csv'"]);
+    refused(3, &["run", "-i", "shoal://b/a.csv", "cat"]);
+}
+
+#[test]
 fn a_temporary_table_keeps_its_rows_and_leaves_nothing() {
     let mesh = Mesh::of(1);
     let peer = &mesh.peers[0];

@@ -44,7 +44,7 @@ pub mod listing;
 pub mod local_mesh;
 #[doc(hidden)]
 pub mod login_file;
-pub mod object_name;
+mod object_name;
 #[doc(hidden)]
 pub mod program_report;
 #[doc(hidden)]

@@ -8,7 +8,7 @@ use crate::failure::Failure;
 use crate::selection::folder;
 
 /// Parses an argument that names objects. As in a query, it may begin with `shoal://`.
-pub fn argument(word: &str) -> Result<String, Infallible> {
+pub(crate) fn argument(word: &str) -> Result<String, Infallible> {
     Ok(word.trim_start_matches("shoal://").to_owned())
 }
 

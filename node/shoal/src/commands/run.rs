@@ -26,7 +26,7 @@ use self::ended_job::EndedJob;
 use self::files::LocalFile;
 use self::output::Output;
 use super::job::print_detached;
-use super::sql::origin::Origin;
+use super::sql::origin::{Origin, mesh_is_not_asked};
 use super::sql::source::Source;
 
 /// Run any program over data, where the data is. Where a peer runs, the mesh does it, over its objects; elsewhere
@@ -52,7 +52,7 @@ pub(crate) struct RunArgs {
     command: Option<String>,
 
     /// What is read: an object or file, a folder, or a pattern in quotes. May be given several times.
-    #[arg(short, long, value_name = "NAME", required_unless_present = "each", value_parser = shoal_cli::object_name::argument)]
+    #[arg(short, long, value_name = "NAME", required_unless_present = "each")]
     input: Vec<String>,
 
     /// A command that reads lines and prints lines, each a key, a tab and a value.
@@ -86,7 +86,7 @@ pub(crate) struct RunArgs {
 
     /// Where the output goes: an empty folder, or one that is not there. It appears once all of it is there.
     /// Without it, the output is printed.
-    #[arg(short, long, value_name = "FOLDER", value_parser = shoal_cli::object_name::argument)]
+    #[arg(short, long, value_name = "FOLDER")]
     output: Option<String>,
 
     /// Replace what is in the output folder.
@@ -153,7 +153,11 @@ pub(crate) struct RunArgs {
 }
 
 impl RunArgs {
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        let of_mesh = self.input.iter().chain(&self.output).find(|name| name.starts_with("shoal://")).cloned();
+        for name in self.input.iter_mut().chain(&mut self.output) {
+            *name = name.trim_start_matches("shoal://").to_owned();
+        }
         let commands = [&self.command, &self.map, &self.combine, &self.reduce];
         let commands: Vec<&str> = commands.into_iter().flatten().map(String::as_str).collect();
         let files = files::going_along(&commands, &self.file)?;
@@ -162,6 +166,12 @@ impl RunArgs {
         let Some(client) = client else {
             if !self.local && self.output.is_some() {
                 self.target.check_no_stopped_peer("add --local")?;
+            }
+            if let Some(name) = of_mesh {
+                let has_peer = self.target.client_if_any().is_ok_and(|client| client.is_some());
+                if has_peer || self.target.check_no_stopped_peer("").is_err() {
+                    return Err(mesh_is_not_asked(&name, !has_peer));
+                }
             }
             JobFlags::check_local(&self.job_options())?;
             let embedded = Embedded::start().await?;

@@ -15,7 +15,7 @@ use shoal_host::Embedded;
 use shoal_types::{Error, JobOptions, JobWork, Query};
 use tokio::sync::OnceCell;
 
-use super::origin::Origin;
+use super::origin::{Origin, mesh_is_not_asked};
 use super::pipes::{PipeFormat, Pipes};
 use super::source::{Events, Receiver, Source};
 use super::temporary_tables::TemporaryTables;
@@ -225,6 +225,7 @@ impl Session {
         }
         JobFlags::check_local(&options)?;
         self.check_local_write(statement)?;
+        self.check_local_read(statement)?;
         let start = async || match self.is_single {
             true => Embedded::for_one_query(Arc::clone(&self.pipes) as _).await,
             false => Embedded::with_files(Arc::clone(&self.pipes) as _).await,
@@ -246,6 +247,16 @@ impl Session {
             return Err(Failure::request(what, "pipe the rows into shoal append or shoal put; or add --local"));
         }
         self.stopped_peer.clone().map_or(Ok(()), Err)
+    }
+
+    /// Refuses to read local files for a name with `shoal://`, unless there is no mesh to mean.
+    fn check_local_read(&self, statement: &ScriptStatement) -> Result<(), Failure> {
+        if self.client.is_none() && self.stopped_peer.is_none() || !statement.sql.contains("shoal://") {
+            return Ok(());
+        }
+        let is_written = |name: &String| ['\'', '"'].iter().any(|end| statement.sql.contains(&format!("{name}{end}")));
+        let name = statement.tables().iter().map(|table| format!("shoal://{table}")).find(is_written);
+        name.map_or(Ok(()), |name| Err(mesh_is_not_asked(&name, self.client.is_none())))
     }
 
     async fn submit(
