@@ -16,6 +16,16 @@ use crate::location::{Location, Service};
 /// The longest refusal that is parsed as JSON.
 const JSON_BYTES_MAX: usize = 64 << 10;
 
+/// The refusals that pass, although their status says otherwise. The last two are a token service's.
+const TRANSIENT_CODES: [&str; 6] = [
+    "RequestTimeout",
+    "ConditionalRequestConflict",
+    "OperationAborted",
+    "SlowDown",
+    "Throttling",
+    "IDPCommunicationError",
+];
+
 /// A failure whose texts may still hold secrets. [`Fault::explain`] removes them.
 #[derive(Debug, Clone)]
 pub(crate) enum Fault {
@@ -71,8 +81,7 @@ impl Refusal {
 
     /// Whether the same request may succeed later.
     pub(crate) fn is_transient(&self) -> bool {
-        matches!(self.status.as_u16(), 408 | 429 | 500 | 502..=504)
-            || matches!(self.code.as_str(), "RequestTimeout" | "ConditionalRequestConflict" | "SlowDown")
+        matches!(self.status.as_u16(), 408 | 429 | 500 | 502..=504) || TRANSIENT_CODES.contains(&self.code.as_str())
     }
 
     pub(crate) fn lacks_bucket(&self) -> bool {

@@ -206,6 +206,17 @@ async fn the_payer_and_the_encryption_are_sent_and_a_denial_points_to_them() {
 }
 
 #[tokio::test]
+async fn a_conflict_or_throttling_below_status_500_is_retried() {
+    let server = Server::start(|request| match request.number {
+        0 => answer(409, "", b"<Code>OperationAborted</Code>"),
+        1 => answer(400, "", b"<Code>Throttling</Code>"),
+        _ => request.serve(b"", "1"),
+    });
+    let user = remote(Allowed::Everything, &[("AWS_ENDPOINT_URL", &server.url)]);
+    assert!(user.create("s3://b/a", Bytes::from("x")).await.unwrap());
+}
+
+#[tokio::test]
 async fn a_bundle_that_cannot_be_read_is_named_where_tls_needs_it() {
     let server = Server::start(|request| request.serve(b"x", "1"));
     let user = |url: &str| remote(Allowed::Everything, &[("AWS_ENDPOINT_URL", url), ("AWS_CA_BUNDLE", "/no/such.pem")]);
