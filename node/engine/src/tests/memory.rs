@@ -135,3 +135,9 @@ async fn any_function_is_refused_that_makes_more_than_its_peer_allows() {
     let sql = format!("SELECT id FROM a WHERE id < 9000 AND starts_with({long}, s)");
     assert_eq!(tight.sql(&sql).await.unwrap().rows(), 0);
 }
+
+#[tokio::test]
+async fn distinct_counts_of_texts_spill() {
+    let sql = "SELECT t, id % 9000, count(DISTINCT s), count(DISTINCT k) FROM (SELECT *, left(s, 17) AS t FROM a) GROUP BY 1, 2";
+    check_spilled(2 << 20, sql).await;
+}

@@ -12,6 +12,7 @@
 mod dictionary;
 mod direct_index;
 mod distinct_count;
+mod distinct_merge;
 pub(super) mod group_keys;
 mod hash_index;
 pub(super) mod key_column;
@@ -118,10 +119,11 @@ impl HashAggregateExec {
                 rest
             }
         };
+        let calls = planned.aggr_expr().iter().map(|call| distinct_merge::for_merge(call, planned.input_schema()));
         let merge = AggregateExec::try_new(
             AggregateMode::Final,
             planned.group_expr().as_final(),
-            planned.aggr_expr().to_vec(),
+            calls.collect::<DfResult<Vec<_>>>()?,
             vec![None; planned.aggr_expr().len()],
             StreamedInput::plan(states, stored.chain(rest).boxed())?,
             planned.input_schema(),

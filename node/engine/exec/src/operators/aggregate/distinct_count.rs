@@ -8,7 +8,7 @@ use arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Int64Array, ListArray
 use arrow::buffer::OffsetBuffer;
 use arrow::compute::{concat, filter, is_not_null, take};
 use arrow::datatypes::{DataType, FieldRef, UInt32Type};
-use datafusion::common::{DataFusionError, Result as DfResult, exec_datafusion_err, internal_err};
+use datafusion::common::{DataFusionError, Result as DfResult, exec_datafusion_err};
 use datafusion::functions_aggregate::count::Count;
 use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
@@ -42,13 +42,21 @@ impl DistinctCount {
         }
         match call.state_fields()?.first().map(|state| state.data_type()) {
             Some(DataType::List(item)) if stored_type(item.data_type()).is_some() => {
-                let pairs = GroupKeys::new(vec![DataType::UInt32, item.data_type().clone()], KeyLookup::NewKeys)?;
                 let plain =
                     call.groups_accumulator_supported().then(|| call.create_groups_accumulator()).transpose()?;
-                Ok(Some(Self { item: Arc::clone(item), pairs, counts: Vec::new(), plain, is_handed_over: false }))
+                Ok(Some(Self { plain, ..Self::new(item)? }))
             }
             _ => Ok(None),
         }
+    }
+
+    pub(super) fn new(item: &FieldRef) -> DfResult<Self> {
+        let pairs = GroupKeys::new(vec![DataType::UInt32, item.data_type().clone()], KeyLookup::NewKeys)?;
+        Ok(Self { item: Arc::clone(item), pairs, counts: Vec::new(), plain: None, is_handed_over: false })
+    }
+
+    pub(super) fn item(&self) -> &FieldRef {
+        &self.item
     }
 
     fn add(&mut self, groups: UInt32Array, values: &ArrayRef) -> DfResult<()> {
@@ -85,11 +93,12 @@ impl DistinctCount {
         Ok(vec![Arc::new(ListArray::try_new(Arc::clone(&self.item), offsets, values, None)?)])
     }
 
-    fn take_counts(&mut self, emit_to: EmitTo) -> DfResult<Vec<i64>> {
-        match emit_to {
-            EmitTo::All => Ok(std::mem::take(&mut self.counts)),
-            EmitTo::First(_) => internal_err!("a hash aggregate emits all groups at once"),
-        }
+    /// Removes the first groups, and returns their states. A merge of sorted groups leaves few others.
+    fn take_first(&mut self, groups: usize) -> DfResult<ArrayRef> {
+        let all = self.state(EmitTo::All)?.swap_remove(0);
+        let others: Vec<usize> = (0..all.len() - groups).collect();
+        self.merge_batch(&[all.slice(groups, others.len())], &others, others.len())?;
+        Ok(all.slice(0, groups))
     }
 }
 
@@ -129,8 +138,12 @@ impl GroupsAccumulator for DistinctCount {
         if let Some(plain) = self.successor() {
             return plain.evaluate(emit_to);
         }
+        if let EmitTo::First(groups) = emit_to {
+            let counts = Int64Array::from(self.counts[..groups].to_vec());
+            return self.take_first(groups).map(|_| Arc::new(counts) as ArrayRef);
+        }
         drop(self.pairs.take()?);
-        Ok(Arc::new(Int64Array::from(self.take_counts(emit_to)?)))
+        Ok(Arc::new(Int64Array::from(std::mem::take(&mut self.counts))))
     }
 
     /// Sorts the values by group, with a counting sort.
@@ -138,7 +151,10 @@ impl GroupsAccumulator for DistinctCount {
         if let Some(plain) = self.successor() {
             return plain.state(emit_to);
         }
-        let counts = self.take_counts(emit_to)?;
+        if let EmitTo::First(groups) = emit_to {
+            return Ok(vec![self.take_first(groups)?]);
+        }
+        let counts = std::mem::take(&mut self.counts);
         let start_of_next = |start: &mut usize, count: &i64| Some(std::mem::replace(start, *start + *count as usize));
         let mut places: Vec<usize> = counts.iter().scan(0, start_of_next).collect();
         let (mut order, mut chunks) = (vec![0_u32; self.pairs.len()], vec![new_empty_array(self.item.data_type())]);
