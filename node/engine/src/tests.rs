@@ -10,6 +10,7 @@ mod dictionaries;
 mod formats;
 mod front_end;
 mod json;
+mod large_values;
 mod live;
 mod long_queries;
 mod memory;

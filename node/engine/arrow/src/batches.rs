@@ -8,6 +8,9 @@ use futures::stream::BoxStream;
 /// Rows per batch.
 pub const BATCH_ROWS: usize = 8192;
 
+/// A reader puts fewer rows into a batch that would take more. This is the same on every peer, and so are the batches.
+pub const DECODED_BYTES_TARGET: u64 = 32 << 20;
+
 /// The longest record or line, give or take the piece of bytes in which it began.
 ///
 /// An unfinished record is held in memory a few times, and compressed input may

@@ -38,6 +38,22 @@ pub fn value_bytes(column: &dyn Array) -> usize {
     }
 }
 
+/// Returns the bytes that any value of a type takes, even NULL: all but the contents of texts and lists.
+pub fn slot_bytes(of: &DataType) -> u64 {
+    match of {
+        DataType::Null | DataType::Boolean => 1,
+        DataType::Utf8 | DataType::Binary | DataType::List(_) | DataType::Map(..) => 4,
+        DataType::FixedSizeBinary(width) => width.unsigned_abs().into(),
+        DataType::FixedSizeList(item, count) => {
+            slot_bytes(item.data_type()).saturating_mul(count.unsigned_abs().into())
+        }
+        DataType::Struct(fields) => {
+            fields.iter().map(|field| slot_bytes(field.data_type())).fold(1, u64::saturating_add)
+        }
+        other => other.primitive_width().unwrap_or(VIEW_BYTES) as u64,
+    }
+}
+
 /// Returns the bytes of offsets plus those of the range that they span, in `items` or else in bytes.
 fn offset_span_bytes<O: OffsetSizeTrait>(offsets: &[O], items: Option<&dyn Array>) -> usize {
     let [first, .., last] = offsets else { return 0 };

@@ -7,6 +7,7 @@ use datafusion::common::{DataFusionError, Result as DfResult};
 use datafusion::execution::memory_pool::{
     MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation, human_readable_size,
 };
+use shoal_arrow::allowance::READER;
 
 use super::budget::MemoryAccount;
 
@@ -25,12 +26,18 @@ pub(crate) struct TaskMemory {
 struct BytesInUse {
     by_spilling: usize,
     by_others: usize,
+    /// These count for the peer only.
+    by_readers: usize,
     spilling: usize,
 }
 
 impl BytesInUse {
     fn of(&mut self, consumer: &MemoryConsumer) -> &mut usize {
-        if consumer.can_spill() { &mut self.by_spilling } else { &mut self.by_others }
+        match consumer.name() {
+            READER => &mut self.by_readers,
+            _ if consumer.can_spill() => &mut self.by_spilling,
+            _ => &mut self.by_others,
+        }
     }
 }
 
@@ -83,7 +90,7 @@ impl MemoryPool for TaskMemory {
         } else {
             free
         };
-        if additional > room {
+        if additional > room && consumer.name() != READER {
             return Err(DataFusionError::ResourcesExhausted(format!(
                 "{} needs {} more, and {} of {} are left",
                 consumer.name(),
@@ -134,6 +141,15 @@ mod tests {
         drop(first);
         assert!(second.try_grow(1).is_err(), "a run that was refused is over");
         again.try_grow(1_000).unwrap();
+    }
+
+    #[test]
+    fn a_reader_takes_from_its_peer_and_not_from_its_task() {
+        let pool = pool(&budget(3_000));
+        let [reader, join] = [READER, "join"].map(|name| MemoryConsumer::new(name).register(&pool));
+        reader.try_grow(2_000).unwrap();
+        join.try_grow(1_000).unwrap();
+        assert!(reader.try_grow(1).is_err());
     }
 
     #[test]

@@ -74,7 +74,7 @@ async fn an_arrow_file_without_rows_has_its_columns() {
 
 /// Writes an Avro file with one column, `v`, and one block.
 #[cfg(feature = "avro")]
-fn avro_file(column: &str, codec: &str, rows: usize, block: &[u8]) -> Vec<u8> {
+pub(super) fn avro_file(column: &str, codec: &str, rows: usize, block: &[u8]) -> Vec<u8> {
     let long = |count: usize| {
         let mut bytes = Vec::new();
         prost::encoding::encode_varint(count as u64 * 2, &mut bytes);
@@ -113,7 +113,7 @@ async fn an_avro_block_that_is_too_large_or_miscounted_is_refused() {
     }
 }
 
-fn arrow_stream(batch: &RecordBatch, compression: Option<CompressionType>) -> Vec<u8> {
+pub(super) fn arrow_stream(batch: &RecordBatch, compression: Option<CompressionType>) -> Vec<u8> {
     let options = IpcWriteOptions::default().try_with_compression(compression).unwrap();
     let mut stream = StreamWriter::try_new_with_options(Vec::new(), &batch.schema(), options).unwrap();
     stream.write(batch).unwrap();

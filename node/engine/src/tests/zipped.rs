@@ -10,7 +10,7 @@ use zip::{CompressionMethod, ZipWriter};
 
 use super::csv::{check, refusal};
 
-fn zip(method: CompressionMethod, members: &[(&str, &[u8])]) -> Vec<u8> {
+pub(super) fn zip(method: CompressionMethod, members: &[(&str, &[u8])]) -> Vec<u8> {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
     for (name, bytes) in members {
         zip.start_file(*name, SimpleFileOptions::default().compression_method(method)).unwrap();

@@ -26,6 +26,7 @@ use arrow::compute::filter;
 use arrow::datatypes::{FieldRef, SchemaRef};
 use arrow::error::ArrowError;
 use bytes::Bytes;
+use shoal_arrow::allowance;
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_formats::detection::format_of_head;
 use shoal_formats::encoding::Encoding;
@@ -40,7 +41,10 @@ pub use self::nested::parse_json_texts;
 pub use self::values::can_take;
 
 /// The rows of one call take at most this many bytes, and so do its records when they are unpacked.
-const BYTES_MAX: usize = 256 << 20;
+const BYTES_MAX: u64 = 256 << 20;
+
+/// Records and their rows are in memory together.
+const COPIES: u64 = 2;
 
 /// A file with more bad records is refused as a whole.
 const REJECTED_MAX: usize = 100_000;
@@ -130,18 +134,24 @@ impl IntakeTarget {
             return Ok(bytes.clone());
         }
         let mut plain = Vec::new();
-        let read = flate2::read::MultiGzDecoder::new(&bytes[..]).take(BYTES_MAX as u64 + 1).read_to_end(&mut plain);
+        let read = flate2::read::MultiGzDecoder::new(&bytes[..]).take(bytes_max() + 1).read_to_end(&mut plain);
         read.map_err(|error| self.bad(format!("it is no whole gzip file: {error}"), RESEND))?;
-        if plain.len() > BYTES_MAX { Err(self.too_large()) } else { Ok(plain.into()) }
+        if plain.len() as u64 > bytes_max() { Err(self.too_large()) } else { Ok(plain.into()) }
     }
 
     fn too_large(&self) -> Error {
-        self.bad(format!("its rows take more than {} MiB", BYTES_MAX >> 20), "send them in several appends")
+        let hint = allowance::hint("send them in several appends", COPIES * BYTES_MAX);
+        self.bad(format!("its rows take more than {} MiB", bytes_max() >> 20), &hint)
     }
 
     fn bad(&self, what: String, hint: &str) -> Error {
         Error::BadData { object: format!("what was sent to '{}'", self.name), what, hint: hint.into() }
     }
+}
+
+/// Returns [`BYTES_MAX`], or less on a small peer.
+fn bytes_max() -> u64 {
+    allowance::file_bytes(COPIES * BYTES_MAX) / COPIES
 }
 
 const RESEND: &str = "nothing of it was appended; correct it, and send it again";
@@ -230,7 +240,7 @@ impl<'a> RecordCollector<'a> {
         for column in &columns {
             self.bytes += column.to_data().get_slice_memory_size().map_err(bug)?;
         }
-        if self.bytes > BYTES_MAX {
+        if self.bytes as u64 > bytes_max() {
             return Err(self.target.too_large());
         }
         let batch = RecordBatch::try_new(schema, columns).map_err(bug)?;

@@ -55,8 +55,8 @@ pub use hive_partitions::partition_pairs;
 pub use ipc_streams::{IpcStreamFile, open_streams};
 pub use open::open_table;
 pub use options::ReadOptions;
-pub(crate) use parquet::SanitizingReaderFactory;
 pub use parquet::with_sanitized_statistics;
+pub(crate) use parquet::{SanitizingReaderFactory, batch_rows as parquet_batch_rows, decoded_file_bytes};
 pub use provider::MeshTable;
 pub use reference::PathReference;
 pub use schema_corrections::{SchemaCorrection, SchemaCorrections};
@@ -194,7 +194,7 @@ impl TypeGuesses {
 /// The way a table's files are scanned.
 #[derive(Debug)]
 pub(crate) enum ScanFormat {
-    Parquet,
+    Parquet { batch_rows: usize },
     Delta(Box<delta::OpenDelta>),
     Records { reader: RecordFormat, files: Vec<ScanFile> },
 }

@@ -233,6 +233,11 @@ impl RecordParser {
         self.starts.last().map_or(0, |next| next.byte)
     }
 
+    /// Returns the number of fields that it holds, with those of the incomplete record.
+    pub fn held_fields(&self) -> usize {
+        self.ends.len()
+    }
+
     /// Drops the complete records and keeps the incomplete one.
     pub fn clear(&mut self) {
         let next = self.starts.last().copied().unwrap_or_default();

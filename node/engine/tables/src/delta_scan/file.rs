@@ -93,7 +93,8 @@ async fn read_row_groups(
         position = position.saturating_add(group.num_rows().max(0) as u64);
     }
     let footer = ArrowReaderMetadata::try_new(footer, ArrowReaderOptions::new().with_schema(schema))?;
-    let (values, batch_rows) = (Arc::new(values), context.session_config().batch_size());
+    let batch_rows = crate::table::parquet_batch_rows(footer.metadata()).min(context.session_config().batch_size());
+    let values = Arc::new(values);
     let read_group = move |(group, mut position): (usize, u64)| -> DfResult<_> {
         let reader: Box<dyn AsyncFileReader> = open()?;
         let decoded = ParquetRecordBatchStreamBuilder::new_with_metadata(reader, footer.clone())

@@ -15,8 +15,9 @@ use shoal_types::{Error, Result};
 
 use super::members::ColumnFinder;
 use super::values::{self, RowFaults, TOO_LARGE, ValueText, misfit, tick_ns, ticks};
-use super::{BYTES_MAX, RESEND, RecordCollector, kept_text};
-use crate::scan::arrow_batches;
+use super::{RESEND, RecordCollector, bytes_max, kept_text};
+use crate::scan::{arrow_batches, implied_bytes};
+use crate::table::{decoded_file_bytes, parquet_batch_rows};
 
 pub(super) fn read_arrow(rows: &mut RecordCollector<'_>, bytes: &Bytes) -> Result<()> {
     read_batches(rows, "Arrow", &mut arrow_batches(bytes.clone()))
@@ -26,11 +27,11 @@ pub(super) fn read_parquet(rows: &mut RecordCollector<'_>, bytes: &Bytes) -> Res
     let target = rows.target;
     let unreadable = |error| target.bad(format!("it cannot be read as Parquet: {error}"), RESEND);
     let file = ParquetRecordBatchReaderBuilder::try_new(bytes.clone()).map_err(unreadable)?;
-    let sizes = file.metadata().row_groups().iter().map(|group| group.total_byte_size().unsigned_abs());
-    if sizes.fold(0, u64::saturating_add) > BYTES_MAX as u64 {
+    if decoded_file_bytes(file.metadata(), bytes) > bytes_max() {
         return Err(target.too_large());
     }
-    read_batches(rows, "Parquet", &mut file.with_batch_size(BATCH_ROWS).build().map_err(unreadable)?)
+    let batch_rows = parquet_batch_rows(file.metadata());
+    read_batches(rows, "Parquet", &mut file.with_batch_size(batch_rows).build().map_err(unreadable)?)
 }
 
 fn read_batches(
@@ -44,6 +45,9 @@ fn read_batches(
     let (names, mut before) = (ColumnFinder::new(target.schema.fields(), target.ignores_unknown), 0);
     for whole in batches {
         let whole = whole.map_err(unreadable)?;
+        if whole.columns().iter().map(|column| implied_bytes(column)).fold(0, u64::saturating_add) > bytes_max() {
+            return Err(target.too_large());
+        }
         let places = names.places(whole.schema_ref().fields().iter().map(|field| field.name().as_str()));
         let places = places.map_err(|why| target.bad(why, RESEND))?;
         for start in (0..whole.num_rows()).step_by(BATCH_ROWS) {

@@ -14,6 +14,7 @@ use arrow::buffer::{Buffer, NullBuffer, OffsetBuffer};
 use arrow::compute::{CastOptions, cast_with_options};
 use arrow::datatypes::{DataType, FieldRef, Fields};
 use arrow::error::ArrowError;
+use shoal_arrow::value_size::slot_bytes;
 
 use super::kind::float;
 use super::text::JsonType;
@@ -34,6 +35,8 @@ struct JsonColumn {
     valid: BooleanBufferBuilder,
     values: JsonValues,
     data_type: DataType,
+    /// The room that any value takes.
+    slot_bytes: u64,
 }
 
 enum JsonValues {
@@ -119,7 +122,12 @@ impl JsonColumn {
             // Other types come from the query, and are cast from text.
             _ => JsonValues::Text(Vec::new(), vec![0]),
         };
-        Self { valid: BooleanBufferBuilder::new(0), values, data_type: data_type.clone() }
+        Self {
+            valid: BooleanBufferBuilder::new(0),
+            values,
+            data_type: data_type.clone(),
+            slot_bytes: slot_bytes(data_type),
+        }
     }
 
     fn len(&self) -> usize {
@@ -214,6 +222,7 @@ impl JsonColumn {
             (JsonValues::List(_, items, ends), JsonType::Array) => {
                 let mut next = text.array()?;
                 while let Some(peek) = next {
+                    text.count_item(items.slot_bytes)?;
                     items.push_at(text, peek)?;
                     next = text.next_item()?;
                 }
@@ -275,6 +284,11 @@ impl MemberColumns {
             false => JsonColumn::new(field.data_type()),
         };
         Self { names, places, columns: fields.iter().map(column).collect(), next: 0, known: Vec::new(), others }
+    }
+
+    /// Returns the room that any row takes, without its texts and arrays.
+    pub(crate) fn row_bytes(&self) -> u64 {
+        self.columns.iter().map(|column| column.slot_bytes).sum()
     }
 
     /// Returns the wanted members that were seen and have no column.

@@ -16,6 +16,9 @@ pub(crate) struct JsonParser<'t> {
     at: usize,
     /// The latest string that contained escapes, unescaped.
     unescaped: String,
+    /// The room that the items of arrays have taken in columns, and the most that they may take.
+    item_bytes: u64,
+    item_bytes_max: u64,
 }
 
 /// The type of a value, judging by its first byte.
@@ -39,7 +42,22 @@ impl<'t> JsonParser<'t> {
     /// Makes a parser that does not check again that `valid`, the start of `bytes`, is UTF-8.
     #[inline]
     pub(crate) fn with_valid(bytes: &'t [u8], valid: &'t str) -> Self {
-        Self { bytes, valid, at: 0, unescaped: String::new() }
+        Self { bytes, valid, at: 0, unescaped: String::new(), item_bytes: 0, item_bytes_max: u64::MAX }
+    }
+
+    pub(crate) fn limit_items(&mut self, bytes_max: u64) {
+        self.item_bytes_max = bytes_max;
+    }
+
+    pub(crate) fn item_bytes(&self) -> u64 {
+        self.item_bytes
+    }
+
+    /// Counts the room that an item takes in its column, and fails past the limit. `{}` takes that of all its members.
+    #[inline]
+    pub(super) fn count_item(&mut self, bytes: u64) -> Result<()> {
+        self.item_bytes += bytes;
+        if self.item_bytes > self.item_bytes_max { self.expected("the end of an array") } else { Ok(()) }
     }
 
     /// Returns the bytes that were read since the offset `start`.

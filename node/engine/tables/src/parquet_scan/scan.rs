@@ -30,6 +30,7 @@ use super::filter::{Predicate, ScanFilter};
 use super::key_range::KeyRange;
 use super::row_group::{CacheName, ColumnMerger, RowGroup};
 use crate::snapshot::SnapshotStore;
+use crate::table::parquet_batch_rows;
 
 /// If the selected pages hold at most this share of a row group's rows, only they are read.
 const PAGES_SHARE: usize = 4;
@@ -223,7 +224,7 @@ impl ScanState {
             }
             None => {
                 let plain = |batch: RecordBatch| batch.columns().iter().cloned().map(CompactArray::Plain).collect();
-                self.decode_and_adapt(file, metadata.num_row_groups(), &groups, context)?.map_ok(plain).boxed()
+                self.decode_and_adapt(file, metadata, &groups, context)?.map_ok(plain).boxed()
             }
         };
         let mut merger = ColumnMerger::new(groups, Arc::clone(&self.cache));
@@ -239,18 +240,18 @@ impl ScanState {
     ) -> Option<FileDecoder> {
         let stored = self.source.table_schema().file_schema().fields();
         let fields: Vec<_> = columns.iter().map(|at| stored.get(*at).map(AsRef::as_ref)).collect::<Option<_>>()?;
-        FileDecoder::new(&self.source, metadata, &fields, context.session_config().batch_size())
+        FileDecoder::new(&self.source, metadata, &fields, batch_rows(metadata, context))
     }
 
     /// Decodes the missing columns of some row groups with DataFusion's reader, which casts and adds columns.
     fn decode_and_adapt(
         &self,
         file: &PartitionedFile,
-        count: usize,
+        metadata: &ParquetMetaData,
         groups: &[RowGroup],
         context: &Arc<TaskContext>,
     ) -> DfResult<SendableRecordBatchStream> {
-        let mut plan = ParquetAccessPlan::new_none(count);
+        let mut plan = ParquetAccessPlan::new_none(metadata.num_row_groups());
         groups.iter().for_each(|group| plan.set(group.at, group.access.clone()));
         let missing = groups.first().map(|group| group.missing.clone());
         let file = PartitionedFile { range: None, ..file.clone() }.with_extension(plan);
@@ -259,6 +260,7 @@ impl ScanState {
             .with_parquet_file_reader_factory(Arc::clone(&self.readers));
         let config = FileScanConfigBuilder::new(self.config.object_store_url.clone(), Arc::new(source))
             .with_file_groups(vec![FileGroup::new(vec![file])])
+            .with_batch_size(Some(batch_rows(metadata, context)))
             .with_projection_indices(missing)?
             .build();
         DataSourceExec::from_data_source(config).execute(0, Arc::clone(context))
@@ -282,4 +284,9 @@ impl ScanState {
         };
         self.exprs.iter().map(column).collect()
     }
+}
+
+/// The file alone decides this, so that cached columns line up with those that are decoded later.
+fn batch_rows(metadata: &ParquetMetaData, context: &TaskContext) -> usize {
+    parquet_batch_rows(metadata).min(context.session_config().batch_size())
 }

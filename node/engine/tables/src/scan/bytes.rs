@@ -7,6 +7,7 @@ use async_compression::tokio::bufread::{BzDecoder, GzipDecoder, XzDecoder, ZstdD
 use datafusion::common::{DataFusionError, Result as DfResult};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
+use shoal_arrow::allowance;
 use shoal_arrow::error::external;
 use shoal_types::{Error, Format, Result};
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncReadExt};
@@ -94,7 +95,7 @@ impl Compression {
                     Box::new(decoder)
                 }
                 Self::Xz => {
-                    let mut decoder = XzDecoder::new(packed);
+                    let mut decoder = XzDecoder::with_mem_limit(packed, allowance::file_bytes(u64::MAX));
                     decoder.multiple_members(true);
                     Box::new(decoder)
                 }
@@ -248,6 +249,9 @@ fn unpacking(error: io::Error, name: &str) -> DataFusionError {
     if shoal_arrow::error::find_mesh_error(&error).is_some() {
         return error;
     }
-    let hint = "it may be damaged or cut off; if it is not compressed, say so: compression => 'none'".into();
+    let hint = match what.contains("memory") {
+        true => "compress it with a smaller dictionary or window".into(),
+        false => "it may be damaged or cut off; if it is not compressed, say so: compression => 'none'".into(),
+    };
     external(Error::BadData { object: name.into(), what, hint })
 }

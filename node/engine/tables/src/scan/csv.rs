@@ -16,6 +16,9 @@ use crate::csv::{CsvDialect, ParsedColumn, RecordFit, RecordParser, column, shor
 /// A batch ends early once its fields have this many bytes.
 const BATCH_BYTES_MAX: usize = 8 << 20;
 
+/// It also ends once it has this many fields, since even an empty one takes memory. A record may have no more.
+const FIELDS_MAX: usize = 4 << 20;
+
 /// Decodes the CSV records of one file into the table's columns.
 ///
 /// Columns are matched by name: a file may order them differently, and those that it lacks are null. If a value does
@@ -224,8 +227,13 @@ impl BatchDecoder for CsvDecode {
             let taken = self.records.push(rest, BATCH_ROWS);
             has_ended |= self.records.len() > before;
             rest = &rest[taken..];
-            if self.records.len() >= BATCH_ROWS || self.records.bytes() > BATCH_BYTES_MAX {
+            let is_wide = self.records.held_fields() > FIELDS_MAX;
+            if self.records.len() >= BATCH_ROWS || self.records.bytes() > BATCH_BYTES_MAX || is_wide {
                 self.flush(out)?;
+            }
+            if self.records.held_fields() > FIELDS_MAX {
+                let what = format!("a record has more than {FIELDS_MAX} fields");
+                return Err(BadRecord::new(self.before, what, "records end at newlines; mend that line").into());
             }
         }
         self.unfinished_bytes = match end {

@@ -12,9 +12,11 @@ use arrow::ipc::reader::StreamDecoder;
 use arrow::ipc::{Message, root_as_message};
 use bytes::{Bytes, BytesMut};
 use datafusion::common::nested_struct::cast_column;
+use shoal_arrow::allowance;
 
 use super::BatchDecoder;
 use super::fault::BadRecord;
+use super::implied::plan_conversion;
 use crate::table::{column_names, flatten_unions};
 
 /// A compressed batch may unpack to this many bytes, and so may all dictionaries of a file together.
@@ -28,12 +30,30 @@ pub(super) struct ArrowDecode {
     rest: BytesMut,
     /// The unpacked size of each compressed dictionary.
     dictionary_bytes: HashMap<i64, u64>,
+    /// The rows of a batch that are not converted yet, and how many to convert at once.
+    pending: Option<(RecordBatch, usize)>,
 }
 
 impl ArrowDecode {
     pub(super) fn new(table: &Schema, projection: &[usize]) -> Result<Self, ArrowError> {
         let schema = Arc::new(table.project(projection)?);
-        Ok(Self { schema, decoder: StreamDecoder::new(), rest: BytesMut::new(), dictionary_bytes: HashMap::new() })
+        let (decoder, rest) = (StreamDecoder::new(), BytesMut::new());
+        Ok(Self { schema, decoder, rest, dictionary_bytes: HashMap::new(), pending: None })
+    }
+
+    /// Returns how many rows of a batch to convert at once. Fails if even one takes too much.
+    fn rows_at_once(&self, batch: &RecordBatch) -> Result<usize, ArrowError> {
+        let in_file = columns_by_name(batch);
+        let columns = self.schema.fields().iter().map(|field| (in_file.get(field.name()).copied(), field.data_type()));
+        let (rows, bytes) = plan_conversion(columns);
+        check_size("a batch unpacks to", bytes, u64::MAX).map(|()| rows)
+    }
+
+    fn convert(&mut self, batch: &RecordBatch, rows: usize, out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
+        let left = batch.num_rows().saturating_sub(rows);
+        self.pending = (left > 0).then(|| (batch.slice(rows, left), rows));
+        out.push(as_table(&batch.slice(0, batch.num_rows() - left), &self.schema)?);
+        Ok(())
     }
 }
 
@@ -44,6 +64,9 @@ impl BatchDecoder for ArrowDecode {
     }
 
     fn resume(&mut self, out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
+        if let Some((batch, rows)) = self.pending.take() {
+            return self.convert(&batch, rows, out);
+        }
         while out.is_empty()
             && let Some(frame) = Frame::first_of(&self.rest)?
         {
@@ -55,17 +78,15 @@ impl BatchDecoder for ArrowDecode {
                 }
                 None => frame.unpacked_bytes(),
             };
-            if unpacked > UNPACKED_BYTES_MAX {
-                let what = format!("a batch unpacks to more than {} MiB", UNPACKED_BYTES_MAX >> 20);
-                return Err(BadRecord::new(0, what, "write the file with fewer rows in a batch").into());
-            }
+            check_size("a batch unpacks to", unpacked, UNPACKED_BYTES_MAX)?;
             let end = frame.bytes;
             let mut message = Buffer::from(self.rest.split_to(end).freeze());
             if let Some(batch) = self.decoder.decode(&mut message)? {
-                out.push(as_table(&batch, &self.schema)?);
+                self.convert(&batch, self.rows_at_once(&batch)?, out)?;
             }
         }
-        Ok(())
+        // Without a batch, all that is left belongs to one message.
+        if out.is_empty() { check_size("a batch has", self.rest.len() as u64, u64::MAX) } else { Ok(()) }
     }
 
     fn unfinished_bytes(&self) -> usize {
@@ -75,6 +96,16 @@ impl BatchDecoder for ArrowDecode {
     fn finish(&mut self, _: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         if self.rest.is_empty() { self.decoder.finish() } else { Err(broken("it ends within a batch")) }
     }
+}
+
+/// Fails if `bytes` are more than this peer allows of `bytes_max`.
+fn check_size(what: &str, bytes: u64, bytes_max: u64) -> Result<(), ArrowError> {
+    let allowed = allowance::file_bytes(bytes_max);
+    if bytes <= allowed {
+        return Ok(());
+    }
+    let hint = allowance::hint("write the file with fewer rows in a batch", bytes_max);
+    Err(BadRecord::new(0, format!("{what} more than {} MiB", allowed >> 20), hint).into())
 }
 
 /// Decodes a whole file or stream in memory, without a copy. The batches have the columns that it declares.
@@ -89,8 +120,9 @@ pub fn arrow_batches(mut rest: Bytes) -> impl Iterator<Item = Result<RecordBatch
             let frame = Frame::first_of(&rest)?.ok_or_else(|| broken("it ends within a batch"))?;
             let (end, is_last) = (frame.bytes, frame.message.is_none());
             unpacked = unpacked.saturating_add(frame.unpacked_bytes());
-            if unpacked > UNPACKED_BYTES_MAX {
-                return Err(broken(&format!("it unpacks to more than {} MiB", UNPACKED_BYTES_MAX >> 20)));
+            let allowed = allowance::file_bytes(UNPACKED_BYTES_MAX);
+            if unpacked > allowed {
+                return Err(broken(&format!("it unpacks to more than {} MiB", allowed >> 20)));
             }
             let message = rest.split_to(end);
             match is_last {
@@ -162,8 +194,7 @@ impl<'a> Frame<'a> {
 /// Casts a file's batch to the table's schema, matching columns by name.
 pub(super) fn as_table(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch, ArrowError> {
     let options = CastOptions { safe: false, ..Default::default() };
-    let in_file: HashMap<String, &ArrayRef> =
-        column_names(batch.schema_ref()).into_iter().zip(batch.columns()).collect();
+    let in_file = columns_by_name(batch);
     let column = |field: &FieldRef| -> Result<ArrayRef, ArrowError> {
         match in_file.get(field.name()) {
             Some(values) => Ok(cast_column(&flatten_unions(values)?, field.data_type(), &options)?),
@@ -173,6 +204,10 @@ pub(super) fn as_table(batch: &RecordBatch, schema: &SchemaRef) -> Result<Record
     let columns = schema.fields().iter().map(column).collect::<Result<_, _>>()?;
     let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
     RecordBatch::try_new_with_options(Arc::clone(schema), columns, &options)
+}
+
+fn columns_by_name(batch: &RecordBatch) -> HashMap<String, &ArrayRef> {
+    column_names(batch.schema_ref()).into_iter().zip(batch.columns()).collect()
 }
 
 fn broken(what: &str) -> ArrowError {

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use arrow::array::{RecordBatch, RecordBatchOptions};
 use arrow::datatypes::{Field, Schema, SchemaRef};
 use arrow::error::ArrowError;
-use shoal_arrow::batches::{BATCH_ROWS, RECORD_BYTES_MAX};
+use shoal_arrow::allowance;
+use shoal_arrow::batches::{BATCH_ROWS, DECODED_BYTES_TARGET, RECORD_BYTES_MAX};
 
 use super::fault::BadRecord;
 use super::{BatchDecoder, RecordScan};
@@ -37,6 +38,8 @@ pub(crate) struct JsonDecode {
     /// Rows that are not in a batch yet, and their bytes.
     rows: usize,
     bytes: usize,
+    /// The room that they take in columns, without their texts.
+    decoded_bytes: u64,
     /// The bytes of the incomplete object. It is parsed again only when it has `wanted` bytes, so at most a few times.
     rest: Vec<u8>,
     wanted: usize,
@@ -61,6 +64,7 @@ impl JsonDecode {
             drops,
             rows: 0,
             bytes: 0,
+            decoded_bytes: 0,
             rest: Vec::new(),
             wanted: 0,
             lines: 0,
@@ -72,6 +76,8 @@ impl JsonDecode {
     fn read(&mut self, text: &[u8], is_last: bool, out: &mut Vec<RecordBatch>) -> Result<usize, ArrowError> {
         let valid =
             str::from_utf8(text).or_else(|error| str::from_utf8(&text[..error.valid_up_to()])).unwrap_or_default();
+        // Columns grow by doubling.
+        let (row_bytes, item_bytes_max) = (self.members.row_bytes(), allowance::file_bytes(u64::MAX) / 2);
         let mut at = 0;
         loop {
             let start = match self.objects.next(text, at) {
@@ -86,14 +92,22 @@ impl JsonDecode {
                 },
             };
             let mut row = JsonParser::with_valid(&text[start..], valid.get(start..).unwrap_or_default());
+            row.limit_items(item_bytes_max);
             let Err(read_error) = self.members.push(&mut row, self.rows) else {
                 at = start + row.at();
                 (self.rows, self.bytes) = (self.rows + 1, self.bytes + row.at());
-                if self.rows == BATCH_ROWS || self.bytes > BATCH_BYTES_MAX {
+                self.decoded_bytes += row_bytes + row.item_bytes();
+                if self.rows == BATCH_ROWS || self.bytes > BATCH_BYTES_MAX || self.decoded_bytes > DECODED_BYTES_TARGET
+                {
                     self.flush(out)?;
                 }
                 continue;
             };
+            if row.item_bytes() > item_bytes_max {
+                let what = format!("the arrays of an object take more than {} MiB", item_bytes_max >> 20);
+                let hint = allowance::hint("write their items as objects of their own, one on each line", u64::MAX);
+                return Err(BadRecord::new(self.lines + newlines(&text[..start]), what, hint).into());
+            }
             self.members.truncate(self.rows);
             let read_error = match read_error.offset_by(start) {
                 JsonReadError::Misfit { value, column, at: place } => match self.widen(text, &value, column, place)? {
@@ -181,7 +195,7 @@ impl JsonDecode {
         self.note_new_members();
         let is_unseen = |name: &str| self.unseen.iter().any(|column| column == name);
         self.members = MemberColumns::of_rows(self.schema.fields(), &self.new_members, is_unseen);
-        (self.rows, self.bytes) = (0, 0);
+        (self.rows, self.bytes, self.decoded_bytes) = (0, 0, 0);
         Ok(Ok(()))
     }
 
@@ -194,7 +208,7 @@ impl JsonDecode {
             let options = RecordBatchOptions::new().with_row_count(Some(self.rows));
             out.push(RecordBatch::try_new_with_options(Arc::clone(&self.schema), columns, &options)?);
         }
-        (self.rows, self.bytes) = (0, 0);
+        (self.rows, self.bytes, self.decoded_bytes) = (0, 0, 0);
         Ok(())
     }
 

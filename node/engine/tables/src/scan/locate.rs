@@ -3,8 +3,11 @@
 use std::sync::Arc;
 
 use arrow::error::ArrowError;
+use futures::TryStreamExt;
+use shoal_arrow::allowance;
 use shoal_types::Error;
 
+use super::bytes::stream_bytes;
 use super::fault::BadRecord;
 use super::{Compression, RecordFormat, RecordScan, ScanSlice, read_prefix};
 use crate::csv::line_of;
@@ -88,7 +91,9 @@ async fn text_of(
 ) -> Option<Vec<u8>> {
     let file = scan.files.get(slice.file as usize)?;
     let range = slice.start..slice.end;
-    let bytes = read_prefix(store, snapshot, range, file.compression, COUNT_BYTES_MAX as usize).await.ok()?;
+    // The text is copied as it grows.
+    let bytes_max = allowance::file_bytes(2 * COUNT_BYTES_MAX) / 2;
+    let bytes = read_prefix(store, snapshot, range, file.compression, bytes_max as usize).await.ok()?;
     Some(file.encoding.decoded_head(bytes))
 }
 
@@ -111,9 +116,9 @@ pub(crate) async fn lines_before(store: &Arc<SnapshotStore>, snapshot: &Arc<File
     match byte {
         0 => Some(0),
         1..=COUNT_BYTES_MAX => {
-            let before =
-                read_prefix(store, snapshot, 0..byte, Compression::None, COUNT_BYTES_MAX as usize).await.ok()?;
-            Some(memchr::memchr_iter(b'\n', &before).count())
+            let pieces = stream_bytes(Arc::clone(store), Arc::clone(snapshot), 0..byte, Compression::None);
+            let counts = pieces.map_ok(|piece| memchr::memchr_iter(b'\n', &piece).count());
+            counts.try_fold(0, |lines, more| std::future::ready(Ok(lines + more))).await.ok()
         }
         _ => None,
     }

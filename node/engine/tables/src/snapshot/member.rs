@@ -6,6 +6,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use flate2::{Crc, Decompress, FlushDecompress, Status};
 use futures::stream::{self, Stream, StreamExt};
 use serde::{Deserialize, Serialize};
+use shoal_arrow::allowance;
 use shoal_types::{Error, Result};
 
 use super::{ByteSource, FileSnapshot, ScanCounters};
@@ -77,14 +78,16 @@ impl ZipMember {
         source: &ByteSource,
         counters: &Arc<ScanCounters>,
     ) -> Result<Bytes> {
-        if snapshot.bytes > IN_MEMORY_BYTES_MAX {
+        let allowed = allowance::file_bytes(IN_MEMORY_BYTES_MAX);
+        if snapshot.bytes > allowed {
             return Err(Error::BadData {
                 object: snapshot.name.clone(),
-                what: format!("it unpacks to more than {} MiB", IN_MEMORY_BYTES_MAX >> 20),
+                what: format!("it unpacks to more than {} MiB", allowed >> 20),
                 hint: "unzip it first; only CSV, JSON, text and Avro are read from a zip at any size".into(),
             });
         }
-        let (mut pieces, mut all) = (self.stream(snapshot, source, counters), BytesMut::new());
+        let (mut pieces, mut all) =
+            (self.stream(snapshot, source, counters), BytesMut::with_capacity(snapshot.bytes as usize));
         while let Some(piece) = pieces.next().await {
             all.extend_from_slice(&piece?);
         }

@@ -232,10 +232,13 @@ impl OpenDelta {
             .chain(in_order(|source| matches!(source, ColumnSource::Constant(_))))
             .collect();
         let projection: Vec<_> = projection.iter().filter_map(|at| order.iter().position(|its| its == at)).collect();
+        // No footer has been read, so the rows are measured as they are stored.
+        let (bytes, rows) = (snapshots.iter().map(|file| file.bytes).sum(), statistics.num_rows.get_value());
+        let batch_rows = super::parquet::rows_that_fit(bytes, rows.map_or(0, |rows| *rows as u64));
         let plain = OpenTable {
             schema: Arc::new(table.schema.project(&order)?),
             statistics: statistics.project(Some(&order)),
-            scan_format: ScanFormat::Parquet,
+            scan_format: ScanFormat::Parquet { batch_rows },
             snapshots,
             splits: Vec::new(),
             guesses: TypeGuesses::default(),

@@ -1,6 +1,7 @@
 //! Opens Parquet tables: reads the schema, statistics and row groups from the footers.
 
 mod checksums;
+mod memory;
 mod row_count;
 mod sanitize_statistics;
 mod shared_fields;
@@ -16,6 +17,7 @@ use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use parquet::arrow::parquet_to_arrow_schema;
 use parquet::file::metadata::ParquetMetaData;
+use shoal_arrow::batches::BATCH_ROWS;
 use shoal_types::{Error, Result};
 
 use self::shared_fields::shared_fields;
@@ -27,6 +29,7 @@ use super::{
 };
 use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 
+pub(crate) use memory::{batch_rows, decoded_file_bytes, rows_that_fit};
 pub(crate) use sanitize_statistics::SanitizingReaderFactory;
 pub use sanitize_statistics::with_sanitized_statistics;
 
@@ -87,7 +90,9 @@ pub(super) async fn open(
     }
     let statistics = statistics::of_table(&files, &schema).map_err(failed)?;
     let splits = files.iter().enumerate().flat_map(|(at, file)| row_groups(at, &file.metadata)).collect();
-    let (scan_format, snapshots, paths) = (ScanFormat::Parquet, table.snapshots.clone(), PathColumns::default());
+    let batch_rows = files.iter().map(|file| batch_rows(&file.metadata)).min().unwrap_or(BATCH_ROWS);
+    let scan_format = ScanFormat::Parquet { batch_rows };
+    let (snapshots, paths) = (table.snapshots.clone(), PathColumns::default());
     let namesakes = || ComputedColumns::of_files(&schema, files.iter().map(|file| file.schema.as_ref()));
     let computed = if told.is_case_sensitive { ComputedColumns::default() } else { namesakes() }
         .with_uuids(files.iter().flat_map(|file| uuids::in_parquet(file.metadata.file_metadata().schema_descr())));

@@ -58,7 +58,7 @@ impl MeshTable {
     /// Returns the bytes that can be scanned, if the table is Parquet and none of its files is remote.
     pub fn near_parquet_bytes(&self) -> Option<u64> {
         let is_near = !self.table.snapshots.iter().any(|snapshot| snapshot.is_remote());
-        let is_parquet = matches!(self.table.scan_format, ScanFormat::Parquet);
+        let is_parquet = matches!(self.table.scan_format, ScanFormat::Parquet { .. });
         (is_near && is_parquet).then(|| self.table.splits.iter().map(Split::bytes).sum())
     }
 
@@ -126,7 +126,12 @@ impl MeshTable {
             Ok(file.with_partition_values(paths.values(split.file)?))
         };
         let group = |splits: &Vec<Split>| Ok(FileGroup::new(splits.iter().map(file).collect::<DfResult<_>>()?));
+        let batch_rows = match self.table.scan_format {
+            ScanFormat::Parquet { batch_rows } if batch_rows < session.config().batch_size() => Some(batch_rows),
+            _ => None,
+        };
         let config = FileScanConfigBuilder::new(url, Arc::new(source))
+            .with_batch_size(batch_rows)
             .with_file_groups(partitions.iter().map(group).collect::<DfResult<_>>()?)
             .with_statistics(self.table.statistics.clone())
             .with_projection_indices(projection.map(<[usize]>::to_vec))?
@@ -174,7 +179,7 @@ impl TableProvider for MeshTable {
             return Ok(Arc::new(EmptyExec::new(Arc::new(self.table.schema.project(wanted)?))));
         }
         match &self.table.scan_format {
-            ScanFormat::Parquet => self.parquet(&partitions, session, projection, limit),
+            ScanFormat::Parquet { .. } => self.parquet(&partitions, session, projection, limit),
             ScanFormat::Delta(delta) => {
                 delta.scan(&self.table, (session, &self.store), self.target, wanted, filters, limit).await
             }

@@ -52,6 +52,11 @@ impl Cell {
         })
     }
 
+    /// Returns its size in memory.
+    pub(super) fn bytes(&self) -> u64 {
+        (size_of::<Self>() + if let Self::Text(text) = self { text.len() } else { 0 }) as u64
+    }
+
     /// Returns the narrowest type that holds the value.
     pub(super) fn data_type(&self) -> DataType {
         match self {

@@ -10,7 +10,7 @@ use zip::ZipArchive;
 
 use super::CellRange;
 use super::cell::Cell;
-use super::limits::{CELLS_MAX, FILE_BYTES_MAX, check_parts, too_large};
+use super::limits::{cells_max, check_file, check_parts, check_row};
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 
 pub(super) const COMPOUND_FILE: &[u8] = b"\xd0\xcf\x11\xe0";
@@ -51,8 +51,8 @@ pub(super) async fn with_bytes<T: Send + 'static>(
     snapshot: &FileSnapshot,
     work: impl FnOnce(Bytes) -> Result<T, WorkbookFault> + Send + 'static,
 ) -> Result<T> {
-    let done = if snapshot.bytes > FILE_BYTES_MAX {
-        Err(too_large("the workbook has", FILE_BYTES_MAX))
+    let done = if let Err(fault) = check_file(snapshot.bytes) {
+        Err(fault)
     } else {
         let bytes = store.read_once(snapshot, 0..snapshot.bytes).await?;
         let done = tokio::task::spawn_blocking(move || work(bytes)).await;
@@ -77,7 +77,7 @@ impl Workbook {
         let file = Cursor::new(bytes.clone());
         if bytes.starts_with(COMPOUND_FILE) {
             let mut options = XlsOptions::default();
-            options.max_cells = CELLS_MAX;
+            options.max_cells = cells_max() as usize;
             return match Xls::new_with_options(file, options) {
                 Ok(workbook) => Ok(Self(Sheets::Xls(workbook))),
                 Err(_) if is_encrypted_package(&bytes) => {
@@ -122,29 +122,27 @@ impl Workbook {
         range: &CellRange,
         mut take: impl FnMut(u32, Row) -> ControlFlow<()>,
     ) -> Result<(), WorkbookFault> {
-        let (mut at, mut row, mut is_in_order) = (0, Row::new(), true);
+        let (mut at, mut row, mut row_bytes, mut checked) = (0, Row::new(), 0, Ok(()));
         let stopped = self.cells(sheet, |(its_row, column), data| {
             let is_wanted = range.rows.contains(&its_row) && range.columns.contains(&column);
             let Some(cell) = Cell::of(data).filter(|_| is_wanted) else { return ControlFlow::Continue(()) };
             if row.last().is_some_and(|(last, _)| (its_row, column) <= (at, *last)) {
-                is_in_order = false;
+                checked = Err(WorkbookFault::new("its cells are out of order", "open it, and save it again"));
                 return ControlFlow::Break(());
             }
             if its_row != at && !row.is_empty() {
                 take(at, std::mem::take(&mut row))?;
+                row_bytes = 0;
             }
-            at = its_row;
+            (at, row_bytes) = (its_row, row_bytes + cell.bytes());
             row.push((column, cell));
-            ControlFlow::Continue(())
+            checked = check_row(row_bytes, column);
+            if checked.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         })?;
         if stopped.is_continue() && !row.is_empty() {
             let _ = take(at, row);
         }
-        if is_in_order {
-            Ok(())
-        } else {
-            Err(WorkbookFault::new("its cells are out of order", "open it, and save it again"))
-        }
+        checked
     }
 
     fn cells(

@@ -7,6 +7,7 @@ use arrow::datatypes::{DataType, Field, Schema};
 use shoal_types::Result;
 
 use super::cell::Cell;
+use super::limits::check_top_rows;
 use super::sheet::{Row, Workbook, WorkbookFault, with_bytes};
 use super::title::{TOP_ROWS, reject_title};
 use super::{CellRange, SheetRegion};
@@ -52,18 +53,20 @@ fn summarize_sheet(
 ) -> Result<SheetSummary, WorkbookFault> {
     let (sheet, csv) = (workbook.sheet(told.sheet.as_deref())?, &told.csv);
     let mut cells = told.range.clone().unwrap_or(CellRange::ALL);
-    let (mut columns, mut top, mut rows) = (BTreeMap::new(), Vec::new(), 0);
+    let (mut columns, mut top, mut top_bytes, mut rows) = (BTreeMap::new(), Vec::new(), 0, 0);
     workbook.rows(&sheet, &cells, |at, row| {
         // The first row waits until the others tell whether it is the header.
         if rows > 0 {
             see(&mut columns, at, &row, csv);
         }
         if rows < TOP_ROWS {
+            top_bytes += row.iter().map(|(_, cell)| cell.bytes()).sum::<u64>();
             top.push((at, row));
         }
         rows += 1;
-        ControlFlow::Continue(())
+        if check_top_rows(top_bytes).is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     })?;
+    check_top_rows(top_bytes)?;
     let Some((first_at, first)) = top.first() else {
         let what = if told.range.is_some() { "has no values in that range" } else { "is empty" };
         return Err(WorkbookFault::new(format!("sheet '{sheet}' {what}"), workbook.sheets_hint()));

@@ -1,4 +1,4 @@
-//! Verifies the checksums of Parquet pages, where the writer stored them.
+//! Reads the headers of Parquet pages, and verifies their checksums, where the writer stored them.
 
 use bytes::Bytes;
 use parquet::errors::{ParquetError, Result as ParquetResult};
@@ -9,12 +9,29 @@ const NEXT_I32: u8 = 0x15;
 /// A page header nests its structs no deeper than this.
 const DEPTH_MAX: usize = 8;
 
+/// The number of a dictionary page among the kinds of pages.
+const DICTIONARY_PAGE: u32 = 2;
+
+/// A page as it is stored, and what its header claims.
+pub(super) struct StoredPage<'a> {
+    pub is_dictionary: bool,
+    pub unpacked_bytes: u32,
+    pub values: u32,
+    checksum: Option<u32>,
+    pub bytes: &'a [u8],
+}
+
+/// Returns the pages with which a range begins.
+pub(super) fn pages(range: &[u8]) -> impl Iterator<Item = StoredPage<'_>> {
+    let mut rest = Thrift(range);
+    std::iter::from_fn(move || rest.page())
+}
+
 /// Verifies ranges that begin with a page. Other ranges, such as indexes, pass.
 pub(super) fn verify_pages(ranges: &[Bytes]) -> ParquetResult<()> {
     for range in ranges {
-        let mut rest = Thrift(range);
-        while let Some((checksum, page)) = rest.page() {
-            if checksum.is_some_and(|checksum| checksum != crc32(page)) {
+        for page in pages(range) {
+            if page.checksum.is_some_and(|checksum| checksum != crc32(page.bytes)) {
                 return Err(ParquetError::General("a page fails its checksum, so the file is damaged".into()));
             }
         }
@@ -32,12 +49,14 @@ fn crc32(bytes: &[u8]) -> u32 {
 struct Thrift<'a>(&'a [u8]);
 
 impl<'a> Thrift<'a> {
-    /// Reads a page: its checksum, if it has one, and its bytes.
-    fn page(&mut self) -> Option<(Option<u32>, &'a [u8])> {
-        let (_kind, _unpacked_bytes, bytes) = (self.next_i32()?, self.next_i32()?, self.next_i32()?);
+    fn page(&mut self) -> Option<StoredPage<'a>> {
+        let (kind, unpacked_bytes, bytes) = (self.next_i32()?, self.next_i32()?, self.next_i32()?);
         let checksum = self.next_i32();
+        // The header of each kind of page follows, and begins with the number of values.
+        let values = Thrift(self.0.get(1..)?).next_i32().unwrap_or(0);
         self.skip_struct(0)?;
-        Some((checksum, self.take(bytes.into())?))
+        let (is_dictionary, bytes) = (kind == DICTIONARY_PAGE, self.take(bytes.into())?);
+        Some(StoredPage { is_dictionary, unpacked_bytes, values, checksum, bytes })
     }
 
     fn next_i32(&mut self) -> Option<u32> {

@@ -19,6 +19,7 @@ use datafusion::datasource::physical_plan::{
 };
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::execution::TaskContext;
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryPool, MemoryReservation};
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::physical_plan::ExecutionPlan;
@@ -28,25 +29,28 @@ use futures::future::BoxFuture;
 use parquet::arrow::arrow_reader::ArrowReaderOptions;
 use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::basic::{LogicalType, SortOrder, Type};
-use parquet::errors::Result as ParquetResult;
+use parquet::errors::{ParquetError, Result as ParquetResult};
 use parquet::file::metadata::page_index::PageIndexProvider;
 use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData};
 use parquet::file::page_index::column_index::ColumnIndexMetaData;
 use parquet::file::page_index::offset_index::OffsetIndexMetaData;
 use parquet::file::statistics::Statistics;
+use shoal_arrow::allowance::{READER, READER_BYTES_MIN};
 
 use super::checksums::verify_pages;
+use super::memory::{ColumnPages, batch_rows, check_fit, measure};
 use super::row_count::with_counted_rows;
 
-/// Wraps DataFusion's Parquet readers, which trust all statistics, so that they see only sanitized ones.
+/// Wraps DataFusion's Parquet readers, which trust all statistics, so that they see only sanitized ones. They
+/// also verify pages, and account for their memory.
 #[derive(Debug)]
-pub(crate) struct SanitizingReaderFactory(CachedParquetFileReaderFactory);
+pub(crate) struct SanitizingReaderFactory(CachedParquetFileReaderFactory, Arc<dyn MemoryPool>);
 
 impl SanitizingReaderFactory {
     /// Makes a factory for the plan's snapshots that shares the footer cache.
     pub(crate) fn new(env: &RuntimeEnv, url: &ObjectStoreUrl) -> DfResult<Self> {
         let footers = env.cache_manager.get_file_metadata_cache();
-        Ok(Self(CachedParquetFileReaderFactory::new(env.object_store(url)?, footers)))
+        Ok(Self(CachedParquetFileReaderFactory::new(env.object_store(url)?, footers), Arc::clone(&env.memory_pool)))
     }
 }
 
@@ -58,11 +62,39 @@ impl ParquetFileReaderFactory for SanitizingReaderFactory {
         footer_bytes_guess: Option<usize>,
         metrics: &ExecutionPlanMetricsSet,
     ) -> DfResult<Box<dyn AsyncFileReader + Send>> {
-        Ok(Box::new(SanitizingReader(self.0.create_reader(partition, file, footer_bytes_guess, metrics)?)))
+        let reader = self.0.create_reader(partition, file, footer_bytes_guess, metrics)?;
+        Ok(Box::new(SanitizingReader(reader, MemoryConsumer::new(READER).register(&self.1))))
     }
 }
 
-struct SanitizingReader(Box<dyn AsyncFileReader + Send>);
+struct SanitizingReader(Box<dyn AsyncFileReader + Send>, MemoryReservation);
+
+impl SanitizingReader {
+    /// Reads the columns of a row group, and reserves what it takes to decode them, in place of the last one.
+    async fn read_columns(&mut self, ranges: Vec<Range<u64>>) -> ParquetResult<Vec<Bytes>> {
+        self.reserve(ranges.iter().map(|range| range.end.saturating_sub(range.start)).fold(0, u64::saturating_add))?;
+        let stored = self.0.get_byte_ranges(ranges.clone()).await?;
+        verify_pages(&stored)?;
+        let columns = measure(&stored);
+        let footer = match columns.iter().any(ColumnPages::is_large) {
+            true => Some(self.0.get_metadata(Some(&ArrowReaderOptions::new())).await?),
+            false => None,
+        };
+        let footer = footer.map(|footer| (batch_rows(&footer), footer));
+        let held_bytes = |(column, range): (&ColumnPages, &Range<u64>)| {
+            let footer = footer.as_ref().filter(|_| column.is_large());
+            column.held_bytes(footer.map_or(0, |(rows, footer)| column.batch_bytes(range.start, footer, *rows)))
+        };
+        self.reserve(columns.iter().zip(&ranges).map(held_bytes).fold(0, u64::saturating_add))?;
+        Ok(stored)
+    }
+
+    fn reserve(&self, bytes: u64) -> ParquetResult<()> {
+        check_fit(bytes)?;
+        let charged = usize::try_from(bytes.saturating_sub(READER_BYTES_MIN)).unwrap_or(usize::MAX);
+        self.1.try_resize(charged).map_err(|error| ParquetError::External(Box::new(error)))
+    }
+}
 
 impl AsyncFileReader for SanitizingReader {
     fn get_bytes(&mut self, range: Range<u64>) -> BoxFuture<'_, ParquetResult<Bytes>> {
@@ -70,8 +102,7 @@ impl AsyncFileReader for SanitizingReader {
     }
 
     fn get_byte_ranges(&mut self, ranges: Vec<Range<u64>>) -> BoxFuture<'_, ParquetResult<Vec<Bytes>>> {
-        let read = self.0.get_byte_ranges(ranges);
-        read.map(|ranges| ranges.and_then(|ranges| verify_pages(&ranges).map(|()| ranges))).boxed()
+        self.read_columns(ranges).boxed()
     }
 
     fn get_metadata<'a>(
