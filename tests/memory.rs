@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 
 use crate::http::ask;
-use crate::mesh::{Mesh, PATIENCE, Peer};
+use crate::mesh::{Mesh, PATIENCE, Peer, SECRET};
 
 const MIB: usize = 1 << 20;
 
@@ -54,5 +54,51 @@ fn a_query_too_large_for_a_peer_fails_by_name_and_works_as_the_hint_says() {
     let error = peer.fails(1, &["sql", sql]);
     assert!(error.contains("out of memory") && error.contains("--task-memory 64MiB"), "{error}");
     assert_eq!(peer.ok(&["sql", "--format", "csv", "--task-memory", "64MiB", sql]), "n\n600000\n");
+    assert!(peer.memory("VmHWM") < 512 << 20, "{}", peer.memory("VmHWM"));
+}
+
+/// The kernel refuses the peer any memory beyond the cap, which ends it.
+#[cfg(target_os = "linux")]
+#[test]
+fn a_peer_under_a_cap_outlives_uploads_functions_and_files_that_want_gigabytes() {
+    use rustix::process::{Pid, Resource, Rlimit, prlimit};
+
+    let dir = tempfile::tempdir().unwrap();
+    // The cap counts what is reserved, and the allocator would reserve 1 GiB at a time.
+    let (options, allocator) = (["--new", "--memory", "512MiB"], [("MIMALLOC_ARENA_RESERVE", "32MiB")]);
+    let peer = Peer::start_among(dir.path(), "capped", SECRET, &options, &allocator);
+    let mesh = Mesh { peers: vec![peer], dir };
+    mesh.settle();
+    let peer = &mesh.peers[0];
+    // So it also counts the stacks of threads that start later.
+    let cap = Some(peer.memory("VmData") + (1 << 30));
+    prlimit(Pid::from_raw(peer.pid() as i32), Resource::Data, Rlimit { current: cap, maximum: cap }).unwrap();
+
+    // 1,000 NULLs of a type of 100 MB.
+    let schema = br#"{"type":"record","name":"r","fields":[{"name":"v","type":["null",{"type":"fixed","name":"f","size":100000000}]}]}"#;
+    let length = [(schema.len() << 1) as u8 | 0x80, (schema.len() >> 6) as u8];
+    let parts: [&[u8]; 7] =
+        [b"Obj\x01\x02\x16avro.schema", &length, schema, &[0; 17], b"\xd0\x0f\xd0\x0f", &[0; 1000], &[0; 16]];
+    peer.ok(&["put", &mesh.file("t.avro", &parts.concat()), "b/"]);
+    let members: Vec<String> = (0..900).map(|at| format!(r#""m{at}":1"#)).collect();
+    let json = format!("{{\"v\":[{{{}}}{}]}}\n", members.join(","), ",{}".repeat(500_000));
+    peer.ok(&["put", &mesh.file("t.json", json.as_bytes()), "b/"]);
+
+    let piece = vec![7; 15 * MIB];
+    let stall = |number: usize| {
+        let mut socket = begin_upload(peer, "PUT", &format!("/v1/objects/b/{number}"), 2 * piece.len());
+        socket.write_all(&piece).unwrap();
+        socket
+    };
+    let _stalled: Vec<TcpStream> = (0..32).map(stall).collect();
+    for (sql, wanted) in [
+        ("SELECT length(replace(repeat('a', 60000), 'a', repeat('b', 60000)))", "the limit is 64 MiB"),
+        ("SELECT count(v) FROM 'b/t.avro'", "a row takes more than 64 MiB"),
+        ("SELECT count(v) FROM 'b/t.json'", "take more than 64 MiB"),
+    ] {
+        let error = peer.fails(1, &["sql", sql]);
+        assert!(error.contains(wanted), "{sql}: {error}");
+    }
+    assert_eq!(peer.ok(&["sql", "--format", "csv", "SELECT 1 AS n"]), "n\n1\n");
     assert!(peer.memory("VmHWM") < 512 << 20, "{}", peer.memory("VmHWM"));
 }
