@@ -62,7 +62,7 @@ pub use only_value::{only_value, several_rows_error};
 pub use patterns::{translate_like, translate_similar};
 pub use range_key::range_key;
 pub use registry::{aggregate_function, register, register_exact_division};
-pub use size_limit::{limit_all_sizes, with_size_limit};
+pub use size_limit::{limit_all_sizes, with_folding_limit, with_size_limit};
 pub use sliding::FrameAggregator;
 pub use timestamp_casts::{TIMESTAMP_CAST, clamped_nanoseconds, exact_microseconds, expand_timestamp_cast, with_unit};
 pub use window_bounds::{later_by, window_start, window_starts};

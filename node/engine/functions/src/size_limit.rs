@@ -18,7 +18,7 @@ use std::sync::Arc;
 use arrow::array::ArrayRef;
 use arrow::compute::concat;
 use arrow::datatypes::{DataType, FieldRef};
-use datafusion::common::tree_node::Transformed;
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue};
 use datafusion::execution::registry::FunctionRegistry;
 use datafusion::execution::session_state::SessionState;
@@ -40,6 +40,12 @@ use self::measure::{argument_bytes, held_bytes};
 
 /// A function that makes a value from a number, such as `range`, makes at most this many bytes for a batch.
 const COUNTED_BYTES_MAX: usize = 256 << 20;
+
+/// Planning folds no call whose arguments are larger. A statement's own literals are smaller.
+const FOLDED_BYTES_MAX: f64 = (4 << 20) as f64;
+
+/// So many constant calls within each other may be folded unchecked, although each may double its argument.
+const UNCHECKED_DEPTH: usize = 5;
 
 /// Replaces the functions that multiply their arguments by limited ones. Their calls may be folded during planning.
 pub(crate) fn limit_sizes(state: &mut SessionState) {
@@ -91,6 +97,30 @@ pub fn with_size_limit(expr: Expr, limited: &SessionState) -> Transformed<Expr> 
         },
         other => Transformed::no(other),
     }
+}
+
+/// Limits a call over deeply nested constants, before planning folds it.
+pub fn with_folding_limit(expr: Expr) -> Transformed<Expr> {
+    match expr {
+        Expr::ScalarFunction(mut call)
+            if !call.func.inner().is::<SizeLimited>()
+                && call.func.signature().volatility == Volatility::Immutable
+                && call.args.iter().any(|arg| has_nested_calls(arg, UNCHECKED_DEPTH))
+                && !call.args.iter().any(Expr::any_column_refs) =>
+        {
+            call.func = Arc::new(ScalarUDF::from(SizeLimited { plain: call.func, growth: Growth::Linear }));
+            Transformed::yes(Expr::ScalarFunction(call))
+        }
+        other => Transformed::no(other),
+    }
+}
+
+fn has_nested_calls(expr: &Expr, depth: usize) -> bool {
+    let below = depth - usize::from(matches!(expr, Expr::ScalarFunction(_)));
+    let search = |child: &Expr| {
+        Ok(if has_nested_calls(child, below) { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
+    };
+    below == 0 || expr.apply_children(search).is_ok_and(|end| end == TreeNodeRecursion::Stop)
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -195,6 +225,7 @@ impl ScalarUDFImpl for SizeLimited {
         let given: f64 = args.iter().filter(|_| !self.growth.is_counted()).map(|arg| argument_bytes(arg, 1)).sum();
         let bytes_max = given + (self.bytes_max().min(COUNTED_BYTES_MAX) / BATCH_ROWS) as f64;
         self.plain.inner().should_evaluate_const(values)
+            && given <= FOLDED_BYTES_MAX
             && self.growth.row_bytes(&args, &DataType::Utf8).is_ok_and(|bytes| bytes <= bytes_max)
     }
 

@@ -49,7 +49,7 @@ pub fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let plan = compare_floats::analyze(plan)?;
     let plan = round_casts::analyze(plan)?;
     let plan = range_overflow::analyze(plan)?;
-    decorrelate::analyze(plan)
+    size_limits::analyze(decorrelate::analyze(plan)?)
 }
 
 /// Applies only the rules that do not depend on a dialect, for a front end that has its own casts and order of rows.
@@ -59,5 +59,5 @@ pub fn analyze_without_dialect(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let plan = overflow::analyze(plan)?;
     let plan = compare_floats::analyze(plan)?;
     let plan = range_overflow::analyze(plan)?;
-    decorrelate::analyze(plan)
+    size_limits::analyze(decorrelate::analyze(plan)?)
 }

@@ -141,3 +141,12 @@ async fn distinct_counts_of_texts_spill() {
     let sql = "SELECT t, id % 9000, count(DISTINCT s), count(DISTINCT k) FROM (SELECT *, left(s, 17) AS t FROM a) GROUP BY 1, 2";
     check_spilled(2 << 20, sql).await;
 }
+
+#[tokio::test]
+async fn planning_does_not_fold_a_constant_that_doubles_again_and_again() {
+    let tight = mesh(1, |config| EngineConfig { working_memory_bytes: 128 << 20, ..config });
+    let doubled = |times| format!("SELECT length({}'x'{})", "encode(".repeat(times), ", 'hex')".repeat(times));
+    assert!(tight.sql(&doubled(10)).await.unwrap().text().contains("| 1024 "));
+    let error = tight.sql(&doubled(32)).await.err().unwrap();
+    assert!(error.to_string().contains("the limit is 64 MiB"), "{error}");
+}

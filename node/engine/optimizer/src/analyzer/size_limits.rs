@@ -9,9 +9,14 @@ use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
-use shoal_functions::with_size_limit;
+use shoal_functions::{with_folding_limit, with_size_limit};
 
-use super::rewrite_expressions::rewrite_node;
+use super::rewrite_expressions::{rewrite_expressions, rewrite_node};
+
+/// Limits the calls that planning itself would run on ever larger constants.
+pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+    rewrite_expressions(plan, |expr, _| Ok(with_folding_limit(expr)))
+}
 
 /// Replaces calls by the limited functions of the session in which tasks run.
 pub fn with_size_limits(plan: LogicalPlan, limited: &SessionState) -> DfResult<LogicalPlan> {
