@@ -25,6 +25,7 @@ use crate::metadata::names::{self, AppendOutcome, NameRecord, PendingAppend};
 use crate::objects::Objects;
 use crate::objects::append_payload::AppendPayload;
 use crate::objects::format_detection::detect_format;
+use crate::objects::tail_merge::tail_bytes;
 
 /// How often an append is retried because other writers were faster. Appends through
 /// one peer take turns, so these come through other peers; each round lets one of them
@@ -38,7 +39,7 @@ const PAUSE_MS_MAX: u64 = 500;
 /// After this time the name is read again, since the body may have taken long.
 const FRESH: Duration = Duration::from_secs(1);
 
-/// How often the last chunk and the head are in memory while they are joined.
+/// How often the end of the object and the head are in memory while they are joined.
 const MERGE_COPIES: usize = 3;
 
 /// A name, as an append has found it.
@@ -105,8 +106,7 @@ impl Objects {
             let (mut payload, head) =
                 AppendPayload::take_in(self, &name, format_after(&name, &found, format, of_new)?, body).await?;
             let _lock = self.append_locks.of(&name, self.me).await?;
-            let last = found.manifest.as_ref().and_then(|there| there.chunks.last());
-            let merged_bytes = last.map_or(0, |last| last.bytes as usize) + head.length();
+            let merged_bytes = found.manifest.as_ref().map_or(0, |it| tail_bytes(it, payload.bytes)) + head.length();
             let _room;
             (payload.head, _room) = head.load(MERGE_COPIES * merged_bytes).await?;
             let (mut lease, mut tried): (Lease, Option<AppliedRequests>) = (payload.lease.clone(), None);

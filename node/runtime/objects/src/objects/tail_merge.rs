@@ -74,7 +74,9 @@ impl Objects {
             (None, _) => Etag(payload.blake3.to_hex().to_string()),
         };
         let inline = joined.filter(|all| all.len() <= Manifest::INLINE_BYTES_MAX);
-        if inline.is_none() {
+        if inline.is_some() {
+            kept.clear();
+        } else {
             if let Some(before) = before.filter(|before| may_be_short && !before.chunks.is_empty()) {
                 let from = first_to_rewrite(&before.chunks, payload.bytes, end.is_closed);
                 end.last = match kept.get(from..) {
@@ -220,6 +222,12 @@ struct ObjectTail {
     is_closed: bool,
 }
 
+/// The most bytes of an object that an append of `added` bytes reads.
+pub(super) fn tail_bytes(before: &Manifest, added: u64) -> usize {
+    let from = if before.bytes <= SEALED_BYTES { 0 } else { first_to_rewrite(&before.chunks, added, false) };
+    before.chunks[from..].iter().map(|chunk| chunk.bytes as usize).sum()
+}
+
 /// The index of the first chunk that is merged with `added` bytes; behind the last if none is. `is_closed` says whether
 /// the last one ends with a record.
 fn first_to_rewrite(chunks: &[ChunkRef], added: u64, is_closed: bool) -> usize {
@@ -249,6 +257,7 @@ mod tests {
             let (mut chunks, mut written, appends) = (Vec::new(), 0, (20 << 20) / added);
             for _ in 0..appends {
                 let from = first_to_rewrite(&chunks, added, true);
+                assert!(from >= first_to_rewrite(&chunks, added, false), "its memory is reserved by this");
                 let merged = added + chunks.drain(from..).map(|chunk| u64::from(chunk.bytes)).sum::<u64>();
                 written += merged;
                 chunks.push(chunk(merged));
