@@ -262,12 +262,16 @@ fn on_a_full_disk_keys_and_objects_are_removed_and_the_space_comes_back_by_itsel
     for key in ["one", "two"] {
         peer.ok(&["key", "new", key].into_iter().chain(buckets.iter().map(String::as_str)).collect::<Vec<_>>());
     }
+    // Nor does the record of a job with so long a statement.
+    let drop_table = format!("DROP TABLE t.t PURGE -- {}", "long ".repeat(1_000));
+    peer.ok(&["sql", "CREATE TABLE t.t AS SELECT 1 AS a"]);
     fill(&mesh, 4);
     let rest = mesh.dir.path().join("peer-1/rest");
     fs::write(&rest, vec![1; 5 << 20]).unwrap();
     let another = mesh.file("another.bin", &content(9));
     assert!(peer.fails(3, &["put", &another, "b/another.bin"]).contains("shoal gc"));
     peer.ok(&["key", "rm", "one"]);
+    peer.ok(&["sql", &drop_table]);
     peer.ok(&["rm", "-r", "b/"]);
     crate::mesh::wait("room", || peer.shoal(&["put", &another, "b/another.bin"]).status.success().then_some(()));
 }

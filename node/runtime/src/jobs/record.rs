@@ -8,13 +8,13 @@ mod writer;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_types::{
-    Caller, Error, Etag, Format, JobDetails, JobId, JobOptions, JobPlan, JobState, JobSummary, JobWait, JobWork, Key,
-    KeyLabel, Manifest, ObjectName, PeerId, ProgramReport, Result, wire,
+    Caller, Error, Etag, JobDetails, JobId, JobOptions, JobPlan, JobState, JobSummary, JobWait, JobWork, Key, KeyLabel,
+    Manifest, ObjectName, PeerId, ProgramReport, Result, wire,
 };
 
 pub(crate) use self::writer::{RecordWriteOutcome, RecordWriter};
@@ -276,8 +276,7 @@ impl Jobs {
 
     /// Stores the bytes of a record, with its ETag and without a name.
     async fn store_record(&self, name: &ObjectName, record: &JobRecord) -> Result<UnpublishedObject> {
-        let body = stream::iter([record.encode()]).boxed();
-        let mut stored = self.objects.store_unnamed_as(name, Format::Bytes.into(), body).await?;
+        let mut stored = self.objects.store_unnamed_record(name, record.encode()?).await?;
         if let Some(until_ms) = record.kept_until_ms() {
             let mark = if record.is_remembered { REMEMBERED } else { "" };
             let cause = if record.is_abandoned { ABANDONED } else { "" };

@@ -79,16 +79,25 @@ impl Objects {
     /// Stores a record that must be written for space to be freed or a right to be taken away: the keys, or an entry of
     /// a table's log. No quota refuses it. If the disks take no chunk, it is kept in the manifest.
     pub async fn put_record(self: &Arc<Self>, name: ObjectName, content: Bytes, condition: PutCondition) -> Result<()> {
+        let (stored, lease) = self.take_in_record(&name, content).await?;
+        self.write_manifest(&name, &stored.manifest, &condition.into(), lease).await.map(drop)
+    }
+
+    /// Stores the bytes of a [record](Objects::put_record), and does not write its name.
+    pub(super) async fn take_in_record(
+        self: &Arc<Self>,
+        name: &ObjectName,
+        content: Bytes,
+    ) -> Result<(PutOutcome, Lease)> {
         let take_in = |inline_bytes_max| {
             let intake =
                 IngestOptions { inline_bytes_max, is_charged: false, ..IngestOptions::of(Format::Bytes.into(), None) };
-            self.take_in_as(&name, intake, stream::iter([Ok(content.clone())]).boxed())
+            self.take_in_as(name, intake, stream::iter([Ok(content.clone())]).boxed())
         };
-        let (stored, lease) = match take_in(Manifest::INLINE_BYTES_MAX).await {
-            Err(Error::DiskFull { .. }) => take_in(INLINE_RECORD_BYTES_MAX).await?,
-            taken_in => taken_in?,
-        };
-        self.write_manifest(&name, &stored.manifest, &condition.into(), lease).await.map(drop)
+        match take_in(Manifest::INLINE_BYTES_MAX).await {
+            Err(Error::DiskFull { .. }) => take_in(INLINE_RECORD_BYTES_MAX).await,
+            taken_in => taken_in,
+        }
     }
 
     /// Stores the bytes that are to have this name, and does not write the name.

@@ -37,9 +37,23 @@ impl Objects {
         options: ContentOptions,
         body: BoxStream<'static, Result<Bytes>>,
     ) -> Result<UnpublishedObject> {
-        let (stored, _lease) = self.take_in(name, options, None, body).await?;
-        let chunks = stored.manifest.chunks.iter().map(|chunk| chunk.id).collect();
-        Ok(UnpublishedObject { content: stored.manifest, _hold: self.gc.holds.hold(chunks), _lease })
+        let (stored, lease) = self.take_in(name, options, None, body).await?;
+        Ok(self.unpublished(stored.manifest, lease))
+    }
+
+    /// Like [`Objects::store_unnamed`], for a [record](Objects::put_record) that a full disk still takes.
+    pub async fn store_unnamed_record(
+        self: &Arc<Self>,
+        name: &ObjectName,
+        content: Bytes,
+    ) -> Result<UnpublishedObject> {
+        let (stored, lease) = self.take_in_record(name, content).await?;
+        Ok(self.unpublished(stored.manifest, lease))
+    }
+
+    fn unpublished(&self, content: Manifest, _lease: Lease) -> UnpublishedObject {
+        let chunks = content.chunks.iter().map(|chunk| chunk.id).collect();
+        UnpublishedObject { content, _hold: self.gc.holds.hold(chunks), _lease }
     }
 
     /// Gives stored bytes a name, whatever had it before.
