@@ -68,7 +68,7 @@ impl Jobs {
         }
         let objects = objects
             .into_iter()
-            .map(|(name, manifest)| Ok((in_folder(&output.folder, &name)?, manifest)))
+            .map(|(name, manifest)| Ok((in_folder(&output.folder, &name)?, self.dated_now(manifest))))
             .collect::<Result<BTreeMap<_, _>>>()?;
         let list = in_folder(&output.folder, LIST)?;
         let others = self.others_in(&list, &objects).await?;
@@ -110,8 +110,13 @@ impl Jobs {
     ) -> Result<()> {
         match self.ports.files.clone() {
             Some(files) => self.blocking(move || files.publish_one(job, &folder, &name)).await,
-            None => self.objects.name(&in_folder(&folder, &name)?, &manifest).await,
+            None => self.objects.name(&in_folder(&folder, &name)?, &self.dated_now(manifest)).await,
         }
+    }
+
+    /// An output's age begins with its name. Otherwise the first files of a long job would expire at once.
+    pub(super) fn dated_now(&self, manifest: Manifest) -> Manifest {
+        Manifest { modified_ms: self.ports.clock.wall_ms(), ..manifest }
     }
 
     /// Objects by name, as those of [`Metadata::list`](shoal_objects::metadata::Metadata::list).

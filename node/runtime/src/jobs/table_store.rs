@@ -141,7 +141,7 @@ impl TableStore for MeshTableStore {
 
     fn publish(&self, _: JobId, folder: &str, name: &str, content: Manifest) -> BoxFuture<'static, Result<()>> {
         let (jobs, name) = (self.0.clone(), in_folder(folder, name));
-        async move { jobs.objects.name(&name?, &content).await }.boxed()
+        async move { jobs.objects.name(&name?, &jobs.dated_now(content)).await }.boxed()
     }
 }
 

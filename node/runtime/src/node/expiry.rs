@@ -66,12 +66,15 @@ impl Services {
         }
     }
 
-    /// Applies the rules of all buckets now. One that fails does not stop the others.
+    /// Applies the rules and the histories of all buckets now. One that fails does not stop the others.
     pub(crate) async fn expire_all(&self) -> Result<()> {
         for (bucket, limits) in self.objects.all_limits().await? {
             let count = self.expire(&bucket, &limits.expiry).await;
             stability::log(count, "deleted what has expired", "not all rules of expiry could be applied");
         }
+        let layout = self.require_layout()?;
+        let count = async { self.metadata.expire_histories(self.metadata.median_clock(&layout).await?).await };
+        stability::log(count.await, "deleted expired versions", "not all versions could be checked for expiry");
         Ok(())
     }
 
@@ -98,14 +101,14 @@ impl Services {
         }
     }
 
-    /// Returns how many objects, versions and uploads went.
+    /// Returns how many objects, versions and uploads went. A rule that fails does not stop the others.
     fn expire<'a>(&'a self, bucket: &'a BucketName, rules: &'a [ExpiryRule]) -> ServiceFuture<'a, Result<usize>> {
         Box::pin(async move {
             if rules.is_empty() {
                 return Ok(0);
             }
             let layout = self.require_layout()?;
-            let (now_ms, mut count) = (self.metadata.median_clock(&layout).await?, 0);
+            let (now_ms, mut counts) = (self.metadata.median_clock(&layout).await?, Vec::new());
             let until_ms = |age_s: u64| now_ms.saturating_sub(age_s.saturating_mul(1_000));
             for rule in rules {
                 if rule.disabled {
@@ -113,16 +116,16 @@ impl Services {
                 }
                 let prefix = format!("{bucket}/{}", rule.prefix);
                 if let Some(age_s) = rule.uploads_s {
-                    count += self.objects.expire_uploads_under(bucket, &rule.prefix, until_ms(age_s)).await?;
+                    counts.push(self.objects.expire_uploads_under(bucket, &rule.prefix, until_ms(age_s)).await);
                 }
                 if let Some(age_s) = rule.versions_s {
-                    count += self.metadata.expire_versions_under(&prefix, until_ms(age_s)).await?;
+                    counts.push(self.metadata.expire_versions_under(&prefix, until_ms(age_s)).await);
                 }
                 if let Some(age_s) = rule.objects_s {
-                    count += self.expire_objects(bucket, rule, until_ms(age_s)).await?;
+                    counts.push(self.expire_objects(bucket, rule, until_ms(age_s)).await);
                 }
             }
-            Ok(count)
+            counts.into_iter().sum()
         })
     }
 

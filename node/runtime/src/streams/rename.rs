@@ -40,6 +40,8 @@ impl Streams {
                 let what = format!("'{from}' has a connector, and cannot be moved");
                 return Err(Error::invalid(what, "create a source of the new name, and drop this one"));
             }
+            let added_bytes = if from.bucket() == to.bucket() { 0 } else { live.stand_in().bytes };
+            let _charge = self.objects.charge(to, false, added_bytes).await?;
             let hint = "drop that first, and create it again afterwards";
             require_unread(caller, from, &self.readers_of(&live).await?, hint)?;
             match self.metadata.read_occupant(to).await? {

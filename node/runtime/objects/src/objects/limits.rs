@@ -62,8 +62,9 @@ impl Objects {
                 let found = self.metadata.read(&name).await?;
                 let before = decode(found.as_ref())?;
                 let limits = before.clone().changed(change)?;
-                if limits.quota_bytes.is_some() && change.quota_bytes.is_some() {
-                    self.require_quotas_everywhere()?;
+                let has_new_rule = limits.expiry.iter().any(|rule| !before.expiry.contains(rule));
+                if has_new_rule || limits.quota_bytes.is_some() && change.quota_bytes.is_some() {
+                    self.require_limits_everywhere()?;
                 }
                 let condition = found.map_or(PutCondition::IfAbsent, |found| PutCondition::IfMatch(found.etag)).into();
                 let stored = if limits == before {
@@ -107,13 +108,13 @@ impl Objects {
         }
     }
 
-    fn require_quotas_everywhere(&self) -> Result<()> {
+    fn require_limits_everywhere(&self) -> Result<()> {
         let earlier = self.members.look(|table| {
             let mut infos = table.live().filter_map(|(_, entry)| entry.info.clone());
             infos.find(|info| EARLIER_RELEASES.iter().any(|release| info.version.starts_with(release)))
         });
         earlier.map_or(Ok(()), |info| {
-            let what = format!("{} runs release {}, which would ignore a quota", info.name, info.version);
+            let what = format!("{} runs release {}, which would ignore quotas and expiry", info.name, info.version);
             Err(Error::invalid(what, "upgrade that peer first"))
         })
     }

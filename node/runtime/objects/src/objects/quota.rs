@@ -35,6 +35,9 @@ const REMEMBERED_MAX: usize = 4_096;
 const AGE_FACTOR: u32 = 40;
 const AGE_MIN: Duration = Duration::from_secs(1);
 
+/// A small write does not wait for a measurement that takes longer, if there is an old one.
+const WAIT_MAX: Duration = Duration::from_secs(1);
+
 /// A write is refused only by a measurement that is younger than so many times what it took.
 const REFUSAL_AGE_FACTOR: u32 = 3;
 
@@ -206,7 +209,7 @@ impl Charge {
                 self.measure_since(self.began).await?;
             }
             Some(last) if now < last.began + last.age_max() / 2 => {}
-            Some(last) if now < last.began + last.age_max() => self.measure_in_background(),
+            Some(last) if now < last.began + last.age_max() || last.took > WAIT_MAX => self.measure_in_background(),
             Some(_) | None => self.measure_since(now).await?,
         }
         if self.take(bytes).is_ok() {

@@ -11,7 +11,7 @@ impl Peer {
     /// has freed. Writers and readers go on meanwhile. Takes some seconds.
     ///
     /// # Errors
-    /// One that may pass, unless all members are reachable and no data moves between them.
+    /// One that may pass, unless all members are reachable.
     pub async fn collect_garbage(&self) -> Result<BTreeMap<PeerId, Garbage>> {
         self.check_admin("collect garbage")?;
         self.services.expire_all().await?;
