@@ -5,12 +5,13 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use shoal_runtime::{CopyVersion, Peer, PutCondition};
-use shoal_types::{Error, Format, RequestId, Result};
+use shoal_runtime::{ContentMd5, CopyVersion, Peer, PutCondition};
+use shoal_types::{Attributes, BucketChange, Error, Format, RequestId, Result, RoleChange};
 
 use super::asking::{CHUNKS, Mesh, SECOND, content, mesh_with, name, slowly};
 use super::*;
 use crate::host::Death;
+use crate::network::{HostSet, Rule};
 use crate::random::Random;
 
 const PEERS: u32 = 4;
@@ -80,8 +81,59 @@ fn a_disk_that_fills_is_collected_without_a_command() {
     });
 }
 
+/// The layout waited for room, and the collection for the layout.
 #[test]
-fn collections_beside_puts_appends_copies_and_deaths_lose_nothing() {
+fn disks_without_room_for_the_share_of_a_member_that_dies_or_leaves_can_be_emptied() {
+    const BYTES: usize = 1 << 20;
+    for dies in [true, false] {
+        let configure = |config: &mut WorldConfig| {
+            (config.timing.grace, config.timing.repair_delay, config.chunk_bytes) =
+                (3_600 * SECOND, 10 * SECOND, BYTES as _);
+        };
+        mesh_with(PEERS as usize, configure, 4, |mesh| async move {
+            for n in 0..8 {
+                mesh.put_bytes(0, &format!("b/{n}"), vec![n; BYTES].into(), PutCondition::Always).await.unwrap();
+            }
+            for host in 0..3 {
+                mesh.world.state().hosts[host].disk.set_free_bytes(Some(BYTES as u64 * 3 / 4));
+            }
+            match dies {
+                true => mesh.world.crash(HostId(3), Death::Kill),
+                false => mesh.give_role(3, RoleChange { leaves: Some(true), ..RoleChange::default() }).await,
+            }
+            mesh.pass(30 * SECOND).await;
+            assert_eq!(mesh.peer(0).layout().unwrap().is_joint(), !dies, "a living member waits for room");
+            for n in 0..8 {
+                assert_eq!(mesh.length(1, &format!("b/{n}")).await, Ok(BYTES));
+            }
+            for n in 1..8 {
+                mesh.remove(1, &format!("b/{n}")).await;
+            }
+            mesh.pass(60 * SECOND).await;
+            let copies = [0, 1, 2].map(|host| mesh.world.state().ledger.copies.on(HostId(host)));
+            assert_eq!(copies, [1; 3], "dies: {dies}");
+            assert!(mesh.running(3).is_none());
+            assert_eq!(mesh.length(2, "b/0").await, Ok(BYTES));
+        });
+    }
+}
+
+#[test]
+fn a_history_that_was_turned_off_is_freed_at_once() {
+    mesh(5, |mesh| async move {
+        for (history_s, freed) in [(86_400, 0), (0, 3 * CHUNKS as u64)] {
+            let (peer, change) = (mesh.peer(0), BucketChange { history_s: Some(history_s), ..BucketChange::default() });
+            mesh.ask(async move { peer.change_bucket("b".parse()?, change).await }).await.unwrap();
+            mesh.put(1, "b/x", 1).await;
+            mesh.put(1, "b/x", 2).await;
+            mesh.pass(SECOND).await;
+            assert_eq!(collect(&mesh).await, Ok(freed));
+        }
+    });
+}
+
+#[test]
+fn collections_beside_puts_appends_copies_deaths_and_partitions_lose_nothing() {
     (1..=2).for_each(race);
 }
 
@@ -124,13 +176,21 @@ fn race(seed: u64) {
             })
         }));
         let mut random = mesh.world.random(&[8]);
-        for _ in 0..4 {
+        for round in 0..4 {
             mesh.pass(20 * SECOND + random.time_below(5 * SECOND)).await;
             let victim = HostId(random.below(PEERS.into()) as u32);
-            mesh.world.crash(victim, Death::Kill);
-            look();
-            mesh.pass(random.time_below(SECOND)).await;
-            mesh.world.start(victim);
+            if round % 2 == 0 {
+                mesh.world.crash(victim, Death::Kill);
+                look();
+                mesh.pass(random.time_below(SECOND)).await;
+                mesh.world.start(victim);
+            } else {
+                let (one, all) = (|| HostSet::of([victim]), || HostSet::of(mesh.world.hosts()));
+                let cuts =
+                    [(one(), all()), (all(), one())].map(|(from, to)| mesh.world.impose(Rule::Block { from, to }));
+                mesh.pass(random.time_below(10 * SECOND)).await;
+                cuts.into_iter().for_each(|cut| mesh.world.lift(cut));
+            }
             mesh.pass(3 * SECOND).await;
             look();
             require_whole(&mesh, seed).await;
@@ -144,11 +204,11 @@ fn race(seed: u64) {
 
 const NAMES: u64 = 5;
 
-/// Puts, appends to, copies or removes one of a few objects.
+/// Puts, uploads, appends to, copies, renames or removes one of a few objects.
 async fn change(world: &World, peer: &Peer, random: &mut Random) -> Result<()> {
     let [object, other] = [(); 2].map(|()| name(&format!("b/{}", random.below(NAMES))));
     let byte = random.below(12) as u8;
-    match random.below(5) {
+    match random.below(7) {
         0 | 1 => {
             let body = slowly(world, byte, random.time_below(2 * SECOND));
             peer.put(object, Format::Bytes, PutCondition::Always, body).await.map(drop)
@@ -158,6 +218,16 @@ async fn change(world: &World, peer: &Peer, random: &mut Random) -> Result<()> {
             peer.append(object, None, RequestId::drawn(random.next_u64()), None, body).await.map(drop)
         }
         3 => peer.copy(other, object, CopyVersion::Now, PutCondition::Always).await.map(drop),
+        4 => peer.rename(&other, object, PutCondition::Always).await.map(drop),
+        5 => {
+            let (upload, mut parts) = (peer.begin_upload(object, Attributes::default()).await?, Vec::new());
+            for (number, bytes) in [(1, content(byte)), (2, vec![byte; 100].into())] {
+                let part =
+                    peer.stage_part(&upload, number, ContentMd5::Left, stream::iter([Ok(bytes)]).boxed()).await?;
+                parts.push(peer.commit_part(part, None).await?);
+            }
+            peer.complete_upload(&upload, parts, Attributes::default(), PutCondition::Always).await.map(drop)
+        }
         _ => peer.remove(object, PutCondition::Always).await.map(drop),
     }
 }

@@ -10,13 +10,17 @@ use shoal_cluster::common::node::Node;
 use shoal_cluster::common::timestamp::Timestamp;
 use shoal_cluster::common::{lock, rpc};
 use shoal_ports::TaskHandle;
-use shoal_types::{ChunkId, ErrorClass, LayoutId, PeerId, ReplicationFactor, Request, Response, Result};
+use shoal_types::{ChunkId, Error, ErrorClass, LayoutId, PeerId, ReplicationFactor, Request, Response, Result};
 
 use crate::gc::Gc;
 use crate::gc::holds::{ChunkHolds, Hold};
 
 /// Writes of unknown outcome whose chunks are remembered. The oldest make room.
 const IN_DOUBT_MAX: usize = 4_096;
+
+/// The grace period of a peer that is no member. A collection does not miss such a peer when it is cut off, so its
+/// leases end within the time for which a collection waits.
+const NON_MEMBER_GRACE: Duration = Duration::from_secs(2);
 
 /// Until when a manifest may list its chunks, by the time from which they were written
 /// or claimed. While it lives, they are also kept from a collection on demand.
@@ -50,11 +54,12 @@ struct WritesInDoubt {
 impl Lease {
     /// A lease for chunks that are written from now on.
     pub(crate) fn new(node: &Node) -> Self {
-        let layout = node.layout().map(|layout| layout.id());
+        let (layout, grace) = (node.layout(), node.config.timing.grace);
+        let is_member = layout.as_ref().is_some_and(|layout| layout.involves(node.me));
         Self {
             since: Timestamp::now(node),
-            layout,
-            grace: node.config.timing.grace,
+            layout: layout.map(|layout| layout.id()),
+            grace: if is_member { grace } else { grace.min(NON_MEMBER_GRACE) },
             holds: Arc::default(),
             _guard: None,
         }
@@ -135,7 +140,10 @@ impl Gc {
             number
         });
         let written = write.await;
-        let is_settled = written.as_ref().err().is_none_or(|it| it.class() == ErrorClass::User && !it.is_in_doubt());
+        let is_refusal = |error: &Error| {
+            matches!(error, Error::DiskFull { .. }) || error.class() == ErrorClass::User && !error.is_in_doubt()
+        };
+        let is_settled = written.as_ref().err().is_none_or(is_refusal);
         if let Some(number) = number.filter(|_| is_settled) {
             lock(&self.leased.in_doubt).writes.remove(&number);
         }
@@ -155,7 +163,7 @@ impl Gc {
     /// chunks of an owner.
     ///
     /// # Errors
-    /// [`shoal_types::Error::ChunkLost`] if no member has one of them any more.
+    /// [`Error::ChunkLost`] if no member has one of them any more.
     pub(crate) fn claim<'a>(
         &'a self,
         chunks: &'a [ChunkId],
@@ -213,5 +221,30 @@ impl Gc {
             }
         }
         Ok(missing)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use shoal_mocks::{Hurry, Network, ports};
+    use shoal_ports::{Clock, Ports};
+    use tokio::sync::mpsc;
+
+    use super::*;
+    use crate::tests::{Services, config, mesh};
+
+    #[tokio::test]
+    async fn the_lease_of_a_peer_that_is_no_member_ends_before_a_collection_scans() {
+        let (config, clock) = (config(), Arc::new(Hurry::default()));
+        let network = Arc::new(Network::new(config.info.id, mpsc::channel(1).0));
+        let services = Services::new(config, Ports { clock: clock.clone(), ..ports(network) });
+        let node = services.gc.node.clone();
+        let of_stranger = Lease::new(&node).expiry(&node);
+        clock.sleep(crate::gc::on_demand::SETTLE).await;
+        assert!(of_stranger());
+        let _services = mesh(services, &[1]);
+        let of_member = Lease::new(&node).expiry(&node);
+        clock.sleep(crate::gc::on_demand::SETTLE).await;
+        assert!(!of_member());
     }
 }

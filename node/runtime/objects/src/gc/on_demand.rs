@@ -31,7 +31,7 @@ use crate::gc::references::{REFERENCES_PAGE, short};
 
 /// The wait before the scan, for the last messages of a peer that has restarted; and the wait after it, for readers
 /// that have found a name and do not hold its chunks yet.
-const SETTLE: Duration = Duration::from_secs(2);
+pub(super) const SETTLE: Duration = Duration::from_secs(2);
 
 /// Chunks that are deleted in one step.
 const DELETED_AT_ONCE: usize = 256;
@@ -45,9 +45,9 @@ const BESIDE_BATCHES_MAX: usize = 32;
 /// How long a member may take.
 const COLLECTION_TIME_MAX: Duration = Duration::from_secs(3_600);
 
-/// A count is used for so many times what it took, and for at least [`COUNT_AGE_MIN`].
+/// A count is used for so many times what it took beyond [`COUNT_QUICK`]. So a small mesh is always counted anew.
 const COUNT_AGE_FACTOR: u32 = 50;
-const COUNT_AGE_MIN: Duration = Duration::from_millis(200);
+const COUNT_QUICK: Duration = Duration::from_millis(100);
 
 /// How long a caller waits for a new count before it gets the last one.
 const COUNT_WAIT: Duration = Duration::from_secs(1);
@@ -56,7 +56,7 @@ const COUNT_WAIT: Duration = Duration::from_secs(1);
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 const PAUSE_MAX: Duration = Duration::from_secs(20);
 
-/// After a collection that found nothing, the pause is also so many times its work.
+/// The pause is also so many times the work of the collection, unless that has found garbage on a full disk.
 const PAUSE_FACTOR: u32 = 20;
 
 /// The state of collections on demand.
@@ -79,10 +79,10 @@ impl Gc {
     /// would bring the replicas back.
     ///
     /// # Errors
-    /// [`Error::NotReady`] unless all members are reachable and no data moves.
+    /// [`Error::Unreachable`] unless all members answer; [`Error::NotReady`] if the layout changes meanwhile.
     pub fn collect_everywhere(&self, is_dry_run: bool) -> ServiceFuture<'_, Result<BTreeMap<PeerId, Garbage>>> {
         Box::pin(async move {
-            let members = self.require_stable()?.everyone();
+            let members = self.require_everyone()?.everyone();
             let ends = join_all(members.iter().map(|member| self.collect_at(*member, is_dry_run))).await;
             members.into_iter().zip(ends).map(|(member, garbage)| Ok((member, garbage?))).collect()
         })
@@ -91,7 +91,7 @@ impl Gc {
     /// Starts a collection because the disk here fills, unless there was one a moment ago.
     pub fn relieve_disk(self: &Arc<Self>) {
         let now = self.ports.clock.now();
-        if now < lock(&self.collections.next).0 || self.layouts.stable_layout().is_none() {
+        if now < lock(&self.collections.next).0 || self.require_everyone().is_err() {
             return;
         }
         let Ok(relieving) = self.collections.relieving.clone().try_lock_owned() else { return };
@@ -115,7 +115,9 @@ impl Gc {
                 let _guards = (counting, done);
                 let garbage = gc.count().await.ok();
                 let now = gc.ports.clock.now();
-                let age = (now.saturating_sub(began) * COUNT_AGE_FACTOR).max(COUNT_AGE_MIN);
+                let age = now.saturating_sub(began + COUNT_QUICK) * COUNT_AGE_FACTOR;
+                // A count that has failed has mostly waited for a member.
+                let age = if garbage.is_some() { age } else { age.min(PAUSE_MAX) };
                 *lock(&gc.collections.count) = (garbage, now + age);
             });
             select(counted, self.ports.clock.sleep(COUNT_WAIT)).await;
@@ -134,7 +136,7 @@ impl Gc {
     pub fn held_chunks(&self, after: Option<ChunkId>) -> Result<Response> {
         // A new link to a member ends the one of this peer's earlier life, with the writes on it.
         if self.layout().is_some_and(|layout| layout.involves(self.me)) {
-            self.require_stable()?;
+            self.require_everyone()?;
         }
         let mut held = BTreeSet::from_iter(self.leased_page(after, REFERENCES_PAGE));
         held.extend(self.holds.page(after, REFERENCES_PAGE));
@@ -162,13 +164,16 @@ impl Gc {
             }
             let _sweeping = self.collections.sweeping.lock().await;
             let began = self.ports.clock.now();
+            let store = self.ports.store.clone();
+            let was_full = self.blocking(move || Ok(is_full(&store.disk()))).await?;
             let garbage = self.sweep().await?;
             let now = self.ports.clock.now();
             *lock(&self.collections.count) = (None, now);
             let mut next = lock(&self.collections.next);
             *next = if garbage.chunks > 0 {
                 tracing::info!(count = garbage.chunks, bytes = garbage.bytes, "deleted unreferenced chunks");
-                (now + PAUSE_MIN, PAUSE_MIN)
+                let work = if was_full { Duration::ZERO } else { now.saturating_sub(began + 2 * SETTLE) };
+                (now + PAUSE_MIN.max(work * PAUSE_FACTOR), PAUSE_MIN)
             } else {
                 let pause = (next.1 * 2).clamp(PAUSE_MIN, PAUSE_MAX);
                 (now + pause.max(now.saturating_sub(began + SETTLE) * PAUSE_FACTOR), pause)
@@ -178,13 +183,13 @@ impl Gc {
     }
 
     async fn count(&self) -> Result<Garbage> {
-        let layout = self.require_stable()?;
+        let layout = self.require_everyone()?;
         let held = self.held_anywhere(&layout).await?;
         self.measure(self.unlisted(&layout, held).await?).await
     }
 
     async fn sweep(&self) -> Result<Garbage> {
-        let layout = self.require_stable()?;
+        let layout = self.require_everyone()?;
         let watch = self.chunks.guard.watch_uses();
         let held = self.held_anywhere(&layout).await?;
         self.ports.clock.sleep(SETTLE).await;
@@ -196,7 +201,7 @@ impl Gc {
         }
         let mut all = Garbage::default();
         for some in unlisted.chunks(DELETED_AT_ONCE) {
-            if self.require_stable()?.id() != layout.id() {
+            if self.require_everyone()?.id() != layout.id() {
                 return Err(self.not_ready("members come or go"));
             }
             // Nothing is awaited between the start of a deletion and its task, which ends it.
@@ -207,10 +212,7 @@ impl Gc {
             self.chunks.delete(going).await?;
         }
         let store = self.ports.store.clone();
-        let compact = move || match store.disk() {
-            DiskState::Full { .. } | DiskState::FullForNames { .. } => store.register_compact(),
-            _ => Ok(()),
-        };
+        let compact = move || if is_full(&store.disk()) { store.register_compact() } else { Ok(()) };
         if let Err(error) = self.blocking(compact).await {
             tracing::warn!(%error, "could not compact the registers");
         }
@@ -300,20 +302,27 @@ impl Gc {
         self.blocking(move || chunks.into_iter().filter_map(length).collect()).await
     }
 
-    fn require_stable(&self) -> Result<Arc<ClusterMap>> {
-        if let Some(layout) = self.layouts.stable_layout() {
-            return Ok(layout);
-        }
+    /// The layout, if all of its members are reachable. It may be joint: data that waits for room cannot move before
+    /// there is some.
+    fn require_everyone(&self) -> Result<Arc<ClusterMap>> {
         let layout = self.require_layout()?;
-        let away = self.unavailable_members(&layout).peers.first().copied();
-        Err(match away {
-            Some(peer) => Error::Unreachable {
+        if !layout.involves(self.me) {
+            return Err(self.not_ready("it is no member of the mesh"));
+        }
+        match self.unavailable_members(&layout).peers.first().copied() {
+            Some(peer) => Err(Error::Unreachable {
                 peer,
-                why: "garbage is collected only while all members answer, since each may know of a reference".into(),
-            },
-            None => self.not_ready("members come or go, and garbage is collected once their data has moved"),
-        })
+                why: "garbage is collected only while all members answer, since each may know of a reference; \
+                      a dead one leaves the mesh after a minute"
+                    .into(),
+            }),
+            None => Ok(layout),
+        }
     }
+}
+
+fn is_full(disk: &DiskState) -> bool {
+    matches!(disk, DiskState::Full { .. } | DiskState::FullForNames { .. })
 }
 
 /// A peer of an earlier release cannot decode the requests of a collection.

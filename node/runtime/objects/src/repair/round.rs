@@ -77,6 +77,11 @@ impl Repair {
             // The next round of each peer needs a tree to compare with.
             self.publish_trees(layout).await?;
         }
+        // While a dead member is in the layout no garbage is collected, so waiting for room would never end. Every
+        // copy stays where it is until its owners have theirs.
+        if releases_only_the_dead(layout, absent) && skipped.lacks_only_room() {
+            return Ok(());
+        }
         skipped.into_result()
     }
 
@@ -104,4 +109,10 @@ impl Repair {
         }
         Ok(())
     }
+}
+
+/// Whether members leave with this layout, all of which are gone.
+fn releases_only_the_dead(layout: &ClusterMap, absent: &UnavailableMembers) -> bool {
+    let leaving: Vec<PeerId> = layout.everyone().into_iter().filter(|peer| layout.member(*peer).is_none()).collect();
+    !leaving.is_empty() && leaving.iter().all(|peer| absent.gone.contains(peer))
 }

@@ -20,6 +20,8 @@ struct SkipState {
     refusal: Option<Error>,
     /// The first error of another kind.
     other: Option<Error>,
+    /// Whether there was an error other than a full disk.
+    lacks_more_than_room: bool,
 }
 
 /// Why an owner is skipped, the mildest reason first.
@@ -59,6 +61,7 @@ impl SkippedTargets {
     /// Notes an error that is not an owner's.
     pub(super) fn remember(&self, error: Error) {
         let state = &mut *lock(&self.0);
+        state.lacks_more_than_room |= !matches!(error, Error::DiskFull { .. });
         let place = if is_of_a_disk(&error) { &mut state.refusal } else { &mut state.other };
         place.get_or_insert(error);
     }
@@ -75,6 +78,11 @@ impl SkippedTargets {
             Some(SkipReason::Full { bytes: refused }) => bytes < *refused,
             Some(SkipReason::Failed | SkipReason::Silent) => false,
         }
+    }
+
+    /// Whether all was sent for which the owners have room.
+    pub(super) fn lacks_only_room(&self) -> bool {
+        !lock(&self.0).lacks_more_than_room
     }
 
     /// Why the round is incomplete: a disk error rather than another one.
