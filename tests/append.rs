@@ -126,6 +126,23 @@ fn a_log_of_small_appends_takes_a_few_times_its_length_and_is_read_whole() {
 }
 
 #[test]
+fn a_compressed_log_takes_a_few_times_its_length_too() {
+    let mesh = Mesh::of(1);
+    let (peer, appends) = (&mesh.peers[0], 40);
+    for n in 0..appends {
+        // A frame of zstd with one raw block.
+        let line = format!("{n:04999}\n");
+        let block = ((line.len() as u32) << 3 | 1).to_le_bytes();
+        let frame = [&[0x28, 0xb5, 0x2f, 0xfd, 0, 0x20][..], &block[..3], line.as_bytes()].concat();
+        said(&["append"], append(peer, "t/log.txt.zst", &frame, &["--as-is"]));
+    }
+    let stored = peer.json(&["status", "--json"])["chunk_bytes"].as_u64().unwrap();
+    assert!(stored < 5 * 5_000 * appends, "{stored} bytes");
+    let sums = peer.ok(&["sql", "SELECT count(DISTINCT line) FROM 't/log.txt.zst'", "--format", "csv"]);
+    assert_eq!(sums.lines().last(), Some(appends.to_string().as_str()));
+}
+
+#[test]
 fn a_csv_that_came_in_pieces_is_queried_as_one() {
     let mesh = Mesh::of(3);
     let mut csv = "id,note\n".to_owned();

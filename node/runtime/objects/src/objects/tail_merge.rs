@@ -60,10 +60,8 @@ impl Objects {
         if !end.last.is_empty() {
             end.is_closed = self.ends_record(name, format, end.last.clone()).await?;
         }
-        // Compressed formats are cut at their members, which only a cutter finds.
-        let may_be_short = format.is_text() || end.is_closed;
         let is_short = before.is_none_or(|before| before.bytes <= SEALED_BYTES) && kept.len() < TAIL_CHUNKS_MAX;
-        let joined = match payload.rest.is_empty() && (kept.is_empty() || may_be_short && is_short) {
+        let joined = match payload.rest.is_empty() && (kept.is_empty() || is_short) {
             true => Some(self.read_joined(&kept, &[&end.last, &payload.head]).await?),
             false => None,
         };
@@ -77,7 +75,7 @@ impl Objects {
         if inline.is_some() {
             kept.clear();
         } else {
-            if let Some(before) = before.filter(|before| may_be_short && !before.chunks.is_empty()) {
+            if let Some(before) = before.filter(|before| !before.chunks.is_empty()) {
                 let from = first_to_rewrite(&before.chunks, payload.bytes, end.is_closed);
                 end.last = match kept.get(from..) {
                     Some(merged) => self.read_joined(merged, &[&end.last]).await?,
@@ -117,6 +115,10 @@ impl Objects {
 
     /// Whether a chunk may end behind these bytes, which begin with a record.
     async fn ends_record(&self, name: &ObjectName, format: Format, bytes: Bytes) -> Result<bool> {
+        // One task reads all of a compressed file.
+        if matches!(format, Format::Gzip | Format::Zstd | Format::Bzip2) {
+            return Ok(true);
+        }
         let (compute, name) = (self.ports.compute.clone(), name.clone());
         self.blocking(move || {
             // A few lines may not tell a CSV's separator, on which it depends where a quote opens.
