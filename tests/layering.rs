@@ -116,7 +116,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     ("shoal-listener", &["shoal-types"]),
     ("shoal-s3", &["shoal-types", "shoal-runtime"]),
-    ("shoal-webhdfs", &["shoal-types", "shoal-listener", "shoal-runtime"]),
+    ("shoal-webhdfs", &["shoal-types", "shoal-listener", "shoal-runtime", "shoal-table-guard"]),
     ("shoal-gateway", &["shoal-types", "shoal-listener", "shoal-runtime", "shoal-table-guard"]),
     (
         "shoal-cli",

@@ -2,6 +2,7 @@
 
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_runtime::PutCondition;
+use shoal_table_guard::Tables;
 use shoal_types::{Error, ObjectName};
 
 use crate::exception::{Exception, ExceptionClass};
@@ -76,13 +77,18 @@ impl FileSystem {
             return Err(Error::bug("the root is being renamed").into());
         };
         self.mark_folder(to).await?;
-        let mut pages = self.walk(bucket.clone(), prefix.clone());
-        while let Some(page) = pages.try_next().await? {
-            let mut moves = Vec::new();
-            for object in &page {
+        let (mut pages, mut logs, mut is_last) = (self.walk(bucket.clone(), prefix.clone()), Vec::new(), false);
+        while !is_last {
+            let page = pages.try_next().await?;
+            is_last = page.is_none();
+            let mut moves = if is_last { std::mem::take(&mut logs) } else { Vec::new() };
+            for object in page.iter().flatten() {
                 let Some(below) = object.key.strip_prefix(&prefix).filter(|below| !below.is_empty()) else { continue };
                 let new = ObjectName::of_key(&new_bucket, &format!("{new_prefix}{below}"))?;
                 moves.push((ObjectName::of_key(&bucket, &object.key)?, new));
+            }
+            if !is_last {
+                logs.extend(take_newest_log_entries(&mut moves));
             }
             let rename = |(old, new): (ObjectName, ObjectName)| async move {
                 self.peer.rename(&old, new, PutCondition::IfAbsent).await.map(drop)
@@ -90,5 +96,25 @@ impl FileSystem {
             stream::iter(moves).map(rename).buffer_unordered(NAMES_AT_ONCE).try_collect::<()>().await?;
         }
         self.unmark_folder(from).await
+    }
+}
+
+/// Takes out the moves of the tables' newest log entries. They go last: without a log, the other files could expire.
+fn take_newest_log_entries(moves: &mut Vec<(ObjectName, ObjectName)>) -> Vec<(ObjectName, ObjectName)> {
+    let newest = Tables::newest_entries(moves.iter().map(|(old, _)| old.as_str()));
+    let newest: Vec<String> = newest.into_iter().map(str::to_owned).collect();
+    moves.extract_if(.., |(old, _)| newest.iter().any(|entry| entry == old.as_str())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_table_keeps_a_log_entry_until_its_other_files_have_moved() {
+        let pair = |name: &str| (name.parse::<ObjectName>().unwrap(), "b/new".parse().unwrap());
+        let mut moves = ["b/t/_delta_log/0.json", "b/t/_delta_log/1.json", "b/t/part-0.parquet"].map(pair).to_vec();
+        assert_eq!(take_newest_log_entries(&mut moves), [pair("b/t/_delta_log/1.json")]);
+        assert_eq!(moves.len(), 2);
     }
 }

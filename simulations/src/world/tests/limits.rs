@@ -86,3 +86,19 @@ fn objects_versions_and_uploads_expire_below_their_prefix_and_tables_stay() {
         assert_eq!(used(&mesh).await, (staying.len() * content(0).len()) as u64, "no version or part is left");
     });
 }
+
+#[test]
+fn an_old_object_that_is_renamed_to_below_a_rule_gets_its_whole_age() {
+    mesh(3, |mesh| async move {
+        limit(&mesh, |change| (change.prefix, change.objects_s) = ("trash/".into(), Some(40))).await;
+        mesh.put(1, "b/old", 1).await;
+        mesh.pass(45 * SECOND).await;
+        let peer = mesh.peer(2);
+        let rename = async move { peer.rename(&name("b/old"), name("b/trash/old"), PutCondition::Always).await };
+        mesh.ask(rename).await.unwrap();
+        for is_there in [true, false] {
+            mesh.pass(35 * SECOND).await;
+            assert_eq!(mesh.length(0, "b/trash/old").await.is_ok(), is_there);
+        }
+    });
+}

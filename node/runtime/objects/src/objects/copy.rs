@@ -121,11 +121,16 @@ impl Objects {
     async fn content_for(self: &Arc<Self>, to: &ObjectName, from: &StoredObject) -> Result<(Manifest, Lease)> {
         let (wanted, kept) = (Format::of_name(to.as_str()), format_under(to, &from.name, &from.manifest));
         let is_alike = wanted == Format::of_name(from.name.as_str()) && kept == from.manifest.format;
+        // With its old time, it might expire as soon as it has the name.
+        let modified_ms = if self.expires(to).await? { self.ports.clock.wall_ms() } else { from.manifest.modified_ms };
         if !wanted.is_text() || wanted == kept || is_alike {
-            return Ok((Manifest { format: kept, ..from.manifest.clone() }, self.claim(to, &from.manifest).await?));
+            return Ok((
+                Manifest { format: kept, modified_ms, ..from.manifest.clone() },
+                self.claim(to, &from.manifest).await?,
+            ));
         }
         let reading = from.manifest.reading.clone().filter(|_| wanted == from.manifest.format);
-        let manifest = Manifest { format: wanted, reading, ..from.manifest.clone() };
+        let manifest = Manifest { format: wanted, reading, modified_ms, ..from.manifest.clone() };
         if manifest.chunks.len() > 1 {
             return self.cut_anew(to, manifest).await;
         }

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use shoal_cluster::common::{ServiceFuture, lock};
-use shoal_types::{BucketName, Error, ObjectName, Result, units};
+use shoal_types::{BucketLimits, BucketName, Error, ObjectName, Result, units};
 use tokio::sync::Mutex as AsyncMutex;
 
 use crate::objects::Objects;
@@ -55,8 +55,8 @@ pub(super) struct Quotas(Mutex<BTreeMap<BucketName, Arc<Account>>>);
 
 #[derive(Default)]
 struct Account {
-    /// The quota, and when its reading began.
-    quota: Mutex<Option<(Option<u64>, Duration)>>,
+    /// The limits, and when their reading began.
+    limits: Mutex<Option<(Arc<BucketLimits>, Duration)>>,
     tally: Mutex<Tally>,
     measuring: Arc<AsyncMutex<()>>,
 }
@@ -106,7 +106,7 @@ impl Objects {
         Box::pin(async move {
             let Some(bucket) = payer_of(name) else { return Ok(None) };
             let account = self.account(&bucket);
-            let Some(quota) = self.quota_in(&account, &bucket).await? else { return Ok(None) };
+            let Some(quota) = self.limits_in(&account, &bucket).await?.quota_bytes else { return Ok(None) };
             let (objects, replaces, began) = (self.clone(), is_replaced.then(|| name.clone()), self.ports.clock.now());
             let (none, replaced_bytes) = (AtomicU64::new(0), AtomicU64::new(0));
             let charge = Charge { objects, bucket, account, quota, replaces, began, bytes: none, replaced_bytes };
@@ -133,7 +133,14 @@ impl Objects {
 
     /// The quota of a bucket, as it was a few seconds ago at most.
     pub async fn quota(&self, bucket: &BucketName) -> Result<Option<u64>> {
-        self.quota_in(&self.account(bucket), bucket).await
+        Ok(self.limits_in(&self.account(bucket), bucket).await?.quota_bytes)
+    }
+
+    /// Whether a rule lets an object of this name expire, as of a few seconds ago at most.
+    pub(super) async fn expires(&self, name: &ObjectName) -> Result<bool> {
+        let bucket = name.bucket_name();
+        let limits = self.limits_in(&self.account(&bucket), &bucket).await?;
+        Ok(limits.expiry.iter().any(|it| !it.disabled && it.objects_s.is_some() && name.key().starts_with(&it.prefix)))
     }
 
     /// What counts against the quota of a bucket. Lists all of it.
@@ -172,19 +179,19 @@ impl Objects {
         accounts.entry(bucket.clone()).or_default().clone()
     }
 
-    async fn quota_in(&self, account: &Account, bucket: &BucketName) -> Result<Option<u64>> {
-        let (known, now) = (*lock(&account.quota), self.ports.clock.now());
-        if let Some((quota, _)) = known.filter(|(_, read)| now < *read + FRESH) {
-            return Ok(quota);
+    async fn limits_in(&self, account: &Account, bucket: &BucketName) -> Result<Arc<BucketLimits>> {
+        let (known, now) = (lock(&account.limits).clone(), self.ports.clock.now());
+        if let Some((limits, _)) = known.as_ref().filter(|(_, read)| now < *read + FRESH) {
+            return Ok(limits.clone());
         }
-        let quota = match (self.limits(bucket).await, known) {
-            (Ok(limits), _) => limits.quota_bytes,
+        let limits = match (self.limits(bucket).await, known) {
+            (Ok(limits), _) => Arc::new(limits),
             // The record has acceptors of its own, without which the bucket can still be written.
-            (Err(_), Some((quota, _))) => quota,
+            (Err(_), Some((limits, _))) => limits,
             (Err(error), None) => return Err(error),
         };
-        *lock(&account.quota) = Some((quota, now));
-        Ok(quota)
+        *lock(&account.limits) = Some((limits.clone(), now));
+        Ok(limits)
     }
 
     /// The caller holds [`Account::measuring`].
