@@ -224,13 +224,29 @@ def test_a_history_is_versioning(s3: Any, made: str) -> None:
     assert [read(s3, made, "b/early", VersionId=it["VersionId"]) for it in versions] == [b"after", b"before"]
 
     # A letter is put, its capital deletes that version, `-` deletes the key and `+` its marker.
-    stories = {"a-bB": "", "a-bB+": "a", "ba-bB": "", "a-bcCB": "", "abcCB": "a", "abaA": "b", "aaA": "", "abcBC": ""}
+    stories = {"a-bB": "", "a-bB+": "a", "a-bcCB": "", "abcCB": "a", "abaA": "b", "aaA": "a", "abcBC": "a"}
     for story, expected in stories.items():
-        place, named = {"Bucket": made, "Key": f"story/{story}."}, {"+": marker}
+        place, named = {"Bucket": made, "Key": f"story/{story}."}, {}
         for step in story:
             if step.islower():
                 named[step.upper()] = s3.put_object(**place, Body=step)["VersionId"]
+            elif step == "-":
+                named["+"] = s3.delete_object(**place)["VersionId"]
             else:
-                s3.delete_object(**place, **({} if step == "-" else {"VersionId": named[step]}))
+                s3.delete_object(**place, VersionId=named[step])
         is_gone = outcome(s3.get_object, **place) == "NoSuchKey"
         assert ("" if is_gone else read(s3, made, place["Key"]).decode()) == expected, story
+
+    marker = s3.delete_object(Bucket=made, Key="b/c")["VersionId"]
+    for version, status in [({}, 404), ({"VersionId": marker}, 405)]:
+        with pytest.raises(s3.exceptions.ClientError) as refusal:
+            s3.head_object(Bucket=made, Key="b/c", **version)
+        answer = refusal.value.response["ResponseMetadata"]
+        assert (answer["HTTPStatusCode"], answer["HTTPHeaders"]["x-amz-version-id"]) == (status, marker)
+
+    for page in s3.get_paginator("list_object_versions").paginate(Bucket=made, PaginationConfig={"PageSize": 3}):
+        for it in page.get("Versions", []) + page.get("DeleteMarkers", []):
+            s3.delete_object(Bucket=made, Key=it["Key"], VersionId=it["VersionId"])
+    s3.delete_bucket(Bucket=made)
+    s3.create_bucket(Bucket=made)
+    assert "Status" not in s3.get_bucket_versioning(Bucket=made)

@@ -53,6 +53,8 @@ pub use shoal_cluster::membership::incarnation::next_incarnation;
 pub use shoal_cluster::membership::role::{remembered_name, remembered_role};
 pub use shoal_cluster::membership::secrets::remembered_secrets;
 pub use shoal_objects::metadata::conditional_write::{ConditionalWrite, PutCondition};
+pub use shoal_objects::metadata::history::ObjectHistory;
+pub use shoal_objects::metadata::version_id::VersionId;
 pub use shoal_objects::metadata::versions::NoncurrentVersion;
 pub use shoal_objects::objects::bucket_records::BucketRemoval;
 pub use shoal_objects::objects::multipart::Upload;

@@ -1,27 +1,59 @@
 //! The history of a bucket as S3's versioning.
 //!
-//! The id of a version is Shoal's ETag of its content, so equal contents of one name are one version. Shoal has no
-//! delete markers: a name that has old versions and no object is shown with one, [`DELETED`].
+//! Versions and delete markers have [ids](VersionId). Two more kinds of id are understood, which release 0.3 gave out:
+//! the whole ETag of a version, and [`DELETED`].
 
-use std::cmp::Reverse;
-use std::collections::BTreeSet;
-
+use http::{HeaderMap, HeaderValue};
 use s3s::{S3Error, S3Result, s3_error};
-use shoal_runtime::{NoncurrentVersion, Peer, PutCondition};
-use shoal_types::{BucketName, Error, Manifest, ObjectName, StoredObject};
+use shoal_runtime::{ObjectHistory, Peer, VersionId};
+use shoal_types::{BucketName, Error, ObjectName, StoredObject};
 
-use crate::conditions::unchanged;
+use crate::attributes::http_date;
 use crate::error::{OrS3, to_s3};
+use crate::names;
 
 /// The id of the only version in a bucket without a history. With one it names nothing, since the history does not
 /// tell which version is older than itself.
 pub(crate) const NULL: &str = "null";
 
-/// The id of a delete marker.
+/// The id of the delete marker that is shown above the old versions of a removed name, if none is recorded.
 pub(crate) const DELETED: &str = "deleted";
 
 /// Old versions that are read in one page.
 pub(crate) const PAGE: u32 = 500;
+
+/// A delete marker as clients see it.
+pub(crate) struct DeleteMarker {
+    pub(crate) id: String,
+    pub(crate) deleted_ms: u64,
+}
+
+impl DeleteMarker {
+    /// The marker that hides the versions of a name, if it is removed.
+    pub(crate) fn latest(history: &ObjectHistory) -> Option<Self> {
+        let latest = history.old.first().filter(|_| history.current.is_none())?;
+        let id = if latest.is_delete_marker() { latest.id().to_string() } else { DELETED.into() };
+        Some(Self { id, deleted_ms: latest.replaced_ms })
+    }
+
+    /// An error with the headers that tell of this marker.
+    pub(crate) fn tell(self, mut error: S3Error) -> S3Error {
+        let modified = http_date(&names::timestamp(self.deleted_ms));
+        let mut headers = HeaderMap::new();
+        for (name, value) in [
+            ("content-type", "application/xml"),
+            ("x-amz-delete-marker", "true"),
+            ("x-amz-version-id", self.id.as_str()),
+            ("last-modified", modified.as_str()),
+        ] {
+            if let Ok(value) = HeaderValue::try_from(value) {
+                headers.insert(name, value);
+            }
+        }
+        error.set_headers(headers);
+        error
+    }
+}
 
 pub(crate) async fn is_kept(peer: &Peer, bucket: &BucketName) -> S3Result<bool> {
     Ok(peer.bucket(bucket.clone()).await.or_s3()?.history_s > 0)
@@ -29,12 +61,30 @@ pub(crate) async fn is_kept(peer: &Peer, bucket: &BucketName) -> S3Result<bool> 
 
 /// The id of an object's version, if its bucket has a history. It does not fail a write that was made.
 pub(crate) async fn version_id(peer: &Peer, object: &StoredObject) -> Option<String> {
-    is_kept(peer, &object.name.bucket_name()).await.ok()?.then(|| object.manifest.etag.0.clone())
+    is_kept(peer, &object.name.bucket_name()).await.ok()?.then(|| VersionId::of(&object.manifest).to_string())
+}
+
+/// Whether an id names this object. To Shoal the beginning of an ETag is enough, but not to S3.
+pub(crate) fn is_id_of(id: &str, object: &StoredObject) -> bool {
+    object.manifest.etag.0 == id || VersionId::parse(id) == Some(VersionId::of(&object.manifest))
+}
+
+pub(crate) fn is_marker_id(id: &str) -> bool {
+    id == DELETED || VersionId::parse(id).is_some_and(|id| id.is_delete_marker())
 }
 
 pub(crate) async fn require_version(peer: &Peer, name: &ObjectName, id: &str) -> S3Result<StoredObject> {
+    if is_marker_id(id) {
+        let history = peer.object_history(name).await.or_s3()?;
+        let recorded = history.old.iter().find(|version| version.id().to_string() == id);
+        let recorded = recorded.map(|marker| DeleteMarker { id: id.into(), deleted_ms: marker.replaced_ms });
+        return Err(match recorded.or(DeleteMarker::latest(&history).filter(|marker| marker.id == id)) {
+            Some(marker) => marker.tell(s3_error!(MethodNotAllowed, "this version is a delete marker")),
+            None => no_such_version(id),
+        });
+    }
     match peer.find_object_version(name, id).await {
-        Ok(object) if object.manifest.etag.0 == id => Ok(object),
+        Ok(object) if is_id_of(id, &object) => Ok(object),
         Ok(_) | Err(Error::NotFound { .. } | Error::Invalid { .. }) => Err(no_such_version(id)),
         Err(error) => Err(to_s3(error)),
     }
@@ -50,62 +100,15 @@ pub(crate) fn no_such_version(id: &str) -> S3Error {
     s3_error!(NoSuchVersion, "the object has no version {id:?}")
 }
 
-/// All versions of a name.
-pub(crate) struct History {
-    pub(crate) current: Option<StoredObject>,
-    /// The latest first.
-    pub(crate) old: Vec<NoncurrentVersion>,
-    /// Whether the first old version was replaced by the current one, and not deleted before that came.
-    is_unbroken: bool,
-}
-
-impl History {
-    pub(crate) async fn read(peer: &Peer, name: &ObjectName) -> S3Result<Self> {
-        let current = peer.find_object(name).await.or_s3()?;
-        let (mut old, mut after) = (Vec::new(), None);
-        loop {
-            // The name itself comes before all others that begin with it.
-            let (page, more) = peer.versions(name.to_string(), after, PAGE).await.or_s3()?;
-            after = page.last().filter(|last| more && last.name == *name).map(|last| last.place.clone());
-            old.extend(page.into_iter().filter(|version| version.name == *name));
-            if after.is_none() {
-                break;
-            }
-        }
-        old.sort_by_key(|version| Reverse((version.replaced_ms, version.manifest.modified_ms)));
-        let is_unbroken = current.as_ref().is_some_and(|object| follows_directly(&object.manifest, &old));
-        let mut seen: BTreeSet<_> = current.iter().map(|object| object.manifest.etag.clone()).collect();
-        old.retain(|version| seen.insert(version.manifest.etag.clone()));
-        Ok(Self { current, old, is_unbroken })
-    }
-}
-
-/// Whether the `current` content took the place of the latest other one among the `old`, which are sorted.
-///
-/// A write gets its time before it replaces anything, so a version that ended earlier was not replaced by it. A
-/// version that was brought back has a new time: its first one is that of its twin in the history.
-fn follows_directly(current: &Manifest, old: &[NoncurrentVersion]) -> bool {
-    let Some(at) = old.iter().position(|version| version.manifest.etag != current.etag) else { return false };
-    let first_ms = old[..at].iter().map(|twin| twin.manifest.modified_ms).fold(current.modified_ms, u64::min);
-    first_ms <= old[at].replaced_ms
-}
-
-/// Deletes a version for good. If it is the latest, the one that it had replaced becomes current again.
+/// Deletes a version or a delete marker for good. If it is the latest, the one below it becomes the latest.
 pub(crate) async fn delete_version(peer: &Peer, name: &ObjectName, id: &str) -> S3Result<()> {
-    let History { current, old, is_unbroken } = History::read(peer, name).await?;
-    let is_latest = current.as_ref().map_or(DELETED, |object| object.manifest.etag.0.as_str()) == id;
-    if is_latest {
-        let condition = current.as_ref().map_or(PutCondition::IfAbsent, unchanged);
-        if let Some(before) = old.first().filter(|_| is_unbroken || current.is_none()) {
-            let before = require_version(peer, name, &before.manifest.etag.0).await?;
-            peer.copy_object(&before, name.clone(), None, condition).await.or_s3()?;
-        } else if current.is_some() {
-            peer.remove_object(name.clone(), condition).await.or_s3()?;
-        }
+    let id = match VersionId::parse(id) {
+        Some(id) => Some(id),
+        None if id == DELETED => return peer.undelete(name).await.or_s3(),
+        None => peer.object_history(name).await.or_s3()?.first_with_etag(id),
+    };
+    match id {
+        Some(id) => peer.delete_version(name, &id).await.or_s3(),
+        None => Ok(()),
     }
-    // To Shoal the beginning of an id is enough, so only whole ones are passed on.
-    if (is_latest && current.is_some()) || old.iter().any(|version| version.manifest.etag.0 == id) {
-        peer.purge_version(name.clone(), id.into()).await.or_s3()?;
-    }
-    Ok(())
 }

@@ -59,8 +59,16 @@ pub(crate) async fn require_object(
     if let Some(object) = found {
         return Ok(object);
     }
-    require_bucket(peer, bucket).await?;
-    Err(s3_error!(NoSuchKey, "there is no object '{bucket}/{}'", xml_text(key)))
+    let bucket = require_bucket(peer, bucket).await?;
+    let missing = s3_error!(NoSuchKey, "there is no object '{bucket}/{}'", xml_text(key));
+    if let Ok(name) = ObjectName::of_key(&bucket, key)
+        && history::is_kept(peer, &bucket).await?
+        && let Ok(history) = peer.object_history(&name).await
+        && let Some(marker) = history::DeleteMarker::latest(&history)
+    {
+        return Err(marker.tell(missing));
+    }
+    Err(missing)
 }
 
 /// Everything belongs to the mesh. Keys have rights, and own nothing.

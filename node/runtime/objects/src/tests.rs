@@ -3,6 +3,7 @@
 mod listing;
 mod stored_objects;
 mod uploads;
+mod versions;
 
 use std::ops::Deref;
 use std::sync::Arc;

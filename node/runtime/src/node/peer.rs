@@ -13,6 +13,7 @@ mod rights;
 mod stored_objects;
 mod streams;
 mod uploads;
+mod versions;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

@@ -39,7 +39,7 @@ pub(crate) fn by_name(client: &Client, prefix: &str) -> impl Stream<Item = Resul
 fn newest_first(now: Option<ObjectView>, mut former: Vec<VersionView>) -> Vec<VersionView> {
     // The history can hold the current version, if its replacement failed.
     former.retain(|version| now.as_ref() != Some(&version.object));
-    former.sort_by_key(|version| std::cmp::Reverse((version.replaced_ms, version.object.modified_ms)));
+    former.sort_by_key(|version| std::cmp::Reverse((version.object.modified_ms, version.replaced_ms)));
     let now = now.map(|object| VersionView { object, replaced_ms: None, number: None });
     now.into_iter().chain(former).collect()
 }

@@ -50,18 +50,25 @@ pub(super) async fn head_bucket(peer: &Peer, request: S3Request<HeadBucketInput>
     Ok(HeadBucketOutput { bucket_region: Some(region.into()), ..Default::default() })
 }
 
+/// The versioning of a bucket ends with it, if the key may change that.
 pub(super) async fn delete_bucket(peer: &Peer, request: S3Request<DeleteBucketInput>) -> S3Result<DeleteBucketOutput> {
     let bucket = names::bucket_name(&request.input.bucket)?;
-    if history::is_kept(peer, &bucket).await?
-        && !peer.versions(format!("{bucket}/"), None, 1).await.or_s3()?.0.is_empty()
-    {
+    let has_history = history::is_kept(peer, &bucket).await?;
+    if has_history && !peer.versions_and_markers(&bucket, "", None, 1).await.or_s3()?.0.is_empty() {
         return Err(s3_error!(
             BucketNotEmpty,
-            "'{bucket}' has old versions; see them with: shoal ls --versions {bucket}/"
+            "'{bucket}' has old versions or delete markers; see them with: \
+             aws s3api list-object-versions --bucket {bucket}"
         ));
     }
     match peer.remove_bucket(&bucket).await.or_s3()? {
-        BucketRemoval::Removed => Ok(DeleteBucketOutput::default()),
+        BucketRemoval::Removed => {
+            if has_history && peer.caller().check_admin("change the versioning of a bucket").is_ok() {
+                let change = BucketChange { history_s: Some(0), ..BucketChange::default() };
+                peer.change_bucket(bucket, change).await.or_s3()?;
+            }
+            Ok(DeleteBucketOutput::default())
+        }
         BucketRemoval::Absent => Err(names::no_such_bucket(&bucket)),
         BucketRemoval::NotEmpty => Err(s3_error!(BucketNotEmpty, "'{bucket}' has objects; delete them first")),
     }

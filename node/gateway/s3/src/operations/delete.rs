@@ -94,24 +94,23 @@ impl Deletion {
             Some(id) if !has_history || id == history::NULL => return Err(history::no_such_version(id)),
             version => version,
         };
+        let mut marker = version.filter(|id| history::is_marker_id(id)).map(String::from);
         if let Ok(name) = ObjectName::of_key(bucket, &self.key) {
             let condition = self.condition(peer, &name, version).await?;
             match (version, condition) {
                 (Some(id), _) => history::delete_version(peer, &name, id).await?,
                 (None, Some(condition)) => {
-                    peer.remove_object(name, &condition)
-                        .await
-                        .map_err(|error| conditions::refusal(&condition, error))?;
+                    let removed = peer.remove_with_marker(&name, &condition).await;
+                    marker = removed.map_err(|error| conditions::refusal(&condition, error))?.map(|id| id.to_string());
                 }
                 (None, None) => {}
             }
         }
-        let is_marker = has_history && version.is_none_or(|id| id == history::DELETED);
         Ok(DeletedObject {
             key: Some(xml_text(&self.key)),
             version_id: self.version.as_deref().map(xml_text),
-            delete_marker: is_marker.then_some(true),
-            delete_marker_version_id: is_marker.then(|| history::DELETED.into()),
+            delete_marker: marker.is_some().then_some(true),
+            delete_marker_version_id: marker,
         })
     }
 

@@ -8,12 +8,12 @@ use s3s::dto::{
     ObjectVersionStorageClass,
 };
 use s3s::{S3Request, S3Result};
-use shoal_runtime::Peer;
+use shoal_runtime::{Peer, VersionId};
 use shoal_types::{BucketName, ListEntry, ListQuery, Manifest, ObjectName, ObjectSummary, RegisterPlace};
 
 use super::list;
 use crate::error::OrS3;
-use crate::history::{self, History};
+use crate::history::{self, DeleteMarker};
 use crate::limits::NAMES_AT_ONCE;
 use crate::names;
 use crate::paging::{self, Encoding};
@@ -22,7 +22,7 @@ use crate::paging::{self, Encoding};
 enum Row {
     Prefix(String),
     Version { object: ObjectSummary, id: String, is_latest: bool },
-    DeleteMarker { key: String, deleted_ms: u64 },
+    DeleteMarker { key: String, marker: DeleteMarker, is_latest: bool },
 }
 
 impl Row {
@@ -31,7 +31,7 @@ impl Row {
         match self {
             Self::Prefix(prefix) => (prefix, None),
             Self::Version { object, id, .. } => (&object.key, Some(id)),
-            Self::DeleteMarker { key, .. } => (key, Some(history::DELETED)),
+            Self::DeleteMarker { key, marker, .. } => (key, Some(&marker.id)),
         }
     }
 }
@@ -83,7 +83,7 @@ async fn keys_with_old_versions(peer: &Peer, bucket: &BucketName, query: &ListQu
     let place = |key: &str| RegisterPlace::of_name(&format!("{bucket}/{key}"));
     let (mut keys, mut after) = (BTreeSet::new(), query.after.as_deref().map(place));
     while keys.len() <= query.limit as usize {
-        let (page, more) = peer.versions(format!("{bucket}/{}", query.prefix), after, history::PAGE).await.or_s3()?;
+        let (page, more) = peer.versions_and_markers(bucket, &query.prefix, after, history::PAGE).await.or_s3()?;
         for key in page.iter().map(|version| version.name.folder_key()).filter(|key| key.starts_with(&query.prefix)) {
             let key = query.common_prefix(key).unwrap_or(key);
             keys.extend((query.after.as_deref() < Some(key)).then(|| key.to_owned()));
@@ -109,9 +109,14 @@ async fn rows_of_keys(
         && query.common_prefix(&key).is_none()
     {
         rows = rows_of_key(peer, bucket, query, key).await?;
-        // If that version was deleted since, the client is deleting what it has listed.
-        let listed = rows.iter().position(|row| row.markers().1 == Some(id)).map_or(0, |at| at + 1);
-        rows.drain(..listed);
+        match rows.iter().position(|row| row.markers().1 == Some(id)) {
+            Some(at) => drop(rows.drain(..=at)),
+            // That version was deleted since. Ids have the order of their versions.
+            None => {
+                let last = VersionId::parse(id);
+                rows.retain(|row| last.is_none() || row.markers().1.and_then(VersionId::parse) < last);
+            }
+        }
     }
     let work: Vec<_> = keys.into_iter().map(|key| rows_of_key(peer, bucket, query, key).boxed()).collect();
     let mut histories = stream::iter(work).buffered(NAMES_AT_ONCE);
@@ -130,27 +135,31 @@ async fn rows_of_key(peer: &Peer, bucket: &BucketName, query: &ListQuery, key: S
         return Ok(vec![Row::Prefix(key)]);
     }
     let name = ObjectName::of_key(bucket, &key).or_s3()?;
-    let History { current, old, .. } = History::read(peer, &name).await?;
+    let history = peer.object_history(&name).await.or_s3()?;
     let mut rows = Vec::new();
-    match (current, old.first()) {
-        (Some(object), _) => rows.push(version(&key, &object.manifest, object.s3_etag(), true)),
-        (None, Some(last)) => rows.push(Row::DeleteMarker { key: key.clone(), deleted_ms: last.replaced_ms }),
-        (None, None) => {}
-    }
-    for former in old {
+    rows.extend(history.current.iter().map(|object| version(&key, &object.manifest, object.s3_etag(), true)));
+    let marker_row = |marker, is_latest| Row::DeleteMarker { key: key.clone(), marker, is_latest };
+    let unrecorded = DeleteMarker::latest(&history).filter(|marker| marker.id == history::DELETED);
+    rows.extend(unrecorded.map(|marker| marker_row(marker, true)));
+    for old in &history.old {
+        if old.is_delete_marker() {
+            let marker = DeleteMarker { id: old.id().to_string(), deleted_ms: old.replaced_ms };
+            rows.push(marker_row(marker, rows.is_empty()));
+            continue;
+        }
         // The ETag of an upload in parts is not in its manifest.
-        let etag = match former.manifest.md5.clone() {
-            Some(md5) => md5,
-            None => history::require_version(peer, &name, &former.manifest.etag.0).await?.s3_etag(),
+        let etag = match old.manifest.md5.clone() {
+            Some(md5) => Some(md5),
+            None => peer.read_version(old).await.or_s3()?.map(|object| object.s3_etag()),
         };
-        rows.push(version(&key, &former.manifest, etag, false));
+        rows.extend(etag.map(|etag| version(&key, &old.manifest, etag, false)));
     }
     Ok(rows)
 }
 
 fn version(key: &str, manifest: &Manifest, s3_etag: String, is_latest: bool) -> Row {
     let object = ObjectSummary { key: key.into(), bytes: manifest.bytes, modified_ms: manifest.modified_ms, s3_etag };
-    Row::Version { object, id: manifest.etag.0.clone(), is_latest }
+    Row::Version { object, id: VersionId::of(manifest).to_string(), is_latest }
 }
 
 fn add(answer: &mut ListObjectVersionsOutput, row: Row, encoding: Encoding) {
@@ -167,12 +176,12 @@ fn add(answer: &mut ListObjectVersionsOutput, row: Row, encoding: Encoding) {
             owner: Some(names::owner()),
             ..Default::default()
         }),
-        Row::DeleteMarker { key, deleted_ms } => {
+        Row::DeleteMarker { key, marker, is_latest } => {
             answer.delete_markers.get_or_insert_default().push(DeleteMarkerEntry {
                 key: Some(encoding.apply(&key)),
-                version_id: Some(history::DELETED.into()),
-                is_latest: Some(true),
-                last_modified: Some(names::timestamp(deleted_ms)),
+                version_id: Some(marker.id),
+                is_latest: Some(is_latest),
+                last_modified: Some(names::timestamp(marker.deleted_ms)),
                 owner: Some(names::owner()),
             })
         }

@@ -52,7 +52,7 @@ async fn replace(
 ) -> S3Result<Option<String>> {
     let null = version.as_deref().filter(|id| *id == history::NULL);
     let current = names::require_object(peer, bucket, key, null).await?;
-    if version.is_some_and(|id| id != history::NULL && id != current.manifest.etag.0) {
+    if version.is_some_and(|id| id != history::NULL && !history::is_id_of(&id, &current)) {
         return Err(s3_error!(NotImplemented, "only the tags of the current version can be changed"));
     }
     let edit = |attributes: &mut Attributes| attributes.tags.clone_from(&tags);

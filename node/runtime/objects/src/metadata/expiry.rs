@@ -22,7 +22,8 @@ impl Metadata {
         }
     }
 
-    /// Deletes the versions below `prefix` that were replaced by `until_ms`. Returns how many.
+    /// Deletes the versions and delete markers below `prefix` that were replaced by `until_ms`. Returns how many
+    /// versions.
     pub fn expire_versions_under<'a>(&'a self, prefix: &'a str, until_ms: u64) -> ServiceFuture<'a, Result<usize>> {
         Box::pin(self.expire_versions_by(prefix, move |_| until_ms))
     }
@@ -36,14 +37,17 @@ impl Metadata {
     async fn expire_versions_by(&self, prefix: &str, until_ms: impl Fn(u64) -> u64 + Send) -> Result<usize> {
         let (mut after, mut count) = (None, 0);
         loop {
-            let (page, more) = self.list_versions(prefix, after, PAGE).await?;
+            let (page, more) = self.list_versions_and_markers(prefix, after, PAGE).await?;
             after = page.last().map(|version| version.place.clone());
             let mut removals = Vec::new();
             for version in page {
                 let history_s = self.bucket_settings(&version.name.bucket_name()).await?.history_s;
                 let until_ms = until_ms(history_s);
                 if version.replaced_ms <= until_ms {
-                    removals.push(async move { self.remove_version(&version, move |ms| ms <= until_ms).await });
+                    removals.push(async move {
+                        let removed = self.remove_version(&version, move |ms| ms <= until_ms).await;
+                        removed.map(|is_removed| is_removed && !version.is_delete_marker())
+                    });
                 }
             }
             let removed: Vec<bool> = stream::iter(removals).buffer_unordered(REMOVED_AT_ONCE).try_collect().await?;

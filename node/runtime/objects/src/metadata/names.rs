@@ -1,7 +1,5 @@
 //! Names of objects: one record each.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::fault_injection::InjectedBug;
@@ -145,7 +143,8 @@ impl Metadata {
     ) -> Result<WriteOutcome> {
         Manifest::check_chunks(written.chunks.len())?;
         self.check_attributes(attributes)?;
-        let drawn = self.draw_id(&conditional.condition);
+        let clock = self.version_clock(name).await?;
+        let (drawn, mut modified_ms) = (self.draw_id(&conditional.condition, clock), written.modified_ms);
         let (lists_chunks, mut is_late) = (!written.chunks.is_empty(), false);
         // If it is found later on, an earlier attempt of this write was committed.
         let mut was_made = None;
@@ -161,15 +160,17 @@ impl Metadata {
             if is_late || there.is_live() || !holds(&conditional.condition, found) {
                 return Decision::Refuse;
             }
-            put_by(written, attributes, there.appends.put_by_drawn(drawn, conditional.request))
+            let written = there.followed_by(written.clone(), clock);
+            modified_ms = written.modified_ms;
+            put_by(&written, attributes, there.appends.put_by_drawn(drawn, conditional.request))
                 .map_or(Decision::Refuse, |value| Decision::Write(Some(value)))
         };
         let outcome = self.change_name(name, true, begin_under(&conditional.condition), &mut change).await?;
         match outcome.ending {
             Ending::Refused if is_late => Ok(WriteOutcome::TooLate),
             Ending::Refused => Err(refusal(name, outcome.value.as_ref())?),
-            Ending::Written => Ok(WriteOutcome::Written),
-            Ending::Left if was_made != Some(true) => Ok(WriteOutcome::Written),
+            Ending::Written => Ok(WriteOutcome::Written { modified_ms }),
+            Ending::Left if was_made != Some(true) => Ok(WriteOutcome::Written { modified_ms }),
             Ending::Left => {
                 let there = NameRecord::of(outcome.value)?;
                 let is_replaced = !there.is_latest(conditional.request);
@@ -179,68 +180,11 @@ impl Metadata {
         }
     }
 
-    /// An id for a conditional write. If two clients write the same value at once, it
+    /// An id for a conditional write, or one that makes a version. If two clients write the same value at once, it
     /// tells which one succeeded. It also shows whether an attempt of unknown outcome
     /// was committed.
-    fn draw_id(&self, condition: &PutCondition) -> Option<RequestId> {
-        (*condition != PutCondition::Always).then(|| RequestId::drawn(self.random()))
-    }
-
-    /// Removes a name, if the condition holds. Returns whether it existed, or was
-    /// removed by this very request. In a bucket with a history the old value is
-    /// archived, unless `for_good` is set; then it cannot be archived later either.
-    ///
-    /// # Errors
-    /// [`Error::Conflict`] if the name has another version; [`Error::Invalid`] for a live name.
-    pub fn remove<'a>(
-        &'a self,
-        name: &'a ObjectName,
-        conditional: &'a ConditionalWrite,
-        for_good: bool,
-    ) -> ServiceFuture<'a, Result<bool>> {
-        Box::pin(async move {
-            if conditional.condition == PutCondition::IfAbsent {
-                return Err(Error::invalid(
-                    "what is absent cannot be removed",
-                    "name the version that is to go, or none",
-                ));
-            }
-            let (nonce, ConditionalWrite { condition, request }) = (self.random(), conditional.clone());
-            let drawn = self.draw_id(&condition);
-            // Every value that this was applied to: it is not known which attempt counted.
-            let mut replaced = BTreeSet::new();
-            let mut change = |found: Option<&Bytes>| {
-                let appends = match NameRecord::of(found.cloned()) {
-                    Ok(there) if there.manifest.is_none() || there.is_by(request) || there.is_by(drawn) => {
-                        return Decision::Leave;
-                    }
-                    Ok(there) if there.is_live() => return Decision::Refuse,
-                    Ok(there) => there.appends,
-                    // An unreadable value remembers no requests.
-                    Err(_) => AppliedRequests::default(),
-                };
-                replaced.extend(found.map(versions::number));
-                match holds(&condition, found) {
-                    true => gone(nonce, appends.put_by_drawn(drawn, request))
-                        .map_or(Decision::Refuse, |value| Decision::Write(Some(value))),
-                    false => Decision::Refuse,
-                }
-            };
-            let outcome = self.change_name(name, !for_good, begin_under(&condition), &mut change).await?;
-            if for_good && outcome.ending == Ending::Written {
-                for number in replaced {
-                    self.write_version_tombstone(name, number).await?;
-                }
-            }
-            match outcome.ending {
-                Ending::Written => Ok(true),
-                Ending::Left => {
-                    let there = NameRecord::of(outcome.value)?;
-                    Ok(there.is_by(request) || there.is_by(drawn))
-                }
-                Ending::Refused => Err(refusal(name, outcome.value.as_ref())?),
-            }
-        })
+    pub(super) fn draw_id(&self, condition: &PutCondition, version_clock: Option<u64>) -> Option<RequestId> {
+        (*condition != PutCondition::Always || version_clock.is_some()).then(|| RequestId::drawn(self.random()))
     }
 }
 
@@ -262,13 +206,15 @@ pub(crate) struct NameRecord {
     pub(crate) manifest: Option<Manifest>,
     pub(crate) attributes: Attributes,
     pub(crate) appends: AppliedRequests,
+    /// The time of the removal, if it was made in a bucket with a history.
+    pub(crate) deleted_ms: Option<u64>,
     /// All that the register holds.
     value: Option<Bytes>,
 }
 
 impl NameRecord {
     pub(super) fn of(value: Option<Bytes>) -> Result<Self> {
-        let mut attributes = Attributes::default();
+        let (mut attributes, mut deleted_ms) = (Attributes::default(), None);
         let (manifest, appends) = match value.as_deref().map(wire::decode::<NameValue>).transpose()? {
             Some(NameValue::Object(manifest)) => (Some(manifest), AppliedRequests::default()),
             Some(NameValue::Appended { manifest, appends }) => (Some(manifest), appends),
@@ -280,13 +226,21 @@ impl NameRecord {
                 attributes = *kept;
                 (Some(Manifest { reading, ..manifest }), appends)
             }
-            Some(NameValue::TombstoneWithRequests { appends, .. }) => (None, appends),
+            Some(NameValue::TombstoneWithRequests { nonce, appends }) => {
+                deleted_ms = appends.contains(RequestId::drawn(nonce)).then_some(nonce);
+                (None, appends)
+            }
             // Old versions have registers of their own.
             Some(NameValue::Tombstone { .. } | NameValue::Noncurrent { .. }) | None => {
                 (None, AppliedRequests::default())
             }
         };
-        Ok(Self { manifest, attributes, appends, value })
+        Ok(Self { manifest, attributes, appends, deleted_ms, value })
+    }
+
+    /// The number under which it is archived.
+    pub(crate) fn version_number(&self) -> u64 {
+        self.value.as_ref().map_or(0, versions::number)
     }
 
     /// The object, if there is one.
@@ -349,7 +303,10 @@ pub(crate) fn missing(name: &ObjectName) -> Error {
 /// The outcome of a write.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum WriteOutcome {
-    Written,
+    /// With the time that the object has got: a history may have given it a later one.
+    Written {
+        modified_ms: u64,
+    },
     WasWritten(EarlierWrite),
     /// It was too late to list its chunks. Nothing has changed.
     TooLate,
@@ -369,7 +326,7 @@ pub(super) fn put_by(manifest: &Manifest, attributes: &Attributes, appends: Appl
 }
 
 /// The error for a write or removal that has found this value.
-fn refusal(name: &ObjectName, found: Option<&Bytes>) -> Result<Error> {
+pub(super) fn refusal(name: &ObjectName, found: Option<&Bytes>) -> Result<Error> {
     let found = manifest(found)?;
     Ok(match found.as_ref().and_then(Manifest::live_kind) {
         Some(kind) => kind.is_no_object(name.as_str()),
@@ -387,14 +344,14 @@ pub(crate) fn conflict(name: &ObjectName, found: Option<&Manifest>) -> Error {
 }
 
 /// A conditional write depends on an earlier read, and does not wait for a slot.
-fn begin_under(condition: &PutCondition) -> ProposalStart {
+pub(super) fn begin_under(condition: &PutCondition) -> ProposalStart {
     match condition {
         PutCondition::Always => ProposalStart::Preparing,
         PutCondition::IfAbsent | PutCondition::IfPresent | PutCondition::IfMatch(_) => ProposalStart::Racing,
     }
 }
 
-fn holds(condition: &PutCondition, found: Option<&Bytes>) -> bool {
+pub(super) fn holds(condition: &PutCondition, found: Option<&Bytes>) -> bool {
     match condition {
         PutCondition::Always => true,
         // An unreadable value counts as an object.
@@ -416,6 +373,17 @@ pub(super) fn gone(nonce: u64, appends: AppliedRequests) -> Result<Bytes> {
         true => NameValue::Tombstone { nonce },
         false => NameValue::TombstoneWithRequests { nonce, appends },
     })
+}
+
+/// The record's value for a name that was removed at this time. The nonce is the time, and an id of the same number
+/// says so: earlier releases read it as any other tombstone.
+pub(super) fn gone_at(
+    deleted_ms: u64,
+    before: &AppliedRequests,
+    drawn: Option<RequestId>,
+    request: Option<RequestId>,
+) -> Result<Bytes> {
+    gone(deleted_ms, before.put_by(Some(RequestId::drawn(deleted_ms))).put_by_drawn(drawn, request))
 }
 
 #[cfg(test)]

@@ -22,6 +22,7 @@ use shoal_types::{
 
 use crate::metadata::Metadata;
 use crate::metadata::names::NameRecord;
+use crate::metadata::version_id::VersionId;
 
 /// Versions in a page.
 const PAGE: u32 = 500;
@@ -47,7 +48,16 @@ impl NoncurrentVersion {
         Ok(former(value)?.map(|(manifest, replaced_ms)| Self { name, manifest, replaced_ms, place }))
     }
 
-    fn key(&self) -> RegisterKey {
+    pub fn id(&self) -> VersionId {
+        VersionId::of(&self.manifest)
+    }
+
+    /// Whether it stands for a removal, and has no content. Only listings that say so have these.
+    pub fn is_delete_marker(&self) -> bool {
+        self.id().is_delete_marker()
+    }
+
+    pub(super) fn key(&self) -> RegisterKey {
         RegisterKey::Version(self.name.clone(), self.place.version)
     }
 }
@@ -128,7 +138,17 @@ impl Metadata {
         after: Option<RegisterPlace>,
         limit: u32,
     ) -> Result<(Vec<NoncurrentVersion>, bool)> {
-        self.versions_in(&RegisterSpan::under(RegisterKind::Version, prefix), after, limit).await
+        self.versions_in(&RegisterSpan::under(RegisterKind::Version, prefix), after, limit, false).await
+    }
+
+    /// Like [`Metadata::list_versions`], with delete markers.
+    pub async fn list_versions_and_markers(
+        &self,
+        prefix: &str,
+        after: Option<RegisterPlace>,
+        limit: u32,
+    ) -> Result<(Vec<NoncurrentVersion>, bool)> {
+        self.versions_in(&RegisterSpan::under(RegisterKind::Version, prefix), after, limit, true).await
     }
 
     async fn versions_in(
@@ -136,6 +156,7 @@ impl Metadata {
         span: &RegisterSpan,
         mut after: Option<RegisterPlace>,
         limit: u32,
+        has_markers: bool,
     ) -> Result<(Vec<NoncurrentVersion>, bool)> {
         let limit = limit.max(1);
         loop {
@@ -144,6 +165,7 @@ impl Metadata {
             for (key, value) in page.entries {
                 versions.extend(NoncurrentVersion::of(key, value.as_ref())?);
             }
+            versions.retain(|version| has_markers || !version.is_delete_marker());
             let more = page.next.is_some() || versions.len() > limit as usize;
             versions.truncate(limit as usize);
             // A page of deleted versions only: look behind it.
@@ -154,22 +176,22 @@ impl Metadata {
         }
     }
 
-    /// The old versions of a name, the latest first.
-    async fn versions_of(&self, name: &ObjectName) -> Result<Vec<NoncurrentVersion>> {
+    /// The records of a name's old versions and delete markers, the latest first.
+    pub(crate) async fn versions_of(&self, name: &ObjectName) -> Result<Vec<NoncurrentVersion>> {
         let (span, mut after, mut all) = (RegisterSpan::versions_of(name), None, Vec::new());
         loop {
-            let (page, more) = self.versions_in(&span, after, PAGE).await?;
+            let (page, more) = self.versions_in(&span, after, PAGE, true).await?;
             after = page.last().map(|version| version.place.clone());
             all.extend(page);
             if !more || after.is_none() {
                 break;
             }
         }
-        all.sort_by_key(|version| std::cmp::Reverse((version.replaced_ms, version.manifest.modified_ms)));
+        all.sort_by_key(|version| std::cmp::Reverse((version.manifest.modified_ms, version.replaced_ms)));
         Ok(all)
     }
 
-    /// The version of a name whose ETag begins with `wanted`: the current one, or else
+    /// The version of a name whose [id](VersionId) is `wanted`, or whose ETag begins so: the current one, or else
     /// the latest of the history.
     ///
     /// # Errors
@@ -187,17 +209,19 @@ impl Metadata {
     ) -> ServiceFuture<'a, Result<StoredObject>> {
         Box::pin(async move {
             let now = self.find_object(name).await?;
-            let old = self.versions_of(name).await?;
-            let old = old.iter().map(|version| (&version.manifest, Some(version.key())));
+            if let Some(object) =
+                now.as_ref().filter(|it| VersionId::parse(wanted) == Some(VersionId::of(&it.manifest)))
+            {
+                return Ok(object.clone());
+            }
+            let mut old = self.versions_of(name).await?;
+            old.retain(|version| !version.is_delete_marker());
+            let old: Vec<_> = old.iter().map(|version| (&version.manifest, Some(version))).collect();
             let all = now.iter().map(|object| (&object.manifest, None)).chain(old);
             let found =
-                one_content(name, wanted, all, |(manifest, _)| *manifest)?.into_iter().next().map(|(_, key)| key);
+                one_content(name, wanted, all, |(manifest, _)| *manifest)?.into_iter().next().map(|(_, old)| old);
             let object = match found {
-                Some(Some(key)) => {
-                    let value = self.quorum_read(&key).await?.map(|value| wire::decode(&value)).transpose()?;
-                    let kept = value.and_then(NameValue::into_object);
-                    kept.map(|(manifest, attributes)| StoredObject { name: name.clone(), manifest, attributes })
-                }
+                Some(Some(version)) => self.read_version(version).await?,
                 Some(None) => now,
                 None => None,
             };
@@ -216,14 +240,14 @@ impl Metadata {
         wanted: Option<&'a str>,
     ) -> ServiceFuture<'a, Result<u64>> {
         Box::pin(async move {
-            let all = self.versions_of(name).await?;
-            let to_go = match wanted {
-                None => all,
-                Some(wanted) => one_content(name, wanted, all.into_iter(), |version| &version.manifest)?,
-            };
+            let mut to_go = self.versions_of(name).await?;
+            if let Some(wanted) = wanted {
+                to_go.retain(|version| !version.is_delete_marker());
+                to_go = one_content(name, wanted, to_go.into_iter(), |version| &version.manifest)?;
+            }
             let mut count = 0;
             for version in to_go {
-                count += u64::from(self.remove_version(&version, |_| true).await?);
+                count += u64::from(self.remove_version(&version, |_| true).await? && !version.is_delete_marker());
             }
             Ok(count)
         })
@@ -250,7 +274,7 @@ pub(crate) fn number(value: &Bytes) -> u64 {
     blake3::hash(value).as_bytes().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
 }
 
-/// The versions whose ETag begins with `wanted`, which must be one ETag. An empty
+/// The versions whose id is `wanted`, or whose ETag begins so, which must be one ETag. An empty
 /// string matches nothing.
 fn one_content<T>(
     name: &ObjectName,
@@ -261,7 +285,9 @@ fn one_content<T>(
     if wanted.is_empty() {
         return Err(none_of(name, wanted));
     }
-    let fitting: Vec<T> = all.filter(|version| manifest(version).etag.0.starts_with(wanted)).collect();
+    let id = VersionId::parse(wanted);
+    let fits = |it: &Manifest| it.etag.0.starts_with(wanted) || id == Some(VersionId::of(it));
+    let fitting: Vec<T> = all.filter(|version| fits(manifest(version))).collect();
     if fitting.array_windows().any(|[one, other]| manifest(one).etag != manifest(other).etag) {
         let what = format!("the ETags of several versions of '{name}' begin with '{wanted}'");
         return Err(Error::invalid(what, which(name)));

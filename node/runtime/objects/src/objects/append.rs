@@ -145,7 +145,7 @@ impl Objects {
                     let joined =
                         self.merge_tail(&name, found.manifest.as_ref(), &payload, format, appends.count()).await;
                     let manifest = match joined {
-                        Ok(manifest) => manifest,
+                        Ok(manifest) => found.followed_by(manifest, self.metadata.version_clock(&name).await?),
                         // If the object was replaced, its old chunks may be gone.
                         Err(Error::ChunkLost { .. }) if !self.metadata.read_record(&name).await?.is_as(&found) => {
                             continue;

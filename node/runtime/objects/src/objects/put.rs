@@ -181,7 +181,8 @@ impl Objects {
     }
 
     /// Writes the manifest of a name, and renews the lease of its chunks if it has
-    /// expired. Returns the existing object if this very request was made before.
+    /// expired. Returns the object as it is stored, if that is not `manifest`: this very request was made
+    /// before, or a history has given the object a later time.
     pub(super) async fn write_manifest(
         &self,
         name: &ObjectName,
@@ -208,7 +209,11 @@ impl Objects {
                 let write = self.metadata.write(name, manifest, attributes, conditional, lease.expiry(&self.node));
                 let outcome = self.gc.list_leased(std::slice::from_ref(&lease), Box::pin(write)).await?;
                 match outcome {
-                    WriteOutcome::Written => return Ok(None),
+                    WriteOutcome::Written { modified_ms } if modified_ms == manifest.modified_ms => return Ok(None),
+                    WriteOutcome::Written { modified_ms } => {
+                        let manifest = Manifest { modified_ms, ..manifest.clone() };
+                        return Ok(Some(EarlierWrite { manifest, is_replaced: false }));
+                    }
                     WriteOutcome::WasWritten(earlier) => return Ok(Some(earlier)),
                     WriteOutcome::TooLate => {
                         lease = self.claim(kept_like, manifest).await?;

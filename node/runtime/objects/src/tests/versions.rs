@@ -1,0 +1,110 @@
+//! The ids and the order of versions, and what deleting one leaves.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use shoal_cluster::consensus::proposer::ProposalStart;
+use shoal_register::Decision;
+use shoal_types::{Attributes, BucketSettings, Manifest, NameValue, RegisterKey, wire};
+
+use super::stored_objects::{content, find, name, put};
+use super::{Services, alone};
+use crate::metadata::conditional_write::PutCondition;
+use crate::metadata::version_id::VersionId;
+use crate::metadata::versions::NoncurrentVersion;
+
+/// Writes a register as another peer or release would have.
+async fn store(services: &Services, key: RegisterKey, value: bytes::Bytes) {
+    let write = |_: Option<&bytes::Bytes>| Decision::Write(Some(value.clone()));
+    services.metadata.propose(&key, ProposalStart::Preparing, write).await.unwrap();
+}
+
+async fn with_history() -> Arc<Services> {
+    let (services, settings) = (alone().await, BucketSettings { history_s: 3_600, ..BucketSettings::default() });
+    store(&services, RegisterKey::Bucket("b".parse().unwrap()), wire::encode(&settings).unwrap()).await;
+    services
+}
+
+async fn put_version(services: &Services, key: &str, content: &[u8]) -> VersionId {
+    VersionId::of(&put(services, key, content, Attributes::default()).await.manifest)
+}
+
+async fn remove(services: &Services, key: &str) -> VersionId {
+    services.metadata.remove_with_marker(&name(key), &PutCondition::Always.into()).await.unwrap().unwrap()
+}
+
+/// The oldest first.
+async fn ids(services: &Services, key: &str) -> Vec<VersionId> {
+    let history = services.metadata.history(&name(key)).await.unwrap();
+    let current = history.current.map(|object| VersionId::of(&object.manifest));
+    history.old.iter().rev().map(NoncurrentVersion::id).chain(current).collect()
+}
+
+/// A letter is put, `-` removes the name, and a digit deletes what that step has made. The model is a list.
+#[tokio::test]
+async fn a_history_is_a_list_whose_last_entry_is_the_object() {
+    let services = with_history().await;
+    let stories =
+        ["aa0", "aa1", "aba0", "abc12", "abc21", "a-b-1", "a-b-3", "a-b2", "a-b21", "a--21", "-a1", "a-01", "aa00"];
+    for story in stories {
+        let mut made = Vec::new();
+        let mut model = BTreeMap::new();
+        for (at, step) in story.bytes().enumerate() {
+            if step.is_ascii_digit() {
+                let number = usize::from(step - b'0');
+                services.objects.delete_version(&name(story), &made[number]).await.unwrap();
+                model.remove(&number);
+            } else {
+                made.push(match step {
+                    b'-' => remove(&services, story).await,
+                    letter => put_version(&services, story, &[letter]).await,
+                });
+                model.insert(at, step);
+            }
+            let expected: Vec<_> = model.keys().map(|number| made[*number].clone()).collect();
+            assert_eq!(ids(&services, story).await, expected, "{story} at {at}");
+            match model.values().next_back().filter(|step| **step != b'-') {
+                Some(letter) => assert_eq!(content(&services, story).await, [*letter], "{story} at {at}"),
+                None => assert_eq!(find(&services, story).await, None, "{story} at {at}"),
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn versions_stay_in_order_after_one_from_a_clock_that_is_ahead() {
+    let services = with_history().await;
+    let first = put(&services, "other", b"same", Attributes::default()).await.manifest;
+    let ahead = Manifest { modified_ms: first.modified_ms + 60_000, ..first };
+    let mut made = vec![VersionId::of(&ahead)];
+    store(&services, RegisterKey::Object(name("x")), wire::encode(&NameValue::Object(ahead)).unwrap()).await;
+    made.extend([put_version(&services, "x", b"same").await, remove(&services, "x").await]);
+    made.push(put_version(&services, "x", b"same").await);
+    assert_eq!(ids(&services, "x").await, made);
+    assert_eq!(made.iter().collect::<BTreeSet<_>>().len(), 4);
+}
+
+#[tokio::test]
+async fn a_history_of_release_0_3_is_read_by_its_etags_and_restored() {
+    let services = with_history().await;
+    let manifest = put(&services, "other", b"old", Attributes::default()).await.manifest;
+    let (etag, replaced_ms) = (manifest.etag.0.clone(), manifest.modified_ms + 1);
+    let value = wire::encode(&NameValue::Noncurrent { manifest: manifest.clone(), replaced_ms }).unwrap();
+    store(&services, RegisterKey::Version(name("x"), 1), value).await;
+    assert_eq!(services.metadata.find_version(&name("x"), &etag).await.as_ref(), Ok(&manifest));
+    let history = services.metadata.history(&name("x")).await.unwrap();
+    assert_eq!(history.first_with_etag(&etag), Some(VersionId::of(&manifest)));
+    services.objects.undelete(&name("x"), u64::MAX).await.unwrap();
+    assert_eq!(find(&services, "x").await.unwrap().manifest, manifest);
+    assert_eq!(ids(&services, "x").await.len(), 1);
+}
+
+#[tokio::test]
+async fn delete_markers_expire_with_their_versions() {
+    let services = with_history().await;
+    put_version(&services, "x", b"a").await;
+    remove(&services, "x").await;
+    assert_eq!(services.metadata.list_versions("b/", None, 10).await.unwrap().0.len(), 1);
+    assert_eq!(services.metadata.expire_versions_under("b/", u64::MAX).await, Ok(1));
+    assert_eq!(ids(&services, "x").await, []);
+}
