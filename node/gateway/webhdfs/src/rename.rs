@@ -1,6 +1,6 @@
 //! Renames files and folders. No data moves, but a folder is renamed name by name.
 
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use shoal_runtime::PutCondition;
 use shoal_table_guard::Tables;
 use shoal_types::{Error, ObjectName};
@@ -36,6 +36,18 @@ impl FileSystem {
     /// folder an empty folder.
     pub(crate) async fn rename(&self, from: &Path, to: &Path, overwrites: bool) -> Result<(), Exception> {
         let source = self.require(from).await?;
+        if source.is_file() || from == to || from.in_bucket().is_none() || to.in_bucket().is_none() {
+            return self.rename_entry(source, from, to, overwrites).await;
+        }
+        // Both folders are locked, so that one is not split and two are not merged. The order prevents a deadlock.
+        let mut folders = [from.place(), to.place()];
+        folders.sort_unstable();
+        let rename = async { self.rename_entry(self.require(from).await?, from, to, overwrites).await };
+        let inner = self.peer.lock_folder(folders[1], rename.map(Ok).boxed());
+        self.peer.lock_folder(folders[0], inner.boxed()).await?
+    }
+
+    async fn rename_entry(&self, source: PathEntry, from: &Path, to: &Path, overwrites: bool) -> Result<(), Exception> {
         let Some(parent) = to.parent().filter(|_| from != to) else { return Err(Exception::exists(to)) };
         if to.is_below(from) {
             return Err(ExceptionClass::IllegalArgument.saying(format!("{from} cannot be moved into itself")));
@@ -91,7 +103,11 @@ impl FileSystem {
                 logs.extend(take_newest_log_entries(&mut moves));
             }
             let rename = |(old, new): (ObjectName, ObjectName)| async move {
-                self.peer.rename(&old, new, PutCondition::IfAbsent).await.map(drop)
+                match self.peer.rename(&old, new, PutCondition::IfAbsent).await {
+                    // Another client has renamed or deleted it since the listing.
+                    Ok(_) | Err(Error::NotFound { .. }) => Ok(()),
+                    Err(error) => Err(error),
+                }
             };
             stream::iter(moves).map(rename).buffer_unordered(NAMES_AT_ONCE).try_collect::<()>().await?;
         }

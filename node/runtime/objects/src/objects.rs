@@ -10,6 +10,7 @@ pub mod held_bytes;
 pub(crate) mod ingest;
 pub mod limits;
 pub(crate) mod md5_hasher;
+pub(crate) mod mesh_lock;
 pub mod multipart;
 pub mod put;
 pub mod quota;

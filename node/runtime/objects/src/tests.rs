@@ -1,6 +1,7 @@
 //! The services of a peer, over ports that touch nothing.
 
 mod listing;
+mod races;
 mod stored_objects;
 mod uploads;
 mod versions;

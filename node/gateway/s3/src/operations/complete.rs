@@ -6,7 +6,7 @@ use futures::FutureExt;
 use s3s::dto::{ChecksumType, CompleteMultipartUploadInput, CompleteMultipartUploadOutput, CompletedPart};
 use s3s::{S3Request, S3Result, s3_error};
 use shoal_runtime::{Part, Peer, Upload};
-use shoal_types::{Attributes, StoredObject, UploadId};
+use shoal_types::{Attributes, Error, StoredObject, UploadId};
 
 use super::{multipart, put};
 use crate::checksum::{Checksum, checksum_in, with_checksum};
@@ -42,6 +42,7 @@ pub(super) async fn complete_multipart_upload(
     let mut completion = async move {
         match peer.complete_upload(&upload, parts, given, condition.clone()).await {
             Ok(object) => Ok(answer(&peer, &object).await),
+            Err(Error::NotFound { .. }) => Err(multipart::no_such_upload()),
             Err(error) => Err(conditions::refusal(&condition, error)),
         }
     }

@@ -71,7 +71,10 @@ pub(super) async fn abort_multipart_upload(
     let input = request.input;
     let upload = require_upload(peer, &input.bucket, &input.key, &input.upload_id).await?;
     peer.abort_upload(&upload).await.or_s3()?;
-    Ok(AbortMultipartUploadOutput::default())
+    match peer.completed_upload(&upload.name, upload.id).await.or_s3()? {
+        Some(_) => Err(no_such_upload()),
+        None => Ok(AbortMultipartUploadOutput::default()),
+    }
 }
 
 pub(super) async fn store_part(

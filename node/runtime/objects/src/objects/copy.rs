@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use shoal_cluster::common::ServiceFuture;
-use shoal_types::{Attributes, Error, Format, Manifest, ObjectName, Result, StoredObject};
+use shoal_types::{Attributes, Error, Format, Manifest, ObjectName, RequestId, Result, StoredObject};
 
 use crate::gc::lease::Lease;
 use crate::metadata::conditional_write::{ConditionalWrite, PutCondition};
@@ -89,7 +89,8 @@ impl Objects {
         self.write_object(StoredObject { name: to, manifest, attributes }, conditional, lease).await
     }
 
-    /// Gives an object another name, if the condition on that name holds. It keeps its time.
+    /// Gives an object another name, if the condition on that name holds. It keeps its time, unless the new bucket has
+    /// a history. Of several renames of one object one succeeds, and the others find no object.
     ///
     /// This is a copy and a removal. For a moment both names exist, and after an error both
     /// may stay. An object that was put under the old name meanwhile stays.
@@ -103,18 +104,36 @@ impl Objects {
             if *from == to {
                 return Err(Error::invalid(format!("'{from}' would be renamed to itself"), "give it another name"));
             }
-            let source = self.copy_source(from, &CopyVersion::Now).await?;
-            let added_bytes = if from.bucket() == to.bucket() { 0 } else { source.manifest.bytes };
-            let _charge = self.charge(&to, true, added_bytes).await?;
-            let (manifest, lease) = self.content_for(&to, &source).await?;
-            let renamed = StoredObject { name: to, manifest, attributes: source.attributes };
-            let renamed = self.write_object(renamed, &condition.into(), lease).await?;
-            match self.metadata.remove(from, &PutCondition::IfMatch(source.manifest.etag).into(), false).await {
-                Ok(_) => Ok(renamed),
-                Err(error @ Error::Conflict { .. }) if !error.is_in_doubt() => Ok(renamed),
-                Err(error) => Err(error),
-            }
+            self.while_locked(format!("a rename of '{from}'"), Box::pin(self.copy_and_remove(from, to, condition)))
+                .await
         })
+    }
+
+    async fn copy_and_remove(
+        self: &Arc<Self>,
+        from: &ObjectName,
+        to: ObjectName,
+        condition: PutCondition,
+    ) -> Result<StoredObject> {
+        let source = self.copy_source(from, &CopyVersion::Now).await?;
+        let added_bytes = if from.bucket() == to.bucket() { 0 } else { source.manifest.bytes };
+        let _charge = self.charge(&to, true, added_bytes).await?;
+        let (manifest, lease) = self.content_for(&to, &source).await?;
+        let (id, is_new) = (RequestId::drawn(self.random()), condition == PutCondition::IfAbsent);
+        let renamed = StoredObject { name: to, manifest, attributes: source.attributes };
+        let renamed = self.write_object(renamed, &condition.asked_as(id), lease).await?;
+        match self.metadata.remove(from, &PutCondition::IfMatch(source.manifest.etag).into(), false).await {
+            // A removal, which takes no lock, was first. The copy is taken back unless somebody has changed it.
+            Ok(false) if is_new => {
+                let copy = self.metadata.read_record(&renamed.name).await?;
+                let is_undone = copy.is_latest(Some(id))
+                    && self.metadata.compare_and_swap(&renamed.name, &copy, None, || false).await?.is_some();
+                if is_undone { Err(names::missing(from)) } else { Ok(renamed) }
+            }
+            Ok(_) => Ok(renamed),
+            Err(error @ Error::Conflict { .. }) if !error.is_in_doubt() => Ok(renamed),
+            Err(error) => Err(error),
+        }
     }
 
     /// The content of `from` as it is to be under the name `to`, and the lease on its chunks.

@@ -104,8 +104,12 @@ impl Objects {
     }
 
     /// Ends an upload and removes its parts. A part that is stored later is removed within the hour.
+    ///
+    /// No object appears after this has returned. A completion that was already writing the name is waited for.
     pub async fn abort_upload(&self, upload: &Upload) -> Result<()> {
+        // A completion locks and then reads the record, so one of the two sees the other.
         self.remove_record(upload).await?;
+        self.wait_until_unlocked(&completion_of(upload.id)).await?;
         self.remove_parts(upload.id).await
     }
 
@@ -160,6 +164,11 @@ impl Objects {
             }
         }
     }
+}
+
+/// The subject of the lock under which an upload becomes an object.
+fn completion_of(id: UploadId) -> String {
+    format!("the completion of upload {id}")
 }
 
 fn record_of(name: &ObjectName, id: UploadId) -> Result<ObjectName> {

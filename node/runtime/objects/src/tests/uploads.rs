@@ -11,7 +11,7 @@ use crate::objects::request::ContentMd5;
 
 const DAY_MS: u64 = 24 * 3_600_000;
 
-async fn put_part(services: &Services, upload: &Upload, number: u32, content: &[u8]) -> Part {
+pub(super) async fn put_part(services: &Services, upload: &Upload, number: u32, content: &[u8]) -> Part {
     let staged = services.objects.stage_part(upload, number, ContentMd5::Left, body(content)).await.unwrap();
     let checksum = Checksum { algorithm: "any".into(), value: number.to_string() };
     services.objects.commit_part(staged, Some(checksum)).await.unwrap()

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use futures::StreamExt;
+use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_objects::metadata::conditional_write::{ConditionalWrite, PutCondition};
@@ -91,12 +92,18 @@ impl Peer {
     }
 
     /// Gives an object another name, if the condition on that name holds. It is a copy and a
-    /// removal, so for a moment both names exist.
+    /// removal, so for a moment both names exist. Of several renames of one object, one succeeds.
     pub async fn rename(&self, from: &ObjectName, to: ObjectName, condition: PutCondition) -> Result<StoredObject> {
         self.check_write("rename", from.as_str())?;
         self.check_write("copy", to.as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
         self.services.objects.rename(from, to, condition).await
+    }
+
+    /// Runs `work` while no other rename from or to this folder does, at any peer. The folder is `BUCKET/PREFIX`.
+    pub async fn lock_folder<'a, T: Send + 'a>(&'a self, folder: &str, work: BoxFuture<'a, Result<T>>) -> Result<T> {
+        self.caller.check_write(folder)?;
+        self.services.objects.while_locked(format!("a rename of the folder '{folder}'"), work).await
     }
 
     /// Changes the attributes of an object, which keeps its ETag and its time. `edit` may be

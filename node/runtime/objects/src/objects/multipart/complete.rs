@@ -14,8 +14,8 @@ use shoal_types::{
 use crate::gc::lease::Lease;
 use crate::metadata::conditional_write::PutCondition;
 use crate::objects::Objects;
-use crate::objects::multipart::Upload;
 use crate::objects::multipart::part::Part;
+use crate::objects::multipart::{Upload, completion_of};
 
 impl Objects {
     /// Makes these parts the object, in this order, if the condition holds, and ends the upload.
@@ -23,6 +23,9 @@ impl Objects {
     ///
     /// Mostly the chunk lists are joined and no data moves. But scans take each chunk of CSV,
     /// JSON and text for whole records, and parts end anywhere: these formats are read and cut anew.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if the upload was aborted.
     pub fn complete_upload<'a>(
         self: &'a Arc<Self>,
         upload: &'a Upload,
@@ -47,8 +50,18 @@ impl Objects {
             };
             let manifest = Manifest { modified_ms: self.ports.clock.wall_ms(), ..manifest };
             let conditional = condition.asked_as(request_of(upload.id));
-            let object = self.write_object(StoredObject { name, manifest, attributes }, &conditional, lease).await?;
-            self.remove_record(upload).await?;
+            let finish = async move {
+                if self.find_upload(&name, upload.id).await?.is_none()
+                    && !self.metadata.read_record(&name).await?.is_by(conditional.request)
+                {
+                    return Err(Error::not_found(format!("the upload of '{name}' was aborted"), "begin another"));
+                }
+                let object =
+                    self.write_object(StoredObject { name, manifest, attributes }, &conditional, lease).await?;
+                self.remove_record(upload).await?;
+                Ok(object)
+            };
+            let object = self.while_locked(completion_of(upload.id), Box::pin(finish)).await?;
             let (objects, id) = (self.clone(), upload.id);
             self.spawn("remove parts", async move {
                 if let Err(error) = objects.remove_parts(id).await {
