@@ -202,6 +202,26 @@ def test_blocks_name_their_owners(web: Web, bucket: str) -> None:
     assert web.json("GET", "GETFILEBLOCKLOCATIONS", path, "offset=100000")["BlockLocation"] == []
 
 
+def test_bytes_may_be_sent_with_both_requests_of_a_create(web: Web, bucket: str) -> None:
+    for number in range(20):
+        assert web.send("PUT", "CREATE", f"/{bucket}/{number}", body=bytes(1 << number)).status_code == 201
+
+
+def test_of_several_renames_at_several_peers_one_succeeds(mesh: Mesh, web: Web, bucket: str) -> None:
+    peers = [Web(url, web.key) for url in mesh.variables["SHOAL_DEV_WEBHDFS"].split(",")]
+
+    def claim(source: str, number: int) -> Any:
+        return peers[number].json("PUT", "RENAME", f"/{bucket}/{source}", f"destination=/{bucket}/{source}-{number}")
+
+    for path in ["file", *(f"folder/{number}" for number in range(5))]:
+        web.put(f"/{bucket}/{path}")
+    for source in ["file", "folder"]:
+        with ThreadPoolExecutor() as pool:
+            assert sum(pool.map(claim, [source] * len(peers), range(len(peers)))) == 1
+    file, folder = web.names(f"/{bucket}")
+    assert file.startswith("file-") and len(web.names(f"/{bucket}/{folder}")) == 5
+
+
 def test_a_cut_off_upload_leaves_nothing(web: Web, bucket: str) -> None:
     web.put(f"/{bucket}/old", b"old")
     address = urlsplit(web.url)

@@ -11,6 +11,7 @@ use axum::body::HttpBody;
 use axum::extract::ConnectInfo;
 use hyper::Request;
 use hyper::body::Incoming;
+use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::{http1, http2};
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -121,13 +122,22 @@ impl Server {
         S: AsyncRead + AsyncWrite + Unpin,
     {
         let (router, activity) = (TowerToHyperService::new(self.router.clone()), activity.clone());
+        let is_http1 = self.protocol == Protocol::Http1;
         let service = service_fn(move |request: Request<Incoming>| {
             let in_use = activity.begin_request(!request.body().is_end_stream());
             let mut request = request.map(|body| RequestBody { body, activity: activity.clone() });
             request.extensions_mut().insert(ConnectInfo(connection.client));
             request.extensions_mut().insert(connection.clone());
             let answer = router.call(request);
-            async move { Ok::<_, Infallible>(answer.await?.map(|body| ResponseBody { body, in_use })) }
+            let activity = activity.clone();
+            async move {
+                let mut answer = answer.await?;
+                // The connection may end with this answer. A client that is not told sends its next request there.
+                if is_http1 && activity.has_unread_body() {
+                    answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+                }
+                Ok::<_, Infallible>(answer.map(|body| ResponseBody { body, in_use }))
+            }
         });
         let stream = TokioIo::new(stream);
         let served = match self.protocol {

@@ -140,6 +140,16 @@ async fn a_client_that_sends_its_whole_body_first_still_reads_the_refusal() {
 }
 
 #[tokio::test]
+async fn only_an_answer_that_leaves_the_body_unread_announces_the_end_of_the_connection() {
+    let serving = serve(LIMITS).await;
+    let put = |path| format!("PUT {path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx");
+    let mut socket = send(serving.address(), &put("/")).await;
+    assert!(reads(&mut socket, "done").await);
+    socket.write_all(put("/refused").as_bytes()).await.unwrap();
+    assert!(reads(&mut socket, "connection: close").await);
+}
+
+#[tokio::test]
 async fn stopping_waits_for_the_answer_under_way_and_frees_the_port() {
     let serving = serve(LIMITS).await;
     let address = serving.address();

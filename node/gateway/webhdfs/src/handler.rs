@@ -6,6 +6,7 @@ use axum::http::request::Parts;
 use axum::http::uri::Authority;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use futures::StreamExt;
 use serde_json::json;
 use shoal_listener::Connection;
 use shoal_runtime::Peer;
@@ -46,6 +47,8 @@ struct Request {
     parameters: Parameters,
     /// The scheme and the address by which the client has come.
     origin: String,
+    /// Whether the client sends its body only when it is asked for.
+    awaits_continue: bool,
 }
 
 impl Request {
@@ -70,7 +73,8 @@ impl Request {
         let host = head.headers.get(header::HOST).and_then(|host| Authority::try_from(host.as_bytes()).ok());
         let host = host.map_or_else(|| connection.server().to_string(), |host| host.to_string());
         let origin = format!("{}://{host}", if connection.is_tls() { "https" } else { "http" });
-        Ok(Self { owner, files, operation, path, parameters, origin })
+        let awaits_continue = head.headers.contains_key(header::EXPECT);
+        Ok(Self { owner, files, operation, path, parameters, origin, awaits_continue })
     }
 
     async fn answer(&self, body: Body) -> Result<Response, Exception> {
@@ -82,12 +86,12 @@ impl Request {
             Operation::Append if has_data => files.append(path, body).await?,
             Operation::Open | Operation::Append => {
                 files.require_file(path).await?;
-                self.redirect()?
+                self.redirect(body).await?
             }
             Operation::Create if has_data => files.create(path, CreateOptions::of(parameters)?, body).await?,
             Operation::Create => {
                 files.check_creation(path, CreateOptions::of(parameters)?).await?;
-                self.redirect()?
+                self.redirect(body).await?
             }
             Operation::FileStatus => reply::json(&files.file_status(path).await?),
             Operation::List => files.list(path).await?,
@@ -144,7 +148,13 @@ impl Request {
     }
 
     /// Sends the client on for the data, as a NameNode does. The place is this very listener.
-    fn redirect(&self) -> Result<Response, Exception> {
+    ///
+    /// Some clients send their bytes with both requests, and read no answer until all are sent.
+    async fn redirect(&self, body: Body) -> Result<Response, Exception> {
+        if !self.awaits_continue {
+            let mut pieces = body.into_data_stream();
+            while let Some(Ok(_)) = pieces.next().await {}
+        }
         let location = format!("{}{}?{}", self.origin, self.path.to_url(), self.parameters.to_query_with(DATA, "true"));
         Ok(match self.parameters.flag("noredirect")? {
             Some(true) => reply::json(&json!({ "Location": location })),
