@@ -17,6 +17,10 @@ use crate::{coverage, unsupported};
 #[derive(Clone)]
 pub(crate) struct Keys(pub(crate) Peer);
 
+/// The key of a request whose signature was verified and then [removed](crate::header_rewrite).
+#[derive(Clone)]
+pub(crate) struct VerifiedKey(pub(crate) Credentials);
+
 /// What is known of the signature of a request.
 #[derive(Clone)]
 pub(crate) struct SignatureStatus {
@@ -60,7 +64,7 @@ impl Keys {
     /// Puts the caller's [`Peer`] into the extensions of a request whose signature s3s has verified.
     ///
     /// That peer checks every access itself. The bucket is checked here as well, for answers that ask no peer.
-    pub(crate) async fn admit(
+    async fn admit(
         &self,
         credentials: Option<Credentials>,
         method: &Method,
@@ -98,7 +102,8 @@ impl S3Auth for Keys {
 #[async_trait]
 impl S3Access for Keys {
     async fn check(&self, context: &mut S3AccessContext<'_>) -> S3Result<()> {
-        let (credentials, method) = (context.credentials().cloned(), context.method().clone());
+        let verified = context.extensions_mut().remove::<VerifiedKey>().map(|key| key.0);
+        let (credentials, method) = (verified.or_else(|| context.credentials().cloned()), context.method().clone());
         let bucket = context.s3_path().get_bucket_name().map(str::to_owned);
         self.admit(credentials, &method, bucket.as_deref(), context.extensions_mut()).await?;
         unsupported::check_request(context.s3_op().name(), context.uri(), context.headers())

@@ -1,7 +1,7 @@
 //! The source of a copy.
 //!
 //! s3s holds the bucket in `x-amz-copy-source` to Amazon's rules, whatever those of the service are. A copy from a
-//! bucket such as `my_data` therefore needs a [rewrite](crate::header_rewrite).
+//! bucket such as `my_data` therefore needs a [rewrite](crate::header_rewrite). So does a `+`, which is a space there.
 
 use http::{Extensions, HeaderMap, HeaderValue};
 use percent_encoding::percent_decode_str;
@@ -24,9 +24,12 @@ pub(crate) async fn require(peer: &Peer, parsed: &CopySource, extensions: &Exten
     }
 }
 
-/// Whether s3s would refuse the source for the name of its bucket.
-pub(crate) fn has_wide_name(headers: &HeaderMap) -> bool {
-    matches!(header::text(headers, HEADER).map(CopySource::parse), Some(Err(ParseCopySourceError::InvalidBucketName)))
+/// Whether s3s would refuse the source for the name of its bucket, or take a space in it for a plus.
+pub(crate) fn is_misread(headers: &HeaderMap) -> bool {
+    header::text(headers, HEADER).is_some_and(|text| match CopySource::parse(text) {
+        Ok(CopySource::Bucket { .. }) => text.contains('+'),
+        other => matches!(other, Err(ParseCopySourceError::InvalidBucketName)),
+    })
 }
 
 /// Moves the source into the extensions, and leaves a stand-in that s3s takes.
@@ -40,7 +43,8 @@ pub(crate) fn set_aside(headers: &mut HeaderMap, extensions: &mut Extensions) ->
 fn parse(header: &str) -> Option<CopySource> {
     let (path, version_id) =
         header.split_once("?versionId=").map_or((header, None), |(path, id)| (path, Some(id.into())));
-    let path = percent_decode_str(path).decode_utf8().ok()?;
+    let path = path.replace('+', " ");
+    let path = percent_decode_str(&path).decode_utf8().ok()?;
     let (bucket, key) = path.strip_prefix('/').unwrap_or(&path).split_once('/')?;
     Some(CopySource::Bucket { bucket: bucket.into(), key: key.into(), version_id })
 }

@@ -12,10 +12,9 @@ use crate::header;
 /// Names that need no signature: they change nothing, or enter it in another way.
 const EXEMPT: [&str; 3] = ["x-amz-content-sha256", "x-amz-date", "x-amz-user-agent"];
 
-/// The standard headers that an object keeps. `Content-Type` is not among these: a browser always sends it, and Amazon
-/// takes it unsigned.
-const STORED_HEADERS: [&str; 5] =
-    ["cache-control", "content-disposition", "content-encoding", "content-language", "expires"];
+/// The standard headers that an object keeps and that change how it is shown. `Content-Type` is not among these: a
+/// browser always sends it, and Amazon takes it unsigned, as it does `Expires`.
+const STORED_HEADERS: [&str; 4] = ["cache-control", "content-disposition", "content-encoding", "content-language"];
 
 /// Values of `Cache-Control` that HTTP clients send by themselves, for the request and not for the object.
 const REQUEST_DIRECTIVES: [&str; 3] = ["no-cache", "no-store", "max-age=0"];
@@ -41,7 +40,7 @@ const V2_PARAMETERS: [&str; 17] = [
     "versioning",
 ];
 
-/// Returns a part of a request that would have an effect and is not signed, as in "the header expires". It removes
+/// Returns a part of a request that would have an effect and is not signed, as in "the header cache-control". It removes
 /// an unsigned `Cache-Control` that concerns only the request.
 pub(crate) fn find_unsigned(method: &Method, uri: &Uri, headers: &mut HeaderMap) -> Option<String> {
     let is_form = headers.get_all("content-type").iter().any(|kind| {

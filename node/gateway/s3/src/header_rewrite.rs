@@ -1,53 +1,59 @@
-//! Good requests with a header that s3s would refuse: the source of a copy, or a range that is to be ignored.
+//! Good requests with a header that s3s would refuse or misread: the source of a copy, a range, or a date.
 //!
 //! The header may be signed, so it can be changed only once the signature is verified. The request then goes to a
-//! second service, without its signature.
+//! second service, without its signature and with its [`VerifiedKey`].
 
 use async_trait::async_trait;
 use http::{Extensions, HeaderMap, Method, Uri};
-use percent_encoding::percent_decode_str;
 use s3s::dto::Range;
 use s3s::route::S3Route;
 use s3s::service::S3Service;
 use s3s::{Body, S3Request, S3Response, S3Result, s3_error};
 
-use crate::access::Keys;
-use crate::{copy_source, header, unsupported};
+use crate::access::VerifiedKey;
+use crate::dates::{self, GivenExpires};
+use crate::{copy_source, header};
 
-pub(crate) struct HeaderRewrite {
-    pub(crate) keys: Keys,
-    /// The operations, without a check of signatures.
-    pub(crate) service: S3Service,
-}
+/// It holds the second service, which rewrites nothing.
+pub(crate) struct HeaderRewrite(pub(crate) S3Service);
 
 #[async_trait]
 impl S3Route for HeaderRewrite {
-    fn is_match(&self, method: &Method, _: &Uri, headers: &HeaderMap, _: &mut Extensions) -> bool {
+    fn is_match(&self, method: &Method, uri: &Uri, headers: &HeaderMap, _: &mut Extensions) -> bool {
         match *method {
-            Method::PUT => copy_source::has_wide_name(headers),
-            Method::GET | Method::HEAD => has_ignored_range(headers),
-            _ => false,
+            Method::PUT if copy_source::is_misread(headers) => true,
+            Method::GET | Method::HEAD if has_ignored_range(headers) => true,
+            // s3s has consumed the body of a form.
+            Method::POST if header::parameter(uri, "uploads").is_none() => false,
+            _ => dates::has_other_form(uri, headers),
         }
     }
 
     async fn call(&self, request: S3Request<Body>) -> S3Result<S3Response<Body>> {
-        let S3Request { method, uri, mut headers, mut extensions, credentials, .. } = request;
-        let path = percent_decode_str(uri.path()).decode_utf8_lossy().into_owned();
-        let bucket = path.split('/').nth(1).filter(|bucket| !bucket.is_empty());
-        self.keys.admit(credentials, &method, bucket, &mut extensions).await?;
-        if method == Method::PUT {
-            let is_part = ["uploadId", "partNumber"].iter().all(|name| header::parameter(&uri, name).is_some());
-            unsupported::check_request(if is_part { "UploadPartCopy" } else { "CopyObject" }, &uri, &headers)?;
+        let S3Request { input, method, uri, mut headers, mut extensions, credentials, trailing_headers, .. } = request;
+        extensions.insert(VerifiedKey(credentials.ok_or_else(|| s3_error!(AccessDenied))?));
+        if let Some(trailers) = trailing_headers {
+            extensions.insert(trailers);
+        }
+        if method == Method::PUT && copy_source::is_misread(&headers) {
             copy_source::set_aside(&mut headers, &mut extensions)?;
-        } else {
-            unsupported::check_request("GetObject", &uri, &headers)?;
+        }
+        if has_ignored_range(&headers) {
             headers.remove("range");
+        }
+        let (to_store, to_answer) = (dates::rewrite(&mut headers), dates::other_response_expires(&uri));
+        let mut dropped = vec!["Signature", "X-Amz-Signature"];
+        dropped.extend(to_answer.is_some().then_some(dates::RESPONSE_EXPIRES));
+        let expires = if method.is_safe() { to_answer } else { to_store };
+        if let Some(expires) = expires {
+            extensions.insert(GivenExpires(expires));
         }
 
         headers.remove("authorization");
         let (mut parts, ()) = http::Request::new(()).into_parts();
-        (parts.method, parts.uri, parts.headers, parts.extensions) = (method, unsigned(&uri)?, headers, extensions);
-        let answer = self.service.call(http::Request::from_parts(parts, Body::empty())).await;
+        (parts.method, parts.uri) = (method, without_parameters(&uri, &dropped)?);
+        (parts.headers, parts.extensions) = (headers, extensions);
+        let answer = self.0.call(http::Request::from_parts(parts, input)).await;
         let (parts, body) = answer.map_err(|error| s3_error!(InternalError, "{error:?}"))?.into_parts();
         Ok(S3Response {
             output: body,
@@ -63,10 +69,9 @@ fn has_ignored_range(headers: &HeaderMap) -> bool {
     headers.get("range").is_some_and(|range| !range.to_str().is_ok_and(|text| Range::parse(text).is_ok()))
 }
 
-/// A link without its signature.
-fn unsigned(uri: &Uri) -> S3Result<Uri> {
+fn without_parameters(uri: &Uri, names: &[&str]) -> S3Result<Uri> {
     let Some(query) = uri.query() else { return Ok(uri.clone()) };
-    let is_kept = |pair: &&str| !pair.starts_with("Signature=") && !pair.starts_with("X-Amz-Signature=");
+    let is_kept = |pair: &&str| !pair.split_once('=').is_some_and(|(name, _)| names.contains(&name));
     let kept: Vec<_> = query.split('&').filter(is_kept).collect();
     Uri::try_from(format!("{}?{}", uri.path(), kept.join("&"))).map_err(|error| s3_error!(InvalidURI, "{error}"))
 }

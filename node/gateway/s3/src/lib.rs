@@ -18,6 +18,7 @@ mod checksum;
 mod conditions;
 mod copy_source;
 mod coverage;
+mod dates;
 mod error;
 mod header;
 mod header_rewrite;

@@ -32,14 +32,12 @@ struct Endpoint {
 /// The S3 endpoint of a peer, with buckets in the path. Every request needs a key of the mesh.
 pub fn router(peer: Peer) -> Router {
     let keys = Keys(peer);
-    let mut service = builder();
-    service.set_auth(keys.clone());
-    service.set_access(keys.clone());
-    service.set_route(HeaderRewrite { keys: keys.clone(), service: builder().build() });
+    let mut service = builder(&keys);
+    service.set_route(HeaderRewrite(builder(&keys).build()));
     Router::new().fallback(handle).with_state(Endpoint { service: service.build(), keys })
 }
 
-fn builder() -> S3ServiceBuilder {
+fn builder(keys: &Keys) -> S3ServiceBuilder {
     let mut config = S3Config::default();
     config.xml_max_body_size = DOCUMENT_BYTES_MAX;
     config.post_object_max_file_size = FORM_FILE_BYTES_MAX;
@@ -49,6 +47,8 @@ fn builder() -> S3ServiceBuilder {
     let mut builder = S3ServiceBuilder::new(Operations);
     builder.set_config(Arc::new(StaticConfigProvider::new(Arc::new(config))));
     builder.set_validation(BucketNames);
+    builder.set_auth(keys.clone());
+    builder.set_access(keys.clone());
     builder
 }
 

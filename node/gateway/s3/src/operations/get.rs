@@ -7,7 +7,6 @@ use http::{HeaderMap, HeaderValue};
 use s3s::dto::{
     self, GetObjectAttributesInput, GetObjectAttributesOutput, GetObjectAttributesParts, GetObjectInput,
     GetObjectOutput, HeadObjectInput, HeadObjectOutput, ObjectAttributes, ObjectPart, StorageClass, StreamingBlob,
-    Timestamp, TimestampFormat,
 };
 use s3s::{S3Error, S3Request, S3Result, s3_error};
 use shoal_runtime::Peer;
@@ -17,7 +16,7 @@ use crate::attributes::http_date;
 use crate::checksum::{Checksum, with_checksum};
 use crate::conditions::ReadConditions;
 use crate::error::OrS3;
-use crate::{header, history, names, paging};
+use crate::{dates, header, history, names, paging};
 
 /// What `GetObject` and `HeadObject` share. Gives the object, the wanted range, and the answer without a body.
 macro_rules! look_up {
@@ -41,7 +40,7 @@ macro_rules! look_up {
         let checksum = Checksum::of_stored(attributes.checksum.as_ref()).filter(|_| wants_checksum && range.is_none());
         let header =
             |name: &str, overridden: &Option<String>| overridden.as_ref().or(attributes.headers.get(name)).cloned();
-        let expires = header("expires", &None).and_then(|date| Timestamp::parse(TimestampFormat::HttpDate, &date).ok());
+        let expires = || dates::answer_expires(attributes.headers.get("expires"), &$request.extensions);
         let answer = $output {
             accept_ranges: Some("bytes".into()),
             content_length: Some(range.as_ref().map_or(bytes, |range| range.end - range.start) as i64),
@@ -53,7 +52,7 @@ macro_rules! look_up {
             content_encoding: header("content-encoding", &input.response_content_encoding),
             content_language: header("content-language", &input.response_content_language),
             content_type: header("content-type", &input.response_content_type).or(Some(ANY_TYPE.into())),
-            expires: input.response_expires.clone().or(expires),
+            expires: input.response_expires.clone().or_else(expires),
             metadata: Some(attributes.user.clone().into_iter().collect()),
             parts_count: input.part_number.and(count(attributes.part_bytes.len())),
             checksum_type: checksum.as_ref().map(Checksum::kind),

@@ -1,0 +1,118 @@
+//! Dates in requests, which s3s reads in one form only.
+//!
+//! RFC 9110 has three forms, and a condition that is no date is ignored. `Expires` is any text, such as `0`.
+
+use std::sync::{Arc, OnceLock};
+use std::time::SystemTime;
+
+use chrono::DateTime;
+use http::{Extensions, HeaderMap, HeaderValue, Uri};
+use s3s::dto::{Timestamp, TimestampFormat};
+
+use crate::header;
+
+const CONDITIONS: [&str; 4] = [
+    "if-modified-since",
+    "if-unmodified-since",
+    "x-amz-copy-source-if-modified-since",
+    "x-amz-copy-source-if-unmodified-since",
+];
+
+/// The condition of a deletion. It is never ignored.
+const DELETION_CONDITION: &str = "x-amz-if-match-last-modified-time";
+
+pub(crate) const RESPONSE_EXPIRES: &str = "response-expires";
+
+/// The `Expires` of a request, or the one that it wants in its answer, if s3s cannot read it.
+#[derive(Clone)]
+pub(crate) struct GivenExpires(pub(crate) String);
+
+/// The `Expires` of an answer, if s3s cannot write it. An operation finds this in the extensions of its request.
+#[derive(Clone, Default)]
+pub(crate) struct AnsweredExpires(Arc<OnceLock<HeaderValue>>);
+
+impl AnsweredExpires {
+    pub(crate) fn into_headers(self) -> HeaderMap {
+        self.0.get().map(|value| (http::header::EXPIRES, value.clone())).into_iter().collect()
+    }
+}
+
+/// The `Expires` of an object as a field of an answer. One that is no date goes to [`AnsweredExpires`] instead.
+pub(crate) fn answer_expires(stored: Option<&String>, extensions: &Extensions) -> Option<Timestamp> {
+    let text = extensions.get::<GivenExpires>().map(|given| &given.0).or(stored)?;
+    let date = parse_strictly(text);
+    if let (None, Some(answered), Ok(value)) = (&date, extensions.get::<AnsweredExpires>(), HeaderValue::from_str(text))
+    {
+        answered.0.get_or_init(|| value);
+    }
+    date
+}
+
+/// Whether s3s would refuse a request for one of its dates.
+pub(crate) fn has_other_form(uri: &Uri, headers: &HeaderMap) -> bool {
+    let mut names = CONDITIONS.into_iter().chain([DELETION_CONDITION, "expires"]);
+    names.any(|name| other_form(headers, name).is_some()) || other_response_expires(uri).is_some()
+}
+
+pub(crate) fn other_response_expires(uri: &Uri) -> Option<String> {
+    header::parameter(uri, RESPONSE_EXPIRES).filter(|text| parse_strictly(text).is_none()).map(String::from)
+}
+
+/// Gives conditions the form that s3s reads, and removes those that are no dates. Returns an `Expires` that it removed.
+pub(crate) fn rewrite(headers: &mut HeaderMap) -> Option<String> {
+    for name in CONDITIONS.into_iter().chain([DELETION_CONDITION]) {
+        let Some(text) = other_form(headers, name) else { continue };
+        if let Some(date) = to_usual_form(&text) {
+            headers.insert(name, date);
+        } else if name != DELETION_CONDITION {
+            headers.remove(name);
+        }
+    }
+    let expires = other_form(headers, "expires")?;
+    headers.remove("expires");
+    Some(expires)
+}
+
+fn other_form(headers: &HeaderMap, name: &str) -> Option<String> {
+    let text = String::from_utf8_lossy(headers.get(name)?.as_bytes());
+    parse_strictly(&text).is_none().then(|| text.into_owned())
+}
+
+fn parse_strictly(text: &str) -> Option<Timestamp> {
+    Timestamp::parse(TimestampFormat::HttpDate, text).ok()
+}
+
+fn to_usual_form(text: &str) -> Option<HeaderValue> {
+    let of_mail = || DateTime::parse_from_rfc2822(text).ok().map(SystemTime::from);
+    let time = httpdate::parse_http_date(text).ok().or_else(of_mail)?;
+    let text = DateTime::<chrono::Utc>::from(time).format("%a, %d %b %Y %H:%M:%S GMT").to_string();
+    HeaderValue::try_from(text).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rewritten(name: &'static str, value: &'static str) -> Option<String> {
+        let mut headers = HeaderMap::new();
+        headers.insert(name, HeaderValue::from_static(value));
+        rewrite(&mut headers);
+        header::text(&headers, name).map(String::from)
+    }
+
+    #[test]
+    fn every_form_of_a_date_is_read() {
+        let usual = "Sun, 06 Nov 1994 08:49:37 GMT";
+        for date in
+            [usual, "Sunday, 06-Nov-94 08:49:37 GMT", "Sun Nov  6 08:49:37 1994", "Sun, 6 Nov 1994 09:49:37 +0100"]
+        {
+            assert_eq!(rewritten("if-modified-since", date).as_deref(), Some(usual), "{date}");
+        }
+    }
+
+    #[test]
+    fn a_condition_that_is_no_date_is_ignored_except_on_a_deletion() {
+        assert_eq!(rewritten("if-unmodified-since", "0"), None);
+        assert_eq!(rewritten(DELETION_CONDITION, "0").as_deref(), Some("0"));
+    }
+}

@@ -1,0 +1,51 @@
+"""Requests as other clients than boto3 make them."""
+
+from __future__ import annotations
+
+import base64
+import zlib
+from typing import Any
+
+import requests
+from harness import PATIENCE_SECONDS
+from mesh import Mesh
+from s3 import keys, presign, read, send, sign
+
+
+def ask(method: str, url: str, headers: dict[str, str] | None = None, body: bytes = b"") -> requests.Response:
+    return requests.request(method, url, headers=headers, data=body, timeout=PATIENCE_SECONDS)
+
+
+def signed(mesh: Mesh, method: str, path: str, headers: dict[str, str], body: bytes = b"") -> requests.Response:
+    return ask(method, mesh.s3 + path, sign(mesh, method, path, headers), body)
+
+
+def test_a_plus_in_the_source_of_a_copy_is_a_space(mesh: Mesh, s3: Any, made: str) -> None:
+    for key in ["x y", "x+y"]:
+        s3.put_object(Bucket=made, Key=key, Body=key)
+    for source, content in [("x+y", b"x y"), ("x%2By", b"x+y")]:
+        assert signed(mesh, "PUT", f"/{made}/copy", {"x-amz-copy-source": f"/{made}/{source}"}).ok
+        assert read(s3, made, "copy") == content
+
+
+def test_expires_is_any_text_and_a_condition_that_is_no_date_is_ignored(mesh: Mesh, made: str) -> None:
+    path = f"/{made}/a"
+    assert signed(mesh, "PUT", path, {"Expires": "never"}, b"body").ok
+    for method in ["GET", "HEAD"]:
+        assert signed(mesh, method, path, {}).headers["expires"] == "never"
+    assert ask("GET", presign(mesh, "GET", path, {"response-expires": "0"})).headers["expires"] == "0"
+    for since, status in [("soon", 200), ("Sun Nov  6 08:49:37 1994", 200), ("Fri, 1 Jan 2100 00:00:00 +0000", 304)]:
+        assert signed(mesh, "GET", path, {"If-Modified-Since": since}).status_code == status, since
+
+
+def test_a_request_with_a_rewritten_header_is_checked_as_any_other(mesh: Mesh, s3: Any, made: str) -> None:
+    path, odd = f"/{made}/a", {"Expires": "0"}
+    assert send("PUT", mesh.s3 + path, b"", odd)[0] == 403
+    assert signed(mesh, "PUT", path, odd | {"x-amz-acl": "public-read"}).status_code == 501
+    assert not signed(mesh, "PUT", path, odd | {"X-Amz-Content-SHA256": "0" * 64}, b"body").ok
+    chunked = odd | {"X-Amz-Content-SHA256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "Content-Encoding": "aws-chunked"}
+    chunked |= {"x-amz-decoded-content-length": "4", "x-amz-trailer": "x-amz-checksum-crc32"}
+    for summed, expected in [(b"else", []), (b"body", ["a"])]:
+        checksum = base64.b64encode(zlib.crc32(summed).to_bytes(4, "big"))
+        signed(mesh, "PUT", path, chunked, b"4\r\nbody\r\n0\r\nx-amz-checksum-crc32:%s\r\n\r\n" % checksum)
+        assert keys(s3, made) == expected
