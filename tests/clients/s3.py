@@ -23,12 +23,12 @@ REGION = "us-east-1"
 PART_BYTES = 5 << 20
 
 
-def client(endpoint: str, key: Key, signature: Any = "s3v4", **options: Any) -> Any:
+def client(endpoint: str, key: Key, signature: Any = "s3v4", region: str = REGION, **options: Any) -> Any:
     """A client that tries nothing twice."""
     retries = {"total_max_attempts": 1}
     config = Config(signature_version=signature, retries=retries, read_timeout=PATIENCE_SECONDS, **options)
     secrets = {"aws_access_key_id": key.id, "aws_secret_access_key": key.secret}
-    return boto3.client("s3", endpoint_url=endpoint, region_name=REGION, config=config, **secrets)
+    return boto3.client("s3", endpoint_url=endpoint, region_name=region, config=config, **secrets)
 
 
 def outcome(operation: Callable[..., Any], **arguments: Any) -> str:

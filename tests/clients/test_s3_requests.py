@@ -8,8 +8,8 @@ from typing import Any
 
 import requests
 from harness import PATIENCE_SECONDS
-from mesh import Mesh
-from s3 import keys, presign, read, send, sign
+from mesh import Key, Mesh
+from s3 import client, keys, outcome, presign, read, send, sign
 
 
 def ask(method: str, url: str, headers: dict[str, str] | None = None, body: bytes = b"") -> requests.Response:
@@ -49,3 +49,13 @@ def test_a_request_with_a_rewritten_header_is_checked_as_any_other(mesh: Mesh, s
         checksum = base64.b64encode(zlib.crc32(summed).to_bytes(4, "big"))
         signed(mesh, "PUT", path, chunked, b"4\r\nbody\r\n0\r\nx-amz-checksum-crc32:%s\r\n\r\n" % checksum)
         assert keys(s3, made) == expected
+
+
+def test_a_region_may_have_capitals(mesh: Mesh, made: str) -> None:
+    abroad, place = client(mesh.s3, mesh.key, region="US"), {"Bucket": made, "Key": "ä b+c"}
+    abroad.put_object(**place, Body=b"body", Metadata={"note": "two  spaces"})
+    assert keys(abroad, made, "ä b") == [place["Key"]]
+    link = abroad.generate_presigned_url("get_object", place)
+    assert send("GET", link) == (200, b"body")
+    assert send("GET", link + "&response-content-type=a")[0] == send("DELETE", link)[0] == 403
+    assert outcome(client(mesh.s3, Key(mesh.key.id, "wrong"), region="US").list_buckets) == "SignatureDoesNotMatch"

@@ -27,6 +27,7 @@ mod limits;
 mod names;
 mod operations;
 mod paging;
+mod region;
 mod service;
 mod signature;
 mod unsupported;

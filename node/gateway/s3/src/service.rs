@@ -21,7 +21,7 @@ use crate::limits::{CLOCK_SKEW_MAX, DOCUMENT_BYTES_MAX, FORM_FIELDS_BYTES_MAX, F
 use crate::names::BucketNames;
 use crate::operations::Operations;
 use crate::verification::{self, Backlog, BodyVerdict, BodyVerifier};
-use crate::{header, signature};
+use crate::{header, region, signature};
 
 #[derive(Clone)]
 struct Endpoint {
@@ -67,8 +67,11 @@ async fn handle(State(endpoint): State<Endpoint>, request: Request) -> Response 
 }
 
 impl Endpoint {
-    async fn call(&self, mut request: Request) -> S3Result<HttpResponse> {
+    async fn call(&self, request: Request) -> S3Result<HttpResponse> {
         signature::check(request.uri(), request.headers(), SystemTime::now())?;
+        let (mut parts, body) = request.into_parts();
+        region::normalize(&self.keys.0, &mut parts).await?;
+        let mut request = Request::from_parts(parts, body);
         let client = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|client| client.0.ip());
         let claims_key = request.method() == Method::POST && request.uri().query().is_none()
             || request.headers().contains_key("authorization")
