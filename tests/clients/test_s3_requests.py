@@ -59,3 +59,11 @@ def test_a_region_may_have_capitals(mesh: Mesh, made: str) -> None:
     assert send("GET", link) == (200, b"body")
     assert send("GET", link + "&response-content-type=a")[0] == send("DELETE", link)[0] == 403
     assert outcome(client(mesh.s3, Key(mesh.key.id, "wrong"), region="US").list_buckets) == "SignatureDoesNotMatch"
+
+
+def test_a_bucket_may_stand_in_the_host_name(mesh: Mesh, s3: Any, made: str) -> None:
+    host = {"Host": f"{made}.localhost:9000"}
+    assert signed(mesh, "PUT", "/logs/a", host, b"body").ok and keys(s3, made) == ["logs/a"]
+    assert signed(mesh, "GET", "/logs/a", host | {"Range": "bytes=3-1"}).content == b"body"
+    assert "<Key>logs/a</Key>" in signed(mesh, "GET", "/?list-type=2", host).text
+    assert "--public-host" in signed(mesh, "GET", "/?list-type=2", {"Host": f"{made}.unknown.example"}).text

@@ -23,6 +23,7 @@ mod error;
 mod header;
 mod header_rewrite;
 mod history;
+mod hosts;
 mod limits;
 mod names;
 mod operations;
@@ -33,4 +34,4 @@ mod signature;
 mod unsupported;
 mod verification;
 
-pub use service::router;
+pub use service::{router, router_for_hosts};

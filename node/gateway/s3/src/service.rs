@@ -17,6 +17,7 @@ use shoal_runtime::Peer;
 
 use crate::access::{Keys, SignatureStatus};
 use crate::header_rewrite::HeaderRewrite;
+use crate::hosts::Hosts;
 use crate::limits::{CLOCK_SKEW_MAX, DOCUMENT_BYTES_MAX, FORM_FIELDS_BYTES_MAX, FORM_FILE_BYTES_MAX};
 use crate::names::BucketNames;
 use crate::operations::Operations;
@@ -27,17 +28,23 @@ use crate::{header, region, signature};
 struct Endpoint {
     service: S3Service,
     keys: Keys,
+    hosts: Hosts,
 }
 
-/// The S3 endpoint of a peer, with buckets in the path. Every request needs a key of the mesh.
+/// The S3 endpoint of a peer. Every operation needs a key of the mesh.
 pub fn router(peer: Peer) -> Router {
-    let keys = Keys(peer);
-    let mut service = builder(&keys);
-    service.set_route(HeaderRewrite(builder(&keys).build()));
-    Router::new().fallback(handle).with_state(Endpoint { service: service.build(), keys })
+    router_for_hosts(peer, &[])
 }
 
-fn builder(keys: &Keys) -> S3ServiceBuilder {
+/// Like [`router`]. A bucket may stand before one of these host names, as it may before `localhost`.
+pub fn router_for_hosts(peer: Peer, hosts: &[String]) -> Router {
+    let (keys, hosts) = (Keys(peer), Hosts::new(hosts));
+    let mut service = builder(&keys, &hosts);
+    service.set_route(HeaderRewrite(builder(&keys, &hosts).build()));
+    Router::new().fallback(handle).with_state(Endpoint { service: service.build(), keys, hosts })
+}
+
+fn builder(keys: &Keys, hosts: &Hosts) -> S3ServiceBuilder {
     let mut config = S3Config::default();
     config.xml_max_body_size = DOCUMENT_BYTES_MAX;
     config.post_object_max_file_size = FORM_FILE_BYTES_MAX;
@@ -47,6 +54,7 @@ fn builder(keys: &Keys) -> S3ServiceBuilder {
     let mut builder = S3ServiceBuilder::new(Operations);
     builder.set_config(Arc::new(StaticConfigProvider::new(Arc::new(config))));
     builder.set_validation(BucketNames);
+    builder.set_host(hosts.clone());
     builder.set_auth(keys.clone());
     builder.set_access(keys.clone());
     builder
@@ -69,6 +77,7 @@ async fn handle(State(endpoint): State<Endpoint>, request: Request) -> Response 
 impl Endpoint {
     async fn call(&self, request: Request) -> S3Result<HttpResponse> {
         signature::check(request.uri(), request.headers(), SystemTime::now())?;
+        self.hosts.check(request.uri(), request.headers())?;
         let (mut parts, body) = request.into_parts();
         region::normalize(&self.keys.0, &mut parts).await?;
         let mut request = Request::from_parts(parts, body);

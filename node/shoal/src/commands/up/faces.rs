@@ -80,6 +80,7 @@ struct Face {
 impl FaceArgs {
     /// One row for each face.
     fn wanted(&self, api: Api) -> Vec<Face> {
+        let own_names: Vec<_> = self.public_host.iter().cloned().chain(parse_host(&host_name())).collect();
         vec![
             Face {
                 name: "https",
@@ -95,7 +96,7 @@ impl FaceArgs {
                 always_tls: false,
                 protocol: Protocol::Http1,
                 limits: Limits::default(),
-                router: Box::new(|peer, _| shoal_s3::router(peer)),
+                router: Box::new(move |peer, _| shoal_s3::router_for_hosts(peer, &own_names)),
             },
             Face {
                 name: "webhdfs",
@@ -207,6 +208,11 @@ fn urls_and_hosts(endpoints: &[Endpoint], public_hosts: &[String], addresses: &[
         let host = if is_public { hosts[0].clone() } else { ip.to_string() };
         urls.insert(face.name.into(), url(face.protocol, face.is_tls, &host, face.address.port()));
         hosts.extend((!ip.is_unspecified()).then(|| ip.to_string()));
+    }
+    if endpoints.iter().any(|face| face.name == "s3") {
+        // For buckets in host names.
+        hosts
+            .extend(public_hosts.iter().filter(|host| host.parse::<IpAddr>().is_err()).map(|host| format!("*.{host}")));
     }
     hosts.sort();
     hosts.dedup();
