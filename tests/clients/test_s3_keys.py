@@ -54,6 +54,8 @@ def operations(s3: Any, bucket: str) -> list[tuple[str, str, dict[str, Any]]]:
         ("list_parts", READ, aborted),
         ("create_bucket", WRITE, {}),
         ("delete_bucket", WRITE, {}),
+        ("put_bucket_cors", WRITE, {"CORSConfiguration": {"CORSRules": []}}),
+        ("delete_bucket_cors", WRITE, {}),
         ("put_bucket_acl", WRITE, {"ACL": "private"}),
         ("put_object_acl", WRITE, {"Key": "a", "ACL": "private"}),
         ("put_object", WRITE, {"Key": "b"}),

@@ -67,3 +67,29 @@ def test_a_bucket_may_stand_in_the_host_name(mesh: Mesh, s3: Any, made: str) -> 
     assert signed(mesh, "GET", "/logs/a", host | {"Range": "bytes=3-1"}).content == b"body"
     assert "<Key>logs/a</Key>" in signed(mesh, "GET", "/?list-type=2", host).text
     assert "--public-host" in signed(mesh, "GET", "/?list-type=2", {"Host": f"{made}.unknown.example"}).text
+
+
+def test_a_page_may_use_a_link_as_the_rules_of_the_bucket_allow(mesh: Mesh, s3: Any, made: str) -> None:
+    link = client(mesh.s3_of_peers[1], mesh.key).generate_presigned_url("put_object", {"Bucket": made, "Key": "a"})
+    page = {"Origin": "https://app.example.org"}
+
+    def preflight(**changes: str) -> int:
+        asked = {"Method": "PUT", "Headers": "Content-Type"} | changes
+        return ask("OPTIONS", link, page | {f"Access-Control-Request-{k}": v for k, v in asked.items()}).status_code
+
+    assert preflight() == 403
+    rule = {"AllowedOrigins": ["https://*.example.org"], "AllowedMethods": ["PUT"], "AllowedHeaders": ["content-*"]}
+    rules = [rule | {"ExposeHeaders": ["ETag"]}]
+    s3.put_bucket_cors(Bucket=made, CORSConfiguration={"CORSRules": rules})
+    assert s3.get_bucket_cors(Bucket=made)["CORSRules"] == rules
+    assert [preflight(), preflight(Method="DELETE"), preflight(Headers="x-other")] == [200, 403, 403]
+    for url, status in [(link, 200), (link.split("?")[0], 403)]:
+        answer = ask("PUT", url, page)
+        assert (answer.status_code, answer.headers["access-control-allow-origin"]) == (status, page["Origin"])
+        assert answer.headers["access-control-expose-headers"] == "ETag"
+    assert "access-control-allow-origin" not in ask("PUT", link, {"Origin": "https://other.test"}).headers
+
+    s3.delete_object(Bucket=made, Key="a")
+    s3.delete_bucket(Bucket=made)
+    s3.create_bucket(Bucket=made)
+    assert preflight() == 403

@@ -17,6 +17,7 @@ mod attributes;
 mod checksum;
 mod conditions;
 mod copy_source;
+mod cors;
 mod coverage;
 mod dates;
 mod error;

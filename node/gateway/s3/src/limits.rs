@@ -41,3 +41,7 @@ pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(20);
 pub(crate) const TAGS_MAX: usize = 10;
 pub(crate) const TAG_KEY_CHARS_MAX: usize = 128;
 pub(crate) const TAG_VALUE_CHARS_MAX: usize = 256;
+
+/// The CORS rules of a bucket, as at Amazon.
+pub(crate) const CORS_RULES_MAX: usize = 100;
+pub(crate) const CORS_BYTES_MAX: usize = 64 << 10;

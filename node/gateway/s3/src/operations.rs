@@ -1,5 +1,6 @@
 //! The operations of S3 that Shoal has. s3s answers all others with `NotImplemented`.
 
+mod bucket_cors;
 mod buckets;
 mod canned;
 mod complete;
@@ -77,13 +78,16 @@ operations! {
     buckets::get_bucket_versioning(GetBucketVersioningInput) -> GetBucketVersioningOutput;
     buckets::put_bucket_versioning(PutBucketVersioningInput) -> PutBucketVersioningOutput;
 
+    bucket_cors::get_bucket_cors(GetBucketCorsInput) -> GetBucketCorsOutput;
+    bucket_cors::put_bucket_cors(PutBucketCorsInput) -> PutBucketCorsOutput;
+    bucket_cors::delete_bucket_cors(DeleteBucketCorsInput) -> DeleteBucketCorsOutput;
+
     canned::get_bucket_location(GetBucketLocationInput) -> GetBucketLocationOutput;
     canned::get_bucket_acl(GetBucketAclInput) -> GetBucketAclOutput;
     canned::put_bucket_acl(PutBucketAclInput) -> PutBucketAclOutput;
     canned::get_object_acl(GetObjectAclInput) -> GetObjectAclOutput;
     canned::put_object_acl(PutObjectAclInput) -> PutObjectAclOutput;
     canned::get_bucket_policy(GetBucketPolicyInput) -> GetBucketPolicyOutput;
-    canned::get_bucket_cors(GetBucketCorsInput) -> GetBucketCorsOutput;
     canned::get_bucket_tagging(GetBucketTaggingInput) -> GetBucketTaggingOutput;
     canned::get_bucket_encryption(GetBucketEncryptionInput) -> GetBucketEncryptionOutput;
     canned::get_object_lock_configuration(GetObjectLockConfigurationInput) -> GetObjectLockConfigurationOutput;

@@ -16,6 +16,7 @@ use s3s::{HttpResponse, S3Error, S3Result, s3_error};
 use shoal_runtime::Peer;
 
 use crate::access::{Keys, SignatureStatus};
+use crate::cors::{self, CrossOrigin};
 use crate::header_rewrite::HeaderRewrite;
 use crate::hosts::Hosts;
 use crate::limits::{CLOCK_SKEW_MAX, DOCUMENT_BYTES_MAX, FORM_FIELDS_BYTES_MAX, FORM_FILE_BYTES_MAX};
@@ -61,7 +62,7 @@ fn builder(keys: &Keys, hosts: &Hosts) -> S3ServiceBuilder {
 }
 
 async fn handle(State(endpoint): State<Endpoint>, request: Request) -> Response {
-    let Ok(answer) = endpoint.call(request).await.or_else(S3Error::to_http_response) else {
+    let Ok(answer) = endpoint.call_for_any_origin(request).await else {
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };
     let (mut parts, body) = answer.into_parts();
@@ -75,6 +76,23 @@ async fn handle(State(endpoint): State<Endpoint>, request: Request) -> Response 
 }
 
 impl Endpoint {
+    /// Adds what a browser needs to let a page read the answer, also a refusal.
+    async fn call_for_any_origin(&self, request: Request) -> S3Result<HttpResponse> {
+        let bucket = || self.hosts.bucket_of(request.uri(), request.headers());
+        let cross_origin = CrossOrigin::of(request.method(), request.headers(), bucket);
+        if request.method() == Method::OPTIONS {
+            let answer = cors::answer_preflight(&self.keys.0, cross_origin.as_ref()).await;
+            return answer.or_else(S3Error::to_http_response);
+        }
+        let mut answer = self.call(request).await.or_else(S3Error::to_http_response)?;
+        if let Some(cross_origin) = cross_origin
+            && let Ok(Some(permission)) = cross_origin.permission(&self.keys.0).await
+        {
+            answer.headers_mut().extend(permission);
+        }
+        Ok(answer)
+    }
+
     async fn call(&self, request: Request) -> S3Result<HttpResponse> {
         signature::check(request.uri(), request.headers(), SystemTime::now())?;
         self.hosts.check(request.uri(), request.headers())?;
@@ -110,7 +128,7 @@ fn watch_body(request: Request) -> S3Result<(Request, BodyVerdict)> {
     }
     let has = |name: &str| header::parameter(&parts.uri, name).is_some();
     let is_completion = parts.method == Method::POST && has("uploadId");
-    let is_document = is_completion || ["delete", "tagging", "acl", "versioning"].into_iter().any(has);
+    let is_document = is_completion || ["delete", "tagging", "acl", "versioning", "cors"].into_iter().any(has);
     if !is_document || !parts.headers.contains_key("content-length") {
         return Ok((Request::from_parts(parts, body), BodyVerdict::default()));
     }

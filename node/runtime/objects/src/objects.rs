@@ -4,6 +4,7 @@ pub mod append;
 pub(crate) mod append_payload;
 pub mod bucket_records;
 pub(crate) mod copy;
+pub(crate) mod cors;
 pub(crate) mod delete_version;
 pub(crate) mod format_detection;
 pub mod held_bytes;

@@ -18,7 +18,6 @@ macro_rules! absent {
 
 absent! {
     get_bucket_policy(GetBucketPolicyInput) -> GetBucketPolicyOutput = NoSuchBucketPolicy;
-    get_bucket_cors(GetBucketCorsInput) -> GetBucketCorsOutput = NoSuchCORSConfiguration;
     get_bucket_tagging(GetBucketTaggingInput) -> GetBucketTaggingOutput = NoSuchTagSet;
     get_bucket_encryption(GetBucketEncryptionInput) -> GetBucketEncryptionOutput
         = ServerSideEncryptionConfigurationNotFoundError;

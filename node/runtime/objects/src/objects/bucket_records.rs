@@ -72,7 +72,7 @@ impl Objects {
         Ok(exists)
     }
 
-    /// Removes an empty bucket and its rules of expiry, and aborts its uploads. Its settings and its history
+    /// Removes an empty bucket and its rules of expiry and CORS, and aborts its uploads. Its settings and its history
     /// stay. An object that is put meanwhile keeps the bucket in existence.
     pub fn remove_bucket<'a>(self: &'a Arc<Self>, bucket: &'a BucketName) -> ServiceFuture<'a, Result<BucketRemoval>> {
         Box::pin(async move {
@@ -82,6 +82,7 @@ impl Objects {
             }
             self.abort_uploads_of(bucket).await?;
             self.end_expiry(bucket).await?;
+            self.set_cors(bucket, None).await?;
             let was_there = self.metadata.remove(&record, &PutCondition::Always.into(), false).await?;
             lock(&self.known_buckets.0).remove(bucket);
             Ok(if was_there { BucketRemoval::Removed } else { BucketRemoval::Absent })

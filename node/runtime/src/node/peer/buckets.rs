@@ -1,5 +1,6 @@
 //! Buckets and their settings.
 
+use bytes::Bytes;
 use shoal_objects::objects::bucket_records::BucketRemoval;
 use shoal_types::{BucketChange, BucketName, BucketSettings, Result};
 
@@ -35,6 +36,18 @@ impl Peer {
         let mut buckets = self.services.objects.all_buckets().await?;
         buckets.retain(|(bucket, _)| self.caller.may_read(bucket.as_str()));
         Ok(buckets)
+    }
+
+    /// The document that says which web pages may use a bucket through S3.
+    pub async fn bucket_cors(&self, bucket: &BucketName) -> Result<Option<Bytes>> {
+        self.check_read(bucket.as_str())?;
+        self.services.objects.cors(bucket).await
+    }
+
+    /// Replaces or removes that document. It gives nobody a right, so the right to write is enough.
+    pub async fn set_bucket_cors(&self, bucket: &BucketName, document: Option<Bytes>) -> Result<()> {
+        self.check_write("change CORS rules", bucket.as_str())?;
+        self.services.objects.set_cors(bucket, document).await
     }
 
     /// The settings of a bucket.
