@@ -75,7 +75,7 @@ def test_a_page_may_use_a_link_as_the_rules_of_the_bucket_allow(mesh: Mesh, s3: 
 
     def preflight(**changes: str) -> int:
         asked = {"Method": "PUT", "Headers": "Content-Type"} | changes
-        return ask("OPTIONS", link, page | {f"Access-Control-Request-{k}": v for k, v in asked.items()}).status_code
+        return send("OPTIONS", link, None, page | {f"Access-Control-Request-{k}": v for k, v in asked.items()})[0]
 
     assert preflight() == 403
     rule = {"AllowedOrigins": ["https://*.example.org"], "AllowedMethods": ["PUT"], "AllowedHeaders": ["content-*"]}
@@ -93,3 +93,11 @@ def test_a_page_may_use_a_link_as_the_rules_of_the_bucket_allow(mesh: Mesh, s3: 
     s3.delete_bucket(Bucket=made)
     s3.create_bucket(Bucket=made)
     assert preflight() == 403
+
+
+def test_a_health_check_needs_no_key_and_hides_no_bucket(mesh: Mesh, s3: Any) -> None:
+    s3.create_bucket(Bucket="health")
+    s3.put_object(Bucket="health", Key="live", Body=b"private")
+    for url in [f"{mesh.s3}/health/live", f"{mesh.s3}/minio/health/ready", f"{mesh.webhdfs}/health"]:
+        assert send("GET", url) == (200, b""), url
+    assert read(s3, "health", "live") == b"private"

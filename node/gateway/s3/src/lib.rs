@@ -23,6 +23,7 @@ mod dates;
 mod error;
 mod header;
 mod header_rewrite;
+mod health;
 mod history;
 mod hosts;
 mod limits;

@@ -18,6 +18,7 @@ use shoal_runtime::Peer;
 use crate::access::{Keys, SignatureStatus};
 use crate::cors::{self, CrossOrigin};
 use crate::header_rewrite::HeaderRewrite;
+use crate::health::HealthCheck;
 use crate::hosts::Hosts;
 use crate::limits::{CLOCK_SKEW_MAX, DOCUMENT_BYTES_MAX, FORM_FIELDS_BYTES_MAX, FORM_FILE_BYTES_MAX};
 use crate::names::BucketNames;
@@ -62,6 +63,10 @@ fn builder(keys: &Keys, hosts: &Hosts) -> S3ServiceBuilder {
 }
 
 async fn handle(State(endpoint): State<Endpoint>, request: Request) -> Response {
+    let check = HealthCheck::of(request.method(), request.uri(), request.headers());
+    if let Some(check) = check.filter(|_| endpoint.hosts.bucket_in_host(request.headers()).is_none()) {
+        return check.answer(&endpoint.keys.0).await.into_response();
+    }
     let Ok(answer) = endpoint.call_for_any_origin(request).await else {
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };

@@ -31,12 +31,20 @@ mod write;
 use std::time::Duration;
 
 use axum::Router;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::routing::get;
 use shoal_listener::Limits;
 use shoal_runtime::Peer;
 
 /// Serves WebHDFS to keys. `peer` is the owner's handle.
 pub fn router(peer: Peer) -> Router {
-    Router::new().fallback(handler::handle).with_state(peer)
+    Router::new().route("/health", get(check_health)).fallback(handler::handle).with_state(peer)
+}
+
+/// Tells a load balancer, which has no key, whether the peer reaches a quorum.
+async fn check_health(State(peer): State<Peer>) -> StatusCode {
+    if peer.has_quorum().await { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }
 }
 
 /// The limits for its listener. Hadoop holds a connection for each open file, and a task may

@@ -8,6 +8,7 @@ pub(crate) mod jobs;
 mod keys;
 mod limits;
 mod objects;
+mod readiness;
 mod remote;
 mod rights;
 mod stored_objects;
