@@ -56,6 +56,10 @@ def test_a_view_reads_no_bucket_that_it_was_not_created_over(
     sql(peer, None, "CREATE SOURCE front.ticks (n INT)")
     sql(peer, None, "CREATE TABLE front.words AS SELECT 'hello' AS word")
     sql(peer, None, f"CREATE MATERIALIZED VIEW front.earlier AS {query}")
+    # This one reaches the other bucket, for a table whose rows are meant to be copied.
+    sql(peer, None, "CREATE TABLE vault.rates AS SELECT 2 AS rate")
+    sql(peer, None, f"CREATE MATERIALIZED VIEW front.both AS {query} CROSS JOIN vault.rates")
+    sql(peer, None, "CREATE SINK front.out FROM front.both WITH (connector = 'delta', table = 'front.copy')")
     key = peer.new_key("front", "--bucket", "front")
     sql(peer, key, "DROP TABLE front.words")
     for file in Path("shop/words/metadata").iterdir():
@@ -63,13 +67,32 @@ def test_a_view_reads_no_bucket_that_it_was_not_created_over(
     sql(peer, None, f"CREATE MATERIALIZED VIEW front.later AS {query}")
     sql(peer, key, "INSERT INTO front.ticks VALUES (1)")
 
-    assert "created over" in wait("the stop of the view", lambda: state(peer, "front/earlier")["error"])
-    assert state(peer, "front/earlier")["rows"] == 0
-    assert "created over" in ask(peer, None, "POST", "/v1/sql", {"sql": "FROM front.earlier"})[1]
+    names = ["front/earlier", "front/both"]
+    wait("the stop of the views", lambda: all("created over" in (state(peer, name)["error"] or "") for name in names))
+    for name in names:
+        assert state(peer, name)["rows"] == 0
+        assert "created over" in ask(peer, None, "POST", "/v1/sql", {"sql": f"FROM '{name}'"})[1]
+    assert state(peer, "front/out")["rows"] == 0
     # A view that was created over both buckets works, for those who reach both.
     wait("a step", lambda: state(peer, "front/later")["rows"])
     assert "combination" in sql(peer, None, "FROM front.later")
     assert ask(peer, key, "GET", "/v1/appends/front/later")[0] == 403
+
+
+def test_a_log_cannot_give_a_view_of_another_bucket_as_its_file(peer: Peer) -> None:
+    sql(peer, None, "CREATE SOURCE safe.words (word VARCHAR)")
+    sql(peer, None, "CREATE MATERIALIZED VIEW 'hall/t/rows' AS FROM safe.words")
+    key = peer.new_key("hall", "--bucket", "hall")
+    schema = {"type": "struct", "fields": [{"name": "word", "type": "string", "nullable": True, "metadata": {}}]}
+    table = {"id": "t", "format": {"provider": "parquet", "options": {}}, "partitionColumns": [], "configuration": {}}
+    actions = [
+        {"protocol": {"minReaderVersion": 1, "minWriterVersion": 2}},
+        {"metaData": table | {"schemaString": json.dumps(schema)}},
+        {"add": {"path": "rows", "size": 0, "partitionValues": {}, "modificationTime": 0, "dataChange": True}},
+    ]
+    log = "\n".join(map(json.dumps, actions)).encode()
+    assert ask(peer, key, "PUT", f"/v1/objects/hall/t/_delta_log/{0:020}.json", log)[0] == 201
+    assert "is a materialized view" in ask(peer, key, "POST", "/v1/sql", {"sql": "FROM hall.t"})[1]
 
 
 def test_streams_stop_with_their_key_and_go_on_with_its_heir(peer: Peer) -> None:

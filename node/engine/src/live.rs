@@ -25,6 +25,7 @@ mod provider;
 mod rows;
 mod snapshot;
 mod step;
+mod table_reach;
 
 pub(crate) use self::blocks::{RowsWriter, concat, intake, stamp};
 pub(crate) use self::define::define_view;

@@ -12,12 +12,12 @@ use shoal_arrow::error::planning_error;
 use shoal_optimizer::WindowShape;
 use shoal_tables::snapshot::ByteSource;
 use shoal_tables::table::TableSnapshot;
-use shoal_types::{Error, LiveDefinition, LiveRef, ObjectName, Reach, Result, ViewMode, WatermarkRule};
+use shoal_types::{Error, LiveDefinition, LiveRef, ObjectName, Result, ViewMode, WatermarkRule};
 
 use super::columns::stored_fields;
 use super::facts::{LiveFacts, SESSION_ENDS, names_and_types, set_columns};
 use super::keep::{FollowedInputs, KeptQuery, TimeRole, roles, timed_windows};
-use super::snapshot::{LiveSnapshot, WantedRows, stored_files};
+use super::snapshot::{LiveSnapshot, WantedRows};
 use crate::catalog::{Catalog, CatalogEntry};
 use crate::planner::{PreparedQuery, settle_types};
 
@@ -94,6 +94,9 @@ async fn note_inputs(
         let request = query.parsed.tables().iter().find(|request| request.reference.path == table.reference.path);
         let folder = request.and_then(|request| request.folder.as_ref()).filter(|_| table.delta.is_some());
         view.tables.extend(folder.map_or_else(|| table.reference.patterns.clone(), |folder| vec![folder.clone()]));
+        if let Some(request) = request {
+            facts.note_outside_files(request, table);
+        }
         if let (Some(request), Some(folder)) = (request, folder)
             && request.is_latest_of(folder)
             && query.live.is_empty()
@@ -102,15 +105,8 @@ async fn note_inputs(
             bytes_by_folder.insert(folder.clone(), bytes_of(table));
         }
     }
-    // The log of a table may name files elsewhere. One of them stands for its bucket.
-    let mut reach = Reach::of(&view.tables);
-    for file in query.tables.iter().flat_map(stored_files) {
-        if !reach.covers(file) {
-            view.tables.push(file.to_owned());
-            reach = Reach::of(&view.tables);
-        }
-    }
     // Rights are checked for these names too.
+    view.tables.extend(facts.outside_files.iter().map(|(_, file)| file.clone()));
     view.tables.extend(query.live.iter().filter(|live| !is_log(live)).map(|live| live.name.clone()));
     facts.tables = bytes_by_folder.keys().cloned().collect();
     facts.tables.sort_by_key(|folder| std::cmp::Reverse(bytes_by_folder[folder]));

@@ -35,6 +35,8 @@ pub(crate) struct LiveFacts {
     pub tables: Vec<String>,
     /// Whether a literal that meets a DECIMAL is one. A view of 0.3.0 has kept its rows with DOUBLEs there.
     pub has_decimal_literals: bool,
+    /// Tables that had files outside their own bucket, each with a file that stands for such a bucket.
+    pub outside_files: Vec<(String, String)>,
 }
 
 /// The entry of [`LiveFacts::window_ends`] for sessions, which may end at any time.

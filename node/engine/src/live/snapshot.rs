@@ -7,9 +7,9 @@ use futures::future::{BoxFuture, FutureExt};
 use serde::{Deserialize, Serialize};
 use shoal_ports::StepInput;
 use shoal_sql::{APPEND_COLUMN, AT_COLUMN, HiddenColumns, TableName};
-use shoal_tables::snapshot::{FileSnapshot, SnapshotSource};
+use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::{IpcStreamFile, PathReference, SchemaCorrection, TableSnapshot};
-use shoal_types::{Block, Error, Live, LiveDefinition, LiveKind, Mark, Reach, Result, Segment, ViewMode};
+use shoal_types::{Block, Error, Live, LiveDefinition, LiveKind, Mark, Result, Segment, ViewMode};
 
 use super::facts::{LiveFacts, WindowEnds, stores_watermarks};
 use super::growth::TableGrowth;
@@ -137,12 +137,6 @@ pub(super) fn run_files<'b>(name: &str, blocks: impl IntoIterator<Item = &'b Blo
     blocks.into_iter().map(|block| IpcStreamFile::new(name, block, Vec::new())).collect()
 }
 
-/// The names of a table's files in the mesh and in other stores.
-pub(super) fn stored_files(table: &TableSnapshot) -> impl Iterator<Item = &str> {
-    let is_stored = |file: &&FileSnapshot| matches!(file.source, SnapshotSource::Object(_) | SnapshotSource::Remote(_));
-    table.snapshots.iter().filter(is_stored).map(|file| file.name.as_str())
-}
-
 impl Catalog<'_> {
     /// Returns what a request reads if it names a source or a materialized view.
     pub(crate) async fn live_table(&self, request: &TableRequest, lookup: &LiveLookup) -> Result<Option<LiveSnapshot>> {
@@ -203,11 +197,6 @@ impl Catalog<'_> {
             // A window that is emitted for good may only depend on what is committed.
             let new = NewRows { inputs: &inputs, growth: &growth, with_tails: mode != ViewMode::Closing };
             let query = self.view_query(&view.definition, &facts, &new, lookup).await?;
-            if mode != ViewMode::Recomputed {
-                // The reader may reach more than the view does, but must get the rows that a step would keep.
-                let reach = Reach::of(&view.origins);
-                query.tables.iter().flat_map(stored_files).try_for_each(|file| reach.check(file))?;
-            }
             snapshot.query = Some(query).filter(|query| query.has_new_rows || mode != ViewMode::Appended);
             Ok(snapshot)
         }
@@ -252,7 +241,12 @@ impl Catalog<'_> {
                 let added = new.growth.added.as_ref().filter(|_| is_grown);
                 let target =
                     added.map(|(table, files)| (table, FileSelection { only: Some(files), with_row_ids: false }));
-                query.tables.push(Box::pin(self.table_snapshot(request, target, &lookup.corrections)).await?);
+                let table = Box::pin(self.table_snapshot(request, target, &lookup.corrections)).await?;
+                // A recomputed view keeps no rows, and reads with the rights of its reader alone.
+                if view.mode != Some(ViewMode::Recomputed) {
+                    facts.check_files(request, &table)?;
+                }
+                query.tables.push(table);
             }
         }
         Ok(query)

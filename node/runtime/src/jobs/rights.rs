@@ -68,8 +68,10 @@ impl PlannedJob {
         check_read(&self.caller, place).and_then(|()| self.reach.check(place))
     }
 
+    /// Also refuses a live name that a log gives as a file: its rows may come from other buckets.
     pub(super) fn check_file(&self, file: &TableFile) -> Result<()> {
-        self.check_read(place_of(file))
+        self.check_read(place_of(file))?;
+        file.manifest().map_or(Ok(()), |manifest| manifest.require_object(place_of(file)))
     }
 }
 
@@ -90,7 +92,8 @@ pub(super) struct GuardedStore {
 
 impl GuardedStore {
     fn begin_write(&self, name: &str) -> Result<()> {
-        self.job.caller.check_write(name).map(|()| self.has_written.store(true, SeqCst))
+        self.job.caller.check_write(name)?;
+        self.job.reach.check(name).map(|()| self.has_written.store(true, SeqCst))
     }
 }
 
