@@ -58,7 +58,8 @@ function banner(...words) {
 
 async function look() {
   state.status = await ask("/v1/status", { signal: AbortSignal.timeout(ANSWER_MS) });
-  if (performance.now() - healthAt > HEALTH_MS) {
+  // Each refusal is a line in the audit log.
+  if (!state.isLimited && performance.now() - healthAt > HEALTH_MS) {
     healthAt = performance.now();
     askLines("/v1/health?quick=true").then((health) => (state.health = health), (error) => (state.isLimited = error.kind === "forbidden"));
   }

@@ -93,9 +93,7 @@ impl Keys {
                 let token: KeyToken = token.parse()?;
                 let stored =
                     self.find(token.id()).await?.filter(|stored| stored.token == token).ok_or_else(unknown_key)?;
-                self.check_expiry(&stored.key)
-                    .inspect_err(|_| audit::refusal(&Caller::Key(stored.key.clone()), "use an expired key", None))?;
-                Ok::<_, Error>(stored.key)
+                self.check_expiry(&stored.key).map(|()| stored.key)
             };
             let proved: Result<Arc<Key>> = proved.await;
             if matches!(proved, Err(Error::Unauthenticated { .. })) {
@@ -189,11 +187,12 @@ impl Keys {
         }
     }
 
-    fn check_expiry(&self, key: &Key) -> Result<()> {
-        match key.is_expired(self.ports.clock.wall_ms()) {
-            true => Err(Error::unauthenticated(format!("the key '{}' has expired", key.name), NEW_KEY)),
-            false => Ok(()),
+    fn check_expiry(&self, key: &Arc<Key>) -> Result<()> {
+        if !key.is_expired(self.ports.clock.wall_ms()) {
+            return Ok(());
         }
+        audit::refusal(&Caller::Key(key.clone()), "use an expired key", None);
+        Err(Error::unauthenticated(format!("the key '{}' has expired", key.name), NEW_KEY))
     }
 }
 

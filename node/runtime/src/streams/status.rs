@@ -54,8 +54,10 @@ impl Streams {
             (status.statement, status.why_recomputed) = (HIDDEN_STATEMENT.into(), None);
             // An input that was not read counts as dropped, so only the recorded error tells anything.
             status.error = live.error.clone().map(|error| shown_error(caller, live, error));
+            // A position names topics, and the watermark of a view is a value of its input's rows.
+            status.position.clear();
             if status.kind != LiveKind::Source {
-                status.columns.clear();
+                (status.columns, status.watermark_us) = (Vec::new(), None);
             }
         }
         (status, owner_of(live).map(|key| key.name.clone()))

@@ -179,7 +179,7 @@ impl Peer {
     pub async fn job_key(&self, id: JobId) -> Result<Option<KeyName>> {
         let key = self.services.jobs.find_key(id).await?;
         if !self.sees(key.as_ref()) {
-            self.audit_refusal("use the job of another", &id.to_string());
+            self.log_refusal("use the job of another", &id.to_string());
             return Err(no_such_job(id));
         }
         Ok(key.map(|key| key.name))

@@ -163,7 +163,7 @@ impl Peer {
     /// whether there may be more. A key sees only its buckets.
     pub async fn list(&self, prefix: String, after: Option<String>, limit: u32) -> Result<(Vec<ObjectEntry>, bool)> {
         let _request = ClientRequest::begin(&self.services.node);
-        self.caller.prefixes_to_list(&prefix).inspect_err(|_| self.audit_refusal("list", &prefix))?;
+        self.caller.prefixes_to_list(&prefix).inspect_err(|_| self.log_refusal("list", &prefix))?;
         self.services.jobs.list_for(&self.caller, &prefix, after.as_deref(), limit).await
     }
 
@@ -226,7 +226,7 @@ impl Peer {
         after: Option<RegisterPlace>,
         limit: u32,
     ) -> Result<(Vec<NoncurrentVersion>, bool)> {
-        let prefixes = self.caller.prefixes_to_list(&prefix).inspect_err(|_| self.audit_refusal("list", &prefix))?;
+        let prefixes = self.caller.prefixes_to_list(&prefix).inspect_err(|_| self.log_refusal("list", &prefix))?;
         let mut prefixes = prefixes.into_iter();
         while let Some(prefix) = prefixes.next() {
             let (versions, more) = self.services.metadata.list_versions(&prefix, after.clone(), limit).await?;

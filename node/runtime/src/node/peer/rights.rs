@@ -80,9 +80,14 @@ impl Peer {
     /// Writes a refused request into the audit log, unless a check of this handle has written a refusal. A face calls
     /// it for each refusal that it sends, with a handle that it has made for that request.
     pub fn audit_refusal(&self, action: &str, place: &str) {
-        if !self.has_refused.swap(true, Relaxed) {
-            audit::refusal(&self.caller, action, Some(place));
+        if !self.has_refused.load(Relaxed) {
+            self.log_refusal(action, place);
         }
+    }
+
+    pub(super) fn log_refusal(&self, action: &str, place: &str) {
+        self.has_refused.store(true, Relaxed);
+        audit::refusal(&self.caller, action, Some(place));
     }
 
     fn noting(&self, verdict: Result<()>) -> Result<()> {
