@@ -94,6 +94,7 @@ ROWS = [
     Row("GET /v1/jobs/{id}/logs", SUBMITTER, "/v1/jobs/$JOB/logs", refusal=404),
     Row("GET /v1/jobs/{id}/report", SUBMITTER, "/v1/jobs/$JOB/report", refusal=404),
     Row("DELETE /v1/jobs/{id}", SUBMITTER, "/v1/jobs/$JOB", status=204, refusal=404),
+    Row("DELETE /v1/jobs/{id}/record", ADMIN, "/v1/jobs/$ENDED/record", status=204, refusal=404),
     # Streams
     Row("GET /v1/streams", ANY_KEY),
     Row("GET /v1/streams/{*name}", READERS, "/v1/streams/b/live"),
@@ -143,6 +144,8 @@ class Site:
         chunk = json.loads(self.ask("admin", "GET", "/v1/manifests/b/x.csv")[1])["chunk_list"][0]["id"]
         job = json.loads(self.ask("plain", "POST", "/v1/sql?detach=true", {"sql": "SELECT 1"})[1])["id"]
         self.values = {"$CHUNK": chunk, "$JOB": job, "$URL": f"http://{peer.gateway}/page/icon.svg"}
+        self.values["$ENDED"] = peer.run("sql", "--detach", "SELECT 2")
+        assert self.ask("admin", "GET", f"/v1/jobs/{self.values['$ENDED']}/result")[0] == 200
 
     def ask(self, kind: str, method: str, path: str, body: Any = None) -> tuple[int, bytes]:
         accept = {"accept": "application/json"}

@@ -85,9 +85,11 @@ class Caller:
     def s3(self, method: str, path: str, extra: str = "") -> Outcome:
         """By a link with a V2 signature, which does not cover `extra`."""
         expires = int(time.time()) + 3600
-        signed = hmac.digest(self.key["secret_access_key"].encode(), f"{method}\n\n\n{expires}\n{path}".encode(), "sha1")
+        text = f"{method}\n\n\n{expires}\n{path}"
+        signed = hmac.digest(self.key["secret_access_key"].encode(), text.encode(), "sha1")
         query = {"AWSAccessKeyId": self.key["access_key_id"], "Expires": expires, "Signature": base64.b64encode(signed)}
-        return send(f"{self.mesh.variables['AWS_ENDPOINT_URL']}{path}?{urlencode(query)}{extra}", method, None, {})
+        link = f"{path}{'&' if '?' in path else '?'}{urlencode(query)}{extra}"
+        return send(self.mesh.variables["AWS_ENDPOINT_URL"] + link, method, None, {})
 
     def webhdfs(self, method: str, path: str, operation: str) -> Outcome:
         host = urlsplit(self.mesh.variables["SHOAL_WEBHDFS"]).netloc
@@ -102,10 +104,18 @@ class Caller:
 
 
 class Row:
-    """A request by a method of `Caller`. In its arguments `$KEY` is the key's name, and `$JOB` a job of the owner's."""
+    """A request by a method of `Caller`.
+
+    In its arguments `$KEY` is the key's name, `$OWN` a job of that key, and `$JOB` one of the peer's owner.
+    """
 
     def __init__(self, needs: str, face: Callable[..., Outcome], *arguments: Any) -> None:
         self.needs, self.face, self.arguments = needs, face, arguments
+        self.is_change = needs == WRITE or arguments[0] in {"PUT", "POST", "PATCH", "DELETE"}
+
+    def ask(self, caller: Caller, own_job: str, other_job: str) -> Outcome:
+        text = json.dumps(self.arguments).replace("$KEY", caller.key["name"])
+        return self.face(caller, *json.loads(text.replace("$OWN", own_job).replace("$JOB", other_job)))
 
     def __repr__(self) -> str:
         return f"{self.face.__name__} {self.arguments}"
@@ -136,6 +146,17 @@ ROWS = [
     Row(ANY, Caller.sql, "FROM information_schema.views"),
     Row(READ, Caller.sql, "SHOW CREATE TABLE shop.out"),
     Row(ANY, Caller.spark_sql, "SHOW DATABASES"),
+    Row(READ, Caller.spark_sql, "SHOW TABLES IN shop"),
+    Row(READ, Caller.s3, "GET", "/shop?uploads"),
+    Row(READ, Caller.s3, "GET", "/shop?versions"),
+    # Quotas, expiry and garbage
+    Row(ANY, Caller.http, "GET", "/v1/limits"),
+    Row(READ, Caller.http, "GET", "/v1/limits/shop"),
+    Row(READ, Caller.s3, "GET", "/shop?lifecycle"),
+    Row(ADMIN, Caller.http, "PATCH", "/v1/limits/other", {"uploads_s": 86400}),
+    Row(ADMIN, Caller.s3, "DELETE", "/other?lifecycle"),
+    Row(ANY, Caller.http, "GET", "/v1/gc"),
+    Row(ADMIN, Caller.http, "POST", "/v1/gc", {"dry_run": True}),
     # Streams and views
     Row(READ, Caller.sql, "FROM shop.counts"),
     Row(READ, Caller.spark_sql, "SELECT * FROM shop.counts"),
@@ -157,20 +178,22 @@ ROWS = [
     Row(ANY, Caller.http, "GET", "/v1/jobs"),
     Row(ADMIN, Caller.http, "GET", "/v1/jobs/$JOB"),
     Row(ADMIN, Caller.http, "GET", "/v1/jobs/$JOB/result"),
+    Row(ADMIN, Caller.http, "DELETE", "/v1/jobs/$JOB/record"),
+    Row(ANY, Caller.http, "GET", "/v1/jobs/$OWN/result"),
+    Row(ANY, Caller.http, "DELETE", "/v1/jobs/$OWN/record"),
 ]
 
 
 @dataclass(frozen=True)
 class Site:
     mesh: Server
-    job: str
 
     def new_key(self, name: str, *options: str) -> dict[str, str]:
         return dict(json.loads(self.mesh.run("key", "new", name, "--json", *options)))
 
-    def ask(self, caller: Caller, row: Row) -> Outcome:
-        text = json.dumps(row.arguments).replace("$KEY", caller.key["name"]).replace("$JOB", self.job)
-        return row.face(caller, *json.loads(text))
+    def new_job(self) -> str:
+        """A job of the peer's owner, whose stored answer has the row of the other bucket."""
+        return self.mesh.run("sql", "--detach", "FROM vault.ledger").strip()
 
     def log(self) -> str:
         return (self.mesh.home / "mesh/peer-1/log").read_text()
@@ -183,9 +206,12 @@ class Site:
 def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     with dev(tmp_path_factory.mktemp("keys"), "--s3", "--webhdfs", peers=1) as mesh:
         mesh.run("put", "-", "shop/a.csv", stdin=b"word\npen\n")
+        mesh.run("put", "-", "other/a.csv", stdin=b"word\npen\n")
         mesh.sql(SET_UP)
+        for bucket in ["shop", "vault"]:
+            mesh.run("bucket", "set", bucket, "--expire-uploads", "1d")
         wait("two views that fail", lambda: mesh.run("status", "--json").count("combination") >= 2)
-        yield Site(mesh, mesh.run("sql", "--detach", "FROM vault.ledger").strip())
+        yield Site(mesh)
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -193,12 +219,14 @@ def test_a_key_gets_what_it_may_at_every_face(site: Site, kind: str) -> None:
     options, rights = KINDS[kind]
     key = site.new_key(kind, *options)
     with session(f"{site.mesh.remote}/;x-shoal={key['token']}") as spark:
+        caller, other_job = Caller(site.mesh, key, spark), site.new_job()
+        own_job = json.loads(caller.http("POST", "/v1/sql?detach=true", {"sql": "SELECT 1"})[1])["id"]
         for row in ROWS:
             since = len(site.log())
-            is_allowed, answer = site.ask(Caller(site.mesh, key, spark), row)
+            is_allowed, answer = row.ask(caller, own_job, other_job)
             assert is_allowed == (row.needs in rights), f"{row}: {answer}"
             assert ALL_BUCKETS in rights or not [word for word in SECRETS if word in answer], f"{row}: {answer}"
-            if not is_allowed or row.needs == WRITE:
+            if not is_allowed or row.is_change:
                 verdict = "allowed" if is_allowed else "refused"
                 wait(f"the line '{verdict}' for {row}", partial(site.has_audited, since, verdict, kind))
     assert key["secret_access_key"] not in site.log()
@@ -210,12 +238,23 @@ def test_a_key_that_has_ended_is_refused_at_every_face(site: Site) -> None:
     site.mesh.run("key", "rm", "removed")
     # All at once, since each wrong key waits.
     asked = [(Caller(site.mesh, key), row) for key in keys for row in ROWS if row.face is not Caller.spark_sql]
+    job = site.new_job()
     with ThreadPoolExecutor(len(asked)) as pool:
-        answers = [pool.submit(site.ask, caller, row) for caller, row in asked]
+        answers = [pool.submit(row.ask, caller, job, job) for caller, row in asked]
         for key in keys:
-            with pytest.raises(PySparkException, match="key"), session(f"{site.mesh.remote}/;x-shoal={key['token']}") as spark:
+            remote = f"{site.mesh.remote}/;x-shoal={key['token']}"
+            with pytest.raises(PySparkException, match="key"), session(remote) as spark:
                 spark.range(1).collect()
         assert not [answer.result() for answer in answers if answer.result()[0]]
+
+
+def test_an_expired_key_is_audited_by_its_name(site: Site) -> None:
+    caller = Caller(site.mesh, site.new_key("lapsed", "--expires", "1s"))
+    wait("its expiry", lambda: not caller.http("GET", "/v1/key")[0])
+    for ask in [partial(caller.s3, "GET", "/"), partial(caller.webhdfs, "GET", "/", "LISTSTATUS")]:
+        since = len(site.log())
+        assert not ask()[0]
+        wait("the audit log", partial(site.has_audited, since, "refused", "lapsed"))
 
 
 def test_a_refusal_names_no_other_bucket_and_logs_no_token(site: Site) -> None:
