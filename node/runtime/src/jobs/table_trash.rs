@@ -50,8 +50,10 @@ impl Jobs {
             let now_ms = self.ports.clock.wall_ms();
             let Some(late_ms) = due_ms(&reminder).and_then(|due_ms| now_ms.checked_sub(due_ms)) else { continue };
             let table: BytesMut = self.objects.read(&reminder.manifest, None).try_collect().await?;
-            let tables = self.step_tables("deleting dropped tables".into(), Caller::Owner, Reach::ALL);
-            if let Err(error) = engine.purge_expired(String::from_utf8_lossy(&table).into_owned(), tables).await {
+            let table = String::from_utf8_lossy(&table).into_owned();
+            // The keys of the table's bucket can write its trash, so the purge must not leave that bucket.
+            let tables = self.step_tables("deleting dropped tables".into(), Caller::Owner, Reach::of([&table]));
+            if let Err(error) = engine.purge_expired(table, tables).await {
                 tracing::warn!(%error, "cannot delete a dropped table that has expired");
                 if late_ms < RETRY_MS_MAX {
                     continue;
