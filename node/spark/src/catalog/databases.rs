@@ -33,6 +33,9 @@ impl PlanRunner {
         if self.has_database(name).await? {
             return database_name(name);
         }
+        if let Ok(bucket) = database_name(name) {
+            self.peer.check_read(&bucket)?;
+        }
         let what = format!("[SCHEMA_NOT_FOUND] The schema `{}` cannot be found.", name.join("`.`"));
         Err(Error::invalid(what, "see what there is with: SHOW DATABASES"))
     }
