@@ -21,6 +21,7 @@ from urllib.parse import urlencode, urlsplit
 import pytest
 from harness import PATIENCE_SECONDS, wait
 from pyspark.errors import PySparkException
+from pyspark.sql import SparkSession
 from server import Server, dev, session
 
 ANY, READ, WRITE, ALL_BUCKETS, ADMIN = "any", "read", "write", "all buckets", "admin"
@@ -236,25 +237,23 @@ def test_a_key_that_has_ended_is_refused_at_every_face(site: Site) -> None:
     keys = [site.new_key("expired", "--admin", "--expires", "1s"), site.new_key("removed", "--admin")]
     # This takes longer than the other key lasts.
     site.mesh.run("key", "rm", "removed")
+
+    def is_let_in(key: dict[str, str], row: Row) -> bool:
+        if row.face is not Caller.spark_sql:
+            return row.ask(Caller(site.mesh, key), "", "")[0]
+        # A session would be refused once more as it stops.
+        spark = SparkSession.builder.remote(f"{site.mesh.remote}/;x-shoal={key['token']}").create()
+        with pytest.raises(PySparkException, match="key"):
+            spark.range(1).collect()
+        spark.client.close()
+        return False
+
+    # A face checks the key before it looks at the request, so one row of each will do.
+    rows = {row.face: row for row in reversed(ROWS)}.values()
     # All at once, since each wrong key waits.
-    asked = [(Caller(site.mesh, key), row) for key in keys for row in ROWS if row.face is not Caller.spark_sql]
-    job = site.new_job()
-    with ThreadPoolExecutor(len(asked)) as pool:
-        answers = [pool.submit(row.ask, caller, job, job) for caller, row in asked]
-        for key in keys:
-            remote = f"{site.mesh.remote}/;x-shoal={key['token']}"
-            with pytest.raises(PySparkException, match="key"), session(remote) as spark:
-                spark.range(1).collect()
-        assert not [answer.result() for answer in answers if answer.result()[0]]
-
-
-def test_an_expired_key_is_audited_by_its_name(site: Site) -> None:
-    caller = Caller(site.mesh, site.new_key("lapsed", "--expires", "1s"))
-    wait("its expiry", lambda: not caller.http("GET", "/v1/key")[0])
-    for ask in [partial(caller.s3, "GET", "/"), partial(caller.webhdfs, "GET", "/", "LISTSTATUS")]:
-        since = len(site.log())
-        assert not ask()[0]
-        wait("the audit log", partial(site.has_audited, since, "refused", "lapsed"))
+    with ThreadPoolExecutor(len(keys) * len(rows)) as pool:
+        assert not any(answer.result() for answer in [pool.submit(is_let_in, key, row) for key in keys for row in rows])
+    wait("a line for each", lambda: site.log().count("refused key=expired") >= len(rows))
 
 
 def test_a_refusal_names_no_other_bucket_and_logs_no_token(site: Site) -> None:
