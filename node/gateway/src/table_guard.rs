@@ -1,7 +1,7 @@
 //! Asks the [`TableGuard`] before a request writes an object.
 
 use axum::http::HeaderMap;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use shoal_runtime::Peer;
 use shoal_table_guard::{Folders, ListedFile, TableGuard};
 use shoal_types::{Error, ErrorClass, Format, ObjectName, Result};
@@ -11,18 +11,30 @@ use crate::GUARD_HEADER;
 /// The names in one page of a listing.
 const PAGE_NAMES: u32 = 1000;
 
+/// Every Delta table has its first commit or a checkpoint, and a view has its definition.
+const TABLE_FILES: [&str; 3] =
+    ["_delta_log/00000000000000000000.json", "_delta_log/_last_checkpoint", "_shoal_view.json"];
+
 /// Refuses a name that is a table's, or with the header `x-shoal-guard: folders` one that lies in a table.
 pub(crate) async fn check_write(peer: &Peer, name: &ObjectName, headers: &HeaderMap) -> Result<()> {
     let (guard, names) = (TableGuard(PeerFolders(peer)), [name.as_str()]);
     match headers.get(GUARD_HEADER).map_or(&b"name"[..], |value| value.as_bytes()) {
         b"none" => Ok(()),
-        // No table is named like a file of rows, so most writes pay for no listing.
+        // No table is named like a file of rows, so most writes pay nothing.
         b"name" if Format::of_name(name.as_str()) != Format::Bytes => Ok(()),
-        b"name" if guard.table_at(name.as_str()).await?.is_none() => Ok(()),
+        b"name" if !may_be_table(peer, name).await => Ok(()),
         b"name" => guard.check_names(&names).await,
         b"folders" => guard.check_writes(&names).await,
         _ => Err(Error::invalid(format!("the header {GUARD_HEADER} is not understood"), "it is name, folders or none")),
     }
+}
+
+/// Reads single names. A listing would ask every member, and make each write wait for one that is frozen.
+async fn may_be_table(peer: &Peer, name: &ObjectName) -> bool {
+    let files = TABLE_FILES.iter().filter_map(|file| ObjectName::new(format!("{name}/{file}")).ok());
+    let reads: Vec<_> =
+        files.filter(|file| peer.caller().check_read(file.as_str()).is_ok()).map(|file| peer.stat(file)).collect();
+    join_all(reads).await.iter().any(Result::is_ok)
 }
 
 /// The objects that the caller may see.
