@@ -13,6 +13,21 @@ pub fn format_of_head(head: &[u8]) -> Format {
     }
 }
 
+/// Names a kind of file that only a query opens, by its first bytes.
+pub fn container_of_head(head: &[u8]) -> Option<&'static str> {
+    match head {
+        [b'P', b'K', 3, 4, ..] => Some("a workbook or a zip archive"),
+        [0xd0, 0xcf, 0x11, 0xe0, ..] => Some("a workbook"),
+        [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => Some("xz"),
+        _ => (Format::of("", head) == Format::Bzip2).then_some("bzip2"),
+    }
+}
+
+/// Advises the command that appends the rows of a `query` to a table or a source.
+pub fn append_by_query(query: &str, name: &str) -> String {
+    format!("shoal sql --local \"{query}\" --format arrow | shoal append {name}")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

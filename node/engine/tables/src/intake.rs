@@ -28,7 +28,7 @@ use arrow::error::ArrowError;
 use bytes::Bytes;
 use shoal_arrow::allowance;
 use shoal_arrow::batches::BATCH_ROWS;
-use shoal_formats::detection::format_of_head;
+use shoal_formats::detection::{append_by_query, container_of_head, format_of_head};
 use shoal_formats::encoding::Encoding;
 use shoal_ports::{Records, RejectedRecord};
 use shoal_types::{Error, Format, Result};
@@ -105,6 +105,9 @@ impl IntakeTarget {
     /// Stops after more than `rejected_max` bad records. Also returns what the place of a record counts.
     fn take_file(&self, format: Format, bytes: &Bytes, rejected_max: usize) -> Result<(IntakeRows, &'static str)> {
         let bytes = self.unpacked(bytes)?;
+        if let Some(container) = container_of_head(&bytes) {
+            return Err(self.wrong_format(container));
+        }
         let format = match format {
             Format::Bytes | Format::Text | Format::Gzip => format_of_head(&bytes),
             told => told,
@@ -121,10 +124,7 @@ impl IntakeTarget {
             Format::Csv => csv::read_file(&mut rows, &text)?,
             Format::Arrow => columnar::read_arrow(&mut rows, &bytes)?,
             Format::Parquet => columnar::read_parquet(&mut rows, &bytes)?,
-            other => {
-                let what = format!("it is {}, which a source does not take", other.as_str());
-                return Err(self.bad(what, "send JSON lines, CSV, Arrow or Parquet, plain or with gzip"));
-            }
+            other => return Err(self.wrong_format(other.as_str())),
         }
         Ok((rows.finish()?, if matches!(format, Format::Json | Format::Csv) { "line" } else { "row" }))
     }
@@ -137,6 +137,13 @@ impl IntakeTarget {
         let read = flate2::read::MultiGzDecoder::new(&bytes[..]).take(bytes_max() + 1).read_to_end(&mut plain);
         read.map_err(|error| self.bad(format!("it is no whole gzip file: {error}"), RESEND))?;
         if plain.len() as u64 > bytes_max() { Err(self.too_large()) } else { Ok(plain.into()) }
+    }
+
+    fn wrong_format(&self, format: &str) -> Error {
+        let command = append_by_query("FROM '…'", &self.name);
+        let hint =
+            format!("send JSON lines, CSV, Arrow or Parquet, plain or with gzip; or let a query read it: {command}");
+        self.bad(format!("it is {format}, which a source does not take"), &hint)
     }
 
     fn too_large(&self) -> Error {

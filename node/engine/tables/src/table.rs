@@ -27,7 +27,7 @@ mod supertype;
 mod text_fallback;
 mod types;
 mod unions;
-mod uuids;
+pub(crate) mod uuids;
 mod view;
 mod workbooks;
 
@@ -56,7 +56,7 @@ pub use ipc_streams::{IpcStreamFile, open_streams};
 pub use open::open_table;
 pub use options::ReadOptions;
 pub use parquet::with_sanitized_statistics;
-pub(crate) use parquet::{SanitizingReaderFactory, batch_rows as parquet_batch_rows, decoded_file_bytes};
+pub(crate) use parquet::{INT96_UNIT, SanitizingReaderFactory, batch_rows as parquet_batch_rows, decoded_file_bytes};
 pub use provider::MeshTable;
 pub use reference::PathReference;
 pub use schema_corrections::{SchemaCorrection, SchemaCorrections};

@@ -31,12 +31,7 @@ pub(super) fn parse_column(
     faults: &mut RowFaults,
 ) -> Result<ArrayRef, ArrowError> {
     let to = field.data_type();
-    let parts: Fields = match to {
-        DataType::List(item) => vec![Arc::clone(item)].into(),
-        DataType::Struct(fields) => fields.clone(),
-        DataType::Map(entries, _) if let DataType::Struct(fields) = entries.data_type() => fields.clone(),
-        other => return Err(ArrowError::SchemaError(format!("{other} has no parts"))),
-    };
+    let parts = parts_of(to)?;
     let names = ColumnFinder::new(&parts, ignores_unknown);
     // `owners` has the row of the column for each row of the parts.
     let (mut columns, mut owners) = (vec![Vec::new(); parts.len()], Vec::new());
@@ -59,25 +54,48 @@ pub(super) fn parse_column(
     }
     let mut inner = RowFaults::new();
     let convert = |(part, texts): (&FieldRef, &Vec<ValueText<'_>>)| {
-        let name = if matches!(to, DataType::Struct(_)) {
-            format!("{}.{}", field.name(), part.name())
-        } else {
-            format!("{}[]", field.name())
-        };
-        values::parse_column(texts, &Field::new(name, part.data_type().clone(), true), ignores_unknown, &mut inner)
+        values::parse_column(texts, &part_column(field, part), ignores_unknown, &mut inner)
     };
-    let mut columns = parts.iter().zip(&columns).map(convert).collect::<Result<Vec<_>, _>>()?;
+    let columns = parts.iter().zip(&columns).map(convert).collect::<Result<Vec<_>, _>>()?;
     for (at, why) in inner {
         faults.entry(owners[at]).or_insert(why);
     }
-    let (offsets, nulls) = (OffsetBuffer::from_lengths(lengths), Some(NullBuffer::from(is_valid)));
+    assemble(to, columns, OffsetBuffer::from_lengths(lengths), Some(NullBuffer::from(is_valid)))
+}
+
+/// Returns the item of a list, the fields of a struct, or the key and the value of a map.
+pub(super) fn parts_of(nested: &DataType) -> Result<Fields, ArrowError> {
+    match nested {
+        DataType::List(item) => Ok(vec![Arc::clone(item)].into()),
+        DataType::Struct(fields) => Ok(fields.clone()),
+        DataType::Map(entries, _) if let DataType::Struct(fields) = entries.data_type() => Ok(fields.clone()),
+        other => Err(ArrowError::SchemaError(format!("{other} has no parts"))),
+    }
+}
+
+/// Returns a part as a column, with the name that a fault shows.
+pub(super) fn part_column(whole: &Field, part: &Field) -> Field {
+    let name = match whole.data_type() {
+        DataType::Struct(_) => format!("{}.{}", whole.name(), part.name()),
+        _ => format!("{}[]", whole.name()),
+    };
+    Field::new(name, part.data_type().clone(), true)
+}
+
+/// Makes lists, structs or maps of a column for each part.
+pub(super) fn assemble(
+    to: &DataType,
+    mut columns: Vec<ArrayRef>,
+    offsets: OffsetBuffer<i32>,
+    nulls: Option<NullBuffer>,
+) -> Result<ArrayRef, ArrowError> {
     Ok(match to {
         DataType::List(item) => Arc::new(ListArray::try_new(Arc::clone(item), offsets, columns.remove(0), nulls)?),
         DataType::Map(entries, _) => {
-            let pairs = StructArray::try_new(parts.clone(), columns, None)?;
+            let pairs = StructArray::try_new(parts_of(to)?, columns, None)?;
             Arc::new(MapArray::try_new(Arc::clone(entries), offsets, pairs, nulls, false)?)
         }
-        _ => Arc::new(StructArray::try_new(parts.clone(), columns, nulls)?),
+        _ => Arc::new(StructArray::try_new(parts_of(to)?, columns, nulls)?),
     })
 }
 

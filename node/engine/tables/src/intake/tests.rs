@@ -1,11 +1,16 @@
 use std::io::Write;
 use std::sync::Arc;
 
-use arrow::array::{Float64Array, StringArray, TimestampNanosecondArray, UInt64Array};
-use arrow::datatypes::{DataType, Field, Schema, TimeUnit};
+use arrow::array::{
+    BinaryArray, Float64Array, LargeListArray, StringArray, StructArray, TimestampNanosecondArray, UInt64Array,
+};
+use arrow::datatypes::{DataType, Field, Float32Type, Schema, TimeUnit};
 use arrow::ipc::writer::{FileWriter, StreamWriter};
 use arrow::util::display::array_value_to_string;
 use parquet::arrow::ArrowWriter;
+use parquet::data_type::{FixedLenByteArrayType, Int96Type};
+use parquet::file::writer::SerializedFileWriter;
+use parquet::schema::parser::parse_message_type;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
@@ -55,7 +60,11 @@ fn a_value_is_taken_exactly_or_refused_with_its_reason() {
         (DataType::Decimal128(5, 2), "-0.100", Ok("-0.10")),
         (DataType::Decimal128(5, 2), "0.105", Err("more digits")),
         (DataType::Decimal128(5, 2), "1000", Err("out of range")),
-        (DataType::Boolean, "1", Err("BOOLEAN")),
+        (DataType::Boolean, "1", Ok("true")),
+        (DataType::Boolean, "\"F\"", Ok("false")),
+        (DataType::Boolean, "2", Err("BOOLEAN")),
+        (DataType::Date32, "\"2026-01-31T00:00:00.000Z\"", Ok("2026-01-31")),
+        (DataType::Date32, "\"2026-01-31 00:00:00.001\"", Err("2026-01-31")),
         (DataType::Utf8, "\"a\\n\\u00e9\"", Ok("a\né")),
         (DataType::Utf8, "{\"a\": 1}", Ok("{\"a\": 1}")),
         (DataType::Date32, "\"2026-01-31T10:00:00\"", Err("2026-01-31")),
@@ -192,4 +201,37 @@ fn any_text_gives_rows_reasons_or_an_error_of_the_sender() {
         Ok(())
     });
     outcome.unwrap();
+}
+
+#[test]
+fn the_parts_of_nested_columns_keep_bytes_and_nan() {
+    let numbers = [Some(vec![Some(f32::NAN)]), None, Some(vec![Some(1.0), Some(0.5)]), Some(vec![Some(2.0)])];
+    let lists: ArrayRef = Arc::new(LargeListArray::from_iter_primitive::<Float32Type, _, _>(numbers));
+    let bytes: ArrayRef = Arc::new(BinaryArray::from_iter_values([b"\xff"; 4]));
+    let pairs: ArrayRef = Arc::new(StructArray::try_from(vec![("B", bytes)]).unwrap());
+    let batch = RecordBatch::try_from_iter([("l", lists), ("s", pairs)]).unwrap();
+    let mut stream = StreamWriter::try_new(Vec::new(), &batch.schema()).unwrap();
+    stream.write(&batch).unwrap();
+    let sent = file(stream.into_inner().unwrap());
+    let pair = vec![Field::new("a", DataType::Int8, true), Field::new("b", DataType::BinaryView, true)];
+    let to = |item| target(&[("l", DataType::new_list(item, true)), ("s", DataType::Struct(pair.clone().into()))]);
+    assert_eq!(rows(&to(DataType::Float64).take_in(&sent).unwrap())[..2], ["[NaN]|{a: , b: ff}", "NULL|{a: , b: ff}"]);
+    assert_eq!(places(&to(DataType::Int8).take_in(&sent).unwrap()), [1, 3]);
+}
+
+#[test]
+fn far_timestamps_and_uuids_of_parquet_are_those_of_a_query() {
+    let schema = "message m { required int96 at; required fixed_len_byte_array(16) who (UUID); }";
+    let schema = Arc::new(parse_message_type(schema).unwrap());
+    let mut parquet = SerializedFileWriter::new(Vec::new(), schema, Arc::default()).unwrap();
+    let mut group = parquet.next_row_group().unwrap();
+    let mut at = group.next_column().unwrap().unwrap();
+    at.typed::<Int96Type>().write_batch(&[vec![0, 0, 5_373_484].into()], None, None).unwrap();
+    at.close().unwrap();
+    let mut who = group.next_column().unwrap().unwrap();
+    who.typed::<FixedLenByteArrayType>().write_batch(&[vec![0x11_u8; 16].into()], None, None).unwrap();
+    who.close().unwrap();
+    group.close().unwrap();
+    let taken = bids().take_in(&file(parquet.into_inner().unwrap())).unwrap();
+    assert_eq!(rows(&taken), ["NULL|11111111-1111-1111-1111-111111111111|9999-12-31T00:00:00"]);
 }

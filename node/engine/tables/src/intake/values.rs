@@ -15,7 +15,7 @@ use chrono::Utc;
 use shoal_arrow::type_names::sql_type_name;
 
 use super::nested;
-use crate::csv::values::{boolean, date};
+use crate::csv::values::date;
 use crate::csv::{ValueFormats, shorten_value};
 
 const SECOND_NS: i128 = 1_000_000_000;
@@ -69,7 +69,7 @@ pub(super) fn parse_column(
         DataType::List(_) | DataType::Struct(_) | DataType::Map(..) => {
             return nested::parse_column(texts, field, ignores_unknown, column.faults);
         }
-        DataType::Boolean => Arc::new(BooleanArray::from(column.each(|text| boolean(text).ok_or("")))),
+        DataType::Boolean => Arc::new(BooleanArray::from(column.each(truth_value))),
         DataType::Float32 | DataType::Float64 => {
             let max = if *to == DataType::Float32 { f32::MAX.into() } else { f64::MAX };
             Arc::new(Float64Array::from(column.each(|text| float(text, max))))
@@ -86,10 +86,7 @@ pub(super) fn parse_column(
             let values = Decimal128Array::from(column.each(|text| decimal(text, 38, 0)));
             Arc::new(values.with_data_type(DataType::Decimal128(38, 0)))
         }
-        DataType::Date32 => {
-            let days = column.each(|text| date(text, &ValueFormats::default()).ok_or("write it as 2026-01-31"));
-            Arc::new(Date32Array::from(days))
-        }
+        DataType::Date32 => Arc::new(Date32Array::from(column.each(day))),
         DataType::Timestamp(unit, _) => Arc::new(Int64Array::from(column.each(|text| timestamp(text, *unit)))),
         DataType::Time64(_) => Arc::new(StringArray::from(column.each(|text| match text.contains(':') {
             true => Ok(text),
@@ -132,6 +129,23 @@ impl<'a> TextColumn<'a, '_> {
         let (text, field) = (self.texts[row].as_deref().unwrap_or_default(), self.field);
         self.faults.entry(row).or_insert_with(|| misfit(text, field, why));
     }
+}
+
+/// Parses a truth value as databases export it.
+fn truth_value(text: &str) -> Result<bool, Misfit> {
+    let is_among = |words: [&str; 6]| words.iter().any(|word| word.eq_ignore_ascii_case(text));
+    let is_true = is_among(["true", "t", "1", "yes", "y", "on"]);
+    if is_true || is_among(["false", "f", "0", "no", "n", "off"]) { Ok(is_true) } else { Err("") }
+}
+
+/// Parses a date. It may have the time 00:00, with which pandas and spreadsheets write dates.
+fn day(text: &str) -> Result<i32, Misfit> {
+    let is_midnight = |time: &str| {
+        let time = time.strip_prefix(['T', ' ']).and_then(|time| time.strip_prefix("00:00"));
+        time.is_some_and(|rest| rest.trim_end_matches('Z').bytes().all(|byte| matches!(byte, b'0' | b':' | b'.')))
+    };
+    let text = text.split_at_checked(10).filter(|(_, time)| is_midnight(time)).map_or(text, |(day, _)| day);
+    date(text, &ValueFormats::default()).ok_or("write it as 2026-01-31")
 }
 
 fn float(text: &str, max: f64) -> Result<f64, Misfit> {

@@ -41,7 +41,7 @@ const FOOTER_BYTES_GUESS: usize = 256 << 10;
 
 /// The unit for Spark's INT96 timestamps, which in nanoseconds would end in the year 2262. `INT96_READ_AS` is the same
 /// unit for scans.
-const INT96_UNIT: TimeUnit = TimeUnit::Microsecond;
+pub(crate) const INT96_UNIT: TimeUnit = TimeUnit::Microsecond;
 pub(super) const INT96_READ_AS: DFTimeUnit = DFTimeUnit::Microsecond;
 
 /// The footer and schema of one file.

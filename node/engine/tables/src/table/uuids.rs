@@ -15,7 +15,7 @@ use super::nested::{children, replace_nested};
 const UUID_BYTES: i32 = 16;
 
 /// Returns the columns of a Parquet file in which all values of 16 bytes are UUIDs.
-pub(super) fn in_parquet(schema: &SchemaDescriptor) -> Vec<String> {
+pub(crate) fn in_parquet(schema: &SchemaDescriptor) -> Vec<String> {
     let leaves = schema.columns().iter().enumerate();
     let leaves = leaves.filter(|(_, leaf)| leaf.physical_type() == Type::FIXED_LEN_BYTE_ARRAY);
     let marks = leaves.filter(|(_, leaf)| leaf.type_length() == UUID_BYTES).filter_map(|(at, leaf)| {
@@ -26,7 +26,7 @@ pub(super) fn in_parquet(schema: &SchemaDescriptor) -> Vec<String> {
 }
 
 /// Returns the columns of an Avro or Arrow file in which all values of 16 bytes are UUIDs.
-pub(super) fn in_arrow(schema: &Schema) -> Vec<String> {
+pub(crate) fn in_arrow(schema: &Schema) -> Vec<String> {
     let mut marks = Vec::new();
     for column in schema.fields() {
         let mut open: Vec<&Field> = vec![column];
@@ -66,13 +66,18 @@ impl ScalarUDFImpl for UuidText {
 
     fn return_type(&self, types: &[DataType]) -> DfResult<DataType> {
         let [of] = types else { return plan_err!("uuid_text takes one argument") };
-        Ok(replace_nested(&new_empty_array(of), as_text)?.data_type().clone())
+        Ok(texts(&new_empty_array(of))?.data_type().clone())
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
         let [values] = &args.args[..] else { return exec_err!("uuid_text takes one argument") };
-        Ok(ColumnarValue::Array(replace_nested(&values.to_array(args.number_rows)?, as_text)?))
+        Ok(ColumnarValue::Array(texts(&values.to_array(args.number_rows)?)?))
     }
+}
+
+/// Writes all values of 16 bytes in a column as UUIDs.
+pub(crate) fn texts(column: &ArrayRef) -> Result<ArrayRef, ArrowError> {
+    replace_nested(column, as_text)
 }
 
 fn as_text(array: &ArrayRef) -> Result<Option<ArrayRef>, ArrowError> {
