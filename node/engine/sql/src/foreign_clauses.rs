@@ -5,6 +5,8 @@ use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer};
 use crate::dialect::ShoalDialect;
 use crate::words::leading_words;
 
+pub(crate) const LOAD_HINT: &str = "load a file with INSERT INTO shop.t FROM 'a.csv', or FROM read_csv('a.csv', delim => ';'); \
+                                    a file of this machine goes into a mesh with: shoal append a.csv shop.t";
 const SAMPLE: &str = "for about one row in a hundred: WHERE random() < 0.01; for some rows: LIMIT 100";
 const FRAME: &str = "end the frame at 1 PRECEDING, or subtract the row's own value";
 const COPY: &str = "copy the rows: CREATE TABLE shop.copy AS FROM shop.orders";
@@ -72,6 +74,9 @@ const CLAUSES: &[(&str, &str, &str, &str)] = &[
     ("MERGE", "USING (", "USING (columns) in MERGE", "write the condition: ON t.id = s.id"),
     ("MERGE", "BY NAME", "INSERT BY NAME in MERGE", "write INSERT *, which takes the columns by name"),
     ("MERGE", "JOIN", "a join behind USING", "join in a subquery: USING (SELECT …) AS changes"),
+    ("LOAD", "INFILE", "LOAD DATA", LOAD_HINT),
+    ("LOAD", "LOCAL", "LOAD DATA", LOAD_HINT),
+    ("LOAD", "INPATH", "LOAD DATA", LOAD_HINT),
     ("ALTER", ", ADD", "a second ADD", "list the columns: ADD COLUMNS (a INT, b INT)"),
 ];
 
@@ -82,6 +87,9 @@ pub(crate) fn foreign_clause(before: &str, behind: &str) -> Option<(&'static str
     if upper.rsplit_once("PARTITIONED BY").is_some_and(|(_, list)| list.contains('(') && !list.contains(')')) {
         let hint = "declare or compute each column with the others, and list only the names: (day, city)";
         return Some(("a type or an expression in PARTITIONED BY", hint));
+    }
+    if upper.trim_end().ends_with("STRUCT") && behind.starts_with('(') {
+        return Some(("STRUCT(…) in a cast", "write the type as STRUCT<a BIGINT, b VARCHAR>"));
     }
     let mut tokens = Tokenizer::new(&ShoalDialect, behind).tokenize().ok()?;
     tokens.retain(|token| !matches!(token, Token::Whitespace(_)));

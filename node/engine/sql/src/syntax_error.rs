@@ -104,6 +104,8 @@ mod tests {
     fn a_clause_of_another_dialect_is_refused_by_its_name() {
         for (sql, name) in [
             ("TRUNCATE s.t CASCADE", "CASCADE"),
+            ("LOAD DATA INFILE 'a.csv' INTO TABLE s.t", "LOAD DATA"),
+            ("SELECT CAST(x AS STRUCT(a BIGINT))", "STRUCT(…)"),
             ("OPTIMIZE s.t ZORDER BY (a)", "ZORDER BY"),
             ("CREATE TABLE s.t SHALLOW CLONE s.u", "CLONE"),
             ("CREATE TABLE s.t LIKE s.u", "CREATE TABLE … LIKE"),

@@ -4,7 +4,7 @@ use arrow::datatypes::{Field, Schema};
 use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::encode_schema;
 use shoal_delta::storable_type;
-use shoal_formats::write::{Compression, CopyTarget, FormatKind, WriteOptions};
+use shoal_formats::write::{Compression, CopyTarget, FormatKind, WriteOptions, check_parquet_types};
 use shoal_ports::{STAGING_FOLDER, StoredFile};
 use shoal_sql::{CopyTo, QueryPart};
 use shoal_types::{Error, Format, JobPlan, Result};
@@ -34,6 +34,9 @@ pub(super) async fn plan(request: &StatementRequest<'_>, copy: &CopyTo) -> Resul
     }
     let query = request.prepare(QueryPart::Rows, None).await?;
     let given = request.schema_of(&query).await?;
+    if written.format() == Format::Parquet {
+        check_parquet_types(&given)?;
+    }
     let partition_columns: Vec<usize> =
         options.partition_by.iter().map(|name| request.column(&given, name)).collect::<Result<_>>()?;
     if (0..given.fields().len()).all(|at| partition_columns.contains(&at)) {

@@ -21,6 +21,9 @@ use shoal_types::{Error, Result};
 /// An error shows this many characters of a value.
 const SHOWN_CHARS_MAX: usize = 80;
 
+const NUMBER_AS_TIME: &str = ", or say what it counts: to_timestamp(…) reads seconds since 1970, epoch_ms(…) \
+                              milliseconds, and strptime(…::VARCHAR, '%Y%m%d') reads 20260131";
+
 /// Returns `values` in the type of the column `name`.
 pub(crate) fn assign(values: &ArrayRef, to: &DataType, name: &str) -> Result<ArrayRef> {
     convert(values, to).map_err(|error| {
@@ -36,14 +39,16 @@ pub(crate) fn assign(values: &ArrayRef, to: &DataType, name: &str) -> Result<Arr
         // Literals of any kind arrive as texts.
         let from = if values.data_type().is_string() { String::new() } else { sql_type_name(values.data_type()) + " " };
         // CAST knows no structs or maps, and would take a number for days.
-        let can_cast = !(to.is_nested() || values.data_type().is_numeric() && to.is_temporal());
+        let remedy = match () {
+            () if to.is_nested() => String::new(),
+            () if values.data_type().is_numeric() && to.is_temporal() => NUMBER_AS_TIME.to_owned(),
+            () => format!(", or let it become NULL with TRY_CAST(… AS {})", sql_type_name(to)),
+        };
         let to = sql_type_name(to);
-        let or_cast =
-            if can_cast { format!(", or let it become NULL with TRY_CAST(… AS {to})") } else { String::new() };
         let reason = if let ArrowError::SchemaError(reason) = error { format!(": {reason}") } else { String::new() };
         Error::invalid(
             format!("the {from}value '{value}' does not fit the column {name}, which is {to}{reason}"),
-            format!("nothing was changed; correct the value{or_cast}"),
+            format!("nothing was changed; correct the value{remedy}"),
         )
     })
 }
@@ -201,7 +206,7 @@ mod tests {
             let texts: ArrayRef = Arc::new(StringArray::from(vec![text]));
             assert!(assign(&texts, &DataType::Int32, "n").is_err(), "{text}");
         }
-        assert!(assign(&large, &DataType::Date32, "day").is_err());
+        assert!(assign(&large, &DataType::Date32, "day").unwrap_err().hint().contains("epoch_ms"));
     }
 
     #[test]

@@ -16,7 +16,7 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use arrow::array::RecordBatch;
-use arrow::datatypes::{DataType, SchemaRef};
+use arrow::datatypes::SchemaRef;
 use arrow::error::ArrowError;
 
 use self::output::Output;
@@ -53,14 +53,8 @@ impl Sink {
 
     /// Opens the output and writes the header. Call it once, before any rows.
     pub fn begin(&mut self, schema: &SchemaRef) -> Result<(), Failure> {
-        if self.shape.format == RowFormat::Parquet
-            && let Some(field) = schema.fields().iter().find(|field| has_interval(field.data_type()))
-        {
-            let name = field.name();
-            return Err(Failure::request(
-                format!("column '{name}' is an INTERVAL, which is not written to Parquet"),
-                format!("make it a text: CAST(\"{name}\" AS VARCHAR) AS \"{name}\"; or write CSV, JSON or Arrow"),
-            ));
+        if self.shape.format == RowFormat::Parquet {
+            shoal_formats::write::check_parquet_types(schema)?;
         }
         if let Some(folder) = self.file.as_deref().filter(|_| !self.options.partition_by.is_empty()) {
             self.partitions = Some(PartitionWriter::begin(folder, schema, self.shape, &self.options)?);
@@ -122,18 +116,6 @@ impl Sink {
                 "choose another --format, or cast the column in the query",
             ),
         }
-    }
-}
-
-fn has_interval(data_type: &DataType) -> bool {
-    match data_type {
-        DataType::Interval(_) => true,
-        DataType::List(item)
-        | DataType::LargeList(item)
-        | DataType::FixedSizeList(item, _)
-        | DataType::Map(item, _) => has_interval(item.data_type()),
-        DataType::Struct(fields) => fields.iter().any(|field| has_interval(field.data_type())),
-        _ => false,
     }
 }
 

@@ -31,6 +31,31 @@ pub fn conform(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch, A
     RecordBatch::try_new_with_options(Arc::clone(schema), columns.collect::<Result<_, _>>()?, &rows)
 }
 
+/// Checks that Parquet has a type for each column.
+///
+/// # Errors
+/// A column has intervals.
+pub fn check_parquet_types(schema: &Schema) -> shoal_types::Result<()> {
+    let Some(field) = schema.fields().iter().find(|field| has_interval(field.data_type())) else { return Ok(()) };
+    let name = field.name();
+    Err(shoal_types::Error::invalid(
+        format!("column '{name}' is an INTERVAL, which is not written to Parquet"),
+        format!("make it a text: CAST(\"{name}\" AS VARCHAR) AS \"{name}\"; or write CSV or JSON"),
+    ))
+}
+
+fn has_interval(data_type: &DataType) -> bool {
+    match data_type {
+        DataType::Interval(_) => true,
+        DataType::List(item)
+        | DataType::LargeList(item)
+        | DataType::FixedSizeList(item, _)
+        | DataType::Map(item, _) => has_interval(item.data_type()),
+        DataType::Struct(fields) => fields.iter().any(|field| has_interval(field.data_type())),
+        _ => false,
+    }
+}
+
 fn plain_field(field: &FieldRef, format: TypeSet) -> FieldRef {
     let plain = plain_type(field.data_type(), format);
     // A union has its NULLs in its members.

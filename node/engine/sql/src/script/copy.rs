@@ -5,6 +5,7 @@ use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 use shoal_types::{Error, Result};
 
 use super::{Cursor, ScriptStatement};
+use crate::foreign_clauses::LOAD_HINT;
 use crate::words::{blank, is_word, leading_words};
 
 const USAGE: &str = "for example: COPY (SELECT * FROM 'a.csv') TO 'b.parquet'; COPY 'a.csv' TO 'b' (FORMAT parquet)";
@@ -56,7 +57,7 @@ pub(super) fn export(statement: &ScriptStatement) -> Result<Option<Export>> {
     tokens.retain(|token| !matches!(token.token, Token::Whitespace(_) | Token::EOF));
     // The last TO before a string belongs to COPY; earlier ones belong to the query.
     let to = tokens.windows(2).rposition(|pair| is_word(&pair[0].token, "TO") && text_of(&pair[1].token).is_some());
-    let Some(to) = to else { return Err(wrong("COPY wants TO and a file's name in quotes".into())) };
+    let Some(to) = to else { return Err(without_target(&tokens)) };
     let end = Cursor { text: sql, at: 0, line: 1, column: 1 }.find(tokens[to].span.start);
     let source = &sql[begin..end];
     let mut query = blank(&sql[..begin]);
@@ -71,6 +72,16 @@ pub(super) fn export(statement: &ScriptStatement) -> Result<Option<Export>> {
         file: text_of(&tokens[to + 1].token).unwrap_or_default().to_owned(),
         options: copy_options(&after_file)?,
     }))
+}
+
+/// Words the error of a COPY that names no file to write. In other dialects, COPY also loads a table.
+fn without_target(tokens: &[TokenWithSpan]) -> Error {
+    let has = |word: &str| tokens.iter().any(|token| is_word(&token.token, word));
+    let is_query = tokens.get(1).is_some_and(|token| token.token == Token::LParen);
+    match has("FROM") && !is_query {
+        true => Error::invalid("COPY … FROM is not supported", LOAD_HINT),
+        false => wrong("COPY wants TO and a file's name in quotes".into()),
+    }
 }
 
 /// Reads `[WITH] (NAME value, NAME (value, …), NAME)`, PostgreSQL's older `CSV HEADER DELIMITER AS ';'`, and

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use arrow::array::{ArrayRef, Int32Array, Int64Array, ListArray, StringArray, StructArray, UnionArray};
 use arrow::buffer::OffsetBuffer;
-use arrow::datatypes::{Field, UnionFields};
+use arrow::datatypes::{DataType, Field, UnionFields};
 use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
 
 use super::*;
