@@ -190,3 +190,27 @@ fn a_table_takes_back_what_copy_wrote_of_it() {
         assert_eq!(sql(peer, "FROM s.t"), rows, "{file}");
     }
 }
+
+#[test]
+fn a_table_takes_a_workbook_and_a_source_says_how_to_send_one() {
+    let mesh = Mesh::of(1);
+    let (peer, workbook) = (&mesh.peers[0], mesh.path("a.xlsx"));
+    sql(peer, "CREATE TABLE s.t (n BIGINT, who VARCHAR); CREATE SOURCE s.live (n BIGINT, who VARCHAR)");
+    sql(peer, &format!("COPY (SELECT 1 AS n, 'a' AS who) TO '{workbook}'"));
+    peer.ok(&["append", &workbook, &mesh.file("none.json", b"[ ]\n"), "s.t"]);
+    assert_eq!(sql(peer, "FROM s.t"), "n,who\n1,a\n");
+    assert!(peer.fails(1, &["append", &workbook, "s.live"]).contains("--format arrow | shoal append s/live"));
+    let said = peer.fails(1, &["append", &mesh.file("short.csv", b"n,who\n1,a\n2,b\n3\n"), "s.t"]);
+    assert!(said.contains("short.csv") && said.contains("| shoal append s/t") && !said.contains("staging"), "{said}");
+}
+
+#[test]
+fn a_copy_that_cannot_be_made_says_what_to_write_instead() {
+    let mesh = Mesh::of(1);
+    for (copy, said) in [
+        ("COPY s.t FROM 'a.csv' (HEADER)", "INSERT INTO"),
+        ("COPY (SELECT INTERVAL 1 DAY AS span) TO 'shoal://out/a.parquet'", "CAST(\"span\" AS VARCHAR)"),
+    ] {
+        assert!(mesh.peers[0].fails(1, &["sql", copy]).contains(said), "{copy}");
+    }
+}

@@ -7,7 +7,7 @@ use arrow::array::{AsArray, RecordBatch};
 use arrow::datatypes::Int64Type;
 use arrow::ipc::reader::StreamReader;
 use futures::{StreamExt, stream};
-use shoal_formats::detection::format_of_head;
+use shoal_formats::detection::{append_by_query, container_of_head, format_of_head};
 use shoal_gateway::view::JobStateView;
 use shoal_gateway::{Client, SqlUpdate};
 use shoal_ports::STAGING_FOLDER;
@@ -31,12 +31,16 @@ pub(super) struct TableAppend {
 
 impl TableAppend {
     pub(super) async fn run(self, inputs: Vec<Source>) -> Result<(), Failure> {
-        let mut staged = Vec::new();
+        let (mut staged, mut origins) = (Vec::new(), Vec::new());
         let work = async {
             for (number, input) in inputs.iter().enumerate() {
                 staged.extend(self.stage(&self.failover.client(), number, input).await?);
+                origins.resize(staged.len(), input);
             }
-            if staged.is_empty() { Ok(0) } else { self.insert(&staged).await.map_err(|error| self.failure(error)) }
+            if staged.is_empty() {
+                return Ok(0);
+            }
+            self.insert(&staged).await.map_err(|error| self.failure(error, &staged, &origins))
         };
         let again = async || say(format!("hint: {}", self.unknown_hint()));
         let inserted = interruptible(work, again).await;
@@ -53,18 +57,43 @@ impl TableAppend {
         let (mut pieces, shown) = (read_in_background(input.clone()), input.to_string());
         let unreadable = move |error: std::io::Error| Error::invalid(format!("cannot read {shown}: {error}"), "");
         let Some(head) = pieces.recv().await.transpose().map_err(&unreadable)? else { return Ok(None) };
-        let format = self.format.or_else(|| format_of_name(input)).unwrap_or_else(|| format_of_head(&head));
-        if !matches!(format, Format::Csv | Format::Json | Format::Parquet | Format::Avro | Format::Arrow) {
-            let what = format!("'{}' is a table, which takes rows and no {}", self.table, format.as_str());
-            return Err(Failure::usage(what, "send CSV with a header, JSON, Parquet, Avro or Arrow"));
+        if head.iter().filter(|byte| !byte.is_ascii_whitespace()).eq(b"[]") {
+            return Ok(None);
         }
+        let (format, ending) = self.format_and_ending(input, &head)?;
         // The statement names these objects, and a repeat under the same id must be the same statement.
-        let name = format!("{}/{STAGING_FOLDER}/{}-{number}.{}", self.table, self.id, format.as_str());
+        let name = format!("{}/{STAGING_FOLDER}/{}-{number}.{ending}", self.table, self.id);
         let rest = stream::poll_fn(move |context| pieces.poll_recv(context));
         let body = stream::iter([Ok(head)]).chain(rest).map(move |piece| piece.map_err(&unreadable));
         let name = ObjectName::new(name)?;
         client.put(&name, ContentOptions::from(format), PutCondition::Always, body).await?;
         Ok(Some(name))
+    }
+
+    /// Returns the format and the ending under which a query reads an input as it would read the file.
+    fn format_and_ending(&self, input: &Source, head: &[u8]) -> Result<(Format, String), Failure> {
+        let file = if let Source::File(path) = input { path.to_string_lossy().to_lowercase() } else { String::new() };
+        let (stem, ending) = file.rsplit_once('.').unwrap_or_default();
+        let format = self.format.or_else(|| format_of_name(input)).unwrap_or_else(|| format_of_head(head));
+        let refused = match (container_of_head(head), ending, format) {
+            (Some(_), "xlsx" | "xlsm" | "xlsb" | "xls" | "ods" | "zip", _) => {
+                return Ok((Format::Bytes, ending.into()));
+            }
+            (Some(_), "bz2" | "xz", _) => {
+                let inner = if self.format.unwrap_or(Format::of_name(stem)) == Format::Json { "json" } else { "csv" };
+                return Ok((Format::Bytes, format!("{inner}.{ending}")));
+            }
+            (Some(container), ..) => container,
+            (None, "tsv", Format::Csv) => return Ok((format, ending.into())),
+            (None, _, Format::Csv | Format::Json | Format::Parquet | Format::Avro | Format::Arrow) => {
+                return Ok((format, format.as_str().into()));
+            }
+            (None, ..) => format.as_str(),
+        };
+        Err(Failure::usage(
+            format!("'{}' is a table, which takes rows, and {input} is {refused}", self.table),
+            "send CSV with a header, JSON, Parquet, Avro or Arrow; or name a file whose ending tells its format",
+        ))
     }
 
     /// Returns the number of inserted rows.
@@ -75,9 +104,22 @@ impl TableAppend {
         Ok(inserted_rows(&answer(self.failover.clone(), &sql, false, options).await?).unwrap_or(0))
     }
 
-    fn failure(&self, error: SubmissionError) -> Failure {
-        let failure = Failure::from(error);
-        if failure.is_mesh_error() { failure.hinting(self.unknown_hint()) } else { failure }
+    /// Words an error of the statement for a caller who knows the files, and has not written it.
+    fn failure(&self, error: SubmissionError, staged: &[ObjectName], origins: &[&Source]) -> Failure {
+        match Failure::from(error) {
+            failure if failure.is_mesh_error() => failure.hinting(self.unknown_hint()),
+            Failure::Message { code, mut message, mut hint } => {
+                for (name, origin) in staged.iter().zip(origins) {
+                    message = message.replace(name.as_str(), origin.to_string().trim_matches('\''));
+                }
+                if hint.contains('…') || message.contains(" has no column ") {
+                    let command = append_by_query("SELECT … FROM …", self.table.as_str());
+                    hint += &format!("; to append what a query makes of the file: {command}");
+                }
+                Failure::Message { code, message, hint }
+            }
+            silent @ Failure::Silent(_) => silent,
+        }
     }
 
     fn unknown_hint(&self) -> String {
