@@ -200,6 +200,10 @@ fn a_table_takes_a_workbook_and_a_source_says_how_to_send_one() {
     peer.ok(&["append", &workbook, &mesh.file("none.json", b"[ ]\n"), "s.t"]);
     assert_eq!(sql(peer, "FROM s.t"), "n,who\n1,a\n");
     assert!(peer.fails(1, &["append", &workbook, "s.live"]).contains("--format arrow | shoal append s/live"));
+    peer.ok(&["put", &mesh.file("a.csv", b"n;who\n0;b\n"), "grown/a.csv"]);
+    assert!(peer.fails(1, &["append", &workbook, "grown/a.csv"]).contains("is a workbook"));
+    let other_order = mesh.file("b.csv", b"who,n\na,1\n");
+    assert!(peer.fails(1, &["append", &other_order, "grown/a.csv"]).contains("(DELIMITER ';')"));
     let said = peer.fails(1, &["append", &mesh.file("short.csv", b"n,who\n1,a\n2,b\n3\n"), "s.t"]);
     assert!(said.contains("short.csv") && said.contains("| shoal append s/t") && !said.contains("staging"), "{said}");
 }

@@ -107,7 +107,7 @@ impl ExistingRows {
 /// Advises the statement that writes a file like the object, if there is one.
 fn rewrite_hint(ours: &SniffedHeader) -> String {
     let CsvDialect { delimiter, is_spaced, spelling, .. } = &ours.dialect;
-    if !ours.has_header || *is_spaced || spelling.decimal != DecimalMark::Point {
+    if !ours.has_header || *is_spaced || spelling.decimal == DecimalMark::Comma {
         return format!("write it like the object, {AS_IS_HINT}");
     }
     let columns: Vec<_> = ours.names.iter().map(|name| format!("\\\"{}\\\"", name.replace('"', "\\\"\\\""))).collect();

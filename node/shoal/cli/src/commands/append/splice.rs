@@ -1,6 +1,7 @@
 //! Splices a file's rows onto an object: drops a repeated header and adds a missing line break.
 
 use shoal_formats::csv::{CsvOptions, SniffedHeader};
+use shoal_formats::detection::container_of_head;
 use shoal_formats::encoding::{Encoding, mark_bytes};
 use shoal_types::{Error, Format, Result};
 
@@ -109,6 +110,11 @@ impl ExistingRows {
             return Ok(Splice::default());
         }
         if matches!(self.format, Format::Csv | Format::Json) {
+            if let Some(container) = container_of_head(head).filter(|_| container_of_head(&self.head).is_none()) {
+                let (name, format) = (&self.name, self.format.as_str());
+                let hint = format!("write its rows as {format} first, with shoal sql -o; {AS_IS_HINT}");
+                return Err(Error::invalid(format!("{source} is {container}, and '{name}' is {format}"), hint));
+            }
             // A further piece of UTF-16 has no byte order mark.
             if is_stream
                 && self.head.contains(&0)
