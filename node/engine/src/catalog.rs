@@ -14,7 +14,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::{StreamExt, TryStreamExt, stream};
-use shoal_delta::{DeltaLog, Snapshot};
+use shoal_delta::{DeltaLog, Snapshot, walk_folder};
 use shoal_ports::{LiveStore, Planning, StoredFile, TableFile, TableStore};
 use shoal_sql::{INFORMATION_SCHEMA, TableName, ViewBody};
 use shoal_types::{Error, Live, LiveKind, Result, is_remote_url};
@@ -197,10 +197,14 @@ impl<'a> Catalog<'a> {
         if folder.is_empty() || is_remote_url(folder) || self.planning.live_store().is_none() {
             return Ok(Vec::new());
         }
-        let files = self.store()?.list(folder, None).await?.into_iter().map(|stored| stored.file);
-        let live = files.filter(|file| file.manifest().is_some_and(|manifest| manifest.live_kind().is_some()));
-        let last_part = |file: TableFile| Some(file.name.strip_prefix(folder)?.strip_prefix('/')?.to_owned());
-        Ok(live.filter_map(last_part).filter(|name| !name.contains('/')).collect())
+        let mut names = Vec::new();
+        let mut note = |StoredFile { file, .. }: StoredFile| {
+            if file.manifest().is_some_and(|manifest| manifest.live_kind().is_some()) {
+                names.extend(file.name.rsplit('/').next().map(str::to_owned));
+            }
+        };
+        walk_folder(&**self.store()?, folder, None, &|_| true, &mut note).await?;
+        Ok(names)
     }
 
     /// Returns the tables and views directly in a folder, by the last part of their names. One that cannot be read

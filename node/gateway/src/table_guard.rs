@@ -48,14 +48,25 @@ impl Folders for PeerFolders<'_> {
             let mut files = Vec::<ListedFile>::new();
             loop {
                 let after = files.last().map(|file| file.name.clone());
-                let (page, more) = self.0.list(format!("{folder}/"), after, PAGE_NAMES).await?;
-                files.extend(
-                    page.iter().map(|it| ListedFile { name: it.name.to_string(), live_kind: it.manifest.live_kind() }),
-                );
-                if !more || page.is_empty() {
+                let (page, more) = self.list_page(folder, after.as_deref()).await?;
+                files.extend(page);
+                if !more {
                     return Ok(files);
                 }
             }
+        })
+    }
+
+    fn list_page<'a>(
+        &'a self,
+        folder: &'a str,
+        after: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<(Vec<ListedFile>, bool)>> {
+        Box::pin(async move {
+            let (page, more) = self.0.list(format!("{folder}/"), after.map(str::to_owned), PAGE_NAMES).await?;
+            let files =
+                page.iter().map(|it| ListedFile { name: it.name.to_string(), live_kind: it.manifest.live_kind() });
+            Ok((files.collect(), more && !page.is_empty()))
         })
     }
 

@@ -42,7 +42,7 @@ pub use streams::{
     Intake, LiveCompute, LiveStore, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo, StepOutput,
 };
 pub use table_compute::TableCompute;
-pub use table_store::{STAGING_FOLDER, StoredFile, TRASH_FOLDER, TableStore};
+pub use table_store::{FilePage, STAGING_FOLDER, StoredFile, TRASH_FOLDER, TableStore};
 pub use transport::{Flow, FlowReader, FlowWriter, Inbound, Reply, Transport, TransportStats};
 
 /// Everything that a peer's actors may touch.

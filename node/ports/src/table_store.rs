@@ -18,6 +18,17 @@ pub trait TableStore: Send + Sync {
     /// With `after`, only those whose whole name is greater.
     fn list(&self, folder: &str, after: Option<&str>) -> BoxFuture<'static, Result<Vec<StoredFile>>>;
 
+    /// The first `limit` files of [`TableStore::list`], and whether more may follow; then there is at least one.
+    /// By default a store has no pages, and gives `None` without a request.
+    fn list_page(
+        &self,
+        _folder: &str,
+        _after: Option<&str>,
+        _limit: u32,
+    ) -> BoxFuture<'static, Result<Option<FilePage>>> {
+        Box::pin(futures::future::ok(None))
+    }
+
     /// The last parts of the names of the folders directly in `folder`, sorted. The empty
     /// name stands for the top: the mesh's buckets, or the working directory.
     fn folders(&self, folder: &str) -> BoxFuture<'static, Result<Vec<String>>>;
@@ -57,6 +68,9 @@ pub trait TableStore: Send + Sync {
     /// Gives its name, durably, to a file that [`TaskIo::store`](crate::TaskIo::store) took.
     fn publish(&self, job: JobId, folder: &str, name: &str, content: Manifest) -> BoxFuture<'static, Result<()>>;
 }
+
+/// Some files of a listing, and whether more may follow.
+pub type FilePage = (Vec<StoredFile>, bool);
 
 /// One version of a file in a [`TableStore`].
 #[derive(Debug, Clone, PartialEq, Eq)]

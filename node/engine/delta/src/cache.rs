@@ -44,7 +44,7 @@ impl Weighter<(String, Option<u64>), Arc<Snapshot>> for SnapshotBytes {
 impl DeltaLog {
     /// The table as it is now, or `None` if the folder has no log or the table was dropped.
     ///
-    /// An unchanged table costs two look-ups, and a folder without a log one look-up and an empty listing.
+    /// An unchanged table costs two look-ups, and a folder of the mesh without a log one empty listing.
     pub async fn latest(&self, cache: &SnapshotCache) -> Result<Option<Arc<Snapshot>>> {
         let key = (self.folder().to_owned(), None);
         let known = cache.0.get(&key);
@@ -83,7 +83,7 @@ impl DeltaLog {
     }
 
     pub(crate) async fn replay_latest(&self) -> Result<Option<Snapshot>> {
-        let (mut listing, mut tries) = (self.list_tail().await?, 1);
+        let (mut listing, mut tries) = (self.list_short_or_tail().await?, 1);
         loop {
             let Some(version) = listing.latest_version() else { return Ok(None) };
             let error = match self.replay(&listing, version).await {

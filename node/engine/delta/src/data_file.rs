@@ -1,6 +1,6 @@
 //! The data files of a table: their paths, their places in the store and their deleted rows.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 use std::sync::{Arc, PoisonError};
 
@@ -16,7 +16,6 @@ use url::Url;
 use crate::actions::{DeletionVector, FileAction};
 use crate::kernel::ROOT;
 use crate::log::CONCURRENT_CALLS;
-use crate::log_tail::BEHIND_LOG;
 use crate::{DeltaLog, Snapshot};
 
 const ESCAPED_IN_URI: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'=').remove(b'-').remove(b'_').remove(b'.');
@@ -92,8 +91,8 @@ impl DeltaLog {
             files.iter().map(|file| located.get(&file.path).cloned()).collect()
         };
         let unknown = files.iter().zip(&known).filter(|(_, known)| known.is_none());
-        let names: Vec<_> = unknown.map(|(file, _)| self.name_of(&file.path)).collect();
-        let found = self.find_all(snapshot, names).await?;
+        let paths: Vec<_> = unknown.map(|(file, _)| file.path.as_str()).collect();
+        let found = self.find_all(snapshot, &paths).await?;
         let found: HashMap<_, _> = found.iter().map(|file| (self.path_of(file), file)).collect();
         let mut located = located.lock().unwrap_or_else(PoisonError::into_inner);
         let choose = |(file, known): (&DataFile, Option<StoredFile>)| {
@@ -106,17 +105,17 @@ impl DeltaLog {
         Ok(files.iter().zip(known).map(choose).collect())
     }
 
-    /// Finds at least these files. A listing also passes those of all earlier versions, so few are asked for by name.
-    async fn find_all(&self, snapshot: &Snapshot, names: Vec<String>) -> Result<Vec<StoredFile>> {
-        let is_cheaper = names.len() <= LOOKUPS_MAX && names.len() as u64 * NAMES_PER_LOOKUP <= snapshot.version;
-        if names.len() <= CONCURRENT_CALLS || is_cheaper {
-            let finds: Vec<_> = names.iter().map(|name| self.store.find(name)).collect();
+    /// Finds the files with these paths. A listing also passes those of earlier versions, so few are asked for by name.
+    async fn find_all(&self, snapshot: &Snapshot, paths: &[&str]) -> Result<Vec<StoredFile>> {
+        let is_cheaper = paths.len() <= LOOKUPS_MAX && paths.len() as u64 * NAMES_PER_LOOKUP <= snapshot.version;
+        if paths.len() <= CONCURRENT_CALLS || is_cheaper {
+            let finds: Vec<_> = paths.iter().map(|path| self.store.find(&self.name_of(path))).collect();
             let found: Vec<_> = stream::iter(finds).buffered(CONCURRENT_CALLS).boxed().try_collect().await?;
             return Ok(found.into_iter().flatten().collect());
         }
-        let behind_log = self.name_of(BEHIND_LOG);
-        let skips_log = snapshot.has_long_log() && names.iter().all(|name| *name > behind_log);
-        self.store.list(self.folder(), skips_log.then_some(behind_log.as_str())).await
+        let (wanted, mut found): (HashSet<&str>, _) = (paths.iter().copied().collect(), Vec::new());
+        self.walk_data(paths, &mut |file| found.extend(wanted.contains(self.path_of(&file)).then_some(file))).await?;
+        Ok(found)
     }
 
     /// The error for a file that a snapshot needs and the store lacks.

@@ -18,6 +18,8 @@
 //! | `progress` | tells how far a stream has been written |
 //! | `appends` | tells which rows were appended between two versions |
 //! | `compaction`, `log_cleanup` | choose small files to join, and delete old entries |
+//! | `origin` | tells how a table was created, also after a cleanup |
+//! | `folder_walk` | lists a folder without its large subfolders |
 //! | `contents`, `vacuum` | tell a table's files from others, and delete the unused ones |
 //! | `drop_table`, `trash`, `undrop` | drop tables, keep them for a time, and bring them back |
 //! | `restore` | brings back an earlier version, and finds lost files |
@@ -33,12 +35,14 @@ mod compaction;
 mod contents;
 mod data_file;
 mod drop_table;
+mod folder_walk;
 mod history;
 mod kernel;
 mod log;
 mod log_cleanup;
 mod log_tail;
 mod metadata;
+mod origin;
 mod partition;
 mod progress;
 mod protocol;
@@ -60,6 +64,7 @@ pub use cache::SnapshotCache;
 pub use commit_search::TransactionStatus;
 pub use data_file::{DataFile, NewFile};
 pub use drop_table::DropEnd;
+pub use folder_walk::walk_folder;
 pub use history::{AsOf, HistoryEntry};
 pub use log::DeltaLog;
 pub use metadata::TableMetadata;

@@ -6,6 +6,7 @@ use serde::Deserialize;
 use shoal_ports::{StoredFile, TableSource};
 use shoal_types::{ErrorClass, Result, is_web_url};
 
+use crate::folder_walk::PAGE_FILES;
 use crate::log::{CONCURRENT_CALLS, LOG_FOLDER, LogListing, VersionEntry};
 use crate::{DeltaLog, Snapshot};
 
@@ -18,9 +19,6 @@ pub(crate) const PROBED_VERSIONS_MAX: u64 = 1_000;
 /// The endings of an entry, and of a checkpoint in one file.
 pub(crate) const ENTRY: &str = "json";
 pub(crate) const CHECKPOINT: &str = "checkpoint.parquet";
-
-/// A path that sorts just behind all of the log.
-pub(crate) const BEHIND_LOG: &str = "_delta_log0";
 
 /// What `_last_checkpoint` says. It may be stale.
 #[derive(Deserialize)]
@@ -37,6 +35,14 @@ impl Snapshot {
 }
 
 impl DeltaLog {
+    /// Like [`DeltaLog::list_tail`], for a folder that may have no log. A short log or none costs the mesh one call.
+    pub(crate) async fn list_short_or_tail(&self) -> Result<LogListing> {
+        match self.store.list_page(&self.name_of(LOG_FOLDER), None, PAGE_FILES).await? {
+            Some((files, false)) => Ok(self.listing_of(files)),
+            Some((_, true)) | None => self.list_tail().await,
+        }
+    }
+
     /// Lists the log from its last checkpoint on, or all of it if no hint leads to one.
     pub(crate) async fn list_tail(&self) -> Result<LogListing> {
         let Some(CheckpointHint { version, is_local }) = self.checkpoint_hint().await? else {

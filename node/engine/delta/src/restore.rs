@@ -4,7 +4,6 @@ use std::collections::HashSet;
 
 use shoal_types::Result;
 
-use crate::log_tail::BEHIND_LOG;
 use crate::settings::behind_prefix;
 use crate::{DataFile, DeltaLog, Snapshot, Transaction};
 
@@ -46,10 +45,8 @@ impl DeltaLog {
     /// The data files of a snapshot that cannot be read, each with the path that the store lacks: its own, or its
     /// deletion vector's.
     pub async fn lost_files(&self, snapshot: &Snapshot) -> Result<Vec<(DataFile, String)>> {
-        let behind_log = self.name_of(BEHIND_LOG);
-        let skips_log = snapshot.has_long_log() && snapshot.files.iter().all(|file| file.path.as_str() > BEHIND_LOG);
-        let stored = self.store.list(self.folder(), skips_log.then_some(behind_log.as_str())).await?;
-        let listed: HashSet<&str> = stored.iter().map(|file| self.path_of(file)).collect();
+        let (paths, mut listed) = (Vec::from_iter(snapshot.files.iter().map(|it| it.path.as_str())), HashSet::new());
+        self.walk_data(&paths, &mut |file| listed.extend([self.path_of(&file).to_owned()])).await?;
         let mut lost = Vec::new();
         for file in &snapshot.files {
             for path in self.paths(&file.uri, file.deletion_vector.as_ref())? {

@@ -7,8 +7,8 @@ use shoal_ports::{StoredFile, TableFile};
 use shoal_types::{Error, Result};
 
 use crate::contents::{CHANGE_DATA_FOLDER, foreign_table_of, is_change_data, is_named_like_data, is_staged};
+use crate::folder_walk::without_content;
 use crate::log::CONCURRENT_CALLS;
-use crate::log_tail::BEHIND_LOG;
 use crate::replay::open;
 use crate::settings::DAY_MS;
 use crate::{DeltaLog, Snapshot};
@@ -134,14 +134,13 @@ impl DeltaLog {
             return Ok(None);
         }
         let mentioned = self.mentioned_files(&tail, version).await?;
-        let mut stored = Vec::new();
-        if mentioned.keys().all(|path| path.as_str() > BEHIND_LOG) {
-            for before_log in [".hoodie", CHANGE_DATA_FOLDER] {
-                stored.extend(self.store.list(&self.name_of(before_log), None).await?);
+        let (paths, mut stored) = (Vec::from_iter(mentioned.keys().map(String::as_str)), Vec::new());
+        self.walk_data(&paths, &mut |file| stored.push(without_content(file))).await?;
+        // These sort before the log, where the walk may not have been.
+        for folder in [".hoodie", CHANGE_DATA_FOLDER] {
+            if !stored.iter().any(|file| self.path_of(file).split('/').next() == Some(folder)) {
+                stored.extend(self.store.list(&self.name_of(folder), None).await?);
             }
-            stored.extend(self.store.list(self.folder(), Some(&self.name_of(BEHIND_LOG))).await?);
-        } else {
-            stored = self.store.list(self.folder(), None).await?;
         }
         // Such as the files that Spark puts into folders with random names.
         let is_unexplained = |file: &StoredFile| {

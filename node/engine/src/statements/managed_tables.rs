@@ -3,7 +3,6 @@
 //! In Spark, a folder that was saved by its path is in no catalogue, so `DROP TABLE IF EXISTS` of a name that nobody
 //! has created does nothing. Here that folder has a name, and the same script must not delete it.
 
-use serde_json::Value;
 use shoal_sql::TableName;
 use shoal_types::{Error, Result};
 
@@ -14,7 +13,7 @@ pub(super) async fn check_droppable(catalog: &Catalog<'_>, name: &TableName) -> 
     let Some(entry) = catalog.entry(&name.folder).await? else { return Ok(()) };
     let what = match &entry {
         CatalogEntry::View(..) => return Ok(()),
-        CatalogEntry::Table(_) => match is_created_by_name(catalog, &name.folder).await? {
+        CatalogEntry::Table(table) => match table.log.is_created_by_name(&table.snapshot).await? {
             Some(true) => return Ok(()),
             Some(false) => format!("{name} is the folder '{}', which was not created by that name", name.folder),
             None => {
@@ -25,17 +24,4 @@ pub(super) async fn check_droppable(catalog: &Catalog<'_>, name: &TableName) -> 
     };
     let statement = format!("DROP {} {}", entry.keywords(), name.as_sql());
     Err(Error::invalid(what, format!("nothing was dropped; if it is to go, run this in shoal sql: {statement}")))
-}
-
-/// `None` if the first entry is gone.
-async fn is_created_by_name(catalog: &Catalog<'_>, folder: &str) -> Result<Option<bool>> {
-    let store = catalog.store()?;
-    let Some(first) = store.find(&format!("{folder}/_delta_log/{:020}.json", 0)).await? else { return Ok(None) };
-    let begins_with = |text: &Value, start: &str| text.as_str().is_some_and(|text| text.starts_with(start));
-    let entry = store.read(&first).await?;
-    let mut actions = serde_json::Deserializer::from_slice(&entry).into_iter::<Value>().map_while(Result::ok);
-    Ok(Some(actions.any(|action| {
-        let info = &action["commitInfo"];
-        begins_with(&info["engineInfo"], "Shoal/") && begins_with(&info["operation"], "CREATE")
-    })))
 }

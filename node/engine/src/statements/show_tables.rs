@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use arrow::array::{Int64Array, RecordBatch, StringArray};
 use arrow::compute::{filter_record_batch, like};
-use shoal_ports::{Planning, TableFile, TableSource};
+use shoal_delta::walk_folder;
+use shoal_ports::{Planning, StoredFile, TableFile, TableSource};
 use shoal_sql::TableName;
 use shoal_types::{Error, Format, Result};
 
@@ -15,7 +16,11 @@ use crate::catalog::{Catalog, CatalogEntry};
 /// Lists the tables below a prefix whose names match a `LIKE` pattern.
 pub(super) async fn rows(below: Option<&str>, pattern: Option<&str>, catalog: &Catalog<'_>) -> Result<RecordBatch> {
     let stored = stored_tables(below, catalog).await?;
-    let mut tables = plain_tables(below, catalog.planning, &stored).await?;
+    let is_literal = |below: &str| !below.contains("://") && !below.contains(['*', '?', '[', '{']);
+    let mut tables = match catalog.planning.live_store().is_some() && below.is_none_or(is_literal) {
+        true => plain_objects(below, catalog, &stored).await?,
+        false => plain_tables(below, catalog.planning, &stored).await?,
+    };
     tables.extend(stored.into_iter().map(|(folder, entry)| (TableName::of_folder(&folder).shown, entry)));
     if let (Some(below), true) = (below, tables.is_empty()) {
         return Err(Error::not_found(
@@ -66,6 +71,31 @@ async fn stored_tables(below: Option<&str>, catalog: &Catalog<'_>) -> Result<BTr
     Ok(listed)
 }
 
+/// Like [`plain_tables`], for the mesh. It does not go through the files and logs of `stored` tables.
+async fn plain_objects(
+    below: Option<&str>,
+    catalog: &Catalog<'_>,
+    stored: &BTreeMap<String, TableEntry>,
+) -> Result<BTreeMap<String, TableEntry>> {
+    let (folders, prefix, depth) = match below.map(|below| below.trim_end_matches('/')) {
+        Some(below) => (vec![below.to_owned()], format!("{below}/"), 1),
+        None => (catalog.folders("").await?, String::new(), 2),
+    };
+    let is_hidden = |name: &str| name.rsplit('/').next().is_some_and(TableFile::is_hidden);
+    let is_skipped = |folder: &str| stored.contains_key(folder) || is_hidden(folder);
+    let mut listed = BTreeMap::new();
+    let mut note = |StoredFile { file, .. }: StoredFile| {
+        let is_live = file.manifest().is_some_and(|manifest| manifest.live_kind().is_some());
+        if !is_live && !is_hidden(&file.name) && format_of(&file) != Format::Bytes {
+            add_file(&mut listed, &file, &prefix, depth);
+        }
+    };
+    for folder in folders.iter().filter(|folder| !stored.contains_key(*folder)) {
+        walk_folder(&**catalog.store()?, folder, None, &is_skipped, &mut note).await?;
+    }
+    Ok(listed)
+}
+
 /// The patterns that are listed first: files, and files one folder down.
 const LOCAL_PATTERNS: [&str; 2] = ["*", "*/*"];
 
@@ -99,23 +129,26 @@ async fn plain_tables(
     if below.is_none() && files.iter().any(|file| file.manifest().is_some()) {
         depth = 2;
     }
-    let mut listed: BTreeMap<String, TableEntry> = BTreeMap::new();
-    for file in files {
-        let (format, bytes) = (format_of(&file), bytes_of(&file));
-        let rest = file.name.strip_prefix(&prefix).unwrap_or(&file.name);
-        let parts: Vec<&str> = rest.split('/').collect();
-        let name = match parts.len() > depth {
-            true => format!("{prefix}{}/", parts[..depth].join("/")),
-            false => file.name.clone(),
-        };
-        let entry = listed.entry(name).or_default();
-        entry.files += 1;
-        entry.bytes = entry.bytes.saturating_add(i64::try_from(bytes).unwrap_or(i64::MAX));
-        if !entry.formats.contains(&format.as_str()) {
-            entry.formats.push(format.as_str());
-        }
-    }
+    let mut listed = BTreeMap::new();
+    files.iter().for_each(|file| add_file(&mut listed, file, &prefix, depth));
     Ok(listed)
+}
+
+/// Counts a file under the first `depth` parts of its name behind `prefix`.
+fn add_file(listed: &mut BTreeMap<String, TableEntry>, file: &TableFile, prefix: &str, depth: usize) {
+    let (format, bytes) = (format_of(file), bytes_of(file));
+    let rest = file.name.strip_prefix(prefix).unwrap_or(&file.name);
+    let parts: Vec<&str> = rest.split('/').collect();
+    let name = match parts.len() > depth {
+        true => format!("{prefix}{}/", parts[..depth].join("/")),
+        false => file.name.clone(),
+    };
+    let entry = listed.entry(name).or_default();
+    entry.files += 1;
+    entry.bytes = entry.bytes.saturating_add(i64::try_from(bytes).unwrap_or(i64::MAX));
+    if !entry.formats.contains(&format.as_str()) {
+        entry.formats.push(format.as_str());
+    }
 }
 
 fn format_of(file: &TableFile) -> Format {

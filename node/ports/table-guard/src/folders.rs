@@ -7,12 +7,24 @@ use futures::{FutureExt, TryFutureExt, future};
 use shoal_ports::{BoxFuture, StoredFile, TableStore};
 use shoal_types::{Error, ErrorClass, LiveKind, Manifest};
 
+/// The files in one page of a listing.
+const PAGE_FILES: u32 = 1_000;
+
 /// Files by name: the mesh's objects, local files, or those of another store. Hidden files count like any other.
 pub trait Folders: Sync {
     type Error: From<Error> + Send;
 
     /// The files below a folder at any depth; none if it does not exist.
     fn list<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, Result<Vec<ListedFile>, Self::Error>>;
+
+    /// The next of those files behind `after`, and whether more may follow. By default the first page has all.
+    fn list_page<'a>(
+        &'a self,
+        folder: &'a str,
+        _after: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<ListedPage, Self::Error>> {
+        self.list(folder).map_ok(|files| (files, false)).boxed()
+    }
 
     fn find<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Option<ListedFile>, Self::Error>>;
 
@@ -24,6 +36,9 @@ pub trait Folders: Sync {
     /// Whether an error says that the caller cannot look there. Rights to a folder give none to those above it.
     fn is_out_of_reach(error: &Self::Error) -> bool;
 }
+
+/// Some files of a folder, and whether more may follow.
+type ListedPage = (Vec<ListedFile>, bool);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListedFile {
@@ -43,6 +58,16 @@ impl<S: TableStore + ?Sized> Folders for Arc<S> {
 
     fn list<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, Result<Vec<ListedFile>, Error>> {
         TableStore::list(&**self, folder, None).map_ok(|files| files.into_iter().map(Into::into).collect()).boxed()
+    }
+
+    fn list_page<'a>(&'a self, folder: &'a str, after: Option<&'a str>) -> BoxFuture<'a, Result<ListedPage, Error>> {
+        Box::pin(async move {
+            let (files, has_more) = match TableStore::list_page(&**self, folder, after, PAGE_FILES).await? {
+                Some(page) => page,
+                None => (TableStore::list(&**self, folder, after).await?, false),
+            };
+            Ok((files.into_iter().map(Into::into).collect(), has_more))
+        })
     }
 
     fn find<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Option<ListedFile>, Error>> {

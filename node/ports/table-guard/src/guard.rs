@@ -49,7 +49,10 @@ impl<F: Folders> TableGuard<F> {
         let folder = folder.trim_end_matches('/');
         self.check_output(folder).await?;
         let in_trash = format!("/{TRASH_FOLDER}/");
-        for file in self.0.list(folder).await? {
+        let is_kept = |file: &ListedFile| {
+            file.name.contains(&in_trash) || file.live_kind.is_some() || defined_by(&file.name).is_some()
+        };
+        if let Some(file) = self.first_file(folder, &is_kept).await? {
             if let Some((schema, _)) = file.name.split_once(&in_trash) {
                 let hint = format!("name a folder for the output alone, or first remove '{schema}/{TRASH_FOLDER}'");
                 return refuse(format!("'{folder}' holds the files of dropped tables"), &hint);
@@ -57,7 +60,7 @@ impl<F: Folders> TableGuard<F> {
             let (noun, name) = match (file.live_kind, defined_by(&file.name)) {
                 (Some(kind), _) => (kind.to_string(), file.name.as_str()),
                 (None, Some((table, format))) => (format.noun().to_owned(), table),
-                (None, None) => continue,
+                (None, None) => return Ok(()),
             };
             let what = format!("'{folder}' holds the {noun} '{name}', which plain files do not replace");
             return refuse(what, "name a folder for the output alone");
@@ -274,8 +277,25 @@ impl<F: Folders> TableGuard<F> {
 
     async fn log_of(&self, folder: &str, format: TableFormat) -> Result<Option<TableFormat>, F::Error> {
         let log = format!("{folder}/{}", format.log_folder().unwrap_or_default());
-        let files = Self::if_reachable(self.0.list(&log).await)?;
-        Ok(files.iter().any(|file| defined_by(&file.name) == Some((folder, format))).then_some(format))
+        let is_in_log = |file: &ListedFile| defined_by(&file.name) == Some((folder, format));
+        Ok(Self::if_reachable(self.first_file(&log, &is_in_log).await)?.map(|_| format))
+    }
+
+    /// Lists a folder only as far as the first file that is wanted: a log may have a million.
+    async fn first_file(
+        &self,
+        folder: &str,
+        is_wanted: &(dyn Fn(&ListedFile) -> bool + Sync),
+    ) -> Result<Option<ListedFile>, F::Error> {
+        let mut after = None::<String>;
+        loop {
+            let (files, has_more) = self.0.list_page(folder, after.as_deref()).await?;
+            after = files.last().filter(|_| has_more).map(|file| file.name.clone());
+            let found = files.into_iter().find(|file| is_wanted(file));
+            if found.is_some() || after.is_none() {
+                return Ok(found);
+            }
+        }
     }
 
     fn if_reachable<T: Default>(answer: Result<T, F::Error>) -> Result<T, F::Error> {

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use bytes::Bytes;
 use futures::{FutureExt, TryFutureExt};
-use shoal_ports::{BoxFuture, StoredFile, TableFile, TableSource, TableStore};
+use shoal_ports::{BoxFuture, FilePage, StoredFile, TableFile, TableSource, TableStore};
 use shoal_types::{Caller, Error, JobId, Manifest, ObjectEntry, Result};
 
 use crate::jobs::Jobs;
@@ -100,6 +100,10 @@ impl GuardedStore {
 impl TableStore for GuardedStore {
     fn list(&self, folder: &str, after: Option<&str>) -> BoxFuture<'static, Result<Vec<StoredFile>>> {
         when(self.job.check_read(folder), || self.store.list(folder, after))
+    }
+
+    fn list_page(&self, folder: &str, after: Option<&str>, limit: u32) -> BoxFuture<'static, Result<Option<FilePage>>> {
+        when(self.job.check_read(folder), || self.store.list_page(folder, after, limit))
     }
 
     fn folders(&self, folder: &str) -> BoxFuture<'static, Result<Vec<String>>> {

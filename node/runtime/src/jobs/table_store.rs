@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use futures::{FutureExt, TryStreamExt};
 use shoal_objects::metadata::conditional_write::PutCondition;
-use shoal_ports::{BoxFuture, StoredFile, TableFile, TableSource, TableStore};
+use shoal_ports::{BoxFuture, FilePage, StoredFile, TableFile, TableSource, TableStore};
 use shoal_types::{Error, Etag, JobId, Manifest, ObjectName, Result};
 
 use crate::jobs::Jobs;
@@ -50,6 +50,16 @@ impl TableStore for MeshTableStore {
                     return Ok(files);
                 }
             }
+        }
+        .boxed()
+    }
+
+    fn list_page(&self, folder: &str, after: Option<&str>, limit: u32) -> BoxFuture<'static, Result<Option<FilePage>>> {
+        let (jobs, prefix, after) = (self.0.clone(), prefix_of(folder), after.map(str::to_owned));
+        async move {
+            let (entries, more) = jobs.metadata.list(&prefix, after.as_deref(), limit).await?;
+            let has_more = more && !entries.is_empty();
+            Ok(Some((entries.into_iter().map(|entry| stored_file(entry.name, entry.manifest)).collect(), has_more)))
         }
         .boxed()
     }

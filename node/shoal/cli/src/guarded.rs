@@ -108,6 +108,21 @@ impl Folders for MeshFolders<'_> {
         }
     }
 
+    fn list_page<'a>(
+        &'a self,
+        folder: &'a str,
+        after: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<(Vec<ListedFile>, bool), Failure>> {
+        Box::pin(async move {
+            let prefix = format!("{folder}/");
+            if let Some(files) = self.known(&prefix) {
+                return Ok((files.to_vec(), false));
+            }
+            let page = self.client.list(&prefix, after).await?;
+            Ok((page.objects.into_iter().map(listed_object).collect(), page.more))
+        })
+    }
+
     fn find<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Option<ListedFile>, Failure>> {
         Box::pin(async move {
             if let Some(files) = self.known(name) {

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use shoal_ports::{StoredFile, TableFile, TableSource, TableStore};
+use shoal_ports::{FilePage, StoredFile, TableFile, TableSource, TableStore};
 use shoal_types::{ChunkId, Error, Etag, Format, JobId, Manifest, ObjectName, Result};
 
 pub(super) type Files = BTreeMap<String, Manifest>;
@@ -22,6 +22,8 @@ pub(super) struct MemoryStore {
     /// The time of every file that the store writes itself.
     pub modified_ms: u64,
     pub calls: AtomicUsize,
+    /// The files that listings have returned.
+    pub listed: AtomicUsize,
     /// The call with this number takes effect, and reports a timeout.
     pub failing_call: AtomicUsize,
     /// What it reports instead of the timeout.
@@ -56,7 +58,7 @@ impl MemoryStore {
         }
     }
 
-    fn content(&self, manifest: &Manifest) -> Bytes {
+    pub(super) fn content(&self, manifest: &Manifest) -> Bytes {
         let chunks = self.chunks.lock().unwrap();
         let parts: Vec<&[u8]> = manifest.chunks.iter().map(|chunk| &chunks[&chunk.id][..]).collect();
         manifest.inline.clone().unwrap_or_else(|| parts.concat().into())
@@ -78,11 +80,28 @@ fn stored((name, manifest): (&String, &Manifest)) -> StoredFile {
     StoredFile { file, bytes: manifest.bytes, modified_ms: manifest.modified_ms, etag: manifest.etag.0.clone() }
 }
 
+fn files_below<'a>(files: &'a Files, folder: &str, after: Option<&str>) -> impl Iterator<Item = StoredFile> + use<'a> {
+    let prefix = format!("{}/", folder.trim_end_matches('/'));
+    let from = after.map(|name| format!("{name}\0")).unwrap_or_default().max(prefix.clone());
+    files.range(from..).take_while(move |(name, _)| name.starts_with(&prefix)).map(stored)
+}
+
 impl TableStore for MemoryStore {
     fn list(&self, folder: &str, after: Option<&str>) -> BoxFuture<'static, Result<Vec<StoredFile>>> {
-        let prefix = format!("{}/", folder.trim_end_matches('/'));
-        let is_listed = |name: &str| name.starts_with(&prefix) && Some(name) > after;
-        self.call(|files| Ok(files.iter().filter(|(name, _)| is_listed(name)).map(stored).collect()))
+        self.call(|files| {
+            let all: Vec<_> = files_below(files, folder, after).collect();
+            self.listed.fetch_add(all.len(), SeqCst);
+            Ok(all)
+        })
+    }
+
+    fn list_page(&self, folder: &str, after: Option<&str>, limit: u32) -> BoxFuture<'static, Result<Option<FilePage>>> {
+        self.call(|files| {
+            let page: Vec<_> = files_below(files, folder, after).take(limit as usize).collect();
+            self.listed.fetch_add(page.len(), SeqCst);
+            let has_more = page.len() == limit as usize;
+            Ok(Some((page, has_more)))
+        })
     }
 
     fn folders(&self, folder: &str) -> BoxFuture<'static, Result<Vec<String>>> {
@@ -126,7 +145,9 @@ impl TableStore for MemoryStore {
 
     fn remove(&self, file: &StoredFile) -> BoxFuture<'static, Result<()>> {
         self.call(|files| {
-            files.retain(|name, manifest| *name != file.file.name || manifest.etag.0 != file.etag);
+            if files.get(&file.file.name).is_some_and(|manifest| manifest.etag.0 == file.etag) {
+                files.remove(&file.file.name);
+            }
             Ok(())
         })
     }

@@ -17,8 +17,9 @@ const FILES_MAX: usize = 5_000_000;
 impl Stores {
     pub(crate) async fn list(&self, folder: &Location, after: Option<&str>) -> Result<Vec<RemoteFile>> {
         let offset = after.and_then(|after| after.strip_prefix(folder.base.as_str()));
-        // Not every server of Azure's protocol can begin a listing at a name.
-        let offset = &offset.and_then(|key| Path::parse(key).ok()).filter(|_| folder.service != Service::Azure);
+        // Not every server of Azure's protocol can begin a listing at a name, nor can a directory bucket of S3.
+        let takes_offset = folder.service != Service::Azure && !folder.base.as_str().contains("--x-s3");
+        let offset = &offset.and_then(|key| Path::parse(key).ok()).filter(|_| takes_offset);
         let list = self.with("list", folder, |store, path| async move {
             let mut listing = match offset {
                 Some(offset) => store.list_with_offset(Some(&path), offset),

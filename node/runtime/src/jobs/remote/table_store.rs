@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::FutureExt;
-use shoal_ports::{BoxFuture, StoredFile, TableFile, TableSource, TableStore};
+use shoal_ports::{BoxFuture, FilePage, StoredFile, TableFile, TableSource, TableStore};
 use shoal_types::{JobId, Manifest, RemoteFile, RemoteStats, Result, is_remote_url, is_web_url};
 
 use super::RemoteFiles;
@@ -32,6 +32,14 @@ impl TableStore for RoutingTableStore {
         }
         let listed = self.remote.request(folder).map(|stores| stores.list(folder, after));
         async move { Ok(listed?.await?.into_iter().map(stored_file).collect()) }.boxed()
+    }
+
+    fn list_page(&self, folder: &str, after: Option<&str>, limit: u32) -> BoxFuture<'static, Result<Option<FilePage>>> {
+        if is_remote_url(folder) {
+            futures::future::ok(None).boxed()
+        } else {
+            self.home.list_page(folder, after, limit)
+        }
     }
 
     fn folders(&self, folder: &str) -> BoxFuture<'static, Result<Vec<String>>> {
