@@ -53,12 +53,17 @@ impl DeltaLog {
         let mut transaction = Transaction::new(id.to_owned(), "DROP TABLE", Some(snapshot), Isolation::Replaces);
         transaction.parameters.extend(kept.into_iter().flat_map(|kept| self.trash_parameters(kept)));
         let mut version = transaction.first_version();
-        let mut latest_ms = snapshot.timestamp_ms;
+        let (mut anchor, mut latest_ms) = (snapshot.anchor.clone(), snapshot.timestamp_ms);
         loop {
             match self.find_entry(version).await? {
                 Some(winner) if winner.actions.drops_table() => break,
                 Some(winner) => (version, latest_ms) = (version + 1, winner.timestamp_ms()),
-                None if !self.exists(&snapshot.anchor).await? => break,
+                None if !self.exists(&anchor).await? => match self.after_cleanup(snapshot).await? {
+                    Some(latest) => {
+                        (version, latest_ms, anchor) = (latest.version + 1, latest.timestamp_ms, latest.anchor)
+                    }
+                    None => break,
+                },
                 None => {
                     let info = transaction.commit_info(&[], now_ms().max(latest_ms.saturating_add(1)));
                     if self.create_tombstone(version, info).await? {
@@ -68,13 +73,28 @@ impl DeltaLog {
             }
         }
         // The table may have been dropped and created again just before the tombstone was written.
-        if !self.exists(&snapshot.anchor).await?
+        if !self.exists(&anchor).await?
             && let Ok(Some(before)) = self.replay(&self.list().await?, version - 1).await
             && before.metadata.id != snapshot.metadata.id
         {
             self.retract(id, version).await?;
         }
         self.finish_drop().await.map(drop)
+    }
+
+    /// The table as it is now, if the entry of `snapshot` is gone because its log was cleaned up.
+    async fn after_cleanup(&self, snapshot: &Snapshot) -> Result<Option<Snapshot>> {
+        if self.store.find(&self.entry_name(snapshot.version)).await?.is_some() {
+            return Ok(None);
+        }
+        match self.replay_latest().await {
+            Ok(latest) => {
+                Ok(latest.filter(|it| it.metadata.id == snapshot.metadata.id && it.version > snapshot.version))
+            }
+            // Another drop is deleting the log.
+            Err(error) if error.class() == ErrorClass::User => Ok(None),
+            Err(error) => Err(error),
+        }
     }
 
     pub(crate) async fn create_tombstone(&self, version: u64, commit_info: Value) -> Result<bool> {

@@ -60,7 +60,10 @@ impl DeltaLog {
             return Ok(Some(known));
         }
         let listing = self.list_for(version).await?;
-        let first = listing.entries().take(1).filter(|(at, _)| *at == 0).chain(listing.checkpoints()).next();
+        // A checkpoint in several parts outlasts the entries after it.
+        let first_entry = listing.entries().next().map_or(0, |(at, _)| at);
+        let usable = listing.checkpoints().filter(|(at, _)| *at == version || at.saturating_add(1) >= first_entry);
+        let first = listing.entries().take(1).filter(|(at, _)| *at == 0).chain(usable).next();
         if let Some((first, _)) = first.filter(|(first, _)| version < *first) {
             return Err(no_version(format!("its log was cleaned up, and the earliest is {first}")));
         }

@@ -21,6 +21,8 @@ use delta_kernel::{
 use futures::{StreamExt, TryStreamExt, stream};
 use parquet::arrow::ArrowWriter;
 use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ParquetRecordBatchReaderBuilder};
+use parquet::basic::Compression;
+use parquet::file::properties::WriterProperties;
 use percent_encoding::percent_decode_str;
 use shoal_ports::StoredFile;
 use shoal_types::{Error, Result};
@@ -263,7 +265,11 @@ impl ParquetHandler for Kernel {
             let batch = batch.record_batch();
             let writer = match &mut writer {
                 Some(writer) => writer,
-                None => writer.insert(ArrowWriter::try_new_with_options(Vec::new(), batch.schema(), writer_options())?),
+                None => {
+                    let properties = WriterProperties::builder().set_compression(Compression::ZSTD(Default::default()));
+                    let options = writer_options().with_properties(properties.build());
+                    writer.insert(ArrowWriter::try_new_with_options(Vec::new(), batch.schema(), options)?)
+                }
             };
             writer.write(batch)?;
         }

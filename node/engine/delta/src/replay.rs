@@ -62,8 +62,11 @@ impl DeltaLog {
     /// Writes the checkpoint of a version that follows `anchor`, and `_last_checkpoint`.
     pub(crate) async fn write_checkpoint(&self, version: u64, anchor: &LogAnchor) -> Result<()> {
         let write = move |kernel: &Kernel| open(kernel, version)?.checkpoint(kernel, None).map(drop);
-        let written = self.with_kernel(self.list_for(version).await?.files, write).await;
-        if !self.exists(anchor).await? {
+        let listing = self.list_for(version).await?;
+        let own_entry = listing.entries().rfind(|(at, _)| *at == version).map(|(_, file)| LogAnchor::of(file));
+        let written = self.with_kernel(listing.files, write).await;
+        // A cleanup that relies on this checkpoint deletes the anchor, and leaves the version's own entry.
+        if !self.exists(own_entry.as_ref().unwrap_or(anchor)).await? {
             // The table was dropped meanwhile, and its successor must not inherit these.
             for name in [&format!("{version:020}.checkpoint.parquet"), "_last_checkpoint"] {
                 self.remove_named(&self.name_of(&format!("{LOG_FOLDER}/{name}"))).await?;

@@ -39,8 +39,10 @@ pub(crate) async fn plan_delivery(
 ) -> Result<JobPlan> {
     // The catalogue looks a name up once, so the commit builds on the version that is read here.
     let catalog = Catalog::new(planner, planning);
-    let name = TableName::of_folder(&delivery.table);
-    Box::pin(keep_table(&catalog, &name, Writer::Sink, Query::TASK_MEMORY_BYTES)).await?;
+    if delivery.after < delivery.until {
+        let name = TableName::of_folder(&delivery.table);
+        Box::pin(keep_table(&catalog, &name, Writer::Sink, Query::TASK_MEMORY_BYTES)).await?;
+    }
     let (mut text, mut stored) = (CREATE, None);
     if let Some(CatalogEntry::Table(table)) = catalog.entry(&delivery.table).await? {
         let written = table.log.progress(&table.snapshot, &delivery.sink).await?;

@@ -5,6 +5,7 @@
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use chrono::Utc;
 use shoal_delta::{DeltaLog, Snapshot, Upkeep};
@@ -18,6 +19,9 @@ use crate::catalog::{Catalog, CatalogEntry, CatalogTable};
 /// The time between two vacuums, and between two cleanups of the log, unless their retention is shorter.
 const VACUUM_EVERY_MS: u64 = 3_600_000;
 const LOG_CLEANUP_EVERY_MS: u64 = 600_000;
+
+/// A cleanup begins no further round after this time, since a write waits.
+const LOG_CLEANUP_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// The pause after a compaction that has failed.
 const COMPACTION_PAUSE_MS: u64 = 600_000;
@@ -89,12 +93,13 @@ pub(super) async fn keep_table(
         (Task::LogCleanup, upkeep.log_retention_ms, LOG_CLEANUP_EVERY_MS),
     ] {
         let Some(retain_ms) = retain_ms else { continue };
-        if !times.claim(&snapshot, task, every_ms.min(retain_ms), now_ms) {
+        // The version before the compaction tells when the table was last written.
+        if !times.claim(&table.snapshot, task, every_ms.min(retain_ms), now_ms) {
             continue;
         }
         let is_done = match task {
             Task::Vacuum => vacuum(&log, &snapshot, retain_ms, now_ms).await,
-            _ => log.clean_log(&snapshot, now_ms.saturating_sub(retain_ms).cast_signed()).await,
+            Task::LogCleanup | Task::Compaction => clean_log(&log, &snapshot, now_ms.saturating_sub(retain_ms)).await,
         };
         match is_done {
             Ok(true) => {}
@@ -129,6 +134,17 @@ async fn vacuum(log: &DeltaLog, snapshot: &Snapshot, retain_ms: u64, now_ms: u64
     let files = log.expired_files(snapshot, retain_ms, now_ms).await?;
     log.vacuum(snapshot, &files[..files.len().min(VACUUMED_FILES_MAX)]).await?;
     Ok(files.len() <= VACUUMED_FILES_MAX)
+}
+
+/// Returns whether nothing is left to delete.
+async fn clean_log(log: &DeltaLog, snapshot: &Snapshot, since_ms: u64) -> Result<bool> {
+    let began = Instant::now();
+    loop {
+        let is_done = log.clean_log(snapshot, since_ms.cast_signed()).await?;
+        if is_done || began.elapsed() >= LOG_CLEANUP_TIME_MAX {
+            return Ok(is_done);
+        }
+    }
 }
 
 impl UpkeepTimes {
