@@ -388,3 +388,18 @@ fn the_files_of_a_create_that_has_not_committed_are_no_rows() {
     assert!(sql("CREATE TABLE shop.t AS SELECT 2 AS n").status.success());
     assert_eq!(said(&[], sql("FROM shop.t")), "n\n2\n");
 }
+
+#[test]
+#[ignore = "slow: the trash is emptied once a minute"]
+fn a_mesh_deletes_a_dropped_table_that_has_expired() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    rows(peer, "CREATE TABLE brief.t AS SELECT 1 AS n");
+    rows(peer, "CREATE TABLE lasting.t AS SELECT 1 AS n");
+    rows(peer, "DROP TABLE lasting.t");
+    rows(peer, "DROP TABLE brief.t RETAIN 0.2 MINUTES");
+    thread::sleep(Duration::from_secs(60));
+    wait("the trash to be emptied", || (!peer.ok(&["ls", "brief/"]).contains("_shoal-trash")).then_some(()));
+    assert!(peer.ok(&["ls", "lasting/"]).contains("_shoal-trash"));
+    rows(peer, "UNDROP TABLE lasting.t");
+}

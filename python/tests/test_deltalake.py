@@ -192,6 +192,23 @@ def test_deltalake_reads_from_a_checkpoint_of_shoal() -> None:
     assert [row["id"] for row in theirs()] == [1, 2, 3, 4, 5, 6]
 
 
+def test_deltalake_reads_and_writes_a_table_that_keeps_itself() -> None:
+    at_once = {key: "interval 0 days" for key in ("delta.logRetentionDuration", "delta.deletedFileRetentionDuration")}
+    rows = pa.table({"id": range(50), "part": [str(number % 2) for number in range(50)]})
+    write_deltalake("shop/t", rows[:1], partition_by="part", configuration={"delta.checkpointInterval": "4"})
+    for number in range(1, 50):
+        write_deltalake("shop/t", rows[number : number + 1], mode="append")
+    settings = at_once | {"delta.autoOptimize.autoCompact": "true", "shoal.autoVacuum": "true"}
+    shoal.sql(f"ALTER TABLE shop.t SET TBLPROPERTIES ({', '.join(f'{k!r} = {v!r}' for k, v in settings.items())})")
+    for number in range(50, 53):
+        shoal.sql(f"INSERT INTO shop.t VALUES ({number}, '0')")
+    assert len(list(Path("shop/t").glob("part=*/*.parquet"))) == 2 + 3
+    assert [int(entry.stem) for entry in sorted(Path("shop/t/_delta_log").glob("*.json"))] == [52, 53, 54]
+    write_deltalake("shop/t", pa.table({"id": [53], "part": ["1"]}), mode="append")
+    assert theirs() == ours()
+    assert [row["id"] for row in theirs()] == list(range(54))
+
+
 def test_statistics_hide_no_row_from_deltalake() -> None:
     for at in range(3):
         put(ALL_TYPES.slice(at, 1), mode="append")

@@ -200,6 +200,18 @@ def test_a_sink_waits_while_its_table_is_dropped(mesh: shoal.Mesh) -> None:
     mesh.sql("DROP SOURCE gone.s CASCADE")
 
 
+def test_a_sink_compacts_its_table(mesh: shoal.Mesh) -> None:
+    mesh.sql("CREATE TABLE kept.t PARTITIONED BY (p) AS SELECT 0 AS n, value AS p FROM range(5)")
+    mesh.sql("CREATE SOURCE kept.s (n BIGINT, p BIGINT)")
+    mesh.sql("CREATE SINK kept.out FROM kept.s WITH (connector = 'delta', table = 'kept.t', interval = '10 ms')")
+    for n in range(1, 11):
+        mesh.append("kept.s", [{"n": n, "p": p} for p in range(5)])
+        wait_until(lambda: rows(mesh, "SELECT max(n) AS n FROM kept.t") == rows(mesh, "SELECT max(n) AS n FROM kept.s"))
+    assert rows(mesh, "SELECT sum(n) AS n FROM kept.t") == [{"n": 5 * 55}]
+    assert [it["files"] for it in rows(mesh, "SHOW TABLES FROM kept") if it["name"] == "kept.t"] == [10]
+    mesh.sql("DROP SOURCE kept.s CASCADE")
+
+
 def test_producers_followers_and_watchers_go_on_when_their_peer_is_killed() -> None:
     peers = LocalMesh(3)
     peer, mesh = peers.gateways[0], shoal.connect(peers.gateways[0])

@@ -27,6 +27,7 @@ mod stopping;
 mod subqueries;
 mod top_k;
 mod tpch;
+mod upkeep;
 mod windows;
 mod writes;
 mod zipped;

@@ -18,6 +18,7 @@ const PERMANENT: &[&str] = &[
     "secrets",
     "standby",
     "sweep",
+    "trash",
     "keys",
     "uploads",
     "keepers",

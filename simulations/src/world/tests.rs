@@ -12,6 +12,7 @@ mod limits;
 mod links;
 mod listing;
 mod meeting;
+mod month;
 mod outcomes;
 mod registers;
 mod repair;

@@ -6,6 +6,7 @@ mod memory_store;
 mod outcomes;
 mod reading;
 mod trash;
+mod upkeep;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

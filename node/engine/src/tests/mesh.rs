@@ -1,5 +1,6 @@
 //! A mesh in one process: engines as peers, without anything between them.
 
+mod ageing;
 mod live_store;
 #[path = "../../delta/src/tests/memory_store.rs"]
 #[allow(dead_code, reason = "only the tests of the log make the store fail")]

@@ -68,3 +68,43 @@ impl Jobs {
 fn due_ms(reminder: &ObjectEntry) -> Option<u64> {
     reminder.name.key().strip_prefix(REMINDERS)?.split('-').next()?.parse().ok()
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Mutex;
+
+    use futures::FutureExt;
+    use shoal_ports::{BoxFuture, Planning, TableDelivery};
+    use shoal_types::{Error, JobPlan};
+
+    use super::*;
+
+    /// Notes the tables that it is to purge, and fails the first time.
+    #[derive(Default)]
+    struct Purger(Mutex<Vec<String>>);
+
+    impl TableCompute for Purger {
+        fn plan_later_delivery(&self, _: TableDelivery, _: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
+            futures::future::err(Error::Cancelled).boxed()
+        }
+
+        fn purge_expired(&self, table: String, _: Arc<dyn Planning>) -> BoxFuture<'static, Result<()>> {
+            let mut tables = self.0.lock().unwrap();
+            tables.push(table);
+            futures::future::ready(if tables.len() == 1 { Err(Error::Cancelled) } else { Ok(()) }).boxed()
+        }
+    }
+
+    #[tokio::test]
+    async fn a_reminder_is_followed_when_it_is_due_and_until_its_table_is_purged() {
+        let (peer, _tasks, _) = crate::tests::peer().await;
+        let (jobs, engine) = (&peer.services.jobs, Purger::default());
+        jobs.schedule_purge(JobId::from_bytes([1; 10]), "s3://lake/due".into(), 0).await.unwrap();
+        jobs.schedule_purge(JobId::from_bytes([2; 10]), "b/later".into(), 86_400_000).await.unwrap();
+        for _ in 0..3 {
+            jobs.purge_due_tables(&engine).await.unwrap();
+        }
+        assert_eq!(*engine.0.lock().unwrap(), ["s3://lake/due"; 2]);
+        assert_eq!(jobs.list_system(REMINDERS).await.unwrap().len(), 1);
+    }
+}
