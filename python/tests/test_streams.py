@@ -203,7 +203,7 @@ def test_a_sink_waits_while_its_table_is_dropped(mesh: shoal.Mesh) -> None:
 def test_a_sink_compacts_its_table(mesh: shoal.Mesh) -> None:
     mesh.sql("CREATE TABLE kept.t PARTITIONED BY (p) AS SELECT 0 AS n, value AS p FROM range(5)")
     mesh.sql("CREATE SOURCE kept.s (n BIGINT, p BIGINT)")
-    mesh.sql("CREATE SINK kept.out FROM kept.s WITH (connector = 'delta', table = 'kept.t', interval = '10 ms')")
+    mesh.sql("CREATE SINK kept.out FROM kept.s WITH (connector = 'delta', table = 'kept.t', interval = '100 ms')")
     for n in range(1, 11):
         mesh.append("kept.s", [{"n": n, "p": p} for p in range(5)])
         wait_until(lambda: rows(mesh, "SELECT max(n) AS n FROM kept.t") == rows(mesh, "SELECT max(n) AS n FROM kept.s"))
