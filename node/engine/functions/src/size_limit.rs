@@ -11,6 +11,7 @@
 
 mod concatenation;
 mod growth;
+mod lambdas;
 mod measure;
 
 use std::sync::Arc;
@@ -27,8 +28,8 @@ use datafusion::logical_expr::preimage::PreimageResult;
 use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
 use datafusion::logical_expr::sort_properties::{ExprProperties, SortProperties};
 use datafusion::logical_expr::{
-    ColumnarValue, Documentation, Expr, ExpressionPlacement, Operator, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF,
-    ScalarUDFImpl, Signature, StructFieldMapping, Volatility,
+    ColumnarValue, Documentation, Expr, ExpressionPlacement, HigherOrderUDF, Operator, ReturnFieldArgs,
+    ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, StructFieldMapping, Volatility,
 };
 use shoal_arrow::allowance::{self, MORE_MEMORY};
 use shoal_arrow::batches::BATCH_ROWS;
@@ -36,6 +37,7 @@ use shoal_arrow::error::external;
 use shoal_types::Error;
 
 use self::growth::Growth;
+use self::lambdas::LambdaLimited;
 use self::measure::{argument_bytes, held_bytes};
 
 /// A function that makes a value from a number, such as `range`, makes at most this many bytes for a batch.
@@ -60,6 +62,10 @@ pub(crate) fn limit_sizes(state: &mut SessionState) {
 /// Limits all other functions, in a session that runs tasks. Planning needs them plain: it knows them by their types.
 pub fn limit_all_sizes(state: &mut SessionState) {
     let _ = state.register_udf(concatenation::function());
+    let with_lambdas = state.higher_order_functions().iter().filter(|(name, function)| *name == function.name());
+    for plain in with_lambdas.map(|(_, function)| Arc::clone(function)).collect::<Vec<_>>() {
+        let _ = state.register_higher_order_function(Arc::new(HigherOrderUDF::from(LambdaLimited(plain))));
+    }
     let is_plain = |function: &ScalarUDF| !function.inner().is::<SizeLimited>();
     // Scans recognise `get_field`, which makes nothing.
     let is_limited = |function: &ScalarUDF| {
@@ -90,6 +96,14 @@ pub fn with_size_limit(expr: Expr, limited: &SessionState) -> Transformed<Expr> 
             };
             call.func = Arc::clone(function);
             Transformed::yes(Expr::ScalarFunction(call))
+        }
+        Expr::HigherOrderFunction(mut call) => {
+            let function = Arc::new(HigherOrderUDF::from(LambdaLimited(Arc::clone(&call.func))));
+            let is_limited = limited.higher_order_functions().get(call.func.name()) == Some(&function);
+            if is_limited {
+                call.func = function;
+            }
+            Transformed::new_transformed(Expr::HigherOrderFunction(call), is_limited)
         }
         Expr::BinaryExpr(binary) if binary.op == Operator::StringConcat => match functions.get(concatenation::NAME) {
             Some(function) => Transformed::yes(function.call(vec![*binary.left, *binary.right])),

@@ -150,3 +150,15 @@ async fn planning_does_not_fold_a_constant_that_doubles_again_and_again() {
     let error = tight.sql(&doubled(32)).await.err().unwrap();
     assert!(error.to_string().contains("the limit is 64 MiB"), "{error}");
 }
+
+#[tokio::test]
+async fn a_lambda_over_long_lists_runs_in_parts() {
+    let tight = mesh(1, |config| EngineConfig { working_memory_bytes: 128 << 20, ..config });
+    let lists = "(SELECT range(value) AS l FROM generate_series(4000, 4001))";
+    for from in [lists, "(SELECT range(4000 + id) AS l FROM a WHERE id < 2)"] {
+        let sql = format!("SELECT sum(list_sum(list_transform(l, x -> x + len(l)))) FROM {from}");
+        assert!(tight.sql(&sql).await.unwrap().text().contains("| 48008001 "), "{sql}");
+        let error = tight.sql(&format!("SELECT list_transform(l, x -> l) FROM {from}")).await.err().unwrap();
+        assert!(error.to_string().contains("the limit is 64 MiB"), "{error}");
+    }
+}
