@@ -75,6 +75,22 @@ def test_a_login_needs_the_pin_and_a_valid_key(three: list[Peer], key: str, pin:
     assert not file.exists() and attempt("ls", HOME=home).returncode == 3
 
 
+def test_a_peer_that_is_down_does_not_hand_its_writes_to_the_login(
+    three: list[Peer], key: str, pin: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    here = {"HOME": str(tmp_path), "SHOAL_DIR": str(tmp_path / "peer")}
+    run("login", three[0].https, "--pin", pin, stdin=key, **here)
+    assert run("cat", "b/x.csv", **here) == "n\n1\n2"
+    (tmp_path / "peer").mkdir()
+    (tmp_path / "peer/identity").touch()
+    for args in (["put", "-", "b/stray"], ["sql", "CREATE TABLE b.stray (n INT)"], ["append", "b.stray"]):
+        assert attempt(*args, stdin="n\n1\n", **here).returncode == 3, args
+    for name, value in {**here, "SHOAL_LOGIN_FILE": str(tmp_path / ".config/shoal/login.json")}.items():
+        monkeypatch.setenv(name, value)
+    with pytest.raises(shoal.Error, match="was down"):
+        shoal.connect().sql("CREATE TABLE b.stray (n INT)")
+
+
 def test_python_connects_with_a_key_and_a_pin(three: list[Peer], key: str, pin: str, tmp_path: Path) -> None:
     url, authority = three[1].https, tmp_path / "mesh.pem"
     for given, pinned, said in [(key, None, "not trusted"), (key, "00", "no key was sent"), (None, pin, "wants a key")]:

@@ -77,8 +77,10 @@ def _find(address: str | None) -> Login | None:
         # The key of a login goes only to the peers that are stored with it.
         named, stored = Gateway(named).address, stored_login()
         return replace(stored if stored and named in stored.peers else Login(), peers=(named,))
-    running = _running()
-    is_local_meant = "SHOAL_PEER" in os.environ or (running and os.environ.get("SHOAL_DIR"))
+    running, home = _running(), _home()
+    # A peer that is down is still meant: the login may be to another mesh.
+    has_peer = running or (home and (home / "identity").exists())
+    is_local_meant = "SHOAL_PEER" in os.environ or (has_peer and os.environ.get("SHOAL_DIR"))
     return (None if is_local_meant else stored_login()) or (Login((running,)) if running else None)
 
 

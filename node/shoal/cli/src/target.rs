@@ -77,7 +77,8 @@ impl Target {
             // An empty name asks for the peer that runs here.
             return Some(peer.trim().to_owned()).filter(|peer| !peer.is_empty()).map(named_client).transpose();
         }
-        let has_peer = || Home::locate(None).is_ok_and(|home| home.read_peer_file().is_some());
+        // A peer that is down is still meant: the login may be to another mesh.
+        let has_peer = || Home::locate(None).is_ok_and(|home| home.has_identity() || home.read_peer_file().is_some());
         if self.dir.is_some() || (variable(DIR_VAR).is_some() && has_peer()) {
             return Ok(None);
         }

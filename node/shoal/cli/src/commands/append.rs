@@ -152,12 +152,17 @@ impl AppendArgs {
     /// Finds the Delta table that a word names, as a folder or as in SQL.
     async fn find_table(&self, word: &str) -> Result<Option<(Client, ObjectName)>, Failure> {
         let Ok(name) = object_name::parse_stream(word.trim_end_matches('/')) else { return Ok(None) };
-        let Ok(client) = self.target.client() else { return Ok(None) };
+        let is_sql_name = !word.contains('/') && Format::of_name(word) == Format::Bytes;
+        let client = match self.target.client() {
+            Ok(client) => client,
+            Err(failure) if is_sql_name => return Err(failure),
+            Err(_) => return Ok(None),
+        };
         let format = mesh_guard(&client, &[]).await?.table_at(name.as_str()).await?;
         if format.is_none() {
             dropped_table::refuse(&client, &name).await?;
         }
-        if format.is_none() && !word.contains('/') && Format::of_name(word) == Format::Bytes {
+        if format.is_none() && is_sql_name {
             let hint = format!("see the tables with: shoal sql \"SHOW TABLES\"; an object is named {name}");
             return Err(Failure::usage(format!("there is no table or source {word}"), hint));
         }
