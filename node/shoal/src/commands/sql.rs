@@ -141,7 +141,8 @@ impl SqlArgs {
             for (at, statement) in statements.iter().enumerate() {
                 let about = |failure: Failure| match statements.len() {
                     1 => failure,
-                    _ => failure.about(format!("statement {} (line {})", at + 1, statement.line)),
+                    _ => script::with_advice_for_script(failure, self.job.options(None).request_id.is_some())
+                        .about(format!("statement {} (line {})", at + 1, statement.line)),
                 };
                 if answer::apply_temporary(&session, statement, Some(&statements[at + 1..]), &mut named)
                     .await

@@ -41,9 +41,38 @@ fn read(from: impl Read) -> std::io::Result<String> {
     Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
 }
 
+/// Corrects the advice to repeat a statement under its own request id. A whole script that is repeated under that id
+/// would make its earlier writes again.
+pub(super) fn with_advice_for_script(failure: Failure, has_request_id: bool) -> Failure {
+    let Failure::Message { hint, .. } = &failure else { return failure };
+    let Some((before, _)) = hint.split_once("repeat ").filter(|(_, advice)| advice.contains("--request-id ")) else {
+        return failure;
+    };
+    let hint = match has_request_id {
+        true => format!("{before}run the same command again, and each of its writes is made once"),
+        false => format!("{hint}; leave out the statements before it, which are done"),
+    };
+    failure.hinting(hint)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_script_is_never_to_be_repeated_whole_under_the_id_of_one_statement() {
+        let failure = |hint: &str| Failure::mesh("lost", hint);
+        let advice = "it may go on; repeat it with --request-id 7";
+        assert_eq!(
+            with_advice_for_script(failure(advice), true),
+            failure("it may go on; run the same command again, and each of its writes is made once")
+        );
+        assert_eq!(
+            with_advice_for_script(failure(advice), false),
+            failure(&format!("{advice}; leave out the statements before it, which are done"))
+        );
+        assert_eq!(with_advice_for_script(failure("repeat it later"), true), failure("repeat it later"));
+    }
 
     #[test]
     fn a_query_comes_from_the_line_or_a_file_and_is_never_empty() {
