@@ -253,6 +253,9 @@ fn a_path_of_the_mesh_may_begin_with_its_scheme() {
     }
     assert_eq!(rows(peer, "SHOW TABLES FROM 'shoal://b'"), rows(peer, "SHOW TABLES FROM 'b'"));
     assert_eq!(peer.ok(&["cat", "shoal://b/d/a.csv"]), "n\n7\n");
+    for command in ["ls", "du", "find", "rm"] {
+        assert!(peer.fails(2, &[command, "s3://b/*"]).contains("names of the mesh"), "{command}");
+    }
 }
 
 #[test]

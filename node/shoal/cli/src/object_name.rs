@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 
-use shoal_types::{BucketName, ObjectName};
+use shoal_types::{BucketName, ObjectName, is_remote_url};
 
 use crate::failure::Failure;
 use crate::selection::folder;
@@ -10,6 +10,14 @@ use crate::selection::folder;
 /// Parses an argument that names objects. As in a query, it may begin with `shoal://`.
 pub(crate) fn argument(word: &str) -> Result<String, Infallible> {
     Ok(word.trim_start_matches("shoal://").to_owned())
+}
+
+/// Like [`argument`], for a prefix or a pattern. A URL would match nothing, as if its store were empty.
+pub(crate) fn prefix_argument(word: &str) -> Result<String, &'static str> {
+    match argument(word) {
+        Ok(prefix) if !is_remote_url(&prefix) => Ok(prefix),
+        _ => Err("this command takes names of the mesh; for a URL there are shoal sql and shoal cp"),
+    }
 }
 
 /// Parses an object name.

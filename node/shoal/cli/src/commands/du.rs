@@ -18,7 +18,7 @@ The bytes are those of the objects, each counted once however many copies are ke
 of its names.")]
 pub struct DuArgs {
     /// A bucket or a path; by default the whole mesh.
-    #[arg(value_name = "PREFIX", default_value = "", value_parser = crate::object_name::argument)]
+    #[arg(value_name = "PREFIX", default_value = "", value_parser = crate::object_name::prefix_argument)]
     prefix: String,
 
     /// Levels of folders that have a sum of their own; 0 for the whole only.

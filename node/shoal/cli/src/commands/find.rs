@@ -19,7 +19,7 @@ use crate::{timestamps, units};
   shoal find trips/ --newer '2026-03-01 12:00' --json")]
 pub struct FindArgs {
     /// What the names begin with.
-    #[arg(default_value = "", value_parser = crate::object_name::argument)]
+    #[arg(default_value = "", value_parser = crate::object_name::prefix_argument)]
     prefix: String,
 
     /// The last part of the name matches this pattern; the path below PREFIX, where the pattern has a slash.

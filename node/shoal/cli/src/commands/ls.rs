@@ -18,7 +18,7 @@ use crate::versions;
   shoal ls --versions app/config.json            also what the names stood for before")]
 pub struct LsArgs {
     /// What the names begin with, or a pattern that they match.
-    #[arg(default_value = "", value_parser = crate::object_name::argument)]
+    #[arg(default_value = "", value_parser = crate::object_name::prefix_argument)]
     prefix: String,
 
     /// Also list old versions, newest first, each with the time of its replacement and its ETag for

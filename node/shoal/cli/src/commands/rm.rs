@@ -41,7 +41,7 @@ exit code is then 1."
 )]
 pub struct RmArgs {
     /// Objects, or patterns.
-    #[arg(value_name = "NAME", required = true, value_parser = crate::object_name::argument)]
+    #[arg(value_name = "NAME", required = true, value_parser = crate::object_name::prefix_argument)]
     names: Vec<String>,
 
     /// Everything below each NAME, which is a bucket or a path: never `trips/2025-old/x` for `trips/2025`.
