@@ -274,6 +274,10 @@ fn on_a_full_disk_keys_and_objects_are_removed_and_the_space_comes_back_by_itsel
     peer.ok(&["sql", &drop_table]);
     peer.ok(&["rm", "-r", "b/"]);
     crate::mesh::wait("room", || peer.shoal(&["put", &another, "b/another.bin"]).status.success().then_some(()));
+    // Another program takes the reserve too.
+    assert!(fs::write(&rest, vec![1; 140 << 20]).is_err());
+    peer.ok(&["key", "rm", "two"]);
+    peer.ok(&["rm", "b/another.bin"]);
 }
 
 /// A library that goes between a process and its syncs: they fail once the file exists.

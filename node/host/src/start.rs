@@ -129,7 +129,7 @@ pub fn open_disk(dir: &Path, writing: DiskOptions) -> Result<Arc<dyn Disk>> {
 /// share of the peer's memory.
 pub fn open_store(disk: Arc<dyn Disk>, peer: PeerId, memory_bytes: u64) -> Result<Arc<dyn Store>> {
     let cache_bytes = MemoryShares::of(memory_bytes).own_chunks;
-    let config = StoreConfig { cache_bytes, ..StoreConfig::new(peer, OsRng::key()?) };
+    let config = StoreConfig { cache_bytes, has_ballast: true, ..StoreConfig::new(peer, OsRng::key()?) };
     Ok(Arc::new(LocalStore::open(disk, config)?))
 }
 

@@ -10,6 +10,8 @@ pub struct StoreConfig {
     /// store opens, but at least [`StoreConfig::RESERVE_BYTES_MIN`] and at
     /// most [`StoreConfig::RESERVE_BYTES_MAX`].
     pub reserve_bytes: Option<u64>,
+    /// Whether 4 MiB of the reserve are kept in a file, where other programs cannot take them.
+    pub has_ballast: bool,
     /// Memory for verified chunks of which ranges are read. Sane: the chunks
     /// that are scanned at a time. 0 reads and hashes a whole chunk for each
     /// range. An eighth as much again holds hashes of the parts of chunks.
@@ -38,6 +40,7 @@ impl StoreConfig {
         Self {
             peer,
             reserve_bytes: None,
+            has_ballast: false,
             cache_bytes: Self::CACHE_BYTES,
             register_cache_bytes: Self::REGISTER_CACHE_BYTES,
             register_log_bytes: Self::REGISTER_LOG_BYTES,

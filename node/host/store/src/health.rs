@@ -5,11 +5,14 @@ use std::sync::{Arc, OnceLock};
 use shoal_ports::{Disk, WritePriority};
 use shoal_types::{DiskState, Error, PeerId, Result};
 
+use crate::ballast::Ballast;
+
 /// Whether the disk can be written: not failed, and not full.
 pub(crate) struct Health {
     peer: PeerId,
     disk: Arc<dyn Disk>,
     reserve_bytes: u64,
+    ballast: Option<Ballast>,
     /// Why it is failed. Once set it stays.
     failed: OnceLock<String>,
     /// What the last chunk that was refused for want of room would have needed.
@@ -38,8 +41,9 @@ impl Health {
     /// What the values of names leave free, as a share of the reserve. The rest is for removals.
     const REGISTER_RESERVE_SHARE: u64 = 8;
 
-    /// What removals leave free, as a share of the reserve: enough for a peer to start.
+    /// What removals leave free, as a share of the reserve and at most: enough for a peer to start.
     const REMOVAL_RESERVE_SHARE: u64 = 128;
+    const REMOVAL_RESERVE_BYTES_MAX: u64 = 1 << 20;
 
     /// A row takes up to so many times its bytes in the pages of the B-tree.
     const PAGE_BYTES_FACTOR: u64 = 2;
@@ -52,11 +56,25 @@ impl Health {
             peer,
             disk,
             reserve_bytes,
+            ballast: None,
             failed: OnceLock::new(),
             refused_bytes: AtomicU64::new(0),
             refused_names_bytes: AtomicU64::new(0),
             coming_bytes: AtomicU64::new(0),
         }
+    }
+
+    /// Keeps a part of the reserve as a [`Ballast`]. If the disk has no room for a start, that is given up now.
+    pub(crate) fn with_ballast(self) -> Self {
+        let ballast = Ballast::new(self.disk.clone());
+        if self.disk.free_bytes().is_ok_and(|free_bytes| free_bytes < Self::REMOVAL_RESERVE_BYTES_MAX) {
+            ballast.release();
+        }
+        Self { reserve_bytes: self.reserve_bytes.saturating_sub(Ballast::BYTES), ballast: Some(ballast), ..self }
+    }
+
+    pub(crate) fn restore_ballast(&self) {
+        self.ballast.iter().for_each(Ballast::restore);
     }
 
     /// Room for a chunk of `bytes`, as long as the answer lives; an error when
@@ -68,7 +86,9 @@ impl Health {
         if let Err(Error::DiskFull { .. }) = refused {
             self.refused_bytes.store(bytes.saturating_add(self.reserve_bytes), Ordering::Relaxed);
         }
-        refused.map(|()| room)
+        refused?;
+        self.restore_ballast();
+        Ok(room)
     }
 
     /// An error unless registers of `bytes` may be written. All but removals also leave room for
@@ -76,11 +96,20 @@ impl Health {
     pub(crate) fn room_for_registers(&self, bytes: u64, priority: WritePriority, logged_bytes: u64) -> Result<()> {
         let checkpoint_bytes = logged_bytes.saturating_mul(Self::PAGE_BYTES_FACTOR).min(self.reserve_bytes / 2);
         let kept_bytes = match priority {
-            WritePriority::Removal => self.reserve_bytes / Self::REMOVAL_RESERVE_SHARE,
+            WritePriority::Removal => {
+                (self.reserve_bytes / Self::REMOVAL_RESERVE_SHARE).min(Self::REMOVAL_RESERVE_BYTES_MAX)
+            }
             WritePriority::Change => self.register_reserve_bytes() + checkpoint_bytes,
             _ => self.register_reserve_bytes() / 2 * 3 + checkpoint_bytes,
         };
-        self.room(bytes, kept_bytes)
+        let room = self.room(bytes, kept_bytes);
+        // A checkpoint may need more than the ballast makes up for.
+        let needs_ballast =
+            priority == WritePriority::Removal && bytes < kept_bytes && matches!(room, Err(Error::DiskFull { .. }));
+        if needs_ballast && self.ballast.as_ref().is_some_and(Ballast::release) {
+            return self.room(bytes, kept_bytes);
+        }
+        room
     }
 
     /// Whether less is free than twice the reserve and a quarter of the `stored_bytes`.

@@ -4,6 +4,7 @@
 //! ```text
 //!   DATA/
 //!     lock                 held while a process uses the directory; its pid
+//!     ballast              deleted when other programs have filled the disk
 //!     tmp/                 chunks being written; emptied at open
 //!     chunks/ab/cdef…      a chunk, named by its BLAKE3 hash
 //!     chunks/ab/cdef….r1   one of which there are to be so many copies
@@ -26,6 +27,7 @@
 //!
 //! This crate is internal to Shoal and may change in any release.
 
+mod ballast;
 mod chunks;
 mod config;
 mod health;

@@ -36,10 +36,12 @@ impl LocalStore {
         let unknown = Health::new(config.peer, disk.clone(), 0);
         let free_bytes = disk.free_bytes().map_err(|error| unknown.error("cannot tell its free space", &error))?;
         let reserve_bytes = config.reserve(free_bytes);
-        let health = Arc::new(Health::new(config.peer, disk.clone(), reserve_bytes));
+        let health = Health::new(config.peer, disk.clone(), reserve_bytes);
+        let health = Arc::new(if config.has_ballast { health.with_ballast() } else { health });
         // Before anything else is touched: a store of another version stays as it is.
         let registers = Registers::open(disk.clone(), health.clone(), &config)?;
         let chunks = Chunks::open(disk, health.clone(), config.cache_bytes)?;
+        health.restore_ballast();
         Ok(Self { chunks, registers, health })
     }
 }

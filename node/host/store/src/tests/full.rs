@@ -64,3 +64,24 @@ fn the_space_of_removed_small_objects_goes_back_to_the_disk_and_the_others_stay(
         assert_eq!(store.register_get(&expected.key).unwrap(), Some(expected));
     }
 }
+
+#[test]
+fn the_ballast_goes_for_a_removal_or_a_start_and_comes_back_with_room() {
+    let dir = tempfile::tempdir().unwrap();
+    let disk = Arc::new(Faulty::new(Arc::new(LocalDisk::open(dir.path()).unwrap())));
+    let set_free = |bytes| disk.switches.free_bytes.store(bytes, Ordering::Relaxed);
+    let config = || StoreConfig { reserve_bytes: Some(128 << 20), has_ballast: true, ..config() };
+    let has_ballast = || dir.path().join("ballast").exists();
+    set_free(1 << 30);
+    let store = LocalStore::open(disk.clone(), config()).unwrap();
+    set_free(1);
+    assert!(store.register_put(&[entry("b/x", 1).into()]).is_err() && has_ballast());
+    // This disk does not count what is deleted.
+    assert!(store.register_put(&[removal("b/x", 2)]).is_err() && !has_ballast());
+    set_free(1 << 30);
+    store.chunk_put(shoal_types::ChunkId::of(b"x"), b"x").unwrap();
+    assert!(has_ballast());
+    drop(store);
+    set_free(1);
+    assert!(LocalStore::open(disk.clone(), config()).is_ok() && !has_ballast());
+}
