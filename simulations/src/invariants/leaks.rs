@@ -21,6 +21,7 @@ const PERMANENT: &[&str] = &[
     "trash",
     "keys",
     "uploads",
+    "expiry",
     "keepers",
     "keeper",
     "pipe",
