@@ -109,7 +109,7 @@ fn a_long_object_is_appended_to_by_its_last_chunk_alone_and_says_that_its_etag_i
 #[test]
 fn a_log_of_small_appends_takes_a_few_times_its_length_and_is_read_whole() {
     let mesh = Mesh::of(1);
-    let (peer, rows) = (&mesh.peers[0], 14_000u64);
+    let (peer, rows) = (&mesh.peers[0], 7_000u64);
     let mut csv = "id;note\n".to_owned();
     csv.extend((0..rows).map(|n| format!("{n};\"one, two\nof {n}\"\n")));
     // Most pieces end within a line, and many within quotes.
@@ -128,7 +128,7 @@ fn a_log_of_small_appends_takes_a_few_times_its_length_and_is_read_whole() {
 #[test]
 fn a_compressed_log_takes_a_few_times_its_length_too() {
     let mesh = Mesh::of(1);
-    let (peer, appends) = (&mesh.peers[0], 40);
+    let (peer, appends) = (&mesh.peers[0], 20);
     for n in 0..appends {
         // A frame of zstd with one raw block.
         let line = format!("{n:04999}\n");

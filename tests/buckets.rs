@@ -84,9 +84,11 @@ fn a_quota_refuses_statements_and_stored_answers_and_a_table_can_still_be_droppe
         set["used_bytes"].as_u64() > set["quota_bytes"].as_u64() && set["expiry"][0]["objects_s"] == 86_400,
         "{set}"
     );
-    for statement in
-        [&format!("INSERT INTO b.t {rows}"), &format!("COPY ({rows}) TO 'b/x.csv'"), "INSERT INTO b.s VALUES (1)"]
-    {
+    for statement in [
+        &format!("INSERT INTO b.t {rows}"),
+        &format!("COPY ({rows}) TO 'shoal://b/x.csv'"),
+        "INSERT INTO b.s VALUES (1)",
+    ] {
         assert!(peer.fails(1, &["sql", statement]).contains("the quota is used up"), "{statement}");
     }
     peer.ok(&["sql", "DROP TABLE b.t PURGE"]);
