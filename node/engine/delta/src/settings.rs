@@ -48,6 +48,16 @@ pub struct Upkeep {
     pub log_retention_ms: Option<u64>,
 }
 
+impl Upkeep {
+    /// The longest time between two vacuums after which the log still tells of all removed files.
+    pub fn vacuum_pause_ms_max(&self) -> u64 {
+        match self.file_retention_ms {
+            Some(files_ms) if files_ms < DAY_MS => self.log_retention_ms.map_or(files_ms, |ms| ms.min(files_ms)),
+            Some(_) | None => u64::MAX,
+        }
+    }
+}
+
 impl TableMetadata {
     /// A sink does all that the table does not turn off, and other writers what it turns on. A retention that is not
     /// understood deletes nothing.

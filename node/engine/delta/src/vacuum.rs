@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use futures::future::try_join_all;
 use shoal_ports::{StoredFile, TableFile};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorClass, Result};
 
 use crate::contents::{CHANGE_DATA_FOLDER, foreign_table_of, is_change_data, is_named_like_data, is_staged};
 use crate::folder_walk::without_content;
@@ -24,6 +24,8 @@ struct Retention {
     unknown_ms: u64,
     /// Of those, only Parquet files whose names begin so are deleted.
     prefix: &'static str,
+    /// What the log mentioned at this time counts as mentioned.
+    earlier_ms: Option<u64>,
 }
 
 /// The files that the versions after a snapshot have added and removed, as far as they were read.
@@ -48,14 +50,28 @@ impl DeltaLog {
         retain_ms: u64,
         now_ms: u64,
     ) -> Result<Vec<StoredFile>> {
-        self.unused_files(snapshot, Retention { removed_ms: retain_ms, unknown_ms: retain_ms, prefix: "" }, now_ms)
-            .await
+        self.unused_files(
+            snapshot,
+            Retention { removed_ms: retain_ms, unknown_ms: retain_ms, prefix: "", earlier_ms: None },
+            now_ms,
+        )
+        .await
     }
 
     /// Like [`DeltaLog::unreferenced_files`], for a vacuum that nobody has asked for. A file that the log does not
     /// mention must be named like a writer's, and be a day old: its write may be under way.
-    pub async fn expired_files(&self, snapshot: &Snapshot, retain_ms: u64, now_ms: u64) -> Result<Vec<StoredFile>> {
-        let retention = Retention { removed_ms: retain_ms, unknown_ms: retain_ms.max(DAY_MS), prefix: "part-" };
+    ///
+    /// A checkpoint forgets a removal as it expires. So with a shorter retention, it also asks the version that was
+    /// the latest at the last vacuum, at `last_ms`.
+    pub async fn expired_files(
+        &self,
+        snapshot: &Snapshot,
+        retain_ms: u64,
+        last_ms: u64,
+        now_ms: u64,
+    ) -> Result<Vec<StoredFile>> {
+        let (unknown_ms, earlier_ms) = (retain_ms.max(DAY_MS), (retain_ms < DAY_MS).then_some(last_ms));
+        let retention = Retention { removed_ms: retain_ms, unknown_ms, prefix: "part-", earlier_ms };
         self.unused_files(snapshot, retention, now_ms).await
     }
 
@@ -64,13 +80,18 @@ impl DeltaLog {
             return Err(self.cannot_vacuum(&why));
         }
         let owns_orphans = !self.may_be_partition().await?;
-        let (stored, mentioned) = match self.survey_by_checkpoint(snapshot, retention, owns_orphans).await? {
+        let (stored, mut mentioned) = match self.survey_by_checkpoint(snapshot, retention, owns_orphans).await? {
             Some(survey) => survey,
             None => {
                 let stored = self.store.list(self.folder(), None).await?;
                 (stored, self.mentioned_files(&self.list().await?, snapshot.version).await?)
             }
         };
+        if let Some(earlier_ms) = retention.earlier_ms {
+            for path in self.mentioned_at(snapshot, earlier_ms).await? {
+                mentioned.entry(path).or_default();
+            }
+        }
         let listed: HashSet<&str> = stored.iter().map(|file| self.path_of(file)).collect();
         if listed.iter().any(|path| foreign_table_of(path) == Some("")) {
             return Err(self.cannot_vacuum("it is an Iceberg or Hudi table too"));
@@ -110,6 +131,17 @@ impl DeltaLog {
         let is_killed = |files: &&Vec<StoredFile>| files.iter().all(|it| is_old(it.modified_ms, retention.unknown_ms));
         let killed = writes.iter().filter(is_killed).flatten();
         Ok(self.without_nested(&stored).into_iter().filter(is_expired).chain(killed).cloned().collect())
+    }
+
+    /// The paths that the log mentioned at an earlier time; none if it no longer tells.
+    async fn mentioned_at(&self, snapshot: &Snapshot, time_ms: u64) -> Result<Vec<String>> {
+        let (Some(version), _) = self.search_by_time(snapshot.version, time_ms.cast_signed()).await? else {
+            return Ok(Vec::new());
+        };
+        match self.mentioned_files(&self.list_for(version).await?, version).await {
+            Err(error) if error.class() == ErrorClass::User => Ok(Vec::new()),
+            mentioned => Ok(mentioned?.into_keys().collect()),
+        }
     }
 
     /// Surveys a table with a long log without reading all of that. A checkpoint has the removals within the table's

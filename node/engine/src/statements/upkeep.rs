@@ -89,16 +89,14 @@ pub(super) async fn keep_table(
     let now_ms = Utc::now().timestamp_millis().unsigned_abs();
     // The vacuum comes first, since old entries tell it when files were removed.
     for (task, retain_ms, every_ms) in [
-        (Task::Vacuum, upkeep.file_retention_ms, VACUUM_EVERY_MS),
+        (Task::Vacuum, upkeep.file_retention_ms, VACUUM_EVERY_MS.min(upkeep.vacuum_pause_ms_max())),
         (Task::LogCleanup, upkeep.log_retention_ms, LOG_CLEANUP_EVERY_MS),
     ] {
         let Some(retain_ms) = retain_ms else { continue };
         // The version before the compaction tells when the table was last written.
-        if !times.claim(&table.snapshot, task, every_ms.min(retain_ms), now_ms) {
-            continue;
-        }
+        let Some(last_ms) = times.claim(&table.snapshot, task, every_ms.min(retain_ms), now_ms) else { continue };
         let is_done = match task {
-            Task::Vacuum => vacuum(&log, &snapshot, retain_ms, now_ms).await,
+            Task::Vacuum => vacuum(&log, &snapshot, retain_ms, last_ms, now_ms).await,
             Task::LogCleanup | Task::Compaction => clean_log(&log, &snapshot, now_ms.saturating_sub(retain_ms)).await,
         };
         match is_done {
@@ -130,8 +128,8 @@ async fn compact(
 }
 
 /// Returns whether nothing is left to delete.
-async fn vacuum(log: &DeltaLog, snapshot: &Snapshot, retain_ms: u64, now_ms: u64) -> Result<bool> {
-    let files = log.expired_files(snapshot, retain_ms, now_ms).await?;
+async fn vacuum(log: &DeltaLog, snapshot: &Snapshot, retain_ms: u64, last_ms: u64, now_ms: u64) -> Result<bool> {
+    let files = log.expired_files(snapshot, retain_ms, last_ms, now_ms).await?;
     log.vacuum(snapshot, &files[..files.len().min(VACUUMED_FILES_MAX)]).await?;
     Ok(files.len() <= VACUUMED_FILES_MAX)
 }
@@ -148,21 +146,17 @@ async fn clean_log(log: &DeltaLog, snapshot: &Snapshot, since_ms: u64) -> Result
 }
 
 impl UpkeepTimes {
-    /// Returns whether a task is due, and then notes that it runs.
+    /// If a task is due, notes that it runs, and returns when it last did.
     ///
     /// A process may live for one statement. If it knows of no run, the first write of each period does the work.
-    fn claim(&self, table: &Snapshot, task: Task, every_ms: u64, now_ms: u64) -> bool {
+    fn claim(&self, table: &Snapshot, task: Task, every_ms: u64, now_ms: u64) -> Option<u64> {
         let period_start_ms = || {
             let committed_ms = table.timestamp_ms.unsigned_abs();
             committed_ms - committed_ms % every_ms.max(1)
         };
         let mut times = self.lock();
         let last_ms = times.entry((table.metadata.id.clone(), task)).or_insert_with(period_start_ms);
-        let is_due = now_ms.abs_diff(*last_ms) >= every_ms;
-        if is_due {
-            *last_ms = now_ms;
-        }
-        is_due
+        (now_ms.abs_diff(*last_ms) >= every_ms).then(|| std::mem::replace(last_ms, now_ms))
     }
 
     fn get(&self, table: &Snapshot, task: Task) -> Option<u64> {

@@ -62,7 +62,7 @@ async fn a_long_history_adds_no_call_and_no_listed_name() {
         assert_eq!(log.recent_history(3).await.unwrap()[2].version, count - 2);
         assert_eq!(log.as_of(&cache, AsOf::Version(1_234)).await.unwrap().unwrap().files.len(), 1);
         assert_eq!(log.lost_files(&latest).await.unwrap().len(), 0);
-        assert_eq!(log.expired_files(&latest, DAY_MS, u64::MAX).await.unwrap().len(), 0);
+        assert_eq!(log.expired_files(&latest, DAY_MS, 0, u64::MAX).await.unwrap().len(), 0);
         let transaction = Transaction::new("id".into(), "WRITE", Some(&latest), BlindAppend);
         assert_eq!(table.commit(&transaction, &["b"]).await, Ok(count + 1));
         costs.push(table.store.calls.load(SeqCst) + table.store.listed.load(SeqCst) - before);
@@ -165,7 +165,7 @@ async fn a_vacuum_that_nobody_has_asked_for_spares_writes_under_way_and_strange_
         }
         let latest = table.latest().await;
         let expired = async |retain_ms, now_ms| -> Vec<String> {
-            let files = table.log.expired_files(&latest, retain_ms, now_ms).await.unwrap();
+            let files = table.log.expired_files(&latest, retain_ms, 0, now_ms).await.unwrap();
             files.into_iter().map(|file| file.file.name).collect()
         };
         let removed_ms = latest.timestamp_ms.unsigned_abs();
@@ -173,6 +173,19 @@ async fn a_vacuum_that_nobody_has_asked_for_spares_writes_under_way_and_strange_
         assert_eq!(expired(DAY_MS, removed_ms + DAY_MS - 1).await, ["b/t/part-unlisted.parquet"]);
         assert_eq!(expired(DAY_MS, removed_ms + DAY_MS).await, ["b/t/a", "b/t/part-unlisted.parquet"]);
     }
+}
+
+#[tokio::test]
+async fn a_removal_that_a_checkpoint_has_forgotten_since_the_last_vacuum_is_not_lost() {
+    let (table, born_ms) = Table::with_versions(1_000).await;
+    let removal = json!({ "remove": { "path": "a", "deletionTimestamp": 5, "dataChange": true } });
+    let info = json!({ "commitInfo": { "timestamp": born_ms + 1_001 } });
+    table.store.put(&table.log.entry_name(1_001), format!("{info}\n{removal}\n"));
+    table.put_entry(1_002, born_ms + 1_002);
+    let latest = table.latest().await;
+    table.log.write_checkpoint(1_002, &latest.anchor).await.unwrap();
+    let expired = async |last_ms| table.log.expired_files(&latest, 1, last_ms, DAY_MS).await.unwrap().len();
+    assert_eq!((expired(0).await, expired(born_ms.unsigned_abs() + 900).await), (0, 1));
 }
 
 #[tokio::test]
