@@ -204,9 +204,14 @@ def test_a_sink_compacts_its_table(mesh: shoal.Mesh) -> None:
     mesh.sql("CREATE TABLE kept.t PARTITIONED BY (p) AS SELECT 0 AS n, value AS p FROM range(5)")
     mesh.sql("CREATE SOURCE kept.s (n BIGINT, p BIGINT)")
     mesh.sql("CREATE SINK kept.out FROM kept.s WITH (connector = 'delta', table = 'kept.t', interval = '100 ms')")
+
+    def is_delivered() -> bool:
+        counts = {it.name: it.rows for it in mesh.streams()}
+        return counts["kept/out"] == counts["kept/s"]
+
     for n in range(1, 11):
         mesh.append("kept.s", [{"n": n, "p": p} for p in range(5)])
-        wait_until(lambda: rows(mesh, "SELECT max(n) AS n FROM kept.t") == rows(mesh, "SELECT max(n) AS n FROM kept.s"))
+        wait_until(is_delivered)
     assert rows(mesh, "SELECT sum(n) AS n FROM kept.t") == [{"n": 5 * 55}]
     assert [it["files"] for it in rows(mesh, "SHOW TABLES FROM kept") if it["name"] == "kept.t"] == [10]
     mesh.sql("DROP SOURCE kept.s CASCADE")

@@ -44,6 +44,7 @@ fn levels_off(shifts: u64, gap_ms: u64, kept: u64) {
         (config.timing.grace, config.timing.tick, config.bounds.finished_jobs) = (80 * SECOND, SECOND, 2);
     };
     mesh_with(PEERS as usize, configure, 1, |mesh| async move {
+        mesh.pass(10 * SECOND).await;
         mesh.create_source_and_view(kept * gap_ms).await;
         let (mut random, mut holdings) = (mesh.world.random(&[9]), Vec::new());
         for shift in 0..shifts {
