@@ -150,6 +150,7 @@ ROWS = [
     Row(READ, Caller.spark_sql, "SHOW TABLES IN shop"),
     Row(READ, Caller.s3, "GET", "/shop?uploads"),
     Row(READ, Caller.s3, "GET", "/shop?versions"),
+    Row(WRITE, Caller.s3, "DELETE", "/shop?cors"),
     # Quotas, expiry and garbage
     Row(ANY, Caller.http, "GET", "/v1/limits"),
     Row(READ, Caller.http, "GET", "/v1/limits/shop"),
