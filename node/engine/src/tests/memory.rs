@@ -127,7 +127,7 @@ async fn a_task_too_large_for_its_peer_names_a_limit_with_which_it_works() {
 async fn any_function_is_refused_that_makes_more_than_its_peer_allows() {
     let tight = mesh(1, |config| EngineConfig { working_memory_bytes: 128 << 20, ..config });
     let long = format!("'{}'", "x".repeat(30_000));
-    for call in [format!("s || {long}"), format!("concat(s, {long})"), format!("array_append([s], {long})")] {
+    for call in [format!("s || {long}"), format!("concat(s, {long})"), format!("array_to_string([s, s], {long})")] {
         let error = tight.sql(&format!("SELECT count(DISTINCT {call}) FROM a")).await.err().unwrap();
         assert!(error.to_string().contains("the limit is 64 MiB"), "{error}");
     }
