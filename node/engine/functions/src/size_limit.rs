@@ -215,13 +215,16 @@ impl ScalarUDFImpl for SizeLimited {
             return Err(self.too_large(bytes, rows));
         }
         // A result may replace an argument that is in memory already.
-        let largest = call.args.iter().map(|arg| match arg {
+        let held = |value: &ColumnarValue| match value {
             ColumnarValue::Array(values) => held_bytes(values),
-            ColumnarValue::Scalar(_) => argument_bytes(arg, 1),
-        });
-        let bytes_max = self.bytes_max() as f64 + largest.fold(0.0, f64::max);
+            ColumnarValue::Scalar(_) => argument_bytes(value, 1),
+        };
+        let bytes_max = self.bytes_max() as f64 + call.args.iter().map(held).fold(0.0, f64::max);
         if bytes <= bytes_max {
-            return plain.invoke_with_args(call);
+            // A function such as `encode` makes more than it is given, and the next call would take that as given.
+            let result = plain.invoke_with_args(call)?;
+            let made = held(&result);
+            return if made > bytes_max { Err(self.too_large(made, rows)) } else { Ok(result) };
         }
         if rows > 1 && call.args.iter().any(|arg| matches!(arg, ColumnarValue::Array(_))) {
             return self.invoke_in_parts(call, bytes_max);
