@@ -57,12 +57,17 @@ pub(crate) fn ratio(above: i128, below: i128, scale: i8) -> f64 {
     }
 }
 
-/// Plans `a / b` where one is a decimal.
+/// Plans `a / b` where one is a decimal, and `a // b`.
 #[derive(Debug)]
 pub(crate) struct DecimalDivisionPlanner;
 
 impl ExprPlanner for DecimalDivisionPlanner {
-    fn plan_binary_op(&self, expr: RawBinaryExpr, schema: &DFSchema) -> DfResult<PlannerResult<RawBinaryExpr>> {
+    fn plan_binary_op(&self, mut expr: RawBinaryExpr, schema: &DFSchema) -> DfResult<PlannerResult<RawBinaryExpr>> {
+        let truncates = expr.op == BinaryOperator::DuckIntegerDivide;
+        if truncates {
+            // `/` already truncates integers.
+            expr.op = BinaryOperator::Divide;
+        }
         if expr.op != BinaryOperator::Divide {
             return Ok(PlannerResult::Original(expr));
         }
@@ -70,7 +75,12 @@ impl ExprPlanner for DecimalDivisionPlanner {
             return Ok(PlannerResult::Original(expr));
         };
         let is_exact = |of: &DataType| of.is_decimal() || of.is_integer();
+        // Arithmetic on a UBIGINT, such as `row_number() OVER () - 1`, gives a decimal without a fraction.
+        let is_whole = |of: &DataType| of.is_integer() || matches!(of, DataType::Decimal128(_, 0));
         match (left.is_decimal() || right.is_decimal()) && is_exact(&left) && is_exact(&right) {
+            true if truncates && is_whole(&left) && is_whole(&right) => {
+                Ok(PlannerResult::Planned(whole_quotient().call(vec![expr.left, expr.right])))
+            }
             true => Ok(PlannerResult::Planned(divide(expr.left, expr.right))),
             false => Ok(PlannerResult::Original(expr)),
         }
@@ -97,29 +107,45 @@ fn has_decimal_literal(operand: &Expr) -> bool {
 }
 
 pub(crate) fn quotient() -> Arc<ScalarUDF> {
-    Quotient::function(false)
+    Quotient::function(Division::Exact)
 }
 
 pub(crate) fn float_quotient() -> Arc<ScalarUDF> {
-    Quotient::function(true)
+    Quotient::function(Division::Float)
+}
+
+pub(crate) fn whole_quotient() -> Arc<ScalarUDF> {
+    Quotient::function(Division::Whole)
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Division {
+    Exact,
+    /// A divisor of zero gives what IEEE 754 says, and no error.
+    Float,
+    /// Of whole numbers, without the remainder.
+    Whole,
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct Quotient {
     signature: Signature,
-    /// Whether a divisor of zero gives what IEEE 754 says, and no error.
-    takes_zero: bool,
+    division: Division,
 }
 
 impl Quotient {
-    fn function(takes_zero: bool) -> Arc<ScalarUDF> {
-        Arc::new(ScalarUDF::from(Self { signature: Signature::user_defined(Volatility::Immutable), takes_zero }))
+    fn function(division: Division) -> Arc<ScalarUDF> {
+        Arc::new(ScalarUDF::from(Self { signature: Signature::user_defined(Volatility::Immutable), division }))
     }
 }
 
 impl ScalarUDFImpl for Quotient {
     fn name(&self) -> &'static str {
-        if self.takes_zero { "float_quotient" } else { "quotient" }
+        match self.division {
+            Division::Exact => "quotient",
+            Division::Float => "float_quotient",
+            Division::Whole => "whole_quotient",
+        }
     }
 
     fn signature(&self) -> &Signature {
@@ -160,8 +186,9 @@ impl ScalarUDFImpl for Quotient {
                         return Ok(None);
                     }
                     match below.value(at) {
-                        0 if self.takes_zero => Ok(Some(above.value(at) as f64 / 0.0)),
+                        0 if self.division == Division::Float => Ok(Some(above.value(at) as f64 / 0.0)),
                         0 => Err(ArrowError::DivideByZero),
+                        divisor if self.division == Division::Whole => Ok(Some((above.value(at) / divisor) as f64)),
                         divisor => Ok(Some(ratio(above.value(at), divisor, above_scale - below_scale))),
                     }
                 };
@@ -174,7 +201,7 @@ impl ScalarUDFImpl for Quotient {
                     below.as_primitive::<arrow::datatypes::Float64Type>(),
                 );
                 let one = |(above, below): (Option<f64>, Option<f64>)| match (above, below) {
-                    (Some(_), Some(0.0)) if !self.takes_zero => Err(ArrowError::DivideByZero),
+                    (Some(_), Some(0.0)) if self.division != Division::Float => Err(ArrowError::DivideByZero),
                     (Some(above), Some(below)) => Ok(Some(above / below)),
                     _ => Ok(None),
                 };

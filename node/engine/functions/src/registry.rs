@@ -89,6 +89,7 @@ pub fn aggregate_function(name: &str) -> Option<Arc<AggregateUDF>> {
 pub fn register_exact_division(state: &mut SessionState) {
     let _ = state.register_udf(decimal_divide::quotient());
     let _ = state.register_udf(decimal_divide::float_quotient());
+    let _ = state.register_udf(decimal_divide::whole_quotient());
     let _ = state.register_udaf(avg::average());
     let _ = state.register_expr_planner(Arc::new(decimal_divide::DecimalDivisionPlanner));
 }

@@ -183,10 +183,6 @@ impl VisitorMut for MacroExpander {
             *expr = tree::call(name, [left.as_ref().clone(), right.as_ref().clone()]);
             return ControlFlow::Continue(());
         }
-        if let Expr::BinaryOp { op: op @ BinaryOperator::DuckIntegerDivide, .. } = expr {
-            // `/` already truncates integers.
-            *op = BinaryOperator::Divide;
-        }
         if let Expr::Cast { data_type, .. } = expr {
             plain_type(data_type);
         }
