@@ -131,6 +131,9 @@ async fn any_function_is_refused_that_makes_more_than_its_peer_allows() {
         let error = tight.sql(&format!("SELECT count(DISTINCT {call}) FROM a")).await.err().unwrap();
         assert!(error.to_string().contains("the limit is 64 MiB"), "{error}");
     }
+    // The rows of this list share the text, until an operator copies them.
+    let error = tight.sql(&format!("SELECT count(DISTINCT array_append([s], {long})) FROM a")).await.err().unwrap();
+    assert!(error.to_string().contains("out of memory budget"), "{error}");
     // The constant is copied for some rows at a time, and the results are small.
     let sql = format!("SELECT id FROM a WHERE id < 9000 AND starts_with({long}, s)");
     assert_eq!(tight.sql(&sql).await.unwrap().rows(), 0);
