@@ -153,9 +153,9 @@ impl Journal {
     /// Empties the logs and shortens the database, if rows have gone since that was last done.
     pub(super) fn compact(&self) -> Result<()> {
         let _one = lock(&self.checkpointer);
-        // Twice, since the logs take turns.
+        // Twice, since the logs take turns. One without records may still be a long file.
         for _ in FILES {
-            self.checkpoint_if_at_least(1)?;
+            self.checkpoint_if_at_least(0)?;
             let writer = lock(&self.writer);
             log::shorten(&*writer.spare).map_err(|error| self.health.error("cannot shorten a log", &error))?;
         }
