@@ -46,6 +46,7 @@ def operations(s3: Any, bucket: str) -> list[tuple[str, str, dict[str, Any]]]:
         "get_bucket_encryption",
         "get_object_lock_configuration",
     ]
+    rule = {"Status": "Enabled", "Filter": {"Prefix": "old/"}, "Expiration": {"Days": 1}}
     of_object = ["get_object", "head_object", "get_object_acl", "get_object_tagging"]
     return [
         *((name, READ, {}) for name in of_bucket),
@@ -69,7 +70,7 @@ def operations(s3: Any, bucket: str) -> list[tuple[str, str, dict[str, Any]]]:
         ("abort_multipart_upload", WRITE, aborted),
         ("delete_objects", WRITE, {"Delete": {"Objects": [{"Key": "b"}]}}),
         ("delete_object", WRITE, {"Key": "a"}),
-        ("put_bucket_lifecycle_configuration", ADMIN, {"LifecycleConfiguration": {"Rules": []}}),
+        ("put_bucket_lifecycle_configuration", ADMIN, {"LifecycleConfiguration": {"Rules": [rule]}}),
         ("delete_bucket_lifecycle", ADMIN, {}),
         ("put_bucket_versioning", ADMIN, {"VersioningConfiguration": {"Status": "Suspended"}}),
     ]
