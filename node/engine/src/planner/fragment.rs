@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use datafusion::execution::TaskContext;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use serde::{Deserialize, Serialize};
@@ -21,6 +22,7 @@ use super::stage_draft::StageDraft;
 use super::{Balancing, PlanIdentity, Sink, distributable};
 use crate::front_end::QueryDerivation;
 use crate::live::LiveSnapshot;
+use crate::session;
 
 /// With fewer tasks, joining an oversized broadcast side in each costs less than starting again.
 const REFUTING_TASKS_MIN: u32 = 16;
@@ -97,8 +99,9 @@ pub(super) fn stage_plan(
     };
     let codec = ShoalCodec::for_planning(Arc::clone(&context.store)).with_functions_of(context.planner);
     let plan = encode_plan(&root, &codec).map_err(|error| whole(error.strip_backtrace()))?;
-    let again = decode_plan(&plan, context.state.task_ctx().as_ref(), &codec)
-        .map_err(|error| whole(error.strip_backtrace()))?;
+    // Planning's own session lacks the functions that only a finished plan calls.
+    let of_task = TaskContext::from(session::functions()).with_runtime(Arc::clone(context.state.runtime_env()));
+    let again = decode_plan(&plan, &of_task, &codec).map_err(|error| whole(error.strip_backtrace()))?;
     if let Some(what) = find_difference(&root, &again) {
         return Err(whole(format!("its encoding loses something: {what}")));
     }
