@@ -20,6 +20,16 @@ use crate::exchange::value_bytes;
 /// Keys are stored in arrays of this many groups. They are not copied as the table grows, nor for its output.
 pub(super) const CHUNK_GROUPS: usize = BATCH_ROWS;
 
+/// An array of stored texts has at most this many buffers. Each batch adds one, and each copies the list of them.
+const BUFFERS_MAX: usize = 64;
+
+fn with_few_buffers(keys: ArrayRef) -> ArrayRef {
+    match keys.as_string_view_opt() {
+        Some(texts) if texts.data_buffers().len() > BUFFERS_MAX => Arc::new(texts.gc()),
+        _ => keys,
+    }
+}
+
 /// Marks a row whose group is not known yet.
 pub(super) const NO_GROUP: usize = usize::MAX;
 
@@ -177,7 +187,7 @@ impl<W: KeyBits> KeyColumn for TypedKeyColumn<W> {
             let count = new.len().min(CHUNK_GROUPS - open.as_ref().map_or(0, |open| open.words.len()));
             let piece = new.slice(0, count);
             self.chunks.push(KeyArray::new(match open {
-                Some(open) => concat(&[&open.array, &piece])?,
+                Some(open) => with_few_buffers(concat(&[&open.array, &piece])?),
                 None => piece,
             }));
             new = new.slice(count, new.len() - count);
