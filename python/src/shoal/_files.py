@@ -14,6 +14,9 @@ from ._error import Error
 #: Rows in a batch of an Arrow file: what is decoded at a time.
 BATCH_ROWS = 64 * 1024
 
+#: The files that make a folder a Delta, Hudi or Iceberg table, or a view.
+_TABLE_LOGS = ("_delta_log/*", ".hoodie/*", "metadata/*.metadata.json*", "_shoal_view.json")
+
 
 def write_arrow(table: pa.Table, path: str) -> None:
     """Writes an Arrow IPC file."""
@@ -56,6 +59,22 @@ def target_of(source: Any, name: str) -> str:
     if not isinstance(source, (str, os.PathLike)):
         raise Error(f"'{name}' is a folder, and what is put there has no name", f"say one: '{name}NAME.parquet'")
     return name + os.path.basename(os.fspath(source))
+
+
+def is_table(folder: Path) -> bool:
+    """Whether a local folder is a table or a view."""
+    return any(next(folder.glob(log), None) for log in _TABLE_LOGS)
+
+
+def is_meant_as_it_is(source: Any, name: str) -> bool:
+    """Whether a file may go into a table's folder: by its whole name, or to its place in a copy of its table."""
+    if not isinstance(source, (str, os.PathLike)):
+        return False
+    if not name.endswith("/"):
+        return True
+    folder = Path(source).resolve().parent
+    table = next(filter(is_table, [folder, *folder.parents]), None)
+    return table is not None and (folder == table or name.endswith(f"/{folder.relative_to(table).as_posix()}/"))
 
 
 def temporary_name(path: str) -> str:

@@ -14,16 +14,13 @@ from typing import Any, Callable
 import pyarrow as pa
 
 from ._error import Error
-from ._files import existing_file, temporary_name, write_arrow, writer_of
+from ._files import existing_file, is_table, temporary_name, write_arrow, writer_of
 from ._frames import to_arrow
 from ._http import Gateway
 from ._listing import Job, Listing, Object, Status, job_of, status_of
 from ._process import Engine, engine
 from ._python import Python
 from ._session import Session
-
-#: The files that make a folder a Delta, Hudi or Iceberg table, or a view.
-_TABLE_LOGS = ("_delta_log/*", ".hoodie/*", "metadata/*.metadata.json*", "_shoal_view.json")
 
 
 class Folder(Session):
@@ -132,7 +129,7 @@ def _refuse_tables(name: str, guard: str) -> None:
     """Refuses what a peer refuses: the name of a table, and with ``folders`` a name within one."""
     path = Path(name).resolve()
     for folder in [path, *path.parents] if guard == "folders" else [path]:
-        if any(next(folder.glob(log), None) for log in _TABLE_LOGS):
+        if is_table(folder):
             what = f"cannot write '{name}': '{folder}' is the folder of a table, which plain files do not change"
             raise Error(what, "name a place outside it; rows go into a table with put(…, table=…, mode='append')")
 

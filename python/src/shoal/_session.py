@@ -18,7 +18,7 @@ import pyarrow as pa
 from ._answer import Answer
 from ._blobs import BlobStore
 from ._error import Error
-from ._files import target_of
+from ._files import is_meant_as_it_is, target_of
 from ._frames import referenced_frames, to_arrow, visible_frames
 from ._http import Gateway, PeerLost, PeersLost
 from ._job import JobHandle, send_detached
@@ -213,9 +213,7 @@ class Session(ABC):
         target = choose_target(name, table, mode, partition_by)
         if isinstance(target, Target):
             return target.write_source(self, source)
-        # A file under its whole name is meant as it is, even within a table: so a lost file is put back.
-        is_exact = isinstance(source, (str, os.PathLike)) and not target.endswith("/")
-        return self._put(source, target_of(source, target), "name" if is_exact else "folders")
+        return self._put(source, target_of(source, target), "name" if is_meant_as_it_is(source, target) else "folders")
 
     @abstractmethod
     def ls(self, prefix: str = "") -> Listing[Object]:
