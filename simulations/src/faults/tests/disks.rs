@@ -325,11 +325,14 @@ fn a_newcomer_helps_out_where_a_disk_has_no_room_for_its_share_of_a_dead_one() {
         trial.strike(DiskFull { free }, &[1], None);
         trial.strike(Crash { by: Death::Kill, within_changes: 0 }, &[4], None);
         trial.seconds(60).await;
-        assert!(trial.peer(0).layout().unwrap().is_joint(), "the full one does not take its share");
+        assert!(!trial.peer(0).layout().unwrap().is_joint(), "garbage would wait for the room that it takes");
         trial.strike(Join { within: Span(ms(1)) }, &[5], None);
         trial.seconds(60).await;
         assert!(trial.members(0).contains(&trial.id(5)) && !trial.members(0).contains(&trial.id(4)));
         assert!(trial.copies(5) > 0);
+        for (name, bytes) in &workload::data_objects(&scenario().workload) {
+            assert_eq!(trial.get(5, name).await.0.as_ref(), Ok(bytes), "{name}");
+        }
     });
 }
 

@@ -109,10 +109,15 @@ fn disks_without_room_for_the_share_of_a_member_that_dies_or_leaves_can_be_empti
             for n in 1..8 {
                 mesh.remove(1, &format!("b/{n}")).await;
             }
-            mesh.pass(60 * SECOND).await;
+            // A peer that has left is started again.
+            let mut has_gone = false;
+            for _ in 0..600 {
+                mesh.pass(SECOND / 10).await;
+                has_gone |= mesh.running(3).is_none();
+            }
             let copies = [0, 1, 2].map(|host| mesh.world.state().ledger.copies.on(HostId(host)));
             assert_eq!(copies, [1; 3], "dies: {dies}");
-            assert!(mesh.running(3).is_none());
+            assert!(has_gone, "dies: {dies}");
             assert_eq!(mesh.length(2, "b/0").await, Ok(BYTES));
         });
     }
