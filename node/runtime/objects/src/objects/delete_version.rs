@@ -2,6 +2,7 @@
 //!
 //! A restore writes the name and then reads the version's record. A deletion writes that record and then reads the
 //! name. So if a version is deleted while it is being restored, one of the two notices, and it does not stay.
+//! Likewise a name is removed before the marker that hides its versions is read, so none stays hidden without one.
 
 use shoal_cluster::common::ServiceFuture;
 use shoal_types::{Error, ObjectName, Result};
@@ -22,6 +23,7 @@ impl Objects {
                 let record = self.metadata.read_record(name).await?;
                 let (its, others): (Vec<_>, Vec<_>) =
                     self.metadata.versions_of(name).await?.into_iter().partition(|version| version.id() == *id);
+                self.remove_records(&its).await?;
                 if record.version_id().as_ref() == Some(id) && !record.is_live() {
                     let number = record.version_number();
                     if !self.step_back(name, record, &others).await? {
@@ -30,7 +32,6 @@ impl Objects {
                     // A writer that has read the name earlier may be about to archive it.
                     self.metadata.write_version_tombstone(name, number).await?;
                 }
-                self.remove_records(&its).await?;
                 let now = self.metadata.read_record(name).await?;
                 if id.is_delete_marker() && (!its.is_empty() || now.deleted_ms == Some(id.modified_ms)) {
                     return self.undelete(name, id.modified_ms).await;
@@ -64,9 +65,26 @@ impl Objects {
 
     /// Replaces `record` by the first of the `old` versions, which keeps its id. If that is a delete marker, or there
     /// is none, the name is removed. Returns `false` if nothing was changed because the name has another record.
-    async fn step_back(&self, name: &ObjectName, mut record: NameRecord, old: &[NoncurrentVersion]) -> Result<bool> {
+    pub(crate) async fn step_back(
+        &self,
+        name: &ObjectName,
+        mut record: NameRecord,
+        old: &[NoncurrentVersion],
+    ) -> Result<bool> {
         let mut is_changed = false;
-        for version in old.iter().take_while(|version| !version.is_delete_marker()) {
+        for version in old {
+            if version.is_delete_marker() {
+                if record.manifest.is_some() {
+                    let Some(removed) = self.metadata.compare_and_swap(name, &record, None, || false).await? else {
+                        return Ok(is_changed);
+                    };
+                    (record, is_changed) = (removed, true);
+                }
+                if self.metadata.read_version(version).await?.is_some() {
+                    return Ok(true);
+                }
+                continue;
+            }
             let Some(object) = self.metadata.read_version(version).await? else { continue };
             let lease = self.claim(name, &object.manifest).await?;
             let restore = self.metadata.compare_and_swap(name, &record, Some(&object), lease.expiry(&self.node));

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use futures::future::try_join_all;
 use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_register::Decision;
 use shoal_types::{Attributes, BucketSettings, Manifest, NameValue, RegisterKey, wire};
@@ -69,6 +70,31 @@ async fn a_history_is_a_list_whose_last_entry_is_the_object() {
             }
         }
     }
+}
+
+#[tokio::test]
+async fn a_marker_that_was_deleted_since_it_was_listed_hides_nothing() {
+    let (services, name) = (with_history().await, name("x"));
+    let (first, marker) = (put_version(&services, "x", b"a").await, remove(&services, "x").await);
+    put_version(&services, "x", b"b").await;
+    let record = services.metadata.read_record(&name).await.unwrap();
+    let listed = services.metadata.versions_of(&name).await.unwrap();
+    services.objects.delete_version(&name, &marker).await.unwrap();
+    assert_eq!(services.objects.step_back(&name, record, &listed).await, Ok(true));
+    assert_eq!(content(&services, "x").await, [b'a']);
+    assert_eq!(ids(&services, "x").await, [first]);
+}
+
+#[tokio::test]
+async fn the_version_that_deletions_at_the_same_time_leave_is_the_object() {
+    let (services, name) = (with_history().await, name("x"));
+    let (first, mut others) = (put_version(&services, "x", b"a").await, Vec::new());
+    for _ in 0..3 {
+        others.extend([remove(&services, "x").await, put_version(&services, "x", b"b").await]);
+    }
+    try_join_all(others.iter().rev().map(|id| services.objects.delete_version(&name, id))).await.unwrap();
+    assert_eq!(content(&services, "x").await, [b'a']);
+    assert_eq!(ids(&services, "x").await, [first]);
 }
 
 #[tokio::test]
