@@ -104,8 +104,16 @@ impl Objects {
             if *from == to {
                 return Err(Error::invalid(format!("'{from}' would be renamed to itself"), "give it another name"));
             }
-            self.while_locked(format!("a rename of '{from}'"), Box::pin(self.copy_and_remove(from, to, condition)))
-                .await
+            // A name that may be replaced is locked too, or two renames in a circle could each remove the other's
+            // copy. The order prevents a deadlock.
+            let mut locked = vec![from.to_string()];
+            locked.extend((condition != PutCondition::IfAbsent).then(|| to.to_string()));
+            locked.sort_unstable();
+            let mut work: ServiceFuture<'a, Result<StoredObject>> = Box::pin(self.copy_and_remove(from, to, condition));
+            for name in locked {
+                work = self.while_locked(format!("a rename of '{name}'"), work);
+            }
+            work.await
         })
     }
 
@@ -122,7 +130,7 @@ impl Objects {
         let (id, is_new) = (RequestId::drawn(self.random()), condition == PutCondition::IfAbsent);
         let renamed = StoredObject { name: to, manifest, attributes: source.attributes };
         let renamed = self.write_object(renamed, &condition.asked_as(id), lease).await?;
-        match self.metadata.remove(from, &PutCondition::IfMatch(source.manifest.etag).into(), false).await {
+        match self.metadata.remove(from, &PutCondition::if_unchanged(&source.manifest).into(), false).await {
             // A removal, which takes no lock, was first. The copy is taken back unless somebody has changed it.
             Ok(false) if is_new => {
                 let copy = self.metadata.read_record(&renamed.name).await?;

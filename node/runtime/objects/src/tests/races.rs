@@ -21,6 +21,17 @@ async fn of_several_renames_of_one_object_one_succeeds() {
 }
 
 #[tokio::test]
+async fn two_renames_onto_each_other_leave_one_object() {
+    let services = alone().await;
+    let one = put(&services, "1", b"same", Attributes::default()).await.name;
+    let other = put(&services, "2", b"same", Attributes::default()).await.name;
+    let rename = |from, to| services.objects.rename(from, name(to), PutCondition::Always);
+    let outcomes = join(rename(&one, "2"), rename(&other, "1")).await;
+    assert!(outcomes.0.is_ok() && outcomes.1.is_ok(), "{outcomes:?}");
+    assert_ne!(find(&services, "1").await.is_some(), find(&services, "2").await.is_some());
+}
+
+#[tokio::test]
 async fn no_object_appears_after_an_abort_has_returned() {
     let services = alone().await;
     for (key, is_at_once) in [("after.csv", false), ("beside.csv", true)] {
