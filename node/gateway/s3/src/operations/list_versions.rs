@@ -45,11 +45,14 @@ pub(super) async fn list_object_versions(
     let query = paging::query(input.prefix, input.delimiter, input.key_marker, input.max_keys)?;
     let after_version = input.version_id_marker.filter(|id| !id.is_empty());
     let page = list::read_page(peer, &input.bucket, &query).await?;
+    let mut last_key = None;
     let (rows, is_truncated) = if query.limit > 0 && history::is_kept(peer, &bucket).await? {
         let mut keys = keys_with_old_versions(peer, &bucket, &query).await?;
         keys.extend(page.entries.iter().map(|entry| entry.key().to_owned()));
+        let (keys, has_more_keys) = first_keys(keys, query.limit as usize);
+        last_key = keys.last().cloned();
         let (rows, more) = rows_of_keys(peer, &bucket, &query, after_version.as_deref(), keys).await?;
-        (rows, more || page.is_truncated)
+        (rows, more || has_more_keys || page.is_truncated)
     } else {
         let row = |entry| match entry {
             ListEntry::Prefix(prefix) => Row::Prefix(prefix),
@@ -58,7 +61,9 @@ pub(super) async fn list_object_versions(
         (page.entries.into_iter().map(row).collect(), page.is_truncated)
     };
 
-    let (next_key, next_version) = rows.last().filter(|_| is_truncated).map(Row::markers).unzip();
+    // A page has no rows if all its keys were deleted meanwhile.
+    let markers = rows.last().map(Row::markers).or(last_key.as_deref().map(|key| (key, None)));
+    let (next_key, next_version) = markers.filter(|_| is_truncated).unzip();
     let mut answer = ListObjectVersionsOutput {
         name: Some(input.bucket),
         prefix: Some(encoding.apply(&query.prefix)),
@@ -93,6 +98,13 @@ async fn keys_with_old_versions(peer: &Peer, bucket: &BucketName, query: &ListQu
         after = Some(behind_folder.filter(|behind| behind.name > last.place.name).unwrap_or(last.place.clone()));
     }
     Ok(keys)
+}
+
+/// The first keys of the two listings, and whether more follow. Behind these one listing may have ended early, so
+/// going on in the place of keys that were deleted meanwhile would skip some.
+fn first_keys(keys: BTreeSet<String>, limit: usize) -> (BTreeSet<String>, bool) {
+    let more = keys.len() > limit;
+    (keys.into_iter().take(limit).collect(), more)
 }
 
 /// A page of rows, and whether more follow. It begins with the rest of the key at which the last page has ended.
