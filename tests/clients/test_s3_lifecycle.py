@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 from mesh import Mesh
-from s3 import client, outcome
+from s3 import client, outcome, send, sign
 
 RULE = {"ID": "tmp", "Status": "Enabled", "Filter": {"Prefix": "tmp/"}, "Expiration": {"Days": 7}}
 
@@ -50,3 +50,25 @@ def test_a_rule_that_cannot_be_obeyed_changes_nothing(admin: Any, made: str) -> 
     for change, code in refused:
         assert put_rules(admin, made, RULE | change) == code, change
     assert admin.get_bucket_lifecycle_configuration(Bucket=made)["Rules"] == [RULE]
+
+
+def test_a_document_that_would_be_misread_changes_nothing(mesh: Mesh, admin: Any, made: str) -> None:
+    put_rules(admin, made, RULE)
+    path = f"/{made}?lifecycle"
+    for inside, headers, code in [
+        ("<Prefix><![CDATA[logs/]]></Prefix>", {}, b"MalformedXML"),
+        ("logs/", {}, b"MalformedXML"),
+        ("<Prefix>logs/</Prefix>", {"Content-MD5": "A" * 22 + "=="}, b"BadDigest"),
+    ]:
+        rule = f"<Rule><Status>Enabled</Status><Filter>{inside}</Filter><Expiration><Days>1</Days></Expiration></Rule>"
+        document = f"<LifecycleConfiguration>{rule}</LifecycleConfiguration>".encode()
+        status, answer = send("PUT", mesh.s3 + path, document, sign(mesh, "PUT", path, headers))
+        assert status == 400 and code in answer, answer
+    assert admin.get_bucket_lifecycle_configuration(Bucket=made)["Rules"] == [RULE]
+
+
+def test_rules_outlast_a_refused_deletion_of_their_bucket(mesh: Mesh, s3: Any, bucket: str) -> None:
+    mesh.run("bucket", "set", bucket, "--expire", "7d")
+    assert outcome(s3.delete_bucket, Bucket=bucket) == "NoSuchBucket"
+    s3.create_bucket(Bucket=bucket)
+    assert s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"][0]["Expiration"] == {"Days": 7}

@@ -190,6 +190,14 @@ def test_the_parameters_of_a_link_are_honoured_or_refused(mesh: Mesh, s3: Any, m
 
 
 @pytest.mark.slow
+def test_a_deletion_that_would_be_misread_deletes_nothing(mesh: Mesh, s3: Any, made: str) -> None:
+    s3.put_object(Bucket=made, Key="a")
+    document = b"<Delete><Object><Key>a<![CDATA[&b]]></Key></Object></Delete>"
+    for method, path, body in [("POST", f"/{made}?delete", document), ("DELETE", f"/{made}/a?versionid=1", None)]:
+        assert send(method, mesh.s3 + path, body, sign(mesh, method, path, {}))[0] == 400
+    assert keys(s3, made) == ["a"]
+
+
 def test_a_history_is_versioning(s3: Any, made: str) -> None:
     s3.put_object(Bucket=made, Key="b/early", Body=b"before")
     assert read(s3, made, "b/early", VersionId="null") == b"before"
@@ -204,6 +212,7 @@ def test_a_history_is_versioning(s3: Any, made: str) -> None:
         pages = s3.get_paginator("list_object_versions").paginate(Bucket=made, PaginationConfig={"PageSize": 2})
         return [(it["VersionId"], it["IsLatest"]) for page in pages for it in page.get(kind, []) if it["Key"] == "a"]
 
+    assert outcome(s3.delete_object, Bucket=made, Key="a", VersionId="") == "NoSuchVersion"
     assert listed("Versions") == [(ids[2], True), (ids[1], False), (ids[0], False)]
     marker = s3.delete_object(Bucket=made, Key="a")["VersionId"]
     assert listed("DeleteMarkers") == [(marker, True)] and keys(s3, made) == ["b/c", "b/early"]

@@ -33,6 +33,7 @@ mod paging;
 mod region;
 mod service;
 mod signature;
+mod skipped_text;
 mod unsupported;
 mod verification;
 

@@ -133,7 +133,8 @@ fn watch_body(request: Request) -> S3Result<(Request, BodyVerdict)> {
     }
     let has = |name: &str| header::parameter(&parts.uri, name).is_some();
     let is_completion = parts.method == Method::POST && has("uploadId");
-    let is_document = is_completion || ["delete", "tagging", "acl", "versioning", "cors"].into_iter().any(has);
+    let is_document =
+        is_completion || ["delete", "tagging", "acl", "versioning", "cors", "lifecycle"].into_iter().any(has);
     if !is_document || !parts.headers.contains_key("content-length") {
         return Ok((Request::from_parts(parts, body), BodyVerdict::default()));
     }

@@ -61,6 +61,10 @@ pub(crate) fn check_request(operation: &str, uri: &Uri, headers: &HeaderMap) -> 
     for (name, value) in header::parameters(uri) {
         let lower = name.to_ascii_lowercase();
         check_option(&lower, &value)?;
+        // s3s would skip it, and read or delete the current object.
+        if lower == "versionid" && name != "versionId" {
+            return Err(s3_error!(InvalidArgument, "the parameter {name:?} is spelled versionId"));
+        }
         if !may_be_parameter(operation, &lower, &value) {
             return Err(s3_error!(
                 NotImplemented,

@@ -19,6 +19,7 @@ use crate::checksum::{Algorithm, Checksum, Hasher};
 use crate::error::to_s3;
 use crate::header;
 use crate::limits::SIGNED_CHUNK_BYTES_MAX;
+use crate::skipped_text::SkippedText;
 
 pub(crate) type Body = BoxStream<'static, S3Result<Bytes>>;
 
@@ -32,6 +33,8 @@ pub(crate) struct BodyVerifier {
     /// Set if the checksum comes behind the body.
     trailers: Option<TrailingHeaders>,
     backlog: Backlog,
+    /// Set for an XML document.
+    skipped_text: Option<SkippedText>,
 }
 
 /// How a body has ended: with its checksum, or with the error for the client.
@@ -80,6 +83,7 @@ impl BodyVerifier {
             claimed,
             trailers: in_trailer.and(request.trailing_headers.clone()),
             backlog: request.extensions.get().cloned().unwrap_or_default(),
+            skipped_text: None,
         })
     }
 
@@ -90,6 +94,7 @@ impl BodyVerifier {
             md5: content_md5(headers)?.map(|md5| (Md5::new(), md5)),
             hasher: claimed.as_ref().map(|checksum| checksum.algorithm.hasher()),
             claimed,
+            skipped_text: Some(SkippedText::default()),
             ..Self::default()
         })
     }
@@ -120,6 +125,9 @@ impl BodyVerifier {
         if let Some(left) = &mut self.bytes_left {
             let too_long = || s3_error!(InvalidRequest, "the body is longer than its request says");
             *left = left.checked_sub(bytes.len() as u64).ok_or_else(too_long)?;
+        }
+        if let Some(skipped_text) = &mut self.skipped_text {
+            skipped_text.check(&bytes)?;
         }
         if let Some((md5, _)) = &mut self.md5 {
             md5.update(&bytes);

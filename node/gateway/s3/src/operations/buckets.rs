@@ -61,6 +61,8 @@ pub(super) async fn delete_bucket(peer: &Peer, request: S3Request<DeleteBucketIn
              aws s3api list-object-versions --bucket {bucket}"
         ));
     }
+    // Rules of expiry may be set before their bucket exists, and a refusal must leave them.
+    peer.find_bucket(&bucket).await.or_s3()?.ok_or_else(|| names::no_such_bucket(&bucket))?;
     match peer.remove_bucket(&bucket).await.or_s3()? {
         BucketRemoval::Removed => {
             if has_history && peer.caller().check_admin("change the versioning of a bucket").is_ok() {

@@ -91,7 +91,9 @@ impl Deletion {
         let has_history = history::is_kept(peer, bucket).await?;
         let version = match self.version.as_deref() {
             Some(history::NULL) if !has_history => None,
-            Some(id) if !has_history || id == history::NULL => return Err(history::no_such_version(id)),
+            Some(id) if !has_history || id == history::NULL || id.is_empty() => {
+                return Err(history::no_such_version(id));
+            }
             version => version,
         };
         let mut marker = version.filter(|id| history::is_marker_id(id)).map(String::from);
