@@ -17,7 +17,7 @@ async fn run(file: &str) {
             Mesh::with(2, |config| EngineConfig { scan_bytes_target: target, shuffle_bytes_target: target, ..config });
         mesh.put("raw/people.csv", "id;name\n1;Ada\n2;Ivo\n");
         mesh.put("raw/spelled.csv", "day,amount\n15/01/2026,\"1,250.50\"\n27/03/2026,1.50\n");
-        mesh.put("raw/more/codes.csv", "id;flag;code;at;sum\n1;TRUE;1,50;2026-01-15T08:30;123456789012345,678\n");
+        mesh.put("more/codes.csv", "id;flag;code;at;sum\n1;TRUE;1,50;2026-01-15T08:30;123456789012345,678\n");
         mesh.put("raw/y=1/codes.jsonl", r#"{"id": 2, "flag": false, "code": 1e3, "at": {"a": 1}, "sum": 2.5e-1}"#);
         for record in sqllogictest::parse_file::<DefaultColumnType>(&path).unwrap() {
             let rows = async |sql: &str| {
