@@ -91,6 +91,7 @@ ROWS = [
     Row("GET /v1/jobs", ANY_KEY),
     Row("GET /v1/jobs/{id}/result", SUBMITTER, "/v1/jobs/$JOB/result", refusal=404),
     Row("GET /v1/jobs/{id}", SUBMITTER, "/v1/jobs/$JOB", refusal=404),
+    Row("GET /v1/jobs/{id}/plan", SUBMITTER, "/v1/jobs/$JOB/plan", refusal=404),
     Row("GET /v1/jobs/{id}/logs", SUBMITTER, "/v1/jobs/$JOB/logs", refusal=404),
     Row("GET /v1/jobs/{id}/report", SUBMITTER, "/v1/jobs/$JOB/report", refusal=404),
     Row("DELETE /v1/jobs/{id}", SUBMITTER, "/v1/jobs/$JOB", status=204, refusal=404),
@@ -106,6 +107,8 @@ ROWS = [
     # The mesh
     Row("GET /v1/health", ADMIN, "/v1/health?quick=true"),
     Row("GET /v1/examinations", ADMIN),
+    Row("GET /v1/usage", ANY_KEY),
+    Row("GET /v1/members/{who}/links", ANY_KEY, "/v1/members/self/links"),
     Row("POST /v1/scrub", ADMIN, body={"who": "self"}),
     # Only an admin is told a number.
     Row("GET /v1/gc", ANY_KEY),

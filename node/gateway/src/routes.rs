@@ -26,6 +26,7 @@ mod status;
 mod stored_files;
 mod streams;
 mod transfers;
+mod usage;
 mod versions;
 
 use axum::extract::DefaultBodyLimit;
@@ -80,6 +81,8 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/page/{name}", get(page::asset))
         .route("/metrics", get(metrics::metrics))
         .route("/v1/status", get(status::status))
+        .route("/v1/usage", get(usage::usage))
+        .route("/v1/members/{who}/links", get(usage::links))
         .route("/v1/authority", get(authority::authority))
         .route("/v1/health", get(health::health))
         .route("/v1/scrub", post(scrub::scrub).layer(DefaultBodyLimit::max(SCRUB_BYTES_MAX)))
@@ -123,6 +126,7 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/jobs/{id}", get(jobs::show).delete(jobs::cancel))
         .route("/v1/jobs/{id}/record", delete(jobs::remove))
         .route("/v1/jobs/{id}/result", get(jobs::result))
+        .route("/v1/jobs/{id}/plan", get(jobs::plan))
         .route("/v1/jobs/{id}/logs", get(jobs::logs))
         .route("/v1/jobs/{id}/report", get(jobs::report))
         .route("/v1/sql", post(sql::sql).layer(DefaultBodyLimit::max(sql::SQL_BYTES_MAX)))

@@ -11,6 +11,7 @@ mod key;
 mod limits;
 mod moving;
 mod object;
+mod plan;
 mod recovery;
 mod rows;
 mod run;
@@ -20,6 +21,7 @@ mod scrub;
 mod status;
 mod stream;
 mod transfer;
+mod usage;
 
 pub use error::{ErrorView, kind};
 pub use examination::ExaminationView;
@@ -32,6 +34,7 @@ pub use limits::LimitsView;
 pub use moving::{MeshMovingView, MovingView};
 
 pub use object::{BucketView, ChunkView, ManifestView, ObjectPage, ObjectView, StoredView, VersionPage, VersionView};
+pub use plan::{PlanInputView, PlanStageView, PlanView};
 pub use recovery::{RecoveryMemberView, RecoveryProgressView, RecoveryView};
 pub use rows::{ColumnView, RowsView};
 pub use run::{LogView, RunFeed, RunFile, RunRequest};
@@ -41,3 +44,4 @@ pub use scrub::{MemberScrubView, ScrubView};
 pub use status::{LayoutMemberView, LayoutView, MemberView, RemoteCacheView, StatusView};
 pub use stream::{OwnedStreamView, StreamView};
 pub use transfer::{TransferProgressView, TransferView};
+pub use usage::{LinkView, UsageView};

@@ -20,7 +20,7 @@ use tracing::Instrument;
 
 use crate::embedded::NullTransport;
 use crate::memory::MemoryShares;
-use crate::system::{OsRng, SystemClock, TokioSpawner};
+use crate::system::{OsRng, SystemClock, TokioSpawner, process_usage};
 
 /// How long the tasks of a peer that has stopped may take to end. What is
 /// left then ends with the process.
@@ -189,6 +189,8 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
     match Peer::start(config, ports, inbound).await {
         Ok(peer) => {
             peer.use_connector(connectors);
+            let memory_bytes = parts.memory_bytes;
+            peer.use_process_meter(move || process_usage(memory_bytes));
             peer.limit_remote_cache(shares.remote_files);
             peer.limit_upload_memory(shares.uploads);
             Ok(RunningPeer { peer, addresses, transport, spawner })

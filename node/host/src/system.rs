@@ -5,6 +5,7 @@ mod clock;
 mod files;
 mod machine;
 mod parent;
+mod process;
 mod rng;
 mod spawner;
 mod table_store;
@@ -15,6 +16,7 @@ pub(crate) use clock::SystemClock;
 pub use files::SystemFiles;
 pub use machine::{cores, host_name, machine, memory_bytes};
 pub use parent::{end_with_parent, leave_session};
+pub(crate) use process::process_usage;
 pub use rng::OsRng;
 pub(crate) use spawner::TokioSpawner;
 

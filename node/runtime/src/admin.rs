@@ -7,3 +7,4 @@ pub(crate) mod health;
 pub(crate) mod metrics;
 pub(crate) mod recovery;
 pub(crate) mod status;
+mod usage;

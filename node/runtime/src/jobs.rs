@@ -5,6 +5,7 @@ pub(crate) mod coordinator;
 mod exchange;
 pub(crate) mod executors;
 mod follower;
+mod graph;
 pub(crate) mod lookup;
 mod messages;
 mod outcome;

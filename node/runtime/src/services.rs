@@ -3,7 +3,7 @@
 mod faces;
 
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use ractor::ActorCell;
 use shoal_cluster::common::config::PeerConfig;
@@ -17,6 +17,7 @@ use shoal_objects::metadata::Metadata;
 use shoal_objects::objects::Objects;
 use shoal_objects::repair::Repair;
 use shoal_ports::Ports;
+use shoal_types::ProcessUsage;
 
 use crate::jobs::Jobs;
 use crate::keys::Keys;
@@ -41,6 +42,8 @@ pub(crate) struct Services {
     pub(crate) streams: Arc<Streams>,
     pub(crate) transfers: Arc<Transfers>,
     pub(crate) faces: KnownFaces,
+    /// Set by the host. A simulated peer has no process of its own.
+    pub(crate) process_meter: OnceLock<Box<dyn Fn() -> ProcessUsage + Send + Sync>>,
 }
 
 impl Services {
@@ -74,6 +77,7 @@ impl Services {
             streams,
             transfers,
             faces,
+            process_meter: OnceLock::new(),
         };
         let services = Arc::new(services);
         let handler = Arc::downgrade(&services);

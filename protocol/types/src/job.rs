@@ -1,6 +1,7 @@
 //! Jobs: a plan as a graph of stages, and the tasks that run it.
 
 mod details;
+mod graph;
 mod pins;
 mod submission;
 mod takeover;
@@ -12,6 +13,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 pub use self::details::{JobDetails, JobWait};
+pub use self::graph::{GraphStage, JobGraph};
 pub use self::submission::{JobOptions, JobWork};
 pub use self::takeover::{JobStanding, Salvage, StandbyNote, Suspect, TaskTerms};
 use crate::{ChunkId, Error, FragmentId, JobId, PeerId, StageId, TaskId};

@@ -40,6 +40,7 @@ mod streams;
 mod transfer;
 #[doc(hidden)]
 pub mod units;
+mod usage;
 pub mod wire;
 
 pub use applied_requests::AppliedRequests;
@@ -53,9 +54,9 @@ pub use former_names::*;
 pub use hashed::HashedChunk;
 pub use ids::{ChunkId, FragmentId, JobId, KeyId, MeshId, ParseIdError, PeerId, RequestId, StageId, TaskId, UploadId};
 pub use job::{
-    Fingerprint, InputPin, JobDetails, JobEvent, JobOptions, JobPlan, JobStanding, JobState, JobSummary, JobWait,
-    JobWork, OutputId, Query, QuerySource, Salvage, StageInput, StagePlan, StageProgress, StandbyNote, Suspect,
-    TaskReport, TaskSpec, TaskTerms,
+    Fingerprint, GraphStage, InputPin, JobDetails, JobEvent, JobGraph, JobOptions, JobPlan, JobStanding, JobState,
+    JobSummary, JobWait, JobWork, OutputId, Query, QuerySource, Salvage, StageInput, StagePlan, StageProgress,
+    StandbyNote, Suspect, TaskReport, TaskSpec, TaskTerms,
 };
 pub use key::{Caller, Key, KeyLabel, KeyName, KeyToken, Reach, Rights};
 pub use layout::{Layout, LayoutId, Member};
@@ -84,3 +85,4 @@ pub use streams::{
     Segment, ViewMode, WatermarkRule,
 };
 pub use transfer::{Location, Transfer, TransferOutcome, TransferUpdate};
+pub use usage::{LinkRoute, PeerLink, PeerUsage, ProcessUsage};

@@ -218,6 +218,14 @@ pub enum Request {
     },
     /// Later answers to [`Request::ListReferencedChunks`] are to show all that the receiver has accepted by now.
     RescanReferences(LayoutId),
+    /// The processor time and memory that the receiver uses.
+    Usage,
+    /// The receiver's links to other peers. It measures their round trips.
+    Links,
+    /// The plan of a job that the receiver coordinates or remembers, with rows and times.
+    JobGraph {
+        job: JobId,
+    },
 }
 
 /// Where a page of [`Request::ListReferencedChunks`] begins.
@@ -277,6 +285,9 @@ pub enum Response {
     Faces(Option<crate::Faces>),
     /// `None` for a job that was submitted without a key.
     JobKeys(Vec<(JobId, Option<crate::KeyLabel>)>),
+    Usage(crate::PeerUsage),
+    Links(Vec<crate::PeerLink>),
+    JobGraph(Option<crate::JobGraph>),
 }
 
 /// The answer to [`Request::Examine`].

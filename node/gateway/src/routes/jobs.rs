@@ -10,7 +10,7 @@ use super::sql;
 use crate::caller::AsCaller;
 use crate::query::{NoParameters, QueryString, RouteParameters};
 use crate::reply::ErrorReply;
-use crate::view::{JobDetailsView, JobView, ListedJobView, LogView, RunReport, StatusView};
+use crate::view::{JobDetailsView, JobView, ListedJobView, LogView, PlanView, RunReport, StatusView};
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct Listing {
@@ -53,6 +53,15 @@ pub(crate) async fn show(
     // A job is shown even if nobody can tell its key any more.
     let key = peer.job_key(details.summary.id).await.ok().flatten().map(|key| key.to_string());
     Ok(Json(JobDetailsView { key, ..JobDetailsView::new(&details, name) }))
+}
+
+/// `GET /v1/jobs/ID/plan`: its stages with their inputs, rows and times.
+pub(crate) async fn plan(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+    Path(id): Path<String>,
+) -> Result<Json<PlanView>, ErrorReply> {
+    Ok(Json(peer.job_graph(parse(&id)?).await?.into()))
 }
 
 /// `GET /v1/jobs/ID/result`: its events, and after its end the stored answer. Closing the connection cancels nothing.

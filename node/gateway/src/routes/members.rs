@@ -1,6 +1,7 @@
 use axum::body::Bytes;
 use axum::extract::Path;
 use axum::http::StatusCode;
+use shoal_runtime::Peer;
 use shoal_types::{Error, MemberStatus, PeerId, RoleChange};
 
 use crate::caller::AsCaller;
@@ -21,12 +22,13 @@ pub(crate) async fn change_role(
     let change: RoleChange = serde_json::from_slice(&body).map_err(|error| {
         Error::invalid(format!("the body is no change of a member: {error}"), r#"send {"weight": 200}, as JSON"#)
     })?;
-    let member = match who.as_str() {
-        "self" => peer.id(),
-        who => find(who, &peer.status().await?.members)?,
-    };
-    peer.change_role(member, change).await?;
+    peer.change_role(resolve(&who, &peer).await?, change).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// The member that the WHO of a route names.
+pub(super) async fn resolve(who: &str, peer: &Peer) -> Result<PeerId, Error> {
+    if who == "self" { Ok(peer.id()) } else { find(who, &peer.status().await?.members) }
 }
 
 /// The one member that is meant.

@@ -9,7 +9,7 @@ use axum::Extension;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use shoal_runtime::{Meters, Peer};
-use shoal_types::{DiskState, Health, PeerCondition, Status};
+use shoal_types::{DiskState, Health, PeerCondition, ProcessUsage, Status};
 
 use crate::caller::AsCaller;
 use crate::exposition::{self, Exposition};
@@ -28,7 +28,7 @@ pub(crate) async fn metrics(
     work(&mut out, &peer);
     streams::streams(&mut out, &peer).await;
     http(&mut out, &requests);
-    process(&mut out);
+    process(&mut out, &peer.process_usage());
     Ok(([(CONTENT_TYPE, exposition::CONTENT_TYPE)], out.finish()).into_response())
 }
 
@@ -118,23 +118,12 @@ fn http(out: &mut Exposition, requests: &RequestMeters) {
 }
 
 /// What Prometheus' own clients tell of a process, where the kernel says it.
-fn process(out: &mut Exposition) {
-    /// The unit of CPU times in `/proc`, on every architecture that Shoal is built for.
-    const TICKS_PER_SECOND: f64 = 100.0;
-    let read = |file: &str| std::fs::read_to_string(format!("/proc/self/{file}")).ok();
-    // The name, in brackets, may have spaces; utime and stime are fields 14 and 15.
-    let stat = read("stat").unwrap_or_default();
-    let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or("").split_whitespace().collect();
-    let ticks = |field: usize| fields.get(field).and_then(|text| text.parse::<f64>().ok());
-    if let (Some(user), Some(system)) = (ticks(11), ticks(12)) {
-        let seconds = (user + system) / TICKS_PER_SECOND;
-        out.counter("process_cpu_seconds_total", "CPU time of the process.", seconds);
+fn process(out: &mut Exposition, usage: &ProcessUsage) {
+    if let Some(ms) = usage.cpu_ms {
+        out.counter("process_cpu_seconds_total", "CPU time of the process.", ms as f64 / 1e3);
     }
-    let status = read("status").unwrap_or_default();
-    let memory = status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.trim().strip_suffix(" kB")?.parse().ok());
-    if let Some(kib) = memory {
-        let kib: u64 = kib;
-        out.gauge("process_resident_memory_bytes", "Memory in use by the process.", kib << 10);
+    if let Some(bytes) = usage.resident_bytes {
+        out.gauge("process_resident_memory_bytes", "Memory in use by the process.", bytes);
     }
     if let Ok(files) = std::fs::read_dir("/proc/self/fd") {
         out.gauge("process_open_fds", "Open files and sockets of the process.", files.count());

@@ -16,6 +16,7 @@ mod recording;
 mod release;
 mod run;
 mod settlement;
+mod stage_log;
 mod summary;
 mod task_placement;
 mod tasks;
@@ -32,8 +33,8 @@ use shoal_objects::gc::holds::Hold;
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{CommitSearch, TaskHandle};
 use shoal_types::{
-    Error, FragmentId, JobDetails, JobEvent, JobPlan, JobSummary, JobWork, OutputId, PeerId, ProgramReport, Result,
-    StageId,
+    Error, FragmentId, JobDetails, JobEvent, JobGraph, JobPlan, JobSummary, JobWork, OutputId, PeerId, ProgramReport,
+    Result, StageId,
 };
 
 use self::delivery::Delivery;
@@ -41,6 +42,7 @@ use self::permissions::Permissions;
 use self::recording::RecordState;
 use self::run::AttemptOutcome;
 use self::settlement::Settlement;
+use self::stage_log::StageLog;
 use crate::jobs::Jobs;
 use crate::jobs::executors::Executor;
 use crate::jobs::follower::{FollowerHandle, FollowerId, FollowerReply};
@@ -93,6 +95,7 @@ pub(crate) enum CoordinatorMsg {
     Show(RpcReplyPort<JobDetails>),
     /// Like `Show`, for a listing.
     Brief(RpcReplyPort<JobSummary>),
+    Graph(RpcReplyPort<JobGraph>),
 }
 
 /// The arguments of a coordinator.
@@ -173,6 +176,7 @@ pub(crate) struct CoordinatorState {
     /// The job's age when this coordinator started.
     age_at_start: Duration,
     log: Vec<(u64, JobEvent)>,
+    stage_log: StageLog,
     /// Sending cancels the attempt. Dropping leaves it to a successor.
     running: BTreeMap<OutputId, oneshot::Sender<()>>,
     /// Peers that run tasks, or may.
@@ -229,6 +233,7 @@ impl Actor for Coordinator {
             started: now,
             age_at_start: Duration::from_millis(age_ms),
             log: Vec::new(),
+            stage_log: StageLog::default(),
             running: BTreeMap::new(),
             workers: BTreeMap::new(),
             excluded: BTreeMap::new(),
@@ -289,6 +294,7 @@ impl CoordinatorState {
         match message {
             CoordinatorMsg::Show(reply) => _ = reply.send(self.details()),
             CoordinatorMsg::Brief(reply) => _ = reply.send(self.summary()),
+            CoordinatorMsg::Graph(reply) => _ = reply.send(self.graph()),
             CoordinatorMsg::Follow(seat) => self.seat(seat),
             CoordinatorMsg::Recorded { written, is_last } => self.recorded(written, is_last),
             _ if matches!(self.phase, CoordinatorPhase::Ended(_)) => {}

@@ -9,8 +9,8 @@ use futures::future::join_all;
 use futures::{StreamExt, stream};
 use shoal_cluster::common::ServiceFuture;
 use shoal_types::{
-    Error, ErrorClass, JobDetails, JobId, JobOptions, JobStanding, JobState, JobSummary, JobWait, KeyLabel, PeerId,
-    ProgramReport, Request, Response, Result,
+    Error, ErrorClass, JobDetails, JobGraph, JobId, JobOptions, JobStanding, JobState, JobSummary, JobWait, KeyLabel,
+    PeerId, ProgramReport, Request, Response, Result,
 };
 
 use crate::jobs::Jobs;
@@ -191,8 +191,8 @@ impl Jobs {
             JobState::Cancelled => Some(Error::Cancelled),
             JobState::Failed(error) => Some(error.clone()),
         };
-        let report = ProgramReport::default();
-        Ok(JobLocation::Ended(Arc::new(JobEnding { details, report, failure, answer: None, key: None })))
+        let (report, graph) = (ProgramReport::default(), JobGraph::default());
+        Ok(JobLocation::Ended(Arc::new(JobEnding { details, report, failure, answer: None, key: None, graph })))
     }
 
     /// The job as its latest coordinator remembers it.

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_types::{
-    Caller, Error, Etag, JobDetails, JobId, JobOptions, JobPlan, JobState, JobSummary, JobWait, JobWork, Key, KeyLabel,
-    Manifest, ObjectName, PeerId, ProgramReport, Result, wire,
+    Caller, Error, Etag, JobDetails, JobGraph, JobId, JobOptions, JobPlan, JobState, JobSummary, JobWait, JobWork, Key,
+    KeyLabel, Manifest, ObjectName, PeerId, ProgramReport, Result, wire,
 };
 
 pub(crate) use self::writer::{RecordWriteOutcome, RecordWriter};
@@ -108,6 +108,9 @@ pub(crate) struct JobEnding {
     /// The key that has submitted it. Only the coordinator's own copy has it.
     #[serde(skip)]
     pub(crate) key: Option<KeyLabel>,
+    /// Empty except in the coordinator's own copy.
+    #[serde(skip)]
+    pub(crate) graph: JobGraph,
 }
 
 impl JobRecord {

@@ -14,6 +14,7 @@ mod rights;
 mod stored_objects;
 mod streams;
 mod uploads;
+mod usage;
 mod versions;
 
 use std::sync::Arc;

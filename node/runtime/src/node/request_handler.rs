@@ -101,10 +101,14 @@ impl Services {
             Request::CleanupStatus(layout) => Ok(Response::CleanupStatus(self.metadata.cleanup_status.is_done(layout))),
             Request::Faces => Ok(Response::Faces(shoal_cluster::common::lock(&self.faces.own).clone())),
             Request::MayConnect { kind, options } => self.streams.may_connect(kind, &options).map(|()| Response::Done),
+            Request::Usage => Ok(Response::Usage(self.usage())),
+            // Boxed, since it calls other peers and would enlarge every answer's future.
+            Request::Links => Ok(Response::Links(self.measure_links().boxed().await)),
             Request::RunsPrograms => Ok(Response::Runs(self.ports.compute.runs_programs())),
             Request::ProgramLogs { job } => Ok(Response::ProgramLogs(self.ports.compute.program_logs(job))),
             Request::ProgramReport { job } => Ok(Response::ProgramReport(self.jobs.program_report(job).map(Box::new))),
             Request::JobDetails { job } => Ok(Response::JobDetails(self.jobs.details(job).await.map(Box::new))),
+            Request::JobGraph { job } => Ok(Response::JobGraph(self.jobs.graph(job).await)),
             Request::JobStanding { job } => Ok(Response::JobStanding(self.jobs.standing(job))),
             Request::JobStandBy(note) => {
                 self.jobs.stand_by(from, note);

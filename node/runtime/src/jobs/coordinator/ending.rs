@@ -57,7 +57,9 @@ impl CoordinatorState {
         report.merge(&self.planning_report);
         let may_be_made = self.record.is_durable && failure.as_ref().is_none_or(Error::is_unknown_outcome);
         self.record.is_remembered = may_be_made && self.record.options.request_id.is_some() && self.is_write();
-        let ending = Arc::new(JobEnding { details, report, failure, answer, key: self.record.key() });
+        let mut graph = self.graph();
+        graph.stages.iter_mut().for_each(|stage| stage.progress.running = 0);
+        let ending = Arc::new(JobEnding { details, report, failure, answer, key: self.record.key(), graph });
         (self.record.progress, self.phase) = (JobProgress::Ended(ending.clone()), CoordinatorPhase::Ended(ending));
         if !self.recording.has_begun() {
             return self.close();

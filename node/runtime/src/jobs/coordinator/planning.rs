@@ -10,6 +10,7 @@ use shoal_types::{
     Error, ErrorClass, FragmentId, JobEvent, JobPlan, JobWork, ProgramInput, Query, Reach, Result, Salvage, StandbyNote,
 };
 
+use super::stage_log::StageLog;
 use super::task_placement::{self, TaskPlacement};
 use super::{CoordinatorMsg, CoordinatorPhase, CoordinatorState, JobOrigin};
 use crate::jobs::Jobs;
@@ -266,6 +267,7 @@ impl CoordinatorState {
         let scanned = plan.stages.iter().flat_map(|stage| stage.chunks.iter().flatten().copied());
         self.holds.push(jobs.gc.holds.hold(scanned.filter(|chunk| !chunk.is_remote_block()).collect()));
         (self.job, self.phase) = (Some(job), CoordinatorPhase::Running);
+        self.stage_log = StageLog::new(plan);
         let tasks = plan.stages.iter().map(|stage| stage.partitions).sum();
         self.happened(JobEvent::Planned { stages: plan.stages.len() as u32, tasks });
         Ok(())

@@ -1,6 +1,6 @@
 //! What a coordinator tells of its job: events, progress, and what it waits for.
 
-use shoal_types::{Error, ErrorClass, JobDetails, JobEvent, JobState, JobSummary, JobWait};
+use shoal_types::{Error, ErrorClass, JobDetails, JobEvent, JobGraph, JobState, JobSummary, JobWait};
 
 use super::{CoordinatorPhase, CoordinatorState};
 use crate::jobs::follower::CoordinatorNote;
@@ -28,6 +28,7 @@ impl CoordinatorState {
             | JobEvent::Finished { .. }
             | JobEvent::Ended { .. } => {}
         }
+        self.stage_log.record(&event, self.age());
         let at_ms = self.jobs.ports.clock.wall_ms();
         if self.log.len() < JobSummary::EVENTS_MAX {
             self.log.push((at_ms, event.clone()));
@@ -86,6 +87,18 @@ impl CoordinatorState {
             }
         }
         summary
+    }
+
+    pub(super) fn graph(&self) -> JobGraph {
+        if let CoordinatorPhase::Ended(ending) = &self.phase {
+            return ending.graph.clone();
+        }
+        let mut graph = JobGraph::default();
+        graph.takeovers = self.record.epoch;
+        if let Some(job) = &self.job {
+            graph.stages = self.stage_log.stages(job.progress(), job.reports(), self.age());
+        }
+        graph
     }
 
     fn waits(&self) -> Vec<JobWait> {

@@ -8,8 +8,8 @@ use futures::stream::BoxStream;
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{DescriptionDetail, SourceDescription};
 use shoal_types::{
-    JobDetails, JobId, JobOptions, JobSummary, JobWork, KeyLabel, KeyName, ObjectName, PeerId, ProgramJob, ProgramLog,
-    ProgramOptions, ProgramReport, Query, QuerySource, Request, Response, Result,
+    JobDetails, JobGraph, JobId, JobOptions, JobSummary, JobWork, KeyLabel, KeyName, ObjectName, PeerId, ProgramJob,
+    ProgramLog, ProgramOptions, ProgramReport, Query, QuerySource, Request, Response, Result,
 };
 
 use super::Peer;
@@ -200,6 +200,15 @@ impl Peer {
     pub async fn job_details(&self, id: JobId) -> Result<JobDetails> {
         self.check_job(id).await?;
         self.services.jobs.find_with_waits(id).await
+    }
+
+    /// A job's plan, with the rows and times of its stages so far.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if there is no such job, or its coordinator has stopped or forgotten it.
+    pub async fn job_graph(&self, id: JobId) -> Result<JobGraph> {
+        self.check_job(id).await?;
+        self.services.jobs.find_graph(id).await
     }
 
     /// Follows a job to its end, and gives its stored answer. Dropping that cancels nothing.
