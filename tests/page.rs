@@ -1,5 +1,8 @@
 //! The live page, in a browser, and the answers that it is made of.
 
+mod plan;
+mod usage;
+
 use serde_json::{Value, json};
 
 use crate::browser::Browser;
@@ -10,6 +13,13 @@ fn rows(peer: &Peer, sql: &str) -> (u16, Value) {
     let body = json!({ "sql": sql }).to_string();
     let answer = ask(&peer.gateway, "POST", "/v1/sql", &["Accept: application/json"], body.as_bytes());
     (answer.status, serde_json::from_slice(&answer.body).unwrap())
+}
+
+/// The JSON that a route answers with.
+fn get(peer: &Peer, path: &str) -> Value {
+    let answer = ask(&peer.gateway, "GET", path, &["Accept: application/json"], b"");
+    assert_eq!(answer.status, 200, "{path}: {}", String::from_utf8_lossy(&answer.body));
+    serde_json::from_slice(&answer.body).unwrap()
 }
 
 #[test]

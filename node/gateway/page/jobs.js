@@ -1,6 +1,7 @@
 // Jobs: all of them in a list, and one with its tasks.
 
 import { ask } from "./peer.js";
+import * as plan from "./plan.js";
 import * as tasks from "./tasks.js";
 import { bytes, count, el, fill, keep, meter, moment, plural, put, say, span } from "./words.js";
 
@@ -22,10 +23,16 @@ export async function details(state, { part, rest }) {
   const final = (job) => job && !runs(job);
   const found = [...wanted].map(async (id) => {
     const known = state.details.get(id);
-    return [id, final(known) ? known : await ask(`/v1/jobs/${encodeURIComponent(id)}`).catch((error) => known ?? error)];
+    const job = final(known) ? known : await ask(`/v1/jobs/${encodeURIComponent(id)}`).catch((error) => known ?? error);
+    if (part === "jobs" && id === shown && job.stages && job.plan === undefined) job.plan = await askForPlan(id);
+    return [id, job];
   });
   return new Map(await Promise.all(found));
 }
+
+/** The stages of a job's plan: none if no peer remembers them, and `undefined` if the question is to be repeated. */
+const askForPlan = (id) =>
+  ask(`/v1/jobs/${encodeURIComponent(id)}/plan`).then((plan) => plan.stages, (error) => (error.kind === "not_found" ? [] : undefined));
 
 /** How many tasks run on each peer, by its id. */
 export function load(state) {
@@ -46,7 +53,7 @@ export function open() {
 
 export function draw(state, id) {
   const shown = state.details.get(id || state.jobs[0]?.id);
-  drawJob(document.getElementById("job"), shown, state, id ? "" : "There is no job yet. Run one: ");
+  drawJob(document.getElementById("job"), shown, state, id ? "" : "There is no job yet. Run one: ", shown?.plan);
   const body = document.querySelector("#job-list tbody");
   keep(body, state.jobs, (job) => job.id, makeRow, (row, job) => updateRow(row, job, shown));
 }
@@ -81,8 +88,8 @@ function left(job) {
   return runs(job) && done && job.elapsed_ms > 1500 ? (job.elapsed_ms / 1000 / done) * (all - done) : undefined;
 }
 
-/** Shows one job in a panel. */
-export function drawJob(panel, job, state, instead) {
+/** Shows one job in a panel. Its stages are a graph if those of its plan are given, and else a list. */
+export function drawJob(panel, job, state, instead, planned = []) {
   if (!job?.stages) {
     const words = job ? job.message : instead;
     if (panel.dataset.job !== words) {
@@ -120,7 +127,10 @@ export function drawJob(panel, job, state, instead) {
   drawWaits(get("waits"), job.waits ?? []);
   const now = job.submitted_ms + job.elapsed_ms;
   say(get("shown"), tasks.draw(panel.querySelector("canvas"), job, state.status.members, now));
-  keep(get("stages"), job.stages.map((stage, at) => ({ ...stage, at })), (stage) => stage.at, makeStage, updateStage);
+  get("plan").hidden = !planned.length;
+  get("stages").hidden = planned.length > 0;
+  if (planned.length) plan.draw(get("plan"), planned);
+  else keep(get("stages"), job.stages.map((stage, at) => ({ ...stage, at })), (stage) => stage.at, makeStage, updateStage);
   drawTold(get("told"), job, state, now);
 }
 
@@ -138,6 +148,7 @@ function build(panel, job) {
     el("canvas", { class: "tasks", role: "img", "aria-label": "Tasks over time, a row for each slot of a peer" }),
     el("p", { class: "quiet small", "data-part": "shown" }),
     el("ul", { class: "stages", "data-part": "stages", "aria-label": "Stages" }),
+    el("div", { class: "plan", "data-part": "plan", role: "group", "aria-label": "Plan", tabindex: 0 }),
     el("ul", { class: "told", "data-part": "told", "aria-label": "What was slow or went wrong" }));
 }
 

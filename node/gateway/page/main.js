@@ -9,6 +9,7 @@ import * as objects from "./objects.js";
 import * as tables from "./tables.js";
 import * as streams from "./streams.js";
 import * as query from "./query.js";
+import * as usage from "./usage.js";
 
 /** How long the peer is left alone while a job runs, while none does, and more for each member, in ms. */
 const [BUSY_MS, CALM_MS, MEMBER_MS] = [400, 1000, 2];
@@ -63,6 +64,8 @@ async function look() {
     healthAt = performance.now();
     askLines("/v1/health?quick=true").then((health) => (state.health = health), (error) => (state.isLimited = error.kind === "forbidden"));
   }
+  const { part, rest } = route();
+  if (part === "mesh") usage.look(state.status.members, rest, draw);
   // Jobs are asked of all peers, of which one may take seconds to answer or to be given up.
   await Promise.race([lookAtJobs(), new Promise((done) => setTimeout(done, JOBS_MS))]);
 }

@@ -2,6 +2,7 @@
 
 import * as jobs from "./jobs.js";
 import { pageOf, reachable } from "./peer.js";
+import * as usage from "./usage.js";
 import { bytes, colour, count, el, fill, keep, meter, paper, plural, say, span, tip } from "./words.js";
 
 /** More peers than this are also shown as a map, and can be looked for. */
@@ -11,7 +12,12 @@ const ROWS_MAX = 100;
 
 const ORDER = { dead: 0, suspected: 1, leaving: 2, alive: 3 };
 
-export function draw(state) {
+export function open(selected) {
+  if (selected) document.getElementById("links").scrollIntoView({ block: "nearest" });
+}
+
+/** `selected` is the id of the peer whose links are shown. */
+export function draw(state, selected) {
   const { status, health } = state;
   drawFigures(state);
   keep(document.getElementById("notices"), status.notices, (notice) => notice, (notice) => el("li", { class: "notice" }, notice));
@@ -30,7 +36,7 @@ export function draw(state) {
   drawSwarm(members);
   const find = document.getElementById("peers-find");
   find.hidden = members.length <= FEW;
-  find.oninput = () => draw(state);
+  find.oninput = () => draw(state, selected);
   const word = find.value.trim().toLowerCase();
   const found = members.filter((member) => !word || `${member.name} ${member.zone} ${member.id}`.toLowerCase().includes(word));
   const names = new Intl.Collator("en", { numeric: true });
@@ -38,6 +44,7 @@ export function draw(state) {
   const shown = found.slice(0, ROWS_MAX);
   say(document.getElementById("peers-count"), shown.length < members.length ? `${count(shown.length)} of ${count(members.length)}` : "");
   keep(document.querySelector("#peers tbody"), shown, (member) => member.id, makePeer, (row, member) => updatePeer(row, member, members.length));
+  usage.drawLinks(status.members, selected);
 }
 
 function drawFigures({ status, health, isLimited, jobs: list }) {
@@ -74,11 +81,13 @@ function replicas({ moving }, health) {
 function makePeer() {
   const cell = (kind, ...content) => el("td", { class: kind }, ...content);
   const name = el("td", { class: "name" }, el("i", { class: "dot" }), el("a"), el("span", { class: "quiet" }));
-  return el("tr", {}, name, cell("wide"), cell("number wide"), cell("", meter(0), el("span")), cell("number wide"), cell("", el("span", { class: "slots" }), el("span")), cell("wide"), cell("wide"));
+  const gauge = (kind) => cell(kind, meter(0), el("span"));
+  const tasks = cell("", el("span", { class: "slots" }), el("span"));
+  return el("tr", {}, name, cell("wide"), cell("number wide"), gauge(""), cell("number wide"), tasks, gauge("processor"), gauge(""), cell("", el("a")), cell("wide"), cell("wide"));
 }
 
 function updatePeer(row, member, members) {
-  const [name, zone, share, stored, free, tasks, since, version] = row.cells;
+  const [name, zone, share, stored, free, tasks, processor, memory, links, since, version] = row.cells;
   const [dot, link, word] = name.children;
   dot.dataset.state = member.state;
   say(link, member.name);
@@ -106,6 +115,7 @@ function updatePeer(row, member, members) {
   });
   say(text, many ? `${member.running} of ${member.slots}` : "");
   tasks.title = `${member.running} of ${plural(member.slots ?? 0, "slot")} busy`;
+  usage.updateCells([processor, memory, links], member);
   say(since, span(member.since_seconds).replace(/ \d+ (s|ms|min)$/, ""));
   say(version, member.version);
 }
