@@ -127,6 +127,7 @@ pub(crate) struct Jobs {
     stored: StoredOutputs,
     program_peers: ProgramPeers,
     pub(crate) remote_cache: remote::RangeCache,
+    block_owners: remote::BlockOwners,
     /// Hears of each job that has ended here.
     pub(crate) ended: Subscriber<JobId>,
 }
@@ -168,6 +169,7 @@ impl Jobs {
             stored: StoredOutputs::default(),
             program_peers: ProgramPeers::default(),
             remote_cache: Default::default(),
+            block_owners: Default::default(),
             ended: Subscriber::default(),
         }
     }

@@ -48,7 +48,7 @@ pub use shoal_cluster::common::fault_injection::{InjectedBug, UnknownBug};
 pub use shoal_cluster::common::gauge::Gauge;
 pub use shoal_cluster::common::meters::{Counter, Durations, Meters};
 pub use shoal_cluster::common::shutdown::StopReason;
-pub use shoal_cluster::layout::persistence::ready_layout;
+pub use shoal_cluster::layout::persistence::{ready_guest, ready_layout};
 pub use shoal_cluster::membership::incarnation::next_incarnation;
 pub use shoal_cluster::membership::role::{remembered_name, remembered_role};
 pub use shoal_cluster::membership::secrets::remembered_secrets;

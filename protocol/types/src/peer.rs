@@ -35,7 +35,7 @@ pub struct PeerInfo {
     /// The mesh that it belonged to when it sent this, if any.
     pub mesh: Option<MeshId>,
     /// Copies of each chunk in that mesh. A peer without a mesh joins only one with this
-    /// number; `None` accepts any.
+    /// number; `None` accepts any. A [guest](PeerInfo::is_guest) has 0.
     pub replicas: Option<u32>,
 }
 
@@ -45,6 +45,19 @@ impl PeerInfo {
 
     /// No name, zone, version or address is longer, in bytes.
     pub const WORD_BYTES_MAX: usize = 260;
+
+    /// Whether it is a guest: it computes, and is in no layout.
+    ///
+    /// A guest reports no mesh, and asks for 0 replicas. No layout has that number, so no release adds it to one.
+    pub fn is_guest(&self) -> bool {
+        self.replicas == Some(0)
+    }
+
+    /// The same peer as a guest. Its weight has no effect.
+    #[must_use]
+    pub fn into_guest(self) -> Self {
+        Self { mesh: None, replicas: Some(0), ..self }
+    }
 
     /// Whether its size is plausible. Checked when it comes from another peer.
     pub fn fits(&self) -> bool {

@@ -1,5 +1,6 @@
 //! Deletes chunks that nothing references, and grants leases to uploads.
 
+mod guests;
 pub mod holds;
 pub(crate) mod lease;
 pub(crate) mod mark_sweep;
@@ -13,6 +14,7 @@ use shoal_cluster::common::node::Node;
 use shoal_cluster::layout::Layouts;
 
 use crate::chunks::Chunks;
+use crate::gc::guests::GuestWrites;
 use crate::gc::holds::ChunkHolds;
 use crate::gc::lease::LeasedChunks;
 use crate::gc::on_demand::Collections;
@@ -29,6 +31,7 @@ pub struct Gc {
     references: ReferenceTable,
     leased: LeasedChunks,
     collections: Collections,
+    guest_writes: GuestWrites,
 }
 
 impl Gc {
@@ -41,6 +44,7 @@ impl Gc {
             references: ReferenceTable::default(),
             leased: LeasedChunks::default(),
             collections: Collections::default(),
+            guest_writes: GuestWrites::default(),
         }
     }
 }

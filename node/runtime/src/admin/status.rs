@@ -34,7 +34,7 @@ impl Services {
                 share_ppm: shares.get(&info.id).copied().unwrap_or(0),
                 is_self: info.id == self.me,
                 health: if info.leaves && health == Health::Alive { Health::Leaving } else { health },
-                info,
+                info: if info.is_guest() { PeerInfo { weight: 0, ..info } } else { info },
                 since_ms,
             };
             let mut gone = BTreeSet::new();
@@ -90,8 +90,11 @@ impl Services {
 }
 
 /// Whether a peer has left the mesh on request: others have its data, and it would
-/// return as a new member.
+/// return as a new member. A guest has left as soon as it is gone.
 fn has_left(layout: Option<&ClusterMap>, entry: &MemberEntry) -> bool {
+    if entry.is_guest() && entry.is_gone() {
+        return true;
+    }
     let is_leaving =
         |info: &Arc<PeerInfo>| info.leaves && layout.is_some_and(|layout| layout.member(info.id).is_none());
     entry.health == Health::Leaving && entry.info.as_ref().is_some_and(is_leaving)

@@ -9,6 +9,7 @@
 
 mod delivery;
 mod ending;
+mod guest_losses;
 mod interruption;
 mod permissions;
 mod planning;
@@ -185,6 +186,7 @@ pub(crate) struct CoordinatorState {
     excluded: BTreeMap<PeerId, (Duration, u64)>,
     /// When each was lost, and in which incarnation.
     presumed_dead: BTreeMap<PeerId, (Duration, u64)>,
+    guest_losses: guest_losses::GuestLosses,
     /// The peers that may keep outputs of this job, or stand by for it.
     involved: BTreeSet<PeerId>,
     /// Keep the chunks that the job reads from being deleted.
@@ -238,6 +240,7 @@ impl Actor for Coordinator {
             workers: BTreeMap::new(),
             excluded: BTreeMap::new(),
             presumed_dead: BTreeMap::new(),
+            guest_losses: Default::default(),
             involved: BTreeSet::new(),
             holds: Vec::new(),
             _files: files,

@@ -14,11 +14,17 @@ pub(crate) struct Executor {
     pub(super) slots: u32,
     pub(super) incarnation: u64,
     pub(super) leaves: bool,
+    pub(super) is_guest: bool,
 }
 
 impl Executor {
     pub(super) fn of(info: &PeerInfo) -> Self {
-        Self { slots: info.slots.clamp(1, SLOTS_MAX), incarnation: info.incarnation, leaves: info.leaves }
+        Self {
+            slots: info.slots.clamp(1, SLOTS_MAX),
+            incarnation: info.incarnation,
+            leaves: info.leaves,
+            is_guest: info.is_guest(),
+        }
     }
 
     pub(super) fn without_slots(self) -> Self {

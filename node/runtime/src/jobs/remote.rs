@@ -1,5 +1,6 @@
 //! Files in other stores as tables and as output: see `docs/design/remote.md`.
 
+mod block_owners;
 mod cache;
 mod output;
 mod read;
@@ -14,6 +15,7 @@ use shoal_cluster::common::lock;
 use shoal_ports::RemoteStores;
 use shoal_types::{Error, ProgramReport, RemoteStats, Result, shown_url};
 
+pub(super) use self::block_owners::BlockOwners;
 pub(crate) use self::cache::RangeCache;
 pub use self::cache::RemoteCacheUsage;
 pub(crate) use self::output::StagedFile;

@@ -11,6 +11,7 @@ use shoal_cluster::common::lock;
 use shoal_types::{JobId, JobStanding, PeerId, Request, Result, StandbyNote};
 
 use crate::jobs::Jobs;
+use crate::jobs::executors::Executor;
 
 /// The standbys of a job.
 const STANDBYS: usize = 3;
@@ -93,11 +94,9 @@ impl Standbys {
 impl Jobs {
     /// The standbys of a job that is coordinated here, the first first, with their incarnations.
     pub(super) fn standbys_of(&self, job: JobId) -> Vec<(PeerId, u64)> {
-        let others = self.same_build().into_iter().filter(|(peer, _)| *peer != self.me);
-        let mut peers: Vec<_> = others.map(|(peer, executor)| (peer, executor.incarnation)).collect();
-        peers.sort_by_cached_key(|(peer, _)| rank(job, *peer));
-        peers.truncate(STANDBYS);
-        peers
+        let mut peers: Vec<_> = self.same_build().into_iter().filter(|(peer, _)| *peer != self.me).collect();
+        peers.sort_by_cached_key(|(peer, executor)| rank(job, *peer, executor.is_guest));
+        peers.into_iter().take(STANDBYS).map(|(peer, executor)| (peer, executor.incarnation)).collect()
     }
 
     /// Tells the standbys of a new job, before its client is told that the mesh has it.
@@ -144,8 +143,11 @@ impl Jobs {
             entry.gone_since = (!is_there).then(|| entry.gone_since.unwrap_or(now));
             entry.note.sender_gone = entry.note.sender_gone.or(entry.gone_since);
             let since = entry.gone_since.unwrap_or(entry.confirmed + ASK_EVERY);
-            let is_ahead = |peer: &&PeerId| **peer != entry.coordinator && rank(*job, **peer) < rank(*job, self.me);
-            if now >= since && now >= since + TURN * live.keys().filter(is_ahead).take(STANDBYS).count() as u32 {
+            let is_ahead = |(peer, executor): &(&PeerId, &Executor)| {
+                **peer != entry.coordinator
+                    && rank(*job, **peer, executor.is_guest) < rank(*job, self.me, self.is_guest())
+            };
+            if now >= since && now >= since + TURN * live.iter().filter(is_ahead).take(STANDBYS).count() as u32 {
                 entry.is_being_checked = true;
                 due.push((*job, entry.coordinator));
             }
@@ -187,7 +189,8 @@ impl Jobs {
     }
 }
 
-/// The place of a peer among the standbys of a job, by rendezvous hashing: the lowest is first.
-fn rank(job: JobId, peer: PeerId) -> [u8; 32] {
-    *blake3::Hasher::new().update(job.as_bytes()).update(peer.as_bytes()).finalize().as_bytes()
+/// The place of a peer among the standbys of a job, by rendezvous hashing: the lowest is first. Guests come
+/// last, since they may all go at once.
+fn rank(job: JobId, peer: PeerId, is_guest: bool) -> (bool, [u8; 32]) {
+    (is_guest, *blake3::Hasher::new().update(job.as_bytes()).update(peer.as_bytes()).finalize().as_bytes())
 }

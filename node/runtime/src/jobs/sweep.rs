@@ -35,7 +35,7 @@ const PAGE: u32 = 200;
 const SWEPT_AT_ONCE: usize = 16;
 
 impl Jobs {
-    /// Sweeps for as long as this peer has the lowest id among the live peers of its build.
+    /// Sweeps for as long as this peer has the lowest id among the live peers of its build, guests apart.
     pub(crate) async fn run_sweeps(self: Arc<Self>) {
         let (mut due, mut orphans) = (None, BTreeSet::new());
         let mut tombstones_due = self.ports.clock.now() + SWEEP_EVERY;
@@ -76,8 +76,11 @@ impl Jobs {
 
     pub(super) fn is_sweeper(&self) -> bool {
         let version = &self.config.info.version;
+        if self.is_guest() {
+            return false;
+        }
         self.members.look(|table| {
-            let mut lower = table.live().take_while(|(peer, _)| *peer < self.me);
+            let mut lower = table.live().take_while(|(peer, _)| *peer < self.me).filter(|(_, entry)| !entry.is_guest());
             !lower.any(|(_, entry)| entry.info.as_ref().is_some_and(|info| info.version == *version))
         })
     }

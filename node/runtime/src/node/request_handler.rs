@@ -1,10 +1,11 @@
 //! Hands the requests and flows of other peers to the services that answer them.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::FutureExt;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, select};
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_cluster::common::rpc::{RequestHandler, read_end, send_error};
 use shoal_ports::Flow;
@@ -51,9 +52,13 @@ impl Services {
                 self.chunks.has(chunks).await.map(Response::Has)
             }
             Request::ReuseChunk { chunk, copies } => {
+                self.gc.note_writer(from);
                 self.chunks.reuse(chunk, copies).await.map(|has| Response::Has(vec![has]))
             }
-            Request::RenewChunkLease { chunks, copies } => self.chunks.claim(chunks, copies).await.map(Response::Has),
+            Request::RenewChunkLease { chunks, copies } => {
+                self.gc.note_writer(from);
+                self.chunks.claim(chunks, copies).await.map(Response::Has)
+            }
             Request::Examine { addresses } => self.examine_peer(addresses).await.map(Response::Examined),
             Request::SecretsLearn(theirs) => {
                 self.membership.learn_secrets(&theirs).await?;
@@ -153,8 +158,16 @@ impl Services {
                 return told;
             }
         };
+        let seen = self.layout.version();
+        if self.is_guest() && self.layout().is_none() {
+            // A guest gets tasks from its first link on, and fetches the layout at that moment.
+            select(pin!(self.layout.after(seen)), self.ports.clock.sleep(self.config.timing.call)).await;
+        }
         match header {
-            FlowHeader::ChunkPut { chunk, bytes, copies } => self.chunks.receive(chunk, bytes, copies, flow).await,
+            FlowHeader::ChunkPut { chunk, bytes, copies } => {
+                self.gc.note_writer(from);
+                self.chunks.receive(chunk, bytes, copies, flow).await
+            }
             FlowHeader::ChunkRepair { chunk, bytes, copies } => self.repair.receive(chunk, bytes, copies, flow).await,
             FlowHeader::ChunkGet { chunk, range } => self.chunks.serve(chunk, range, read_end(flow).await?).await,
             FlowHeader::ChunkSlice { chunk, range } => {

@@ -126,6 +126,8 @@ planted! {
     /// A step takes whole segments, although the first may have been joined with rows that the
     /// view has read.
     ReadsByBorders = "reads-by-borders",
+    /// A guest trusts its lease however long it has slept, and lists chunks that were collected.
+    TrustsOldLease = "trusts-old-lease",
 }
 
 impl fmt::Display for InjectedBug {

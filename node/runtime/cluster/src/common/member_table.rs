@@ -27,6 +27,11 @@ impl MemberEntry {
         self.linked && !self.is_gone()
     }
 
+    /// Whether it has said that it is a guest.
+    pub fn is_guest(&self) -> bool {
+        self.info.as_deref().is_some_and(PeerInfo::is_guest)
+    }
+
     /// Whether the mesh continues without it: temporary replicas take its place.
     pub fn is_gone(&self) -> bool {
         match self.health {
@@ -64,6 +69,16 @@ impl MemberTable {
     /// Whether a peer can be given work and data; see [`MemberEntry::is_live`].
     pub fn is_live(&self, peer: PeerId) -> bool {
         self.entries.get(&peer).is_some_and(MemberEntry::is_live)
+    }
+
+    /// Whether a peer is known as a guest.
+    pub fn is_guest(&self, peer: PeerId) -> bool {
+        self.entries.get(&peer).is_some_and(MemberEntry::is_guest)
+    }
+
+    /// The live peers that may hold data, by id: all but guests.
+    pub fn live_holders(&self) -> impl Iterator<Item = PeerId> {
+        self.live().filter(|(_, entry)| !entry.is_guest()).map(|(peer, _)| peer)
     }
 
     /// The machine of a peer, hashed, if it has told.

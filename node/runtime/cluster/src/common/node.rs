@@ -73,6 +73,11 @@ impl Node {
         lock(&self.info).clone()
     }
 
+    /// Whether this peer is a guest. That changes only with a restart.
+    pub fn is_guest(&self) -> bool {
+        self.config.info.is_guest()
+    }
+
     /// Changes what this peer reports about itself. New links get it at once.
     pub(crate) fn change_info(&self, change: impl FnOnce(&mut PeerInfo)) {
         let mut info = lock(&self.info);
@@ -105,10 +110,12 @@ impl Node {
     /// Puts a layout in force here, or none.
     pub fn publish_layout(&self, layout: Option<Arc<Layout>>) {
         let layout = layout.map(|layout| Arc::new(ClusterMap::new(layout)));
-        self.change_info(|info| {
-            info.mesh = layout.as_ref().map(|layout| layout.mesh);
-            info.replicas = layout.as_ref().map_or(self.config.info.replicas, |layout| Some(layout.replicas));
-        });
+        if !self.is_guest() {
+            self.change_info(|info| {
+                info.mesh = layout.as_ref().map(|layout| layout.mesh);
+                info.replicas = layout.as_ref().map_or(self.config.info.replicas, |layout| Some(layout.replicas));
+            });
+        }
         self.layout.change(|current| {
             *current = layout;
             true

@@ -128,7 +128,7 @@ impl Actor for LayoutManager {
             LayoutMsg::Start(reply) => {
                 let started = match state.layout.clone() {
                     Some(layout) => state.adopt(layout, false).await,
-                    None if state.layouts.config.form => state.form().await,
+                    None if state.layouts.config.form && !state.layouts.is_guest() => state.form().await,
                     None => Ok(()),
                 };
                 state.layouts.stop_if_given_up();
@@ -137,6 +137,9 @@ impl Actor for LayoutManager {
             }
             LayoutMsg::Linked { peer, theirs } => {
                 state.belongs(peer, theirs);
+                if state.layouts.is_guest() && state.layout.is_none() && theirs.is_some() {
+                    state.fetch(&myself, peer);
+                }
                 let many = state.layouts.members.look(|table| table.entries.len() as u64);
                 if many <= HINTS || state.layouts.random() % many < HINTS {
                     state.hint(peer);
@@ -279,8 +282,9 @@ impl LayoutState {
         }
         match &self.layout {
             None => {
-                // It does not concern this peer until it is a member.
-                if layout.involves(self.layouts.me) && !self.is_not_ours(layout.mesh, layout.version) {
+                // It does not concern this peer until it is a member. A guest follows the first that it sees.
+                let is_concerned = layout.involves(self.layouts.me) || self.layouts.is_guest();
+                if is_concerned && !self.is_not_ours(layout.mesh, layout.version) {
                     match ClusterInfo::from(&*layout) {
                         theirs if self.is_of_others(theirs) => self.refuse(theirs),
                         _ => self.adopt(layout, true).await?,
@@ -311,6 +315,8 @@ impl LayoutState {
             Some(ours) if ours.mesh == mesh && version > ours.version => self.fetch(myself, from),
             Some(ours) if ours.mesh == mesh && version < ours.version => self.hint(from),
             Some(ours) if ours.mesh == mesh => {}
+            // A guest of another mesh does not stand for it: that mesh may be gone.
+            Some(_) if self.layouts.members.look(|table| table.is_guest(from)) => {}
             Some(_) => {
                 if !self.foreign.contains_key(&from) {
                     self.hint(from);

@@ -58,11 +58,16 @@ pub struct ForeignCluster {
 impl LayoutState {
     /// Whether to form a mesh instead of waiting to be added. Without other peers that
     /// is at once; otherwise the smallest id does so, and the rest only after a while.
+    /// A guest forms none.
     pub(super) fn may_form(&self) -> bool {
+        if self.layouts.is_guest() {
+            return false;
+        }
         let looked = self.layouts.ports.clock.now().saturating_sub(self.started);
         let discover = self.layouts.config.timing.discover;
-        let linked =
-            |members: &MemberTable| members.entries.iter().find(|(_, entry)| entry.linked).map(|(peer, _)| *peer);
+        let linked = |members: &MemberTable| {
+            members.entries.iter().find(|(_, entry)| entry.linked && !entry.is_guest()).map(|(peer, _)| *peer)
+        };
         let smallest = self.layouts.members.look(linked);
         match smallest {
             None => looked >= discover,

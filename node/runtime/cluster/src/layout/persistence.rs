@@ -59,6 +59,25 @@ pub fn ready_layout(store: &dyn Store, me: PeerId, former: u32, wanted: Option<u
     }
 }
 
+/// Prepares the remembered layout for a start as a guest, after [`ready_layout`]. A mesh of this peer alone without
+/// data is forgotten. A member without weight may become a guest: the others then drop it from the layout.
+///
+/// # Errors
+/// Those of the store, and [`Error::Invalid`] if this peer has a share of the data.
+pub fn ready_guest(store: &dyn Store, me: PeerId) -> Result<()> {
+    let Some(layout) = read(store)? else { return Ok(()) };
+    if layout.everyone() == [me] && keeps_nothing(store)? {
+        return forget(store);
+    }
+    if layout.groups().flatten().any(|member| member.id == me && member.weight > 0) {
+        return Err(Error::invalid(
+            "this peer keeps data of its mesh, and a guest keeps none",
+            "start it without --guest and hand its data over first: shoal leave; or give the guest another --dir",
+        ));
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use shoal_mocks::{Store as Kept, info};
@@ -69,6 +88,25 @@ mod tests {
 
     fn layout() -> Layout {
         Layout::first(MeshId::from_bytes([1; 16]), member_of(&info(1)), 2)
+    }
+
+    #[test]
+    fn a_peer_becomes_a_guest_only_if_it_has_no_share_of_any_data() {
+        let (store, me) = (Kept::default(), info(1).id);
+        let beside = |weight| {
+            let members = vec![shoal_types::Member { weight, ..member_of(&info(1)) }, member_of(&info(2))];
+            layout().enter_joint(members).leave_joint()
+        };
+        write(&store, &beside(100)).unwrap();
+        assert!(ready_guest(&store, me).unwrap_err().hint().contains("shoal leave"));
+        write(&store, &beside(0)).unwrap();
+        ready_guest(&store, me).unwrap();
+        write(&store, &layout()).unwrap();
+        ready_guest(&store, me).unwrap();
+        assert_eq!(read(&store).unwrap(), None, "an empty mesh of its own is forgotten");
+        write(&store, &layout()).unwrap();
+        store.chunk_put(ChunkId::of(b"x"), b"x").unwrap();
+        assert!(ready_guest(&store, me).is_err());
     }
 
     #[test]

@@ -122,7 +122,7 @@ impl<'a> PlannerInput<'a> {
     }
 
     fn fate(&self, member: &Member, entry: Option<&'a MemberEntry>) -> RemovalPlan<'a> {
-        let at_once = |info: &PeerInfo| info.leaves.then_some(Duration::ZERO);
+        let at_once = |info: &PeerInfo| (info.leaves || info.is_guest()).then_some(Duration::ZERO);
         if member.id == self.me.id {
             return RemovalPlan { leaves: at_once(self.me), says: Some(self.me) };
         }
@@ -149,6 +149,7 @@ impl<'a> PlannerInput<'a> {
             let is_there = entry.is_live() && entry.health == Health::Alive;
             let info = entry.info.as_deref().filter(|_| is_there && self.layout.member(*peer).is_none())?;
             let is_free = info.mesh.is_none_or(|mesh| mesh == self.layout.mesh) && !self.foreign.contains_key(peer);
+            // A guest asks for 0 replicas, and so fits no layout.
             let fits = info.replicas.is_none_or(|replicas| replicas == self.layout.replicas);
             (!info.leaves && is_free && fits).then_some((info, entry.since + SETTLE))
         })

@@ -34,6 +34,10 @@ impl AddressBook {
         }
     }
 
+    pub(super) fn remove(&mut self, peer: PeerId) {
+        self.changed |= self.peers.remove(&peer).is_some();
+    }
+
     pub(super) fn get(&self, peer: PeerId) -> Option<&Arc<[String]>> {
         self.peers.get(&peer)
     }

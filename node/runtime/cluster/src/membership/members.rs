@@ -257,7 +257,11 @@ impl MembersState {
         };
         let is_news =
             known.is_none_or(|(known, health)| health == Health::Dead || known.incarnation < info.incarnation);
-        self.book.enter(peer, &identity.addresses);
+        // Guests that come and go would fill the book, and leave no room for members.
+        match info.is_guest() {
+            true => self.book.remove(peer),
+            false => self.book.enter(peer, &identity.addresses),
+        }
         let before = self.met.get(&peer).filter(|met| is_later(&met.info, &info)).map(|met| met.info.clone());
         let info = before.unwrap_or(info);
         let before = self.met.insert(peer, LinkedPeer { info: info.clone(), linked: true });
@@ -412,7 +416,9 @@ impl MembersState {
                 Action::Up(identity) => {
                     tracing::info!(peer = %identity.peer.short(), "alive");
                     self.membership.ports.transport.learn(identity.peer, &identity.addresses);
-                    self.book.enter(identity.peer, &identity.addresses);
+                    if self.met.get(&identity.peer).is_none_or(|met| !met.info.is_guest()) {
+                        self.book.enter(identity.peer, &identity.addresses);
+                    }
                 }
                 Action::Down(identity) => {
                     tracing::warn!(peer = %identity.peer.short(), "dead");
@@ -431,6 +437,7 @@ impl MembersState {
         touched.append(&mut self.touched);
         for peer in &touched {
             self.sort_in(*peer);
+            self.forget_if_former_guest(*peer);
         }
         let refusals = self.refusals.take_changed();
         if touched.is_empty() && refusals.is_none() {
@@ -446,6 +453,14 @@ impl MembersState {
             }
             changed
         });
+    }
+
+    /// Forgets a guest once the failure detector has.
+    fn forget_if_former_guest(&mut self, peer: PeerId) {
+        if self.met.get(&peer).is_some_and(|met| !met.linked && met.info.is_guest()) && self.swim.get(peer).is_none() {
+            self.met.swap_remove(&peer);
+            self.leaving.remove(&peer);
+        }
     }
 
     /// Updates the entry of a peer; returns whether that changed it.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use shoal_ports::Store;
 use shoal_types::{Error, Health, Layout, Member, PeerInfo, Result, RoleChange, wire};
 
+use crate::common::shutdown::StopReason;
 use crate::membership::members::MembersMsg;
 use crate::membership::{Membership, MembershipEvent};
 
@@ -72,6 +73,16 @@ impl Membership {
     /// Changes the role of this peer: first on disk, then for all others.
     pub async fn change_role(&self, change: &RoleChange) -> Result<()> {
         change.check()?;
+        if self.is_guest() {
+            if change.weight.is_some() || change.zone.is_some() {
+                let hint = "to make it a member, start it again with: shoal up --forget guest";
+                return Err(Error::invalid("a guest keeps no data, so it takes no weight and no zone", hint));
+            }
+            if change.leaves == Some(true) {
+                self.leave_as_guest();
+                return Ok(());
+            }
+        }
         let _turn = self.role_lock.lock().await;
         let before = self.info();
         let after = change.apply(&before);
@@ -94,6 +105,15 @@ impl Membership {
         self.actor.cast(MembersMsg::Present);
         self.events.notify(MembershipEvent::RoleChanged);
         Ok(())
+    }
+
+    /// Stops a guest, which has nothing to hand over. The answer to the request goes out first.
+    fn leave_as_guest(&self) {
+        let node = self.node.clone();
+        self.spawn("farewell", async move {
+            node.ports.clock.sleep(node.config.timing.tick).await;
+            node.shutdown.notify(StopReason::Left);
+        });
     }
 
     /// The peer has left. If it is started again, it joins as a new member.

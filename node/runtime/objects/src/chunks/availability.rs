@@ -26,8 +26,7 @@ impl Chunks {
     pub fn unavailable(&self, chunks: BTreeSet<ChunkId>) -> ServiceFuture<'_, Result<BTreeSet<ChunkId>>> {
         Box::pin(async move {
             let layout = self.require_layout()?;
-            let live: BTreeSet<PeerId> =
-                self.members.look(|table| table.live().map(|(peer, _)| peer).chain([self.me]).collect());
+            let live: BTreeSet<PeerId> = self.members.look(|table| table.live_holders().chain([self.me]).collect());
             let owners = |chunk| layout.owners(chunk).all().into_iter().filter(|owner| live.contains(owner));
             let mut missing = chunks;
             let first = missing.iter().filter_map(|chunk| Some((owners(*chunk).next()?, *chunk))).collect();

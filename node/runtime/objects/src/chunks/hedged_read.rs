@@ -59,9 +59,8 @@ impl Chunks {
                 Err(error) => error,
             };
             // It may be a temporary replica, or one from an older layout.
-            let others: Vec<PeerId> = self
-                .members
-                .look(|table| table.live().map(|(peer, _)| peer).filter(|peer| !owners.contains(peer)).collect());
+            let others: Vec<PeerId> =
+                self.members.look(|table| table.live_holders().filter(|peer| !owners.contains(peer)).collect());
             let mut busy = Vec::new();
             for peer in others.into_iter().filter(|peer| self.can_ask(*peer)) {
                 match self.fetch_if_held(peer, chunk, range).await {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::durability::Durability;
+use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::node::Node;
 use shoal_cluster::common::timestamp::Timestamp;
 use shoal_cluster::common::{lock, rpc};
@@ -13,12 +14,13 @@ use shoal_ports::TaskHandle;
 use shoal_types::{ChunkId, Error, ErrorClass, LayoutId, PeerId, ReplicationFactor, Request, Response, Result};
 
 use crate::gc::Gc;
+use crate::gc::guests::GUEST_GRACE;
 use crate::gc::holds::{ChunkHolds, Hold};
 
 /// Writes of unknown outcome whose chunks are remembered. The oldest make room.
 const IN_DOUBT_MAX: usize = 4_096;
 
-/// The grace period of a peer that is no member. A collection does not miss such a peer when it is cut off, so its
+/// The grace period of a peer that is no member yet. A collection does not miss such a peer when it is cut off, so its
 /// leases end within the time for which a collection waits.
 const NON_MEMBER_GRACE: Duration = Duration::from_secs(2);
 
@@ -59,7 +61,12 @@ impl Lease {
         Self {
             since: Timestamp::now(node),
             layout: layout.map(|layout| layout.id()),
-            grace: if is_member { grace } else { grace.min(NON_MEMBER_GRACE) },
+            grace: match (node.is_guest(), is_member) {
+                (true, _) if node.has_injected(InjectedBug::TrustsOldLease) => Duration::MAX,
+                (true, _) => grace.min(GUEST_GRACE),
+                (false, true) => grace,
+                (false, false) => grace.min(NON_MEMBER_GRACE),
+            },
             holds: Arc::default(),
             _guard: None,
         }

@@ -61,6 +61,8 @@ impl Gc {
         while let Some(answer) = asked.next().await {
             found.extend(answer?);
         }
+        // A guest that misses all rounds of a grace period loses what it holds.
+        found.extend(self.held_by_guests(Duration::ZERO).await.chunks);
         if self.layouts.stable_layout().is_none_or(|now| now.id() != layout.id()) {
             return Err(self.not_ready("members come or go"));
         }

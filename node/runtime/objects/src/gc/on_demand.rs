@@ -26,6 +26,7 @@ use shoal_types::{
 use tokio::sync::Mutex as AsyncMutex;
 
 use crate::gc::Gc;
+use crate::gc::guests::GUEST_GRACE;
 use crate::gc::mark_sweep::ASKED_AT_ONCE;
 use crate::gc::references::{REFERENCES_PAGE, short};
 
@@ -82,7 +83,8 @@ impl Gc {
     /// [`Error::Unreachable`] unless all members answer; [`Error::NotReady`] if the layout changes meanwhile.
     pub fn collect_everywhere(&self, is_dry_run: bool) -> ServiceFuture<'_, Result<BTreeMap<PeerId, Garbage>>> {
         Box::pin(async move {
-            let members = self.require_everyone()?.everyone();
+            let layout = if self.is_guest() { self.require_all_members() } else { self.require_everyone() };
+            let members = layout?.everyone();
             let ends = join_all(members.iter().map(|member| self.collect_at(*member, is_dry_run))).await;
             members.into_iter().zip(ends).map(|(member, garbage)| Ok((member, garbage?))).collect()
         })
@@ -184,19 +186,19 @@ impl Gc {
 
     async fn count(&self) -> Result<Garbage> {
         let layout = self.require_everyone()?;
-        let held = self.held_anywhere(&layout).await?;
+        let (held, _) = self.held_anywhere(&layout).await?;
         self.measure(self.unlisted(&layout, held).await?).await
     }
 
     async fn sweep(&self) -> Result<Garbage> {
         let layout = self.require_everyone()?;
         let watch = self.chunks.guard.watch_uses();
-        let held = self.held_anywhere(&layout).await?;
-        self.ports.clock.sleep(SETTLE).await;
+        let (held, guests) = self.held_anywhere(&layout).await?;
+        self.ports.clock.sleep(SETTLE.max(self.guest_leases_end_in(&layout, &guests))).await;
         let mut unlisted = self.unlisted(&layout, held).await?;
         if !unlisted.is_empty() {
             self.ports.clock.sleep(SETTLE).await;
-            let held = self.held_anywhere(&layout).await?;
+            let (held, _) = self.held_anywhere(&layout).await?;
             unlisted.retain(|chunk| !held.contains(&short(*chunk)));
         }
         let mut all = Garbage::default();
@@ -261,19 +263,21 @@ impl Gc {
         Ok(())
     }
 
-    /// The chunks that any peer holds. One that is no member yet takes puts too.
-    async fn held_anywhere(&self, layout: &ClusterMap) -> Result<BTreeSet<u64>> {
-        let mut peers: BTreeSet<PeerId> = self.members.look(|table| table.live().map(|(peer, _)| peer).collect());
+    /// The chunks that any peer holds, and the guests that have answered. A peer that is no member yet takes puts too.
+    async fn held_anywhere(&self, layout: &ClusterMap) -> Result<(BTreeSet<u64>, BTreeSet<PeerId>)> {
+        let mut peers: BTreeSet<PeerId> = self.members.look(|table| table.live_holders().collect());
         peers.extend(layout.everyone());
         let mut asked = stream::iter(peers).map(|peer| self.held_at(peer)).buffer_unordered(ASKED_AT_ONCE);
         let mut held = BTreeSet::new();
         while let Some(answer) = asked.next().await {
             held.extend(answer?);
         }
-        Ok(held)
+        let guests = self.held_by_guests(GUEST_GRACE).await;
+        held.extend(guests.chunks);
+        Ok((held, guests.answered))
     }
 
-    async fn held_at(&self, peer: PeerId) -> Result<Vec<u64>> {
+    pub(super) async fn held_at(&self, peer: PeerId) -> Result<Vec<u64>> {
         let (mut all, mut after) = (Vec::new(), None);
         loop {
             let answer = self.call(peer, Request::ListHeldChunks { after }).await;
@@ -305,10 +309,15 @@ impl Gc {
     /// The layout, if all of its members are reachable. It may be joint: data that waits for room cannot move before
     /// there is some.
     fn require_everyone(&self) -> Result<Arc<ClusterMap>> {
-        let layout = self.require_layout()?;
-        if !layout.involves(self.me) {
+        if !self.require_layout()?.involves(self.me) {
             return Err(self.not_ready("it is no member of the mesh"));
         }
+        self.require_all_members()
+    }
+
+    /// Like [`Gc::require_everyone`], for a peer that need not be a member.
+    fn require_all_members(&self) -> Result<Arc<ClusterMap>> {
+        let layout = self.require_layout()?;
         match self.unavailable_members(&layout).peers.first().copied() {
             Some(peer) => Err(Error::Unreachable {
                 peer,

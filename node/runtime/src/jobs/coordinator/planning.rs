@@ -247,8 +247,17 @@ impl CoordinatorState {
         let program_peers = if self.runs_programs() { jobs.program_peers.in_turn(id) } else { Vec::new() };
         let slots = jobs.same_build().into_iter().map(|(peer, executor)| (peer, executor.slots)).collect();
         let runs = task_placement::runs(plan, &slots);
-        let placement =
-            TaskPlacement { plan, layout: layout.as_deref(), kept, runs, program_peers, coordinator: jobs.me };
+        let blocks = jobs.block_owners_with_guests();
+        self.guest_losses = Default::default();
+        let placement = TaskPlacement {
+            plan,
+            layout: layout.as_deref(),
+            blocks: blocks.as_deref(),
+            kept,
+            runs,
+            program_peers,
+            coordinator: jobs.me,
+        };
         let config = JobConfig { first_attempt: self.plan_number() * ATTEMPTS_PER_PLAN, ..JobConfig::default() };
         let job = Job::new(id, plan, config, |stage, partition| placement.preferred_peers(stage, partition));
         let mut job = job.map_err(|error| Error::bug(format!("a plan that cannot be run: {}", error.0)))?;

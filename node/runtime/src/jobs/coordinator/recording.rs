@@ -179,7 +179,13 @@ impl CoordinatorState {
             sequence: self.recording.notes,
             incarnation: self.jobs.info().incarnation,
             suspects: self.job.iter().flat_map(|job| job.suspects()).collect(),
-            running_here: self.job.iter().flat_map(|job| job.running_on(self.jobs.me)).collect(),
+            // No task is blamed for the loss of a guest.
+            running_here: self
+                .job
+                .iter()
+                .filter(|_| !self.jobs.is_guest())
+                .flat_map(|job| job.running_on(self.jobs.me))
+                .collect(),
         }
     }
 }

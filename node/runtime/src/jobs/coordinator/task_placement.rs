@@ -21,6 +21,8 @@ const CHUNKS_SAMPLED: usize = 16;
 pub(super) struct TaskPlacement<'a> {
     pub(super) plan: &'a JobPlan,
     pub(super) layout: Option<&'a ClusterMap>,
+    /// The owners of remote blocks, if they are not those of the layout.
+    pub(super) blocks: Option<&'a ClusterMap>,
     pub(super) kept: &'a KeptCopies,
     /// For each stage, the result of [`runs`].
     pub(super) runs: Vec<Vec<PeerId>>,
@@ -37,7 +39,7 @@ impl TaskPlacement<'_> {
         match (plan.stages[stage].chunks.get(partition), self.layout) {
             (Some(chunks), Some(layout)) if !chunks.is_empty() => {
                 let sample = &chunks[..chunks.len().min(CHUNKS_SAMPLED)];
-                match (holders(layout, sample, self.kept), in_run) {
+                match (holders(layout, self.blocks.unwrap_or(layout), sample, self.kept), in_run) {
                     // It reads most of them from afar wherever it runs.
                     ((held, _), Some(peer)) if held * 4 < sample.len() => vec![peer],
                     ((_, holders), _) => holders,
@@ -63,12 +65,15 @@ pub(super) fn runs(plan: &JobPlan, slots: &BTreeMap<PeerId, u32>) -> Vec<Vec<Pee
 }
 
 /// The most of these chunks that a peer owns, and the peers that own so many.
-fn holders(layout: &ClusterMap, chunks: &[ChunkId], kept: &KeptCopies) -> (usize, Vec<PeerId>) {
+fn holders(layout: &ClusterMap, blocks: &ClusterMap, chunks: &[ChunkId], kept: &KeptCopies) -> (usize, Vec<PeerId>) {
     let mut counts: Vec<(PeerId, usize)> = Vec::new();
     for chunk in chunks {
         // One peer caches a remote block.
-        let copies = if chunk.is_remote_block() { 1.into() } else { kept.get(chunk).copied().unwrap_or_default() };
-        for owner in layout.owners_of(*chunk, copies).current {
+        let owners = match chunk.is_remote_block() {
+            true => blocks.owners_of(*chunk, 1.into()),
+            false => layout.owners_of(*chunk, kept.get(chunk).copied().unwrap_or_default()),
+        };
+        for owner in owners.current {
             match counts.iter_mut().find(|(peer, _)| *peer == owner) {
                 Some((_, count)) => *count += 1,
                 None => counts.push((owner, 1)),

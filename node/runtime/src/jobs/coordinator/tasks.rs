@@ -45,11 +45,12 @@ impl CoordinatorState {
         }
         executors::spare_leaving(&mut present);
         let is_lost = |peer: &PeerId, incarnation| present.get(peer).is_none_or(|now| now.incarnation != incarnation);
-        let lost: Vec<(PeerId, bool)> = (self.workers.iter())
+        let mut lost: Vec<(PeerId, bool)> = (self.workers.iter())
             .filter(|(peer, before)| is_lost(peer, before.incarnation))
             .map(|(peer, before)| (*peer, before.leaves || unreached == Some(*peer) || self.has_said_goodbye(*peer)))
             .collect();
-        let (Some(job), mut actions) = (&mut self.job, Vec::new()) else { return vec![] };
+        let mut actions = self.lose_guests(&mut lost, &mut present);
+        let Some(job) = &mut self.job else { return vec![] };
         for (peer, is_blameless) in lost {
             if let Some(worker) = self.workers.remove(&peer) {
                 self.presumed_dead.insert(peer, (now, worker.incarnation));
@@ -70,6 +71,32 @@ impl CoordinatorState {
             });
         }
         actions
+    }
+
+    /// Marks the `lost` guests as blameless. Takes their slots first, and those of guests that are spared: tasks would
+    /// otherwise go from one lost guest to the next.
+    fn lose_guests(&mut self, lost: &mut [(PeerId, bool)], present: &mut BTreeMap<PeerId, Executor>) -> Vec<Action> {
+        let Some(job) = &mut self.job else { return vec![] };
+        let mut slots = BTreeMap::new();
+        for (peer, is_blameless) in lost {
+            if self.workers.get(peer).is_some_and(|worker| worker.is_guest) {
+                slots.insert(*peer, 0);
+                let tasks = job.running_on(*peer).into_iter().map(|suspect| suspect.task);
+                // The link of a process that crashes breaks at once. A machine that sleeps falls silent first.
+                let was_silent = self
+                    .jobs
+                    .members
+                    .look(|table| table.entries.get(peer).is_none_or(|entry| entry.health != Health::Alive));
+                *is_blameless = *is_blameless || was_silent || !self.guest_losses.note(tasks, present);
+            }
+        }
+        self.guest_losses.spare_guests(present);
+        if slots.is_empty() {
+            return vec![];
+        }
+        let spared = present.iter().filter(|(peer, worker)| worker.slots == 0 && self.workers.contains_key(peer));
+        slots.extend(spared.map(|(peer, _)| (*peer, 0)));
+        job.handle(Event::PeersUp { slots })
     }
 
     /// Tells the scheduler if a lost peer is there in the same incarnation: only its link had broken.
@@ -151,10 +178,13 @@ impl CoordinatorState {
         let AttemptOutcome { result, has_reached } = outcome;
         match result {
             Ok(TaskResult { report, programs }) => {
-                let actions = self.report(Event::Finished { output, peer, report });
+                let mut actions = self.report(Event::Finished { output, peer, report });
                 // The late result of an attempt that was given up is not accepted.
                 if actions.iter().any(|action| matches!(action, Action::Happened(JobEvent::Finished { .. }))) {
                     self.program_reports.record(output, programs.map(|report| *report).unwrap_or_default());
+                    if self.guest_losses.acquit(output.task) {
+                        actions.extend(self.members(None));
+                    }
                 }
                 actions
             }

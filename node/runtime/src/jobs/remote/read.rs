@@ -15,9 +15,6 @@ use crate::jobs::Jobs;
 /// The blocks of one range that are read at the same time.
 const BLOCKS_AT_ONCE: usize = 8;
 
-/// A reader asks so many peers in a block's rank before it asks the store itself.
-const OWNERS_ASKED_MAX: usize = 2;
-
 /// Shorter answers are copied, since they may share a connection's much larger buffer.
 const COPIED_BYTES_MAX: usize = 256 << 10;
 
@@ -33,9 +30,7 @@ impl RemoteFiles {
     async fn read_in_block(&self, file: &RemoteFile, range: Range<u64>) -> Result<(Bytes, bool)> {
         let (jobs, block) = (&self.jobs, file.block_id(range.start));
         let may_reach = jobs.remote_stores(&file.url).is_ok();
-        let is_wanted = |peer| jobs.is_live(peer) && (may_reach || peer != jobs.me);
-        let owners = jobs.layout().map(|layout| layout.owners_where(block, OWNERS_ASKED_MAX, is_wanted));
-        for owner in owners.unwrap_or_default().into_iter().take_while(|owner| *owner != jobs.me) {
+        for owner in jobs.peers_to_ask_for(block, may_reach) {
             match jobs.ask_for_remote(owner, file, range.clone()).await {
                 Ok((bytes, traffic)) => {
                     self.count(traffic);
