@@ -31,6 +31,7 @@ mod embedded;
 mod faces;
 mod floats;
 mod formats;
+mod guests;
 mod http;
 mod interrupted;
 mod jobs;

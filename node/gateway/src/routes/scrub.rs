@@ -44,9 +44,12 @@ pub(crate) async fn scrub(
     let members: Vec<PeerId> = match who.as_str() {
         "self" => vec![peer.id()],
         // Those who hold data; who is away says so by not answering.
-        "all" => {
-            status.members.iter().filter(|it| it.in_layout || it.health == Health::Alive).map(|it| it.id).collect()
-        }
+        "all" => status
+            .members
+            .iter()
+            .filter(|it| it.in_layout || it.health == Health::Alive && !it.info.is_guest())
+            .map(|it| it.id)
+            .collect(),
         who => vec![members::find(who, &status.members)?],
     };
     let updates = peer.scrub(members, bytes_per_second.unwrap_or(BYTES_PER_SECOND).max(1));

@@ -54,6 +54,9 @@ pub struct MemberView {
     #[serde(rename = "self")]
     pub is_self: bool,
     pub in_layout: bool,
+    /// Whether it is a guest: it computes, keeps no data and has no vote. Guests that are gone are not listed.
+    #[serde(default)]
+    pub guest: bool,
     /// Whether it has said goodbye and may come back, where `state` is `leaving`.
     #[serde(default)]
     pub stopped: bool,
@@ -154,6 +157,7 @@ fn member_view(member: &MemberStatus, machine: Option<u64>) -> MemberView {
         version: info.version.clone(),
         is_self: member.is_self,
         in_layout: member.in_layout,
+        guest: info.is_guest(),
         stopped: member.health == Health::Leaving && !info.leaves,
         share: f64::from(member.share_ppm) / 1e6,
         slots: info.slots,

@@ -29,7 +29,7 @@ use shoal_host::{
     leave_session, memory_bytes, open_disk, open_store, programs, slots, this_machine,
 };
 use shoal_remote::{Allowed, RemoteConfig};
-use shoal_runtime::{Peer, StopReason, ready_layout, remembered_name, remembered_secrets};
+use shoal_runtime::{Peer, StopReason, ready_guest, ready_layout, remembered_name, remembered_secrets};
 use shoal_types::{Layout, PeerInfo, RoleChange, SecretText};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -68,6 +68,7 @@ const GATEWAY_PORT: u16 = 7480;
   shoal up -d                                       in the background; prints a line for others
   shoal up -d --invite                              another machine: asks for that line
   SHOAL_SECRET=… shoal up --join 192.168.1.5:7400   the same with the secret from 'shoal secret'
+  shoal up --guest --invite                         computes while it is on, and keeps no data
   shoal up --zone rack-2 --weight 200               twice the usual share of the data
   shoal up --https 0.0.0.0:7443                     also serves other machines: see 'shoal login'
   shoal up --s3 127.0.0.1:9000                      also serves S3: see 'shoal key new'
@@ -130,6 +131,11 @@ pub(crate) struct UpArgs {
     /// Its share of the data relative to the others'; 0 holds none [default: as it was, at first 100].
     #[arg(long, value_parser = clap::value_parser!(u32).range(0..=1_000_000))]
     weight: Option<u32>,
+
+    /// Only compute: take jobs and tasks, keep no data and have no vote. The mesh does not miss a guest that sleeps
+    /// or goes. It has the mesh's secret, and is trusted like any peer.
+    #[arg(long, conflicts_with_all = ["new", "weight", "replicas"])]
+    guest: bool,
 
     /// Where its HTTP gateway listens, on loopback; port 0 takes any free one [default: 127.0.0.1:7480, or the next
     /// port where that is taken].
@@ -258,19 +264,22 @@ impl UpArgs {
         let store = open_store(disk, peer, memory)?;
         ready_layout(&*store, peer, home.legacy_replicas()?.unwrap_or(Layout::REPLICAS), self.replicas)?;
         home.remove_legacy_replicas()?;
+        if self.guest {
+            ready_guest(&*store, peer)?;
+        }
         let gateway = self.gateway.unwrap_or_else(|| ports::first_free(Ipv4Addr::LOCALHOST.into(), GATEWAY_PORT));
         let gateway = Gateway::bind(gateway).await?;
         let faces = self.faces.bind().await?;
         let is_given = invite.is_some() || self.secret_file.is_some() || std::env::var_os(SECRET_VAR).is_some();
         let is_drawn = !is_given && home.stored_secret()?.is_none();
-        let secret = home.secret(self.secret_file.as_deref(), invite.as_ref(), !join.is_empty())?;
+        let secret = home.secret(self.secret_file.as_deref(), invite.as_ref(), self.guest || !join.is_empty())?;
         let secrets = remembered_secrets(&*store, SecretText::new(secret))?;
         home.store_secret(&secrets.current)?;
         let listen = self.listen.unwrap_or_else(|| ports::first_free(Ipv4Addr::UNSPECIFIED.into(), PEERS_PORT));
         let name = self.name.clone().or(remembered_name(&*store)?).unwrap_or_else(host_name);
         let slots = self.slots.unwrap_or_else(|| slots(cores(), memory));
         let programs = self.allow_exec.then(|| programs(&home.programs())).transpose()?;
-        let parts = Parts {
+        let mut parts = Parts {
             network: Network::Mesh {
                 identity,
                 secrets: secrets.clone(),
@@ -293,6 +302,9 @@ impl UpArgs {
             join,
             form: self.new,
         };
+        if self.guest {
+            parts.info = parts.info.into_guest();
+        }
         let mut remote = RemoteConfig::new(allowed);
         remote.instance_role |= self.instance_role;
         let running = tokio::select! {
@@ -357,6 +369,7 @@ impl UpArgs {
         }
         match reason {
             StopReason::Asked => Ok(()),
+            StopReason::Left if self.guest => Ok(()),
             StopReason::Left => {
                 say("left the mesh: others keep the data");
                 Ok(())

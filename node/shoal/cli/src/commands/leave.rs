@@ -42,6 +42,9 @@ impl LeaveArgs {
         let (Some((id, name)), false) = (leaving, self.cancel || self.no_wait) else {
             return Ok(());
         };
+        if before.members.iter().any(|member| member.id == id && member.guest) {
+            return stdout::line(format_args!("{name} stops: a guest has no data to hand over"));
+        }
         let is_self = await_layout::find_member(&before, "self").is_some_and(|member| member.id == id);
         // If the peer that is asked leaves, it stops answering instead of reporting that it has left.
         let has_left = |status: &StatusView| !is_self && await_layout::find_layout_member(status, &id).is_none();

@@ -84,6 +84,11 @@ fn print(Report { status, garbage }: &Report) -> Result<(), Failure> {
     if let Some(layout) = &status.layout {
         stdout::line(format_args!("layout  {}", describe_layout(layout)))?;
     }
+    let guests: Vec<u64> = status.members.iter().filter(|it| it.guest).map(|it| u64::from(it.slots)).collect();
+    if !guests.is_empty() {
+        let slots = units::counted(guests.iter().sum(), "slot", "slots");
+        stdout::line(format_args!("guests  {}, with {slots}", guests.len()))?;
+    }
     stdout::line(format_args!(
         "here    {}, {}; {} free",
         units::counted(status.chunks, "chunk", "chunks"),
@@ -153,7 +158,11 @@ fn row(member: &MemberView) -> Vec<String> {
         member.id.get(..8).unwrap_or(&member.id).into(),
         if member.stopped { "stopped" } else { member.state.as_str() }.into(),
         units::age(member.since_seconds),
-        if member.in_layout { format!("{:.1} %", member.share * 100.0) } else { "-".into() },
+        match (member.in_layout, member.guest) {
+            (true, _) => format!("{:.1} %", member.share * 100.0),
+            (false, true) => "guest".into(),
+            (false, false) => "-".into(),
+        },
         member.zone.clone(),
         member.weight.to_string(),
         if member.version.is_empty() { "-".into() } else { member.version.clone() },

@@ -106,6 +106,7 @@ mod tests {
             version: "0".into(),
             is_self: number == 0,
             in_layout: *in_layout,
+            guest: false,
             stopped: false,
             pid: None,
             gateway: None,

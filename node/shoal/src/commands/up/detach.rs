@@ -153,7 +153,7 @@ async fn await_membership(client: &Client) -> Result<Result<(), String>, Failure
 }
 
 fn is_member(status: &StatusView) -> bool {
-    status.layout.is_some() && status.this().is_some_and(|this| this.in_layout)
+    status.layout.is_some() && status.this().is_some_and(|this| this.in_layout || this.guest)
 }
 
 #[cfg(test)]

@@ -1,0 +1,55 @@
+//! Guests compute, and the mesh does not miss them.
+
+use std::process::Command;
+
+use serde_json::Value;
+
+use crate::mesh::{Mesh, Peer, SECRET, wait};
+
+/// The names of the guests that a peer lists.
+fn guests_of(peer: &Peer) -> Option<Vec<String>> {
+    let status = peer.status().filter(|status| !status["layout"].is_null())?;
+    let guests = status["members"].as_array()?.iter().filter(|member| member["guest"] == true);
+    Some(guests.filter_map(|guest| guest["name"].as_str()).map(String::from).collect())
+}
+
+fn layout_of(peer: &Peer) -> Value {
+    peer.json(&["status", "--json"])["layout"].clone()
+}
+
+#[test]
+fn a_table_is_written_and_garbage_goes_while_one_guest_is_killed_and_another_is_frozen() {
+    let mesh = Mesh::of(1);
+    let (member, dir) = (&mesh.peers[0], mesh.dir.path());
+    let layout = layout_of(member);
+    let names = ["frozen", "killed", "stays"];
+    let [frozen, mut killed, mut stays] =
+        names.map(|name| Peer::start(dir, name, SECRET, &["--guest", "--join", &member.address]));
+    for peer in [member, &stays] {
+        wait("all guests to be listed", || guests_of(peer).filter(|guests| *guests == names));
+    }
+    assert!(member.ok(&["status"]).contains("guests  3, with 6 slots"));
+    let rows: String = (0..200_000).map(|n| format!("{n},{}\n", n % 10)).collect();
+    let file = mesh.file("rows.csv", format!("n,digit\n{rows}").as_bytes());
+    stays.ok(&["put", &file, "data/rows.csv"]);
+
+    killed.kill();
+    assert!(Command::new("kill").args(["-STOP", &frozen.pid().to_string()]).status().unwrap().success());
+    let sql = "CREATE TABLE data.pairs AS SELECT a.n, b.digit FROM 'data/rows.csv' a JOIN 'data/rows.csv' b USING (n)";
+    stays.ok(&["sql", sql]);
+    member.ok(&["rm", "data/rows.csv"]);
+    let chunks = || member.json(&["status", "--json"])["chunks"].as_u64().unwrap();
+    let before = chunks();
+    stays.ok(&["gc"]);
+    assert!(chunks() < before);
+    assert!(member.ok(&["sql", "SELECT sum(digit) FROM data.pairs"]).contains("900000"));
+    wait("the others to be forgotten", || guests_of(member).filter(|guests| *guests == ["stays"]));
+    assert_eq!(stays.json(&["status", "--json"])["chunks"], 0);
+
+    // The option is kept, and the address of the member too.
+    member.ok(&["leave", "stays"]);
+    assert_eq!(stays.ended(), Some(0));
+    let stays = Peer::start(dir, "stays", SECRET, &[]);
+    wait("the guest to be back", || guests_of(member).filter(|guests| *guests == ["stays"]));
+    assert_eq!((layout_of(member), layout_of(&stays)), (layout.clone(), layout));
+}
