@@ -223,6 +223,8 @@ pub(crate) struct Host {
     pub(crate) id: PeerId,
     pub(crate) zone: String,
     pub(crate) weight: u32,
+    /// Whether its peer starts as a guest.
+    pub(crate) is_guest: bool,
     pub(crate) slots: u32,
     pub(crate) disk: SimDisk,
     /// Whom it dials when it starts, and whether it forms a mesh if it finds none.

@@ -20,6 +20,9 @@ pub use job::JobEntry;
 pub use units::{Bytes, Share, Span};
 pub use vary::Vary;
 
+/// The zone of all guests, by which a fault chooses them.
+const GUEST_ZONE: &str = "guests";
+
 /// A mesh, what it has to do, and what goes wrong.
 ///
 /// Every field has a default: an empty file is a quiet mesh of 20 peers.
@@ -39,6 +42,9 @@ pub struct Scenario {
     /// So many of the hosts, those with the highest numbers, are not there
     /// before a `join` fault lets them in.
     pub latecomers: u32,
+    /// So many of the hosts, those with the highest numbers, are guests. Their zone is `guests`.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub guests: u32,
     /// Copies of each chunk (R).
     pub replicas: u32,
     /// Whether the peers are a mesh from the beginning, as after a power
@@ -146,6 +152,7 @@ impl Default for Scenario {
             duration: Span(Duration::from_secs(60)),
             heal: Span(Duration::from_secs(180)),
             latecomers: 0,
+            guests: 0,
             replicas: 3,
             formed: true,
             start_within: Span(Duration::from_secs(1)),
@@ -223,8 +230,21 @@ impl Default for Workload {
 impl Scenario {
     /// The zone of a host.
     pub(crate) fn zone_of(&self, host: HostId) -> String {
-        format!("zone-{}", host.0 % self.zones.max(1))
+        if self.is_guest(host) { GUEST_ZONE.into() } else { format!("zone-{}", host.0 % self.zones.max(1)) }
     }
+
+    /// The hosts that are no guests.
+    pub(crate) fn members(&self) -> u32 {
+        self.peers.saturating_sub(self.guests)
+    }
+
+    pub(crate) fn is_guest(&self, host: HostId) -> bool {
+        self.guests > 0 && host.0 >= self.members()
+    }
+}
+
+fn is_zero(count: &u32) -> bool {
+    *count == 0
 }
 
 impl Scenario {

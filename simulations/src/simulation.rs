@@ -201,6 +201,7 @@ impl Simulation {
         });
         let world = World::build(self.seed, config, network, specs.collect());
         world.state().trace.aloud = self.aloud;
+        world.make_guests(scenario.guests);
         if scenario.formed {
             world.form()?;
         }

@@ -57,9 +57,10 @@ impl World {
     pub(crate) fn is_formed(&self) -> bool {
         let peers = self.peers();
         let everyone = self.state().hosts.iter().filter(|host| host.held == 0).count();
+        let members = self.state().hosts.iter().filter(|host| host.held == 0 && !host.is_guest).count();
         peers.len() == everyone
             && peers.iter().all(|(_, peer)| {
-                peer.layout().is_some_and(|layout| layout.members.len() == everyone && !layout.is_joint())
+                peer.layout().is_some_and(|layout| layout.members.len() == members && !layout.is_joint())
             })
     }
 

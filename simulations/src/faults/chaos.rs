@@ -259,7 +259,7 @@ impl Harm {
     /// first (one, if that is all there should be), and a minority of the
     /// members may be gone for good.
     fn new(scenario: &Scenario, planned: &[Strike]) -> Self {
-        let most = (scenario.replicas as usize).min(2).min((scenario.peers as usize).div_ceil(2)).saturating_sub(1);
+        let most = (scenario.replicas as usize).min(2).min((scenario.members() as usize).div_ceil(2)).saturating_sub(1);
         let mut harm = Self { hosts: BTreeSet::new(), lost: BTreeSet::new(), most };
         for strike in planned {
             match strike.kind {

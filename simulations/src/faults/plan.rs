@@ -34,7 +34,7 @@ pub(crate) fn plan(scenario: &Scenario, seed: u64) -> Vec<Strike> {
         }
     }
     if let Some(chaos) = &scenario.chaos {
-        present.retain(|host| !scenario.is_late(*host));
+        present.retain(|host| !scenario.is_late(*host) && !scenario.is_guest(*host));
         strikes.extend(chaos.strikes(scenario, &present, &strikes, &mut Random::of(seed, &[501])));
     }
     strikes.sort_by_key(|strike| strike.at);

@@ -347,7 +347,7 @@ impl World {
 
 impl Host {
     fn info(&self, id: HostId, incarnation: u64) -> PeerInfo {
-        PeerInfo {
+        let info = PeerInfo {
             id: self.id,
             name: id.name(),
             zone: self.zone.clone(),
@@ -363,6 +363,7 @@ impl Host {
             revision: 0,
             mesh: None,
             replicas: self.replicas,
-        }
+        };
+        if self.is_guest { info.into_guest() } else { info }
     }
 }

@@ -30,7 +30,10 @@ impl World {
         let mut state = self.state();
         let now = state.heap.now();
         state.hosts[id.index()].disk.lose_everything();
-        state.ledger.copies.disk_lost(now, id);
+        // A guest's disk holds nothing, so its loss excuses nothing.
+        if !state.hosts[id.index()].is_guest {
+            state.ledger.copies.disk_lost(now, id);
+        }
         state.trace.line(now, Some(id), "has lost its disk".into());
     }
 

@@ -30,7 +30,7 @@ pub(crate) fn are_deaths_lone(scenario: &Scenario, strikes: &[Strike]) -> bool {
         latest(&pair[0]).is_some_and(|died| died + APART <= pair[1].at)
             && pair[0].until().is_some_and(|back| back + BACK <= pair[1].at)
     };
-    let can_bear = strikes.is_empty() || scenario.peers >= 3 && scenario.replicas >= 2;
+    let can_bear = strikes.is_empty() || scenario.members() >= 3 && scenario.replicas >= 2;
     can_bear
         && scenario.network.loss.0 == 0.0
         && strikes.iter().all(|strike| latest(strike).is_some())

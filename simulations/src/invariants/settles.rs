@@ -13,6 +13,7 @@ const JOINT: Duration = Duration::from_secs(120);
 
 /// After the last fault everyone comes to one layout, which is not joint and
 /// has exactly those who are there; and no layout is joint for long before.
+/// No layout ever has a guest.
 #[derive(Default)]
 pub(crate) struct Settles {
     calm: Calm,
@@ -40,6 +41,10 @@ impl Invariant for Settles {
         let joint_since = self.newest.filter(|_| layout.is_joint()).map(|(_, since)| since);
         // A peer that is away holds it up: wait for the last of them.
         let involved = involved(world, &layout);
+        let is_guest = |host: &&HostId| world.state().hosts.get(host.index()).is_some_and(|host| host.is_guest);
+        if let Some(guest) = involved.iter().find(is_guest) {
+            world.violate(self.name(), &[host, *guest], format!("layout {} has the guest {guest}", layout.version));
+        }
         let calm_since = involved.iter().map(|host| self.calm.host_since(*host)).collect::<Option<Vec<Duration>>>();
         if let (Some(joint), Some(calm)) = (joint_since, calm_since.and_then(|all| all.into_iter().max()))
             && now > joint.max(calm) + JOINT
@@ -74,7 +79,8 @@ fn involved(world: &World, layout: &Layout) -> Vec<HostId> {
 fn first_wrong(world: &World) -> Option<String> {
     let (up, names) = {
         let state = world.state();
-        let mut up: Vec<PeerId> = state.hosts.iter().filter(|host| host.is_up()).map(|host| host.id).collect();
+        let mut up: Vec<PeerId> =
+            state.hosts.iter().filter(|host| host.is_up() && !host.is_guest).map(|host| host.id).collect();
         up.sort();
         (up, state.by_id.clone())
     };

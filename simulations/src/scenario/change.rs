@@ -4,11 +4,15 @@ use super::{JobEntry, Scenario, Share, Span};
 use crate::faults::{FaultEntry, FaultKind, Reclaim, Victims};
 
 impl Scenario {
-    /// The same with so many hosts. Of latecomers there is the same share.
+    /// The same with so many hosts. Of latecomers there is the same share. The members of a scenario with
+    /// guests stay as many, as far as that leaves room for a guest.
     #[must_use]
     pub fn with_peers(mut self, peers: u32) -> Self {
         let late = u64::from(self.latecomers) * u64::from(peers) / u64::from(self.peers.max(1));
         self.latecomers = u32::try_from(late).unwrap_or(0).min(peers.saturating_sub(1));
+        if self.guests > 0 {
+            self.guests = peers.saturating_sub(self.members()).max(1).min(peers.saturating_sub(1));
+        }
         self.zones = self.zones.min(peers.max(1));
         self.peers = peers;
         self.vary.peers = None;

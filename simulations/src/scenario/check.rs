@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use shoal_types::{Error, Result};
 
-use super::{JobEntry, Scenario, Span, Workload};
+use super::{GUEST_ZONE, JobEntry, Scenario, Span, Workload};
 use crate::faults::{FaultEntry, FaultKind, Victims};
 
 impl Scenario {
@@ -21,6 +21,7 @@ impl Scenario {
         within("replicas", self.replicas, 1, Self::REPLICAS_MAX, "copies of each chunk; 3 is usual")?;
         within("zones", self.zones, 1, self.peers, "peers are in the zones in turn")?;
         within("latecomers", self.latecomers, 0, self.peers - 1, "somebody has to be there to be joined")?;
+        within("guests", self.guests, 0, self.peers - 1, "guests are some of the peers, and one has to keep the data")?;
         within("hosts.slots", self.hosts.slots, 1, 10_000, "tasks that a host runs at once")?;
         let duration = ("duration", self.duration);
         lasts(duration, Duration::from_millis(1), Self::DURATION_MAX)?;
@@ -114,6 +115,7 @@ impl Scenario {
             return Err(("every is less than 1ms".into(), "leave `every` out for once"));
         }
         if let Some(zone) = &fault.zone
+            && (self.guests == 0 || zone != GUEST_ZONE)
             && (0..self.zones).all(|n| *zone != format!("zone-{n}"))
         {
             return Err((format!("there is no zone '{zone}'"), "zones are zone-0, zone-1, … as many as `zones` says"));

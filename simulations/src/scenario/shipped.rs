@@ -24,6 +24,7 @@ shipped!(
     "takeover",
     "straggler",
     "streams",
+    "office",
 );
 
 impl Scenario {

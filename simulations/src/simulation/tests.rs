@@ -1,3 +1,4 @@
+mod guests;
 mod jobs;
 mod streams;
 

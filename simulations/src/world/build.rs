@@ -41,6 +41,7 @@ impl World {
                 id: PeerId::from_bytes(*blake3::hash(&id).as_bytes()),
                 zone: spec.zone,
                 weight: spec.weight,
+                is_guest: false,
                 slots: spec.slots,
                 disk: SimDisk::new(random(200).next_u64(), spec.disk),
                 join: if n == 0 { Vec::new() } else { vec![HostId(0)] },
@@ -66,6 +67,11 @@ impl World {
         Self::new(seed, config, hosts.collect(), Network::new(network))
     }
 
+    /// Makes the last hosts guests, from their next start on.
+    pub(crate) fn make_guests(&self, count: u32) {
+        self.state().hosts.iter_mut().rev().take(count as usize).for_each(|host| host.is_guest = true);
+    }
+
     /// Makes the hosts members of one mesh that has been there before: each
     /// disk holds its layout, and where some of the others were.
     pub(crate) fn form(&self) -> Result<()> {
@@ -73,7 +79,7 @@ impl World {
             let state = self.state();
             let mut members: Vec<Member> = (0u32..)
                 .zip(&state.hosts)
-                .filter(|(_, host)| host.held == 0)
+                .filter(|(_, host)| host.held == 0 && !host.is_guest)
                 .map(|(n, host)| Member {
                     id: host.id,
                     name: HostId(n).name(),
@@ -93,7 +99,7 @@ impl World {
                 previous: None,
                 replicas: self.config().replicas,
             };
-            let present = (0u32..).zip(&state.hosts).filter(|(_, host)| host.held == 0);
+            let present = (0u32..).zip(&state.hosts).filter(|(_, host)| host.held == 0 && !host.is_guest);
             let addresses: Vec<(PeerId, Vec<String>)> =
                 present.map(|(n, host)| (host.id, vec![HostId(n).address()])).collect();
             (layout, addresses)
@@ -104,7 +110,7 @@ impl World {
             let (peer, disk) = {
                 let state = self.state();
                 let host = &state.hosts[id.index()];
-                if host.held > 0 {
+                if host.held > 0 || host.is_guest {
                     continue;
                 }
                 (host.id, host.disk.clone())

@@ -4,6 +4,7 @@ mod collecting_now;
 mod copies;
 mod crowd;
 mod disaster;
+mod guests;
 mod history;
 mod jobs;
 mod keys;

@@ -84,4 +84,5 @@ runs_clean! {
     disks_run_clean: "disks",
     join_storm_runs_clean: "join-storm",
     straggler_runs_clean: "straggler",
+    office_runs_clean: "office",
 }
