@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::browser::Browser;
 use crate::http::ask;
-use crate::mesh::{Mesh, Peer};
+use crate::mesh::{Mesh, Peer, SECRET, wait};
 
 fn rows(peer: &Peer, sql: &str) -> (u16, Value) {
     let body = json!({ "sql": sql }).to_string();
@@ -276,6 +276,22 @@ fn of_a_thousand_peers_those_that_are_not_well_come_first_and_each_can_be_found(
         seen[1].as_str().unwrap().starts_with("peer-2") && seen[4].as_str().unwrap().starts_with("peer-777"),
         "{seen}"
     );
+}
+
+#[test]
+#[ignore = "needs chromedriver"]
+fn a_guest_is_marked_and_counted_apart_and_not_missed() {
+    let browser = Browser::start();
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    let mut guest = Peer::start(mesh.dir.path(), "laptop", SECRET, &["--guest", "--join", &peer.address]);
+    browser.open(&page_of(peer));
+    browser.reads("#peers tbody tr:last-child", &["laptop", "guest", " core"]);
+    browser.reads("#figures", &["1 of 1", "alive, and 1 guest"]);
+    guest.kill();
+    let alive = "document.querySelector('#figures div').innerText";
+    wait("the guest to be gone", || (!browser.value(alive).to_string().contains("guest")).then_some(()));
+    browser.reads("#figures div:first-child:not(.warn)", &["1 of 1"]);
 }
 
 #[test]

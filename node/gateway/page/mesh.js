@@ -11,6 +11,8 @@ const FEW = 24;
 const ROWS_MAX = 100;
 
 const ORDER = { dead: 0, suspected: 1, leaving: 2, alive: 3 };
+/** The mesh does not miss a guest, so guests come last in any state. */
+const rank = (member) => (member.guest ? ORDER.alive + 1 : ORDER[member.state]);
 
 export function open(selected) {
   if (selected) document.getElementById("links").scrollIntoView({ block: "nearest" });
@@ -38,9 +40,9 @@ export function draw(state, selected) {
   find.hidden = members.length <= FEW;
   find.oninput = () => draw(state, selected);
   const word = find.value.trim().toLowerCase();
-  const found = members.filter((member) => !word || `${member.name} ${member.zone} ${member.id}`.toLowerCase().includes(word));
+  const found = members.filter((member) => !word || `${member.name} ${member.zone} ${member.id} ${member.guest ? "guest" : ""}`.toLowerCase().includes(word));
   const names = new Intl.Collator("en", { numeric: true });
-  found.sort((a, b) => ORDER[a.state] - ORDER[b.state] || names.compare(a.name, b.name));
+  found.sort((a, b) => rank(a) - rank(b) || names.compare(a.name, b.name));
   const shown = found.slice(0, ROWS_MAX);
   say(document.getElementById("peers-count"), shown.length < members.length ? `${count(shown.length)} of ${count(members.length)}` : "");
   keep(document.querySelector("#peers tbody"), shown, (member) => member.id, makePeer, (row, member) => updatePeer(row, member, members.length));
@@ -48,11 +50,13 @@ export function draw(state, selected) {
 }
 
 function drawFigures({ status, health, isLimited, jobs: list }) {
-  const alive = status.members.filter((member) => member.state === "alive").length;
+  const members = status.members.filter((member) => !member.guest);
+  const alive = members.filter((member) => member.state === "alive").length;
+  const guests = status.members.filter((member) => member.guest && member.state === "alive").length;
   const running = list.filter(jobs.runs).length;
   const stored = health?.members.reduce((sum, member) => sum + (member.chunk_bytes ?? 0), 0);
   const figures = [
-    ["Peers", `${count(alive)} of ${count(status.members.length)}`, "alive", alive < status.members.length && "warn"],
+    ["Peers", `${count(alive)} of ${count(members.length)}`, guests ? `alive, and ${plural(guests, "guest")}` : "alive", alive < members.length && "warn"],
     ["Running", count(running), running === 1 ? "job" : "jobs"],
     ["Stored", isLimited ? "–" : stored === undefined ? "…" : bytes(stored), `with ${status.layout?.replicas ?? 0} replicas`],
     isLimited && !status.moving ? ["Replicas", "–", "shown to admin keys"] : replicas(status, health),
@@ -96,11 +100,11 @@ function updatePeer(row, member, members) {
   else link.removeAttribute("href");
   link.title = member.id;
   const disk = member.condition?.disk;
-  const words = [member.self && "this peer", member.state !== "alive" && (member.stopped ? "stopped" : member.state), disk && disk !== "fine" && `disk ${disk}`];
+  const words = [member.self && "this peer", member.guest && "guest", member.state !== "alive" && (member.stopped ? "stopped" : member.state), disk && disk !== "fine" && `disk ${disk}`];
   say(word, words.filter(Boolean).join(", "));
   row.classList.toggle("away", member.state === "dead" || member.stopped);
   say(zone, member.zone);
-  say(share, `${(member.share * 100).toFixed(members > 200 ? 2 : 1)}%`);
+  say(share, member.guest ? "" : `${(member.share * 100).toFixed(members > 200 ? 2 : 1)}%`);
   // A peer that is away does not say what it holds.
   const { chunk_bytes: held, free_bytes: left } = member.condition ?? {};
   const isKnown = held != null && left != null;
@@ -138,7 +142,7 @@ function drawSwarm(members) {
   context.globalAlpha = 1;
   canvas.onpointermove = (event) => {
     const member = members[Math.floor(event.offsetY / size) * columns + Math.floor(event.offsetX / size)];
-    tip(event, member && [member.name, `${member.state}, zone ${member.zone}`, `${member.running} of ${plural(member.slots ?? 0, "slot")} busy`]);
+    tip(event, member && [member.name, `${member.state}, ${member.guest ? "guest" : `zone ${member.zone}`}`, `${member.running} of ${plural(member.slots ?? 0, "slot")} busy`]);
   };
   canvas.onpointerleave = (event) => tip(event);
 }
