@@ -96,12 +96,12 @@ fn small_queries_are_timed_beside_those_of_another_binary() {
 }
 
 #[test]
-#[ignore = "slow: three meshes, and two deaths"]
+#[ignore = "slow: four meshes, two deaths and a guest"]
 fn jobs_are_timed_with_deaths_and_beside_each_other() {
     let dir = tempfile::tempdir().unwrap();
     let args: Vec<&str> = "bench jobs --seconds 2 --tasks 20 --json".split(' ').collect();
     let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();
-    check_above_zero(&report, &["empty_tasks_per_second", "job_seconds"]);
+    check_above_zero(&report, &["empty_tasks_per_second", "job_seconds", "guest_first_task_seconds"]);
     for death in ["killed_worker_seconds", "killed_coordinator_seconds"] {
         assert!(number(&report, death) > -number(&report, "job_seconds"), "{report}");
     }

@@ -1,4 +1,4 @@
-//! Measures the scheduler: its rate of tasks, the cost of a death, and a small query beside a large job.
+//! Measures the scheduler: its rate of tasks, the cost of a death, a guest's start, and small queries beside a job.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
@@ -8,7 +8,7 @@ use serde::Serialize;
 use shoal_cli::failure::Failure;
 use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
 use shoal_cli::stdout;
-use shoal_gateway::view::JobView;
+use shoal_gateway::view::{EventView, JobView, TimedEvent};
 use shoal_gateway::{Client, Rows, SqlUpdate};
 use shoal_host::cores;
 use shoal_types::{JobOptions, Query};
@@ -18,7 +18,7 @@ use crate::bench_mesh::start_mesh;
 use crate::options::OutputOptions;
 use crate::statistics::median;
 
-/// Empty tasks a second, what a killed worker or coordinator costs, and a small query beside a large job.
+/// Empty tasks a second, what a death costs, how soon a guest works, and a small query beside a large job.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal bench jobs
@@ -50,6 +50,8 @@ struct Report {
     /// How much longer it takes if that peer is killed at half time.
     killed_worker_seconds: f64,
     killed_coordinator_seconds: f64,
+    /// From the start of a guest's process until it begins a task of a running job.
+    guest_first_task_seconds: f64,
     small_alone: Latency,
     small_beside: Latency,
 }
@@ -62,6 +64,9 @@ const LARGE_TASKS_PER_PEER: u64 = 32;
 
 /// Rows of each task in the first trial of the large job's speed.
 const TRIAL_ROWS: u64 = 10_000;
+
+/// About how long the job would take that a guest joins. It is cancelled once the guest has finished a task.
+const GUEST_JOB_SECONDS: f64 = 20.0;
 
 /// Runs of the small query on the idle mesh.
 const ALONE_RUNS: usize = 100;
@@ -77,6 +82,8 @@ const READER: usize = 2;
 /// The large job, and how it ends without a death.
 struct LargeJob {
     query: Query,
+    tasks: u64,
+    rows_per_task: u64,
     time: Duration,
     fingerprint: Option<String>,
 }
@@ -101,6 +108,8 @@ impl JobsArgs {
         eprintln!("the coordinator is killed");
         let killed_coordinator_seconds =
             self.on_new_mesh(async |mesh| large.cost_of_death(mesh, COORDINATOR).await).await?;
+        eprintln!("a guest joins");
+        let guest_first_task_seconds = self.on_new_mesh(async |mesh| large.first_task_of_guest(mesh).await).await?;
         let report = Report {
             peers: self.peers,
             cores: cores(),
@@ -108,6 +117,7 @@ impl JobsArgs {
             job_seconds: large.time.as_secs_f64(),
             killed_worker_seconds,
             killed_coordinator_seconds,
+            guest_first_task_seconds,
             small_alone,
             small_beside,
         };
@@ -146,17 +156,18 @@ impl JobsArgs {
         let (client, wanted) = (mesh.client(COORDINATOR)?, f64::from(self.seconds));
         let tasks = LARGE_TASKS_PER_PEER * u64::from(self.peers);
         let mut rows = TRIAL_ROWS;
-        let query = loop {
+        let rows_per_task = loop {
             let seconds = time_query(&client, sum_of_series(tasks, rows)).await?.as_secs_f64();
             if seconds > wanted / 8.0 {
-                break Query::new(sum_of_series(tasks, (rows as f64 * wanted / seconds) as u64));
+                break (rows as f64 * wanted / seconds) as u64;
             }
             rows *= 3;
         };
+        let query = Query::new(sum_of_series(tasks, rows_per_task));
         let started = Instant::now();
         let job = detach(mesh, &query).await?;
         let fingerprint = result(mesh, &job).await?.fingerprint;
-        Ok(LargeJob { query, time: started.elapsed(), fingerprint })
+        Ok(LargeJob { query, tasks, rows_per_task, time: started.elapsed(), fingerprint })
     }
 }
 
@@ -172,6 +183,29 @@ impl LargeJob {
         }
         Ok(started.elapsed().as_secs_f64() - self.time.as_secs_f64())
     }
+
+    /// The seconds from a guest's start until it begins a task of a job that was running before.
+    async fn first_task_of_guest(&self, mesh: &mut LocalMesh) -> Result<f64, Failure> {
+        let client = mesh.client(COORDINATOR)?;
+        let members = client.status().await?.members;
+        let rows_per_task = self.rows_per_task as f64 * GUEST_JOB_SECONDS / self.time.as_secs_f64();
+        let mut rows = client.sql(&Query::new(sum_of_series(self.tasks, rows_per_task as u64))).await?;
+        // Its first event says that it is planned.
+        rows.next().await?;
+        let started = Instant::now();
+        let first_task = async {
+            while let Some(update) = rows.next().await? {
+                // A task that is handed out may still wait for its fragment or a slot. Only its end tells when it began.
+                if let SqlUpdate::Event(TimedEvent { event: EventView::Finished { peer, elapsed_ms, .. }, .. }) = update
+                    && members.iter().all(|member| member.id != peer)
+                {
+                    return Ok(started.elapsed().saturating_sub(Duration::from_millis(elapsed_ms)).as_secs_f64());
+                }
+            }
+            Err(Failure::mesh("the job has ended before the guest ran a task", "report this, please"))
+        };
+        Ok(futures::try_join!(mesh.start_guest(), first_task)?.1)
+    }
 }
 
 impl Report {
@@ -185,6 +219,7 @@ impl Report {
             row("large job", self.job_seconds, 1, "s"),
             row("a killed worker adds", self.killed_worker_seconds, 1, "s"),
             row("a killed coordinator adds", self.killed_coordinator_seconds, 1, "s"),
+            row("a guest's first task after", self.guest_first_task_seconds, 1, "s"),
             row("small query alone, p50", self.small_alone.p50_ms, 1, "ms"),
             row("small query alone, p99", self.small_alone.p99_ms, 1, "ms"),
             row("small query beside it, p50", self.small_beside.p50_ms, 1, "ms"),

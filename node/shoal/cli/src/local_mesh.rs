@@ -83,6 +83,8 @@ impl Default for WriteMode {
 pub struct LocalMesh {
     pub children: Vec<Child>,
     place: MeshDir,
+    /// What the peers were started with.
+    shared: child::Options,
 }
 
 impl LocalMesh {
@@ -98,16 +100,7 @@ impl LocalMesh {
         machine_memory_bytes: u64,
     ) -> Result<Self, Failure> {
         let place = MeshDir::new(options.dir.clone())?;
-        // Dropping the mesh kills the children, on any return path.
-        let mut mesh = Self { children: Vec::new(), place };
-        mesh.spawn(options, faces, machine_memory_bytes).await?;
-        Ok(mesh)
-    }
-
-    async fn spawn(&mut self, options: &MeshOptions, faces: &[&str], machine_memory_bytes: u64) -> Result<(), Failure> {
-        let time = options.timeout.unwrap_or(READY_TIME + READY_TIME_PER_PEER * u32::from(options.peers));
-        let deadline = tokio::time::Instant::now() + time;
-        let secret = Home::locate(Some(&self.place.dir))?;
+        let secret = Home::locate(Some(&place.dir))?;
         secret.create()?;
         secret.secret(None, None, false)?;
         let shared = child::Options {
@@ -118,19 +111,39 @@ impl LocalMesh {
             memory_bytes: options.memory_bytes.unwrap_or(machine_memory_bytes / u64::from(options.peers.max(1))),
             writing: options.writing,
             allow_exec: options.allow_exec,
+            is_guest: false,
             faces: faces.iter().map(|face| format!("--{face}=127.0.0.1:0")).collect(),
         };
+        // Dropping the mesh kills the children, on any return path.
+        let mut mesh = Self { children: Vec::new(), place, shared };
+        mesh.spawn(options).await?;
+        Ok(mesh)
+    }
+
+    async fn spawn(&mut self, options: &MeshOptions) -> Result<(), Failure> {
+        let time = options.timeout.unwrap_or(READY_TIME + READY_TIME_PER_PEER * u32::from(options.peers));
+        let deadline = tokio::time::Instant::now() + time;
         for number in 1..=options.peers {
             let dir = self.place.dir.join(format!("peer-{number}"));
             // The other peers join at the first one's address.
             let join = self.children.first().and_then(Child::address);
-            self.children.push(Child::spawn(number, &dir, join, &shared)?);
+            self.children.push(Child::spawn(number, &dir, join, &self.shared)?);
             if number == 1 {
                 ready::await_addresses(&mut self.children, deadline).await?;
             }
         }
         ready::await_addresses(&mut self.children, deadline).await?;
         ready::await_one_mesh(&mut self.children, deadline).await
+    }
+
+    /// Starts one more peer as a guest, and waits until it listens. It may not have joined yet.
+    pub async fn start_guest(&mut self) -> Result<(), Failure> {
+        let number = u16::try_from(self.children.len() + 1).unwrap_or(u16::MAX);
+        let dir = self.place.dir.join(format!("peer-{number}"));
+        let join = self.children.first().and_then(Child::address);
+        let options = child::Options { is_guest: true, replicas: None, ..self.shared.clone() };
+        self.children.push(Child::spawn(number, &dir, join, &options)?);
+        ready::await_addresses(&mut self.children, tokio::time::Instant::now() + READY_TIME).await
     }
 
     /// The parent of the peers' data directories.

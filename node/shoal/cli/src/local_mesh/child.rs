@@ -21,6 +21,7 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(20);
 const LOG_TAIL_BYTES: u64 = 2 << 10;
 
 /// The options that all children share.
+#[derive(Clone)]
 pub(crate) struct Options {
     pub(crate) program: Option<PathBuf>,
     pub(crate) secret_file: PathBuf,
@@ -29,6 +30,7 @@ pub(crate) struct Options {
     pub(crate) memory_bytes: u64,
     pub(crate) writing: WriteMode,
     pub(crate) allow_exec: bool,
+    pub(crate) is_guest: bool,
     /// The options for other protocols than the gateway's.
     pub(crate) faces: Vec<String>,
 }
@@ -83,6 +85,9 @@ impl Child {
         }
         if options.allow_exec {
             command.arg("--allow-exec");
+        }
+        if options.is_guest {
+            command.arg("--guest");
         }
         command.args(&options.faces);
         // A variable, because not every release has the option.
