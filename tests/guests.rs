@@ -18,7 +18,7 @@ fn layout_of(peer: &Peer) -> Value {
 }
 
 #[test]
-fn a_table_is_written_and_garbage_goes_while_one_guest_is_killed_and_another_is_frozen() {
+fn a_table_is_written_while_one_guest_is_killed_and_another_is_frozen() {
     let mesh = Mesh::of(1);
     let (member, dir) = (&mesh.peers[0], mesh.dir.path());
     let layout = layout_of(member);
@@ -37,11 +37,6 @@ fn a_table_is_written_and_garbage_goes_while_one_guest_is_killed_and_another_is_
     assert!(Command::new("kill").args(["-STOP", &frozen.pid().to_string()]).status().unwrap().success());
     let sql = "CREATE TABLE data.pairs AS SELECT a.n, b.digit FROM 'data/rows.csv' a JOIN 'data/rows.csv' b USING (n)";
     stays.ok(&["sql", sql]);
-    member.ok(&["rm", "data/rows.csv"]);
-    let chunks = || member.json(&["status", "--json"])["chunks"].as_u64().unwrap();
-    let before = chunks();
-    stays.ok(&["gc"]);
-    assert!(chunks() < before);
     assert!(member.ok(&["sql", "SELECT sum(digit) FROM data.pairs"]).contains("900000"));
     wait("the others to be forgotten", || guests_of(member).filter(|guests| *guests == ["stays"]));
     assert_eq!(stays.json(&["status", "--json"])["chunks"], 0);

@@ -351,7 +351,7 @@ impl UpArgs {
             signal = interrupts.next() => {
                 say("stopping; once more to end at once");
                 interrupts.end_at_next(signal);
-                if self.drain { drain(&running.peer).await } else { StopReason::Asked }
+                if self.drain && !self.guest { drain(&running.peer).await } else { StopReason::Asked }
             }
         };
         home.remove_peer_file();
