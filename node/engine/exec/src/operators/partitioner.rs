@@ -110,3 +110,50 @@ fn first_words(values: &ArrayRef, order: SortOptions) -> Vec<u64> {
     }
     words
 }
+
+#[cfg(test)]
+mod tests {
+    use arrow::array::{AsArray, Int64Array, StringViewArray};
+    use arrow::compute::cast;
+    use arrow::datatypes::{DataType, TimeUnit, UInt32Type};
+    use datafusion::physical_expr::expressions::Column;
+
+    use super::*;
+
+    const ROWS: u32 = 16;
+
+    /// Returns the bucket of each row among 13, as a hex digit.
+    fn buckets(keys: &[ArrayRef]) -> String {
+        let rows: ArrayRef = Arc::new(UInt32Array::from_iter_values(0..ROWS));
+        let batch = RecordBatch::try_from_iter(keys.iter().chain([&rows]).map(|column| ("c", column.clone()))).unwrap();
+        let columns = (0..keys.len()).map(|at| Arc::new(Column::new("c", at)) as Arc<dyn PhysicalExpr>).collect();
+        let mut partitioner = Partitioner::new(&Partitioning::Hash(columns, 13), &batch.schema()).unwrap().unwrap();
+        let mut digits = vec![String::new(); ROWS as usize];
+        for (bucket, piece) in partitioner.partition(batch).unwrap() {
+            for row in piece.column(keys.len()).as_primitive::<UInt32Type>().values() {
+                digits[*row as usize] = format!("{bucket:x}");
+            }
+        }
+        digits.concat()
+    }
+
+    /// Peers that hashed a key differently would split its group, and miss its matches in a join.
+    #[test]
+    fn a_key_has_the_same_bucket_on_every_machine() {
+        let numbers: Int64Array = (0..i64::from(ROWS)).map(|n| (n != 5).then_some(n * 1_000_003)).collect();
+        for (data_type, expected) in [
+            (DataType::Int32, "190200926a57a89b"),
+            (DataType::Int64, "190200926a57a89b"),
+            (DataType::Float64, "16a650811018b215"),
+            (DataType::Decimal128(20, 2), "1c3520026c8b7572"),
+            (DataType::Timestamp(TimeUnit::Microsecond, None), "190200926a57a89b"),
+            (DataType::Utf8, "c4b4b00a04b51545"),
+            (DataType::Utf8View, "19ac202c72226971"),
+        ] {
+            assert_eq!(buckets(&[cast(&numbers, &data_type).unwrap()]), expected, "{data_type}");
+        }
+        let texts = StringViewArray::from_iter_values((0..ROWS as usize).map(|n| "shoal ".repeat(n * n)));
+        assert_eq!(buckets(&[Arc::new(texts.clone())]), "100a05753a14034c");
+        assert_eq!(buckets(&[Arc::new(numbers), Arc::new(texts)]), "641955a9b5665272");
+    }
+}
