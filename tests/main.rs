@@ -48,6 +48,7 @@ mod objects;
 mod outcomes;
 mod page;
 mod phases;
+mod processors;
 mod programs;
 mod queries;
 mod reading;

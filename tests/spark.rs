@@ -11,7 +11,8 @@ mod python_text;
 use serde_json::Value;
 
 use self::client::SparkSession;
-use crate::mesh::Mesh;
+use crate::mesh::{Mesh, Peer};
+use crate::processors::mixed_mesh;
 
 /// The files whose cases in SQL need nothing of Python but views and settings.
 const TOPICS: &str = "aggregates arrays casts conditionals dates decimals generators groups joins json lambdas literals \
@@ -30,12 +31,33 @@ async fn all_sql_cases_get_the_answers_of_spark() {
     assert!(compared >= 500, "only {compared} cases ran");
 }
 
+#[tokio::test]
+async fn an_old_and_a_new_processor_compute_the_same_bits() {
+    let sql = "SELECT bit_xor(xxhash64(exp(x), expm1(x), ln(x), log1p(x), log2(x), log10(x), pow(x, y), hypot(x, y), \
+               sin(x), cos(x), tan(x), asin(y), acos(y), atan(x), atan2(x, y), sinh(x), cosh(x), tanh(y), \
+               normal)) AS bits \
+               FROM (SELECT id / 499D AS x, id / 5001D AS y, randn(7) AS normal FROM range(1, 5001, 1, 1))";
+    let mesh = mixed_mesh(&["--spark", "127.0.0.1:0"]);
+    for peer in &mesh.peers {
+        let answer = SparkSession::connect(&spark_address(peer), 0).await.sql(sql).await;
+        assert_eq!(
+            python_text::lines(&answer, true),
+            ["columns bits: bigint", "(4388549445521960944)"],
+            "{}",
+            peer.name
+        );
+    }
+}
+
+fn spark_address(peer: &Peer) -> String {
+    let announced: Value = serde_json::from_slice(&std::fs::read(peer.dir.join("peer.json")).unwrap()).unwrap();
+    announced["faces"]["spark"].as_str().unwrap().trim_start_matches("sc://").to_owned()
+}
+
 /// Runs the first query of each topic and every `stride`th after it, and all other statements. Returns their number.
 async fn compare_every(stride: usize) -> usize {
     let mesh = Mesh::with(1, &["--spark", "127.0.0.1:0"]);
-    let announced: Value =
-        serde_json::from_slice(&std::fs::read(mesh.peers[0].dir.join("peer.json")).unwrap()).unwrap();
-    let address = announced["faces"]["spark"].as_str().unwrap().trim_start_matches("sc://");
+    let address = &spark_address(&mesh.peers[0]);
     let (mut compared, mut differences) = (0, Vec::new());
     for (number, topic) in TOPICS.split(' ').enumerate() {
         let mut session = SparkSession::connect(address, number).await;

@@ -8,6 +8,7 @@
 //! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split` |
 //! | other scalars | `coalesce`, `decimal_*`, `normalize`, `only_value`, `range_key`, `size_limit`, `type_of` |
 //! | aggregates | `avg`, `co_moments`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
+//! | `exp`, `sin` and their kin, for the whole program | `c_math` |
 //! | random values | [`volatile`] |
 //!
 //! This crate is internal to Shoal: any release may change its items.
@@ -16,6 +17,7 @@
 
 mod at_time_zone;
 mod avg;
+mod c_math;
 mod clock;
 mod co_moments;
 mod coalesce;
