@@ -138,7 +138,7 @@ struct Asker {
 impl Asker {
     fn new(gateway: &str) -> Self {
         let runtime = Builder::new_current_thread().enable_all().build().unwrap();
-        Self { runtime, client: Client::new(gateway).unwrap() }
+        Self { runtime, client: Client::new(gateway).unwrap().pinned() }
     }
 
     fn put(&mut self, name: &str, content: Bytes) -> Result<(), ClientError> {

@@ -28,7 +28,7 @@ impl Asker {
     pub(crate) fn ask(&mut self, gateway: &str, history: &History, name: &ObjectName, asked: Asked) -> Answer {
         let client = match self.client.take() {
             Some(client) if client.address() == gateway => client,
-            _ => Client::new(gateway).unwrap(),
+            _ => Client::new(gateway).unwrap().pinned(),
         };
         let answer =
             self.runtime.block_on(async { tokio::time::timeout(self.patience, send(&client, name, asked)).await });

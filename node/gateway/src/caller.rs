@@ -1,6 +1,6 @@
 //! Finds out who asks. A handler gets the peer only as [`AsCaller`], held to that caller's rights.
 //!
-//! The router has no state, so there is no other way to a [`Peer`].
+//! The router has no state, so there is no other way to a [`Peer`]. Only the route of proofs has one of its own.
 
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::header::{AUTHORIZATION, USER_AGENT};
@@ -57,10 +57,10 @@ pub(crate) async fn identify(
     Ok(response)
 }
 
-/// The page's own files and the authority's certificate: a client needs them before it can send a key.
+/// The page's own files, the authority's certificate and proofs: a client needs them before it can send a key.
 fn is_public(method: &Method, path: &str) -> bool {
     (method == Method::GET || method == Method::HEAD)
-        && (path == "/" || path.starts_with("/page/") || path == "/v1/authority")
+        && (path == "/" || path.starts_with("/page/") || path == "/v1/authority" || path == "/v1/proof")
 }
 
 /// The key of a request. Other schemes are meant for a proxy in front of the gateway.

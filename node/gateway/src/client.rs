@@ -7,13 +7,16 @@ mod error;
 mod garbage;
 mod http;
 mod keys;
+mod known;
 mod limits;
 mod login;
 mod objects;
 mod peers;
 mod progress_stream;
+mod route;
 mod rows;
 mod run;
+mod search;
 mod streams;
 mod transfers;
 
@@ -24,12 +27,13 @@ use reqwest::Method;
 use shoal_types::{Error, JobOptions, Query, RoleChange};
 
 use address::Address;
-use attending::SilenceLimits;
 pub use error::ClientError;
+use known::KnownPeers;
 pub use login::{Login, Trust};
 pub use objects::{Download, ListPage};
-use peers::{Observer, Peers};
+use peers::Observers;
 pub use progress_stream::{ProgressStream, ProgressUpdate};
+use route::Route;
 pub use rows::{Rows, SqlUpdate};
 pub use streams::Tail;
 
@@ -44,13 +48,18 @@ pub(crate) type Result<T> = std::result::Result<T, ClientError>;
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// Speaks to a mesh through one peer at a time. Cheap to clone; connections are reused.
+///
+/// It learns the other members from the first peer that answers, and goes on at one of them when its peer dies or
+/// hangs. A [pinned](Client::pinned) client does not.
 #[derive(Debug, Clone)]
 pub struct Client {
     http: reqwest::Client,
-    peers: Arc<Peers>,
-    has_key: bool,
-    observer: Option<Observer>,
-    patience: SilenceLimits,
+    login: Arc<Login>,
+    route: Arc<Route>,
+    known: Arc<KnownPeers>,
+    observers: Observers,
+    /// The unit in which silence is counted.
+    round: Duration,
 }
 
 impl Client {
@@ -65,11 +74,13 @@ impl Client {
         let has_key = login.key.is_some();
         let peers = login.peers.iter().map(|peer| Address::parse(peer, has_key)).collect::<Result<Vec<_>>>()?;
         let first = peers.first().ok_or_else(|| Error::invalid("the login names no peer", ""))?;
-        Ok(Self::of(login.http_client(first)?, peers, has_key))
+        let login = Login { peers: peers.iter().map(|peer| peer.shown.clone()).collect(), ..login.clone() };
+        Ok(Self::of(login.http_client(first)?, login, Route::new(first.clone(), false)))
     }
 
-    fn of(http: reqwest::Client, peers: Vec<Address>, has_key: bool) -> Self {
-        Self { http, peers: Arc::new(Peers::new(peers)), has_key, observer: None, patience: SilenceLimits::default() }
+    fn of(http: reqwest::Client, login: Login, route: Route) -> Self {
+        let (login, route) = (Arc::new(login), Arc::new(route));
+        Self { http, login, route, known: Arc::default(), observers: Observers::default(), round: attending::ROUND }
     }
 
     /// Checks that a key may be sent to an address, and spells it as [`Client::address`] does.
@@ -79,12 +90,12 @@ impl Client {
 
     /// The address of the peer that is asked: `HOST:PORT`, after `https://` if it speaks TLS.
     pub fn address(&self) -> &str {
-        &self.peers.current().shown
+        &self.route.current().shown
     }
 
     pub async fn status(&self) -> Result<StatusView> {
-        let status = self.fetch(Method::GET, self.url(&["status"])).await?;
-        self.observe(&status);
+        let (status, address) = self.fetch_with_peer(Method::GET, self.url(&["status"])).await?;
+        self.learn(address, &status);
         Ok(status)
     }
 
@@ -102,12 +113,12 @@ impl Client {
     /// Has a member take another part in keeping the data: `self`, or one by
     /// its name or the beginning of its id.
     pub async fn change_role(&self, member: &str, change: &RoleChange) -> Result<()> {
-        if member == "self" && self.peers.has_several() {
+        if member == "self" && self.has_several() {
             let hint = "name the member; shoal status lists them";
             return Err(Error::invalid("any of several peers may answer, so 'self' names none", hint).into());
         }
         let request = self.request(Method::POST, self.url(&["members", member, "role"])).timeout(ANSWER_TIME_MAX);
-        self.send(request.json(change)).await.map(drop)
+        self.for_member(member).send(request.json(change)).await.map(drop)
     }
 
     /// Jobs, newest first, without their events.

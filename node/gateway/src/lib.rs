@@ -3,6 +3,7 @@
 //! ```text
 //!   GET    /v1/status                   the mesh as this peer sees it
 //!   GET    /v1/authority                the certificate of the mesh's authority; needs no key
+//!   GET    /v1/proof?key=&nonce=        shows that this peer holds a key; needs none
 //!   GET    /v1/objects?prefix=&after=&limit=
 //!   GET    /v1/objects/BUCKET/KEY       ?version=; bytes (Range, If-Range, If-None-Match)
 //!   HEAD   /v1/objects/BUCKET/KEY       ?version=
@@ -73,6 +74,7 @@ mod lines;
 mod local_access;
 mod log_parts;
 mod private;
+mod proof;
 mod query;
 mod range;
 mod record;

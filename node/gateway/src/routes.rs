@@ -15,6 +15,7 @@ mod members;
 mod metrics;
 mod objects;
 mod page;
+mod proof;
 mod read;
 mod recover;
 mod rename;
@@ -84,6 +85,7 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/usage", get(usage::usage))
         .route("/v1/members/{who}/links", get(usage::links))
         .route("/v1/authority", get(authority::authority))
+        .route("/v1/proof", get(proof::prove).with_state(peer.clone()))
         .route("/v1/health", get(health::health))
         .route("/v1/scrub", post(scrub::scrub).layer(DefaultBodyLimit::max(SCRUB_BYTES_MAX)))
         .route("/v1/gc", get(garbage::waiting).post(garbage::collect).layer(DefaultBodyLimit::max(SCRUB_BYTES_MAX)))

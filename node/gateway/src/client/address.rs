@@ -44,6 +44,10 @@ impl Address {
         rebased
     }
 
+    pub(super) fn silent(&self) -> ClientError {
+        ClientError::Silent { address: self.shown.clone() }
+    }
+
     pub(super) fn strange(&self, what: impl Into<String>) -> ClientError {
         ClientError::Strange { address: self.shown.clone(), what: what.into() }
     }

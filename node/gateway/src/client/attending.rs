@@ -1,76 +1,135 @@
-//! Waiting for a peer that may have stopped in the middle.
+//! Tells a peer that hangs from one that is slow.
 //!
-//! What it is asked for takes as long as it takes. So when nothing has moved
-//! for a while it is asked for its status beside, and given up only where that
-//! does not come either: one that is stopped, or behind a dead machine, still
-//! has its connections taken by the kernel.
+//! A request takes as long as it takes. The kernel still accepts connections for a stopped process, so when nothing
+//! has moved for a while the peer is asked for its status. Any answer to any request shows that it is there. If none
+//! comes, another member is asked whether the mesh takes it for dead.
+//!
+//! Silence is counted in rounds, so the time for which the client itself was stopped does not count.
 
+use std::error::Error as _;
+use std::io::{self, ErrorKind};
 use std::pin::pin;
 use std::time::Duration;
 
-use futures::future::{Either, select};
-use reqwest::Method;
+use bytes::Bytes;
+use reqwest::Response;
 
+use super::address::Address;
+use super::known::{Contact, Opinion};
+use super::search::read_status;
 use super::{Client, ClientError, Result};
 
-/// How long a peer may take to show that it is there.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct SilenceLimits {
-    /// Without a byte in either direction, before it is asked.
-    pub(super) quiet: Duration,
-    /// For its status, which it mostly has within milliseconds.
-    pub(super) status: Duration,
-}
+/// The length of a round.
+pub(super) const ROUND: Duration = Duration::from_secs(1);
 
-/// Together less than [`ANSWER_TIME_MAX`](super::ANSWER_TIME_MAX), so that what
-/// is the matter is told for small answers too.
-impl Default for SilenceLimits {
-    fn default() -> Self {
-        Self { quiet: Duration::from_secs(20), status: Duration::from_secs(30) }
-    }
-}
+/// The silent rounds before the peer is asked for its status.
+const QUIET_ROUNDS: u32 = 2;
+
+/// Those before another member is asked about it. A peer that the mesh takes for dead is then given up.
+const DOUBT_ROUNDS: u32 = 8;
+
+/// Those before a peer is given up for another, although the mesh reaches it.
+const UNREACHED_ROUNDS: u32 = 30;
+
+/// Those before a peer is given up for none. Less than [`ANSWER_TIME_MAX`](super::ANSWER_TIME_MAX), so that small
+/// requests name the cause too.
+const ALONE_ROUNDS: u32 = 50;
 
 impl Client {
-    /// Waits for the next part of an answer while the peer is there.
-    ///
-    /// # Errors
-    /// [`ClientError::Silent`] when it does not say that it is.
-    pub(super) async fn attend<T>(&self, work: impl Future<Output = T>) -> Result<T> {
-        self.attend_while(work, || 0).await
+    /// The next piece of an answer, or `None` at its end.
+    pub(super) async fn next_piece(&self, response: &mut Response) -> Result<Option<Bytes>> {
+        let address = self.route.peer_of(response.url());
+        let piece = self.attend(address, response.chunk(), &|| 0).await?;
+        piece.map_err(|error| ClientError::from_http(&address.shown, &error))
     }
 
-    /// The same where bytes go the other way too, which `sent` counts.
-    pub(super) async fn attend_while<T>(&self, work: impl Future<Output = T>, sent: impl Fn() -> u64) -> Result<T> {
+    /// Waits for `work` while the peer at `address` is there. `sent` counts the pieces that go to it.
+    ///
+    /// # Errors
+    /// [`ClientError::Silent`] when it is given up.
+    pub(super) async fn attend<T>(
+        &self,
+        address: &Address,
+        work: impl Future<Output = T>,
+        sent: &(dyn Fn() -> u64 + Sync),
+    ) -> Result<T> {
         let mut work = pin!(work);
+        let signs_of_life = || (sent(), self.known.contact(address, |contact| contact.heard_at()));
+        let (mut before, mut rounds) = (signs_of_life(), 0);
         loop {
-            let before = sent();
-            if let Ok(done) = tokio::time::timeout(self.patience.quiet, &mut work).await {
+            if let Ok(done) = tokio::time::timeout(self.round, &mut work).await {
                 return Ok(done);
             }
-            if sent() != before {
-                continue;
+            let now = signs_of_life();
+            rounds = if now == before { rounds + 1 } else { 0 };
+            before = now;
+            if self.known.contact(address, |contact| give_up_if_due(contact, rounds)) {
+                return Err(address.silent());
             }
-            match select(work.as_mut(), pin!(self.is_silent())).await {
-                Either::Left((done, _)) => return Ok(done),
-                Either::Right((true, _)) if sent() == before => {
-                    return Err(ClientError::Silent { address: self.address().to_owned() });
-                }
-                Either::Right(_) => {}
+            if rounds >= QUIET_ROUNDS {
+                self.probe(address);
+            }
+            if rounds >= DOUBT_ROUNDS {
+                self.inquire(address);
             }
         }
     }
 
-    /// Whether the peer does not answer at all. One that refuses a connection
-    /// has ended, or is about to: then what is waited for ends by itself.
-    async fn is_silent(&self) -> bool {
-        let status = self.request(Method::GET, self.url(&["status"])).timeout(self.patience.status).send();
-        status.await.is_err_and(|error| error.is_timeout())
+    /// Asks a peer for its status in the background. All requests that wait share one probe.
+    pub(super) fn probe(&self, address: &Address) {
+        let Some(token) = self.known.contact(address, |contact| contact.probe.begin()) else { return };
+        let (client, address) = (self.clone(), address.clone());
+        tokio::spawn(async move {
+            let _token = token;
+            let answer = client.ask_status(&address, client.round * ALONE_ROUNDS).await;
+            if !answer.as_ref().is_err_and(is_silence) {
+                client.known.contact(&address, Contact::hear);
+            }
+            if let Ok(response) = answer
+                && let Some(status) = read_status(response).await
+            {
+                client.learn(&address, &status);
+            }
+        });
     }
+
+    /// Asks another member about a peer, in the background.
+    fn inquire(&self, address: &Address) {
+        let Some(token) = self.known.contact(address, |contact| contact.inquiry.begin()) else { return };
+        let (client, address) = (self.clone(), address.clone());
+        tokio::spawn(async move {
+            let _token = token;
+            let heard_at = client.known.contact(&address, |contact| contact.heard_at());
+            let Some((_, status)) = client.find_other(&address, true).await else { return };
+            client.known.contact(&address, |contact| {
+                if contact.heard_at() == heard_at {
+                    contact.take_opinion(&address, &status);
+                }
+            });
+        });
+    }
+}
+
+/// Whether nothing has answered. A peer that refuses a connection is ending, and its requests end by themselves.
+fn is_silence(error: &reqwest::Error) -> bool {
+    let causes = std::iter::successors(error.source(), |&cause| cause.source());
+    let mut kinds = causes.filter_map(|cause| cause.downcast_ref::<io::Error>()).map(io::Error::kind);
+    error.is_timeout() || kinds.any(|kind| matches!(kind, ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable))
+}
+
+fn give_up_if_due(contact: &mut Contact, silent_rounds: u32) -> bool {
+    let rounds_max = match contact.opinion {
+        Some(_) if contact.is_silent => 2 * QUIET_ROUNDS,
+        Some(Opinion::Dead) => DOUBT_ROUNDS,
+        Some(Opinion::MayLive) => UNREACHED_ROUNDS,
+        None => ALONE_ROUNDS,
+    };
+    contact.is_silent |= silent_rounds >= rounds_max;
+    silent_rounds >= rounds_max
 }
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
     use futures::{StreamExt, stream};
     use shoal_runtime::PutCondition;
     use shoal_types::ObjectName;
@@ -88,7 +147,7 @@ mod tests {
     {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut client = Client::new(&listener.local_addr().unwrap().to_string()).unwrap();
-        client.patience = SilenceLimits { quiet: QUIET, status: 2 * QUIET };
+        client.round = QUIET / 10;
         tokio::spawn(async move {
             while let Ok((socket, _)) = listener.accept().await {
                 tokio::spawn(serve(socket));

@@ -5,6 +5,7 @@ use reqwest::{Method, RequestBuilder, Response, Url};
 use serde::de::DeserializeOwned;
 use shoal_types::ObjectName;
 
+use super::address::Address;
 use super::{ANSWER_TIME_MAX, Client, ClientError, Result};
 use crate::reply::ErrorBody;
 use crate::{GUARD_HEADER, MARK_HEADER};
@@ -12,12 +13,12 @@ use crate::{GUARD_HEADER, MARK_HEADER};
 /// The longest JSON answer that is read, in bytes: a page of 1,000 names of
 /// 1 KiB with all that is said of each is well below, as is a job with 2,000
 /// events.
-const JSON_BYTES_MAX: usize = 64 << 20;
+pub(super) const JSON_BYTES_MAX: usize = 64 << 20;
 
 impl Client {
     /// `/v1/` and these segments, each encoded as needed.
     pub(super) fn url(&self, segments: &[&str]) -> Url {
-        let mut url = self.peers.current().base.clone();
+        let mut url = self.route.current().base.clone();
         if let Ok(mut path) = url.path_segments_mut() {
             path.clear().push("v1").extend(segments);
         }
@@ -37,8 +38,29 @@ impl Client {
 
     /// A small answer, parsed.
     pub(super) async fn fetch<T: DeserializeOwned>(&self, method: Method, url: Url) -> Result<T> {
-        let response = self.send(self.request(method, url).timeout(ANSWER_TIME_MAX)).await?;
-        self.parse(response).await
+        Ok(self.fetch_with_peer(method, url).await?.0)
+    }
+
+    /// Like [`Client::fetch`], with the peer that has answered.
+    pub(super) async fn fetch_with_peer<T: DeserializeOwned>(&self, method: Method, url: Url) -> Result<(T, &Address)> {
+        let (body, address) =
+            self.read_whole(self.request(method, url).timeout(ANSWER_TIME_MAX), JSON_BYTES_MAX).await?;
+        Ok((self.decode(&body)?, address))
+    }
+
+    /// The whole answer to a request that changes nothing. If it breaks off, it is asked for once more.
+    pub(super) async fn read_whole(&self, request: RequestBuilder, bytes_max: usize) -> Result<(Vec<u8>, &Address)> {
+        let again = request.try_clone();
+        let response = self.send(request).await?;
+        let address = self.route.peer_of(response.url());
+        match (self.body(response, bytes_max).await, again) {
+            (Err(error), Some(again)) if error.is_peer_lost() && self.knows_other_than(address) => {
+                let response = self.send(again).await?;
+                let address = self.route.peer_of(response.url());
+                Ok((self.body(response, bytes_max).await?, address))
+            }
+            (body, _) => Ok((body?, address)),
+        }
     }
 
     /// Sends, and gives the answer once its headers are there. An error
@@ -72,7 +94,7 @@ impl Client {
     /// All of an answer, unless it is longer than it may be.
     pub(super) async fn body(&self, mut response: Response, bytes_max: usize) -> Result<Vec<u8>> {
         let mut body = Vec::new();
-        while let Some(piece) = self.attend(response.chunk()).await?.map_err(|error| self.lost(&error))? {
+        while let Some(piece) = self.next_piece(&mut response).await? {
             if body.len() + piece.len() > bytes_max {
                 return Err(self.strange(format!("its answer is longer than {bytes_max} bytes")));
             }
@@ -82,8 +104,11 @@ impl Client {
     }
 
     pub(super) async fn parse<T: DeserializeOwned>(&self, response: Response) -> Result<T> {
-        let body = self.body(response, JSON_BYTES_MAX).await?;
-        serde_json::from_slice(&body).map_err(|error| self.strange(format!("its answer is not a peer's: {error}")))
+        self.decode(&self.body(response, JSON_BYTES_MAX).await?)
+    }
+
+    fn decode<T: DeserializeOwned>(&self, body: &[u8]) -> Result<T> {
+        serde_json::from_slice(body).map_err(|error| self.strange(format!("its answer is not a peer's: {error}")))
     }
 
     pub(super) fn lost(&self, error: &reqwest::Error) -> ClientError {

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use shoal_types::{KeyToken, SecretText};
 
 use super::address::Address;
+use super::route::Route;
 use super::{ANSWER_TIME_MAX, Client, ClientError, Result};
 
 /// How long a peer on this machine may take to take a connection.
@@ -17,7 +18,7 @@ const CONNECT_TIME_MAX: Duration = Duration::from_secs(3);
 const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The longest certificate that is read, in bytes.
-const CERTIFICATE_BYTES_MAX: usize = 16 << 10;
+pub(super) const CERTIFICATE_BYTES_MAX: usize = 16 << 10;
 
 /// How to reach a mesh. `Debug` does not print the key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,7 +91,7 @@ impl Client {
         let address = Address::parse(address, false)?;
         let http = builder(&address).tls_danger_accept_invalid_certs(true).build();
         let http = http.map_err(|error| address.strange(format!("no client can be made: {error}")))?;
-        Self::of(http, vec![address], false).authority().await
+        Self::of(http, Login::default(), Route::new(address, true)).authority().await
     }
 }
 

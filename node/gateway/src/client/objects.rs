@@ -134,8 +134,7 @@ impl Client {
         }
         let request = self.request(Method::GET, self.object_url("objects", name));
         let request = request.header(RANGE, format!("bytes={start}-{}", end - 1));
-        let response = self.send(request.header(IF_MATCH, format!("\"{version}\""))).await?;
-        let bytes = self.body(response, CHUNK_BYTES_MAX).await?;
+        let (bytes, _) = self.read_whole(request.header(IF_MATCH, format!("\"{version}\"")), CHUNK_BYTES_MAX).await?;
         match bytes.len() as u64 == end - start {
             true => Ok(bytes),
             false => Err(self.strange(format!("of {} bytes it gives {}", end - start, bytes.len()))),
@@ -144,8 +143,8 @@ impl Client {
 
     /// A chunk, checked against its name. Needs no quorum.
     pub async fn chunk(&self, chunk: ChunkId) -> Result<Bytes> {
-        let response = self.send(self.request(Method::GET, self.url(&["chunks", &chunk.to_string()]))).await?;
-        let bytes = self.body(response, CHUNK_BYTES_MAX).await?;
+        let request = self.request(Method::GET, self.url(&["chunks", &chunk.to_string()]));
+        let (bytes, _) = self.read_whole(request, CHUNK_BYTES_MAX).await?;
         let checked = HashedChunk::named(chunk, bytes.into());
         let what = || format!("the bytes of chunk {} are not what its name says", chunk.short());
         Ok(checked.ok_or_else(|| Error::BadFrame { what: what() })?.into_bytes())
@@ -312,16 +311,17 @@ impl Download {
     /// read on says why, which it could not in the middle of an answer.
     pub async fn next(&mut self) -> Result<Option<Bytes>> {
         loop {
-            let pinned = self.client.pinned_to(self.response.url());
-            let broken = match pinned.attend(self.response.chunk()).await {
-                Ok(Ok(piece)) => {
+            let broken = match self.client.next_piece(&mut self.response).await {
+                Ok(piece) => {
                     self.taken += piece.as_ref().map_or(0, Bytes::len) as u64;
                     return Ok(piece);
                 }
-                Ok(Err(error)) => pinned.lost(&error),
-                Err(silent) if self.client.peers.has_several() => silent,
-                Err(silent) => return Err(silent),
+                Err(error) => error,
             };
+            let address = self.client.route.peer_of(self.response.url());
+            if matches!(broken, ClientError::Silent { .. }) && !self.client.knows_other_than(address) {
+                return Err(broken);
+            }
             if self.resumed_at == Some(self.taken) {
                 return Err(broken);
             }

@@ -1,176 +1,253 @@
 //! Going on at another peer when the one that is asked is lost.
 //!
-//! A request is sent again only if it changes nothing or has not arrived. Any other
-//! fails as [cut](ClientError::Cut), and its sender may repeat it under its request id.
+//! A request is sent again only if it changes nothing, has not arrived, or has a request id and a body that is at
+//! hand. Any other fails as [cut](ClientError::Cut), and the next one goes to the other peer.
 
-use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use futures::StreamExt;
-use futures::stream::FuturesUnordered;
-use reqwest::{Method, Request, Response, Url};
+use reqwest::{Method, Request, Response, StatusCode};
 use shoal_types::Health;
-use tokio::sync::Mutex;
 
 use super::address::Address;
+use super::known::Contact;
+use super::route::Route;
 use super::{Client, ClientError, Result};
 use crate::view::StatusView;
+use crate::{APPEND_ID_HEADER, REQUEST_ID_HEADER};
 
-/// How long a peer may take to show that it is there.
-const PROBE_TIME_MAX: Duration = Duration::from_secs(15);
+/// The most peers that one request goes to, and the most that may be lost under it: it may be what ends them.
+const TRIES_MAX: usize = 4;
+const LOSSES_MAX: usize = 2;
 
-/// The peers that a client and its clones may ask. There is at least one.
-#[derive(Debug)]
-pub(super) struct Peers {
-    all: Vec<Address>,
-    current: AtomicUsize,
-    has_answered: AtomicBool,
-    /// Held while another peer is looked for.
-    moving: Mutex<()>,
+/// For how long after its last answer a peer counts as there.
+const FRESH_TIME_MAX: Duration = Duration::from_secs(1);
+
+type OnAddresses = dyn Fn(Vec<String>) + Send + Sync;
+type OnFailover = dyn Fn(&ClientError, &str) + Send + Sync;
+
+/// The callbacks of a client.
+#[derive(Clone, Default)]
+pub(super) struct Observers {
+    addresses: Option<Arc<OnAddresses>>,
+    failover: Option<Arc<OnFailover>>,
 }
 
-impl Peers {
-    pub(super) fn new(all: Vec<Address>) -> Self {
-        Self { all, current: AtomicUsize::new(0), has_answered: AtomicBool::new(false), moving: Mutex::new(()) }
-    }
-
-    pub(super) fn current(&self) -> &Address {
-        &self.all[self.current.load(Ordering::Relaxed)]
-    }
-
-    pub(super) fn has_several(&self) -> bool {
-        self.all.len() > 1
-    }
-}
-
-type Observe = dyn Fn(Vec<String>) + Send + Sync;
-
-/// Is told the mesh's peers whenever a status has come.
-#[derive(Clone)]
-pub(super) struct Observer(Arc<Observe>);
-
-impl fmt::Debug for Observer {
+impl fmt::Debug for Observers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Observer")
+        f.write_str("Observers")
     }
 }
 
 impl Client {
-    /// The addresses that this client may ask.
+    /// The addresses that this client was opened with.
     pub fn addresses(&self) -> Vec<String> {
-        self.peers.all.iter().map(|address| address.shown.clone()).collect()
+        if self.route.is_pinned { vec![self.address().to_owned()] } else { self.login.peers.clone() }
     }
 
     /// The addresses of the members that this client could ask too, the living first. Without TLS these are
     /// the ones on this machine.
     pub fn addresses_in(&self, status: &StatusView) -> Vec<String> {
-        let mut members: Vec<_> = status.members.iter().collect();
-        members.sort_by_key(|member| member.state != Health::Alive);
-        let is_tls = self.peers.current().is_tls();
-        let addresses = members.into_iter().filter_map(|member| match is_tls {
-            true => member.faces.get("https").cloned(),
-            false => member.pid.and(member.gateway.clone()),
-        });
-        addresses.collect()
+        addresses_of(status, self.route.current().is_tls())
     }
 
     /// A client with the same key and trust, which asks only the peer at `address`.
     pub fn only_at(&self, address: &str) -> Result<Self> {
-        let peers = Arc::new(Peers::new(vec![Address::parse(address, self.has_key)?]));
-        Ok(Self { peers, ..self.clone() })
+        Ok(self.pinned_to(Address::parse(address, self.login.key.is_some())?))
     }
 
-    /// The client to [wait](Client::attend) with for an answer from `url`. It asks that peer whether it is
-    /// there, even if other requests have moved on.
-    pub(super) fn pinned_to(&self, url: &Url) -> Cow<'_, Self> {
-        let mut all = self.peers.all.iter();
-        match all.find(|address| self.peers.has_several() && address.base.origin() == url.origin()) {
-            Some(address) => Cow::Owned(Self { peers: Arc::new(Peers::new(vec![address.clone()])), ..self.clone() }),
-            None => Cow::Borrowed(self),
-        }
+    /// A client that asks only the peer which this one asks now.
+    pub fn pinned(&self) -> Self {
+        self.pinned_to(self.route.current().clone())
+    }
+
+    /// A client that asks only another peer of the same mesh, if one answers.
+    pub async fn pinned_to_another(&self) -> Option<Self> {
+        let (address, status) = self.find_successor(self.route.current()).await?;
+        let other = self.pinned_to(address);
+        other.learn(other.route.current(), &status);
+        Some(other)
+    }
+
+    /// Names peers to go on at if the first one hangs before it has told the members. `mesh` is the id that they
+    /// must have, if it is known. They do not stand in for a first peer that is down.
+    pub fn with_standbys(self, mesh: Option<String>, addresses: Vec<String>) -> Self {
+        self.known.set_standbys(mesh, addresses);
+        self
     }
 
     /// Calls back with the mesh's addresses whenever a status has come, first the one that has answered.
-    pub fn on_addresses(self, observe: impl Fn(Vec<String>) + Send + Sync + 'static) -> Self {
-        Self { observer: Some(Observer(Arc::new(observe))), ..self }
+    pub fn on_addresses(mut self, observe: impl Fn(Vec<String>) + Send + Sync + 'static) -> Self {
+        self.observers.addresses = Some(Arc::new(observe));
+        self
     }
 
-    pub(super) fn observe(&self, status: &StatusView) {
-        if let Some(Observer(observe)) = &self.observer {
-            observe(std::iter::once(self.address().to_owned()).chain(self.addresses_in(status)).collect());
+    /// Calls back whenever the client turns to another peer, with the cause and that peer's address.
+    pub fn on_failover(mut self, observe: impl Fn(&ClientError, &str) + Send + Sync + 'static) -> Self {
+        self.observers.failover = Some(Arc::new(observe));
+        self
+    }
+
+    /// Whether the client stands for a mesh, and not for one peer of it.
+    pub(super) fn has_several(&self) -> bool {
+        !self.route.is_pinned && self.login.peers.len() > 1
+    }
+
+    /// The client for a request about a member. `self` is the peer that was named, wherever other requests go.
+    pub(super) fn for_member(&self, member: &str) -> Self {
+        if member == "self" && !self.has_several() { self.pinned_to(self.route.first().clone()) } else { self.clone() }
+    }
+
+    fn pinned_to(&self, address: Address) -> Self {
+        Self { route: Arc::new(Route::new(address, true)), ..self.clone() }
+    }
+
+    /// Takes in the status of the peer at `address`.
+    pub(super) fn learn(&self, address: &Address, status: &StatusView) {
+        let mut members = addresses_of(status, address.is_tls());
+        // A login keeps addresses of one kind.
+        let is_observed = address.shown == self.address() && address.is_tls() == self.is_opened_with_tls();
+        if let Some(observe) = self.observers.addresses.as_ref().filter(|_| is_observed) {
+            observe(std::iter::once(address.shown.clone()).chain(members.clone()).collect());
         }
+        if !address.is_tls() && self.login.key.is_some() && status.members.iter().any(|member| member.pid.is_none()) {
+            members.extend(addresses_of(status, true));
+            self.learn_authority(address);
+        }
+        self.known.contact(address, Contact::hear);
+        self.known.learn(address, status, members);
+    }
+
+    /// Whether a request that has lost this peer may fare better if it is sent again.
+    pub(super) fn knows_other_than(&self, address: &Address) -> bool {
+        !self.route.is_pinned && !self.known.others(address, &self.login.peers, true).is_empty()
     }
 
     /// Sends a request until some peer answers it, with whatever status.
-    pub(super) async fn send_to_any(&self, mut request: Request, sent: impl Fn() -> u64) -> Result<Response> {
-        let peers = &self.peers;
-        let is_read = request.method() == Method::GET || request.method() == Method::HEAD;
-        let is_streamed = request.body().is_some_and(|body| body.as_bytes().is_none());
-        // A stream is sent once, so it goes to a peer that is known to be there.
-        if is_streamed && peers.has_several() && !peers.has_answered.load(Ordering::Relaxed) {
-            let at = peers.current.load(Ordering::Relaxed);
-            if self.probe(at).await.is_none() {
-                self.move_on(at).await;
+    pub(super) async fn send_to_any(&self, request: Request, sent: &(dyn Fn() -> u64 + Sync)) -> Result<Response> {
+        let address = self.route.current();
+        if self.knows_other_than(address) && self.known.contact(address, |contact| contact.is_silent) {
+            self.move_on(address, &address.silent()).await;
+        }
+        if !is_repeatable(&request) {
+            // It is sent once, so it goes to a peer that is known to be there.
+            let address = self.route.current();
+            let heard_at = self.known.contact(address, |contact| contact.heard_at());
+            if self.knows_other_than(address) && heard_at.is_none_or(|at| at.elapsed() > FRESH_TIME_MAX) {
+                self.send_and_repeat(Request::new(Method::HEAD, address.base.clone()), &|| 0).await?;
             }
         }
-        let mut moves = 0;
+        if request.body().is_some() {
+            self.refresh_members();
+        }
+        let is_status = request.url().path() == "/v1/status";
+        let response = self.send_and_repeat(request, sent).await?;
+        if response.status().is_success() && !is_status {
+            self.refresh_members();
+        }
+        Ok(response)
+    }
+
+    /// Asks for the members in the background, now and then: a peer that is lost can no longer tell them.
+    fn refresh_members(&self) {
+        if !self.route.is_pinned && self.known.claim_refresh() {
+            self.probe(self.route.current());
+        }
+    }
+
+    async fn send_and_repeat(&self, mut request: Request, sent: &(dyn Fn() -> u64 + Sync)) -> Result<Response> {
+        let (is_read, is_repeatable) = (is_read(&request), is_repeatable(&request));
+        // The first loss after which a write may be in effect.
+        let (mut doubt, mut tries, mut losses) = (None, 0, 0);
         loop {
-            let at = peers.current.load(Ordering::Relaxed);
-            let address = &peers.all[at];
+            let address = self.route.current();
             *request.url_mut() = address.rebase(request.url());
-            let again = if peers.has_several() { request.try_clone() } else { None };
-            let pinned = self.pinned_to(request.url());
-            let error = match pinned.attend_while(self.http.execute(request), &sent).await {
+            let again = if self.route.is_pinned { None } else { request.try_clone() };
+            let error = match self.attend(address, self.http_for(address).execute(request), sent).await {
                 Ok(Ok(response)) => {
-                    peers.has_answered.store(true, Ordering::Relaxed);
-                    return Ok(response);
+                    self.known.contact(address, Contact::hear);
+                    // That it cannot be done now says nothing of the earlier try.
+                    return doubt.filter(|_| is_passing(response.status())).map_or(Ok(response), Err);
                 }
-                Ok(Err(error)) => ClientError::from_http(&address.shown, &error),
+                Ok(Err(error)) => {
+                    // A peer that hangs never ends a TLS handshake.
+                    if error.is_connect() && error.is_timeout() {
+                        self.known.contact(address, |contact| contact.is_silent = true);
+                    }
+                    ClientError::from_http(&address.shown, &error)
+                }
                 Err(silent) => silent,
             };
-            moves += 1;
-            if moves >= peers.all.len() || !self.move_on(at).await {
-                return Err(error);
+            let has_arrived = !matches!(error, ClientError::NoPeer { .. });
+            (tries, losses) = (tries + 1, losses + usize::from(has_arrived));
+            if tries == TRIES_MAX || losses == LOSSES_MAX || !self.move_on(address, &error).await {
+                return Err(doubt.filter(|_| !has_arrived).unwrap_or(error));
             }
-            request = match (again, error) {
-                (Some(again), ClientError::NoPeer { .. }) => again,
-                (Some(again), _) if is_read => again,
-                (_, cut @ ClientError::Cut { .. }) => return Err(cut),
-                (_, _) => return Err(ClientError::Cut { address: address.shown.clone(), why: "it is gone".into() }),
+            let cut = match error {
+                cut @ ClientError::Cut { .. } => cut,
+                _ => ClientError::Cut { address: address.shown.clone(), why: "it does not answer".into() },
             };
+            request = match again {
+                Some(again) if is_repeatable || !has_arrived => again,
+                _ => return Err(cut),
+            };
+            if has_arrived && !is_read {
+                doubt = Some(cut);
+            }
         }
     }
 
     /// Turns to the first other peer that answers, and returns whether there is one.
-    async fn move_on(&self, lost: usize) -> bool {
-        let _moving = self.peers.moving.lock().await;
-        if self.peers.current.load(Ordering::Relaxed) != lost {
+    async fn move_on(&self, lost: &Address, cause: &ClientError) -> bool {
+        if self.route.is_pinned {
+            return false;
+        }
+        let _moving = self.route.moving.lock().await;
+        if self.address() != lost.shown {
             return true;
         }
-        let mut probes = FuturesUnordered::new();
-        for other in 0..self.peers.all.len() {
-            if other != lost {
-                probes.push(self.probe(other));
-            }
+        let Some((other, status)) = self.find_successor(lost).await else { return false };
+        if !self.route.turn_to(&other) {
+            return false;
         }
-        while let Some(probed) = probes.next().await {
-            if let Some((other, status)) = probed {
-                self.peers.current.store(other, Ordering::Relaxed);
-                self.observe(&status);
-                return true;
-            }
+        self.learn(&other, &status);
+        if let Some(observe) = &self.observers.failover {
+            observe(cause, &other.shown);
         }
-        false
+        true
     }
 
-    async fn probe(&self, at: usize) -> Option<(usize, StatusView)> {
-        let url = self.peers.all[at].rebase(&self.url(&["status"]));
-        let response = self.request(Method::GET, url).timeout(PROBE_TIME_MAX).send().await.ok()?;
-        let status = self.parse(response.error_for_status().ok()?).await.ok()?;
-        self.peers.has_answered.store(true, Ordering::Relaxed);
-        Some((at, status))
+    async fn find_successor(&self, lost: &Address) -> Option<(Address, StatusView)> {
+        let is_silent = self.known.contact(lost, |contact| contact.is_silent);
+        self.find_other(lost, is_silent).await
     }
 }
+
+/// The members' addresses with TLS, or else their gateways on the machine of the status. The living come first.
+fn addresses_of(status: &StatusView, is_tls: bool) -> Vec<String> {
+    let mut members: Vec<_> = status.members.iter().collect();
+    members.sort_by_key(|member| member.state != Health::Alive);
+    let addresses = members.into_iter().filter_map(|member| match is_tls {
+        true => member.faces.get("https").cloned(),
+        false => member.pid.and(member.gateway.clone()),
+    });
+    addresses.collect()
+}
+
+fn is_read(request: &Request) -> bool {
+    request.method() == Method::GET || request.method() == Method::HEAD
+}
+
+/// Whether a request can be sent twice, and takes effect once.
+fn is_repeatable(request: &Request) -> bool {
+    let has_id = [REQUEST_ID_HEADER, APPEND_ID_HEADER].iter().any(|name| request.headers().contains_key(*name));
+    is_read(request) || (has_id && request.body().is_none_or(|body| body.as_bytes().is_some()))
+}
+
+fn is_passing(status: StatusCode) -> bool {
+    [StatusCode::TOO_MANY_REQUESTS, StatusCode::BAD_GATEWAY, StatusCode::SERVICE_UNAVAILABLE].contains(&status)
+}
+
+#[cfg(test)]
+mod tests;

@@ -38,7 +38,7 @@ impl<P: DeserializeOwned, R: DeserializeOwned> ProgressStream<P, R> {
                 Some(Line::Error(error)) => return Err(error.into_error().into()),
                 None => {}
             }
-            let piece = self.client.attend(self.response.chunk()).await?.map_err(|error| self.client.lost(&error))?;
+            let piece = self.client.next_piece(&mut self.response).await?;
             match piece {
                 Some(piece) => self.decoder.push(&piece),
                 None => {
@@ -74,8 +74,9 @@ impl Client {
     /// most: `self`, `all`, or one by its name or the beginning of its id.
     pub async fn scrub(&self, who: &str, bytes_per_second: u64) -> Result<ProgressStream<MemberScrubView, ScrubView>> {
         let body = ScrubRequest { who: who.to_owned(), bytes_per_second: Some(bytes_per_second) };
-        let response = self.send(self.request(Method::POST, self.url(&["scrub"])).json(&body)).await?;
-        Ok(self.progress_stream(response))
+        let client = self.for_member(who);
+        let response = client.send(self.request(Method::POST, self.url(&["scrub"])).json(&body)).await?;
+        Ok(client.progress_stream(response))
     }
 
     /// Tells what it costs to go on without the `lost` members, by default all that do not answer. With `confirm` it

@@ -63,7 +63,7 @@ impl Rows {
                     Record::Error(error) => Err(error.into_error().into()),
                 };
             }
-            let piece = self.client.attend(self.response.chunk()).await?.map_err(|error| self.client.lost(&error))?;
+            let piece = self.client.next_piece(&mut self.response).await?;
             match piece {
                 Some(piece) => self.decoder.push(&piece),
                 None => {

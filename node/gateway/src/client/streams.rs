@@ -80,7 +80,7 @@ impl Tail {
                 let bad = |error| Error::BadFrame { what: format!("the rows of a log are no Arrow: {error}") };
                 return Ok(Some(batches.map_err(bad)?));
             }
-            match self.client.attend(self.response.chunk()).await?.map_err(|error| self.client.lost(&error))? {
+            match self.client.next_piece(&mut self.response).await? {
                 Some(piece) => self.decoder.push(&piece),
                 None => return Ok(self.decoder.finish().map(|()| None)?),
             }

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use shoal_gateway::view::{JobStateView, StatusView};
+use shoal_gateway::view::JobStateView;
 use shoal_gateway::{Client, ClientError};
 use shoal_types::RequestId;
 use tokio::sync::watch;
@@ -33,33 +33,22 @@ pub struct Failover(Arc<FailoverState>);
 
 struct FailoverState {
     client: Mutex<Client>,
-    /// The peers of a login. They are known even if the first of them never answers.
-    remembered: Vec<String>,
-    /// `None` until the first status has come or failed.
-    known: watch::Sender<Option<KnownPeers>>,
+    /// Whether the first status has come or failed.
+    has_asked: watch::Sender<bool>,
     /// The attached job that an interrupt cancels.
     job: Mutex<Option<String>>,
     /// The request id of a write that was sent and has not been answered.
     write: Mutex<Option<RequestId>>,
 }
 
-/// The peers that the client can reach, the living first.
-#[derive(Clone, Default)]
-struct KnownPeers {
-    mesh: Option<String>,
-    gateways: Vec<String>,
-}
-
 impl Failover {
     /// Asks for the members in the background, while the peer still answers.
     pub fn new(client: Client) -> Self {
-        let remembered = client.addresses();
         // A job must know each time that it moves.
-        let client = client.only_at(client.address()).unwrap_or(client);
+        let client = client.pinned();
         let shared = Arc::new(FailoverState {
             client: client.into(),
-            remembered,
-            known: watch::Sender::new(None),
+            has_asked: watch::Sender::new(false),
             job: Mutex::default(),
             write: Mutex::default(),
         });
@@ -122,21 +111,11 @@ impl Failover {
 
     /// Turns to another peer of the same mesh that answers, and returns whether there is one.
     pub(crate) async fn switch(&self) -> bool {
-        let mut first = self.0.known.subscribe();
-        let _ = timeout(STATUS_TIME_MAX, async { first.wait_for(Option::is_some).await.is_ok() }).await;
-        let (known, lost) = (self.0.known.borrow().clone().unwrap_or_default(), self.client());
-        let gateways = if known.gateways.is_empty() { &self.0.remembered } else { &known.gateways };
-        for gateway in gateways.iter().filter(|gateway| *gateway != lost.address()) {
-            if let Ok(client) = lost.only_at(gateway)
-                && let Some(status) = probe(&client).await
-                && (known.gateways.is_empty() || status.mesh == known.mesh)
-            {
-                *lock(&self.0.client) = client;
-                self.0.learn(Some(status));
-                return true;
-            }
-        }
-        false
+        let mut first = self.0.has_asked.subscribe();
+        let _ = timeout(STATUS_TIME_MAX, async { first.wait_for(|has_asked| *has_asked).await.is_ok() }).await;
+        let Some(other) = self.client().pinned_to_another().await else { return false };
+        *lock(&self.0.client) = other;
+        true
     }
 
     /// Tells the user of a switch.
@@ -145,30 +124,15 @@ impl Failover {
     }
 }
 
-impl FailoverState {
-    fn learn(&self, status: Option<StatusView>) {
-        let client = lock(&self.client).clone();
-        self.known.send_modify(|known| {
-            let known = known.get_or_insert_default();
-            let Some(status) = status.filter(|status| known.mesh.is_none() || known.mesh == status.mesh) else {
-                return;
-            };
-            *known = KnownPeers { gateways: client.addresses_in(&status), mesh: status.mesh };
-        });
-    }
-}
-
 async fn refresh(shared: Weak<FailoverState>) {
     while let Some(shared) = shared.upgrade() {
         let client = lock(&shared.client).clone();
-        shared.learn(probe(&client).await);
+        // The client keeps the members. What is wrong is told by the job's own request.
+        let _ = timeout(PROBE_TIME_MAX, client.status()).await;
+        shared.has_asked.send_replace(true);
         drop(shared);
         sleep(REFRESH_EVERY).await;
     }
-}
-
-async fn probe(client: &Client) -> Option<StatusView> {
-    timeout(PROBE_TIME_MAX, client.status()).await.ok()?.ok()
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -9,6 +9,7 @@
 //!   DIR/spill/      what does not fit into memory; emptied at every start
 //!   DIR/log         what it logs in the background
 //!   DIR/peer.json   while the peer runs: pid, id, gateway, listen, faces
+//!   DIR/neighbours.json  the gateways of its mesh on this machine, if there are several
 //! ```
 
 use std::fs::{self, File, OpenOptions, Permissions};

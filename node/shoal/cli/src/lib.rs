@@ -44,6 +44,8 @@ pub mod listing;
 pub mod local_mesh;
 #[doc(hidden)]
 pub mod login_file;
+#[doc(hidden)]
+pub mod neighbours;
 mod object_name;
 #[doc(hidden)]
 pub mod program_report;

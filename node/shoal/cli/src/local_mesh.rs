@@ -164,7 +164,7 @@ impl LocalMesh {
     /// Returns a client of the peer with this index.
     pub fn client(&self, at: usize) -> Result<Client, Failure> {
         match self.gateways().get(at) {
-            Some(gateway) => Ok(Client::new(gateway)?),
+            Some(gateway) => Ok(Client::new(gateway)?.pinned()),
             None => Err(Failure::mesh("there are not that many peers", "")),
         }
     }
@@ -177,7 +177,7 @@ impl LocalMesh {
                 && !child.was_killed()
                 && let Some(gateway) = child.gateway()
             {
-                return Ok(Client::new(&gateway)?);
+                return Ok(Client::new(&gateway)?.pinned());
             }
         }
         Err(Failure::mesh("all peers are gone", ""))

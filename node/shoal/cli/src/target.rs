@@ -11,10 +11,15 @@ use shoal_types::SecretText;
 
 use crate::failure::Failure;
 use crate::home::{DIR_VAR, Home};
+use crate::interrupt::say;
 use crate::login_file::LoginFile;
+use crate::neighbours::Neighbours;
 
 /// The environment variable that names the peer's gateway.
 const PEER_VAR: &str = "SHOAL_PEER";
+
+/// The environment variable in which `shoal dev` lists its gateways.
+const DEV_PEERS_VAR: &str = "SHOAL_DEV_PEERS";
 
 /// The environment variable that holds a key. It takes the place of a login's.
 const KEY_VAR: &str = "SHOAL_KEY";
@@ -44,7 +49,7 @@ impl Target {
         }
         let home = Home::locate(self.dir.as_deref())?;
         match home.read_peer_file() {
-            Some(peer) => open(Login::at(&peer.gateway)),
+            Some(peer) => local_client(&home, &peer.gateway),
             None => Err(Failure::mesh(
                 format!("no peer runs here: there is no '{}'", home.peer_file().display()),
                 "start one with: shoal up, name one with --peer HOST:PORT, or: shoal login https://HOST:PORT",
@@ -52,13 +57,18 @@ impl Target {
         }
     }
 
+    /// Like [`Target::client`], for a command about the peer itself. No other takes its place, except under a login.
+    pub fn client_of_peer(&self) -> Result<Client, Failure> {
+        self.client().map(stay_at_peer)
+    }
+
     /// Returns a client if a peer is chosen or runs here. A chosen peer is used even if it does not answer.
     pub fn client_if_any(&self) -> Result<Option<Client>, Failure> {
         if let Some(client) = self.chosen_client()? {
             return Ok(Some(client));
         }
-        let peer = Home::locate(self.dir.as_deref()).ok().and_then(|home| home.running_peer());
-        peer.map(|peer| open(Login::at(&peer.gateway))).transpose()
+        let Ok(home) = Home::locate(self.dir.as_deref()) else { return Ok(None) };
+        home.running_peer().map(|peer| local_client(&home, &peer.gateway)).transpose()
     }
 
     /// Refuses a write that finds no peer, if this machine has one that is down. The write would go to local files,
@@ -89,7 +99,17 @@ impl Target {
     }
 }
 
-/// The key of a login goes only to the peers that are stored with it.
+/// Pins a client, unless it is that of a login.
+pub(crate) fn stay_at_peer(client: Client) -> Client {
+    if client.addresses().len() > 1 { client } else { client.pinned() }
+}
+
+fn local_client(home: &Home, gateway: &str) -> Result<Client, Failure> {
+    let Neighbours { mesh, gateways } = Neighbours::read(home);
+    Ok(open(Login::at(gateway))?.with_standbys(mesh, gateways))
+}
+
+/// The key of a login goes only to the peers that are stored with it, and to those that prove to be of their mesh.
 fn named_client(peer: String) -> Result<Client, Failure> {
     let stored = LoginFile::locate().and_then(|file| file.read().ok()?);
     let login = match stored.filter(|login| Client::check_address(&peer).is_ok_and(|it| login.peers.contains(&it))) {
@@ -97,12 +117,22 @@ fn named_client(peer: String) -> Result<Client, Failure> {
         None if peer.starts_with("https://") => Login { trust: named_trust(None)?, ..Login::default() },
         None => Login::default(),
     };
-    open(Login { peers: vec![peer], ..login })
+    let client = open(Login { peers: vec![peer], ..login.clone() })?;
+    let of_dev = variable(DEV_PEERS_VAR).unwrap_or_default().split(',').map(str::to_owned).collect();
+    let lists = [
+        Neighbours { mesh: None, gateways: login.peers },
+        Home::locate(None).map(|home| Neighbours::read(&home)).unwrap_or_default(),
+        Neighbours { mesh: None, gateways: of_dev },
+    ];
+    let list = lists.into_iter().find(|list| list.gateways.iter().any(|gateway| gateway == client.address()));
+    let Neighbours { mesh, gateways } = list.unwrap_or_default();
+    Ok(client.with_standbys(mesh, gateways))
 }
 
 fn open(login: Login) -> Result<Client, Failure> {
     let key = key_from_environment().or(login.key);
-    Client::open(&Login { key, ..login }).map_err(|error| Failure::usage(&error, error.hint()))
+    let client = Client::open(&Login { key, ..login }).map_err(|error| Failure::usage(&error, error.hint()))?;
+    Ok(client.on_failover(|cause, other| say(format_args!("{cause}; asking the one at {other}"))))
 }
 
 pub(crate) fn peer_from_environment() -> Option<String> {

@@ -341,6 +341,7 @@ impl UpArgs {
         say(greeting(&announced, &home, self.parent.is_some() || self.detached, invite).trim_end());
 
         tokio::spawn(keep_secrets(running.peer.clone(), home.clone()));
+        tokio::spawn(shoal_cli::neighbours::keep_neighbours(running.peer.clone(), home.clone()));
         if let Some(watch) = spot_watch {
             tokio::spawn(watch.leave_on_notice(running.peer.clone()));
         }

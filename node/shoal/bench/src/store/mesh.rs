@@ -107,7 +107,11 @@ impl MeshRow {
         MeshConfig { peers, replicas, writing }: MeshConfig,
         progress: impl Fn(&str),
     ) -> Result<Self, Failure> {
-        let clients = mesh.gateways().iter().map(|gateway| Client::new(gateway)).collect::<Result<Vec<Client>, _>>()?;
+        let clients = mesh
+            .gateways()
+            .iter()
+            .map(|gateway| Client::new(gateway).map(|client| client.pinned()))
+            .collect::<Result<Vec<Client>, _>>()?;
         progress("large objects");
         let mut beside = CopyBaseline::new(mesh.dir().join("beside"), scratch);
         beside.round(scratch).await?;

@@ -67,7 +67,10 @@ impl Repair {
 /// `None` after [`REPAIR_TIME_MAX`].
 pub(super) async fn measure_repair(mesh: &mut LocalMesh, load: Load) -> Result<Option<Repair>, Failure> {
     let gateways = mesh.gateways();
-    let clients = gateways.iter().map(|gateway| Client::new(gateway)).collect::<Result<Vec<_>, _>>()?;
+    let clients = gateways
+        .iter()
+        .map(|gateway| Client::new(gateway).map(|client| client.pinned()))
+        .collect::<Result<Vec<_>, _>>()?;
     let Some((dead, living)) = clients.split_last() else { return Ok(None) };
     let (bytes, before) = (stored_bytes(std::slice::from_ref(dead)).await?, stored_bytes(living).await?);
     if !mesh.kill(&format!("peer-{}", gateways.len())) {

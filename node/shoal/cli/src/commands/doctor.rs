@@ -42,7 +42,7 @@ impl DoctorArgs {
         let home = Home::locate(self.target.dir.as_deref())?;
         let mut findings = vec![open_files_finding()];
         findings.extend(disk::check(home.dir()));
-        match self.target.client_if_any()? {
+        match self.target.client_if_any()?.map(crate::target::stay_at_peer) {
             Some(client) => {
                 let asked = async {
                     let examinations = match client.examinations().await {

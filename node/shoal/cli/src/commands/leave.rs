@@ -34,7 +34,7 @@ pub struct LeaveArgs {
 
 impl LeaveArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        let client = self.target.client()?;
+        let client = self.target.client_of_peer()?;
         let before = client.status().await?;
         let leaving =
             await_layout::find_member(&before, &self.member).map(|member| (member.id.clone(), member.name.clone()));

@@ -51,7 +51,7 @@ pub struct RecoverArgs {
 
 impl RecoverArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        let client = self.target.client()?;
+        let client = self.target.client_of_peer()?;
         let preview = watch(&client, &self.lost, false).await?;
         match (self.json, self.dry_run) {
             (true, true) => return stdout::json(&preview),

@@ -47,7 +47,7 @@ pub struct ScrubArgs {
 
 impl ScrubArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        let client = self.target.client()?;
+        let client = self.target.client_of_peer()?;
         let who = if self.all { "all" } else { self.member.as_deref().unwrap_or("self") };
         let bar = transfer::status_line();
         let work = async {

@@ -31,7 +31,7 @@ pub struct WeightArgs {
 
 impl WeightArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        let client = self.target.client()?;
+        let client = self.target.client_of_peer()?;
         let change = RoleChange { weight: Some(self.weight), ..RoleChange::default() };
         client.change_role(&self.member, &change).await?;
         if self.no_wait {

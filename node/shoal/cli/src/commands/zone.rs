@@ -31,7 +31,7 @@ pub struct ZoneArgs {
 
 impl ZoneArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        let client = self.target.client()?;
+        let client = self.target.client_of_peer()?;
         let change = RoleChange { zone: Some(self.zone.clone()), ..RoleChange::default() };
         client.change_role(&self.member, &change).await?;
         if self.no_wait {

@@ -30,7 +30,7 @@ pub(crate) async fn await_addresses(children: &mut [Child], deadline: Instant) -
 /// Waits until the first peer sees all peers alive in a settled layout.
 pub(crate) async fn await_one_mesh(children: &mut [Child], deadline: Instant) -> Result<(), Failure> {
     let Some(gateway) = children.first().and_then(Child::gateway) else { return Ok(()) };
-    let client = Client::new(&gateway)?;
+    let client = Client::new(&gateway)?.pinned();
     let mut seen = "nothing".to_owned();
     loop {
         check_alive(children)?;

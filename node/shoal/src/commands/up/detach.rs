@@ -61,7 +61,7 @@ pub(super) async fn run(args: &UpArgs, options: &KeptOptions) -> Result<(), Fail
     };
     let goes_on = async || say(format!("the peer goes on in the background; stop it with: shoal down{dir}"));
     let peer = interruptible(starting, goes_on).await?;
-    let client = Client::new(&peer.gateway)?;
+    let client = Client::new(&peer.gateway)?.pinned();
     let joined = interruptible(await_membership(&client), goes_on).await?;
 
     eprint!("{}  log      {}\nstop it with: shoal down{dir}\n", super::describe_peer(&peer, &home), log.display());

@@ -1,0 +1,200 @@
+//! A client among mock peers that hang.
+
+use std::sync::Mutex;
+
+use bytes::Bytes;
+use futures::stream;
+use serde_json::json;
+use shoal_runtime::PutCondition;
+use shoal_types::{KeyToken, ObjectName, RequestId, SecretText};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+
+use super::*;
+use crate::Login;
+use crate::proof::proof;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Mode {
+    Healthy,
+    Frozen,
+    /// Freezes after the head and the first byte of its next answer.
+    Freezing,
+    /// Tells its status, and has no quorum for anything else.
+    NoQuorum,
+    OtherMesh,
+    /// Tells the mesh's status, and passes on the proofs of the first peer.
+    Impostor,
+}
+
+struct Mocks {
+    addresses: Vec<String>,
+    modes: Mutex<Vec<Mode>>,
+    /// The head of each request, with the peer that got it.
+    heard: Mutex<Vec<(usize, String)>>,
+}
+
+fn token() -> KeyToken {
+    KeyToken::of_random([1; 10], [2; SecretText::RANDOM_BYTES])
+}
+
+fn name() -> ObjectName {
+    "b/x".parse().unwrap()
+}
+
+fn request_id() -> RequestId {
+    "0123456789abcdef0123456789abcdef".parse().unwrap()
+}
+
+impl Mocks {
+    async fn start(modes: &[Mode]) -> Arc<Self> {
+        let mut listeners = Vec::new();
+        for _ in modes {
+            listeners.push(TcpListener::bind("127.0.0.1:0").await.unwrap());
+        }
+        let addresses = listeners.iter().map(|listener| listener.local_addr().unwrap().to_string()).collect();
+        let mocks = Arc::new(Self { addresses, modes: modes.to_vec().into(), heard: Mutex::default() });
+        for (at, listener) in listeners.into_iter().enumerate() {
+            let mocks = mocks.clone();
+            tokio::spawn(async move {
+                while let Ok((socket, _)) = listener.accept().await {
+                    tokio::spawn(mocks.clone().serve(at, socket));
+                }
+            });
+        }
+        mocks
+    }
+
+    fn client(&self, key: Option<KeyToken>) -> Client {
+        let key = key.map(|token| SecretText::new(token.reveal()));
+        let client = Client::open(&Login { key, ..Login::at(&self.addresses[0]) }).unwrap();
+        Client { round: Duration::from_millis(40), ..client }
+    }
+
+    /// A client that has learned the members from the first peer, which then changes its mode.
+    async fn client_before(&self, mode: Mode, key: Option<KeyToken>) -> Client {
+        let client = self.client(key);
+        client.status().await.unwrap();
+        self.modes.lock().unwrap()[0] = mode;
+        client
+    }
+
+    /// The peers that got a request with this text.
+    fn that_heard(&self, text: &str) -> Vec<usize> {
+        self.heard.lock().unwrap().iter().filter(|(_, head)| head.contains(text)).map(|(at, _)| *at).collect()
+    }
+
+    async fn serve(self: Arc<Self>, at: usize, mut socket: TcpStream) {
+        let mut head = [0; 4096];
+        let bytes = socket.read(&mut head).await.unwrap_or(0);
+        let head = String::from_utf8_lossy(&head[..bytes]).into_owned();
+        self.heard.lock().unwrap().push((at, head.clone()));
+        let mode = self.modes.lock().unwrap()[at];
+        let (status, body) = self.answer(at, mode, &head);
+        let answer = format!("HTTP/1.1 {status} -\r\ncontent-length: {}\r\nconnection: close\r\n\r\n", body.len());
+        let answer = match mode {
+            Mode::Frozen => String::new(),
+            Mode::Freezing => {
+                self.modes.lock().unwrap()[at] = Mode::Frozen;
+                answer + &body[..1]
+            }
+            _ => answer + &body,
+        };
+        let _ = socket.write_all(answer.as_bytes()).await;
+        while socket.read(&mut [0; 1024]).await.is_ok_and(|bytes| bytes > 0) {}
+    }
+
+    fn answer(&self, at: usize, mode: Mode, head: &str) -> (u16, String) {
+        if let Some((_, nonce)) = head.split_once("&nonce=") {
+            let place = &self.addresses[if mode == Mode::Impostor { 0 } else { at }];
+            (200, json!({"proof": proof(token().secret(), &nonce[..32], place)}).to_string())
+        } else if head.starts_with("GET /v1/status") {
+            (200, self.status(at, if mode == Mode::OtherMesh { "other" } else { "own" }))
+        } else if head.starts_with("HEAD") {
+            (200, String::new())
+        } else {
+            (if mode == Mode::NoQuorum { 503 } else { 200 }, "[]".into())
+        }
+    }
+
+    fn status(&self, own: usize, mesh: &str) -> String {
+        let modes = self.modes.lock().unwrap();
+        let member = |(at, gateway): (usize, &String)| {
+            json!({
+                "id": at.to_string(), "name": "", "zone": "", "weight": 1, "addresses": [], "version": "",
+                "state": if modes[at] == Mode::Frozen { Health::Dead } else { Health::Alive }, "self": at == own,
+                "in_layout": true, "share": 0.0, "since_seconds": 0.0, "pid": 1, "gateway": gateway,
+            })
+        };
+        let members: Vec<_> = self.addresses.iter().enumerate().map(member).collect();
+        let status = json!({
+            "mesh": mesh, "members": members, "notices": [], "chunks": 0, "chunk_bytes": 0, "disk_free_bytes": 0,
+            "secret_generation": 0, "secret_changing": false,
+        });
+        status.to_string()
+    }
+}
+
+#[tokio::test]
+async fn a_read_goes_on_at_another_peer_also_in_the_middle_of_its_answer() {
+    for mode in [Mode::Frozen, Mode::Freezing] {
+        let mocks = Mocks::start(&[Mode::Healthy, Mode::Healthy]).await;
+        let client = mocks.client_before(mode, None).await;
+        assert_eq!(client.jobs().await.unwrap(), []);
+        assert_eq!(client.address(), mocks.addresses[1]);
+    }
+}
+
+#[tokio::test]
+async fn a_write_is_sent_again_only_under_its_id() {
+    let mocks = Mocks::start(&[Mode::Healthy, Mode::Healthy]).await;
+    let client = mocks.client_before(Mode::Frozen, None).await;
+    client.remove(&name(), PutCondition::Always.asked_as(request_id())).await.unwrap();
+    assert_eq!(mocks.that_heard(&request_id().to_string()), [0, 1]);
+
+    let mocks = Mocks::start(&[Mode::Healthy, Mode::Healthy]).await;
+    let client = mocks.client_before(Mode::Frozen, None).await;
+    // It is in doubt, unless the client has looked whether the peer is there.
+    let removed = client.remove(&name(), PutCondition::Always).await;
+    assert!(removed.as_ref().err().is_none_or(ClientError::is_in_doubt), "{removed:?}");
+    assert_eq!(mocks.that_heard("DELETE"), [usize::from(removed.is_ok())]);
+}
+
+#[tokio::test]
+async fn a_write_stays_in_doubt_if_the_next_peer_cannot_make_it() {
+    let mocks = Mocks::start(&[Mode::Healthy, Mode::NoQuorum]).await;
+    let client = mocks.client_before(Mode::Frozen, None).await;
+    let error = client.remove(&name(), PutCondition::Always.asked_as(request_id())).await.unwrap_err();
+    assert!(error.is_in_doubt(), "{error}");
+}
+
+#[tokio::test]
+async fn a_stream_goes_to_a_standby_if_the_first_peer_hangs_from_the_start() {
+    let mocks = Mocks::start(&[Mode::Frozen, Mode::Healthy]).await;
+    let client = mocks.client(None).with_standbys(Some("own".into()), mocks.addresses.clone());
+    let body = stream::iter([Ok(Bytes::from_static(b"x"))]);
+    // The mock's answer is no receipt.
+    let _ = client.put(&name(), None, PutCondition::Always, body).await;
+    assert_eq!(mocks.that_heard("PUT"), [1]);
+}
+
+#[tokio::test]
+async fn a_request_about_the_named_peer_goes_to_no_other() {
+    let mocks = Mocks::start(&[Mode::Healthy, Mode::Healthy]).await;
+    let client = mocks.client_before(Mode::Frozen, None).await;
+    client.jobs().await.unwrap();
+    client.change_role("self", &shoal_types::RoleChange::default()).await.unwrap_err();
+    assert!(!mocks.that_heard("/role").contains(&1));
+}
+
+#[tokio::test]
+async fn neither_another_mesh_nor_an_impostor_stands_in() {
+    let mocks = Mocks::start(&[Mode::Healthy, Mode::OtherMesh, Mode::Healthy]).await;
+    mocks.client_before(Mode::Frozen, None).await.jobs().await.unwrap();
+    assert_eq!(mocks.that_heard("/v1/jobs"), [0, 2]);
+
+    let mocks = Mocks::start(&[Mode::Healthy, Mode::Impostor, Mode::Healthy]).await;
+    mocks.client_before(Mode::Frozen, Some(token())).await.jobs().await.unwrap();
+    let with_key = mocks.that_heard(token().secret().reveal());
+    assert!(with_key.contains(&2) && !with_key.contains(&1), "{with_key:?}");
+}
