@@ -59,6 +59,7 @@ ROWS = [
     Row("GET /", PUBLIC),
     Row("GET /page/{name}", PUBLIC, "/page/main.js"),
     Row("GET /v1/authority", PUBLIC),
+    Row("GET /v1/proof", PUBLIC, "/v1/proof?key=none&nonce=1"),
     Row("GET /metrics", ANY_KEY),
     Row("GET /v1/status", ANY_KEY),
     Row("GET /v1/key", ANY_KEY),

@@ -8,17 +8,15 @@ import os
 import socket
 import ssl
 import sys
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
 from ._error import Error
 from ._folder import Folder
 from ._http import CONNECT_SECONDS_MAX, Gateway
-from ._login import Login, checked_key, stored_login, trusting_issuers, trusting_mesh
+from ._login import CERTIFICATE_BYTES_MAX, Login, checked_key, stored_login, trusting_issuers, trusting_mesh
 from ._mesh import Mesh
-
-#: The longest certificate that is read, in bytes.
-CERTIFICATE_BYTES_MAX = 16 << 10
 
 
 def connect(
@@ -74,14 +72,27 @@ def connect(
 def _find(address: str | None) -> Login | None:
     named = address or os.environ.get("SHOAL_PEER", "").strip()
     if named:
-        # The key of a login goes only to the peers that are stored with it.
+        # The key of a login goes only to the peers that are stored with it, or prove to be of their mesh.
         named, stored = Gateway(named).address, stored_login()
-        return replace(stored if stored and named in stored.peers else Login(), peers=(named,))
+        if stored and named in stored.peers:
+            return replace(stored, peers=(named,), standbys=stored.peers)
+        return _local_login(named)
     running, home = _running(), _home()
     # A peer that is down is still meant: the login may be to another mesh.
     has_peer = running or (home and (home / "identity").exists())
     is_local_meant = "SHOAL_PEER" in os.environ or (has_peer and os.environ.get("SHOAL_DIR"))
-    return (None if is_local_meant else stored_login()) or (Login((running,)) if running else None)
+    return (None if is_local_meant else stored_login()) or (_local_login(running) if running else None)
+
+
+def _local_login(address: str) -> Login:
+    """The login for one peer, with the others that its directory or `shoal dev` lists."""
+    home = _home()
+    with suppress(OSError, ValueError, LookupError, TypeError):
+        listed = json.loads((home / "neighbours.json").read_text()) if home else {}
+        if address in listed["gateways"]:
+            return Login((address,), standbys=tuple(listed["gateways"]), mesh=listed["mesh"])
+    of_dev = tuple(os.environ.get("SHOAL_DEV_PEERS", "").split(","))
+    return Login((address,), standbys=of_dev if address in of_dev else ())
 
 
 def _pinned(address: str, pin: str) -> ssl.SSLContext:

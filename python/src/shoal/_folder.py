@@ -21,6 +21,7 @@ from ._listing import Job, Listing, Object, Status, job_of, status_of
 from ._process import Engine, engine
 from ._python import Python
 from ._session import Session
+from ._streams import Appended, Stream, Tail
 
 
 class Folder(Session):
@@ -63,6 +64,18 @@ class Folder(Session):
         self._check_write()
         os.unlink(existing_file(_name_of(name)))
 
+    def append(self, name: str, rows: Any, *, request_id: str | None = None) -> Appended:
+        """Raises: only a mesh has sources. See :meth:`Mesh.append`."""
+        raise self._no_streams()
+
+    def tail(self, name: str, *, after: int | None = None, follow: bool = False) -> Tail:
+        """Raises: only a mesh has sources. See :meth:`Mesh.tail`."""
+        raise self._no_streams()
+
+    def streams(self) -> Listing[Stream]:
+        """Raises: only a mesh has sources. See :meth:`Mesh.streams`."""
+        raise self._no_streams()
+
     def jobs(self) -> Listing[Job]:
         """The queries that this program has asked here, newest first."""
         return Listing(job_of(view) for view in self._gateway().json("GET", "jobs"))
@@ -83,6 +96,12 @@ class Folder(Session):
             what = f"the peer in '{self._stopped_peer}' was down when this program connected, so nothing was written"
             hint = "start it with: shoal up -d, and connect again; to write to this folder instead, use shoal.Folder()"
             raise Error(what, hint)
+
+    def _no_streams(self) -> Error:
+        if self._stopped_peer is None:
+            return Error("sources, views and sinks need a mesh", "start a peer with: shoal up -d; then connect()")
+        what = f"the peer in '{self._stopped_peer}' was down when this program connected, and streams need a mesh"
+        return Error(what, "start it with: shoal up -d, and connect again", "unreachable")
 
     def _exists(self, table: str) -> bool:
         return os.path.exists(table)

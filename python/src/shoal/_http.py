@@ -15,6 +15,7 @@ from typing import IO, Any, Callable, Union
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._error import Error, error_of
+from ._liveness import Liveness, Silence
 from ._login import Login
 
 #: How long a gateway on this machine may take to take a connection, in seconds.
@@ -48,24 +49,26 @@ class PeersLost(Error):
 
 
 class Gateway:
-    """Where requests go: ``HOST:PORT``, ``https://HOST:PORT``, or the path of a Unix socket."""
+    """Where requests go: ``HOST:PORT``, ``https://HOST:PORT``, or the path of a Unix socket.
 
-    def __init__(self, address: str, is_path: bool = False, login: Login | None = None) -> None:
+    With a ``liveness``, requests end if the peer hangs.
+    """
+
+    def __init__(
+        self, address: str, is_path: bool = False, login: Login | None = None, liveness: Liveness | None = None
+    ) -> None:
         self.address = address if is_path else _checked_address(address)
         self.is_tls = not is_path and self.address.startswith(_HTTPS)
         self._path = address if is_path else None
         self._host = "localhost" if is_path else self.address.removeprefix(_HTTPS)
         self._login = login or Login()
+        self._liveness = liveness
         self._headers = {"x-shoal": "1"}
         if self._login.key:
             if not self.is_tls and not _is_loopback(self._host):
                 what = f"a key is sent to another machine only with TLS, so not to {self.address}"
                 raise Error(what, "https://HOST:PORT is wanted")
             self._headers["authorization"] = f"Bearer {self._login.key}"
-
-    def at(self, address: str) -> Gateway:
-        """Another peer, with the same key and trust."""
-        return Gateway(address, login=self._login)
 
     def ask(
         self,
@@ -86,10 +89,13 @@ class Gateway:
         if parameters:
             url += "?" + urlencode({name: value for name, value in parameters.items() if value is not None})
         trust = (self._login.trust or _system_trust()) if self.is_tls else None
-        connection = _Connection(self._host, self._path, trust, tick, seconds_max)
+        connection = _Connection(self._host, self._path, trust, _Waiter(self._liveness, tick, seconds_max))
         try:
             connection.connect()
         except OSError as error:
+            # A peer that hangs never ends a TLS handshake.
+            if self._liveness and isinstance(error, (TimeoutError, socket.timeout)):
+                self._liveness.is_silent = True
             lost = self.lost(error)
             lost.was_refused = True
             raise lost from error
@@ -110,15 +116,24 @@ class Gateway:
         except BaseException:
             connection.close()
             raise
+        if self._liveness:
+            self._liveness.hear()
         if response.status >= 400:
             with response:
                 raise _refusal(response)
         return response
 
-    def json(self, method: str, path: str, parameters: Mapping[str, object] | None = None, send: Any = None) -> Any:
+    def json(
+        self,
+        method: str,
+        path: str,
+        parameters: Mapping[str, object] | None = None,
+        send: Any = None,
+        headers: Mapping[str, str] | None = None,
+    ) -> Any:
         """Sends a request with a small answer, which is JSON; ``None`` where there is no body."""
         body = None if send is None else json.dumps(send).encode()
-        with self.ask(method, path, parameters, body=body, seconds_max=ANSWER_SECONDS_MAX) as response:
+        with self.ask(method, path, parameters, headers, body, seconds_max=ANSWER_SECONDS_MAX) as response:
             return self.json_of(response)
 
     def json_of(self, response: http.client.HTTPResponse) -> Any:
@@ -194,15 +209,12 @@ def _refusal(response: http.client.HTTPResponse) -> Error:
 class _Connection(http.client.HTTPConnection):
     """One request's connection."""
 
-    def __init__(
-        self, host: str, path: str | None, trust: ssl.SSLContext | None, tick: Tick | None, seconds_max: float | None
-    ) -> None:
+    def __init__(self, host: str, path: str | None, trust: ssl.SSLContext | None, waiter: _Waiter) -> None:
         self.default_port = http.client.HTTPS_PORT if trust else http.client.HTTP_PORT
         super().__init__(host, blocksize=PIECE_BYTES)
         self._path = path
         self._trust = trust
-        self._tick = tick
-        self._seconds_max = seconds_max
+        self._waiter = waiter
 
     def connect(self) -> None:
         if self._path is None:
@@ -220,8 +232,8 @@ class _Connection(http.client.HTTPConnection):
             except BaseException:
                 plain.close()
                 raise
-        plain.settimeout(None)
-        self.sock = _Socket(plain, self._tick, self._seconds_max)
+        plain.settimeout(TICK_SECONDS)
+        self.sock = _Socket(plain, self._waiter)
 
 
 def _keep_alive(plain: socket.socket) -> None:
@@ -234,22 +246,47 @@ def _keep_alive(plain: socket.socket) -> None:
             plain.setsockopt(socket.IPPROTO_TCP, getattr(socket, option), value)
 
 
-class _Socket:
-    """A socket whose reads call back while they wait, so that progress is drawn
-    by the thread that asked, and Ctrl-C ends the wait."""
+class _Waiter:
+    """Waits for a socket in short steps, so that progress is drawn by the thread
+    that asked, Ctrl-C ends the wait, and a peer that hangs is noticed."""
 
-    def __init__(self, plain: socket.socket, tick: Tick | None, seconds_max: float | None) -> None:
-        self._plain = plain
+    def __init__(self, liveness: Liveness | None, tick: Tick | None, seconds_max: float | None) -> None:
+        self._liveness = liveness
         self._tick = tick
-        self._seconds_max = seconds_max
+        self._until = None if seconds_max is None else time.monotonic() + seconds_max
+
+    def transfer(self, send_or_receive: Callable[[Any], int], buffer: Any) -> int:
+        silence = Silence(self._liveness)
+        while True:
+            try:
+                return send_or_receive(buffer)
+            except socket.timeout as error:
+                # With a number it is the kernel that has given the connection up.
+                if error.errno is not None:
+                    raise
+            if self._until is not None and time.monotonic() > self._until:
+                raise TimeoutError("it took too long")
+            silence.add(TICK_SECONDS)
+            if self._tick is not None:
+                self._tick()
+
+
+class _Socket:
+    """A socket that waits by a :class:`_Waiter`."""
+
+    def __init__(self, plain: socket.socket, waiter: _Waiter) -> None:
+        self._plain = plain
+        self._waiter = waiter
         self._has_reader = False
 
     def sendall(self, data: bytes) -> None:
-        self._plain.sendall(data)
+        rest = memoryview(data).cast("B")
+        while rest:
+            rest = rest[self._waiter.transfer(self._plain.send, rest[:PIECE_BYTES]) :]
 
     def makefile(self, _mode: str) -> io.BufferedReader:
         self._has_reader = True
-        return io.BufferedReader(_Reader(self._plain, self._tick, self._seconds_max), 1 << 16)
+        return io.BufferedReader(_Reader(self._plain, self._waiter), 1 << 16)
 
     def close(self) -> None:
         # The answer is read after http.client has let go of the connection.
@@ -258,27 +295,15 @@ class _Socket:
 
 
 class _Reader(io.RawIOBase):
-    def __init__(self, plain: socket.socket, tick: Tick | None, seconds_max: float | None) -> None:
+    def __init__(self, plain: socket.socket, waiter: _Waiter) -> None:
         self._plain = plain
-        self._tick = tick
-        self._until = None if seconds_max is None else time.monotonic() + seconds_max
-        plain.settimeout(TICK_SECONDS)
+        self._waiter = waiter
 
     def readable(self) -> bool:
         return True
 
     def readinto(self, buffer: Any) -> int:
-        while True:
-            try:
-                return self._plain.recv_into(buffer)
-            except socket.timeout as error:
-                # With a number it is the kernel that has given the connection up.
-                if error.errno is not None:
-                    raise
-            if self._until is not None and time.monotonic() > self._until:
-                raise TimeoutError("it took too long")
-            if self._tick is not None:
-                self._tick()
+        return self._waiter.transfer(self._plain.recv_into, buffer)
 
     def close(self) -> None:
         if not self.closed:

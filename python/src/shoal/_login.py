@@ -11,6 +11,9 @@ from pathlib import Path
 
 from ._error import Error
 
+#: The longest certificate that is read, in bytes.
+CERTIFICATE_BYTES_MAX = 16 << 10
+
 
 @dataclass(frozen=True)
 class Login:
@@ -19,6 +22,9 @@ class Login:
     key: str | None = field(default=None, repr=False)
     #: ``None`` trusts the issuers that the system trusts.
     trust: ssl.SSLContext | None = None
+    #: Peers to go on at if the first hangs before it has told the members, and the id of their mesh if it is known.
+    standbys: tuple[str, ...] = ()
+    mesh: str | None = None
 
 
 def checked_key(key: str) -> str:

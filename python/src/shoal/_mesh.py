@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import http.client
 import os
-import sys
 import tempfile
-import threading
 import time
 import uuid
 from collections.abc import Mapping
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from typing import IO, Any
 
 import pyarrow as pa
@@ -18,9 +16,10 @@ import pyarrow as pa
 from ._error import Error
 from ._files import existing_file, temporary_name, write_arrow, writer_of
 from ._frames import to_arrow
-from ._http import Gateway, PeerLost, object_path, plain_path
+from ._http import Gateway, object_path, plain_path
 from ._listing import Job, Listing, Object, Status, job_of, object_of, status_of
 from ._login import Login
+from ._peers import Peers
 from ._python import Python
 from ._session import Session
 from ._streams import Appended, Stream, Tail, append, stream_of
@@ -29,8 +28,6 @@ from ._streams import Appended, Stream, Tail, append, stream_of
 FRAMES_BUCKET = "shoal-frames"
 #: A frame that a program has left behind goes after so many seconds.
 FRAME_SECONDS_MAX = 24 * 3600
-#: While a job is waited for, the members are asked for again after so many seconds.
-REFRESH_SECONDS = 2.0
 _PIECE = 1 << 20
 
 
@@ -51,17 +48,13 @@ class Mesh(Session):
         *,
         login: Login | None = None,
     ) -> None:
-        self._peer = Gateway(address, login=login)
+        self._peers = Peers(address, login or Login())
         self._python = Python(python or "python3", memory, threads)
-        self._failover_turn = threading.Lock()
-        self._others = list(login.peers[1:]) if login else []
         self._frames: str | None = None if login and login.key else f"{FRAMES_BUCKET}/"
-        self._refresher: threading.Thread | None = None
-        self._refresh_at = time.monotonic() + REFRESH_SECONDS
         self._has_removed_stale = False
 
     def __repr__(self) -> str:
-        return f"the mesh of the peer at {self._peer.address}"
+        return f"the mesh of the peer at {self._peers.current.address}"
 
     def get(self, name: str | Object, path: str | os.PathLike[str] | None = None) -> bytes | None:
         """Fetches an object: into a file, or where no path is named, as bytes.
@@ -101,13 +94,14 @@ class Mesh(Session):
 
     def rm(self, name: str | Object) -> None:
         """Removes one object."""
-        self._json("DELETE", object_path(_name_of(name)))
+        path, headers = object_path(_name_of(name)), _new_request_id()
+        self._with_failover(lambda peer: peer.json("DELETE", path, headers=headers))
 
     def append(self, name: str, rows: Any, *, request_id: str | None = None) -> Appended:
         """Appends rows to a source: all of them, or none. Every query sees them once this returns.
 
-        ``rows`` is a dict, a list of dicts, a frame or the path of a file. If the peer dies, another one is asked,
-        and the rows are appended once. With a ``request_id`` that holds for a repeat by another program too.
+        ``rows`` is a dict, a list of dicts, a frame or the path of a file. If the peer dies or hangs, another one is
+        asked, and the rows are appended once. With a ``request_id`` that holds for a repeat by another program too.
         """
         return append(self, name, rows, request_id)
 
@@ -129,45 +123,18 @@ class Mesh(Session):
 
     def status(self) -> Status:
         """The members, and what is wrong."""
-        return self._with_failover(self._status_of)
-
-    def _status_of(self, peer: Gateway) -> Status:
-        status = status_of(peer.json("GET", "status"))
-        alive = [its for its in status.details["members"] if its["state"] == "alive"]
-        # Without TLS only the gateways on this machine can be reached: those whose process is told.
-        others = [its.get("faces", {}).get("https") if peer.is_tls else its["pid"] and its["gateway"] for its in alive]
-        self._others = [address for address in others if address and address != peer.address]
-        return status
+        self._peers.put_off_refresh()
+        return status_of(self._with_failover(self._peers.status_of))
 
     def _refresh_peers(self) -> None:
-        def refresh() -> None:
-            # What is wrong is told by the job's own request.
-            with suppress(Error):
-                self._status_of(self._peer)
-
-        if time.monotonic() > self._refresh_at and not (self._refresher and self._refresher.is_alive()):
-            self._refresh_at = time.monotonic() + REFRESH_SECONDS
-            self._refresher = threading.Thread(target=refresh, name="shoal-members", daemon=True)
-            self._refresher.start()
+        self._peers.refresh()
 
     def _gateway(self, before: Gateway | None = None) -> Gateway:
-        return self._peer
+        self._peers.refresh()
+        return self._peers.current
 
     def _failover(self, lost: Gateway) -> Gateway | None:
-        with self._failover_turn:
-            if self._peer.address != lost.address:
-                # Another thread was faster.
-                return self._peer
-            for address in self._others:
-                try:
-                    other = lost.at(address)
-                    self._status_of(other)
-                except PeerLost:
-                    continue
-                print(f"the peer at {lost.address} was lost; asking the one at {other.address}", file=sys.stderr)
-                self._peer = other
-                return other
-            return None
+        return self._peers.failover(lost)
 
     def _exists(self, table: str) -> bool:
         page = self._json("GET", "objects", {"prefix": f"{plain_path(table)}/", "limit": 1})
@@ -198,9 +165,10 @@ class Mesh(Session):
     def _store_blob(self, data: bytes) -> str:
         self._remove_stale_frames()
         name = f"{self._frames_folder()}{uuid.uuid4().hex}.bin"
+        headers = {"x-shoal-guard": "none", **_new_request_id()}
 
         def put(peer: Gateway) -> None:
-            with peer.ask("PUT", object_path(name), headers={"x-shoal-guard": "none"}, body=data) as response:
+            with peer.ask("PUT", object_path(name), headers=headers, body=data) as response:
                 peer.json_of(response)
 
         self._with_failover(put)
@@ -233,12 +201,14 @@ class Mesh(Session):
                 self._remove_quietly(found.name)
 
     def _json(self, method: str, path: str, parameters: Mapping[str, object] | None = None) -> Any:
-        """A small answer of this peer or, if it is gone, of another one."""
-        return self._with_failover(lambda peer: peer.json(method, path, parameters), is_repeatable=method == "GET")
+        """A small answer of this peer or, if it is gone, of another one. The request must bear a repeat."""
+        return self._with_failover(lambda peer: peer.json(method, path, parameters))
 
     def _put_file(self, path: str, name: str, guard: str) -> Object:
+        request_id = _new_request_id()
+
         def put(peer: Gateway) -> Object:
-            headers = {"Content-Length": str(os.path.getsize(path)), "x-shoal-guard": guard}
+            headers = {"Content-Length": str(os.path.getsize(path)), "x-shoal-guard": guard, **request_id}
             with open(path, "rb") as body, peer.ask("PUT", object_path(name), headers=headers, body=body) as response:
                 return object_of(peer.json_of(response))
 
@@ -261,6 +231,11 @@ class Mesh(Session):
                     raise peer.lost(EOFError(f"{missing:,} bytes are missing"))
 
         self._with_failover(get)
+
+
+def _new_request_id() -> dict[str, str]:
+    """The header by which a change is made once, however many peers get it."""
+    return {"x-shoal-request-id": uuid.uuid4().hex}
 
 
 def _name_of(named: str | Object) -> str:

@@ -142,7 +142,6 @@ def append(mesh: Mesh, name: str, rows: Any, request_id: str | None) -> Appended
         request_id = hashlib.sha256(request_id.encode()).hexdigest()
     headers = {"x-shoal-append-id": request_id, **({"x-shoal-format": row_format} if row_format else {})}
     patience = _Patience(mesh)
-    mesh._refresh_peers()
     while True:
         peer = mesh._gateway()
         try:

@@ -92,7 +92,7 @@ class Submission:
         #: The peers that were lost since the job was last seen to outlive one.
         self._losses: list[str] = []
         #: The peer that is asked now.
-        self.gateway = gateway
+        self.gateway = session._gateway() if session._is_mesh else gateway
         #: The job's id. It changes if a short query begins anew at another peer.
         self.job = ""
 
