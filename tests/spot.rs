@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 
 use crate::mesh::{Mesh, Peer, SECRET, wait};
 
-/// A metadata service on loopback that answers as those of AWS and Azure do.
+/// A metadata service on loopback that answers as those of AWS, Azure and Google do.
 #[derive(Default)]
 struct Metadata {
     has_notice: AtomicBool,
@@ -16,6 +16,7 @@ struct Metadata {
     /// Polls that were answered without a notice.
     aws_polls: AtomicU32,
     azure_polls: AtomicU32,
+    google_polls: AtomicU32,
 }
 
 impl Metadata {
@@ -54,6 +55,11 @@ impl Metadata {
             self.azure_polls.fetch_add(1, SeqCst);
             let machine = if has_notice { "set_1" } else { "set_2" };
             (200, format!(r#"{{"Events": [{{"EventType": "Preempt", "Resources": ["{machine}"]}}]}}"#))
+        } else if is("GET /computeMetadata/") && !request.contains("metadata-flavor: Google") {
+            (403, String::new())
+        } else if is("GET /computeMetadata/v1/instance/preempted ") {
+            self.google_polls.fetch_add(1, SeqCst);
+            (200, if has_notice { "TRUE" } else { "FALSE" }.into())
         } else {
             (404, String::new())
         }
@@ -66,12 +72,13 @@ fn peers_with_a_spot_notice_hand_over_their_only_copies_and_leave() {
     let url = metadata.serve();
     let mut mesh = Mesh::with(1, &["--replicas", "1"]);
     let join = mesh.peers[0].address.clone();
-    for cloud in ["aws", "azure"] {
+    for cloud in ["aws", "azure", "google"] {
         let options = ["--join", &join, "--spot-notice", cloud, "--spot-notice-url", &url];
         mesh.peers.push(Peer::start(mesh.dir.path(), cloud, SECRET, &options));
     }
-    wait("both clouds to be polled", || {
-        (metadata.aws_polls.load(SeqCst) > 1 && metadata.azure_polls.load(SeqCst) > 1).then_some(())
+    wait("all clouds to be polled", || {
+        let polls = [&metadata.aws_polls, &metadata.azure_polls, &metadata.google_polls];
+        polls.iter().all(|polls| polls.load(SeqCst) > 1).then_some(())
     });
     mesh.settle();
     let content = |n: usize| format!("line {n}\n").repeat(1000);
@@ -81,7 +88,9 @@ fn peers_with_a_spot_notice_hand_over_their_only_copies_and_leave() {
     mesh.peers[0].ok(&["put", &mesh.path("in"), "b/"]);
 
     metadata.has_notice.store(true, SeqCst);
-    for (at, cloud, notice) in [(1, "aws", "terminate at 2030"), (2, "azure", "Preempt of set_1")] {
+    for (at, cloud, notice) in
+        [(1, "aws", "terminate at 2030"), (2, "azure", "Preempt of set_1"), (3, "google", "is preempted")]
+    {
         assert_eq!(mesh.peers[at].ended(), Some(0));
         let log = std::fs::read_to_string(mesh.path(&format!("{cloud}.log"))).unwrap();
         assert!(log.contains(notice) && log.contains("left the mesh"), "{log}");

@@ -12,10 +12,10 @@ use shoal_types::RoleChange;
 use crate::failure::Failure;
 use crate::interrupt::say;
 
-/// The address of the metadata service, on AWS and on Azure alike.
+/// The address of the metadata service, on all these clouds.
 const METADATA_URL: &str = "http://169.254.169.254";
 
-/// The interval between polls. Azure gives only 30 s of notice.
+/// The interval between polls. Azure and Google give only 30 s of notice.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The time limit of one request.
@@ -43,6 +43,7 @@ pub struct SpotOptions {
 enum Cloud {
     Aws,
     Azure,
+    Google,
 }
 
 impl SpotOptions {
@@ -93,6 +94,7 @@ impl SpotWatch {
             let polled = match self.cloud {
                 Cloud::Aws => self.poll_aws().await,
                 Cloud::Azure => self.poll_azure().await,
+                Cloud::Google => self.poll_google().await,
             };
             match polled {
                 Ok(Some(notice)) => return notice,
@@ -134,6 +136,15 @@ impl SpotWatch {
         let machine = self.machine.as_deref().ok_or("it does not tell this machine's name")?;
         let events = self.ask(Method::GET, "metadata/scheduledevents?api-version=2020-07-01", header).await?;
         Ok(parse::<ScheduledEvents>(&events.ok_or("it has no scheduled events")?)?.notice_for(machine))
+    }
+
+    async fn poll_google(&self) -> Result<Option<String>, String> {
+        let path = "computeMetadata/v1/instance/preempted";
+        match self.ask(Method::GET, path, ("metadata-flavor", "Google")).await?.as_deref() {
+            Some("TRUE") => Ok(Some("this machine is preempted".into())),
+            Some("FALSE") => Ok(None),
+            _ => Err("it does not tell whether this machine is preempted".into()),
+        }
     }
 
     /// Sends one request. `None` if nothing is at that path.
