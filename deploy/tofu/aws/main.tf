@@ -1,4 +1,4 @@
-# A mesh on spot instances, in an Auto Scaling group.
+# A mesh on spot instances, in an Auto Scaling group. Its guests are in guests.tf.
 
 terraform {
   required_version = ">= 1.6"
@@ -14,17 +14,21 @@ data "aws_subnet" "first" {
   id = var.subnet_ids[0]
 }
 
+locals {
+  settings = {
+    binary_url = "s3://${var.binary.bucket}/${var.binary.key}"
+    secret_arn = var.secret_arn
+    group      = var.name
+  }
+}
+
 module "machine" {
   source        = "../machine"
   cloud         = "aws"
   cloud_script  = file("${path.module}/cloud.sh")
   binary_sha256 = var.binary.sha256
   options       = var.options
-  settings = {
-    binary_url = "s3://${var.binary.bucket}/${var.binary.key}"
-    secret_arn = var.secret_arn
-    group      = var.name
-  }
+  settings      = local.settings
 }
 
 resource "aws_security_group" "peers" {

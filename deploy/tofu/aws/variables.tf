@@ -20,7 +20,7 @@ variable "binary" {
 }
 
 variable "peers" {
-  description = "The number of machines."
+  description = "The number of members: the machines that keep the data."
   type        = number
   default     = 5
 }
@@ -47,6 +47,24 @@ variable "handover_seconds" {
   description = "How long a machine that the group removes is kept, to hand its data over."
   type        = number
   default     = 600
+}
+
+variable "guests" {
+  description = "The number of spot machines that only compute. Any number of them may go at once."
+  type        = number
+  default     = 0
+}
+
+variable "guest_instance_types" {
+  description = "The types of the guests. By default those of the members."
+  type        = list(string)
+  default     = null
+}
+
+variable "guest_disk_gib" {
+  description = "The size of each guest's disk, for the system and for what does not fit into memory."
+  type        = number
+  default     = 100
 }
 
 variable "options" {

@@ -1,4 +1,4 @@
-# A mesh on spot machines, in a scale set.
+# A mesh on spot machines, in a scale set. Its guests are in guests.tf.
 
 terraform {
   required_version = ">= 1.6"
@@ -45,18 +45,26 @@ resource "azurerm_role_assignment" "start" {
   principal_type       = "ServicePrincipal"
 }
 
-module "machine" {
-  source        = "../machine"
-  cloud         = "azure"
-  cloud_script  = file("${path.module}/cloud.sh")
-  binary_sha256 = var.binary.sha256
-  options       = var.options
+locals {
   settings = {
     binary_url   = "https://${basename(var.binary.storage_account_id)}.blob.core.windows.net/${var.binary.container}/${var.binary.name}"
     secret_url   = "https://${basename(var.secret.key_vault_id)}.vault.azure.net/secrets/${var.secret.name}"
     client_id    = azurerm_user_assigned_identity.peer.client_id
     scale_set_id = "${azurerm_resource_group.this.id}/providers/Microsoft.Compute/virtualMachineScaleSets/${var.name}"
   }
+
+  # Without it Azure gives a peer the tokens of the system-assigned identity, which a policy may add.
+  environment = { AZURE_CLIENT_ID = azurerm_user_assigned_identity.peer.client_id }
+}
+
+module "machine" {
+  source        = "../machine"
+  cloud         = "azure"
+  cloud_script  = file("${path.module}/cloud.sh")
+  binary_sha256 = var.binary.sha256
+  options       = var.options
+  settings      = local.settings
+  environment   = local.environment
 }
 
 # Its default rules admit the virtual network, and nothing from the internet.
@@ -73,8 +81,8 @@ resource "azurerm_linux_virtual_machine_scale_set" "peers" {
   zones               = var.zones
   sku                 = var.size
   instances           = var.peers
-  priority            = "Spot"
-  eviction_policy     = "Delete"
+  priority            = var.spot_peers ? "Spot" : "Regular"
+  eviction_policy     = var.spot_peers ? "Delete" : null
   admin_username      = "azureuser"
   custom_data         = base64encode(module.machine.cloud_init)
   # Surplus machines would join, take data, and be deleted without notice.
@@ -116,8 +124,12 @@ resource "azurerm_linux_virtual_machine_scale_set" "peers" {
   }
 
   # Replaces evicted machines when there is capacity again.
-  spot_restore {
-    enabled = true
+  dynamic "spot_restore" {
+    for_each = var.spot_peers ? [true] : []
+
+    content {
+      enabled = true
+    }
   }
 
   depends_on = [azurerm_role_assignment.start]

@@ -36,9 +36,15 @@ variable "ssh_public_key" {
 }
 
 variable "peers" {
-  description = "The number of machines."
+  description = "The number of members: the machines that keep the data."
   type        = number
   default     = 5
+}
+
+variable "spot_peers" {
+  description = "Whether the members are spot machines. Choose at the start: a change replaces them all, with their data."
+  type        = bool
+  default     = true
 }
 
 variable "size" {
@@ -51,6 +57,24 @@ variable "disk_gib" {
   description = "The size of each machine's disk. It is deleted with the machine."
   type        = number
   default     = 200
+}
+
+variable "guests" {
+  description = "The number of spot machines that only compute. Any number of them may go at once."
+  type        = number
+  default     = 0
+}
+
+variable "guest_size" {
+  description = "The size of each guest. By default that of the members."
+  type        = string
+  default     = null
+}
+
+variable "guest_disk_gib" {
+  description = "The size of each guest's disk, for the system and for what does not fit into memory."
+  type        = number
+  default     = 100
 }
 
 variable "options" {

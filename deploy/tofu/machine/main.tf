@@ -35,11 +35,25 @@ variable "options" {
   }
 }
 
+variable "guest" {
+  description = "Whether the machine only computes. The functions of cloud_script list the members, not the guests."
+  type        = bool
+  default     = false
+}
+
+variable "environment" {
+  description = "Variables for the peer. They are no secrets, and have no spaces."
+  type        = map(string)
+  default     = {}
+}
+
 locals {
   settings = merge(var.settings, {
     cloud         = var.cloud
     binary_sha256 = var.binary_sha256
     options       = join(" ", var.options)
+    role          = var.guest ? "guest" : "member"
+    environment   = join("\n", [for name, value in var.environment : "${name}=${value}"])
   })
 
   files = {

@@ -6,7 +6,7 @@
 #   fetch_secret         prints the mesh's secret
 #   own_zone             prints this machine's availability zone, or nothing
 #   own_address          prints this machine's private address
-#   fleet_addresses      prints those of all machines of the fleet, the oldest first
+#   fleet_addresses      prints those of the fleet's members, the oldest first; guests are not among them
 set -euo pipefail
 shopt -s inherit_errexit
 
@@ -27,7 +27,11 @@ fetch_secret | install -m 0640 -g shoal /dev/stdin /run/shoal/secret
 me=$(own_address)
 fleet=$(fleet_addresses)
 zone=$(own_zone)
-if ! grep -qxF "$me" <<<"$fleet"; then
+role=$(setting role)
+if [ -z "$fleet" ]; then
+  echo "the cloud lists no member of the fleet yet" >&2
+  exit 1
+elif [ "$role" = member ] && ! grep -qxF "$me" <<<"$fleet"; then
   echo "the cloud does not list this machine in its fleet yet" >&2
   exit 1
 fi
@@ -35,10 +39,11 @@ fi
 options="--no-mdns --listen 0.0.0.0:7400 --secret-file /run/shoal/secret --instance-role"
 options+=" --spot-notice $(setting cloud)"
 options+=" ${zone:+--zone $zone}"
-# A peer with addresses to join never forms a mesh. The oldest machine gets none, once it has tried them in vain.
+[ "$role" = member ] || options+=" --guest"
+# A peer with addresses to join never forms a mesh. The oldest member gets none, once it has tried them in vain.
 if [ "$me" != "$(head -n 1 <<<"$fleet")" ] || [ ! -e /run/shoal/options ]; then
   for address in $fleet; do
     [ "$address" = "$me" ] || options+=" --join $address:7400"
   done
 fi
-echo "SHOAL_OPTIONS=$options $(setting options)" >/run/shoal/options
+printf '%s\n' "SHOAL_OPTIONS=$options $(setting options)" "$(setting environment)" >/run/shoal/options
