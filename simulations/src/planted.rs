@@ -73,7 +73,7 @@ impl Bug {
             InjectedBug::RepairTrusts => case(scenario!("one-away"), &["heals"], 7, 12),
             InjectedBug::SkipsRepair => case(scenario!("one-away"), &["heals"], 3, 12),
             InjectedBug::ForgetsToCancel => case(scenario!("failing-jobs"), &["no-orphans"], 1, 12),
-            InjectedBug::AnswerMixesAttempts => case(scenario!("broken-answers"), &["jobs-end-right"], 4, 12),
+            InjectedBug::AnswerMixesAttempts => case(scenario!("broken-answers"), &["jobs-end-right"], 3, 12),
             InjectedBug::DeafToDeath => case(scenario!("cut-off"), &["membership-converges"], 1, 12),
             InjectedBug::StaleRead => case(scenario!("contended"), &["linearizable"], 1, 12),
             InjectedBug::UnboundedQueue => case(scenario!("too-many-tasks"), &["bounded"], 1, 12),

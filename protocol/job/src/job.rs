@@ -20,7 +20,7 @@ pub use self::task_placement::in_runs;
 use self::task_placement::{EligiblePeers, spread};
 use crate::graph::{self, GraphError};
 use crate::stage::Stage;
-use crate::task::{Attempt, TaskState};
+use crate::task::{Attempt, Proof, TaskState};
 
 /// How many failures a job survives.
 #[derive(Debug, Clone, Copy)]
@@ -140,6 +140,8 @@ pub struct Job {
     patience: FailureTolerance,
     /// For each of the latest deaths, the tasks that the peer was running.
     deaths: Vec<Vec<Place>>,
+    /// No task starts before then: one seems to kill its peers, whose deaths are not yet confirmed.
+    paused_until: Duration,
 }
 
 impl Job {
@@ -167,6 +169,7 @@ impl Job {
             shares_pins: false,
             patience: FailureTolerance::None,
             deaths: Vec::new(),
+            paused_until: Duration::ZERO,
         })
     }
 
@@ -184,7 +187,7 @@ impl Job {
                 }
                 job.pardon_slow_peers();
             }
-            Event::PeerLost { peer } => job.lose_peer(peer, true, actions),
+            Event::PeerLost { peer } => job.lose_peer(peer, Some(Proof::Confirmed), actions),
             Event::Finished { output, peer, report } => job.finish(output, peer, report, actions),
             Event::Failed { output, peer, error } => job.fail(output, peer, error, actions),
             Event::AnswerLost { output } => job.lose_output(output),
@@ -354,6 +357,9 @@ impl Job {
         if self.stages.last().is_some_and(Stage::is_done) {
             self.phase = Phase::Answered;
             actions.push(Action::Answered(self.pins(self.stages.len() - 1)));
+            return;
+        }
+        if self.is_paused() {
             return;
         }
         let ready = self.ready_stages();

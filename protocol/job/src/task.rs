@@ -56,6 +56,15 @@ pub(crate) struct Death {
     pub(crate) at: Duration,
     /// How long the task had run by then.
     pub(crate) after: Duration,
+    pub(crate) proof: Proof,
+}
+
+/// Whether a lost peer has died, or only its link has broken.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Proof {
+    Pending,
+    Confirmed,
+    Refuted,
 }
 
 /// A task and its history.

@@ -24,7 +24,11 @@ impl Job {
 
     /// Starts rivals on the slots that no pending task has taken.
     pub(super) fn race_slow_tasks(&mut self, actions: &mut Vec<Action>) {
-        if !self.races || self.phase != Phase::Running || !self.workers.values().any(Worker::is_free) {
+        if !self.races
+            || self.phase != Phase::Running
+            || self.is_paused()
+            || !self.workers.values().any(Worker::is_free)
+        {
             return;
         }
         for at in self.ready_stages() {

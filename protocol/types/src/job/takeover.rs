@@ -36,7 +36,8 @@ pub struct StandbyNote {
     pub incarnation: u64,
     /// Unfinished tasks whose peers have died.
     pub suspects: Vec<Suspect>,
-    /// The tasks that the coordinator runs itself: suspects if it dies now.
+    /// The tasks that the coordinator runs itself: suspects if it dies now. Those with an `ago_ms` ran on peers
+    /// whose deaths are not confirmed.
     pub running_here: Vec<Suspect>,
 }
 
@@ -45,7 +46,10 @@ impl StandbyNote {
     #[must_use]
     pub fn aged(mut self, ms: u64) -> Self {
         self.suspects.iter_mut().for_each(|suspect| suspect.ago_ms = suspect.ago_ms.saturating_add(ms));
-        self.running_here.iter_mut().for_each(|suspect| suspect.ran_ms = suspect.ran_ms.saturating_add(ms));
+        for suspect in &mut self.running_here {
+            let grows = if suspect.ago_ms == 0 { &mut suspect.ran_ms } else { &mut suspect.ago_ms };
+            *grows = grows.saturating_add(ms);
+        }
         self
     }
 }

@@ -122,3 +122,23 @@ fn a_wide_job_is_right_although_peers_that_pass_its_plan_on_die() {
         assert_eq!(run(scenario.clone(), seed).jobs.len(), 1);
     }
 }
+
+fn run_on_links_that_break(seeds: impl IntoIterator<Item = u64>) {
+    let scenario = Scenario::parse(include_str!("../../planted/broken-answers.toml")).unwrap();
+    for seed in seeds {
+        let report = Simulation::new(scenario.clone(), seed).run().unwrap();
+        assert_eq!(report.violations, [], "seed {seed}: {}", report.to_table());
+    }
+}
+
+/// Two broken links were taken for two deaths, and their task for a killer.
+#[test]
+fn links_that_break_three_times_a_second_fail_no_job() {
+    run_on_links_that_break([3, 7, 19, 48, 64]);
+}
+
+#[test]
+#[ignore = "slow: 200 seeds"]
+fn links_that_break_three_times_a_second_fail_no_job_at_any_seed() {
+    run_on_links_that_break(1..=200);
+}

@@ -7,7 +7,7 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_job::{Action, Job, JobConfig};
 use shoal_ports::CommitSearch;
 use shoal_types::{
-    Error, ErrorClass, FragmentId, JobEvent, JobPlan, JobWork, ProgramInput, Query, Reach, Result, Salvage, StandbyNote,
+    Error, ErrorClass, FragmentId, JobEvent, JobPlan, JobWork, ProgramInput, Query, Reach, Result, Salvage,
 };
 
 use super::stage_log::StageLog;
@@ -229,13 +229,10 @@ impl CoordinatorState {
             }
             actions.extend(accepted);
         }
-        if let Some(StandbyNote { mut suspects, running_here, .. }) =
-            notes.into_iter().max_by_key(|note| (note.epoch, note.sequence))
-        {
-            suspects.extend(running_here.into_iter().filter(|suspect| !self.has_said_goodbye(suspect.peer)));
-            actions.extend(job.inherit_suspects(&suspects));
-        }
         self.job = Some(job);
+        if let Some(note) = notes.into_iter().max_by_key(|note| (note.epoch, note.sequence)) {
+            actions.extend(self.inherit_deaths(note));
+        }
         actions.extend(self.members(None));
         actions
     }

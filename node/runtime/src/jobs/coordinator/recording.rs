@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_job::FailureTolerance;
-use shoal_types::{ErrorClass, JobWork, PeerId, ProgramInput, Result, StandbyNote};
+use shoal_types::{ErrorClass, JobWork, PeerId, ProgramInput, Result, StandbyNote, Suspect};
 
 use super::{CoordinatorMsg, CoordinatorPhase, CoordinatorState};
 use crate::jobs::record::{RecordWriteOutcome, RecordWriter};
@@ -173,6 +173,8 @@ impl CoordinatorState {
 
     fn next_note(&mut self) -> StandbyNote {
         self.recording.notes += 1;
+        let unconfirmed = self.job.iter().flat_map(|job| job.unconfirmed_suspects());
+        let unconfirmed = unconfirmed.map(|suspect| Suspect { ago_ms: suspect.ago_ms.max(1), ..suspect });
         StandbyNote {
             job: self.record.job,
             epoch: self.record.epoch,
@@ -185,6 +187,7 @@ impl CoordinatorState {
                 .iter()
                 .filter(|_| !self.jobs.is_guest())
                 .flat_map(|job| job.running_on(self.jobs.me))
+                .chain(unconfirmed)
                 .collect(),
         }
     }

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::channel::oneshot;
-use shoal_job::{Action, Event, Job, PinnedInputs};
-use shoal_types::{Error, Health, JobEvent, JobWork, OutputId, PeerId, Result, TaskSpec, TaskTerms};
+use shoal_job::{Action, Event, PinnedInputs};
+use shoal_types::{Error, Health, JobEvent, JobWork, OutputId, PeerId, Result, StandbyNote, TaskSpec, TaskTerms};
 
 use super::run::{AttemptOutcome, TaskOrder};
-use super::{CoordinatorMsg, CoordinatorState, permissions};
+use super::{CoordinatorMsg, CoordinatorState, JobOrigin, permissions};
 use crate::jobs::executors::{self, Executor};
 use crate::jobs::record::JobProgress;
 use crate::jobs::shared_pins;
@@ -30,7 +30,7 @@ impl CoordinatorState {
         }
         let (jobs, now) = (self.jobs.clone(), self.jobs.ports.clock.now());
         let mut present = jobs.same_build();
-        self.doubt_deaths(&present);
+        let mut actions = self.resolve_deaths(&present);
         self.excluded.retain(|_, (until, _)| *until > now);
         present.retain(|peer, worker| self.excluded.get(peer).is_none_or(|(_, bad)| *bad != worker.incarnation));
         if let Some(permissions) = &mut self.permissions {
@@ -49,19 +49,23 @@ impl CoordinatorState {
             .filter(|(peer, before)| is_lost(peer, before.incarnation))
             .map(|(peer, before)| (*peer, before.leaves || unreached == Some(*peer) || self.has_said_goodbye(*peer)))
             .collect();
-        let mut actions = self.lose_guests(&mut lost, &mut present);
+        actions.extend(self.lose_guests(&mut lost, &mut present));
         let Some(job) = &mut self.job else { return vec![] };
         for (peer, is_blameless) in lost {
             if let Some(worker) = self.workers.remove(&peer) {
                 self.presumed_dead.insert(peer, (now, worker.incarnation));
             }
-            actions.extend(if is_blameless { job.peer_left(peer) } else { job.handle(Event::PeerLost { peer }) });
+            actions.extend(if is_blameless { job.peer_left(peer) } else { job.peer_unreachable(peer) });
             self.recording.suspects_changed();
         }
         let new = present.into_iter().filter(|(peer, worker)| self.workers.insert(*peer, *worker) != Some(*worker));
         let slots: BTreeMap<PeerId, u32> = new.map(|(peer, worker)| (peer, worker.slots)).collect();
         if !slots.is_empty() {
             actions.extend(job.handle(Event::PeersUp { slots }));
+        }
+        if !self.presumed_dead.is_empty() {
+            // A peer that was lost just now may be known as dead, or have restarted.
+            actions.extend(self.resolve_deaths(&jobs.same_build()));
         }
         if !self.excluded.is_empty() {
             let myself = self.myself.clone();
@@ -99,15 +103,44 @@ impl CoordinatorState {
         job.handle(Event::PeersUp { slots })
     }
 
-    /// Tells the scheduler if a lost peer is there in the same incarnation: only its link had broken.
-    fn doubt_deaths(&mut self, present: &BTreeMap<PeerId, Executor>) {
-        let (now, before) = (self.jobs.ports.clock.now(), self.presumed_dead.len());
-        self.presumed_dead.retain(|peer, (since, incarnation)| {
-            now < *since + DEATH_SHOWS_IN || present.get(peer).is_none_or(|it| it.incarnation != *incarnation)
+    /// Tells the scheduler which lost peers have died, and of which only the link had broken.
+    fn resolve_deaths(&mut self, present: &BTreeMap<PeerId, Executor>) -> Vec<Action> {
+        let (now, mut actions) = (self.jobs.ports.clock.now(), Vec::new());
+        let Some(job) = &mut self.job else { return actions };
+        let (jobs, excluded, recording) = (&self.jobs, &self.excluded, &mut self.recording);
+        self.presumed_dead.retain(|&peer, &mut (since, incarnation)| {
+            let health = || jobs.members.look(|table| table.entries.get(&peer).map(|entry| entry.health));
+            let has_died = match present.get(&peer) {
+                Some(it) if it.incarnation != incarnation => true,
+                Some(_) if excluded.contains_key(&peer) && now < since + DEATH_SHOWS_IN => return true,
+                Some(_) => false,
+                None if matches!(health(), None | Some(Health::Dead | Health::Leaving)) => true,
+                None => return true,
+            };
+            actions.extend(if has_died { job.confirm_death(peer) } else { job.refute_death(peer) });
+            recording.suspects_changed();
+            false
         });
-        if self.presumed_dead.len() < before {
-            self.job.iter_mut().for_each(Job::doubt_deaths);
+        actions
+    }
+
+    /// Takes over the deaths that an earlier coordinator has noted. It may have been only cut off itself.
+    pub(super) fn inherit_deaths(&mut self, note: StandbyNote) -> Vec<Action> {
+        let StandbyNote { suspects, running_here: mut unconfirmed, incarnation, .. } = note;
+        unconfirmed.retain(|suspect| !self.has_said_goodbye(suspect.peer));
+        let (now, present) = (self.jobs.ports.clock.now(), self.jobs.same_build());
+        for peer in unconfirmed.iter().map(|suspect| suspect.peer) {
+            let incarnation = match self.origin {
+                JobOrigin::Takeover { predecessor, .. } if predecessor == peer => incarnation,
+                _ => present.get(&peer).map(|it| it.incarnation).or_else(|| self.last_incarnation(peer)).unwrap_or(0),
+            };
+            self.presumed_dead.insert(peer, (now, incarnation));
         }
+        self.job.as_mut().map(|job| job.inherit_deaths(&suspects, &unconfirmed)).unwrap_or_default()
+    }
+
+    fn last_incarnation(&self, peer: PeerId) -> Option<u64> {
+        self.jobs.members.look(|table| Some(table.entries.get(&peer)?.info.as_ref()?.incarnation))
     }
 
     pub(super) fn has_said_goodbye(&self, peer: PeerId) -> bool {
@@ -189,14 +222,21 @@ impl CoordinatorState {
                 actions
             }
             Err(error) if is_superseded(&error) => vec![Action::Failed(error)],
-            Err(Error::Unreachable { peer: gone, .. }) if gone == peer => {
-                // All that it ran and held is gone with it, unless it has come back since.
-                let is_current = self.job.as_ref().is_some_and(|job| job.runs(output, peer));
-                let Some(worker) = self.workers.get(&peer).filter(|_| is_current) else { return vec![] };
-                self.excluded.insert(peer, (self.jobs.ports.clock.now() + EXCLUDE_FOR, worker.incarnation));
-                self.members((!has_reached).then_some(peer))
+            Err(Error::Unreachable { peer: gone, .. }) if gone == peer => self.exclude(peer, output, has_reached),
+            // The peer takes the job for ended. A successor may have ended it: writing the record tells.
+            Err(Error::Cancelled) if self.recording.has_begun() && self.interruption.is_none() => {
+                self.update_record();
+                self.exclude(peer, output, true)
             }
             Err(error) => self.report(Event::Failed { output, peer, error }),
         }
+    }
+
+    /// Goes on without a peer for a while. All that it ran and held is gone, unless it has come back since `output`.
+    fn exclude(&mut self, peer: PeerId, output: OutputId, has_reached: bool) -> Vec<Action> {
+        let is_current = self.job.as_ref().is_some_and(|job| job.runs(output, peer));
+        let Some(worker) = self.workers.get(&peer).filter(|_| is_current) else { return vec![] };
+        self.excluded.insert(peer, (self.jobs.ports.clock.now() + EXCLUDE_FOR, worker.incarnation));
+        self.members((!has_reached).then_some(peer))
     }
 }

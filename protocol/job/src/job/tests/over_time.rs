@@ -132,6 +132,44 @@ fn no_task_is_blamed_early_once_an_idle_peer_has_died_or_a_link_has_broken_or_fo
 }
 
 #[test]
+fn a_job_waits_to_learn_whether_unreachable_peers_have_died_before_it_blames_a_task() {
+    let lose_two = || {
+        let mut timed = Timed::new(1, &FIVE);
+        let lost = [(); 2].map(|()| {
+            let (_, on, _) = timed.running.remove(0);
+            assert_eq!(failed(&timed.job.peer_unreachable(on)), None);
+            timed.pass(250);
+            on
+        });
+        assert_eq!(failed(&timed.job.confirm_death(lost[0])), None);
+        timed.pass(5_000);
+        assert_eq!(timed.running.len(), 0, "it might kill a third peer");
+        assert_eq!((timed.job.suspects().len(), timed.job.unconfirmed_suspects().len()), (1, 1));
+        (timed, lost[1])
+    };
+    let (mut timed, second) = lose_two();
+    assert!(failed(&timed.job.confirm_death(second)).unwrap().to_string().contains("takes down"));
+    let (mut timed, second) = lose_two();
+    apply(&mut timed.running, timed.job.refute_death(second));
+    assert_eq!(timed.running.len(), 1);
+    let (mut timed, _) = lose_two();
+    timed.pass(10_000);
+    assert_eq!(timed.running.len(), 1, "nobody has told");
+}
+
+#[test]
+fn broken_links_cost_a_task_none_of_its_four_attempts_but_are_bounded() {
+    let mut timed = Timed::new(1, &FIVE);
+    for n in 0..=16 {
+        let (_, on, _) = timed.running.remove(0);
+        assert_eq!(failed(&timed.job.peer_unreachable(on)).is_some(), n == 16, "loss {n}");
+        apply(&mut timed.running, timed.job.refute_death(on));
+        timed.handle(up(&FIVE));
+        timed.pass(250);
+    }
+}
+
+#[test]
 fn a_task_that_has_killed_a_coordinator_is_a_suspect_to_the_next() {
     let first = Timed::new(1, &FIVE);
     let mut next = Timed::new(1, &[]);
