@@ -113,6 +113,18 @@ fn who_leaves_hands_its_data_over_and_the_last_cannot() {
 }
 
 #[test]
+fn a_dead_member_of_three_is_given_up_by_the_command_that_status_names() {
+    let mut mesh = Mesh::of(3);
+    assert_eq!(mesh.peers[0].ok(&["settings", "--repair-delay", "16h"]), "repair delay  16 h\n");
+    assert_eq!(mesh.peers[1].json(&["settings", "--json"])["repair_delay_s"], 16 * 3_600);
+    assert!(mesh.peers[0].fails(1, &["leave", "--lost", "peer-3"]).contains("is not dead"));
+    assert_eq!(mesh.peers[2].terminate(), Some(0));
+    wait("the hint", || mesh.peers[0].ok(&["status"]).contains("--lost").then_some(()));
+    assert_eq!(mesh.peers[0].ok(&["leave", "--lost", "peer-3"]), "peer-3 is no member any more\n");
+    assert!(in_layout(&mesh.peers[0], "peer-3").is_none());
+}
+
+#[test]
 fn a_peer_that_drains_leaves_when_it_is_stopped_and_joins_again_as_it_was() {
     let mut mesh = Mesh::with(3, &["--replicas", "2", "--drain"]);
     let file = mesh.file("f", b"kept");

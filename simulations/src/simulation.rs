@@ -1,6 +1,7 @@
 //! One run: a scenario, a seed, and what came of it.
 
 mod account;
+mod operator;
 mod samples;
 #[cfg(test)]
 mod tests;
@@ -325,6 +326,7 @@ impl Simulation {
                 world.violate("heals", &[], what);
                 return None;
             }
+            operator::remove_lost_members(world);
             if !self.step(world, idle, Moment::Healing, invariants, checks).await {
                 return None;
             }

@@ -17,6 +17,7 @@ mod route;
 mod rows;
 mod run;
 mod search;
+mod settings;
 mod streams;
 mod transfers;
 

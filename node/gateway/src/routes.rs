@@ -22,6 +22,7 @@ mod rename;
 mod rows;
 mod run;
 mod scrub;
+mod settings;
 mod sql;
 mod status;
 mod stored_files;
@@ -43,6 +44,7 @@ pub(crate) use keys::{AdoptionRequest, KeyRequest};
 pub(crate) use recover::RecoverRequest;
 pub(crate) use rename::RenameRequest;
 pub(crate) use scrub::ScrubRequest;
+pub(crate) use settings::SettingsRequest;
 pub(crate) use sql::SqlRequest;
 pub(crate) use streams::WatchRequest;
 pub(crate) use transfers::{RemoteListRequest, TransferRequest};
@@ -50,7 +52,7 @@ pub(crate) use transfers::{RemoteListRequest, TransferRequest};
 use crate::requests::measure;
 use crate::{Api, caller, guard, reply};
 
-/// The longest change of a member's part, in bytes.
+/// The longest change of a member's part or of the settings, in bytes.
 const ROLE_BYTES_MAX: usize = 4 << 10;
 
 /// The longest change of a bucket, in bytes.
@@ -92,6 +94,8 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/recover", post(recover::recover).layer(DefaultBodyLimit::max(RECOVER_BYTES_MAX)))
         .route("/v1/examinations", get(status::examinations))
         .route("/v1/secret/rotate", post(status::rotate_secret))
+        .route("/v1/settings", get(settings::show).patch(settings::change).layer(DefaultBodyLimit::max(ROLE_BYTES_MAX)))
+        .route("/v1/members/{who}", delete(members::remove_lost))
         .route("/v1/members/{who}/role", post(members::change_role).layer(DefaultBodyLimit::max(ROLE_BYTES_MAX)))
         .route("/v1/objects", get(objects::list))
         .route(

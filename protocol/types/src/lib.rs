@@ -35,6 +35,7 @@ mod replication_factor;
 mod role;
 mod rpc;
 mod secret;
+mod settings;
 mod slice;
 mod streams;
 mod transfer;
@@ -79,6 +80,7 @@ pub use replication_factor::ReplicationFactor;
 pub use role::RoleChange;
 pub use rpc::{ExamineReply, FlowHeader, Gossip, ReferencesFrom, RegisterSlot, Request, Response};
 pub use secret::{SecretText, Secrets};
+pub use settings::MeshSettings;
 pub use slice::SliceProof;
 pub use streams::{
     AppendReceipt, Block, InputStatus, Live, LiveDefinition, LiveKind, LiveRef, LiveStatus, Log, Mark, Position, Run,

@@ -226,6 +226,8 @@ pub enum Request {
     JobGraph {
         job: JobId,
     },
+    /// The settings that the sender knows. The receiver keeps the later of them and its own, and answers with those.
+    SettingsLearn(crate::MeshSettings),
 }
 
 /// Where a page of [`Request::ListReferencedChunks`] begins.
@@ -288,6 +290,7 @@ pub enum Response {
     Usage(crate::PeerUsage),
     Links(Vec<crate::PeerLink>),
     JobGraph(Option<crate::JobGraph>),
+    Settings(crate::MeshSettings),
 }
 
 /// The answer to [`Request::Examine`].

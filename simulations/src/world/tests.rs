@@ -1,3 +1,4 @@
+mod absence;
 mod asking;
 mod collecting;
 mod collecting_now;

@@ -26,6 +26,16 @@ pub(crate) async fn change_role(
     Ok(StatusCode::NO_CONTENT)
 }
 
+/// `DELETE /v1/members/WHO`: removes a dead member from the layout.
+pub(crate) async fn remove_lost(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+    Path(who): Path<String>,
+) -> Result<StatusCode, ErrorReply> {
+    peer.remove_lost(resolve(&who, &peer).await?)?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
 /// The member that the WHO of a route names.
 pub(super) async fn resolve(who: &str, peer: &Peer) -> Result<PeerId, Error> {
     if who == "self" { Ok(peer.id()) } else { find(who, &peer.status().await?.members) }

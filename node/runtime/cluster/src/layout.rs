@@ -3,6 +3,7 @@
 pub(crate) mod decommission;
 pub(crate) mod dissemination;
 pub(crate) mod joint_exit;
+pub(crate) mod lost_members;
 pub mod manager;
 pub mod merge;
 pub mod persistence;
@@ -11,7 +12,9 @@ pub(crate) mod rebalance_status;
 pub mod recovery_plan;
 pub(crate) mod recovery_record;
 pub(crate) mod retry;
+pub(crate) mod settings;
 pub mod stability;
+pub mod tolerance;
 pub mod unavailable;
 
 use std::ops::Deref;
@@ -45,6 +48,8 @@ pub struct Layouts {
     foreign_cluster: Mutex<Option<ForeignCluster>>,
     /// Proposals under way: one at most.
     proposals: Level,
+    /// Held while settings are stored.
+    settings_lock: tokio::sync::Mutex<()>,
 }
 
 impl Layouts {
@@ -59,6 +64,7 @@ impl Layouts {
             transition_error: Mutex::default(),
             foreign_cluster: Mutex::default(),
             proposals: Level::default(),
+            settings_lock: tokio::sync::Mutex::default(),
         }
     }
 

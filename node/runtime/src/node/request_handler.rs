@@ -64,6 +64,7 @@ impl Services {
                 self.membership.learn_secrets(&theirs).await?;
                 Ok(Response::Secrets(self.membership.secrets.look(Clone::clone)))
             }
+            Request::SettingsLearn(theirs) => self.layouts.learn_settings(theirs).await.map(Response::Settings),
             Request::RoleChange(change) => self.membership.change_role(&change).await.map(|()| Response::Done),
             Request::IsEmpty { replicas } => {
                 let insists = self.layouts.other_replicas(replicas).is_some();

@@ -25,6 +25,7 @@ mod recover;
 mod rm;
 mod scrub;
 mod secret;
+mod settings;
 mod stat;
 mod status;
 mod streams;
@@ -56,6 +57,7 @@ pub enum MeshCommand {
     Leave(leave::LeaveArgs),
     Weight(weight::WeightArgs),
     Zone(zone::ZoneArgs),
+    Settings(settings::SettingsArgs),
     Recover(recover::RecoverArgs),
 }
 
@@ -71,6 +73,7 @@ impl MeshCommand {
             Self::Leave(args) => Box::pin(args.run()),
             Self::Weight(args) => Box::pin(args.run()),
             Self::Zone(args) => Box::pin(args.run()),
+            Self::Settings(args) => Box::pin(args.run()),
             Self::Recover(args) => Box::pin(args.run()),
         }
     }

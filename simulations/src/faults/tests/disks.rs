@@ -324,7 +324,9 @@ fn a_newcomer_helps_out_where_a_disk_has_no_room_for_its_share_of_a_dead_one() {
         let free = Nominal(3_000 * trial.world.config().bytes_scale.max(1));
         trial.strike(DiskFull { free }, &[1], None);
         trial.strike(Crash { by: Death::Kill, within_changes: 0 }, &[4], None);
-        trial.seconds(60).await;
+        trial.seconds(DEAD).await;
+        trial.peer(0).remove_lost(trial.id(4)).unwrap();
+        trial.seconds(60 - DEAD).await;
         assert!(!trial.peer(0).layout().unwrap().is_joint(), "garbage would wait for the room that it takes");
         trial.strike(Join { within: Span(ms(1)) }, &[5], None);
         trial.seconds(60).await;

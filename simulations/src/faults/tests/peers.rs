@@ -210,7 +210,11 @@ fn a_reclaimed_host_is_gone_for_good_and_its_copies_are_made_again() {
         assert_eq!((trial.is_up(4), trial.copies(4)), (false, 0));
         trial.world.start(HostId(4));
         trial.seconds(30).await;
-        assert!(!trial.is_up(4) && !trial.members(0).contains(&trial.id(4)));
+        assert!(!trial.is_up(4) && trial.members(0).contains(&trial.id(4)), "five stay five");
+        assert_eq!((0..5).map(|host| trial.copies(host)).sum::<usize>(), total);
+        trial.peer(0).remove_lost(trial.id(4)).unwrap();
+        trial.seconds(20).await;
+        assert!(!trial.members(0).contains(&trial.id(4)));
         assert_eq!((0..5).map(|host| trial.copies(host)).sum::<usize>(), total);
     });
 }

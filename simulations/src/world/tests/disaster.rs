@@ -110,7 +110,8 @@ fn two_of_five_go_on_with_the_latest_that_either_knew_whatever_the_old_majority_
         assert_eq!(report.damaged_names[0].as_str(), "thin/x");
         mesh.put(1, "b/new", 4).await;
 
-        // The old majority goes on by itself, to later layouts and later values.
+        // The old majority goes on, to later layouts and later values.
+        ids(&mesh, &[0, 1]).into_iter().for_each(|lost| mesh.peer(2).remove_lost(lost).unwrap());
         mesh.pass(70 * SECOND).await;
         mesh.put(2, "b/replaced", 5).await;
         mesh.put(2, "b/theirs", 6).await;

@@ -57,10 +57,10 @@ pub struct Timing {
     /// How long to look for others on the local network before forming a mesh. 0.5–30
     /// s.
     pub discover: Duration,
-    /// How long a member may be dead before it is removed from the layout. Its copies
-    /// are replaced at once, whatever this is. Longer avoids moving names and shares
-    /// for a restart; shorter restores the majority of each name's acceptors sooner. 10
-    /// s – hours.
+    /// How long a member stays in the layout at least when it is dead. The mesh's own
+    /// setting may be longer, and also delays new copies. Longer avoids moving names and
+    /// shares for a restart; shorter restores the majority of each name's acceptors
+    /// sooner. 10 s – hours.
     pub repair_delay: Duration,
     /// How often each peer checks that its chunks are on all their owners. 10 s – hours.
     pub repair_interval: Duration,

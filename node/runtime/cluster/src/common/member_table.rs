@@ -50,6 +50,8 @@ pub struct MemberTable {
     pub version: u64,
     /// Peers that were not admitted lately: address and reason.
     pub refusals: Vec<(String, String)>,
+    /// Since when the members of the layout are gone whose entries SWIM has dropped, which it does after a day.
+    pub(crate) forgotten: BTreeMap<PeerId, Duration>,
 }
 
 impl MemberTable {
@@ -64,6 +66,20 @@ impl MemberTable {
             };
         }
         is_change
+    }
+
+    /// Notes since when a peer is gone, before its entry is removed. Only members of the layout are remembered.
+    pub(crate) fn remember_absence(&mut self, peer: PeerId, is_member: impl Fn(PeerId) -> bool) {
+        self.forgotten.extend(self.entries.get(&peer).map(|entry| (peer, entry.since)));
+        self.forgotten.retain(|peer, _| is_member(*peer));
+    }
+
+    /// Since when a member with this entry is gone, if it is. One that was never seen counts from `started`.
+    pub(crate) fn gone_since(&self, peer: PeerId, entry: Option<&MemberEntry>, started: Duration) -> Option<Duration> {
+        match entry {
+            Some(entry) => entry.is_gone().then_some(entry.since),
+            None => Some(self.forgotten.get(&peer).copied().unwrap_or(started)),
+        }
     }
 
     /// Whether a peer can be given work and data; see [`MemberEntry::is_live`].

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::{Either, FutureExt, select};
 use shoal_ports::{Ports, TaskHandle};
-use shoal_types::{Error, Layout, PeerId, PeerInfo, RecoveryRecord, Request, Response, Result, wire};
+use shoal_types::{Error, Layout, MeshSettings, PeerId, PeerInfo, RecoveryRecord, Request, Response, Result, wire};
 
 use crate::common::client_load::ClientLoad;
 use crate::common::cluster_map::ClusterMap;
@@ -39,6 +39,8 @@ pub struct Node {
     pub layout: Watch<Option<Arc<ClusterMap>>>,
     /// The latest recovery from a disaster, if any. Written by `layout`.
     pub(crate) recovery_record: Watch<Option<Arc<RecoveryRecord>>>,
+    /// The latest settings that this peer has learned, if any. Written by `layout`.
+    pub(crate) settings: Watch<Option<MeshSettings>>,
     /// Whether clients wait. Background work gives way to them.
     pub client_load: ClientLoad,
     /// What the peer has done, for its metrics.
@@ -59,6 +61,7 @@ impl Node {
             members: Watch::new(MemberTable::default()),
             layout: Watch::new(None),
             recovery_record: Watch::new(None),
+            settings: Watch::new(None),
             client_load: ClientLoad::default(),
             meters: Meters::default(),
             shutdown: Subscriber::default(),

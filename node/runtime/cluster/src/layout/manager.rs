@@ -23,11 +23,14 @@ use crate::consensus::proposer::{Acceptors, ProposalOptions, ProposalStart};
 use crate::layout::merge::ClusterInfo;
 use crate::layout::planner::{self, NextChange, PlannerInput};
 use crate::layout::retry::TransitionBackoff;
-use crate::layout::{Layouts, persistence};
+use crate::layout::{Layouts, persistence, settings};
 use crate::membership::role::member_of;
 
 /// Ticks between sending this peer's layout version to a random peer.
 const HINT_TICKS: u64 = 5;
+
+/// Ticks between comparing the settings with those of a random peer.
+const SETTINGS_TICKS: u64 = 10;
 
 /// Each further candidate waits so many ticks longer before it proposes, so that they
 /// do not compete.
@@ -61,8 +64,10 @@ pub enum LayoutMsg {
     },
     /// The result of a fetch.
     Fetched(Option<Layout>),
-    /// The description of this peer has changed.
+    /// The description of this peer, or the mesh's settings, have changed.
     Reconsider,
+    /// An operator has declared a dead member lost.
+    RemoveLost(PeerId),
     /// The members were asked whether they hold anything. `version` is the layout whose
     /// members are all empty.
     Emptiness {
@@ -105,6 +110,8 @@ pub struct LayoutState {
     pub(super) foreign_ticks: u64,
     /// Whether the members are being asked if they are empty.
     pub(super) asking: bool,
+    /// Dead members that an operator has declared lost.
+    pub(super) lost: BTreeSet<PeerId>,
     /// Whether this peer is leaving.
     pub(super) going: Arc<AtomicBool>,
 }
@@ -158,6 +165,10 @@ impl Actor for LayoutManager {
                 }
             }
             LayoutMsg::Reconsider => state.next_change = None,
+            LayoutMsg::RemoveLost(peer) => {
+                state.lost.insert(peer);
+                state.next_change = None;
+            }
             LayoutMsg::Emptiness { version } => state.found_empty(&myself, version).await?,
             LayoutMsg::Proposed(result) => {
                 state.proposing = false;
@@ -198,8 +209,10 @@ impl LayoutState {
     /// Restores the layout from disk.
     pub async fn load(layouts: &Arc<Layouts>) -> Result<Self> {
         let store = layouts.ports.store.clone();
-        let read = move || Ok((persistence::read(&*store)?, persistence::read_recovery(&*store)?));
-        let (layout, record) = layouts.blocking(read).await?;
+        let read =
+            move || Ok((persistence::read(&*store)?, persistence::read_recovery(&*store)?, settings::read(&*store)?));
+        let (layout, record, settings) = layouts.blocking(read).await?;
+        layouts.publish_settings(settings);
         if let Some(record) = record {
             layouts.publish_record(Arc::new(record));
         }
@@ -218,6 +231,7 @@ impl LayoutState {
             foreign: BTreeMap::new(),
             foreign_ticks: 0,
             asking: false,
+            lost: BTreeSet::new(),
             going: Arc::default(),
         })
     }
@@ -367,6 +381,10 @@ impl LayoutState {
         if self.ticks.is_multiple_of(HINT_TICKS) {
             self.hint_somebody();
         }
+        if self.ticks.is_multiple_of(SETTINGS_TICKS) {
+            layouts.gossip_settings(layout.mesh);
+        }
+        self.prune_lost();
         if layouts.is_frozen(layout.id()) {
             return Ok(());
         }
@@ -383,7 +401,8 @@ impl LayoutState {
             return Ok(());
         };
         let before = layouts.members.look(|members| planner::proposer_rank(&layout, layouts.me, members, turn + 1));
-        if before <= turn
+        // Only this peer knows of a member that is lost, so it does not wait for its turn.
+        if (before <= turn || !self.lost.is_empty())
             && self.backoff.may_try(self.ticks)
             && let Some(next) = self.next(&layout)
         {
@@ -412,8 +431,11 @@ impl LayoutState {
 
     fn view<T>(&self, layout: &Layout, now: Duration, look: impl FnOnce(&PlannerInput<'_>) -> T) -> T {
         let (config, foreign, started) = (&self.layouts.config, &self.foreign, self.started);
-        let me = &*self.layouts.info();
-        self.layouts.members.look(|members| look(&PlannerInput { layout, me, members, foreign, config, now, started }))
+        let (me, lost) = (&*self.layouts.info(), &self.lost);
+        let repair_delay = self.layouts.settings_of(layout.mesh).repair_delay();
+        self.layouts.members.look(|members| {
+            look(&PlannerInput { layout, me, members, foreign, lost, config, repair_delay, now, started })
+        })
     }
 
     fn not_changed(&mut self, why: Error) {

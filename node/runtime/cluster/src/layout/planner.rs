@@ -1,6 +1,8 @@
 //! Plans the members of the next layout.
 
-use std::collections::BTreeMap;
+mod absences;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use shoal_types::{Health, Layout, Member, PeerId, PeerInfo};
@@ -23,7 +25,11 @@ pub(super) struct PlannerInput<'a> {
     pub(super) members: &'a MemberTable,
     /// Peers that belong to another mesh.
     pub(super) foreign: &'a BTreeMap<PeerId, ClusterInfo>,
+    /// Members that an operator has declared lost.
+    pub(super) lost: &'a BTreeSet<PeerId>,
     pub(super) config: &'a PeerConfig,
+    /// The mesh's setting.
+    pub(super) repair_delay: Duration,
     pub(super) now: Duration,
     /// When this peer started.
     pub(super) started: Duration,
@@ -52,21 +58,28 @@ impl NextChange {
 
 /// What happens to a member in the next layout.
 struct RemovalPlan<'a> {
-    /// When it leaves.
-    leaves: Option<Duration>,
+    /// Whether it leaves at once, because somebody wants that.
+    leaves: bool,
     /// Its current description.
     says: Option<&'a PeerInfo>,
+}
+
+impl RemovalPlan<'_> {
+    /// Whether it is in the next layout, unless it is absent for too long. Without `go`, one that hands its data over is.
+    fn stays(&self, go: bool) -> bool {
+        !self.leaves || !go && self.says.is_some_and(|info| info.leaves)
+    }
 }
 
 impl<'a> PlannerInput<'a> {
     /// When a member is due to be added, to leave or to be described anew.
     fn next_change(&self) -> Option<Duration> {
-        let members = self.members.beside(&self.layout.members).filter_map(|(member, entry)| {
+        let changes = self.members.beside(&self.layout.members).any(|(member, entry)| {
             let fate = self.fate(member, entry);
-            let differs = fate.says.is_some_and(|info| is_outdated(member, info));
-            if differs { Some(Duration::ZERO) } else { fate.leaves }
+            fate.leaves || fate.says.is_some_and(|info| is_outdated(member, info))
         });
-        members.chain(self.newcomers().map(|(_, moment)| moment)).min()
+        let moments = self.removals(true).into_values().chain(self.newcomers().map(|(_, moment)| moment));
+        moments.chain(changes.then_some(Duration::ZERO)).min()
     }
 
     /// The joint layout that should follow, if any; for a joint one, with other members
@@ -87,11 +100,10 @@ impl<'a> PlannerInput<'a> {
 
     /// The members of the next layout, by id. With `go`, those that leave are left out.
     fn wanted(&self, go: bool) -> Vec<Member> {
-        let mut wanted: Vec<Member> = Vec::new();
+        let (mut wanted, removals) = (Vec::<Member>::new(), self.removals(go));
         for (member, entry) in self.members.beside(&self.layout.members) {
             let fate = self.fate(member, entry);
-            let is_kept = !go && fate.says.is_some_and(|info| info.leaves);
-            if is_kept || fate.leaves.is_none_or(|moment| moment > self.now) {
+            if fate.stays(go) && removals.get(&member.id).is_none_or(|moment| *moment > self.now) {
                 let says = fate.says.filter(|info| is_outdated(member, info));
                 wanted.push(says.map_or_else(|| member.clone(), member_of));
             }
@@ -122,25 +134,17 @@ impl<'a> PlannerInput<'a> {
     }
 
     fn fate(&self, member: &Member, entry: Option<&'a MemberEntry>) -> RemovalPlan<'a> {
-        let at_once = |info: &PeerInfo| (info.leaves || info.is_guest()).then_some(Duration::ZERO);
+        let leaves = |info: &PeerInfo| info.leaves || info.is_guest();
         if member.id == self.me.id {
-            return RemovalPlan { leaves: at_once(self.me), says: Some(self.me) };
+            return RemovalPlan { leaves: leaves(self.me), says: Some(self.me) };
         }
-        if self.foreign.contains_key(&member.id) {
-            // Two meshes have added it at the same time, and it belongs to the other.
-            return RemovalPlan { leaves: Some(Duration::ZERO), says: None };
+        // Two meshes may have added a peer at the same time, and it belongs to the other.
+        if self.foreign.contains_key(&member.id) || self.lost.contains(&member.id) {
+            return RemovalPlan { leaves: true, says: None };
         }
-        let delay = self.config.timing.repair_delay;
-        match entry {
-            // Not seen since this peer started: the delay counts from then.
-            None => RemovalPlan { leaves: Some(self.started + delay), says: None },
-            Some(entry) => {
-                let gone = matches!(entry.health, Health::Dead | Health::Leaving);
-                let says = entry.info.as_deref();
-                let leaves = says.and_then(at_once).or_else(|| gone.then(|| entry.since + delay));
-                RemovalPlan { leaves, says: says.filter(|_| entry.linked) }
-            }
-        }
+        let says = entry.and_then(|entry| entry.info.as_deref());
+        let is_linked = entry.is_some_and(|entry| entry.linked);
+        RemovalPlan { leaves: says.is_some_and(leaves), says: says.filter(|_| is_linked) }
     }
 
     /// Peers to be added, each with the time from which it is.
@@ -203,21 +207,25 @@ mod tests {
         }
     }
 
+    /// A settled layout of the peers 1 to `size`.
+    fn layout(size: u8, replicas: u32) -> Layout {
+        let members = (1..=size).map(|n| member_of(&info(n))).collect();
+        Layout { mesh: MeshId::from_bytes([0; 16]), version: 4, members, previous: None, replicas }
+    }
+
     fn check(others: &[(u8, Health)], now_s: u64, expected: Option<&[u8]>) {
-        let ids = [1u8, 2, 3];
-        let layout = Layout {
-            mesh: MeshId::from_bytes([0; 16]),
-            version: 4,
-            members: ids.iter().map(|n| member_of(&info(*n))).collect(),
-            previous: None,
-            replicas: 3,
-        };
+        check_in(&layout(3, 3), others, now_s, expected);
+    }
+
+    fn check_in(layout: &Layout, others: &[(u8, Health)], now_s: u64, expected: Option<&[u8]>) {
         let entries = others.iter().map(|(n, health)| (info(*n).id, entry(*n, *health, Duration::ZERO))).collect();
         let table = MemberTable { entries, ..MemberTable::default() };
         let view = PlannerInput {
-            layout: &layout,
+            layout,
             members: &table,
             foreign: &BTreeMap::new(),
+            lost: &BTreeSet::new(),
+            repair_delay: Duration::ZERO,
             me: &info(1),
             config: &PeerConfig::new(info(1)),
             now: Duration::from_secs(now_s),
@@ -253,10 +261,47 @@ mod tests {
 
     #[test]
     fn the_dead_stay_for_the_repair_delay_and_then_go() {
-        check(&[(2, Health::Alive), (3, Health::Dead)], 30, None);
-        check(&[(2, Health::Alive), (3, Health::Dead)], 61, Some(&[1, 2]));
-        check(&[(2, Health::Alive)], 30, None);
-        check(&[(2, Health::Alive)], 61, Some(&[1, 2]));
+        let (four, alive) = (layout(4, 3), [(2, Health::Alive), (3, Health::Alive)]);
+        for others in [&[alive[0], alive[1], (4, Health::Dead)][..], &alive] {
+            check_in(&four, others, 30, None);
+            check_in(&four, others, 61, Some(&[1, 2, 3]));
+        }
+    }
+
+    #[test]
+    fn no_layout_shrinks_by_itself_to_where_it_bears_fewer_failures() {
+        // Replicas, members, those alive, and the members that are left.
+        let cases = [
+            (3, 3, 2, 3),
+            (3, 5, 4, 5),
+            (3, 5, 3, 5),
+            (3, 6, 5, 5),
+            (3, 6, 4, 5),
+            (3, 9, 7, 7),
+            (2, 3, 2, 3),
+            (2, 5, 4, 4),
+            (1, 3, 2, 3),
+            (4, 4, 3, 4),
+            (5, 8, 6, 7),
+        ];
+        for (replicas, size, alive, left) in cases {
+            let health = |n| if n <= alive { Health::Alive } else { Health::Dead };
+            let others: Vec<(u8, Health)> = (2..=size).map(|n| (n, health(n))).collect();
+            let members: Vec<u8> = (1..=left).collect();
+            check_in(&layout(size, replicas), &others, 1000, (left < size).then_some(&members[..]));
+        }
+    }
+
+    #[test]
+    fn a_newcomer_replaces_a_member_that_was_kept() {
+        check(&[(2, Health::Alive), (3, Health::Dead), (4, Health::Alive)], 61, Some(&[1, 2, 4]));
+    }
+
+    #[test]
+    fn newcomers_that_die_go_together_and_an_absent_member_with_data_stays() {
+        let joint = layout(3, 3).enter_joint(layout(5, 3).members);
+        let others = [(2, Health::Alive), (3, Health::Dead), (4, Health::Dead), (5, Health::Suspected)];
+        check_in(&joint, &others, 61, Some(&[1, 2, 3]));
     }
 
     #[test]
@@ -284,6 +329,8 @@ mod tests {
                 me,
                 members: &members,
                 foreign: &foreign,
+                lost: &BTreeSet::new(),
+                repair_delay: Duration::ZERO,
                 config: &config,
                 now,
                 started,
@@ -292,9 +339,11 @@ mod tests {
         };
         assert_eq!(next(&info(1), [leaving(2), other(3, Health::Alive)], 1), Some(vec![1, 3]));
         assert_eq!(next(&me, [leaving(2), other(3, Health::Alive)], 1), Some(vec![3]));
-        // The only member that stays is dead, and is removed first.
+        // The only member that stays is dead.
         assert_eq!(next(&me, [leaving(2), other(3, Health::Dead)], 1), None);
-        assert_eq!(next(&me, [leaving(2), other(3, Health::Dead)], 61), Some(vec![1, 2]));
+        assert_eq!(next(&me, [leaving(2), other(3, Health::Dead)], 61), None);
+        // With the dead one, the last that stays would have no quorum.
+        assert_eq!(next(&info(1), [leaving(2), other(3, Health::Dead)], 61), Some(vec![1]));
         assert_eq!(next(&me, [leaving(2), leaving(3)], 1), None);
     }
 

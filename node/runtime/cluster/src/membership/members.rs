@@ -466,6 +466,7 @@ impl MembersState {
     /// Updates the entry of a peer; returns whether that changed it.
     fn enter(&self, table: &mut MemberTable, peer: PeerId) -> bool {
         let Some((identity, health)) = self.swim.get(peer) else {
+            table.remember_absence(peer, |peer| self.layout.1.as_ref().is_some_and(|layout| layout.involves(peer)));
             return table.set(peer, None);
         };
         let gone = self.leaving.get(&peer).is_some_and(|incarnation| *incarnation >= identity.incarnation);

@@ -322,7 +322,7 @@ impl Gc {
             Some(peer) => Err(Error::Unreachable {
                 peer,
                 why: "garbage is collected only while all members answer, since each may know of a reference; \
-                      a dead one leaves the mesh after a minute"
+                      bring it back, or if it is lost for good: shoal leave --lost NAME"
                     .into(),
             }),
             None => Ok(layout),

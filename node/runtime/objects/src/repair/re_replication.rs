@@ -148,7 +148,8 @@ impl ReplicationScan<'_> {
 
     /// The same for a set of unavailable members.
     fn owners(&self, chunk: ChunkId, copies: ReplicationFactor, absent: &UnavailableMembers) -> Vec<PeerId> {
-        self.within_reach(chunk, copies, |peer| absent.gone.contains(&peer), |peer| absent.peers.contains(&peer))
+        let is_replaced = |peer| absent.gone.contains(&peer) && !absent.awaited.contains(&peer);
+        self.within_reach(chunk, copies, is_replaced, |peer| absent.peers.contains(&peer))
     }
 
     /// The chunks of a page that other peers are asked for.

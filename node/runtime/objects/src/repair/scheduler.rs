@@ -165,8 +165,10 @@ mod tests {
         let joint = settled.enter_joint(vec![role::member_of(&info(2))]);
         let me = PeerId::from_bytes([1; 32]);
         let other = BTreeSet::from([PeerId::from_bytes([2; 32])]);
-        let (nobody, somebody) =
-            (UnavailableMembers::default(), UnavailableMembers { peers: other.clone(), gone: other.clone() });
+        let (nobody, somebody) = (
+            UnavailableMembers::default(),
+            UnavailableMembers { peers: other.clone(), gone: other.clone(), awaited: BTreeSet::new() },
+        );
         let unlinked = UnavailableMembers { gone: BTreeSet::new(), ..somebody.clone() };
         let done = |layout: &Layout, absent: &UnavailableMembers| CompletedRound {
             layout: layout.id(),

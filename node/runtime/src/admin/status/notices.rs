@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use shoal_types::{Caller, DiskState, Error, Health, MemberStatus, PeerId};
+use shoal_cluster::layout::tolerance;
+use shoal_types::{Caller, DiskState, Error, Health, Layout, MemberStatus, PeerId};
 
 use crate::services::Services;
 
@@ -15,11 +16,12 @@ impl Services {
         refusals: Vec<(String, String)>,
         disk: &DiskState,
     ) -> Vec<String> {
-        let delay = self.config.timing.repair_delay.as_secs();
-        let replicas = self.layout().map_or(0, |layout| layout.replicas as usize);
+        let layout = self.layout();
+        let outlook = layout.as_ref().map(|layout| self.outlook(layout, members)).unwrap_or_default();
         let mut notices: Vec<String> = of_disk(disk).into_iter().collect();
         let unresponsive = &self.chunks.circuit_breaker.unresponsive(self.ports.clock.now());
-        notices.extend(of_members(members, &ImpairedMembers { unlinked, unresponsive }, replicas, delay));
+        notices.extend(of_members(members, &ImpairedMembers { unlinked, unresponsive }, &outlook));
+        notices.extend(layout.and_then(|layout| self.earlier_release_notice(&layout, &outlook)));
         notices.extend(self.layout_notice(members));
         if self.membership.secrets.look(|secrets| secrets.previous.is_some()) {
             notices.push(
@@ -30,6 +32,29 @@ impl Services {
         notices.extend(self.foreign_cluster_notice());
         notices.extend(refusals.iter().map(|(address, why)| of_refusal(address, why)));
         notices
+    }
+
+    fn outlook(&self, layout: &Layout, members: &[MemberStatus]) -> Outlook {
+        let is_gone = |member: &&MemberStatus| matches!(member.health, Health::Dead | Health::Leaving);
+        let has_weight = |peer: &PeerId| layout.member(*peer).is_some_and(|member| member.weight > 0);
+        let gone = members.iter().filter(is_gone).filter(|member| !member.info.leaves).map(|member| member.id);
+        let is_smallest = !layout.is_joint() && tolerance::holders(&layout.members) <= tolerance::holders_min(layout);
+        let repair_delay_secs = self.settings_of(layout.mesh).repair_delay().as_secs();
+        Outlook {
+            replicas: layout.replicas as usize,
+            repair_delay_secs,
+            removal_secs: repair_delay_secs.max(self.config.timing.repair_delay.as_secs()),
+            kept: gone.filter(|peer| is_smallest && has_weight(peer)).collect(),
+        }
+    }
+
+    fn earlier_release_notice(&self, layout: &Layout, outlook: &Outlook) -> Option<String> {
+        let matters = outlook.repair_delay_secs > 0 || !outlook.kept.is_empty();
+        let info = self.layouts.earlier_member(layout).filter(|_| matters)?;
+        Some(format!(
+            "{} runs release {}, which knows no repair delay and removes any dead member after a minute: upgrade it",
+            info.name, info.version
+        ))
     }
 
     /// What this peer's search for a mesh, or its joint layout, waits for.
@@ -113,14 +138,21 @@ struct ImpairedMembers<'a> {
     unresponsive: &'a BTreeSet<PeerId>,
 }
 
+/// What becomes of absent members.
+#[derive(Default)]
+struct Outlook {
+    replicas: usize,
+    /// After so long others replace their replicas.
+    repair_delay_secs: u64,
+    /// After so long they leave the layout.
+    removal_secs: u64,
+    /// These never do so by themselves: the mesh would bear fewer failures.
+    kept: BTreeSet<PeerId>,
+}
+
 /// Members of the layout that are missing, and the consequences. Others take the place
 /// of a dead one if enough are left: `replicas` at least, and more than half of all.
-fn of_members(
-    members: &[MemberStatus],
-    unreached: &ImpairedMembers<'_>,
-    replicas: usize,
-    delay_secs: u64,
-) -> Vec<String> {
+fn of_members(members: &[MemberStatus], unreached: &ImpairedMembers<'_>, outlook: &Outlook) -> Vec<String> {
     let belonging: Vec<&MemberStatus> = members.iter().filter(|member| member.in_layout).collect();
     let alive: Vec<_> = belonging.iter().filter(|member| member.health == Health::Alive).collect();
     let keeping = alive.iter().filter(|member| member.info.weight > 0).count();
@@ -133,13 +165,23 @@ fn of_members(
              more than half are there again; if the others are lost for good: shoal recover"
         ));
     }
-    let copies = match keeping >= replicas {
-        true => "others make copies in its place",
-        false => "nobody is left to make the copies that it has",
+    let copies = match (keeping >= outlook.replicas, outlook.repair_delay_secs) {
+        (true, 0) => "others make copies in its place".into(),
+        (true, secs) => format!("others make copies in its place once it has been away for {secs} s"),
+        (false, _) => "nobody is left to make the copies that it has".into(),
     };
+    let delay_secs = outlook.removal_secs;
     for member in belonging {
         let name = &member.info.name;
         match member.health {
+            Health::Dead | Health::Leaving if decides && outlook.kept.contains(&member.id) => {
+                let state = if member.health == Health::Dead { "is dead" } else { "has stopped" };
+                notices.push(format!(
+                    "{name} {state}; {copies}. It stays a member, since a smaller mesh would bear fewer failures, and \
+                     no space is freed meanwhile: start it again, add a peer in its place, or give it up \
+                     (shoal leave --lost {name})"
+                ));
+            }
             Health::Dead if !decides => notices.push(format!("{name} is dead")),
             Health::Dead => notices.push(format!(
                 "{name} is dead; {copies}, and the layout goes on without it once it has been dead for {delay_secs} s"
@@ -205,7 +247,8 @@ mod tests {
     fn told(health: &[Health], replicas: usize) -> Vec<String> {
         let members: Vec<MemberStatus> = (1u8..).zip(health).map(|(n, health)| member(n, *health)).collect();
         let one = |at: usize| members.get(at).map(|member| member.id).into_iter().collect();
-        of_members(&members, &ImpairedMembers { unlinked: &one(1), unresponsive: &one(2) }, replicas, 60)
+        let outlook = Outlook { replicas, removal_secs: 60, ..Outlook::default() };
+        of_members(&members, &ImpairedMembers { unlinked: &one(1), unresponsive: &one(2) }, &outlook)
     }
 
     #[test]

@@ -5,7 +5,10 @@ use futures::stream::{self, BoxStream};
 use shoal_cluster::common::gauge::Gauge;
 use shoal_cluster::common::meters::Meters;
 use shoal_objects::repair::scrub::on_demand::ScrubUpdate;
-use shoal_types::{ClusterRecoveryStats, PeerCondition, PeerId, RecoveryStats, Request, Result, RoleChange, Status};
+use shoal_types::{
+    ClusterRecoveryStats, Error, MeshSettings, PeerCondition, PeerId, RecoveryStats, Request, Result, RoleChange,
+    Status,
+};
 
 use super::Peer;
 use crate::admin::disaster::{RecoveryCommand, RecoveryUpdate};
@@ -34,7 +37,39 @@ impl Peer {
     /// the data; [`Error::Unreachable`] if the member is.
     pub async fn change_role(&self, member: PeerId, change: RoleChange) -> Result<()> {
         self.check_admin(&format!("change the role of peer {}", member.short()))?;
-        self.services.call(member, Request::RoleChange(change)).await.map(|_| ())
+        let leaves = change.leaves == Some(true);
+        match self.services.call(member, Request::RoleChange(change)).await {
+            Err(Error::Unreachable { peer, why }) if leaves => {
+                let why = format!("{why}; if it is lost for good: shoal leave --lost {}", peer.short());
+                Err(Error::Unreachable { peer, why })
+            }
+            answer => answer.map(drop),
+        }
+    }
+
+    /// Removes a dead member from the layout, also if the mesh then bears fewer failures. Returns at once; the layout
+    /// follows. If the member comes back, it joins anew.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] unless it is dead or stopped; [`Error::NoQuorum`] if only [`Peer::recover`] helps.
+    pub fn remove_lost(&self, member: PeerId) -> Result<()> {
+        self.check_admin(&format!("remove peer {}", member.short()))?;
+        self.services.layouts.remove_lost(member)
+    }
+
+    /// The settings of the mesh. Asks all live peers.
+    pub async fn settings(&self) -> Result<MeshSettings> {
+        self.check_admin("see the settings of the mesh")?;
+        self.services.layouts.latest_settings().await
+    }
+
+    /// Sets for how many seconds a member may be away before its data moves. Returns once the live peers have it.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for too long a delay, or beside a member of a release before 0.4.0; [`Error::NoQuorum`].
+    pub async fn set_repair_delay(&self, seconds: u64) -> Result<MeshSettings> {
+        self.check_admin("change the settings of the mesh")?;
+        self.services.layouts.set_repair_delay(seconds).await
     }
 
     /// Checks whether everything is at full replication: see

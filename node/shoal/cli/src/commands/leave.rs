@@ -1,6 +1,6 @@
 use clap::Args;
 use shoal_gateway::view::StatusView;
-use shoal_types::RoleChange;
+use shoal_types::{Error, Health, RoleChange};
 
 use crate::await_layout;
 use crate::failure::Failure;
@@ -14,6 +14,7 @@ use crate::target::Target;
 Examples:
   shoal leave                 the peer of this machine
   shoal leave office-3        that one
+  shoal leave --lost old-1    a dead member that will not come back
   shoal leave --cancel        no, it stays")]
 pub struct LeaveArgs {
     /// A name, or the beginning of an id; by default the peer that is asked.
@@ -23,6 +24,10 @@ pub struct LeaveArgs {
     /// Cancel the leave, if the peer has not gone yet.
     #[arg(long)]
     cancel: bool,
+
+    /// Remove a dead member, also if the mesh then bears fewer failures.
+    #[arg(long, conflicts_with = "cancel")]
+    lost: bool,
 
     /// Do not wait until it has gone.
     #[arg(long, conflicts_with = "cancel")]
@@ -38,7 +43,13 @@ impl LeaveArgs {
         let before = client.status().await?;
         let leaving =
             await_layout::find_member(&before, &self.member).map(|member| (member.id.clone(), member.name.clone()));
-        client.change_role(&self.member, &RoleChange { leaves: Some(!self.cancel), ..RoleChange::default() }).await?;
+        if self.lost {
+            client.remove_lost(&self.member).await?;
+        } else {
+            client
+                .change_role(&self.member, &RoleChange { leaves: Some(!self.cancel), ..RoleChange::default() })
+                .await?;
+        }
         let (Some((id, name)), false) = (leaving, self.cancel || self.no_wait) else {
             return Ok(());
         };
@@ -48,9 +59,19 @@ impl LeaveArgs {
         let is_self = await_layout::find_member(&before, "self").is_some_and(|member| member.id == id);
         // If the peer that is asked leaves, it stops answering instead of reporting that it has left.
         let has_left = |status: &StatusView| !is_self && await_layout::find_layout_member(status, &id).is_none();
-        let waiting = async { await_layout::until(&client, has_left).await.map(drop) };
-        match waiting.await {
-            Ok(()) => {}
+        let is_back = |status: &StatusView| {
+            self.lost && await_layout::find_member(status, &id).is_some_and(|member| member.state == Health::Alive)
+        };
+        match await_layout::until(&client, |status| has_left(status) || is_back(status)).await {
+            Ok(status) if is_back(&status) => {
+                return Err(Error::invalid(
+                    format!("{name} has come back"),
+                    "to take it out: shoal leave, without --lost",
+                )
+                .into());
+            }
+            Ok(_) if self.lost => return stdout::line(format_args!("{name} is no member any more")),
+            Ok(_) => {}
             // The peer accepted the leave and has stopped, which is the goal.
             Err(Failure::Message { .. })
                 if is_self && client.status().await.is_err_and(|error| await_layout::is_gone(&error)) => {}

@@ -1,0 +1,16 @@
+use serde::{Deserialize, Serialize};
+use shoal_types::MeshSettings;
+
+/// The settings of a mesh.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SettingsView {
+    /// How long a member may be away before its data moves, in seconds.
+    pub repair_delay_s: u64,
+}
+
+impl From<MeshSettings> for SettingsView {
+    fn from(settings: MeshSettings) -> Self {
+        Self { repair_delay_s: settings.repair_delay().as_secs() }
+    }
+}

@@ -1,0 +1,67 @@
+//! The settings of a mesh, of which every peer keeps a copy.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Error, MeshId, Result};
+
+const REPAIR_DELAY: &str = "repair_delay_s";
+
+/// One version of a mesh's settings. Of two versions, the greater one holds.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct MeshSettings {
+    mesh: MeshId,
+    /// Counts the changes.
+    generation: u64,
+    /// By name, so that a peer passes on those of later releases.
+    values: BTreeMap<String, u64>,
+}
+
+impl MeshSettings {
+    /// The longest repair delay: 30 days.
+    pub const REPAIR_DELAY_MAX: Duration = Duration::from_secs(30 * 86_400);
+
+    /// The settings of a mesh that has changed none.
+    pub fn initial(mesh: MeshId) -> Self {
+        Self { mesh, generation: 0, values: BTreeMap::new() }
+    }
+
+    pub fn mesh(&self) -> MeshId {
+        self.mesh
+    }
+
+    /// How long a member may be away before its data moves. Zero by default.
+    pub fn repair_delay(&self) -> Duration {
+        Duration::from_secs(self.values.get(REPAIR_DELAY).copied().unwrap_or(0)).min(Self::REPAIR_DELAY_MAX)
+    }
+
+    /// The next version, with a repair delay of so many seconds.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] above [`MeshSettings::REPAIR_DELAY_MAX`].
+    pub fn with_repair_delay(mut self, seconds: u64) -> Result<Self> {
+        if seconds > Self::REPAIR_DELAY_MAX.as_secs() {
+            let what = format!("a repair delay of {seconds} s is too long");
+            return Err(Error::invalid(what, "it is 30 days at most; 0 repairs at once"));
+        }
+        self.values.insert(REPAIR_DELAY.into(), seconds);
+        Ok(Self { generation: self.generation.saturating_add(1), ..self })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire;
+
+    #[test]
+    fn a_later_change_holds_whatever_its_value() {
+        let long = MeshSettings::initial(MeshId::from_bytes([1; 16])).with_repair_delay(3_600).unwrap();
+        let short = long.clone().with_repair_delay(0).unwrap();
+        assert!(short > long && short.repair_delay().is_zero());
+        assert_eq!(wire::decode::<MeshSettings>(&wire::encode(&long).unwrap()).unwrap(), long);
+        assert!(long.with_repair_delay(u64::MAX).is_err());
+    }
+}
