@@ -4,6 +4,7 @@
 //! the mesh that the user is logged in to, the peer in the default directory.
 
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use clap::Args;
 use shoal_gateway::{Client, Login, Trust};
@@ -39,11 +40,23 @@ pub struct Target {
     /// The data directory of the peer that runs here. [env: SHOAL_DIR]
     #[arg(long, value_name = "DIR", help_heading = "Peer")]
     pub dir: Option<PathBuf>,
+
+    // The steps of a command share one client, so a peer that hangs is waited for once.
+    #[arg(skip)]
+    found: OnceLock<Box<Client>>,
 }
 
 impl Target {
     /// Returns a client of the chosen peer, or of the one that runs here. Fails if there is neither.
     pub fn client(&self) -> Result<Client, Failure> {
+        if let Some(found) = self.found.get() {
+            return Ok(Client::clone(found));
+        }
+        let client = self.find_client()?;
+        Ok(Client::clone(self.found.get_or_init(|| Box::new(client))))
+    }
+
+    fn find_client(&self) -> Result<Client, Failure> {
         if let Some(client) = self.chosen_client()? {
             return Ok(client);
         }
@@ -163,14 +176,14 @@ mod tests {
 
     #[test]
     fn a_named_peer_is_asked_before_the_one_that_runs_here() {
-        let target = Target { peer: Some("127.0.0.1:9".into()), dir: Some("/no/such/dir".into()) };
+        let target = Target { peer: Some("127.0.0.1:9".into()), dir: Some("/no/such/dir".into()), ..Target::default() };
         assert_eq!(target.client().unwrap().address(), "127.0.0.1:9");
         assert_eq!(target.client_if_any().unwrap().unwrap().address(), "127.0.0.1:9");
     }
 
     #[test]
     fn no_peer_anywhere_is_a_trouble_of_the_mesh_with_a_way_out() {
-        let target = Target { peer: None, dir: Some("/no/such/dir".into()) };
+        let target = Target { peer: None, dir: Some("/no/such/dir".into()), ..Target::default() };
         let Err(Failure::Message { code: 3, hint, .. }) = target.client() else { panic!("not told") };
         assert!(hint.contains("shoal up"), "{hint}");
         assert!(target.client_if_any().unwrap().is_none());
