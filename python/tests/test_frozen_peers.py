@@ -106,7 +106,8 @@ def test_a_server_that_passes_requests_on_gets_no_key(three: list[Peer], key: st
 
 
 def test_a_client_with_a_key_goes_on_at_another_machine(three: list[Peer], key: str) -> None:
-    told = threading.Semaphore(0)
+    # Python has learned the members when it has connected.
+    told = threading.Semaphore(1)
 
     def as_if_alone(request: BaseHTTPRequestHandler) -> bytes:
         """A peer whose members are all on other machines. It dies under any work."""
@@ -162,7 +163,7 @@ def test_every_kind_of_request_goes_on_and_writes_once(
         lambda: next(tail),
         # These have never heard from their peer.
         lambda: shoal.connect().sql("INSERT INTO b.t VALUES (2)"),
-        lambda: victim.run("append", "b/s", "-", "--format", "json", stdin='{"n": 2}\n'),
+        lambda: victim.run("append", "-", "b/s", "--format", "json", stdin='{"n": 2}\n'),
         lambda: victim.run("sql", "INSERT INTO b.t VALUES (3)"),
         lambda: victim.run("put", "-", "b/piped", stdin="piped"),
     ]
