@@ -105,6 +105,7 @@ def test_a_server_that_passes_requests_on_gets_no_key(three: list[Peer], key: st
     assert heard and all(its.startswith("/v1/proof?") and key[-32:] not in its for its in heard)
 
 
+@pytest.mark.slow
 def test_a_client_with_a_key_goes_on_at_another_machine(three: list[Peer], key: str) -> None:
     # Python has learned the members when it has connected.
     told = threading.Semaphore(1)
