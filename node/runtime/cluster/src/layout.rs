@@ -2,6 +2,7 @@
 
 pub(crate) mod decommission;
 pub(crate) mod dissemination;
+mod guest_links;
 pub(crate) mod joint_exit;
 pub(crate) mod lost_members;
 pub mod manager;

@@ -1,11 +1,10 @@
 //! Hands the requests and flows of other peers to the services that answer them.
 
-use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::FutureExt;
-use futures::future::{BoxFuture, select};
+use futures::future::BoxFuture;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_cluster::common::rpc::{RequestHandler, read_end, send_error};
 use shoal_ports::Flow;
@@ -159,10 +158,8 @@ impl Services {
                 return told;
             }
         };
-        let seen = self.layout.version();
-        if self.is_guest() && self.layout().is_none() {
-            // A guest gets tasks from its first link on, and fetches the layout at that moment.
-            select(pin!(self.layout.after(seen)), self.ports.clock.sleep(self.config.timing.call)).await;
+        if matches!(header, FlowHeader::TaskStart { .. }) {
+            self.await_links_as_guest().await;
         }
         match header {
             FlowHeader::ChunkPut { chunk, bytes, copies } => {

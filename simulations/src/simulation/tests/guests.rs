@@ -29,6 +29,19 @@ fn nine_of_ten_guests_go_at_once_in_the_middle_of_a_write() {
     }
 }
 
+/// A guest that had no link to the owners of a chunk yet used up all attempts of a task.
+#[test]
+fn guests_that_join_fail_no_short_job() {
+    let text = "peers = 14\nguests = 8\nlatecomers = 8\nreplicas = 2\nduration = '9s'\n\
+                [hosts]\nslots = 1\n[network]\nzone_latency = '5ms'\n\
+                [workload]\ndata = '24 MiB'\nobject = '24 MiB'\nchunk = '1 MiB'\nchunk_real = '256 B'\nclients = 0\n\
+                [[workload.job]]\nevery = '1s'\ninput = 'data/'\nmap = { seconds_per_gb = 150.0 }\nreduce = { tasks = 2 }\n\
+                [[fault]]\nkind = 'join'\npeers = 1\nevery = '1s'\nwithin = '200ms'";
+    let report = Simulation::new(Scenario::parse(text).unwrap(), 1).run().unwrap();
+    assert!(report.violations.is_empty(), "{}", report.to_table());
+    assert!(report.jobs.iter().all(|job| job.right == Some(true) && job.reruns < 3), "{}", report.to_table());
+}
+
 #[test]
 #[ignore = "slow: 500 guests, and many seeds"]
 fn of_500_guests_450_go_at_once_in_the_middle_of_a_write() {

@@ -54,6 +54,7 @@ impl Chunks {
         Box::pin(async move {
             let layout = self.require_layout()?;
             let owners = layout.owners(chunk).all();
+            self.await_any_as_guest(&owners).await;
             let mut cause = match self.read_with_retry(chunk, range, &owners).await {
                 Ok(fetched) => return Ok(fetched),
                 Err(error) => error,
