@@ -42,10 +42,25 @@ fn guests_that_join_fail_no_short_job() {
     assert!(report.jobs.iter().all(|job| job.right == Some(true) && job.reruns < 3), "{}", report.to_table());
 }
 
+/// A seed takes about a minute, and several if the guests come back.
+fn check_500(fault: &str, seeds: u64) {
+    (1..=seeds).for_each(|seed| check(500, fault, 700 * seed, seed));
+}
+
 #[test]
 #[ignore = "slow: 500 guests, and many seeds"]
-fn of_500_guests_450_go_at_once_in_the_middle_of_a_write() {
-    for (seed, fault) in (1..=12).zip(WAYS_TO_GO.into_iter().cycle()) {
-        check(500, fault, 350 * seed, seed);
-    }
+fn of_500_guests_450_lose_power_in_the_middle_of_a_write() {
+    check_500(WAYS_TO_GO[0], 8);
+}
+
+#[test]
+#[ignore = "slow: 500 guests, and many seeds"]
+fn of_500_guests_450_are_killed_in_the_middle_of_a_write() {
+    check_500(WAYS_TO_GO[1], 8);
+}
+
+#[test]
+#[ignore = "slow: 500 guests, and many seeds"]
+fn of_500_guests_450_fall_asleep_in_the_middle_of_a_write() {
+    check_500(WAYS_TO_GO[2], 2);
 }
