@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use ractor::call;
+use shoal_cluster::common::member_table::MemberEntry;
 use shoal_ports::{Flow, FlowWriter};
 use shoal_types::{Error, Etag, FlowHeader, JobId, JobStanding, PeerId, Request, Response, Result, Salvage, wire};
 
@@ -60,7 +61,7 @@ impl Jobs {
     /// Becomes the coordinator of the next epoch. With a `verdict`, it only ends the job with that.
     ///
     /// # Errors
-    /// [`Error::NotReady`] if another was faster.
+    /// [`Error::NotReady`] if another was faster, or if the job would fail for a death that is not confirmed.
     pub(super) async fn take_over(
         self: &Arc<Self>,
         mut record: JobRecord,
@@ -69,7 +70,15 @@ impl Jobs {
     ) -> Result<()> {
         let starting = self.mark_starting(record.job).filter(|_| !self.is_stopping());
         let _starting = starting.ok_or_else(|| self.not_ready("it is taking the job over already, or stopping"))?;
-        let verdict = verdict.or_else(|| self.verdict(&record));
+        let verdict = match (verdict, self.verdict(&record)) {
+            (None, Some(_))
+                if matches!(record.progress, JobProgress::Planning { .. })
+                    && !self.has_died(record.coordinator, record.job).await =>
+            {
+                return Err(self.not_ready("the peer that plans the job may be only cut off"));
+            }
+            (given, found) => given.or(found),
+        };
         if let JobProgress::Running { work, version, .. } = &record.progress
             && *version != self.info().version
             && verdict.is_none()
@@ -89,6 +98,16 @@ impl Jobs {
             None,
         )
         .map(drop)
+    }
+
+    /// Whether the coordinator of a job is known as dead, or has forgotten the job by a restart.
+    async fn has_died(&self, coordinator: PeerId, job: JobId) -> bool {
+        let is_gone = self.members.look(|table| table.entries.get(&coordinator).is_none_or(MemberEntry::is_gone));
+        if is_gone {
+            return true;
+        }
+        let answer = self.call(coordinator, Request::JobStanding { job }).await;
+        matches!(answer, Ok(Response::JobStanding(standing)) if standing != JobStanding::Runs)
     }
 
     /// Why a job must not go on.

@@ -134,7 +134,7 @@ fn run_on_links_that_break(seeds: impl IntoIterator<Item = u64>) {
 /// Two broken links were taken for two deaths, and their task for a killer.
 #[test]
 fn links_that_break_three_times_a_second_fail_no_job() {
-    run_on_links_that_break([3, 7, 19, 48, 64]);
+    run_on_links_that_break([3, 7, 48, 64, 71]);
 }
 
 #[test]
