@@ -154,8 +154,10 @@ fn a_member_whose_disk_is_full_keeps_no_other_from_being_repaired() {
         trial.strike(DiskFull { free }, &[1], None);
         let held = trial.copies(4);
         trial.strike(Crash { by: Death::Kill, within_changes: 0 }, &[4], None);
+        trial.seconds(DEAD).await;
+        trial.peer(0).remove_lost(trial.id(4)).unwrap();
         // Some are to go to the full one, in the place of the dead one.
-        trial.seconds(60).await;
+        trial.seconds(60 - DEAD).await;
         let after = checkup(&trial, 0).await;
         assert!(held > 0 && matches!(disk_of(&after, trial.id(1)), DiskState::Full { .. }), "{after:?}");
         assert!(after.copies_missing > 0 && !after.is_full(), "{after:?}");
@@ -174,7 +176,9 @@ fn a_member_whose_disk_hangs_keeps_no_other_from_being_repaired() {
         trial.strike(DiskSlow { times: 1_000_000.0 }, &[1], None);
         let held = trial.copies(4);
         trial.strike(Crash { by: Death::Kill, within_changes: 0 }, &[4], None);
-        trial.seconds(40).await;
+        trial.seconds(DEAD).await;
+        trial.peer(0).remove_lost(trial.id(4)).unwrap();
+        trial.seconds(40 - DEAD).await;
         assert!(held > 0 && trial.holds_alive(0, 1));
         let after = checkup(&trial, 0).await;
         for member in after.members.iter().filter(|member| member.id != trial.id(1)) {

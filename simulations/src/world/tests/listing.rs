@@ -109,7 +109,13 @@ fn newcomers_list_what_was_there_before_them_when_all_others_have_gone() {
             mesh.world.start(HostId(late as u32));
             mesh.pass(COMPARED).await;
         }
-        for (gone, time) in [(0, 5), (1, 120), (2, 5)] {
+        let founders = [0, 1].map(|host| mesh.peer(host).id());
+        for (gone, time) in [(0, 5), (1, 15), (2, 5)] {
+            if gone == 2 {
+                founders.into_iter().for_each(|lost| mesh.peer(3).remove_lost(lost).unwrap());
+                mesh.pass(105 * SECOND).await;
+                assert_eq!(mesh.list(3).await.unwrap(), NAMES as usize, "without the founders");
+            }
             mesh.world.crash(HostId(gone), Death::Kill);
             mesh.pass(time * SECOND).await;
             assert_eq!(mesh.list(3).await.unwrap(), NAMES as usize, "without {gone}");
