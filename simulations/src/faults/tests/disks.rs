@@ -148,18 +148,18 @@ fn a_look_at_the_mesh_tells_a_disk_that_failed_and_one_that_is_full() {
 
 #[test]
 fn a_member_whose_disk_is_full_keeps_no_other_from_being_repaired() {
-    trial(|trial| async move {
+    // Six may become five.
+    trial_of(Scenario { peers: 6, ..scenario() }, |trial| async move {
         // Less than a chunk needs, and room for the layouts that come.
         let free = Nominal(3_000 * trial.world.config().bytes_scale.max(1));
         trial.strike(DiskFull { free }, &[1], None);
         let held = trial.copies(4);
         trial.strike(Crash { by: Death::Kill, within_changes: 0 }, &[4], None);
-        trial.seconds(DEAD).await;
-        trial.peer(0).remove_lost(trial.id(4)).unwrap();
         // Some are to go to the full one, in the place of the dead one.
-        trial.seconds(60 - DEAD).await;
+        trial.seconds(60).await;
         let after = checkup(&trial, 0).await;
-        assert!(held > 0 && matches!(disk_of(&after, trial.id(1)), DiskState::Full { .. }), "{after:?}");
+        let disk = disk_of(&after, trial.id(1));
+        assert!(held > 0 && matches!(disk, DiskState::Full { .. } | DiskState::FullForNames { .. }), "{after:?}");
         assert!(after.copies_missing > 0 && !after.is_full(), "{after:?}");
         for member in after.members.iter().filter(|member| member.id != trial.id(1)) {
             assert_eq!(member.copies_missing, 0, "{}: {after:?}", member.name);
