@@ -22,13 +22,14 @@ from .conftest import PATIENCE_SECONDS, LocalMesh, run_python
 def sent(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     """The sizes of all that the program sends."""
     sizes: list[int] = []
-    sendall = socket.socket.sendall
+    send = socket.socket.send
 
-    def counting(self: socket.socket, data: bytes) -> None:
-        sizes.append(len(data))
-        sendall(self, data)
+    def counting(self: socket.socket, data: bytes) -> int:
+        count = send(self, data)
+        sizes.append(count)
+        return count
 
-    monkeypatch.setattr(socket.socket, "sendall", counting)
+    monkeypatch.setattr(socket.socket, "send", counting)
     return sizes
 
 
