@@ -72,7 +72,7 @@ impl Bug {
             InjectedBug::NoFence => case(scenario!("missed-move"), &["linearizable"], 2033, 60),
             InjectedBug::RepairTrusts => case(scenario!("one-away"), &["heals"], 7, 12),
             InjectedBug::SkipsRepair => case(scenario!("one-away"), &["heals"], 3, 12),
-            InjectedBug::ForgetsToCancel => case(scenario!("failing-jobs"), &["no-orphans"], 1, 12),
+            InjectedBug::ForgetsToCancel => case(scenario!("outrun-tasks"), &["no-orphans"], 1, 12),
             InjectedBug::AnswerMixesAttempts => case(scenario!("broken-answers"), &["jobs-end-right"], 3, 12),
             InjectedBug::DeafToDeath => case(scenario!("cut-off"), &["membership-converges"], 1, 12),
             InjectedBug::StaleRead => case(scenario!("contended"), &["linearizable"], 1, 12),

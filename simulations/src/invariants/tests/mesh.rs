@@ -107,7 +107,7 @@ fn a_read_without_a_quorum_is_found() {
 #[test]
 #[cfg_attr(not(feature = "planted"), ignore = "planted bugs: .ci/planted runs it")]
 fn what_runs_for_a_job_that_is_over_is_found() {
-    let failing = include_str!("../../planted/failing-jobs.toml");
-    let failing_jobs = |scenario: &mut Scenario| *scenario = Scenario::parse(failing).unwrap();
-    assert_eq!(caught(InjectedBug::ForgetsToCancel, 1..2, failing_jobs).as_deref(), Some("no-orphans"));
+    let outrun = include_str!("../../planted/outrun-tasks.toml");
+    let outrun_tasks = |scenario: &mut Scenario| *scenario = Scenario::parse(outrun).unwrap();
+    assert_eq!(caught(InjectedBug::ForgetsToCancel, 1..2, outrun_tasks).as_deref(), Some("no-orphans"));
 }
