@@ -82,7 +82,7 @@ impl KnownPeers {
         self.lock().standbys = (mesh, addresses);
     }
 
-    /// Whether it is time to ask for the members. Of several callers, one is told so.
+    /// Whether it is time to ask for the members again. Only the first caller gets `true`.
     pub(super) fn claim_refresh(&self) -> bool {
         let mut state = self.lock();
         let is_due = state.members_asked_at.is_none_or(|at| at.elapsed() > MEMBERS_AGE_MAX);

@@ -71,7 +71,7 @@ impl Client {
     }
 
     /// Names peers to go on at if the first one hangs before it has told the members. `mesh` is the id that they
-    /// must have, if it is known. They do not stand in for a first peer that is down.
+    /// must have, if it is known. If the first peer is down from the start, they are not asked.
     pub fn with_standbys(self, mesh: Option<String>, addresses: Vec<String>) -> Self {
         self.known.set_standbys(mesh, addresses);
         self

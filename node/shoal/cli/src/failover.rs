@@ -127,7 +127,7 @@ impl Failover {
 async fn refresh(shared: Weak<FailoverState>) {
     while let Some(shared) = shared.upgrade() {
         let client = lock(&shared.client).clone();
-        // The client keeps the members. What is wrong is told by the job's own request.
+        // This call updates the client's list of members. Its error is ignored: the job's request reports it.
         let _ = timeout(PROBE_TIME_MAX, client.status()).await;
         shared.has_asked.send_replace(true);
         drop(shared);
