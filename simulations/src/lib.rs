@@ -68,9 +68,10 @@ pub use joining::{JoiningRow, joining};
 pub use random::Random;
 pub use replay::{Origin, Replay};
 pub use report::{
-    FaultMark, HostSpan, HostState, JobLine, OperationStats, PeerLoad, Report, Sample, TaskEnd, TaskSpan, Violation,
+    FaultMark, HostSpan, HostState, JobLine, OperationStats, PeerLoad, Report, Sample, SiteTraffic, TaskEnd, TaskSpan,
+    Violation,
 };
-pub use scenario::{Bytes, Hosts, JobEntry, Scenario, Share, Span, Times, Vary, Wires, Workload};
+pub use scenario::{Bytes, Hosts, JobEntry, Scenario, Share, Site, Span, Times, Vary, Wires, Workload};
 pub use shrink::{ShrinkStep, Shrunk, Size, shrink};
 pub use simulation::{STACK_BYTES, Simulation};
 pub use swarm::{Found, Swarm, SwarmProgress, SwarmReport, on_own_stack};

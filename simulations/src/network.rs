@@ -13,6 +13,7 @@ mod line;
 mod links;
 mod packet;
 mod path;
+mod sites;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -28,6 +29,7 @@ pub(crate) use line::Transfer;
 pub(crate) use links::Links;
 pub(crate) use packet::{Packet, Piece};
 pub(crate) use path::Kind;
+pub(crate) use sites::SiteLines;
 
 /// How good the network is while nothing goes wrong.
 #[derive(Debug, Clone)]
@@ -61,6 +63,7 @@ pub(crate) struct Network {
     pub(crate) links: Links,
     pub(crate) calls: Calls,
     pub(crate) pipes: Pipes,
+    pub(crate) sites: SiteLines,
     pub(crate) sent_bytes: u64,
     /// How many things have ever waited for a line.
     transfers: u64,
@@ -75,6 +78,7 @@ impl Network {
             links: Links::default(),
             calls: Calls::default(),
             pipes: Pipes::default(),
+            sites: SiteLines::default(),
             sent_bytes: 0,
             transfers: 0,
         }

@@ -135,6 +135,16 @@ pub struct PeerLoad {
     pub chunks: u64,
 }
 
+/// What the line of a site has carried since the mesh was there with its data. See [`crate::Watch::site_traffic`].
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SiteTraffic {
+    /// The zones of the site.
+    pub zones: Vec<String>,
+    pub sent_bytes: u64,
+    pub received_bytes: u64,
+}
+
 /// A host in one state for a while.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostSpan {

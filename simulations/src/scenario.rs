@@ -5,6 +5,7 @@ mod check;
 mod job;
 mod parse;
 mod shipped;
+mod site;
 #[cfg(test)]
 mod tests;
 mod units;
@@ -17,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use crate::faults::{Chaos, FaultEntry};
 use crate::host::HostId;
 pub use job::JobEntry;
+pub use site::Site;
 pub use units::{Bytes, Share, Span};
 pub use vary::Vary;
 
@@ -58,6 +60,9 @@ pub struct Scenario {
     pub vary: Vary,
     pub hosts: Hosts,
     pub network: Wires,
+    /// Sites beside the main one.
+    #[serde(rename = "site", skip_serializing_if = "Vec::is_empty")]
+    pub sites: Vec<Site>,
     pub timing: Times,
     pub workload: Workload,
     /// What goes wrong, and when.
@@ -160,6 +165,7 @@ impl Default for Scenario {
             vary: Vary::default(),
             hosts: Hosts::default(),
             network: Wires::default(),
+            sites: Vec::new(),
             timing: Times::default(),
             workload: Workload::default(),
             faults: Vec::new(),

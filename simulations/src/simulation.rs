@@ -20,7 +20,7 @@ use crate::disk::DiskConfig;
 use crate::executor::{self, Idle};
 use crate::faults::{self, Strike};
 use crate::invariants::{self, Invariant, Moment};
-use crate::network::{LinkQuality, NetworkConfig};
+use crate::network::{LinkQuality, NetworkConfig, SiteLines};
 use crate::panics;
 use crate::replay::{Origin, Replay, Source};
 use crate::report::Report;
@@ -142,6 +142,7 @@ impl Simulation {
         world.look_for_panics();
         let mut report = account::report(self, &world, &samples, checks, healed_after);
         (report.formed, report.formed_wall) = formed.get();
+        watch.set_site_traffic(world.state().network.sites.take_traffic());
         world.clear();
         // What was aborted is dropped when it is polled next.
         idle.reached().await;
@@ -202,6 +203,7 @@ impl Simulation {
         });
         let world = World::build(self.seed, config, network, specs.collect());
         world.state().trace.aloud = self.aloud;
+        world.state().network.sites = SiteLines::new(&scenario.sites);
         world.make_guests(scenario.guests);
         if scenario.formed {
             world.form()?;
@@ -233,6 +235,7 @@ impl Simulation {
         }
         let begun = world.now();
         note_formed();
+        world.state().network.sites.take_traffic();
         world.state().watch.begin(begun);
         world.tell(None, "the mesh is there, with its data");
         let strikes = self.strikes();

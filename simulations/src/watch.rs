@@ -1,10 +1,11 @@
 //! How far a run is, seen from outside, and a way to end it early.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use crate::host::HostId;
+use crate::report::SiteTraffic;
 
 /// Events between two looks at the real clock.
 const LOOK_EVERY: u64 = 256;
@@ -25,6 +26,7 @@ struct Seen {
     events: AtomicU64,
     /// Nanoseconds; `u64::MAX` before.
     begun: AtomicU64,
+    sites: Mutex<Vec<SiteTraffic>>,
 }
 
 impl Default for Seen {
@@ -34,6 +36,7 @@ impl Default for Seen {
             host: AtomicU32::new(u32::MAX),
             events: AtomicU64::new(0),
             begun: AtomicU64::new(u64::MAX),
+            sites: Mutex::default(),
         }
     }
 }
@@ -75,6 +78,15 @@ impl Watch {
     /// The moment at which the mesh was there, with its data, and its work began.
     pub fn begun(&self) -> Option<Duration> {
         Some(self.seen.begun.load(Relaxed)).filter(|nanos| *nanos != u64::MAX).map(Duration::from_nanos)
+    }
+
+    /// What the lines of the scenario's sites have carried, once the run has ended.
+    pub fn site_traffic(&self) -> Vec<SiteTraffic> {
+        self.seen.sites.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn set_site_traffic(&self, traffic: Vec<SiteTraffic>) {
+        *self.seen.sites.lock().unwrap_or_else(PoisonError::into_inner) = traffic;
     }
 
     pub(crate) fn begin(&self, at: Duration) {

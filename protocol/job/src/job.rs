@@ -3,8 +3,10 @@
 mod adoption;
 mod deaths;
 mod failures;
+mod offload;
 mod races;
 mod shared_pins;
+mod sites;
 mod task_placement;
 mod waits;
 
@@ -16,8 +18,9 @@ use shoal_types::{
 };
 
 pub use self::failures::FailureTolerance;
-pub use self::task_placement::in_runs;
+pub use self::sites::{Location, SiteId};
 use self::task_placement::{EligiblePeers, spread};
+pub use self::task_placement::{SCATTERED_TASKS_MAX, in_runs};
 use crate::graph::{self, GraphError};
 use crate::stage::Stage;
 use crate::task::{Attempt, Proof, TaskState};
@@ -142,6 +145,8 @@ pub struct Job {
     deaths: Vec<Vec<Place>>,
     /// No task starts before then: one seems to kill its peers, whose deaths are not yet confirmed.
     paused_until: Duration,
+    sites: sites::JobSites,
+    offloads: offload::Offloads,
 }
 
 impl Job {
@@ -170,6 +175,8 @@ impl Job {
             patience: FailureTolerance::None,
             deaths: Vec::new(),
             paused_until: Duration::ZERO,
+            sites: Default::default(),
+            offloads: Default::default(),
         })
     }
 
@@ -273,6 +280,7 @@ impl Job {
         for attempt in before.attempts() {
             self.workers.entry(attempt.peer).and_modify(|worker| worker.running = worker.running.saturating_sub(1));
         }
+        self.end_offloads((at, partition));
         before
     }
 
@@ -292,9 +300,13 @@ impl Job {
             let error = Error::bug(format!("task {} gave other rows when it ran again", output.task));
             return self.give_up(error, actions);
         }
+        self.measure_line(place, winner, &report);
         let took = self.now().saturating_sub(winner.since);
         for loser in self.accept(place, output, peer, report, took, actions).attempts().filter(|it| *it != winner) {
-            self.judge_race(winner, loser);
+            // A site whose peers lost to far ones would lose the job, and its data would follow.
+            if self.is_at_site_of(place, winner.peer) {
+                self.judge_race(winner, loser);
+            }
             actions.push(self.abort(place, loser));
         }
     }
@@ -312,9 +324,11 @@ impl Job {
         // Peers report these numbers: an overflow is no reason to fail.
         let rows = report.rows.iter().fold(0u64, |sum, rows| sum.saturating_add(*rows));
         actions.push(Action::Happened(JobEvent::Finished { output, peer, rows, elapsed_ms: report.elapsed_ms }));
+        let is_offloaded = !self.is_at_site_of((at, partition), peer);
         let stage = &mut self.stages[at];
         if stage.tasks[partition].fingerprint.replace(report.fingerprint).is_none() {
             stage.durations.push(took);
+            stage.costs.add(&report, is_offloaded);
         }
         self.set_state((at, partition), TaskState::Done { attempt: output.attempt, peer, report })
     }
@@ -362,9 +376,10 @@ impl Job {
         if self.is_paused() {
             return;
         }
+        self.assign_sites();
         let ready = self.ready_stages();
         // First every task where its data lies, then what is left wherever
-        // there is room: an idle peer that reads from afar beats a queue.
+        // its site has room: an idle peer that reads from another beats a queue.
         for reach in [EligiblePeers::First, EligiblePeers::Preferred, EligiblePeers::Anyone] {
             for &at in &ready {
                 while let Some((partition, peer)) = self.next_task(at, reach) {
@@ -373,6 +388,7 @@ impl Job {
                 }
             }
         }
+        ready.into_iter().for_each(|at| self.offload_pending(at, actions));
     }
 
     /// Starts the next attempt at a task. The caller sets the task's state.

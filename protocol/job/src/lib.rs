@@ -15,9 +15,12 @@ mod job;
 mod relay;
 mod stage;
 mod task;
+mod task_costs;
 
 pub use graph::GraphError;
-pub use job::{Action, Event, FailureTolerance, Job, JobConfig, PinnedInputs, in_runs};
+pub use job::{
+    Action, Event, FailureTolerance, Job, JobConfig, Location, PinnedInputs, SCATTERED_TASKS_MAX, SiteId, in_runs,
+};
 pub use relay::Relay;
 
 #[deprecated(note = "use `FailureTolerance`")]

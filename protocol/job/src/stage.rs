@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use shoal_types::{PeerId, StageInput, StagePlan, StageProgress};
 
-use crate::job::PinnedInputs;
+use crate::job::{PinnedInputs, SiteId};
 use crate::task::{Task, TaskState};
+use crate::task_costs::TaskCosts;
 
 /// Partitions, in their order.
 type Partitions = BTreeSet<usize>;
@@ -21,7 +22,14 @@ pub(crate) struct Stage {
     /// Per partition, the peers that hold its chunks, best first; empty where
     /// any peer will do.
     pub(crate) preferred: Vec<Vec<PeerId>>,
+    /// The preferred peers at all sites, once `preferred` has only those at each task's own.
+    named: Option<Vec<Vec<PeerId>>>,
+    /// Per partition, its site; empty while the job has no sites.
+    pub(crate) sites: Vec<SiteId>,
+    /// Per partition, the number of chunks that it scans; empty if none does.
+    chunks: Vec<u32>,
     pub(crate) pending: Partitions,
+    pub(crate) pending_by_site: BTreeMap<SiteId, Partitions>,
     /// Pending tasks by their first choice, and by each of their preferred peers.
     pub(crate) pending_by_first: BTreeMap<PeerId, Partitions>,
     pub(crate) pending_by_preferred: BTreeMap<PeerId, Partitions>,
@@ -34,6 +42,7 @@ pub(crate) struct Stage {
     pub(crate) shared_pins: Option<(u64, Arc<PinnedInputs>)>,
     /// How long the finished attempts took.
     pub(crate) durations: Vec<Duration>,
+    pub(crate) costs: TaskCosts,
 }
 
 impl Stage {
@@ -43,7 +52,11 @@ impl Stage {
             title: plan.title.clone(),
             tasks: (0..plan.partitions).map(|_| Task::new(first_attempt)).collect(),
             preferred,
+            named: None,
+            sites: Vec::new(),
+            chunks: plan.chunks.iter().map(|chunks| chunks.len() as u32).collect(),
             pending: Partitions::new(),
+            pending_by_site: BTreeMap::new(),
             pending_by_first: BTreeMap::new(),
             pending_by_preferred: BTreeMap::new(),
             delayed: Partitions::new(),
@@ -52,6 +65,7 @@ impl Stage {
             accepted: 0,
             shared_pins: None,
             durations: Vec::new(),
+            costs: TaskCosts::default(),
         };
         (0..stage.tasks.len()).for_each(|partition| stage.index(partition, true));
         stage
@@ -64,6 +78,29 @@ impl Stage {
         let before = std::mem::replace(&mut self.tasks[partition].state, state);
         self.index(partition, true);
         before
+    }
+
+    /// Gives each task a site, and the peers that it prefers there.
+    pub(crate) fn assign(&mut self, sites: Vec<SiteId>, preferred: Vec<Vec<PeerId>>) {
+        let before = std::mem::replace(&mut self.preferred, preferred);
+        self.named.get_or_insert(before);
+        self.sites = sites;
+        (self.pending_by_first, self.pending_by_preferred, self.pending_by_site) = Default::default();
+        std::mem::take(&mut self.pending).into_iter().for_each(|partition| self.index(partition, true));
+    }
+
+    /// Per partition, its preferred peers at all sites.
+    pub(crate) fn named(&self) -> &[Vec<PeerId>] {
+        self.named.as_ref().unwrap_or(&self.preferred)
+    }
+
+    /// The peers at all sites that hold the chunks of a task.
+    pub(crate) fn holders(&self, partition: usize) -> &[PeerId] {
+        if self.chunks_of(partition) > 0 { &self.named()[partition] } else { &[] }
+    }
+
+    pub(crate) fn chunks_of(&self, partition: usize) -> u32 {
+        self.chunks.get(partition).copied().unwrap_or(0)
     }
 
     pub(crate) fn is_done(&self) -> bool {
@@ -100,6 +137,9 @@ impl Stage {
         match self.tasks[partition].state {
             TaskState::Pending => {
                 change(&mut self.pending);
+                if let Some(site) = self.sites.get(partition) {
+                    change(self.pending_by_site.entry(*site).or_default());
+                }
                 let preferred = &self.preferred[partition];
                 if let Some(first) = preferred.first() {
                     change(self.pending_by_first.entry(*first).or_default());

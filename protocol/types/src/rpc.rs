@@ -228,6 +228,12 @@ pub enum Request {
     },
     /// The settings that the sender knows. The receiver keeps the later of them and its own, and answers with those.
     SettingsLearn(crate::MeshSettings),
+    /// A few peers that are near the receiver. The answer comes from memory, so the call also measures the round trip.
+    Neighbours,
+    /// Asks to send so many bytes of repair to another site. Answered by [`Response::RetryAfter`].
+    RepairQuota {
+        bytes: u32,
+    },
 }
 
 /// Where a page of [`Request::ListReferencedChunks`] begins.
@@ -291,6 +297,9 @@ pub enum Response {
     Links(Vec<crate::PeerLink>),
     JobGraph(Option<crate::JobGraph>),
     Settings(crate::MeshSettings),
+    Neighbours(Vec<PeerId>),
+    /// In milliseconds; 0 grants the request.
+    RetryAfter(u32),
 }
 
 /// The answer to [`Request::Examine`].

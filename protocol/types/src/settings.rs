@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Error, MeshId, Result};
 
 const REPAIR_DELAY: &str = "repair_delay_s";
+const SITE_REPAIR_RATE: &str = "site_repair_bytes_per_second";
 
 /// One version of a mesh's settings. Of two versions, the greater one holds.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -22,6 +23,9 @@ pub struct MeshSettings {
 impl MeshSettings {
     /// The longest repair delay: 30 days.
     pub const REPAIR_DELAY_MAX: Duration = Duration::from_secs(30 * 86_400);
+
+    /// The lowest limit on repair between sites, in bytes per second. A lower number has probably lost its unit.
+    pub const SITE_REPAIR_RATE_MIN: u64 = 1 << 10;
 
     /// The settings of a mesh that has changed none.
     pub fn initial(mesh: MeshId) -> Self {
@@ -47,6 +51,24 @@ impl MeshSettings {
             return Err(Error::invalid(what, "it is 30 days at most; 0 repairs at once"));
         }
         self.values.insert(REPAIR_DELAY.into(), seconds);
+        Ok(Self { generation: self.generation.saturating_add(1), ..self })
+    }
+
+    /// The bytes per second that all repair between sites may move together. No limit by default.
+    pub fn site_repair_rate(&self) -> Option<u64> {
+        self.values.get(SITE_REPAIR_RATE).copied().filter(|rate| *rate > 0)
+    }
+
+    /// The next version, with that rate of repair between sites; 0 lifts the limit.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] below [`MeshSettings::SITE_REPAIR_RATE_MIN`].
+    pub fn with_site_repair_rate(mut self, bytes_per_second: u64) -> Result<Self> {
+        if (1..Self::SITE_REPAIR_RATE_MIN).contains(&bytes_per_second) {
+            let what = format!("a repair rate of {bytes_per_second} bytes per second is too low");
+            return Err(Error::invalid(what, "it is 1 KiB at least; 0 lifts the limit"));
+        }
+        self.values.insert(SITE_REPAIR_RATE.into(), bytes_per_second);
         Ok(Self { generation: self.generation.saturating_add(1), ..self })
     }
 }

@@ -15,6 +15,7 @@ const PERMANENT: &[&str] = &[
     "history",
     "forget",
     "compare",
+    "probes",
     "secrets",
     "standby",
     "sweep",

@@ -109,7 +109,7 @@ impl State {
     }
 
     /// How long one is on a line, if it has it to itself.
-    fn takes(&self, from: HostId, to: HostId, bytes: u64) -> Duration {
+    pub(super) fn takes(&self, from: HostId, to: HostId, bytes: u64) -> Duration {
         let same_zone = self.hosts[from.index()].zone == self.hosts[to.index()].zone;
         let most = self.network.quality(from, to, same_zone).bandwidth.unwrap_or(u64::MAX);
         let bytes_per_second = self.network.config.bandwidth.min(most).max(1);

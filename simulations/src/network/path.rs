@@ -63,7 +63,17 @@ impl State {
         }
         let twice = matches!(packet, Packet::Gossip { .. } | Packet::Request { .. }) && fate.chance(quality.duplicate);
         let again = twice.then(|| (packet.clone(), fate.time_below(10 * (quality.latency + quality.jitter))));
+        let zone = |host: HostId| &self.hosts[host.index()].zone;
+        let crossing = self.network.sites.cross(zone(from), zone(to), bytes, now);
+        way += crossing.unwrap_or_default();
         let arrival = match kind {
+            // It waits for the line of its site, and leaves those of the hosts to their neighbours.
+            Kind::Bulk if crossing.is_some() => {
+                way += self.takes(from, to, bytes);
+                self.network.sent_bytes += bytes;
+                self.heap.push(way, Event::Arrive { at: to, packet });
+                now + way
+            }
             Kind::Bulk => self.transfer(from, to, bytes, way, packet),
             Kind::Gossip | Kind::Call | Kind::Stream | Kind::Signal => {
                 self.heap.push(way, Event::Arrive { at: to, packet });

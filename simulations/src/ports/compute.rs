@@ -48,7 +48,12 @@ impl Compute for WitnessedCompute {
         async move {
             let now = world.now();
             world.state().ledger.jobs.task_began(now, incarnation.host, output);
-            let report = work.await?;
+            let mut report = work.await?;
+            // The scheduler weighs bytes against time, so it gets those of a real task.
+            let TaskReport { bytes, scanned_local_bytes, scanned_remote_bytes, fetched_bytes, .. } = &mut report;
+            for bytes in bytes.iter_mut().chain([scanned_local_bytes, scanned_remote_bytes, fetched_bytes]) {
+                *bytes = bytes.saturating_mul(world.config().bytes_scale);
+            }
             if incarnation.is_alive() {
                 let now = world.now();
                 world.state().ledger.jobs.task_finished(now, incarnation.host, output);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::figures::Spread;
 use super::grid::{Grid, Lean};
 use super::units::{bytes, count, counted, shortened, time};
-use super::{PeerLoad, Report, Violation};
+use super::{PeerLoad, Report, SiteTraffic, Violation};
 
 /// No line is wider, but for the commands that one copies.
 const WIDTH: usize = 100;
@@ -33,10 +33,19 @@ impl Report {
     /// Text of at most 100 columns: the verdict, each violation with the command
     /// that replays it (a line of its own, never cut), then figures.
     pub fn to_table(&self) -> String {
+        self.to_table_with_sites(&[])
+    }
+
+    /// The same, with the bytes between sites.
+    pub fn to_table_with_sites(&self, sites: &[SiteTraffic]) -> String {
         let mut page = Page::default();
         self.verdict_part(&mut page);
         self.jobs_part(&mut page);
         self.work_part(&mut page);
+        for site in sites {
+            let (sent, received) = (bytes(site.sent_bytes), bytes(site.received_bytes));
+            page.figure("between sites", &format!("{received} to and {sent} from {}", site.zones.join(", ")));
+        }
         self.operations_part(&mut page);
         self.loads_part(&mut page);
         self.timeline_part(&mut page);

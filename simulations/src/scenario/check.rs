@@ -47,6 +47,7 @@ impl Scenario {
                 return Err(wrong(what, &format!("two numbers from {least} to {most}, the smaller first")));
             }
         }
+        self.check_sites()?;
         self.check_workload()?;
         for job in &self.workload.jobs {
             self.check_job(job)?;
@@ -60,6 +61,33 @@ impl Scenario {
             lasts(("chaos.lasts", chaos.lasts), Duration::from_millis(10), Self::DURATION_MAX)?;
         }
         Ok(())
+    }
+
+    fn check_sites(&self) -> Result<()> {
+        let mut taken = std::collections::BTreeSet::new();
+        for site in &self.sites {
+            lasts(("site.latency", site.latency), Duration::ZERO, Self::DURATION_MAX)?;
+            if site.bandwidth.0 == 0 {
+                return Err(wrong("site.bandwidth is 0".into(), "a `partition` fault cuts a site off"));
+            }
+            let hint = "a site names its zones: zones = [\"zone-1\", \"guests\"]";
+            if site.zones.is_empty() {
+                return Err(wrong("a site has no zones".into(), hint));
+            }
+            for zone in &site.zones {
+                if !self.has_zone(zone) {
+                    return Err(wrong(format!("site: there is no zone '{zone}'"), hint));
+                }
+                if !taken.insert(zone) {
+                    return Err(wrong(format!("site: zone '{zone}' is named twice"), "a zone lies at one site"));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn has_zone(&self, zone: &str) -> bool {
+        self.guests > 0 && zone == GUEST_ZONE || (0..self.zones).any(|n| zone == format!("zone-{n}"))
     }
 
     fn check_workload(&self) -> Result<()> {
@@ -115,8 +143,7 @@ impl Scenario {
             return Err(("every is less than 1ms".into(), "leave `every` out for once"));
         }
         if let Some(zone) = &fault.zone
-            && (self.guests == 0 || zone != GUEST_ZONE)
-            && (0..self.zones).all(|n| *zone != format!("zone-{n}"))
+            && !self.has_zone(zone)
         {
             return Err((format!("there is no zone '{zone}'"), "zones are zone-0, zone-1, … as many as `zones` says"));
         }

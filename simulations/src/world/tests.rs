@@ -21,6 +21,7 @@ mod repair;
 mod replicas;
 mod requests;
 mod scrubbing;
+mod sites;
 mod weightless;
 
 use std::time::Duration;

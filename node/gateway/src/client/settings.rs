@@ -14,7 +14,16 @@ impl Client {
 
     /// Sets for how many seconds a member may be away before its data moves.
     pub async fn set_repair_delay(&self, repair_delay_s: u64) -> Result<SettingsView> {
-        let request = self.request(Method::PATCH, self.url(&["settings"])).json(&SettingsRequest { repair_delay_s });
+        self.change_setting(SettingsRequest { repair_delay_s: Some(repair_delay_s), ..Default::default() }).await
+    }
+
+    /// Limits all repair between sites together to so many bytes per second; 0 lifts the limit.
+    pub async fn set_site_repair_rate(&self, rate: u64) -> Result<SettingsView> {
+        self.change_setting(SettingsRequest { site_repair_bytes_per_second: Some(rate), ..Default::default() }).await
+    }
+
+    async fn change_setting(&self, change: SettingsRequest) -> Result<SettingsView> {
+        let request = self.request(Method::PATCH, self.url(&["settings"])).json(&change);
         self.parse(self.send(request).await?).await
     }
 

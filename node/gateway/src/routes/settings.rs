@@ -8,10 +8,11 @@ use crate::query::{NoParameters, QueryString};
 use crate::reply::ErrorReply;
 use crate::view::SettingsView;
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SettingsRequest {
-    pub(crate) repair_delay_s: u64,
+    pub(crate) repair_delay_s: Option<u64>,
+    pub(crate) site_repair_bytes_per_second: Option<u64>,
 }
 
 /// `GET /v1/settings`.
@@ -28,9 +29,15 @@ pub(crate) async fn change(
     AsCaller(peer): AsCaller,
     body: Bytes,
 ) -> Result<Json<SettingsView>, ErrorReply> {
-    let SettingsRequest { repair_delay_s } = serde_json::from_slice(&body).map_err(|error| {
-        let hint = r#"send {"repair_delay_s": 43200}, as JSON"#;
-        Error::invalid(format!("the body is no change of settings: {error}"), hint)
-    })?;
-    Ok(Json(peer.set_repair_delay(repair_delay_s).await?.into()))
+    let invalid = |why: String| {
+        let hint = r#"send {"repair_delay_s": 43200} or {"site_repair_bytes_per_second": 1000000}, as JSON"#;
+        Error::invalid(format!("the body is no change of settings: {why}"), hint)
+    };
+    let request: SettingsRequest = serde_json::from_slice(&body).map_err(|error| invalid(error.to_string()))?;
+    let settings = match (request.repair_delay_s, request.site_repair_bytes_per_second) {
+        (Some(seconds), None) => peer.set_repair_delay(seconds).await?,
+        (None, Some(rate)) => peer.set_site_repair_rate(rate).await?,
+        (Some(_), Some(_)) | (None, None) => return Err(invalid("it must have exactly one setting".into()).into()),
+    };
+    Ok(Json(settings.into()))
 }

@@ -7,10 +7,15 @@ use shoal_types::MeshSettings;
 pub struct SettingsView {
     /// How long a member may be away before its data moves, in seconds.
     pub repair_delay_s: u64,
+    /// What all repair between sites may move together; 0 means no limit.
+    pub site_repair_bytes_per_second: u64,
 }
 
 impl From<MeshSettings> for SettingsView {
     fn from(settings: MeshSettings) -> Self {
-        Self { repair_delay_s: settings.repair_delay().as_secs() }
+        Self {
+            repair_delay_s: settings.repair_delay().as_secs(),
+            site_repair_bytes_per_second: settings.site_repair_rate().unwrap_or(0),
+        }
     }
 }

@@ -3,6 +3,7 @@
 
 pub mod acceptor;
 pub(crate) mod contention;
+mod far_writers;
 pub(crate) mod fence;
 pub mod proposer;
 pub mod register_scan;
@@ -32,6 +33,8 @@ pub struct Consensus {
     highest_ballot: BallotHint,
     /// Slots for peers that write the same register.
     contention: ContentionManager,
+    /// Registers that wait for the second phase of a far writer.
+    reservations: far_writers::Reservations,
     /// Operations that wait for the acceptor.
     waiting: Level,
 }
@@ -45,6 +48,7 @@ impl Consensus {
             fence: Mutex::default(),
             highest_ballot: BallotHint::default(),
             contention: ContentionManager::default(),
+            reservations: Default::default(),
             waiting: Level::default(),
         }
     }

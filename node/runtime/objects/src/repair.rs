@@ -8,13 +8,14 @@ pub(crate) mod re_replication;
 pub(crate) mod round;
 pub(crate) mod scheduler;
 pub mod scrub;
+pub(crate) mod site_quota;
 pub(crate) mod skipped_targets;
 pub(crate) mod source;
 pub(crate) mod throttle;
 
 use std::ops::Deref;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
 
 use shoal_cluster::common::merkle::PublishedTrees;
 use shoal_cluster::common::node::Node;
@@ -32,6 +33,8 @@ pub struct Repair {
     chunks: Arc<Chunks>,
     /// Bounds how many chunks repair moves at once.
     throttle: throttle::RecoveryThrottle,
+    /// Bounds the rate of repair between sites.
+    site_quota: Mutex<site_quota::TokenBucket>,
     progress: RecoveryTracker,
     /// Merkle trees over the chunks here, for others to compare.
     pub chunk_trees: PublishedTrees,
@@ -47,6 +50,7 @@ impl Repair {
             metadata: metadata.clone(),
             chunks: chunks.clone(),
             throttle: throttle::RecoveryThrottle::default(),
+            site_quota: Mutex::default(),
             progress: RecoveryTracker::default(),
             chunk_trees: PublishedTrees::default(),
             is_scrubbing: AtomicBool::new(false),

@@ -11,6 +11,7 @@ mod delivery;
 mod ending;
 mod guest_losses;
 mod interruption;
+mod locations;
 mod permissions;
 mod planning;
 mod recording;
@@ -187,6 +188,7 @@ pub(crate) struct CoordinatorState {
     /// When each was lost, and in which incarnation.
     presumed_dead: BTreeMap<PeerId, (Duration, u64)>,
     guest_losses: guest_losses::GuestLosses,
+    locations: locations::Locations,
     /// The peers that may keep outputs of this job, or stand by for it.
     involved: BTreeSet<PeerId>,
     /// Keep the chunks that the job reads from being deleted.
@@ -241,6 +243,7 @@ impl Actor for Coordinator {
             excluded: BTreeMap::new(),
             presumed_dead: BTreeMap::new(),
             guest_losses: Default::default(),
+            locations: Default::default(),
             involved: BTreeSet::new(),
             holds: Vec::new(),
             _files: files,
@@ -359,6 +362,7 @@ impl CoordinatorState {
         self.update_standbys_if_stale();
         let mut actions = self.end_if_interrupted();
         actions.extend(self.give_up_on_client());
+        actions.extend(self.locate_if_changed());
         actions.extend(self.job.as_mut().map(Job::tick).unwrap_or_default());
         actions
     }

@@ -35,7 +35,7 @@ impl Services {
                 // polls of keys and live names, which would hold repair back for good.
                 let is_awaited = !matches!(key, RegisterKey::Layout(..)) && !matches!(op, RegisterOp::Read);
                 let _request = is_awaited.then(|| ClientRequest::begin(&self.node));
-                self.consensus.accept(layout, key, op).await.map(Response::Register)
+                self.consensus.accept_from(from, layout, key, op).await.map(Response::Register)
             }
             Request::RegisterScan { layout, span, after, limit } => {
                 self.metadata.scan_here(from, layout, span, after, limit).await
@@ -106,6 +106,8 @@ impl Services {
             Request::CleanupStatus(layout) => Ok(Response::CleanupStatus(self.metadata.cleanup_status.is_done(layout))),
             Request::Faces => Ok(Response::Faces(shoal_cluster::common::lock(&self.faces.own).clone())),
             Request::MayConnect { kind, options } => self.streams.may_connect(kind, &options).map(|()| Response::Done),
+            Request::Neighbours => Ok(Response::Neighbours(self.neighbours())),
+            Request::RepairQuota { bytes } => Ok(Response::RetryAfter(self.repair.grant_quota(bytes))),
             Request::Usage => Ok(Response::Usage(self.usage())),
             // Boxed, since it calls other peers and would enlarge every answer's future.
             Request::Links => Ok(Response::Links(self.measure_links().boxed().await)),
@@ -166,7 +168,9 @@ impl Services {
                 self.gc.note_writer(from);
                 self.chunks.receive(chunk, bytes, copies, flow).await
             }
-            FlowHeader::ChunkRepair { chunk, bytes, copies } => self.repair.receive(chunk, bytes, copies, flow).await,
+            FlowHeader::ChunkRepair { chunk, bytes, copies } => {
+                self.repair.receive(from, chunk, bytes, copies, flow).await
+            }
             FlowHeader::ChunkGet { chunk, range } => self.chunks.serve(chunk, range, read_end(flow).await?).await,
             FlowHeader::ChunkSlice { chunk, range } => {
                 self.chunks.serve_slice(chunk, range, read_end(flow).await?).await

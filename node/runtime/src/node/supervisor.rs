@@ -112,6 +112,7 @@ impl Actor for Supervisor {
             services.spawn("uploads", services.objects.clone().run_upload_expiry()),
             services.spawn("expiry", services.clone().run_expiry()),
             services.spawn("keepers", services.streams.clone().run_keepers()),
+            services.spawn("probes", services.node.clone().run_probes()),
             services.spawn("secrets", services.membership.clone().run_secret_rotation()),
         ];
         Ok(SupervisorState { services, stopped, children, background, reason: StopReason::Asked })
@@ -191,6 +192,7 @@ fn connect_membership(services: &Services) {
         let (Some(layouts), Some(jobs)) = (layouts.upgrade(), jobs.upgrade()) else { return };
         match event {
             MembershipEvent::Linked { peer, info } => {
+                layouts.measure_anew(peer);
                 layouts.actor.cast(LayoutMsg::Linked { peer, theirs: ClusterInfo::of(&info) });
             }
             MembershipEvent::RoleChanged => {

@@ -7,7 +7,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::Interrupts;
 use shoal_cli::units::{self, count};
-use shoal_sim::{Report, ShrinkStep, Simulation, SwarmProgress, Watch, on_own_stack};
+use shoal_sim::{Report, ShrinkStep, Simulation, SiteTraffic, SwarmProgress, Watch, on_own_stack};
 
 const TICK: Duration = Duration::from_millis(250);
 
@@ -71,6 +71,7 @@ impl Drop for Progress {
 /// The outcome of a run.
 pub(super) struct RunOutcome {
     pub(super) report: Report,
+    pub(super) sites: Vec<SiteTraffic>,
     /// The signal that ended it early.
     pub(super) signal: Option<i32>,
 }
@@ -91,7 +92,7 @@ pub(super) async fn run(simulation: &Simulation) -> Result<RunOutcome, Failure> 
             }
         };
         tokio::select! {
-            report = &mut report => return Ok(RunOutcome { report: report??, signal }),
+            report = &mut report => return Ok(RunOutcome { report: report??, sites: seen.site_traffic(), signal }),
             number = interrupted => {
                 signal = Some(number);
                 seen.stop();

@@ -45,10 +45,13 @@ impl Job {
             slow.sort_by_key(|(_, attempt)| attempt.since);
             for (partition, attempt) in slow {
                 let choose = |reach| self.choose_peer(at, partition, reach, Some(attempt.peer));
-                let Some(peer) = choose(EligiblePeers::Preferred).or_else(|| choose(EligiblePeers::Anyone)) else {
-                    continue;
+                let rival = match choose(EligiblePeers::Preferred).or_else(|| choose(EligiblePeers::Anyone)) {
+                    Some(peer) => Some(self.start((at, partition), peer, actions)),
+                    None => self.offloaded_rival((at, partition), attempt).map(|it| self.start_offload(it, actions)),
                 };
-                let rival = Some(self.start((at, partition), peer, actions));
+                if rival.is_none() {
+                    continue;
+                }
                 self.stages[at].tasks[partition].races += 1;
                 self.set_state((at, partition), TaskState::Running { attempt, rival });
             }

@@ -1,10 +1,13 @@
-//! Chooses the peer that runs a task: one that holds its chunks, or else any with a free slot.
+//! Chooses the peer that runs a task: one that holds its chunks, or else any at its site with a free slot.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use shoal_types::PeerId;
 
 use super::{Job, Worker};
+
+/// A stage with more tasks gives each peer neighbouring ones, unless their chunks lie elsewhere.
+pub const SCATTERED_TASKS_MAX: u32 = 64;
 
 /// The peers that may get a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -13,6 +16,7 @@ pub(super) enum EligiblePeers {
     /// may still have what the last one decoded.
     First,
     Preferred,
+    /// Any peer at the site of the task.
     Anyone,
 }
 
@@ -25,7 +29,10 @@ impl Job {
         let partition = match reach {
             EligiblePeers::First => *free.filter_map(|peer| stage.pending_by_first.get(peer)?.first()).min()?,
             EligiblePeers::Preferred => *free.filter_map(|peer| stage.pending_by_preferred.get(peer)?.first()).min()?,
-            EligiblePeers::Anyone => free.next().map(|_| first_of_all)?,
+            EligiblePeers::Anyone if stage.sites.is_empty() => free.next().map(|_| first_of_all)?,
+            EligiblePeers::Anyone => {
+                *free.filter_map(|peer| stage.pending_by_site.get(&self.sites.site_of(*peer))?.first()).min()?
+            }
         };
         Some((partition, self.choose_peer(at, partition, reach, None)?))
     }
@@ -44,7 +51,10 @@ impl Job {
         let candidates: Vec<(PeerId, &Worker)> = match reach {
             EligiblePeers::First => preferred.first().and_then(known).into_iter().collect(),
             EligiblePeers::Preferred => preferred.iter().filter_map(known).collect(),
-            EligiblePeers::Anyone => self.workers.iter().map(|(peer, worker)| (*peer, worker)).collect(),
+            EligiblePeers::Anyone => {
+                let all = self.workers.iter().map(|(peer, worker)| (*peer, worker));
+                all.filter(|(peer, _)| self.is_at_site_of((at, partition), *peer)).collect()
+            }
         };
         let count = candidates.len();
         // The last stage is best where the answer is wanted: an order of its own.

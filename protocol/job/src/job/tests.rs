@@ -1,4 +1,5 @@
 mod over_time;
+mod sites;
 
 use bytes::Bytes;
 use shoal_types::{Fingerprint, StageInput, StagePlan};

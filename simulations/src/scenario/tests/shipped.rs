@@ -85,4 +85,5 @@ runs_clean! {
     join_storm_runs_clean: "join-storm",
     straggler_runs_clean: "straggler",
     office_runs_clean: "office",
+    sites_run_clean: "sites",
 }

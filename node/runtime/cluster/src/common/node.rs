@@ -12,6 +12,7 @@ use shoal_types::{Error, Layout, MeshSettings, PeerId, PeerInfo, RecoveryRecord,
 use crate::common::client_load::ClientLoad;
 use crate::common::cluster_map::ClusterMap;
 use crate::common::config::PeerConfig;
+use crate::common::distances::Distances;
 use crate::common::lock;
 use crate::common::member_table::MemberTable;
 use crate::common::meters::Meters;
@@ -47,6 +48,7 @@ pub struct Node {
     pub meters: Meters,
     /// Services report here why the peer must stop.
     pub shutdown: Subscriber<StopReason>,
+    pub(super) distances: Distances,
     info: Mutex<Arc<PeerInfo>>,
     handler: OnceLock<Weak<dyn RequestHandler>>,
 }
@@ -65,6 +67,7 @@ impl Node {
             client_load: ClientLoad::default(),
             meters: Meters::default(),
             shutdown: Subscriber::default(),
+            distances: Distances::default(),
             info: Mutex::new(Arc::new(config.info.clone())),
             handler: OnceLock::new(),
             config,
@@ -174,7 +177,9 @@ impl Node {
     /// Calls another peer with an encoded request, which may go to many.
     pub async fn call_frame(&self, to: PeerId, frame: Bytes) -> Result<Response> {
         self.require_not_given_up(to)?;
+        let began = self.ports.clock.now();
         let answer = self.ports.transport.call(to, frame, self.config.timing.call).await?;
+        self.note_call(to, began);
         wire::decode::<Result<Response>>(&answer)?
     }
 

@@ -50,20 +50,33 @@ impl Layouts {
         })
     }
 
-    /// Sets the repair delay on all live peers.
+    /// Sets the repair delay, the rate of repair between sites, or both, on all live peers.
     ///
     /// # Errors
-    /// [`Error::Invalid`] for too long a delay, or beside a member of an earlier release; [`Error::NoQuorum`] without
+    /// [`Error::Invalid`] for a bad value, or beside a member of an earlier release; [`Error::NoQuorum`] without
     /// a majority of the voters. If that is lost midway, the change may take effect all the same.
-    pub fn set_repair_delay(&self, seconds: u64) -> ServiceFuture<'_, Result<MeshSettings>> {
+    pub fn change_settings(
+        &self,
+        repair_delay_s: Option<u64>,
+        site_repair_rate: Option<u64>,
+    ) -> ServiceFuture<'_, Result<MeshSettings>> {
         Box::pin(async move {
             let layout = self.require_layout()?;
-            if let Some(info) = self.earlier_member(&layout).filter(|_| seconds > 0) {
-                let what = format!("{} runs release {}, which would ignore a repair delay", info.name, info.version);
+            let given = [(repair_delay_s, "a repair delay"), (site_repair_rate, "a repair rate")];
+            let limit = given.into_iter().find(|(value, _)| value.is_some_and(|value| value > 0));
+            if let Some((info, (_, limit))) = self.earlier_member(&layout).zip(limit) {
+                let what = format!("{} runs release {}, which would ignore {limit}", info.name, info.version);
                 return Err(Error::invalid(what, "upgrade that peer first"));
             }
             self.exchange_with_majority(&layout).await?;
-            self.learn_settings(self.settings_of(layout.mesh).with_repair_delay(seconds)?).await?;
+            let mut settings = self.settings_of(layout.mesh);
+            if let Some(seconds) = repair_delay_s {
+                settings = settings.with_repair_delay(seconds)?;
+            }
+            if let Some(rate) = site_repair_rate {
+                settings = settings.with_site_repair_rate(rate)?;
+            }
+            self.learn_settings(settings).await?;
             self.exchange_with_majority(&layout).await?;
             Ok(self.settings_of(layout.mesh))
         })
@@ -87,7 +100,8 @@ impl Layouts {
         if theirs > self.settings_of(mesh) {
             let (store, note) = (self.ports.store.clone(), wire::encode(&theirs)?);
             self.blocking(move || store.note_put(NOTE, &note)).await?;
-            tracing::info!(repair_delay_s = theirs.repair_delay().as_secs(), "settings changed");
+            let (repair_delay_s, site_repair_rate) = (theirs.repair_delay().as_secs(), theirs.site_repair_rate());
+            tracing::info!(repair_delay_s, site_repair_rate, "settings changed");
             self.publish_settings(Some(theirs));
             self.actor.cast(LayoutMsg::Reconsider);
         }

@@ -24,6 +24,12 @@ use crate::chunks::{CHUNK_BYTES_MAX, Chunks};
 /// How often the holders of a chunk are asked while one of them is busy.
 const BUSY_TRIES: u32 = 100;
 
+/// The round trips until an answer begins: one opens the flow, and one ends the request.
+const ROUND_TRIPS: u32 = 2;
+
+/// The queue of a full line may make a round trip so many times as long.
+const FAR_PATIENCE_TIMES: u32 = 3;
+
 /// What a holder has sent.
 pub(super) enum FetchedChunk {
     Whole(HashedChunk),
@@ -53,15 +59,17 @@ impl Chunks {
     ) -> ServiceFuture<'_, Result<FetchedChunk>> {
         Box::pin(async move {
             let layout = self.require_layout()?;
-            let owners = layout.owners(chunk).all();
+            let mut owners = layout.owners(chunk).all();
             self.await_any_as_guest(&owners).await;
+            self.sort_by_distance(&mut owners);
             let mut cause = match self.read_with_retry(chunk, range, &owners).await {
                 Ok(fetched) => return Ok(fetched),
                 Err(error) => error,
             };
             // It may be a temporary replica, or one from an older layout.
-            let others: Vec<PeerId> =
+            let mut others: Vec<PeerId> =
                 self.members.look(|table| table.live_holders().filter(|peer| !owners.contains(peer)).collect());
+            self.sort_by_distance(&mut others);
             let mut busy = Vec::new();
             for peer in others.into_iter().filter(|peer| self.can_ask(*peer)) {
                 match self.fetch_if_held(peer, chunk, range).await {
@@ -76,6 +84,23 @@ impl Chunks {
                 result => result,
             }
         })
+    }
+
+    /// Puts the nearest first. The peers of one site keep their order, so that reads spread over them.
+    fn sort_by_distance(&self, peers: &mut [PeerId]) {
+        let sites = self.sites();
+        peers.sort_by_cached_key(|peer| self.far_round_trip(sites.site_of(*peer)?));
+    }
+
+    /// The time that distance adds before a peer's answer begins.
+    fn time_on_the_way(&self, peer: PeerId) -> Duration {
+        self.far_round_trip(peer).unwrap_or_default() * ROUND_TRIPS
+    }
+
+    /// How long to wait before `next` is asked too. No holder before it is farther, and a needless read from a far one
+    /// fills a slow line.
+    fn patience_before(&self, next: PeerId) -> Duration {
+        self.hedge_delay.limit() + self.time_on_the_way(next) * FAR_PATIENCE_TIMES
     }
 
     /// Whether a peer can be asked for a chunk.
@@ -129,10 +154,10 @@ impl Chunks {
         };
         let mut running: Vec<_> = left.next().map(ask).into_iter().collect();
         while !running.is_empty() {
-            let patience = match left.len() > 0 && !has_begun.load(Ordering::Relaxed) {
-                true => self.ports.clock.sleep(self.hedge_delay.limit()),
+            let patience = match left.clone().next().filter(|_| !has_begun.load(Ordering::Relaxed)) {
+                Some(next) => self.ports.clock.sleep(self.patience_before(next)),
                 // There is no other holder, or no need for one.
-                false => pending().boxed(),
+                None => pending().boxed(),
             };
             let ended;
             (ended, running) = match select(select_all(running), patience).await {
@@ -170,8 +195,8 @@ impl Chunks {
         range: Option<(u32, u32)>,
         begun: &AtomicBool,
     ) -> Result<FetchedChunk> {
-        let work = async {
-            let asked = self.ports.clock.now();
+        let asked = self.ports.clock.now();
+        let begin = async {
             let header = wire::encode(&match range {
                 None => FlowHeader::ChunkGet { chunk, range: None },
                 Some(range) => FlowHeader::ChunkSlice { chunk, range },
@@ -190,12 +215,17 @@ impl Chunks {
                 return Err(Error::BadFrame { what: format!("a chunk of {length} bytes") });
             }
             begun.store(true, Ordering::Relaxed);
-            self.hedge_delay.note(self.ports.clock.now().saturating_sub(asked));
+            self.hedge_delay.note(self.ports.clock.now().saturating_sub(asked + self.time_on_the_way(from)));
+            Ok((reader, proof, length))
+        };
+        let (mut reader, proof, length) = self.timeout("fetching a chunk", self.config.timing.chunk, begin).await?;
+        let work = async {
             let bytes = read_exactly(&mut reader, length).await?;
             let checked = self.blocking(move || Ok(check(chunk, proof, bytes))).await?;
             checked.ok_or_else(|| Error::BadFrame { what: "a chunk that is not what its name says".into() })
         };
-        self.timeout("fetching a chunk", self.config.timing.chunk, work).await
+        let left = (asked + self.transfer_limit(from, length.into())).saturating_sub(self.ports.clock.now());
+        self.timeout("fetching a chunk", left, work).await
     }
 }
 

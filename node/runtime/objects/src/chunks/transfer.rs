@@ -88,7 +88,7 @@ impl Chunks {
             tries += 1;
             let sent = self.timeout(
                 "sending a chunk",
-                self.config.timing.chunk,
+                self.transfer_limit(to, bytes.len() as u64),
                 self.send_once(to, chunk, &bytes, copies, cause),
             );
             match sent.await {

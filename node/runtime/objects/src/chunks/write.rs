@@ -1,5 +1,6 @@
 //! Writes a new chunk to its owners.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -128,8 +129,8 @@ impl Chunks {
         targets.left_out().into_iter().map(begin).for_each(|copy| self.probe(copy, length));
         let mut cause = None;
         let mut was_there = true;
-        // The longest that a copy of this chunk took at another peer.
-        let mut others_took = None;
+        // The longest that a copy of this chunk took at another peer, for each site.
+        let mut others_took: BTreeMap<Option<PeerId>, Duration> = BTreeMap::new();
         while !targets.is_done() && !running.is_empty() {
             let any = select_all(running.iter_mut().map(|copy| &mut copy.made));
             let ended = match select(any, self.ports.clock.sleep(LOOK_EVERY)).await {
@@ -141,7 +142,8 @@ impl Chunks {
             if let Some((copy, Ok(false))) = &ended
                 && copy.to != self.me
             {
-                others_took = others_took.max(Some(now.saturating_sub(copy.began)));
+                let took = others_took.entry(self.sites().site_of(copy.to)).or_default();
+                *took = now.saturating_sub(copy.began).max(*took);
             }
             match ended.map(|(copy, made)| (copy.to, made)) {
                 Some((owner, Ok(had_it))) => {
@@ -159,8 +161,14 @@ impl Chunks {
                     cause.get_or_insert(error);
                 }
                 None => {
-                    let limit = others_took.map(|took| late_after(length, took));
-                    let is_late = |copy: &&ReplicaWrite| limit.is_some_and(|limit| now >= copy.began + limit);
+                    // A far copy is compared only with those that have crossed the same line.
+                    let others = |peer| match self.sites().site_of(peer) {
+                        None => others_took.values().min(),
+                        site => others_took.get(&site),
+                    };
+                    let is_late = |copy: &&ReplicaWrite| {
+                        others(copy.to).is_some_and(|took| now >= copy.began + late_after(length, *took))
+                    };
                     for late in running.iter().filter(is_late) {
                         self.circuit_breaker.open(late.to, now);
                         targets.late(late.to);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use shoal_cluster::common::rpc;
 use shoal_ports::Flow;
-use shoal_types::{ChunkId, Error, ReplicationFactor, Result, wire};
+use shoal_types::{ChunkId, Error, PeerId, ReplicationFactor, Result, wire};
 
 use crate::repair::Repair;
 use crate::repair::throttle::RecoveryPermit;
@@ -14,6 +14,7 @@ impl Repair {
     /// leave room for that.
     pub async fn receive(
         self: &Arc<Self>,
+        from: PeerId,
         chunk: ChunkId,
         length: u32,
         copies: ReplicationFactor,
@@ -29,7 +30,7 @@ impl Repair {
                 flow.writer.send(wire::encode(&Ok::<(), Error>(()))?).await?;
                 let received = self.chunks.receive_unbounded(chunk, length, copies, flow);
                 // The sender gives up after the same time.
-                let received = self.timeout("a copy to come", self.config.timing.chunk, received).await;
+                let received = self.timeout("a copy to come", self.transfer_limit(from, length.into()), received).await;
                 moving.rest().await;
                 received
             }

@@ -18,7 +18,7 @@ use crate::repair::Repair;
 use crate::repair::merkle_diff::MerkleDiff;
 use crate::repair::scheduler::is_of_a_disk;
 use crate::repair::skipped_targets::SkippedTargets;
-use crate::repair::source::select_source;
+use crate::repair::source::{select_near_source, select_source};
 use crate::repair::throttle::RecoveryPermit;
 
 /// Chunks on their way at once: repair stays behind foreground work.
@@ -30,6 +30,9 @@ const PAGE: usize = 1_000;
 /// Ticks between questions whether other peers have sent what they should. After all of
 /// these without progress, this peer sends it.
 const OTHERS_WAIT_TICKS: [u32; 3] = [5, 10, 20];
+
+/// The same if only far owners lack copies. Those take longer, and a needless one costs more.
+const FAR_OTHERS_WAIT_TICKS: [u32; 8] = [5, 10, 20, 25, 40, 50, 50, 100];
 
 /// The smallest copy for which an owner is asked again before it is sent. For a shorter
 /// one, the question costs as much as the copy.
@@ -59,6 +62,7 @@ pub(super) struct ReplicationScan<'a> {
 }
 
 /// A copy that an owner lacks.
+#[derive(Clone, Copy)]
 struct MissingReplica {
     owner: PeerId,
     chunk: ChunkId,
@@ -105,7 +109,9 @@ impl ReplicationScan<'_> {
     fn is_source(&self, missing: &MissingReplica) -> bool {
         let MissingReplica { owner, chunk, copies, .. } = *missing;
         let living = self.owners(chunk, copies, self.absent);
-        select_source(&self.layout.owners_of(chunk, copies), &living, &self.absent.gone, owner) == Some(self.repair.me)
+        let (owners, gone) = (self.layout.owners_of(chunk, copies), &self.absent.gone);
+        let near = select_near_source(&owners, gone, owner, &self.repair.sites());
+        near.or_else(|| select_source(&owners, &living, gone, owner)) == Some(self.repair.me)
     }
 
     /// An error if the layout has changed, or a member with data has gone: its chunks
@@ -212,9 +218,11 @@ impl ReplicationScan<'_> {
     /// The copies that are still missing once other peers make no progress with them.
     /// All holders start at the same time, and each would send every copy.
     async fn left_by_others(&self, mut missing: Vec<MissingReplica>) -> Result<Vec<MissingReplica>> {
-        let mut waits = OTHERS_WAIT_TICKS.iter();
+        let mut waited = 0;
         while self.is_patient.load(Ordering::Relaxed) && !missing.is_empty() {
-            let Some(ticks) = waits.next() else {
+            let are_far = missing.iter().all(|missing| self.repair.is_far(missing.owner));
+            let waits: &[u32] = if are_far { &FAR_OTHERS_WAIT_TICKS } else { &OTHERS_WAIT_TICKS };
+            let Some(ticks) = waits.get(waited) else {
                 // They do not send others of this round, either.
                 self.is_patient.store(false, Ordering::Relaxed);
                 break;
@@ -226,9 +234,7 @@ impl ReplicationScan<'_> {
                 wanted.entry(*owner).or_default().push((*chunk, *copies));
             }
             let left = self.missing(wanted).await?;
-            if left.len() < missing.len() {
-                waits = OTHERS_WAIT_TICKS.iter();
-            }
+            waited = if left.len() < missing.len() { 0 } else { waited + 1 };
             missing = left;
         }
         Ok(missing)
@@ -248,13 +254,33 @@ impl ReplicationScan<'_> {
         self.bring(left).await
     }
 
-    async fn bring(&self, missing: Vec<MissingReplica>) -> Result<()> {
+    async fn bring(&self, mut missing: Vec<MissingReplica>) -> Result<()> {
+        missing.sort_by_cached_key(|missing| self.repair.is_far(missing.owner));
         self.repair.progress.note(|moving| {
             moving.copies_missing += missing.len() as u64;
             moving.bytes_missing += missing.iter().map(|missing| missing.bytes).sum::<u64>();
         });
         let brought = stream::iter(missing).map(|missing| self.bring_one(missing));
         brought.buffer_unordered(CHUNKS_AT_ONCE).try_for_each(|()| std::future::ready(Ok(()))).await
+    }
+
+    /// Waits until a copy may go to its owner's site. Returns false if another peer has sent it meanwhile.
+    async fn await_quota(&self, missing: &MissingReplica) -> Result<bool> {
+        let (repair, MissingReplica { owner, chunk, copies, bytes }) = (self.repair, *missing);
+        if repair.site_rate().is_none() || repair.is_near(owner) {
+            return Ok(true);
+        }
+        // A peer that is not measured yet counts as far: a newcomer gets its first copies in that time.
+        repair.round_trip(owner);
+        while !repair.is_near(owner) {
+            if let Ok([true]) = self.kept(owner, vec![(chunk, copies)]).await.as_deref() {
+                return Ok(false);
+            }
+            let Some(pause) = repair.request_quota(self.layout, bytes).await else { break };
+            repair.ports.clock.sleep(pause).await;
+            self.require_present()?;
+        }
+        Ok(true)
     }
 
     async fn bring_one(&self, missing: MissingReplica) -> Result<()> {
@@ -270,6 +296,10 @@ impl ReplicationScan<'_> {
             return Err(repair.not_ready("members came back, it looks again"));
         }
         if !self.skipped.takes(owner, length) {
+            return Ok(());
+        }
+        if !self.await_quota(&missing).await? {
+            repair.progress.note(|moving| moving.settle(length, false));
             return Ok(());
         }
         let store = repair.ports.store.clone();

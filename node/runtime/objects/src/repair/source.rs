@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use shoal_cluster::common::sites::Sites;
 use shoal_placement::Owners;
 use shoal_types::PeerId;
 
@@ -17,6 +18,17 @@ pub(super) fn select_source(
     let holders = owners.previous.as_ref().unwrap_or(&owners.current);
     let brings = |peer: &&PeerId| **peer != lacking;
     holders.iter().filter(brings).find(|peer| !away.contains(peer)).or(living.iter().find(brings)).copied()
+}
+
+/// Selects a holder at the site of `lacking`, if there is one: the first reachable previous owner there.
+pub(super) fn select_near_source(
+    owners: &Owners,
+    away: &BTreeSet<PeerId>,
+    lacking: PeerId,
+    sites: &Sites,
+) -> Option<PeerId> {
+    let mut holders = owners.previous.as_ref().unwrap_or(&owners.current).iter().copied();
+    holders.find(|peer| *peer != lacking && !away.contains(peer) && sites.site_of(*peer) == sites.site_of(lacking))
 }
 
 #[cfg(test)]

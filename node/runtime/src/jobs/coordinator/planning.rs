@@ -244,13 +244,16 @@ impl CoordinatorState {
         let program_peers = if self.runs_programs() { jobs.program_peers.in_turn(id) } else { Vec::new() };
         let slots = jobs.same_build().into_iter().map(|(peer, executor)| (peer, executor.slots)).collect();
         let runs = task_placement::runs(plan, &slots);
-        let blocks = jobs.block_owners_with_guests();
+        jobs.measure_all();
+        let (blocks, sites) = (jobs.block_owners_for_jobs(), jobs.sites());
         self.guest_losses = Default::default();
         let placement = TaskPlacement {
             plan,
             layout: layout.as_deref(),
             blocks: blocks.as_deref(),
             kept,
+            sites: &sites,
+            spans_sites: slots.keys().any(|peer| sites.site_of(*peer).is_some()),
             runs,
             program_peers,
             coordinator: jobs.me,

@@ -1,18 +1,16 @@
 //! Names the peers on which a task runs best. [`shoal_job::Job`] then chooses by their free slots.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use shoal_cluster::common::cluster_map::ClusterMap;
-use shoal_job::in_runs;
+use shoal_cluster::common::sites::Sites;
+use shoal_job::{SCATTERED_TASKS_MAX, in_runs};
 use shoal_types::{ChunkId, JobPlan, PeerId};
 
 use crate::jobs::tables::KeptCopies;
 
 /// A program's task without data prefers this many of the peers that run programs.
 const PROGRAM_PEERS_PREFERRED: usize = 8;
-
-/// A stage with more tasks gives each peer neighbouring ones, unless their chunks lie elsewhere.
-const SCATTERED_TASKS_MAX: u32 = 64;
 
 /// A task's holders are judged by its first chunks.
 const CHUNKS_SAMPLED: usize = 16;
@@ -24,6 +22,9 @@ pub(super) struct TaskPlacement<'a> {
     /// The owners of remote blocks, if they are not those of the layout.
     pub(super) blocks: Option<&'a ClusterMap>,
     pub(super) kept: &'a KeptCopies,
+    pub(super) sites: &'a Sites,
+    /// Whether any peer of the job is far.
+    pub(super) spans_sites: bool,
     /// For each stage, the result of [`runs`].
     pub(super) runs: Vec<Vec<PeerId>>,
     /// The peers that run programs, if the job has any.
@@ -39,7 +40,11 @@ impl TaskPlacement<'_> {
         match (plan.stages[stage].chunks.get(partition), self.layout) {
             (Some(chunks), Some(layout)) if !chunks.is_empty() => {
                 let sample = &chunks[..chunks.len().min(CHUNKS_SAMPLED)];
-                match (holders(layout, self.blocks.unwrap_or(layout), sample, self.kept), in_run) {
+                let owners: Vec<_> = sample.iter().map(|chunk| self.owners(layout, *chunk)).collect();
+                if self.spans_sites {
+                    return holders_by_site(&owners, self.sites);
+                }
+                match (holders(owners.iter().flatten()), in_run) {
                     // It reads most of them from afar wherever it runs.
                     ((held, _), Some(peer)) if held * 4 < sample.len() => vec![peer],
                     ((_, holders), _) => holders,
@@ -56,6 +61,14 @@ impl TaskPlacement<'_> {
             _ => in_run.into_iter().collect(),
         }
     }
+
+    fn owners(&self, layout: &ClusterMap, chunk: ChunkId) -> Vec<PeerId> {
+        match chunk.is_remote_block() {
+            // One peer caches a remote block.
+            true => self.blocks.unwrap_or(layout).owners_of(chunk, 1.into()).current,
+            false => layout.owners_of(chunk, self.kept.get(&chunk).copied().unwrap_or_default()).current,
+        }
+    }
 }
 
 /// A peer for each task of each large stage.
@@ -64,20 +77,24 @@ pub(super) fn runs(plan: &JobPlan, slots: &BTreeMap<PeerId, u32>) -> Vec<Vec<Pee
     tasks.map(|tasks| if tasks > SCATTERED_TASKS_MAX { in_runs(slots, tasks as usize) } else { vec![] }).collect()
 }
 
-/// The most of these chunks that a peer owns, and the peers that own so many.
-fn holders(layout: &ClusterMap, blocks: &ClusterMap, chunks: &[ChunkId], kept: &KeptCopies) -> (usize, Vec<PeerId>) {
+/// The best holders at each of the sites that have the most chunks, given the owners of each chunk.
+fn holders_by_site(owners: &[Vec<PeerId>], sites: &Sites) -> Vec<PeerId> {
+    let mut held: BTreeMap<Option<PeerId>, usize> = BTreeMap::new();
+    for site in owners.iter().flat_map(|it| it.iter().map(|peer| sites.site_of(*peer)).collect::<BTreeSet<_>>()) {
+        *held.entry(site).or_default() += 1;
+    }
+    let most = held.values().max().copied();
+    let best = held.into_iter().filter(|(_, count)| Some(*count) == most);
+    best.flat_map(|(site, _)| holders(owners.iter().flatten().filter(|peer| sites.site_of(**peer) == site)).1).collect()
+}
+
+/// The most chunks that a peer owns, and the peers that own so many, given an owner for each replica.
+fn holders<'a>(owners: impl Iterator<Item = &'a PeerId>) -> (usize, Vec<PeerId>) {
     let mut counts: Vec<(PeerId, usize)> = Vec::new();
-    for chunk in chunks {
-        // One peer caches a remote block.
-        let owners = match chunk.is_remote_block() {
-            true => blocks.owners_of(*chunk, 1.into()),
-            false => layout.owners_of(*chunk, kept.get(chunk).copied().unwrap_or_default()),
-        };
-        for owner in owners.current {
-            match counts.iter_mut().find(|(peer, _)| *peer == owner) {
-                Some((_, count)) => *count += 1,
-                None => counts.push((owner, 1)),
-            }
+    for owner in owners {
+        match counts.iter_mut().find(|(peer, _)| peer == owner) {
+            Some((_, count)) => *count += 1,
+            None => counts.push((*owner, 1)),
         }
     }
     let most = counts.iter().map(|(_, count)| *count).max().unwrap_or(0);

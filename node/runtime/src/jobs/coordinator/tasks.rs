@@ -30,6 +30,7 @@ impl CoordinatorState {
         }
         let (jobs, now) = (self.jobs.clone(), self.jobs.ports.clock.now());
         let mut present = jobs.same_build();
+        self.locate(&present);
         let mut actions = self.resolve_deaths(&present);
         self.excluded.retain(|_, (until, _)| *until > now);
         present.retain(|peer, worker| self.excluded.get(peer).is_none_or(|(_, bad)| *bad != worker.incarnation));
@@ -42,6 +43,9 @@ impl CoordinatorState {
             if permissions.are_refused() && self.record.epoch == 0 {
                 return vec![Action::Failed(permissions::refused())];
             }
+        }
+        if self.awaits_far_permissions() {
+            return actions;
         }
         executors::spare_leaving(&mut present);
         let is_lost = |peer: &PeerId, incarnation| present.get(peer).is_none_or(|now| now.incarnation != incarnation);

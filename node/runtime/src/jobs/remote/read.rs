@@ -85,7 +85,8 @@ impl Jobs {
             }
             Ok((rpc::read_exactly(&mut reader, length).await?, traffic))
         };
-        self.timeout("reading a remote file through its owner", self.config.timing.chunk, work).await
+        let limit = self.transfer_limit(owner, range.end - range.start);
+        self.timeout("reading a remote file through its owner", limit, work).await
     }
 
     /// Reads a range within one block through this peer's cache. Returns the requests that it took.

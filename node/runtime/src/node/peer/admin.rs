@@ -69,7 +69,16 @@ impl Peer {
     /// [`Error::Invalid`] for too long a delay, or beside a member of a release before 0.4.0; [`Error::NoQuorum`].
     pub async fn set_repair_delay(&self, seconds: u64) -> Result<MeshSettings> {
         self.check_admin("change the settings of the mesh")?;
-        self.services.layouts.set_repair_delay(seconds).await
+        self.services.layouts.change_settings(Some(seconds), None).await
+    }
+
+    /// Limits all repair between sites together to so many bytes per second; 0 lifts the limit.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for too low a rate, or beside a member of a release before 0.4.0; [`Error::NoQuorum`].
+    pub async fn set_site_repair_rate(&self, bytes_per_second: u64) -> Result<MeshSettings> {
+        self.check_admin("change the settings of the mesh")?;
+        self.services.layouts.change_settings(None, Some(bytes_per_second)).await
     }
 
     /// Checks whether everything is at full replication: see

@@ -2,7 +2,7 @@ use clap::Args;
 
 use crate::failure::Failure;
 use crate::target::Target;
-use crate::{stdout, timestamps};
+use crate::{stdout, timestamps, units};
 
 /// Show and change the settings of the mesh, which hold for all of its peers.
 #[derive(Debug, Args)]
@@ -10,12 +10,17 @@ use crate::{stdout, timestamps};
 
 Examples:
   shoal settings
-  shoal settings --repair-delay 16h     machines may be off for a night
-  shoal settings --repair-delay 0       the default: repair begins at once")]
+  shoal settings --repair-delay 16h        machines may be off for a night
+  shoal settings --repair-delay 0          the default: repair begins at once
+  shoal settings --site-repair-rate 2MiB   leaves room on the line between two sites")]
 pub struct SettingsArgs {
     /// How long a member may be away before its data moves: 30m, 16h, 3d.
     #[arg(long, value_name = "TIME", value_parser = parse_delay)]
     repair_delay: Option<u64>,
+
+    /// Bytes per second that all repair between sites may move together: 500KiB, 2MiB; 0 for no limit.
+    #[arg(long, value_name = "SIZE", value_parser = parse_rate, conflicts_with = "repair_delay")]
+    site_repair_rate: Option<u64>,
 
     /// As one JSON object.
     #[arg(long)]
@@ -28,15 +33,31 @@ pub struct SettingsArgs {
 impl SettingsArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let client = self.target.client()?;
-        let settings = match self.repair_delay {
-            Some(seconds) => client.set_repair_delay(seconds).await?,
-            None => client.settings().await?,
+        let settings = match (self.repair_delay, self.site_repair_rate) {
+            (Some(seconds), _) => client.set_repair_delay(seconds).await?,
+            (None, Some(rate)) => client.set_site_repair_rate(rate).await?,
+            (None, None) => client.settings().await?,
         };
         if self.json {
             return stdout::json(&settings);
         }
-        stdout::line(format_args!("repair delay  {}", format_delay(settings.repair_delay_s)))
+        // A change shows only the setting that it has changed.
+        if self.site_repair_rate.is_none() {
+            stdout::line(format_args!("repair delay  {}", format_delay(settings.repair_delay_s)))?;
+        }
+        if self.repair_delay.is_none() {
+            stdout::line(format_args!("site repair rate  {}", format_rate(settings.site_repair_bytes_per_second)))?;
+        }
+        Ok(())
     }
+}
+
+fn parse_rate(text: &str) -> Result<u64, String> {
+    if text == "0" { Ok(0) } else { units::parse_bytes(text.strip_suffix("/s").unwrap_or(text)) }
+}
+
+fn format_rate(bytes_per_second: u64) -> String {
+    if bytes_per_second == 0 { "0 (no limit)".into() } else { format!("{}/s", units::bytes(bytes_per_second)) }
 }
 
 fn parse_delay(text: &str) -> Result<u64, String> {
