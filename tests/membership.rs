@@ -116,12 +116,27 @@ fn who_leaves_hands_its_data_over_and_the_last_cannot() {
 fn a_dead_member_of_three_is_given_up_by_the_command_that_status_names() {
     let mut mesh = Mesh::of(3);
     assert_eq!(mesh.peers[0].ok(&["settings", "--repair-delay", "16h"]), "repair delay  16 h\n");
+    assert_eq!(mesh.peers[2].ok(&["settings", "--site-repair-rate", "400KiB"]), "site repair rate  400.0 KiB/s\n");
+    assert_eq!(mesh.peers[1].json(&["settings", "--json"])["site_repair_bytes_per_second"], 400 << 10);
     assert_eq!(mesh.peers[1].json(&["settings", "--json"])["repair_delay_s"], 16 * 3_600);
     assert!(mesh.peers[0].fails(1, &["leave", "--lost", "peer-3"]).contains("is not dead"));
     assert_eq!(mesh.peers[2].terminate(), Some(0));
     wait("the hint", || mesh.peers[0].ok(&["status"]).contains("--lost").then_some(()));
     assert_eq!(mesh.peers[0].ok(&["leave", "--lost", "peer-3"]), "peer-3 is no member any more\n");
     assert!(in_layout(&mesh.peers[0], "peer-3").is_none());
+}
+
+#[test]
+fn a_lost_member_is_given_up_by_the_name_that_its_successor_has_too() {
+    let mut mesh = Mesh::of(3);
+    mesh.peers[0].ok(&["settings", "--repair-delay", "16h"]);
+    assert_eq!(mesh.peers[2].terminate(), Some(0));
+    let first = &mesh.peers[0];
+    let _anew = Peer::start(&mesh.dir.path().join("anew"), "peer-3", SECRET, &["--join", &first.address]);
+    let members = || Some(first.status()?["layout"]["members"].as_array()?.len());
+    wait("the successor to be a member", || members().filter(|count| *count == 4));
+    assert_eq!(first.ok(&["leave", "--lost", "peer-3"]), "peer-3 is no member any more\n");
+    assert_eq!(members(), Some(3));
 }
 
 #[test]

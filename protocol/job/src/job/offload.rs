@@ -2,7 +2,7 @@
 //!
 //! Times are estimates in seconds. `docs/design/sites.md` gives the reasons for the rules.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use shoal_types::{PeerId, StageInput, TaskReport};
 
@@ -34,6 +34,8 @@ pub(super) struct Offloads {
     running: Vec<(Attempt, Offload)>,
     /// Bytes per second to each site.
     rates: BTreeMap<SiteId, f64>,
+    /// The sites that have had a task.
+    tried: BTreeSet<SiteId>,
 }
 
 /// A task at another site.
@@ -69,7 +71,7 @@ impl Job {
     /// A rival at another site for a slow attempt, which is taken to need as long again.
     pub(super) fn offloaded_rival(&self, (at, partition): Place, slow: Attempt) -> Option<Offload> {
         let site = *self.stages[at].sites.get(partition).filter(|site| **site == self.sites.site_of(slow.peer))?;
-        let backlog = Backlog { duration: self.age(slow), slots: 1.0, wait: self.age(slow) };
+        let backlog = Backlog { duration: self.age(slow), slots: self.slot_count(site), wait: self.age(slow) };
         self.free_peers_beside(site).into_values().find_map(|peer| self.offload((at, partition), peer, &backlog))
     }
 
@@ -77,6 +79,7 @@ impl Job {
     pub(super) fn start_offload(&mut self, offload: Offload, actions: &mut Vec<Action>) -> Attempt {
         let attempt = self.start(offload.place, offload.peer, actions);
         self.offloads.running.push((attempt, offload));
+        self.offloads.tried.insert(self.sites.site_of(offload.peer));
         attempt
     }
 
@@ -110,8 +113,8 @@ impl Job {
         let stage = &self.stages[at];
         let pending = stage.pending_by_site.get(&from)?;
         let last = *pending.last()?;
-        let duration = stage.costs.duration().unwrap_or(0.0).max(self.median_age(at, from));
-        let slots = f64::from(self.slots_at(from).map(|(_, slots)| slots).sum::<u32>().max(1));
+        let duration = stage.costs.duration().unwrap_or_else(|| self.median_age(at, from));
+        let slots = self.slot_count(from);
         let backlog = Backlog { duration, slots, wait: duration * (pending.len() as f64 / slots).ceil() };
         self.free_peers_beside(from).into_iter().find_map(|(site, peer)| {
             let held = pending.iter().rev().take(SEARCHED_MAX).find(|task| self.holds(site, (at, **task)));
@@ -126,8 +129,7 @@ impl Job {
     /// The task on `peer`, if that is worth it.
     fn offload(&self, place: Place, peer: PeerId, backlog: &Backlog) -> Option<Offload> {
         let (stage, site) = (&self.stages[place.0], self.sites.site_of(peer));
-        let known_rate = self.offloads.rates.get(&site).copied();
-        let rate = known_rate.unwrap_or(FIRST_RATE);
+        let rate = self.offloads.rates.get(&site).copied().unwrap_or(FIRST_RATE);
         let scanned = stage.costs.scanned_bytes().unwrap_or(CHUNK_BYTES * f64::from(stage.chunks_of(place.1)));
         let fetched = self.exchanged_bytes(place.0);
         let output = stage.costs.output_bytes().unwrap_or((scanned + fetched).max(OUTPUT_BYTES_MIN));
@@ -142,8 +144,11 @@ impl Job {
         let line_keeps_up = line_time <= backlog.duration;
         // The output crosses only when the next stage reads it, and all slots wait for that.
         let output_pays = output_time <= backlog.duration / backlog.slots;
-        let is_trial =
-            known_rate.is_none() && self.offloads.running.is_empty() && transfer * TRIAL_WAIT_TIMES <= backlog.wait;
+        let is_trial = !self.offloads.tried.contains(&site)
+            && stage.costs.duration().is_some()
+            && input_bytes >= MEASURED_BYTES_MIN
+            && self.offloads.running.is_empty()
+            && transfer * TRIAL_WAIT_TIMES <= backlog.wait;
         let offload = Offload { place, peer, input_bytes, input_time: input_bytes / rate };
         (is_sooner && line_keeps_up && output_pays || is_trial).then_some(offload)
     }
@@ -162,6 +167,10 @@ impl Job {
         stage.inputs.iter().map(bytes).sum()
     }
 
+    fn slot_count(&self, site: SiteId) -> f64 {
+        f64::from(self.slots_at(site).map(|(_, slots)| slots).sum::<u32>().max(1))
+    }
+
     fn holds(&self, site: SiteId, (at, partition): Place) -> bool {
         self.stages[at].holders(partition).iter().any(|holder| self.sites.site_of(*holder) == site)
     }
@@ -176,7 +185,7 @@ impl Job {
         least.into_iter().filter(|(other, _)| *other != site).map(|(site, (_, peer))| (site, peer)).collect()
     }
 
-    /// How long the tasks of a stage have run at a site. The first ones to finish may be the few short ones.
+    /// How long the tasks of a stage have run at a site. That includes their wait behind other jobs.
     fn median_age(&self, at: usize, site: SiteId) -> f64 {
         let there = self.running_attempts().filter(|(place, it)| place.0 == at && self.sites.site_of(it.peer) == site);
         let mut ages: Vec<f64> = there.map(|(_, attempt)| self.age(attempt)).collect();

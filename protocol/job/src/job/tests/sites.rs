@@ -95,6 +95,14 @@ fn long_tasks_are_offloaded_before_any_has_finished() {
 }
 
 #[test]
+fn short_tasks_that_wait_behind_another_job_do_not_count_as_long() {
+    let mut sites = TwoSites::new(100, |_| vec![1, 2]);
+    sites.finish(0, 100, 16 * MB, 16 * MB);
+    sites.pass(60_000);
+    assert_eq!(sites.outside(), 0);
+}
+
+#[test]
 fn one_task_of_a_long_queue_finds_out_whether_the_line_is_fast() {
     for (elapsed_ms, is_used) in [(1_100, true), (20_000, false)] {
         let mut sites = TwoSites::new(1_000, |_| vec![1, 2]);
