@@ -68,6 +68,10 @@ impl ClientError {
             Self::Cut { .. } => "see who is there with: shoal status; another peer can be asked with --peer".into(),
             Self::Silent { .. } => "look at that machine, or ask another peer with --peer HOST:PORT".into(),
             Self::Strange { .. } => "name a peer's gateway as --peer HOST:PORT; shoal up prints its own".into(),
+            // This client asks only for routes that its own release has.
+            Self::Shoal(Error::NotFound { what, .. }) if what.starts_with("there is nothing at /v1/") => {
+                "that peer may run an earlier release, as shoal status shows: upgrade it".into()
+            }
             Self::Shoal(error) => error.hint(),
         }
     }

@@ -61,7 +61,8 @@ impl Jobs {
     /// Becomes the coordinator of the next epoch. With a `verdict`, it only ends the job with that.
     ///
     /// # Errors
-    /// [`Error::NotReady`] if another was faster, or if the job would fail for a death that is not confirmed.
+    /// [`Error::NotReady`] if another was faster or can run the recorded plan, or if the job would fail for a death
+    /// that is not confirmed.
     pub(super) async fn take_over(
         self: &Arc<Self>,
         mut record: JobRecord,
@@ -70,6 +71,9 @@ impl Jobs {
     ) -> Result<()> {
         let starting = self.mark_starting(record.job).filter(|_| !self.is_stopping());
         let _starting = starting.ok_or_else(|| self.not_ready("it is taking the job over already, or stopping"))?;
+        if verdict.is_none() && self.is_left_to_its_version(&record) {
+            return Err(self.not_ready("the job waits for a peer of the version that planned it"));
+        }
         let verdict = match (verdict, self.verdict(&record)) {
             (None, Some(_))
                 if matches!(record.progress, JobProgress::Planning { .. })
@@ -83,6 +87,10 @@ impl Jobs {
             && *version != self.info().version
             && verdict.is_none()
         {
+            if record.is_durable && self.is_write(work) {
+                // The first plan may have committed. As for a repeated request, the table's log decides.
+                record.repeats = Some(record.first_run());
+            }
             record.progress = JobProgress::Planning { work: work.clone(), tries: 0, began_ms: 0 };
         }
         let predecessor = std::mem::replace(&mut record.coordinator, self.me);
@@ -98,6 +106,16 @@ impl Jobs {
             None,
         )
         .map(drop)
+    }
+
+    /// Whether a job has a plan of another version, and a living member of that version can go on with it.
+    fn is_left_to_its_version(&self, record: &JobRecord) -> bool {
+        let JobProgress::Running { version, .. } = &record.progress else { return false };
+        let can_go_on = |(peer, entry): (PeerId, &MemberEntry)| {
+            peer != record.coordinator
+                && entry.info.as_ref().is_some_and(|info| info.version == *version && !info.is_guest())
+        };
+        record.is_durable && *version != self.info().version && self.members.look(|table| table.live().any(can_go_on))
     }
 
     /// Whether the coordinator of a job is known as dead, or has forgotten the job by a restart.
@@ -122,10 +140,12 @@ impl Jobs {
             {
                 Some(Error::invalid("the statement takes down the peers that plan it", "their logs tell why"))
             }
-            // Another plan of a write could repeat what this one has committed.
-            JobProgress::Running { version, .. } if record.is_durable && *version != self.info().version => {
+            // Another plan would run all programs again, and no log tells what they have done.
+            JobProgress::Running { work, version, .. }
+                if record.is_durable && *version != self.info().version && self.calls_programs(work) =>
+            {
                 let what = format!("the job was planned by version {version}, and no such peer has taken it over");
-                Some(match record.work().is_some_and(|work| self.is_write(work)) {
+                Some(match self.is_write(work) {
                     true => Error::unknown_outcome(what, ""),
                     false => Error::invalid(what, "submit it again"),
                 })

@@ -123,13 +123,27 @@ impl Streams {
 
     /// The living keepers of a name that run this version, in their rank.
     pub(super) fn keepers(&self, name: &ObjectName) -> Vec<PeerId> {
+        self.keepers_of_versions(name, |version| version == self.config.info.version)
+    }
+
+    /// The living keepers of a name that run an earlier release.
+    pub(super) fn older_keepers(&self, name: &ObjectName) -> Vec<PeerId> {
+        let numbers = |version: &str| version.split(['.', '-']).map_while(|it| it.parse().ok()).collect::<Vec<u32>>();
+        let ours = numbers(&self.config.info.version);
+        self.keepers_of_versions(name, |version| numbers(version) < ours)
+    }
+
+    fn keepers_of_versions(&self, name: &ObjectName, is_wanted: impl Fn(&str) -> bool) -> Vec<PeerId> {
         let (Some(layout), Ok(marker)) = (self.layout(), marker_of(name)) else { return Vec::new() };
         let mut peers = layout.acceptors(marker.as_str()).current;
-        let can_keep = |entry: &MemberEntry| {
-            entry.is_live() && entry.info.as_ref().is_some_and(|info| info.version == self.config.info.version)
-        };
-        self.members
-            .look(|table| peers.retain(|peer| *peer == self.me || table.entries.get(peer).is_some_and(can_keep)));
+        let can_keep =
+            |entry: &MemberEntry| entry.is_live() && entry.info.as_ref().is_some_and(|info| is_wanted(&info.version));
+        self.members.look(|table| {
+            peers.retain(|peer| match *peer == self.me {
+                true => is_wanted(&self.config.info.version),
+                false => table.entries.get(peer).is_some_and(can_keep),
+            })
+        });
         peers
     }
 

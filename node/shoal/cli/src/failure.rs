@@ -119,9 +119,10 @@ impl From<Error> for Failure {
 
 impl From<ClientError> for Failure {
     fn from(error: ClientError) -> Self {
+        let hint = error.hint();
         match error {
-            ClientError::Shoal(error) => error.into(),
-            error => Self::mesh(&error, error.hint()),
+            ClientError::Shoal(error) => Self::from(error).hinting(hint),
+            error => Self::mesh(&error, hint),
         }
     }
 }
