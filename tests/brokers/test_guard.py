@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from harness import Shoal, free_port, is_settled, peer, peers, wait
-from hook import web_hook
+from harness.hook import web_hook
 from kafka_mock import Kafka
 from streams import Streams, numbers
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from hook import web_hook
+from harness.hook import web_hook
 from streams import Streams, eventually
 
 

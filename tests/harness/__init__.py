@@ -1,4 +1,4 @@
-"""Runs the binary that `SHOAL` names, for the suites of remote data, clients, Spark and brokers.
+"""Runs the binary that `SHOAL` names, for the suites of remote data, clients, Spark, brokers and upgrades.
 
 `Shoal` runs commands. `dev` starts a mesh in one step; `peers` and `peer` start
 processes that a test can kill and restart. `running` starts any other server.

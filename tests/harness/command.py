@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +25,7 @@ class Shoal:
 
     home: Path
     environment: dict[str, str]
+    binary: str = field(default_factory=lambda: os.environ["SHOAL"], kw_only=True)
 
     def given(self, **variables: str) -> Shoal:
         return replace(self, environment=self.environment | variables)
@@ -54,10 +55,10 @@ class Shoal:
         return done.stdout
 
     def attempt(self, *args: str, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:
-        return self.attempt_program(os.environ["SHOAL"], *args, stdin=stdin)
+        return self.attempt_program(self.binary, *args, stdin=stdin)
 
     def output(self, *args: str, stdin: bytes = b"") -> bytes:
-        return self.run_program(os.environ["SHOAL"], *args, stdin=stdin)
+        return self.run_program(self.binary, *args, stdin=stdin)
 
     def run(self, *args: str, stdin: bytes = b"") -> str:
         """What a command prints. It must succeed."""

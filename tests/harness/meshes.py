@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -27,7 +26,7 @@ def dev(owner: Shoal, count: int, *options: str) -> AbstractContextManager[dict[
 @contextmanager
 def serving_command(owner: Shoal, *args: str) -> Iterator[dict[str, str]]:
     """Runs a command that serves as long as the program after `--` runs. It yields that program's variables."""
-    command = [os.environ["SHOAL"], *args, "--", sys.executable, "-c", HOLD]
+    command = [owner.binary, *args, "--", sys.executable, "-c", HOLD]
     pipe = subprocess.PIPE
     with subprocess.Popen(command, env=owner.variables, cwd=owner.home, stdin=pipe, stdout=pipe) as process:
         assert process.stdout
@@ -64,13 +63,13 @@ def peers(owner: Shoal, count: int, *options: str) -> Iterator[list[Peer]]:
 def peer(owner: Shoal, name: str, *options: str) -> Iterator[Peer]:
     folder, gateway = owner.home / name, f"127.0.0.1:{free_port()}"
     folder.mkdir(exist_ok=True)
-    command = [os.environ["SHOAL"], "up", "--dir", str(folder / "data"), "--name", name, "--zone", name, "--no-mdns"]
+    command = [owner.binary, "up", "--dir", str(folder / "data"), "--name", name, "--zone", name, "--no-mdns"]
     command += ["--gateway", gateway, "--slots", "2", "--memory", "2GiB", *options]
     variables = owner.given(SHOAL_SECRET="the secret of a mesh under test").variables
     with (folder / "output").open("w") as out:
         process = subprocess.Popen(command, env=variables, stdin=subprocess.DEVNULL, stdout=out, stderr=out)
     try:
-        started = Peer(process, folder, Shoal(folder, {"SHOAL_PEER": gateway}))
+        started = Peer(process, folder, Shoal(folder, {"SHOAL_PEER": gateway}, binary=owner.binary))
         wait(f"the start of {name}", lambda: status(started))
         yield started
     finally:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -19,6 +20,8 @@ class Hook:
     statuses: list[int] = field(default_factory=list)
     #: Where the path `/moved` redirects to.
     moved_to: str = "/hook"
+    #: How long each answer takes.
+    delay_seconds: float = 0
 
 
 @contextmanager
@@ -28,6 +31,7 @@ def web_hook() -> Iterator[Hook]:
     class Handler(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
             hook.requests.append((self.path, self.headers, self.rfile.read(int(self.headers["Content-Length"]))))
+            time.sleep(hook.delay_seconds)
             self.send_response(307 if self.path == "/moved" else hook.statuses.pop(0) if hook.statuses else 204)
             self.send_header("Location", hook.moved_to)
             self.send_header("Content-Length", "0")
