@@ -54,7 +54,7 @@ read_arguments() {
 
 check_machine() {
   [ "$(uname -s)" = Linux ] ||
-    fail "Shoal runs on Linux, and this is $(uname -s)" "run it in a Linux container or virtual machine"
+    fail "a release has a binary for Linux only, and this is $(uname -s)" "on Windows, use WSL 2; on macOS, $compile"
   case $(ldd --version 2>&1 || true) in
     *musl*) fail "the binary needs glibc, and this system has musl" "$compile" ;;
   esac

@@ -5,6 +5,7 @@ mod clock;
 mod files;
 mod machine;
 mod parent;
+mod posix;
 mod process;
 mod rng;
 mod spawner;

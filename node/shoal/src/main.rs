@@ -8,7 +8,7 @@ mod commands;
 
 use std::process::ExitCode;
 
-use shoal_cli::{telemetry, threads};
+use shoal_cli::{open_files, telemetry, threads};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -17,6 +17,9 @@ fn main() -> ExitCode {
     shoal_listener::install_crypto_provider();
     let cli = cli::Cli::parse_or_exit();
     telemetry::start(cli.command.runs_a_peer());
+    if cfg!(target_os = "macos") {
+        open_files::raise_limit();
+    }
     let outcome = threads::async_runtime().and_then(|runtime| {
         let outcome = runtime.block_on(cli.command.run());
         // Do not wait for threads that still block on a disk or a pipe.

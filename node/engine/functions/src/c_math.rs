@@ -80,6 +80,27 @@ extern "C" fn sincosf(x: f32, sine: &mut MaybeUninit<f32>, cosine: &mut MaybeUni
     cosine.write(fpmath::cos(x));
 }
 
+/// Apple's names for the calls that an optimised build makes.
+#[cfg(target_os = "macos")]
+mod apple {
+    define! {
+        __exp10, __exp10f: |x| fpmath::pow(10.0, x);
+    }
+
+    #[repr(C)]
+    struct SineAndCosine<Float>(Float, Float);
+
+    #[unsafe(no_mangle)]
+    extern "C" fn __sincos_stret(x: f64) -> SineAndCosine<f64> {
+        SineAndCosine(fpmath::sin(x), fpmath::cos(x))
+    }
+
+    #[unsafe(no_mangle)]
+    extern "C" fn __sincosf_stret(x: f32) -> SineAndCosine<f32> {
+        SineAndCosine(fpmath::sin(x), fpmath::cos(x))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::hint::black_box;

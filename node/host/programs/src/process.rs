@@ -105,7 +105,7 @@ impl Process {
     pub(crate) async fn ended(&mut self) -> Result<ExitStatus> {
         let group = self.group;
         // It is looked at before its id is given up, which may then be another's.
-        let wait = move || waitid(WaitId::Pid(group), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT);
+        let wait = move || waitid(WaitId::Pid(group), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT).map(drop);
         // Whatever fails here, the wait below tells.
         let _ = tokio::task::spawn_blocking(wait).await;
         self.end();

@@ -7,6 +7,7 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 
 use rustix::process::Pid;
 
+use crate::census;
 use crate::mark::Marks;
 
 /// Reads process groups from its standard input, and kills them when that ends: the
@@ -65,6 +66,9 @@ impl Watchdog {
 }
 
 fn start(marks: Marks) -> Option<Mutex<ChildStdin>> {
+    if census::pids().next().is_none() {
+        tracing::warn!("this system has no /proc: programs have no limit on memory, and their daemons are not ended");
+    }
     let child = Command::new("/bin/sh")
         .args(["-c", SCRIPT, "watchdog", &marks.pattern()])
         .current_dir("/")

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use super::cgroup;
+use super::{cgroup, posix};
 
 /// Cores that this process may use.
 pub fn cores() -> usize {
@@ -14,16 +14,18 @@ pub fn cores() -> usize {
 /// control group where that has less.
 pub fn memory_bytes() -> u64 {
     let text = |path: &str| fs::read_to_string(path).unwrap_or_default();
+    // A container may show its own share there.
     let meminfo = text("/proc/meminfo");
     let total = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:")?.trim().strip_suffix(" kB"));
-    let total = total.and_then(|kib| kib.trim().parse::<u64>().ok()).map_or(u64::MAX, |kib| kib << 10);
+    let total = total.and_then(|kib| kib.trim().parse::<u64>().ok()).map(|kib| kib << 10);
+    let total = total.or_else(posix::physical_memory_bytes).unwrap_or(u64::MAX);
     cgroup::memory_limit(Path::new("/")).map_or(total, |limit| limit.min(total))
 }
 
 /// What people call the machine.
 pub fn host_name() -> String {
     let text = |path: &str| fs::read_to_string(path).unwrap_or_default().trim().to_owned();
-    let candidates = [text("/proc/sys/kernel/hostname"), text("/etc/hostname"), env("HOSTNAME")];
+    let candidates = [posix::host_name().unwrap_or_default(), text("/etc/hostname"), env("HOSTNAME")];
     candidates.into_iter().find(|name| !name.is_empty()).unwrap_or_else(|| "peer".into())
 }
 
@@ -31,6 +33,9 @@ pub fn host_name() -> String {
 /// host's name is part of it, as containers made from one image may share
 /// the machine's id but not their processes.
 pub fn machine() -> u64 {
+    #[cfg(target_os = "macos")]
+    let id = posix::machine_id().unwrap_or_default();
+    #[cfg(not(target_os = "macos"))]
     let id = fs::read_to_string("/etc/machine-id").unwrap_or_default();
     let hash = blake3::hash(format!("{}\n{}", id.trim(), host_name()).as_bytes());
     let mut bytes = [0; 8];

@@ -81,6 +81,9 @@ impl LocalDisk {
     /// where the system and the file system can. It takes a fraction of the
     /// CPU time, and whoever reads such a file first reads it from the disk.
     pub fn direct(self) -> Self {
+        if cfg!(not(target_os = "linux")) {
+            tracing::warn!("--direct-io needs Linux: chunks are written through the page cache");
+        }
         Self { is_direct: true, ..self }
     }
 

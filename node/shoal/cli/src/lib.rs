@@ -48,6 +48,8 @@ pub mod login_file;
 pub mod neighbours;
 mod object_name;
 #[doc(hidden)]
+pub mod open_files;
+#[doc(hidden)]
 pub mod program_report;
 #[doc(hidden)]
 pub mod random;
@@ -65,7 +67,6 @@ pub mod target;
 pub mod telemetry;
 #[doc(hidden)]
 pub mod terminal;
-#[doc(hidden)]
 pub mod threads;
 mod timestamps;
 #[doc(hidden)]
