@@ -48,3 +48,17 @@ fn a_table_is_written_while_one_guest_is_killed_and_another_is_frozen() {
     wait("the guest to be back", || guests_of(member).filter(|guests| *guests == ["stays"]));
     assert_eq!((layout_of(member), layout_of(&stays)), (layout.clone(), layout));
 }
+
+#[test]
+fn a_member_runs_the_task_that_is_too_large_for_a_guest() {
+    let mesh = Mesh::with(1, &["--memory", "4GiB"]);
+    let options = ["--guest", "--memory", "512MiB", "--join", &mesh.peers[0].address];
+    let small = Peer::start(mesh.dir.path(), "small", SECRET, &options);
+    let sees_member = |status: &Value| {
+        let alive = status["members"].as_array().into_iter().flatten().filter(|it| it["state"] == "alive");
+        !status["layout"].is_null() && alive.count() == 2
+    };
+    wait("the guest to join", || small.status().filter(sees_member));
+    let sql = "SELECT length(repeat(md5(r::TEXT), 3000000)) FROM range(1) t(r)";
+    assert!(small.ok(&["sql", sql]).contains("96000000"));
+}

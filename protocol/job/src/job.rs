@@ -3,6 +3,7 @@
 mod adoption;
 mod deaths;
 mod failures;
+mod guests;
 mod offload;
 mod races;
 mod shared_pins;
@@ -10,7 +11,7 @@ mod sites;
 mod task_placement;
 mod waits;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use shoal_types::{
@@ -104,7 +105,7 @@ pub enum Action {
 struct Worker {
     slots: u32,
     running: u32,
-    /// It has lost a race, and gets no tasks until then.
+    /// It has lost a race, or failed a task as a guest, and gets no tasks until then.
     slow_until: Option<Duration>,
 }
 
@@ -135,6 +136,8 @@ pub struct Job {
     config: JobConfig,
     stages: Vec<Stage>,
     workers: BTreeMap<PeerId, Worker>,
+    /// Lost ones too.
+    guests: BTreeSet<PeerId>,
     phase: Phase,
     /// `None` until the owner tells the time: nothing is delayed without it.
     time: Option<Duration>,
@@ -168,6 +171,7 @@ impl Job {
             config,
             stages: stages.collect(),
             workers: BTreeMap::new(),
+            guests: BTreeSet::new(),
             phase: Phase::Running,
             time: None,
             races: false,
@@ -378,6 +382,7 @@ impl Job {
         }
         self.assign_sites();
         let ready = self.ready_stages();
+        ready.iter().for_each(|&at| self.start_reserved(at, actions));
         // First every task where its data lies, then what is left wherever
         // its site has room: an idle peer that reads from another beats a queue.
         for reach in [EligiblePeers::First, EligiblePeers::Preferred, EligiblePeers::Anyone] {

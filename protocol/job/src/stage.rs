@@ -33,6 +33,8 @@ pub(crate) struct Stage {
     /// Pending tasks by their first choice, and by each of their preferred peers.
     pub(crate) pending_by_first: BTreeMap<PeerId, Partitions>,
     pub(crate) pending_by_preferred: BTreeMap<PeerId, Partitions>,
+    /// Pending tasks that only members take. They are in no other index.
+    pub(crate) reserved: Partitions,
     pub(crate) delayed: Partitions,
     pub(crate) running: Partitions,
     done: usize,
@@ -59,6 +61,7 @@ impl Stage {
             pending_by_site: BTreeMap::new(),
             pending_by_first: BTreeMap::new(),
             pending_by_preferred: BTreeMap::new(),
+            reserved: Partitions::new(),
             delayed: Partitions::new(),
             running: Partitions::new(),
             done: 0,
@@ -74,6 +77,7 @@ impl Stage {
     /// Returns the state before.
     pub(crate) fn set_state(&mut self, partition: usize, state: TaskState) -> TaskState {
         self.index(partition, false);
+        self.reserved.remove(&partition);
         self.accepted += u64::from(matches!(state, TaskState::Done { .. }));
         let before = std::mem::replace(&mut self.tasks[partition].state, state);
         self.index(partition, true);
@@ -101,6 +105,14 @@ impl Stage {
 
     pub(crate) fn chunks_of(&self, partition: usize) -> u32 {
         self.chunks.get(partition).copied().unwrap_or(0)
+    }
+
+    /// Reserves the next attempt of a task for members, if the task is pending.
+    pub(crate) fn reserve(&mut self, partition: usize) {
+        if self.tasks[partition].state == TaskState::Pending {
+            self.index(partition, false);
+            self.reserved.insert(partition);
+        }
     }
 
     pub(crate) fn is_done(&self) -> bool {

@@ -80,6 +80,8 @@ pub(crate) struct Task {
     pub(crate) failures: u32,
     /// Times that a finished output, or an input under its reader, was lost.
     pub(crate) losses: u32,
+    /// Attempts and outputs that were lost with guests.
+    pub(crate) guest_losses: u32,
     pub(crate) deaths: Vec<Death>,
     /// That of the attempts that have finished. A task that has one kills no peer.
     pub(crate) fingerprint: Option<Fingerprint>,
@@ -95,6 +97,7 @@ impl Task {
             races: 0,
             failures: 0,
             losses: 0,
+            guest_losses: 0,
             deaths: Vec::new(),
             fingerprint: None,
             first_cause: None,

@@ -362,6 +362,7 @@ impl CoordinatorState {
         self.update_standbys_if_stale();
         let mut actions = self.end_if_interrupted();
         actions.extend(self.give_up_on_client());
+        actions.extend(self.give_up_on_runners());
         actions.extend(self.locate_if_changed());
         actions.extend(self.job.as_mut().map(Job::tick).unwrap_or_default());
         actions

@@ -109,6 +109,7 @@ impl Job {
             let other = self.stages[at].tasks[partition].state.without(attempt);
             let state = other.unwrap_or_else(|| self.pending_after(pause, &cause));
             self.set_state((at, partition), state);
+            self.note_loss_with(lost, (at, partition));
             if let Some(proof) = proof {
                 self.blame((at, partition), self.death_now(lost, attempt.since, proof));
             }

@@ -38,9 +38,6 @@ impl Job {
         let Some(((at, partition), attempt)) = self.running_attempt(output, peer) else { return };
         actions.push(Action::Happened(JobEvent::AttemptFailed { output, peer, error: error.clone() }));
         let (config, patience, has_time) = (self.config, self.patience, self.time.is_some());
-        let task = &mut self.stages[at].tasks[partition];
-        let other = task.state.without(attempt);
-        let cause = task.first_cause.get_or_insert(error.clone()).clone();
         let waits = match error {
             Error::Busy { retry_after_ms, .. } => Some(Duration::from_millis(retry_after_ms).min(WAITING_PAUSE)),
             Error::ChunkLost { .. } | Error::NoQuorum { .. } if patience == FailureTolerance::Endless => {
@@ -48,7 +45,12 @@ impl Job {
             }
             _ => None,
         };
-        let (pause, is_exhausted) = match (&error, waits.filter(|_| has_time)) {
+        let waits = waits.filter(|_| has_time);
+        let is_excused = waits.is_none() && self.is_excused(peer, &error);
+        let task = &mut self.stages[at].tasks[partition];
+        let other = task.state.without(attempt);
+        let cause = if is_excused { error.clone() } else { task.first_cause.get_or_insert(error.clone()).clone() };
+        let (pause, is_exhausted) = match (&error, waits.or(is_excused.then_some(Duration::ZERO))) {
             (_, Some(pause)) => {
                 if task.attempts() >= NUMBERED_ATTEMPTS_MAX && attempt.number + 1 == task.next_attempt {
                     task.next_attempt -= 1;
@@ -70,6 +72,9 @@ impl Job {
         let attempts = task.attempts();
         let state = other.unwrap_or_else(|| self.pending_after(pause, &error));
         self.set_state((at, partition), state);
+        if is_excused {
+            self.avoid_guest(peer, (at, partition), &error);
+        }
         match error {
             _ if is_exhausted && error.class() == ErrorClass::Retry => {
                 self.give_up(Error::exhausted(output.task.to_string(), attempts, cause), actions);
@@ -83,12 +88,13 @@ impl Job {
     /// A finished output is lost. Its task runs again if the output is still needed.
     pub(super) fn lose_output(&mut self, output: OutputId) {
         let Some((at, partition)) = self.place_of(output.task) else { return };
-        let task = &mut self.stages[at].tasks[partition];
-        if !matches!(task.state, TaskState::Done { attempt, .. } if attempt == output.attempt) {
-            return;
-        }
-        task.losses += 1;
+        let holder = match self.stages[at].tasks[partition].state {
+            TaskState::Done { attempt, peer, .. } if attempt == output.attempt => peer,
+            _ => return,
+        };
+        self.stages[at].tasks[partition].losses += u32::from(!self.is_dispensable(holder));
         self.set_state((at, partition), TaskState::Pending);
+        self.note_loss_with(holder, (at, partition));
         if self.phase == Phase::Answered && at + 1 == self.stages.len() {
             self.phase = Phase::Running;
         }

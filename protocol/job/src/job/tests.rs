@@ -1,3 +1,4 @@
+mod guests;
 mod over_time;
 mod sites;
 

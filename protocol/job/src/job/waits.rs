@@ -29,9 +29,10 @@ impl Job {
             elapsed_ms: self.now().saturating_sub(attempt.since).as_millis() as u64,
             usual_ms: self.stages[at].usual_duration().map(|usual| usual.as_millis() as u64),
         }));
-        let pending = self.ready_stages().into_iter().filter(|at| !self.stages[*at].pending.is_empty());
-        let mut slots =
-            pending.map(|at| JobWait::Slots { stage: StageId(at as u32), tasks: self.stages[at].pending.len() as u32 });
+        let mut slots = self.ready_stages().into_iter().filter_map(|at| {
+            let tasks = (self.stages[at].pending.len() + self.stages[at].reserved.len()) as u32;
+            (tasks > 0).then_some(JobWait::Slots { stage: StageId(at as u32), tasks })
+        });
         if self.workers.values().any(Worker::is_usable) {
             waits.extend(slots);
         } else if slots.next().is_some() {

@@ -64,3 +64,32 @@ fn of_500_guests_450_are_killed_in_the_middle_of_a_write() {
 fn of_500_guests_450_fall_asleep_in_the_middle_of_a_write() {
     check_500(WAYS_TO_GO[2], 2);
 }
+
+/// Every five seconds three of ten guests go, and a task takes half a minute. The member alone would need 70 seconds.
+fn check_churn(fault: &str, seed: u64) {
+    let text = format!(
+        "peers = 11\nguests = 10\nreplicas = 1\nduration = '180s'\nheal = '5m'\n[hosts]\nslots = 1\n\
+         [workload]\ndata = '12 MiB'\nobject = '12 MiB'\nchunk = '1 MiB'\nchunk_real = '256 B'\nclients = 0\n\
+         [[workload.job]]\ninput = 'data/'\ngroups = 400\n\
+         map = {{ seconds_per_gb = 500.0 }}\nreduce = {{ tasks = 2, seconds_per_gb = 800.0 }}\n\
+         [[fault]]\n{fault}\nfor = '12s'\nzone = 'guests'\npeers = 3\nat = '3s'\nevery = '5s'"
+    );
+    let report = Simulation::new(Scenario::parse(&text).unwrap(), seed).run().unwrap();
+    let job = &report.jobs[0];
+    let ends_under_churn = job.makespan.is_some_and(|took| took.as_secs() < 180);
+    let is_right = report.violations.is_empty() && job.right == Some(true);
+    assert!(is_right && ends_under_churn, "{fault}, seed {seed}\n{}", report.to_table());
+}
+
+#[test]
+fn a_job_ends_while_guests_go_faster_than_its_tasks_finish() {
+    check_churn(WAYS_TO_GO[0], 3);
+}
+
+#[test]
+#[ignore = "slow: many seeds"]
+fn a_job_ends_under_each_kind_of_churn() {
+    for fault in [WAYS_TO_GO[0], WAYS_TO_GO[1], "kind = 'pause'"] {
+        (4..=6).for_each(|seed| check_churn(fault, seed));
+    }
+}

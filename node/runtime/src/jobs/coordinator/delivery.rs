@@ -113,8 +113,8 @@ impl CoordinatorState {
                 self.succeed(stored);
                 Vec::new()
             }
-            Err(Error::OutputLost { output, .. }) if self.delivery.losses < LOSSES_MAX => {
-                self.delivery.losses += 1;
+            Err(Error::OutputLost { output, holder }) if self.delivery.losses < LOSSES_MAX => {
+                self.delivery.losses += u32::from(!self.job.as_ref().is_some_and(|job| job.is_dispensable(holder)));
                 self.report(Event::AnswerLost { output })
             }
             Err(error) => vec![Action::Failed(error)],

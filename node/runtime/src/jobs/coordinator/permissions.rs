@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ractor::ActorRef;
 use shoal_job::Action;
@@ -12,10 +13,17 @@ use crate::jobs::coordinator::tasks::EXCLUDE_FOR;
 use crate::jobs::coordinator::{CoordinatorMsg, CoordinatorState};
 use crate::jobs::executors::Executor;
 
+/// How long a job with a client waits after the last peer that runs programs has gone.
+const RUNNER_WAIT: Duration = Duration::from_secs(60);
+
 /// The answers of peers, each by one incarnation.
 #[derive(Debug, Default)]
 pub(super) struct Permissions {
     answers: BTreeMap<PeerId, (u64, Permission)>,
+    /// Whether any peer has run programs during this job.
+    had_runner: bool,
+    /// When the job fails, unless such a peer returns.
+    waits_until: Option<Duration>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,7 +59,22 @@ impl Permissions {
             });
         }
         present.retain(|peer, _| matches!(self.answers.get(peer), Some((_, Permission::Runs))));
+        if !present.is_empty() {
+            (self.had_runner, self.waits_until) = (true, None);
+        }
         unasked
+    }
+
+    /// Fails if no peer runs programs. If one did, the job waits for it, and a detached job without limit.
+    pub(super) fn require_runner(&mut self, now: Duration, is_detached: bool) -> Result<()> {
+        match (self.are_refused(), self.had_runner) {
+            (true, false) => Err(refused()),
+            (true, true) if !is_detached && now >= *self.waits_until.get_or_insert(now + RUNNER_WAIT) => {
+                let hint = "start one again, or another with --allow-exec; with --detach a job waits for them";
+                Err(Error::invalid("all peers that run programs have been away for a minute", hint))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Takes the answer of a peer. One that could not be asked is asked again.
@@ -67,7 +90,7 @@ impl Permissions {
     }
 
     /// Whether all have answered, and none runs programs.
-    pub(super) fn are_refused(&self) -> bool {
+    fn are_refused(&self) -> bool {
         !self.answers.is_empty() && self.answers.values().all(|(_, answer)| *answer == Permission::Refuses)
     }
 }
@@ -81,6 +104,12 @@ pub(super) fn refused() -> Error {
 }
 
 impl CoordinatorState {
+    /// Ends a job that has waited too long for a peer that runs programs.
+    pub(super) fn give_up_on_runners(&mut self) -> Vec<Action> {
+        let until = self.permissions.as_ref().and_then(|permissions| permissions.waits_until);
+        if until.is_some_and(|until| until <= self.jobs.ports.clock.now()) { self.members(None) } else { Vec::new() }
+    }
+
     pub(super) fn permission(&mut self, peer: PeerId, incarnation: u64, answer: Result<bool>) -> Vec<Action> {
         let Some(permissions) = &mut self.permissions else { return vec![] };
         if answer.is_err() {
@@ -135,6 +164,20 @@ mod tests {
         let asked = Permissions::default().keep_allowed(&mut peers, known);
         assert_eq!(asked.into_iter().map(|(peer, _)| peer).collect::<Vec<_>>(), [unknown]);
         assert!(peers.contains_key(&runs) && !peers.contains_key(&refuses));
+    }
+
+    #[test]
+    fn a_job_waits_a_minute_for_the_last_peer_that_ran_programs_and_a_detached_one_for_ever() {
+        for is_detached in [false, true] {
+            let mut permissions = Permissions::default();
+            let steps: [(u64, &[u8]); 7] =
+                [(0, &[1]), (1, &[1, 2]), (2, &[1]), (50, &[1, 2]), (51, &[1]), (110, &[1]), (111, &[1])];
+            let goes_on = steps.map(|(second, peers)| {
+                permissions.keep_allowed(&mut present(peers), |peer, _| Some(peer == info(2).id));
+                permissions.require_runner(Duration::from_secs(second), is_detached).is_ok()
+            });
+            assert_eq!(goes_on, [false, true, true, true, true, true, is_detached]);
+        }
     }
 
     #[test]

@@ -9,7 +9,7 @@ use shoal_job::{Action, Event, PinnedInputs};
 use shoal_types::{Error, Health, JobEvent, JobWork, OutputId, PeerId, Result, StandbyNote, TaskSpec, TaskTerms};
 
 use super::run::{AttemptOutcome, TaskOrder};
-use super::{CoordinatorMsg, CoordinatorState, JobOrigin, permissions};
+use super::{CoordinatorMsg, CoordinatorState, JobOrigin};
 use crate::jobs::executors::{self, Executor};
 use crate::jobs::record::JobProgress;
 use crate::jobs::shared_pins;
@@ -39,9 +39,11 @@ impl CoordinatorState {
             for (peer, incarnation) in permissions.keep_allowed(&mut present, known) {
                 jobs.ask_for_permission(peer, incarnation, &self.myself);
             }
-            // A job that has run programs waits for such a peer to return.
-            if permissions.are_refused() && self.record.epoch == 0 {
-                return vec![Action::Failed(permissions::refused())];
+            // A job that was taken over waits for such a peer to return.
+            if self.record.epoch == 0
+                && let Err(error) = permissions.require_runner(now, self.record.options.is_detached)
+            {
+                return vec![Action::Failed(error)];
             }
         }
         if self.awaits_far_permissions() {
@@ -65,6 +67,7 @@ impl CoordinatorState {
         let new = present.into_iter().filter(|(peer, worker)| self.workers.insert(*peer, *worker) != Some(*worker));
         let slots: BTreeMap<PeerId, u32> = new.map(|(peer, worker)| (peer, worker.slots)).collect();
         if !slots.is_empty() {
+            slots.keys().for_each(|peer| job.set_guest(*peer, self.workers[peer].is_guest));
             actions.extend(job.handle(Event::PeersUp { slots }));
         }
         if !self.presumed_dead.is_empty() {
