@@ -26,6 +26,8 @@ struct RetainedJob {
     idle_since: Duration,
     is_asked: bool,
     gone_since: Option<Duration>,
+    /// Whether the coordinator has said that it does not know the job.
+    is_unknown: bool,
 }
 
 /// The reply of a coordinator that was asked about a job.
@@ -33,6 +35,8 @@ struct RetainedJob {
 pub(crate) enum CoordinatorReply {
     Runs,
     Over,
+    /// It has restarted, and another peer may take the job over.
+    Unknown,
     /// No answer, and whether the coordinator seems to be alive.
     None {
         is_live: bool,
@@ -59,8 +63,9 @@ impl RetainedOutputs {
             idle_since: now,
             is_asked: false,
             gone_since: None,
+            is_unknown: false,
         });
-        (job.coordinator, job.gone_since) = (coordinator, None);
+        (job.coordinator, job.gone_since, job.is_unknown) = (coordinator, None, false);
         job.tasks += 1;
     }
 
@@ -114,13 +119,14 @@ impl RetainedOutputs {
         match word {
             CoordinatorReply::Over => return RetentionDecision::Release,
             CoordinatorReply::Runs => {
-                job.gone_since = None;
+                (job.gone_since, job.is_unknown) = (None, false);
                 job.idle_since = now;
             }
             // No reply: it is asked again next time, since the job may have been over
             // for long.
-            CoordinatorReply::None { is_live: true } => job.gone_since = None,
-            CoordinatorReply::None { is_live: false } => {
+            CoordinatorReply::None { is_live: true } if !job.is_unknown => job.gone_since = None,
+            CoordinatorReply::Unknown | CoordinatorReply::None { .. } => {
+                job.is_unknown |= word == CoordinatorReply::Unknown;
                 let since = *job.gone_since.get_or_insert(now);
                 if now.saturating_sub(since) >= GONE {
                     return RetentionDecision::Forget;
@@ -192,6 +198,14 @@ mod tests {
         assert_eq!(kept.due(4 * S).len(), 1);
         assert_eq!(kept.heard(job(), CoordinatorReply::Runs, 7 * S), RetentionDecision::Keep);
         assert_eq!(kept.due(8 * S), [], "it has answered");
+    }
+
+    #[test]
+    fn a_coordinator_that_has_restarted_does_not_keep_its_job_by_falling_silent() {
+        let (mut kept, silent) = (idle(), CoordinatorReply::None { is_live: true });
+        assert_eq!(kept.heard(job(), CoordinatorReply::Unknown, 4 * S), RetentionDecision::Keep);
+        assert_eq!(kept.heard(job(), silent, 8 * S), RetentionDecision::Keep);
+        assert_eq!(kept.heard(job(), silent, 14 * S), RetentionDecision::Forget);
     }
 
     #[test]

@@ -302,8 +302,7 @@ impl WorkerState {
                 let reply = match jobs.call(coordinator, Request::JobStanding { job }).await {
                     Ok(Response::JobStanding(JobStanding::Runs)) => CoordinatorReply::Runs,
                     Ok(Response::JobStanding(JobStanding::Over)) => CoordinatorReply::Over,
-                    // It has restarted, and another peer may take the job over.
-                    Ok(_) => CoordinatorReply::None { is_live: false },
+                    Ok(_) => CoordinatorReply::Unknown,
                     Err(_) => CoordinatorReply::None { is_live: jobs.is_live(coordinator) },
                 };
                 let _ = myself.cast(WorkerMsg::Heard(job, reply));
