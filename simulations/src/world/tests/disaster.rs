@@ -37,7 +37,7 @@ async fn start(mesh: &Mesh, hosts: &[u32]) {
 }
 
 /// Cuts some hosts off from others, and returns what mends that.
-fn cut(mesh: &Mesh, some: &[u32], others: &[u32]) -> impl FnOnce() + use<> {
+pub(super) fn cut(mesh: &Mesh, some: &[u32], others: &[u32]) -> impl FnOnce() + use<> {
     let set = |hosts: &[u32]| HostSet::of(hosts.iter().copied().map(HostId));
     let block = |from, to| mesh.world.state().network.add_rule(Rule::Block { from: set(from), to: set(to) });
     let (rules, world) = ([block(some, others), block(others, some)], mesh.world.clone());

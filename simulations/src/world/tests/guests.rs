@@ -5,6 +5,7 @@ use shoal_runtime::PutCondition;
 use shoal_types::{Error, Format, RoleChange};
 
 use super::asking::{CHUNKS, GRACE, Mesh, SECOND, content, mesh_in, name, slowly};
+use super::disaster::cut;
 use super::*;
 use crate::host::Death;
 
@@ -104,5 +105,29 @@ fn a_member_without_weight_that_returns_as_a_guest_is_dropped_and_gets_no_weight
         let (peer, change) = (mesh.peer(3), RoleChange { weight: Some(100), ..RoleChange::default() });
         let refused = mesh.ask(async move { peer.change_role(peer.id(), change).await }).await;
         assert!(refused.unwrap_err().hint().contains("--forget guest"));
+    });
+}
+
+/// A guest wakes with broken links, and took that for a mesh without a quorum.
+#[test]
+fn a_listing_a_put_and_a_read_go_on_when_their_guest_wakes() {
+    office(3_600 * SECOND, async |mesh| {
+        mesh.put(0, "b/read", 2).await;
+        let reader = mesh.peer(5);
+        let reading = mesh.ask(async move { reader.get(name("b/read"), None).await }).await.unwrap().1;
+        let (lister, writer, body) = (mesh.peer(3), mesh.peer(4), slowly(&mesh.world, 1, SECOND));
+        let put = tokio::spawn(async move { writer.put(name("b/x"), Format::Bytes, PutCondition::Always, body).await });
+        mesh.pass(SECOND * 5 / 2).await;
+        // The network goes before the machine sleeps.
+        let mend = cut(&mesh, &[3, 4, 5], &[0, 1, 2, 6]);
+        let read = tokio::spawn(reading.try_fold(0, async |sum, piece| Ok(sum + piece.len())));
+        let list = tokio::spawn(async move { lister.list("b/".into(), None, 10).await });
+        mesh.pass(SECOND).await;
+        (3..6).for_each(|guest| mesh.world.pause(HostId(guest), 40 * SECOND));
+        mesh.pass(40 * SECOND).await;
+        mend();
+        assert_eq!([mesh.ask(list).await.unwrap().err(), mesh.ask(put).await.unwrap().err()], [None, None]);
+        assert_eq!(mesh.ask(read).await.unwrap(), Ok(content(2).len()));
+        assert_eq!(mesh.get(0, "b/x").await, Ok(content(1)));
     });
 }

@@ -27,6 +27,17 @@ impl Node {
         self.await_as_guest(|| peers.iter().any(|peer| self.is_live(*peer))).await;
     }
 
+    /// Whether a guest repeats a request that reached too few members, after a pause. It may have just woken.
+    /// `until` starts as `None`; the repeats end the time limit of a call after the first failure.
+    pub async fn retries_as_guest(&self, until: &mut Option<Duration>) -> bool {
+        let now = self.ports.clock.now();
+        let retries = self.is_guest() && now < *until.get_or_insert(now + self.config.timing.call);
+        if retries {
+            self.ports.clock.sleep(self.config.timing.tick).await;
+        }
+        retries
+    }
+
     /// Waits for the time limit of a call at most. Other peers than guests do not wait.
     async fn await_as_guest(&self, is_ready: impl Fn() -> bool + Send) {
         if !self.is_guest() {

@@ -58,32 +58,43 @@ impl Chunks {
         range: Option<(u32, u32)>,
     ) -> ServiceFuture<'_, Result<FetchedChunk>> {
         Box::pin(async move {
-            let layout = self.require_layout()?;
-            let mut owners = layout.owners(chunk).all();
-            self.await_any_as_guest(&owners).await;
-            self.sort_by_distance(&mut owners);
-            let mut cause = match self.read_with_retry(chunk, range, &owners).await {
-                Ok(fetched) => return Ok(fetched),
-                Err(error) => error,
-            };
-            // It may be a temporary replica, or one from an older layout.
-            let mut others: Vec<PeerId> =
-                self.members.look(|table| table.live_holders().filter(|peer| !owners.contains(peer)).collect());
-            self.sort_by_distance(&mut others);
-            let mut busy = Vec::new();
-            for peer in others.into_iter().filter(|peer| self.can_ask(*peer)) {
-                match self.fetch_if_held(peer, chunk, range).await {
-                    Ok(fetched) => return Ok(fetched),
-                    Err(Error::Busy { .. }) => busy.push(peer),
-                    Err(error) if is_of_a_holder(&error) => cause = error,
-                    Err(_) => {}
+            let mut retries_until = None;
+            loop {
+                match self.try_fetch_part(chunk, range).await {
+                    Err(Error::ChunkLost { .. } | Error::Timeout { .. })
+                        if self.retries_as_guest(&mut retries_until).await => {}
+                    fetched => return fetched,
                 }
             }
-            match self.read_with_retry(chunk, range, &busy).await {
-                Err(error) if !is_of_a_holder(&error) => Err(cause),
-                result => result,
-            }
         })
+    }
+
+    async fn try_fetch_part(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> Result<FetchedChunk> {
+        let layout = self.require_layout()?;
+        let mut owners = layout.owners(chunk).all();
+        self.await_any_as_guest(&owners).await;
+        self.sort_by_distance(&mut owners);
+        let mut cause = match self.read_with_retry(chunk, range, &owners).await {
+            Ok(fetched) => return Ok(fetched),
+            Err(error) => error,
+        };
+        // It may be a temporary replica, or one from an older layout.
+        let mut others: Vec<PeerId> =
+            self.members.look(|table| table.live_holders().filter(|peer| !owners.contains(peer)).collect());
+        self.sort_by_distance(&mut others);
+        let mut busy = Vec::new();
+        for peer in others.into_iter().filter(|peer| self.can_ask(*peer)) {
+            match self.fetch_if_held(peer, chunk, range).await {
+                Ok(fetched) => return Ok(fetched),
+                Err(Error::Busy { .. }) => busy.push(peer),
+                Err(error) if is_of_a_holder(&error) => cause = error,
+                Err(_) => {}
+            }
+        }
+        match self.read_with_retry(chunk, range, &busy).await {
+            Err(error) if !is_of_a_holder(&error) => Err(cause),
+            result => result,
+        }
     }
 
     /// Puts the nearest first. The peers of one site keep their order, so that reads spread over them.

@@ -112,6 +112,21 @@ impl Chunks {
         copies: ReplicationFactor,
         mut tell: impl FnMut(usize, bool),
     ) -> Result<WriteResult> {
+        let mut retries_until = None;
+        loop {
+            match self.try_write_replicas(hashed.clone(), copies, &mut tell).await {
+                Err(Error::NoQuorum { .. }) if self.retries_as_guest(&mut retries_until).await => {}
+                written => return written,
+            }
+        }
+    }
+
+    async fn try_write_replicas(
+        self: &Arc<Self>,
+        hashed: HashedChunk,
+        copies: ReplicationFactor,
+        mut tell: impl FnMut(usize, bool),
+    ) -> Result<WriteResult> {
         let chunk = hashed.id();
         let layout = self.require_layout()?;
         let replicas = match self.has_injected(InjectedBug::AckBeforeReplicas) {

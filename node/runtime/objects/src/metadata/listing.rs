@@ -63,12 +63,14 @@ impl Metadata {
     ) -> ServiceFuture<'a, Result<RegisterPage>> {
         Box::pin(async move {
             let until = self.ports.clock.now() + self.config.timing.name;
+            let mut retries_until = None;
             loop {
                 let layout = self.require_layout()?;
                 match self.scan_under(&layout, detail, span, after, limit).await {
                     Err(Error::StaleLayout { .. }) if self.ports.clock.now() < until => {
                         self.ports.clock.sleep(self.config.timing.tick).await;
                     }
+                    Err(Error::NoQuorum { .. }) if self.retries_as_guest(&mut retries_until).await => {}
                     page => return page,
                 }
             }
