@@ -19,7 +19,7 @@ import pyarrow as pa
 import pytest
 
 import shoal
-from shoal import _liveness
+from shoal import _liveness, _peers
 from shoal._login import Login
 from shoal._process import command
 
@@ -86,6 +86,26 @@ def test_a_lone_peer_that_hangs_is_given_up(monkeypatch: pytest.MonkeyPatch) -> 
     monkeypatch.setattr(_liveness, "ALONE_SECONDS", 0.3)
     with socket.create_server(("127.0.0.1", 0)) as frozen, pytest.raises(shoal.Error, match="does not answer"):
         shoal.Mesh(f"127.0.0.1:{frozen.getsockname()[1]}").get("b/x")
+
+
+def test_a_frozen_guest_that_its_mesh_lists_no_more_is_left(three: list[Peer], monkeypatch: pytest.MonkeyPatch) -> None:
+    opinions: list[bool | None] = []
+    is_dead = _peers.Peers._is_dead
+
+    def noting(peers: _peers.Peers, address: str) -> bool | None:
+        opinions.append(is_dead(peers, address))
+        return opinions[-1]
+
+    monkeypatch.setattr(_peers.Peers, "_is_dead", noting)
+    monkeypatch.setattr(_liveness, "QUIET_SECONDS", 0.1)
+    member = three[0].gateway
+    with socket.create_server(("127.0.0.1", 0)) as frozen:
+        guest = f"127.0.0.1:{frozen.getsockname()[1]}"
+        login = Login(
+            (guest,), standbys=(guest, member), mesh=json.loads(send(f"http://{member}/v1/status")[1])["mesh"]
+        )
+        assert not shoal.Mesh(guest, login=login).ls("none/")
+    assert opinions[0] is True
 
 
 def test_a_server_that_passes_requests_on_gets_no_key(three: list[Peer], key: str, tmp_path: Path) -> None:

@@ -125,8 +125,9 @@ class Peers:
         for its in found[1]["members"]:
             if its["id"] == known_id if known_id else its["pid"] and its["gateway"] == address:
                 return bool(its["state"] == "dead")
-        # A mesh forgets a member that has been dead for long.
-        return known_id is not None
+        # A mesh forgets a member that has been dead for long, and a guest at once.
+        was_listed = self._login.mesh is not None and address in self._login.standbys
+        return known_id is not None or was_listed
 
     def _find_other(self, lost: str, *, with_standbys: bool) -> tuple[str, StatusView] | None:
         standbys = self._login.standbys if with_standbys and self._mesh is None else ()

@@ -40,6 +40,8 @@ struct State {
 #[derive(Debug, Default)]
 pub(super) struct Contact {
     id: Option<String>,
+    /// Whether a mesh has listed this address, which so is no tunnel or other name of its peer.
+    was_listed: bool,
     heard_at: Option<Instant>,
     /// What another member has said of it since it was last heard.
     pub(super) opinion: Option<Opinion>,
@@ -64,7 +66,9 @@ pub(super) struct SingleFlight(Weak<()>);
 
 impl KnownPeers {
     pub(super) fn contact<T>(&self, address: &Address, look: impl FnOnce(&mut Contact) -> T) -> T {
-        look(self.lock().contacts.entry(address.shown.clone()).or_default())
+        let State { standbys: (mesh, listed), contacts, .. } = &mut *self.lock();
+        let new = || Contact { was_listed: mesh.is_some() && listed.contains(&address.shown), ..Contact::default() };
+        look(contacts.entry(address.shown.clone()).or_insert_with(new))
     }
 
     /// Takes in the status of the peer at `address`, whose members are at `members`.
@@ -133,8 +137,8 @@ impl Contact {
             Some(id) => member.id == *id,
             None => member.pid.and(member.gateway.as_ref()) == Some(&address.shown),
         });
-        // A mesh forgets a member that has been dead for long.
-        let is_dead = member.map_or(self.id.is_some(), |member| member.state == Health::Dead);
+        // A mesh forgets a member that has been dead for long, and a guest at once.
+        let is_dead = member.map_or(self.id.is_some() || self.was_listed, |member| member.state == Health::Dead);
         self.opinion = Some(if is_dead { Opinion::Dead } else { Opinion::MayLive });
     }
 }

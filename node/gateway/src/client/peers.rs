@@ -1,7 +1,7 @@
 //! Going on at another peer when the one that is asked is lost.
 //!
-//! A request is sent again only if it changes nothing, has not arrived, or has a request id and a body that is at
-//! hand. Any other fails as [cut](ClientError::Cut), and the next one goes to the other peer.
+//! A request is sent again only if it changes nothing, collects garbage, has not arrived, or has a request id and a
+//! body that is at hand. Any other fails as [cut](ClientError::Cut), and the next one goes to the other peer.
 
 use std::fmt;
 use std::sync::Arc;
@@ -242,7 +242,9 @@ fn is_read(request: &Request) -> bool {
 /// Whether a request can be sent twice, and takes effect once.
 fn is_repeatable(request: &Request) -> bool {
     let has_id = [REQUEST_ID_HEADER, APPEND_ID_HEADER].iter().any(|name| request.headers().contains_key(*name));
-    is_read(request) || (has_id && request.body().is_none_or(|body| body.as_bytes().is_some()))
+    // A second collection frees what the first has left.
+    let is_collection = request.url().path() == "/v1/gc";
+    is_read(request) || is_collection || (has_id && request.body().is_none_or(|body| body.as_bytes().is_some()))
 }
 
 fn is_passing(status: StatusCode) -> bool {

@@ -146,6 +146,22 @@ async fn a_read_goes_on_at_another_peer_also_in_the_middle_of_its_answer() {
 }
 
 #[tokio::test]
+async fn a_guest_that_its_mesh_lists_no_more_counts_as_dead_and_a_tunnel_does_not() {
+    use crate::client::known::Opinion;
+
+    let (guest, member) = (Mocks::start(&[Mode::Frozen]).await, Mocks::start(&[Mode::Healthy]).await);
+    let status = member.client(None).status().await.unwrap();
+    let address = Address::parse(&guest.addresses[0], false).unwrap();
+    for (listed, opinion) in [(&guest.addresses, Opinion::Dead), (&member.addresses, Opinion::MayLive)] {
+        let client = guest.client(None).with_standbys(Some("own".into()), listed.clone());
+        client.known.contact(&address, |contact| {
+            contact.take_opinion(&address, &status);
+            assert_eq!(contact.opinion, Some(opinion));
+        });
+    }
+}
+
+#[tokio::test]
 async fn a_write_is_sent_again_only_under_its_id() {
     let mocks = Mocks::start(&[Mode::Healthy, Mode::Healthy]).await;
     let client = mocks.client_before(Mode::Frozen, None).await;
@@ -158,6 +174,14 @@ async fn a_write_is_sent_again_only_under_its_id() {
     let removed = client.remove(&name(), PutCondition::Always).await;
     assert!(removed.as_ref().err().is_none_or(ClientError::is_in_doubt), "{removed:?}");
     assert_eq!(mocks.that_heard("DELETE"), [usize::from(removed.is_ok())]);
+}
+
+#[tokio::test]
+async fn a_garbage_collection_is_sent_again() {
+    let mocks = Mocks::start(&[Mode::Healthy, Mode::Healthy]).await;
+    // The mock's answer is no report.
+    let _ = mocks.client_before(Mode::Frozen, None).await.collect_garbage(false).await;
+    assert_eq!(mocks.that_heard("POST /v1/gc"), [0, 1]);
 }
 
 #[tokio::test]
