@@ -46,10 +46,9 @@ pub(crate) async fn until(client: &Client, is_applied: impl Fn(&StatusView) -> b
 
 /// Finds a member by `self`, by name, or by the start of its id.
 pub(crate) fn find_member<'a>(status: &'a StatusView, who: &str) -> Option<&'a MemberView> {
-    status.members.iter().find(|member| match who {
-        "self" => member.is_self,
-        who => member.name == who || member.id.starts_with(who),
-    })
+    let named = status.members.iter().find(|member| if who == "self" { member.is_self } else { member.name == who });
+    // A short name may also be the beginning of another member's id.
+    named.or_else(|| status.members.iter().find(|member| member.id.starts_with(who)))
 }
 
 /// Finds the same member's entry in the current layout.

@@ -41,10 +41,10 @@ impl LeaveArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let client = self.target.client_of_peer()?;
         let before = client.status().await?;
-        let leaving =
-            await_layout::find_member(&before, &self.member).map(|member| (member.id.clone(), member.name.clone()));
+        let who = only_absent_named(&before, &self.member).filter(|_| self.lost).unwrap_or(&self.member);
+        let leaving = await_layout::find_member(&before, who).map(|member| (member.id.clone(), member.name.clone()));
         if self.lost {
-            client.remove_lost(&self.member).await?;
+            client.remove_lost(who).await?;
         } else {
             client
                 .change_role(&self.member, &RoleChange { leaves: Some(!self.cancel), ..RoleChange::default() })
@@ -79,4 +79,11 @@ impl LeaveArgs {
         }
         stdout::line(format_args!("{name} has left: others keep its data"))
     }
+}
+
+/// The id of the one absent member with this name. A machine that was set up anew has the name of the lost one.
+fn only_absent_named<'a>(status: &'a StatusView, name: &str) -> Option<&'a str> {
+    let named = status.members.iter().filter(|member| member.name == name);
+    let mut absent = named.filter(|member| matches!(member.state, Health::Dead | Health::Leaving));
+    absent.next().filter(|_| absent.next().is_none()).map(|member| member.id.as_str())
 }
