@@ -13,12 +13,13 @@ use crate::workspace::{packages, sources};
 const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-types", &[]),
     ("shoal-membership", &["shoal-types"]),
+    ("shoal-relay", &["shoal-types"]),
     ("shoal-placement", &["shoal-types"]),
     ("shoal-register", &["shoal-types"]),
     ("shoal-job", &["shoal-types"]),
     ("shoal-stream", &["shoal-types"]),
     ("shoal-ports", &["shoal-types"]),
-    ("shoal-net", &["shoal-types", "shoal-ports"]),
+    ("shoal-net", &["shoal-types", "shoal-relay", "shoal-ports"]),
     ("shoal-store", &["shoal-types", "shoal-ports"]),
     ("shoal-arrow", &["shoal-types"]),
     ("shoal-formats", &["shoal-types"]),
@@ -50,7 +51,10 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-connectors", &["shoal-types", "shoal-ports", "shoal-remote"]),
     ("shoal-table-guard", &["shoal-types", "shoal-ports"]),
     ("shoal-mocks", &["shoal-types", "shoal-ports"]),
-    ("shoal-cluster", &["shoal-types", "shoal-ports", "shoal-membership", "shoal-placement", "shoal-register"]),
+    (
+        "shoal-cluster",
+        &["shoal-types", "shoal-relay", "shoal-ports", "shoal-membership", "shoal-placement", "shoal-register"],
+    ),
     ("shoal-objects", &["shoal-types", "shoal-ports", "shoal-placement", "shoal-register", "shoal-cluster"]),
     (
         "shoal-runtime",
@@ -172,6 +176,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "shoal-sim",
         &[
             "shoal-types",
+            "shoal-relay",
             "shoal-job",
             "shoal-ports",
             "shoal-membership",
@@ -187,6 +192,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "shoal-fuzz",
         &[
             "shoal-types",
+            "shoal-relay",
             "shoal-membership",
             "shoal-placement",
             "shoal-register",
@@ -237,10 +243,11 @@ const PEER_CRATES: [(&str, &str); 3] =
 
 /// Each module of a peer, and which others it may use. A module uses only modules
 /// above it, so that it can be read, tested and changed with those alone.
-const MODULES: [(&str, &[&str]); 16] = [
+const MODULES: [(&str, &[&str]); 17] = [
     ("common", &[]),
     ("consensus", &["common"]),
-    ("membership", &["common"]),
+    ("relay", &["common"]),
+    ("membership", &["common", "relay"]),
     ("layout", &["common", "consensus", "membership"]),
     ("metadata", &["common", "consensus", "layout"]),
     ("chunks", &["common"]),
@@ -256,6 +263,7 @@ const MODULES: [(&str, &[&str]); 16] = [
         &[
             "common",
             "consensus",
+            "relay",
             "membership",
             "layout",
             "metadata",

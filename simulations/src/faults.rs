@@ -7,7 +7,7 @@
 //! | the network | the peers | the disks |
 //! |---|---|---|
 //! | [`Latency`], [`Loss`], [`Duplicate`], [`Reorder`], [`Bandwidth`] | [`Crash`], [`CrashCoordinator`], [`Pause`], [`Clock`], [`SlowPeer`] | [`DiskFull`], [`DiskSlow`] |
-//! | [`Partition`], [`Cut`] | [`Reclaim`], [`Join`], [`Role`], [`Leave`] | [`SyncFails`], [`Rot`], [`DiskLost`], [`SyncLies`] |
+//! | [`Partition`], [`Cut`], [`Nat`] | [`Reclaim`], [`Join`], [`Role`], [`Leave`] | [`SyncFails`], [`Rot`], [`DiskLost`], [`SyncLies`] |
 
 mod bandwidth;
 mod chaos;
@@ -25,6 +25,7 @@ mod kind;
 mod latency;
 mod leave;
 mod loss;
+mod nat;
 mod partition;
 mod pause;
 mod plan;
@@ -62,6 +63,7 @@ pub use kind::FaultKind;
 pub use latency::Latency;
 pub use leave::{Absence, Leave, Stage};
 pub use loss::Loss;
+pub use nat::Nat;
 pub use partition::{Direction, Partition};
 pub use pause::Pause;
 pub(crate) use plan::plan;

@@ -58,8 +58,8 @@ pub use detection::{DetectionRow, Spread, detection};
 pub use disk::{DiskConfig, DiskCounters, Outage, SimDisk};
 pub use faults::{
     Absence, Bandwidth, Chaos, ChaosKind, Clock, Crash, CrashCoordinator, Cut, Direction, DiskFull, DiskLost, DiskSlow,
-    Duplicate, FaultEntry, FaultKind, Join, Latency, Leave, Loss, Partition, Pause, Reach, Reclaim, Reorder, Role, Rot,
-    SlowPeer, Stage, SyncFails, SyncLies, Victims,
+    Duplicate, FaultEntry, FaultKind, Join, Latency, Leave, Loss, Nat, Partition, Pause, Reach, Reclaim, Reorder, Role,
+    Rot, SlowPeer, Stage, SyncFails, SyncLies, Victims,
 };
 pub use forecast::{Forecast, JoinCourse, LargeJoin, Resource, StageCourse, forecast};
 pub use heap::EventHeap;

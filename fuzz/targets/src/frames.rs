@@ -9,6 +9,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use shoal_placement::{PlacementKey, layout_owners};
+use shoal_relay::Envelope;
 use shoal_types::{
     AppliedRequests, BucketSettings, ChunkId, Error, FlowHeader, Gossip, JobState, LastScrub, Layout, Manifest,
     NameValue, ObjectName, PeerId, RegisterEntry, Request, RequestId, Response, ScrubProgress, SliceProof, TaskReport,
@@ -17,7 +18,7 @@ use shoal_types::{
 
 use crate::memory;
 pub(crate) use seeds::{
-    all_kept, answers, call_heads, flow_answers, flow_headers, gossips, on_a_stream, requests, streams,
+    all_kept, answers, call_heads, envelopes, flow_answers, flow_headers, gossips, on_a_stream, requests, streams,
 };
 
 /// Copies of each chunk, as peers have it by default.
@@ -36,6 +37,15 @@ fn decoded<T: Serialize + DeserializeOwned + PartialEq + Debug>(frame: &[u8]) ->
             assert!(error.to_string().len() < 1_000);
             None
         }
+    }
+}
+
+pub(crate) fn envelope(bytes: &[u8]) {
+    let frame = bytes.to_vec().into();
+    if let Some((envelope, content)) = memory::in_bounds(bytes.len(), || Envelope::open(&frame))
+        && let Ok(again) = envelope.wrap(&content)
+    {
+        assert_eq!(Envelope::open(&again), Some((envelope, content)));
     }
 }
 

@@ -47,6 +47,7 @@ pub const TARGETS: &[Target] = &[
     target("gossip_frames", net::gossip_frames, frames::on_a_stream),
     target("flow_frames", net::flow_frames, frames::on_a_stream),
     target("call_heads", net::call_heads, frames::call_heads),
+    target("envelope", frames::envelope, frames::envelopes),
     target("gossip", frames::gossip, frames::gossips),
     target("request", frames::request, frames::requests),
     target("answer", frames::answer, frames::answers),

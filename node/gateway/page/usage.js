@@ -51,7 +51,7 @@ export function updateCells([processor, memory, links], member) {
   const link = links.firstChild;
   link.href = `#mesh/${member.id}`;
   link.className = sample?.unlinked ? "warn" : "";
-  say(link, sample ? `${count(sample.linked)} of ${count(sample.linked + sample.unlinked)}` : "");
+  say(link, sample ? `${count(sample.linked)} of ${count(sample.linked + sample.unlinked)}${sample.relayed ? `, ${count(sample.relayed)} relayed` : ""}` : "");
 }
 
 /** Shows the links of the selected peer, or else of this one. */
@@ -62,7 +62,8 @@ export function drawLinks(members, selected) {
   if (panel.hidden) return;
   const { links, error } = measured.id === peer.id ? measured : {};
   const names = new Map(members.map((member) => [member.id, member.name]));
-  const named = (links ?? []).map((link) => ({ ...link, name: names.get(link.id) ?? link.id.slice(0, 8) }));
+  const nameOf = (id) => names.get(id) ?? id?.slice(0, 8);
+  const named = (links ?? []).map((link) => ({ ...link, name: nameOf(link.id), relay: nameOf(link.relay) }));
   // Near peers keep their places while their round trips vary.
   const rank = (link) => (link.route === "none" ? 3 : link.round_trip_ms === null ? 2 : link.round_trip_ms >= 100 ? 1 : 0);
   named.sort((a, b) => rank(b) - rank(a) || a.name.localeCompare(b.name, "en", { numeric: true }));
@@ -77,7 +78,7 @@ export function drawLinks(members, selected) {
   });
 }
 
-function describe({ route, round_trip_ms: ms }) {
+function describe({ route, relay, round_trip_ms: ms }) {
   if (route === "none") return "no link";
-  return `${route}, ${ms === null ? "no answer" : `${ms.toFixed(ms < 10 ? 1 : 0)} ms`}`;
+  return `${relay ? `through ${relay}` : route}, ${ms === null ? "no answer" : `${ms.toFixed(ms < 10 ? 1 : 0)} ms`}`;
 }

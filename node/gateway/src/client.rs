@@ -40,7 +40,7 @@ pub use streams::Tail;
 
 use crate::job_options::with_options;
 use crate::routes::SqlRequest;
-use crate::view::{ExaminationView, JobDetailsView, JobView, ListedJobView, LogView, StatusView};
+use crate::view::{ExaminationView, JobDetailsView, JobView, LinkView, ListedJobView, LogView, StatusView, UsageView};
 
 pub(crate) type Result<T> = std::result::Result<T, ClientError>;
 
@@ -103,6 +103,16 @@ impl Client {
     /// What every live member says of the peer that is asked.
     pub async fn examinations(&self) -> Result<Vec<ExaminationView>> {
         self.fetch(Method::GET, self.url(&["examinations"])).await
+    }
+
+    /// What each peer uses of its machine, and how many links it has.
+    pub async fn usage(&self) -> Result<Vec<UsageView>> {
+        self.fetch(Method::GET, self.url(&["usage"])).await
+    }
+
+    /// How a member, by its name or the beginning of its id, reaches the others.
+    pub async fn links(&self, member: &str) -> Result<Vec<LinkView>> {
+        self.fetch(Method::GET, self.url(&["members", member, "links"])).await
     }
 
     /// Changes the mesh's secret.

@@ -11,6 +11,7 @@ use shoal_cluster::common::node::Node;
 use shoal_cluster::consensus::Consensus;
 use shoal_cluster::layout::Layouts;
 use shoal_cluster::membership::Membership;
+use shoal_cluster::relay::Relays;
 use shoal_objects::chunks::Chunks;
 use shoal_objects::gc::Gc;
 use shoal_objects::metadata::Metadata;
@@ -30,6 +31,7 @@ use crate::transfers::Transfers;
 pub(crate) struct Services {
     pub(crate) node: Arc<Node>,
     pub(crate) consensus: Arc<Consensus>,
+    pub(crate) relays: Arc<Relays>,
     pub(crate) membership: Arc<Membership>,
     pub(crate) layouts: Arc<Layouts>,
     pub(crate) metadata: Arc<Metadata>,
@@ -47,7 +49,8 @@ pub(crate) struct Services {
 }
 
 impl Services {
-    pub(crate) fn new(config: PeerConfig, ports: Ports) -> Arc<Self> {
+    pub(crate) fn new(config: PeerConfig, mut ports: Ports) -> Arc<Self> {
+        let relays = Relays::install(&config, &mut ports);
         let node = Arc::new(Node::new(config, ports));
         let consensus = Arc::new(Consensus::new(&node));
         let membership = Arc::new(Membership::new(&node));
@@ -65,6 +68,7 @@ impl Services {
         let services = Self {
             node,
             consensus,
+            relays,
             membership,
             layouts,
             metadata,

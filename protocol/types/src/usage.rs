@@ -29,6 +29,8 @@ pub struct PeerUsage {
     /// The living peers to which it has a link, and those to which it has none.
     pub linked: u32,
     pub unlinked: u32,
+    /// Those of the linked peers that it reaches through a relay.
+    pub relayed: u32,
 }
 
 /// How one peer reaches another that it takes to be alive.
@@ -37,6 +39,8 @@ pub struct PeerUsage {
 pub struct PeerLink {
     pub peer: PeerId,
     pub route: LinkRoute,
+    /// The peer in between, if the route is relayed.
+    pub relay: Option<PeerId>,
     /// The time of a small call, in microseconds; `None` if no answer came in time.
     pub round_trip_us: Option<u64>,
 }
@@ -44,7 +48,12 @@ pub struct PeerLink {
 impl PeerLink {
     /// A link whose round trip is not known.
     pub const fn new(peer: PeerId, route: LinkRoute) -> Self {
-        Self { peer, route, round_trip_us: None }
+        Self { peer, route, relay: None, round_trip_us: None }
+    }
+
+    /// The same through a relay.
+    pub const fn through(peer: PeerId, relay: PeerId) -> Self {
+        Self { relay: Some(relay), ..Self::new(peer, LinkRoute::Relayed) }
     }
 }
 
@@ -56,4 +65,6 @@ pub enum LinkRoute {
     /// There is no link.
     None,
     Direct,
+    /// Through a peer that has links to both.
+    Relayed,
 }

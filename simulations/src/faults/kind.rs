@@ -2,7 +2,7 @@ use serde::Serialize;
 
 use super::{
     Bandwidth, Clock, Crash, CrashCoordinator, Cut, DiskFull, DiskLost, DiskSlow, Duplicate, Fault, Join, Latency,
-    Leave, Loss, Partition, Pause, Reclaim, Reorder, Role, Rot, SlowPeer, SyncFails, SyncLies,
+    Leave, Loss, Nat, Partition, Pause, Reclaim, Reorder, Role, Rot, SlowPeer, SyncFails, SyncLies,
 };
 
 macro_rules! kinds {
@@ -71,4 +71,5 @@ kinds! {
     "disk-lost" => DiskLost,
     "sync-lies" => SyncLies,
     "crash-coordinator" => CrashCoordinator,
+    "nat" => Nat,
 }

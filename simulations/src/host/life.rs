@@ -353,7 +353,7 @@ impl Host {
             zone: self.zone.clone(),
             weight: self.weight,
             addresses: vec![id.address()],
-            version: "simulated".into(),
+            version: self.version.into(),
             incarnation,
             machine: u64::from(id.0),
             pid: 1,

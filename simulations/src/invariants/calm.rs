@@ -32,7 +32,11 @@ impl Calm {
     fn look_at(&mut self, state: &State) {
         let now = state.heap.now();
         let (ever, present) = state.network.rules();
-        if present > 0 || ever != self.rules {
+        // NATs leave the network whole while an open member can relay.
+        let nats = &state.network.links.nats;
+        let can_relay = |(n, host): (u32, &Host)| nats.is_open(HostId(n)) && !host.is_guest && is_calm(host);
+        let (ever, is_split) = (ever + nats.count, nats.count > 0 && !(0..).zip(&state.hosts).any(can_relay));
+        if present > 0 || is_split || ever != self.rules {
             self.network = now;
             self.rules = ever;
         }

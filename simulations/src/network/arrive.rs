@@ -43,7 +43,7 @@ impl World {
             }
             Packet::Open { from, epoch, flow, header } => match self.receives(at, from, epoch, header.len()) {
                 Some((inbound, peer)) => {
-                    if let Some(flow) = self.flow_taken(at, from, self.incarnation(at), flow) {
+                    if let Some(flow) = self.flow_taken(at, from, self.incarnation(at), flow, &header) {
                         self.inform(at, Some(inbound), Inbound::Open { from: peer, header, flow });
                     }
                 }

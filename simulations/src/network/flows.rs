@@ -8,6 +8,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use shoal_ports::{Flow, FlowReader, FlowWriter};
+use shoal_relay::Envelope;
 use shoal_types::{Error, FlowHeader, PeerId, Result, wire};
 
 use super::links::Epoch;
@@ -29,8 +30,8 @@ const RETRY_AFTER_MS: u64 = 100;
 
 #[derive(Default)]
 pub(crate) struct Pipes {
-    /// Flows that are open to a host (first), by who opened them.
-    taken: BTreeMap<HostId, BTreeMap<HostId, usize>>,
+    /// Flows that are open to a host (first), relayed or not, by who opened them.
+    taken: BTreeMap<(HostId, bool), BTreeMap<HostId, usize>>,
     last: u64,
     pipes: BTreeMap<u64, Pipe>,
 }
@@ -163,7 +164,7 @@ struct Half {
 /// its halves lives there.
 struct Room {
     world: World,
-    at: HostId,
+    at: (HostId, bool),
     from: HostId,
 }
 
@@ -193,7 +194,8 @@ impl World {
             (state.hosts[to.index()].id, state.hosts[from.index()].id)
         };
         let epoch = self.link(from, to).await.map_err(|why| Error::Unreachable { peer, why })?;
-        let decoded = wire::decode::<FlowHeader>(&header);
+        let relayed = Envelope::open(&header).map(|(_, header)| header);
+        let decoded = wire::decode::<FlowHeader>(relayed.as_ref().unwrap_or(&header));
         #[cfg(test)]
         if let (Some(asked), Ok(header)) = (&mut self.state().network.calls.asked, &decoded) {
             asked.note_flow(header);
@@ -228,8 +230,15 @@ impl World {
 
     /// The far end of a flow that has just arrived; `None` when there is no
     /// room for it, which its opener is told.
-    pub(super) fn flow_taken(&self, at: HostId, from: HostId, incarnation: u64, flow: u64) -> Option<Flow> {
-        let Some(room) = self.room(at, from) else {
+    pub(super) fn flow_taken(
+        &self,
+        at: HostId,
+        from: HostId,
+        incarnation: u64,
+        flow: u64,
+        header: &[u8],
+    ) -> Option<Flow> {
+        let Some(room) = self.room(at, from, Envelope::is_around(header)) else {
             self.flow_busy(at, from, flow);
             return None;
         };
@@ -248,12 +257,12 @@ impl World {
     }
 
     /// Room for a flow that arrives; `None` when there is none left.
-    fn room(&self, at: HostId, from: HostId) -> Option<Arc<Room>> {
-        let mut state = self.state();
+    fn room(&self, at: HostId, from: HostId, is_relayed: bool) -> Option<Arc<Room>> {
+        let (mut state, at) = (self.state(), (at, is_relayed));
         let by = state.network.pipes.taken.entry(at).or_default();
         let all: usize = by.values().sum();
         let taken = by.entry(from).or_default();
-        if all >= FLOWS || *taken >= FLOWS_PER_PEER {
+        if all >= FLOWS || (*taken >= FLOWS_PER_PEER && !is_relayed) {
             return None;
         }
         *taken += 1;

@@ -1,5 +1,6 @@
 //! Links: made by a dial, seen by each end for itself.
 
+mod nats;
 mod table;
 
 use std::collections::BTreeMap;
@@ -14,6 +15,7 @@ use super::path::Kind;
 use crate::heap::EventKey;
 use crate::host::HostId;
 use crate::world::{Event, State, World};
+use nats::Nats;
 use table::Table;
 
 /// Gossip frames kept for a peer that is being dialled.
@@ -35,6 +37,7 @@ pub(crate) struct Links {
     epochs: u64,
     dials: BTreeMap<Pair, Dial>,
     dialled: u64,
+    pub(crate) nats: Nats,
 }
 
 struct Link {
@@ -161,6 +164,9 @@ impl World {
     pub(super) fn connect_arrives(&self, at: HostId, from: HostId, incarnation: u64) {
         let replaced = {
             let mut state = self.state();
+            if !state.network.links.nats.admit(from, at) {
+                return;
+            }
             if !state.hosts[at.index()].is_up() {
                 if state.hosts[at.index()].refuses() {
                     state.send(self.seed(), at, from, Kind::Signal, 1, Packet::Refuse { from: at });

@@ -139,6 +139,7 @@ impl Transport for TransportPort {
             let state = self.world.state();
             state.hosts.get(host.index()).is_some_and(|there| there.is_up())
                 && !state.network.is_blocked(self.here(), *host)
+                && state.network.links.nats.admit(self.here(), *host)
         });
         let outcome = host.map(drop).ok_or_else(|| Error::invalid("nobody listens there", ""));
         std::future::ready(outcome).boxed()

@@ -25,6 +25,7 @@ shipped!(
     "straggler",
     "streams",
     "office",
+    "nat",
     "sites",
 );
 

@@ -42,6 +42,7 @@ impl World {
                 zone: spec.zone,
                 weight: spec.weight,
                 is_guest: false,
+                version: "simulated",
                 slots: spec.slots,
                 disk: SimDisk::new(random(200).next_u64(), spec.disk),
                 join: if n == 0 { Vec::new() } else { vec![HostId(0)] },

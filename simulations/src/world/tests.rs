@@ -17,6 +17,7 @@ mod meeting;
 mod month;
 mod outcomes;
 mod registers;
+mod relays;
 mod repair;
 mod replicas;
 mod requests;

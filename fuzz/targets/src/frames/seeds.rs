@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use serde::Serialize;
+use shoal_relay::Envelope;
 use shoal_types::{
     AppliedRequests, Attributes, Ballot, BucketSettings, ChunkId, ChunkRef, DiskState, Error, Etag, FlowHeader, Format,
     FragmentId, Gossip, InputPin, JobEvent, JobId, JobState, JobSummary, LastScrub, Layout, Manifest, Member, MeshId,
@@ -100,6 +101,16 @@ fn condition() -> PeerCondition {
 
 fn frames<T: Serialize>(values: impl IntoIterator<Item = T>) -> Vec<Vec<u8>> {
     values.into_iter().map(|value| wire::encode(&value).expect("a seed encodes").to_vec()).collect()
+}
+
+pub(crate) fn envelopes() -> Vec<Vec<u8>> {
+    let envelopes = [
+        Envelope::Forward { to: peer(1), limit_ms: 3_000 },
+        Envelope::Deliver { from: peer(2) },
+        Envelope::Use { peer: peer(1), is_used: true },
+        Envelope::Failed(exhausted()),
+    ];
+    envelopes.iter().map(|envelope| envelope.wrap(b"frame").expect("it is short").to_vec()).collect()
 }
 
 pub(crate) fn gossips() -> Vec<Vec<u8>> {

@@ -18,6 +18,8 @@ pub struct UsageView {
     /// The living peers to which it has a link, and those to which it has none.
     pub linked: u32,
     pub unlinked: u32,
+    /// Those of the linked peers that it reaches through a relay.
+    pub relayed: u32,
 }
 
 /// How a peer reaches the peer `id`.
@@ -26,6 +28,8 @@ pub struct UsageView {
 pub struct LinkView {
     pub id: String,
     pub route: LinkRoute,
+    /// The id of the peer in between, if the route is relayed.
+    pub relay: Option<String>,
     /// The time of a small call; `null` without an answer in time.
     pub round_trip_ms: Option<f64>,
 }
@@ -42,6 +46,7 @@ impl UsageView {
             memory_bytes_max: usage.process.memory_bytes_max,
             linked: usage.linked,
             unlinked: usage.unlinked,
+            relayed: usage.relayed,
         }
     }
 }
@@ -49,6 +54,7 @@ impl UsageView {
 impl From<PeerLink> for LinkView {
     fn from(link: PeerLink) -> Self {
         let round_trip_ms = link.round_trip_us.map(|us| us as f64 / 1e3);
-        Self { id: link.peer.to_string(), route: link.route, round_trip_ms }
+        let relay = link.relay.map(|relay| relay.to_string());
+        Self { id: link.peer.to_string(), route: link.route, relay, round_trip_ms }
     }
 }

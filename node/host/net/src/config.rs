@@ -66,10 +66,11 @@ pub struct Limits {
     /// Flows that one peer may have opened to this one. 16 to 256. Past it
     /// the opener sees `Busy`.
     pub flows_per_peer: usize,
-    /// Flows that all peers together may have opened to this one.
+    /// Flows that all peers together may have opened to this one. Relayed flows count apart, up to
+    /// the same number, and not by peer: one link carries those of many.
     pub flows: usize,
     /// Gossip frames (at most 64 KiB each) waiting for one peer's link. Past
-    /// it new ones are dropped.
+    /// it new ones are dropped. A link to a relay carries a frame for each peer behind it.
     pub gossip_queue: usize,
     /// Events waiting for the runtime. Past it calls and flows are refused
     /// as `Busy`, and gossip is dropped.
@@ -106,7 +107,7 @@ impl Default for Limits {
             calls_per_peer: 256,
             flows_per_peer: 128,
             flows: 2048,
-            gossip_queue: 64,
+            gossip_queue: 512,
             inbound_queue: 1024,
             addresses_per_peer: 16,
             dials: 64,

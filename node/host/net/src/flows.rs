@@ -27,6 +27,7 @@ use bytes::Bytes;
 use futures::{AsyncReadExt, AsyncWriteExt};
 use libp2p::Stream;
 use shoal_ports::{Flow, Inbound};
+use shoal_relay::Envelope;
 use shoal_types::wire::FRAME_BYTES_MAX;
 use shoal_types::{Error, Result};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
@@ -74,7 +75,7 @@ impl Flows {
 /// What a flow keeps occupied while one of its halves lives.
 pub(crate) struct FlowPermit {
     _busy: BusyGuard,
-    _room: Option<(OwnedSemaphorePermit, OwnedSemaphorePermit)>,
+    _room: Option<(Option<OwnedSemaphorePermit>, OwnedSemaphorePermit)>,
 }
 
 /// Opens a flow on a bulk link; ready when the other side has taken it.
@@ -142,10 +143,11 @@ pub(crate) async fn accept(shared: Arc<NetState>, link: Arc<Link>, mut stream: S
 }
 
 async fn answer(shared: &NetState, link: &Arc<Link>, id: [u8; 8], stream: Stream, header: Bytes) -> io::Result<()> {
-    let room = link.flow_room.clone().try_acquire_owned().and_then(|peers| {
-        let all = shared.flow_room.clone().try_acquire_owned()?;
-        Ok((peers, all))
-    });
+    let take = |room: &Arc<Semaphore>| room.clone().try_acquire_owned();
+    let room = match Envelope::is_around(&header) {
+        true => take(&shared.relayed_flow_room).map(|all| (None, all)),
+        false => take(&link.flow_room).and_then(|peers| Ok((Some(peers), take(&shared.flow_room)?))),
+    };
     let queue = shared.inbound.try_reserve();
     let mut back = link.stream(BACK).await.map_err(io::Error::other)?;
     let (Ok(room), Ok(queue)) = (room, queue) else {

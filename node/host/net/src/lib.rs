@@ -28,7 +28,7 @@
 //! control link; when the last one goes, all that waits for the peer fails at
 //! once, and the bulk link goes too.
 //!
-//! Deliberately absent: relays and hole punching, pubsub, a DHT, `identify`,
+//! Deliberately absent: relays (the runtime has them), hole punching, pubsub, a DHT, `identify`,
 //! `ping` (the kernel's keepalive and SWIM above do that), and any stream that
 //! opens before admission.
 //!

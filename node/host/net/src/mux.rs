@@ -19,9 +19,9 @@ use tokio::time::{Sleep, sleep};
 use yamux::{Config, Connection, ConnectionError, Mode};
 
 /// Streams of one connection, both directions together. A flow takes two, and
-/// a peer may have twice [`Limits::flows_per_peer`](crate::Limits) of them; a
+/// each side may take [`Limits::flows_per_peer`](crate::Limits) and its relayed ones; a
 /// peer that goes past this loses the connection.
-pub(crate) const STREAMS_MAX: usize = 2048;
+pub(crate) const STREAMS_MAX: usize = 10_240;
 
 /// What a stream's window is at first: so much may be on its way, or wait for
 /// a slow reader. Yamux keeps it free for each stream that there may be.

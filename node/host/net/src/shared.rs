@@ -28,6 +28,8 @@ pub(crate) struct NetState {
     pub(crate) inbound: mpsc::Sender<Inbound>,
     /// Room for flows opened by peers, all together.
     pub(crate) flow_room: Arc<Semaphore>,
+    /// The same for flows to and from relays.
+    pub(crate) relayed_flow_room: Arc<Semaphore>,
     pub(crate) closes: mpsc::UnboundedSender<ConnectionId>,
     /// Tells the driver that somebody is to be dialed.
     pub(crate) dial_wanted: Notify,
@@ -59,6 +61,7 @@ impl NetState {
             counters: Arc::default(),
             inbound,
             flow_room: Arc::new(Semaphore::new(limits.flows)),
+            relayed_flow_room: Arc::new(Semaphore::new(limits.flows)),
             closes,
             dial_wanted: Notify::new(),
             secrets: Mutex::new(vec![secret]),

@@ -7,6 +7,7 @@
 //! ```text
 //! common      the node: configuration, clock, RPC client, views of members and layout
 //! consensus   one Paxos register: acceptor, proposer, fence
+//! relay       routes between peers that cannot dial each other
 //! membership  who is alive and how to reach them
 //! layout      versions of the cluster layout
 //! ```
@@ -23,3 +24,5 @@ pub mod consensus;
 pub mod layout;
 #[doc(hidden)]
 pub mod membership;
+#[doc(hidden)]
+pub mod relay;

@@ -13,6 +13,7 @@ impl Services {
             self.chunks.gauges(),
             self.layouts.gauges(),
             self.membership.gauges(),
+            self.relays.gauges(),
         ];
         services.concat()
     }

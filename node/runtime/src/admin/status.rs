@@ -1,6 +1,7 @@
 //! The mesh as this peer sees it, for `shoal status`.
 
 mod notices;
+mod relayed_pairs;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use std::time::Duration;
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::member_table::MemberEntry;
-use shoal_types::{Caller, Health, MemberStatus, PeerId, PeerInfo, Result, Status};
+use shoal_types::{Caller, Health, Member, MemberStatus, PeerId, PeerInfo, Result, Status};
 
 use crate::services::Services;
 
@@ -52,7 +53,7 @@ impl Services {
                     |(peer, entry)| {
                         let info = match &entry.info {
                             Some(info) => (**info).clone(),
-                            None => unknown(*peer, entry),
+                            None => unknown(*peer, entry, layout.as_deref()),
                         };
                         member(info, entry.health, since_ms(entry.since))
                     },
@@ -65,9 +66,7 @@ impl Services {
             // Members of the layout that were not seen since this peer started.
             let seen: BTreeSet<PeerId> = members.iter().map(|member| member.id).collect();
             for known in members_of_layout.filter(|known| !seen.contains(&known.id)) {
-                let (name, zone, weight) = (known.name.clone(), known.zone.clone(), known.weight);
-                let info = PeerInfo { name, zone, weight, ..nothing_of(known.id) };
-                members.push(member(info, Health::Dead, since_ms(self.started)));
+                members.push(member(from_layout(known), Health::Dead, since_ms(self.started)));
             }
             members.sort_by(|a, b| a.info.name.cmp(&b.info.name).then(a.id.cmp(&b.id)));
             let store = self.ports.store.clone();
@@ -101,8 +100,13 @@ fn has_left(layout: Option<&ClusterMap>, entry: &MemberEntry) -> bool {
 }
 
 /// A peer that SWIM has reported, and that was never linked.
-fn unknown(id: PeerId, entry: &MemberEntry) -> PeerInfo {
-    PeerInfo { addresses: entry.addresses.to_vec(), incarnation: entry.incarnation, ..nothing_of(id) }
+fn unknown(id: PeerId, entry: &MemberEntry, layout: Option<&ClusterMap>) -> PeerInfo {
+    let known = layout.and_then(|layout| layout.member(id)).map_or_else(|| nothing_of(id), from_layout);
+    PeerInfo { addresses: entry.addresses.to_vec(), incarnation: entry.incarnation, ..known }
+}
+
+fn from_layout(member: &Member) -> PeerInfo {
+    PeerInfo { name: member.name.clone(), zone: member.zone.clone(), weight: member.weight, ..nothing_of(member.id) }
 }
 
 fn nothing_of(id: PeerId) -> PeerInfo {

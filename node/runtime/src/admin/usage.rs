@@ -36,6 +36,7 @@ impl Services {
         usage.uptime_ms = self.ports.clock.now().saturating_sub(self.started).as_millis() as u64;
         for link in self.links() {
             *if link.route == LinkRoute::None { &mut usage.unlinked } else { &mut usage.linked } += 1;
+            usage.relayed += u32::from(link.relay.is_some());
         }
         usage
     }
@@ -77,10 +78,14 @@ impl Services {
     }
 
     fn links(&self) -> Vec<PeerLink> {
-        let route = |is_linked| if is_linked { LinkRoute::Direct } else { LinkRoute::None };
+        let relays: BTreeMap<_, _> = self.relays.own_pairs().iter().map(|pair| (pair.to, pair.relay)).collect();
+        let link = |peer, is_linked| match relays.get(&peer) {
+            Some(relay) => PeerLink::through(peer, *relay),
+            None => PeerLink::new(peer, if is_linked { LinkRoute::Direct } else { LinkRoute::None }),
+        };
         self.members.look(|table| {
             let living = table.entries.iter().filter(|(_, entry)| !entry.is_gone());
-            living.map(|(peer, entry)| PeerLink::new(*peer, route(entry.linked))).collect()
+            living.map(|(peer, entry)| link(*peer, entry.linked)).collect()
         })
     }
 

@@ -1,7 +1,10 @@
 //! Hands events of the transport to the services.
 
+use std::pin::pin;
 use std::sync::Arc;
 
+use futures::StreamExt;
+use futures::future::{Either, select};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use shoal_cluster::common::given_up;
 use shoal_cluster::layout::manager::LayoutMsg;
@@ -35,11 +38,15 @@ impl Actor for Router {
         myself: ActorRef<TransportClosed>,
         mut state: RouterState,
     ) -> Result<RouterState, ActorProcessingErr> {
-        if let Some(mut inbound) = state.inbound.take() {
+        if let Some((mut inbound, mut links)) = state.inbound.take().zip(state.services.relays.take_link_events()) {
             let services = state.services.clone();
             state.services.spawn("router", async move {
-                while let Some(event) = inbound.recv().await {
-                    services.route(event);
+                loop {
+                    match select(links.next(), pin!(inbound.recv())).await {
+                        Either::Left((Some(event), _)) => services.route(event),
+                        Either::Right((Some(event), _)) => services.receive(event),
+                        Either::Left((None, _)) | Either::Right((None, _)) => break,
+                    }
                 }
                 let _ = myself.cast(TransportClosed);
             });
@@ -59,6 +66,20 @@ impl Actor for Router {
 }
 
 impl Services {
+    /// A peer that was given up neither is a relay nor uses one.
+    fn receive(self: &Arc<Self>, event: Inbound) {
+        let is_shut_out = match &event {
+            Inbound::Up { peer: from, .. }
+            | Inbound::Gossip { from, .. }
+            | Inbound::Call { from, .. }
+            | Inbound::Open { from, .. } => self.is_given_up(*from),
+            Inbound::Down { .. } | Inbound::Refused { .. } | Inbound::Found { .. } => false,
+        };
+        if let Some(event) = if is_shut_out { Some(event) } else { self.relays.receive(event) } {
+            self.route(event);
+        }
+    }
+
     fn route(self: &Arc<Self>, event: Inbound) {
         let members = &self.membership.actor;
         match event {

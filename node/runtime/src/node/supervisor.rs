@@ -71,7 +71,7 @@ impl Actor for Supervisor {
         services.jobs.set_supervisor(supervisor.clone());
         services.node.shutdown.connect(move |reason| _ = myself.cast(Stop(reason)));
         connect_membership(&services);
-        let members = members::MembersState::load(&services.membership).await?;
+        let members = members::MembersState::load(&services.membership, &services.relays).await?;
         let layouts = manager::LayoutState::load(&services.layouts).await?;
         let registers = acceptor::AcceptorState::new(&services.consensus);
         let worker = worker::WorkerState::new(&services.jobs);

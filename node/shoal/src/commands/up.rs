@@ -101,6 +101,10 @@ pub(crate) struct UpArgs {
     #[arg(long, value_name = "ADDR", value_parser = ports::parse_address)]
     listen: Option<SocketAddr>,
 
+    /// Open no port for other peers. It dials those that listen, and reaches the rest through them.
+    #[arg(long, conflicts_with_all = ["listen", "advertise"])]
+    no_listen: bool,
+
     /// Another address at which peers reach it, for example outside of a NAT.
     #[arg(long, value_name = "HOST:PORT", value_parser = parse_host_and_port)]
     advertise: Vec<String>,
@@ -283,7 +287,7 @@ impl UpArgs {
             network: Network::Mesh {
                 identity,
                 secrets: secrets.clone(),
-                listen: vec![listen],
+                listen: if self.no_listen { Vec::new() } else { vec![listen] },
                 advertise: self.advertise.clone(),
                 mdns: !self.no_mdns,
             },

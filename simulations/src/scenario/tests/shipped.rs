@@ -85,5 +85,6 @@ runs_clean! {
     join_storm_runs_clean: "join-storm",
     straggler_runs_clean: "straggler",
     office_runs_clean: "office",
+    nat_runs_clean: "nat",
     sites_run_clean: "sites",
 }

@@ -1,7 +1,8 @@
-//! Two peers with no link between them, both alive for everybody else.
+//! Two peers with neither a link nor a relay between them, both alive for everybody else.
 
 use super::repair::{INTERVAL, mesh_of_copies};
 use super::*;
+use crate::host::Death;
 use crate::network::{HostSet, Rule};
 
 /// Nothing gets from one to the other, nor back.
@@ -23,6 +24,12 @@ fn two_without_a_link_bring_to_nobody_what_the_other_has() {
 
 fn bring_to_nobody(replicas: u32) {
     mesh_of_copies(replicas, 5, 41, |mesh| async move {
+        // Nobody relays to an earlier release.
+        for host in [0, 3].map(HostId) {
+            mesh.world.crash(host, Death::Kill);
+            mesh.world.state().hosts[host.index()].version = "0.3.0";
+            mesh.world.start(host);
+        }
         part(&mesh.world, 0, 3);
         mesh.pass(INTERVAL).await;
         mesh.put_many(0).await;

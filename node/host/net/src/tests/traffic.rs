@@ -196,6 +196,8 @@ async fn flows_past_the_limit_are_refused_as_busy_and_room_comes_back() {
     }
     let refused = open().await.err().unwrap();
     assert!(matches!(refused, Error::Busy { peer, .. } if peer == b.id), "{refused}");
+    let relayed = shoal_relay::Envelope::Deliver { from: a.id }.wrap(b"echo").unwrap();
+    assert!(a.transport.open(b.id, relayed).await.is_ok(), "relayed flows have room of their own");
     held.clear();
     let again = async {
         while open().await.is_err() {

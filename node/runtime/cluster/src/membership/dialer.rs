@@ -35,6 +35,7 @@ impl MembersState {
         self.ticks += 1;
         self.swim.set_wall_clock(self.membership.ports.clock.wall_ms());
         self.look_at_layout();
+        self.relays.tick();
         let mut actions = Vec::new();
         if self.ticks % RETRY_TICKS == 1 {
             self.refusals.at(self.ticks);

@@ -16,6 +16,7 @@ use crate::membership::address_book::AddressBook;
 use crate::membership::connection_errors::ConnectionErrors;
 use crate::membership::round_robin::RoundRobin;
 use crate::membership::{Membership, MembershipEvent, dialer, incarnation};
+use crate::relay::Relays;
 
 /// The note with the addresses of other peers.
 const ADDRESSES_NOTE: &str = "addresses";
@@ -85,6 +86,7 @@ pub(super) struct LinkedPeer {
 /// the thousand.
 pub struct MembersState {
     pub(super) membership: Arc<Membership>,
+    pub(super) relays: Arc<Relays>,
     pub(super) swim: Swim,
     pub(super) met: PeerMap<LinkedPeer>,
     pub(super) links: usize,
@@ -204,7 +206,7 @@ impl Actor for MembersActor {
 
 impl MembersState {
     /// Restores the address book from disk.
-    pub async fn load(membership: &Arc<Membership>) -> shoal_types::Result<Self> {
+    pub async fn load(membership: &Arc<Membership>, relays: &Arc<Relays>) -> shoal_types::Result<Self> {
         let store = membership.ports.store.clone();
         let note = membership.blocking(move || store.note_get(ADDRESSES_NOTE)).await?;
         let identity =
@@ -214,6 +216,7 @@ impl MembersState {
         let turns = || RoundRobin::after(membership.me);
         Ok(Self {
             membership: membership.clone(),
+            relays: relays.clone(),
             swim,
             met: PeerMap::default(),
             links: 0,
@@ -436,6 +439,7 @@ impl MembersState {
         let mut touched = self.swim.take_changed();
         touched.append(&mut self.touched);
         for peer in &touched {
+            self.relays.set_health(*peer, self.swim.get(*peer).map_or(Health::Dead, |(_, health)| health));
             self.sort_in(*peer);
             self.forget_if_former_guest(*peer);
         }

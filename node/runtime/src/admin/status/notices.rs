@@ -31,6 +31,7 @@ impl Services {
         notices.extend(self.streams.notices(caller));
         notices.extend(self.foreign_cluster_notice());
         notices.extend(refusals.iter().map(|(address, why)| of_refusal(address, why)));
+        notices.extend(self.relay_notices(members));
         notices
     }
 
@@ -196,7 +197,8 @@ fn of_members(members: &[MemberStatus], unreached: &ImpairedMembers<'_>, outlook
             Health::Suspected => notices.push(format!("{name} does not answer")),
             Health::Alive if alive > 2 && unreached.unlinked.contains(&member.id) => notices.push(format!(
                 "there is no link to {name}, which is alive for others: no change of members comes to its end \
-                 without; see whether one of the two can be reached at its addresses (shoal doctor)"
+                 without; see whether one of the two can be reached at its addresses (shoal doctor). A peer with \
+                 links to both relays for them, if all three run 0.4.0 or later"
             )),
             Health::Alive if unreached.unresponsive.contains(&member.id) => notices.push(format!(
                 "{name} does not acknowledge the copies that are put: others take them where there are others, and it \

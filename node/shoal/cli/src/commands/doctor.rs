@@ -2,6 +2,7 @@
 
 mod disk;
 mod findings;
+mod relays;
 
 use clap::Args;
 use shoal_gateway::view::{ExaminationView, StatusView};
@@ -53,7 +54,10 @@ impl DoctorArgs {
                     Ok((client.status().await?, examinations))
                 };
                 match asked.await {
-                    Ok((status, examinations)) => findings.extend(mesh_findings(&status, &examinations)),
+                    Ok((status, examinations)) => {
+                        findings.extend(mesh_findings(&status, &examinations));
+                        findings.extend(relays::check(&client, &status).await);
+                    }
                     Err::<_, ClientError>(error) => {
                         findings.push(Finding::new("peer", Grade::Wrong, error.to_string(), error.hint()));
                     }
