@@ -21,6 +21,8 @@ pub(crate) struct Lan {
 /// One machine, perhaps with a peer on it.
 pub(crate) struct Machine {
     namespace: String,
+    /// The namespace of the NAT between it and the switch.
+    router: Option<String>,
     pub(crate) name: String,
     dir: PathBuf,
     peer: Option<Child>,
@@ -47,7 +49,7 @@ impl Lan {
             let (namespace, name) = (format!("{}-{n}", lan.id), format!("host-{n}"));
             ip(&format!("netns add {namespace}"))?;
             let dir = lan.dir.path().join(&name);
-            lan.machines.push(Machine { namespace: namespace.clone(), name, dir, peer: None });
+            lan.machines.push(Machine { namespace: namespace.clone(), router: None, name, dir, peer: None });
             ip(&format!("link add {}v{n} type veth peer name eth0 netns {namespace}", lan.id))?;
             ip(&format!("link set {0}v{n} master {0}a up", lan.id))?;
             ip(&format!("-n {namespace} addr add 10.77.0.{n}/24 dev eth0"))?;
@@ -100,6 +102,46 @@ impl Machine {
         self.peer = Some(child.unwrap());
     }
 
+    /// Puts a NAT in its place on the switch, and the machine behind it. All such machines have one private address.
+    pub(crate) fn hide_behind_nat(&mut self, masquerade: &str) {
+        let (router, inside) = (self.namespace.clone(), format!("{}-in", self.namespace));
+        ip(&format!("netns add {inside}")).unwrap();
+        (self.router, self.namespace) = (Some(router.clone()), inside.clone());
+        ip(&format!("-n {router} link add lan type veth peer name eth0 netns {inside}")).unwrap();
+        for (namespace, device, host) in [(&router, "lan", 1), (&inside, "eth0", 2)] {
+            ip(&format!("-n {namespace} addr add 192.168.1.{host}/24 dev {device}")).unwrap();
+            ip(&format!("-n {namespace} link set {device} up")).unwrap();
+        }
+        ip(&format!("-n {inside} link set lo up")).unwrap();
+        ip(&format!("-n {inside} route add default via 192.168.1.1")).unwrap();
+        let forward = ["netns", "exec", &router, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward"];
+        assert!(isolated("ip").args(forward).status().unwrap().success());
+        self.translate("postrouting", &format!("oifname eth0 {masquerade}"));
+    }
+
+    /// Has its NAT forward a port of the outside to its peer.
+    pub(crate) fn forward_port(&self, port: u16) {
+        self.translate("prerouting", &format!("iifname eth0 tcp dport {port} dnat to 192.168.1.2:7400"));
+    }
+
+    fn translate(&self, hook: &str, rule: &str) {
+        let chain = format!("chain {hook} {{ type nat hook {hook} priority 0; {rule}; }};");
+        ip(&format!("netns exec {} nft table ip nat {{ {chain} }}", self.router.as_ref().unwrap())).unwrap();
+    }
+
+    /// kill -9 of its peer.
+    pub(crate) fn kill(&mut self) {
+        if let Some(mut peer) = self.peer.take() {
+            let _ = peer.kill();
+            let _ = peer.wait();
+        }
+    }
+
+    pub(crate) fn freeze(&self) {
+        let pid = self.peer.as_ref().unwrap().id().to_string();
+        assert!(isolated("kill").args(["-STOP", &pid]).status().unwrap().success());
+    }
+
     /// Gives the machine another address, as a new lease does.
     pub(crate) fn move_to(&self, address: &str) {
         ip(&format!("-n {} addr flush dev eth0", self.namespace)).unwrap();
@@ -140,11 +182,10 @@ impl Machine {
 
 impl Drop for Machine {
     fn drop(&mut self) {
-        if let Some(peer) = &mut self.peer {
-            let _ = peer.kill();
-            let _ = peer.wait();
-        }
+        self.kill();
         // Its end of the cable goes with it.
-        let _ = ip(&format!("netns del {}", self.namespace));
+        for namespace in self.router.iter().chain([&self.namespace]) {
+            let _ = ip(&format!("netns del {namespace}"));
+        }
     }
 }

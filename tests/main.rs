@@ -44,6 +44,7 @@ mod membership;
 mod memory;
 mod metrics;
 mod names;
+mod nat;
 mod objects;
 mod outcomes;
 mod page;

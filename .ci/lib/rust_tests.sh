@@ -13,6 +13,7 @@ ignored_tests() {
 has() {
   case $1 in
     root) [ "$(id -u)" = 0 ] && command -v ip && unshare --mount --net true ;;
+    "root and nft") has root && has nft ;;
     "two cores") [ "$(nproc)" -ge 2 ] ;;
     "python3 with duckdb") python3 -c 'import cloudpickle, deltalake, duckdb, pyarrow' ;;
     *) command -v "$1" ;;
@@ -24,6 +25,7 @@ install_test_tools() {
   local packages=()
   has chromedriver || packages+=(chromium-driver fonts-dejavu-core)
   has ip || packages+=(iproute2)
+  has nft || packages+=(nftables)
   has jq || packages+=(jq)
   has script || packages+=(bsdutils)
   has promtool || packages+=(prometheus)
