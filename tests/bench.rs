@@ -102,6 +102,9 @@ fn jobs_are_timed_with_deaths_and_beside_each_other() {
     let args: Vec<&str> = "bench jobs --seconds 2 --tasks 20 --json".split(' ').collect();
     let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();
     check_above_zero(&report, &["empty_tasks_per_second", "job_seconds", "guest_first_task_seconds"]);
+    let relay = &report["relay"];
+    check_above_zero(relay, &["fetched_bytes"]);
+    check_ratio(number(relay, "ratio"), number(relay, "relayed_seconds"), number(relay, "direct_seconds"));
     for death in ["killed_worker_seconds", "killed_coordinator_seconds"] {
         assert!(number(&report, death) > -number(&report, "job_seconds"), "{report}");
     }

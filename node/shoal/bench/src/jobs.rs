@@ -1,4 +1,6 @@
-//! Measures the scheduler: its rate of tasks, the cost of a death, a guest's start, and small queries beside a job.
+//! Measures the scheduler: its rate of tasks, the cost of a death and of a relay, a guest's start, and small queries.
+
+mod relay;
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
@@ -18,7 +20,7 @@ use crate::bench_mesh::start_mesh;
 use crate::options::OutputOptions;
 use crate::statistics::median;
 
-/// Empty tasks a second, what a death costs, how soon a guest works, and a small query beside a large job.
+/// Empty tasks a second, what a death and a relay cost, how soon a guest works, and a small query beside a large job.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal bench jobs
@@ -52,6 +54,7 @@ struct Report {
     killed_coordinator_seconds: f64,
     /// From the start of a guest's process until it begins a task of a running job.
     guest_first_task_seconds: f64,
+    relay: relay::RelayCost,
     small_alone: Latency,
     small_beside: Latency,
 }
@@ -110,6 +113,8 @@ impl JobsArgs {
             self.on_new_mesh(async |mesh| large.cost_of_death(mesh, COORDINATOR).await).await?;
         eprintln!("a guest joins");
         let guest_first_task_seconds = self.on_new_mesh(async |mesh| large.first_task_of_guest(mesh).await).await?;
+        eprintln!("a shuffle over a relay");
+        let relay = relay::measure(self.peers, Duration::from_secs(self.seconds.into()) / 20).await?;
         let report = Report {
             peers: self.peers,
             cores: cores(),
@@ -118,6 +123,7 @@ impl JobsArgs {
             killed_worker_seconds,
             killed_coordinator_seconds,
             guest_first_task_seconds,
+            relay,
             small_alone,
             small_beside,
         };
@@ -220,6 +226,9 @@ impl Report {
             row("a killed worker adds", self.killed_worker_seconds, 1, "s"),
             row("a killed coordinator adds", self.killed_coordinator_seconds, 1, "s"),
             row("a guest's first task after", self.guest_first_task_seconds, 1, "s"),
+            row("a shuffle, direct", self.relay.direct_seconds, 2, "s"),
+            row("a shuffle, relayed", self.relay.relayed_seconds, 2, "s"),
+            row("relayed over direct", self.relay.ratio, 2, "times"),
             row("small query alone, p50", self.small_alone.p50_ms, 1, "ms"),
             row("small query alone, p99", self.small_alone.p99_ms, 1, "ms"),
             row("small query beside it, p50", self.small_beside.p50_ms, 1, "ms"),
@@ -231,9 +240,14 @@ impl Report {
 
 /// A query of so many tasks that only compute, each over so many rows.
 fn sum_of_series(tasks: u64, rows: u64) -> String {
+    format!("SELECT sum(value % 7 * (value % 11)) FROM ({})", series(tasks, rows))
+}
+
+/// A query of consecutive numbers, so many from each task.
+fn series(tasks: u64, rows: u64) -> String {
     let series: Vec<String> =
         (0..tasks).map(|task| format!("SELECT * FROM range({}, {})", task * rows, (task + 1) * rows)).collect();
-    format!("SELECT sum(value % 7 * (value % 11)) FROM ({})", series.join(" UNION ALL "))
+    series.join(" UNION ALL ")
 }
 
 /// Runs a query of two stages again and again, while `goes_on` says so for the number of runs.

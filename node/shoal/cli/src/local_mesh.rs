@@ -35,6 +35,8 @@ pub struct MeshOptions {
     pub writing: WriteMode,
     /// Whether the peers run programs.
     pub allow_exec: bool,
+    /// Whether only the first peer listens, so that the others talk through it.
+    pub is_relayed: bool,
     /// The time limit for forming the mesh. The default grows with the number of peers.
     pub timeout: Option<Duration>,
 }
@@ -51,6 +53,7 @@ impl Default for MeshOptions {
             memory_bytes: None,
             writing,
             allow_exec: false,
+            is_relayed: false,
             timeout: None,
         }
     }
@@ -112,6 +115,7 @@ impl LocalMesh {
             writing: options.writing,
             allow_exec: options.allow_exec,
             is_guest: false,
+            is_relayed: options.is_relayed,
             faces: faces.iter().map(|face| format!("--{face}=127.0.0.1:0")).collect(),
         };
         // Dropping the mesh kills the children, on any return path.

@@ -31,6 +31,7 @@ pub(crate) struct Options {
     pub(crate) writing: WriteMode,
     pub(crate) allow_exec: bool,
     pub(crate) is_guest: bool,
+    pub(crate) is_relayed: bool,
     /// The options for other protocols than the gateway's.
     pub(crate) faces: Vec<String>,
 }
@@ -66,7 +67,11 @@ impl Child {
             .map_or_else(std::env::current_exe, Ok)
             .map_err(|error| Failure::request(format!("cannot find this program itself: {error}"), ""))?;
         let mut command = Command::new(&program);
-        command.arg("up").arg("--dir").arg(dir).args(["--listen", "127.0.0.1:0", "--gateway", "127.0.0.1:0"]);
+        command.arg("up").arg("--dir").arg(dir).args(["--gateway", "127.0.0.1:0"]);
+        match options.is_relayed && join.is_some() {
+            true => command.arg("--no-listen"),
+            false => command.args(["--listen", "127.0.0.1:0"]),
+        };
         command.args(["--no-mdns", "--name", &name, "--zone", &name]).arg("--secret-file").arg(&options.secret_file);
         command.args(["--slots", &options.slots.to_string()]);
         // Not every release has this option.
