@@ -121,6 +121,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-listener", &["shoal-types"]),
     ("shoal-s3", &["shoal-types", "shoal-runtime"]),
     ("shoal-webhdfs", &["shoal-types", "shoal-listener", "shoal-runtime", "shoal-table-guard"]),
+    ("shoal-postgres", &["shoal-types"]),
     ("shoal-gateway", &["shoal-types", "shoal-listener", "shoal-runtime", "shoal-table-guard"]),
     (
         "shoal-cli",
@@ -169,6 +170,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-sim-cli",
             "shoal-s3",
             "shoal-webhdfs",
+            "shoal-postgres",
             "shoal-spark",
         ],
     ),
