@@ -224,6 +224,8 @@ pub struct SourceDescription {
     pub files: Vec<String>,
     /// A readable text of each stage; only for [`DescriptionDetail::Stages`].
     pub stages: Vec<String>,
+    /// The types of the parameters that came without values, as the columns of an Arrow IPC stream. Empty without any.
+    pub parameters: Bytes,
 }
 
 /// What planning may ask.
@@ -243,6 +245,13 @@ pub trait Planning: Send + Sync {
     /// The answer of a query inside the query (an uncorrelated scalar
     /// subquery), run as a job of its own.
     fn evaluate(&self, plan: JobPlan) -> BoxFuture<'static, Result<Vec<Bytes>>>;
+
+    /// Runs a statement of the script that is planned as a job of its own, and gives the frames of its answer.
+    /// Each `index` runs once, however often the script is planned.
+    fn run_statement(&self, _index: u32, _: QuerySource) -> BoxFuture<'static, Result<Vec<Bytes>>> {
+        futures::future::ready(Err(Error::invalid("this peer runs no scripts", "send the statements one by one")))
+            .boxed()
+    }
 
     /// The job that is planned. A write derives its transaction's id from it.
     fn job(&self) -> Option<JobId> {
