@@ -25,14 +25,35 @@ enum TableFate {
 impl DeltaLog {
     /// The version in which an earlier attempt committed the transaction, if one did.
     pub async fn find_commit(&self, transaction: &Transaction) -> Result<Option<u64>> {
-        let mut version = transaction.first_version();
+        match &transaction.pending {
+            Some(place) => Ok(self.store.find(&place.name).await?.map(|_| transaction.first_version())),
+            None => self.find_commit_from(transaction.first_version(), &transaction.id).await,
+        }
+    }
+
+    /// The version, this one or a later, that the transaction `id` has committed.
+    pub async fn find_commit_from(&self, mut version: u64, id: &str) -> Result<Option<u64>> {
         while let Some(entry) = self.find_entry(version).await? {
-            if entry.actions.info.transaction_id() == Some(&transaction.id) {
+            if entry.actions.info.transaction_id() == Some(id) {
                 return Ok(Some(version));
             }
             version += 1;
         }
         Ok(None)
+    }
+
+    /// Fails if a commit so far rules the transaction out. It changes nothing.
+    pub async fn check_conflicts(&self, transaction: &Transaction) -> Result<()> {
+        let mut version = transaction.first_version();
+        while let Some(winner) = self.find_entry(version).await?
+            && winner.actions.info.transaction_id() != Some(&transaction.id)
+        {
+            if let Some(what) = transaction.conflict_with(self, &winner.actions, &|_| true) {
+                return Err(self.conflict(what, Some(&winner)));
+            }
+            version += 1;
+        }
+        Ok(())
     }
 
     /// Fails if the store could lose a commit.
@@ -63,6 +84,9 @@ impl DeltaLog {
             return Err(Error::bug("a table is created without columns"));
         }
         self.check_store().await?;
+        if let Some(place) = &transaction.pending {
+            return self.write_pending((transaction, place), added, metrics).await;
+        }
         let mut version = transaction.first_version();
         let mut latest_ms = transaction.read.as_ref().map_or(0, |read| read.latest_ms);
         // A put that finds the name taken may have taken it itself, in a request whose answer was lost.

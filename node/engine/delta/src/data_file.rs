@@ -72,8 +72,12 @@ impl DataFile {
 
 impl NewFile {
     pub(crate) fn uri(&self) -> String {
-        utf8_percent_encode(&self.path, ESCAPED_IN_URI).to_string()
+        uri_of(&self.path)
     }
+}
+
+pub(crate) fn uri_of(path: &str) -> String {
+    utf8_percent_encode(path, ESCAPED_IN_URI).to_string()
 }
 
 impl DeltaLog {

@@ -105,7 +105,7 @@ impl DeltaLog {
 
     /// Bisects the entries up to `latest`, whose times rise with their versions. Returns the last version at or before
     /// a time, unless its entry is gone, and the time of the next one.
-    pub(crate) async fn search_by_time(&self, latest: u64, time_ms: i64) -> Result<(Option<u64>, Option<i64>)> {
+    pub async fn search_by_time(&self, latest: u64, time_ms: i64) -> Result<(Option<u64>, Option<i64>)> {
         let (mut low, mut high, mut found, mut later_ms) = (0u64, latest.saturating_add(1), None, None);
         while low < high {
             let middle = low.midpoint(high);

@@ -14,6 +14,8 @@
 //! | `metadata`, `schema`, `settings`, `protocol` | describe columns, properties, and the features that a table needs |
 //! | `statistics`, `partition` | describe a new data file |
 //! | `transaction`, `commit` | detect conflicts and commit exactly once |
+//! | `pending` | keeps the entries of a transaction of several statements, and joins them |
+//! | `clone` | gives a table the files of another |
 //! | `commit_search` | tells whether a transaction was committed |
 //! | `progress` | tells how far a stream has been written |
 //! | `appends` | tells which rows were appended between two versions |
@@ -29,6 +31,7 @@
 mod actions;
 mod appends;
 mod cache;
+mod clone;
 mod commit;
 mod commit_search;
 mod compaction;
@@ -44,6 +47,7 @@ mod log_tail;
 mod metadata;
 mod origin;
 mod partition;
+mod pending;
 mod progress;
 mod protocol;
 mod replay;
@@ -69,6 +73,7 @@ pub use history::{AsOf, HistoryEntry};
 pub use log::DeltaLog;
 pub use metadata::TableMetadata;
 pub use partition::{partition_folder, partition_value, plain_partition_value};
+pub use pending::{PendingPlace, PreparedCommit};
 pub use protocol::ColumnMapping;
 pub use schema::storable_type;
 pub use settings::{DROP_RETENTION, FILE_RETENTION, Upkeep, checked_properties};

@@ -10,6 +10,7 @@ use shoal_types::{Error, Result};
 
 use crate::ColumnMapping;
 use crate::schema::{COMMENT, DeltaField, DeltaType, NestedType};
+use crate::settings::behind_prefix;
 
 /// Delta's `metaData` action.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -38,8 +39,7 @@ impl TableMetadata {
     ///
     /// The metadata key `comment` of a field is the column's comment.
     pub fn new(id: &str, schema: &Schema, partition_columns: Vec<String>) -> Result<Self> {
-        let hex = blake3::hash(id.as_bytes()).to_hex();
-        let id = format!("{}-{}-4{}-8{}-{}", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..32]);
+        let id = table_id(id);
         let (properties, schema_json) = Default::default();
         let empty =
             Self { partition_columns, comment: None, properties, id, name: None, schema_json, created_ms: None };
@@ -75,6 +75,21 @@ impl TableMetadata {
             _ => DeltaField::from_arrow(field),
         });
         self.clone().with_fields(fields.collect::<Result<_>>()?)
+    }
+
+    /// The same definition for another table, which the statement `id` creates.
+    pub(crate) fn renewed(&self, id: &str) -> Self {
+        Self { id: table_id(id), name: None, created_ms: None, ..self.clone() }
+    }
+
+    /// Takes the properties that describe a log from the table whose log goes on.
+    pub(crate) fn with_log_properties_of(mut self, table: Option<&Self>) -> Self {
+        const PREFIXES: [&str; 2] = ["delta.enableInCommitTimestamps", "delta.inCommitTimestamp"];
+        let is_about_log = |key: &str| PREFIXES.iter().any(|prefix| behind_prefix(key, prefix).is_some());
+        self.properties.retain(|key, _| !is_about_log(key));
+        let theirs = table.into_iter().flat_map(|table| table.properties.clone());
+        self.properties.extend(theirs.filter(|(key, _)| is_about_log(key)));
+        self
     }
 
     pub(crate) fn from_action(action: Value) -> serde_json::Result<Self> {
@@ -122,4 +137,9 @@ impl TableMetadata {
         }
         Ok(())
     }
+}
+
+fn table_id(statement: &str) -> String {
+    let hex = blake3::hash(statement.as_bytes()).to_hex();
+    format!("{}-{}-4{}-8{}-{}", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..32])
 }

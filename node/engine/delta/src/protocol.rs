@@ -1,5 +1,7 @@
 //! The features that a table asks of its readers and writers.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use shoal_types::{Error, Result};
@@ -94,6 +96,28 @@ impl Protocol {
             is_needed |= matches!(within, DeltaType::Primitive(name) if name == TIMESTAMP_WITHOUT_ZONE);
         });
         Ok(if is_needed && !self.supports(TIMESTAMP_NTZ) { self.with_feature(TIMESTAMP_NTZ) } else { self.clone() })
+    }
+
+    /// Raises the protocol until it has all features of another.
+    pub(crate) fn covering(&self, other: &Self) -> Self {
+        let covers = |one: &Self, other: &Self| other.features().iter().all(|feature| one.supports(feature));
+        if covers(self, other) {
+            return self.clone();
+        }
+        if covers(other, self) && other.min_writer_version >= self.min_writer_version {
+            return other.clone();
+        }
+        let writers: BTreeSet<_> = self.features().into_iter().chain(other.features()).map(str::to_owned).collect();
+        let listed = [self, other].into_iter().flat_map(|it| it.reader_features.iter().flatten());
+        let readers: BTreeSet<_> = listed.chain(writers.get("columnMapping")).cloned().collect();
+        let min_reader_version = self.min_reader_version.max(other.min_reader_version);
+        let reader_features = (min_reader_version >= 3).then(|| Vec::from_iter(readers));
+        Self {
+            min_reader_version,
+            min_writer_version: 7,
+            reader_features,
+            writer_features: Some(Vec::from_iter(writers)),
+        }
     }
 
     /// Fails for a mode that is not known: read without its mapping, every column would be NULL.

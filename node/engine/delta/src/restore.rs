@@ -4,7 +4,6 @@ use std::collections::HashSet;
 
 use shoal_types::Result;
 
-use crate::settings::behind_prefix;
 use crate::{DataFile, DeltaLog, Snapshot, Transaction};
 
 impl DeltaLog {
@@ -23,20 +22,8 @@ impl DeltaLog {
         if let Some((_, path)) = self.lost_files(earlier).await?.first() {
             return Err(self.lost_file(earlier, path));
         }
-        let only_in = |one: &Snapshot, other: &Snapshot| {
-            let others: HashSet<_> = other.files.iter().map(|file| (&file.path, &file.deletion_vector)).collect();
-            one.files.iter().filter(|file| !others.contains(&(&file.path, &file.deletion_vector))).cloned().collect()
-        };
-        (transaction.removed, transaction.restored) = (only_in(latest, earlier), only_in(earlier, latest));
-        // These describe the log, which goes on.
-        let is_about_log = |key: &str| {
-            ["delta.enableInCommitTimestamps", "delta.inCommitTimestamp"]
-                .iter()
-                .any(|it| behind_prefix(key, it).is_some())
-        };
-        let mut metadata = earlier.metadata.clone();
-        metadata.properties.retain(|key, _| !is_about_log(key));
-        metadata.properties.extend(latest.metadata.properties.clone().into_iter().filter(|(key, _)| is_about_log(key)));
+        transaction.set_files(latest, &earlier.files);
+        let metadata = earlier.metadata.clone().with_log_properties_of(Some(&latest.metadata));
         transaction.metadata = Some(metadata).filter(|metadata| *metadata != latest.metadata);
         transaction.parameters.insert("version".into(), earlier.version.to_string());
         Ok(())

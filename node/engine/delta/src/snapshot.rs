@@ -95,6 +95,11 @@ impl Snapshot {
         Ok(next)
     }
 
+    /// Forgets where files were found, so that the store is asked again.
+    pub(crate) fn without_locations(self) -> Self {
+        Self { located: None, ..self }
+    }
+
     fn sort_files(&mut self) {
         self.files.sort_by(|one, other| (one.modified_ms, &one.path).cmp(&(other.modified_ms, &other.path)));
     }

@@ -10,7 +10,7 @@ use shoal_types::Result;
 use crate::actions::Actions;
 use crate::log::LogAnchor;
 use crate::protocol::Protocol;
-use crate::{DataFile, DeltaLog, NewFile, Snapshot, StreamProgress, TableMetadata};
+use crate::{DataFile, DeltaLog, NewFile, PendingPlace, Snapshot, StreamProgress, TableMetadata};
 
 /// All of a commit that is known before its files are written.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -28,6 +28,14 @@ pub struct Transaction {
     pub isolation: Isolation,
     /// How far a stream is with this commit. Another commit of the same stream rules this one out.
     pub progress: Option<StreamProgress>,
+    /// Set if its entry waits for the commit of several statements.
+    pub pending: Option<PendingPlace>,
+    /// The protocol under which `restored` were written.
+    #[serde(skip)]
+    pub(crate) inherited_protocol: Option<Protocol>,
+    /// Lines of pending entries that it takes over as they are.
+    #[serde(skip)]
+    pub(crate) further_actions: Vec<Value>,
     /// `None` if it creates the table.
     pub(crate) read: Option<ReadVersion>,
 }
@@ -86,8 +94,20 @@ impl Transaction {
             restored: Vec::new(),
             isolation,
             progress: None,
+            pending: None,
+            inherited_protocol: None,
+            further_actions: Vec::new(),
             read,
         }
+    }
+
+    /// Makes the transaction leave exactly `files` in the table, which is now `read`.
+    pub(crate) fn set_files(&mut self, read: &Snapshot, files: &[DataFile]) {
+        let only_in = |one: &[DataFile], other: &[DataFile]| {
+            let others: HashSet<_> = other.iter().map(|file| (&file.path, &file.deletion_vector)).collect();
+            one.iter().filter(|file| !others.contains(&(&file.path, &file.deletion_vector))).cloned().collect()
+        };
+        (self.removed, self.restored) = (only_in(&read.files, files), only_in(files, &read.files));
     }
 
     pub(crate) fn first_version(&self) -> u64 {
@@ -139,7 +159,8 @@ impl Transaction {
         let mut lines = vec![self.commit_info(metrics, timestamp_ms)];
         if let Some(metadata) = &self.metadata {
             let old = self.read.as_ref().map(|read| &read.protocol);
-            let protocol = old.unwrap_or(&Protocol::BASIC).raised_for(metadata)?;
+            let least = old.unwrap_or(&Protocol::BASIC);
+            let protocol = least.covering(self.inherited_protocol.as_ref().unwrap_or(least)).raised_for(metadata)?;
             if old != Some(&protocol) {
                 lines.push(json!({ "protocol": protocol.to_action() }));
             }
@@ -151,6 +172,7 @@ impl Transaction {
         if let Some(StreamProgress { app_id, version }) = &self.progress {
             lines.push(json!({ "txn": { "appId": app_id, "version": version, "lastUpdated": timestamp_ms } }));
         }
+        lines.extend(self.further_actions.iter().cloned());
         let removes = self.removed.iter().map(|file| {
             let mut remove = json!({
                 "path": file.uri,
