@@ -8,6 +8,9 @@
 //! | none of these | plain files, if any |
 
 mod information_schema;
+mod private_changes;
+pub(crate) mod scratch;
+mod session_view;
 mod view;
 
 use std::collections::HashMap;
@@ -16,7 +19,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_delta::{DeltaLog, Snapshot, walk_folder};
 use shoal_ports::{LiveStore, Planning, StoredFile, TableFile, TableStore};
-use shoal_sql::{INFORMATION_SCHEMA, TableName, ViewBody};
+use shoal_sql::{INFORMATION_SCHEMA, Session, TEMPORARY_SCHEMA, TableName, ViewBody};
 use shoal_types::{Error, Live, LiveKind, Result, is_remote_url};
 
 pub(crate) use self::view::ViewDefinition;
@@ -35,6 +38,9 @@ pub(crate) struct Catalog<'a> {
     store: Option<Arc<dyn TableStore>>,
     seen: Mutex<HashMap<String, Option<CatalogEntry>>>,
     seen_live: Mutex<HashMap<String, Option<Arc<Live>>>>,
+    /// The statement changes it as it is planned.
+    session: Option<Mutex<Session>>,
+    planned_entries: Mutex<Vec<private_changes::PlannedEntry>>,
 }
 
 #[derive(Clone)]
@@ -75,14 +81,21 @@ impl CatalogEntry {
 
 impl<'a> Catalog<'a> {
     pub(crate) fn new(planner: &'a Planner, planning: &'a Arc<dyn Planning>) -> Self {
-        Self { planner, planning, store: planning.table_store(), seen: Mutex::default(), seen_live: Mutex::default() }
+        let (seen, seen_live, planned_entries) = Default::default();
+        Self { planner, planning, store: planning.table_store(), seen, seen_live, session: None, planned_entries }
     }
 
     pub(crate) fn store(&self) -> Result<&Arc<dyn TableStore>> {
         self.store.as_ref().ok_or_else(|| Error::invalid("this peer keeps no tables", "it can only read files"))
     }
 
+    /// Returns the log that a name stands for.
     pub(crate) fn log(&self, folder: &str) -> Result<DeltaLog> {
+        self.stored_log(&self.home(folder)?)
+    }
+
+    /// Returns the log in a folder, whatever the session has made of its name.
+    pub(crate) fn stored_log(&self, folder: &str) -> Result<DeltaLog> {
         Ok(DeltaLog::new(Arc::clone(self.store()?), folder))
     }
 
@@ -96,7 +109,7 @@ impl<'a> Catalog<'a> {
     /// Returns the source, materialized view or sink of this name.
     pub(crate) async fn live(&self, name: &str) -> Result<Option<Arc<Live>>> {
         let store = self.planning.live_store().filter(|_| name.contains('/') && !is_remote_url(name));
-        let Some(store) = store else { return Ok(None) };
+        let Some(store) = store.filter(|_| !self.is_overridden(name)) else { return Ok(None) };
         let seen = || self.seen_live.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(live) = seen().get(name) {
             return Ok(live.clone());
@@ -105,8 +118,8 @@ impl<'a> Catalog<'a> {
         Ok(seen().entry(name.to_owned()).or_insert(live).clone())
     }
 
-    /// Returns the table or view in a folder, or what lives under its name.
-    pub(crate) async fn entry(&self, folder: &str) -> Result<Option<CatalogEntry>> {
+    /// Returns what everybody finds in a folder, or under its name.
+    pub(crate) async fn stored_entry(&self, folder: &str) -> Result<Option<CatalogEntry>> {
         if let Some(live) = self.live(folder).await? {
             return Ok(Some(CatalogEntry::Live(live)));
         }
@@ -115,7 +128,7 @@ impl<'a> Catalog<'a> {
         if let Some(entry) = seen().get(folder) {
             return Ok(entry.clone());
         }
-        let log = self.log(folder)?;
+        let log = self.stored_log(folder)?;
         let entry = match log.latest(&self.planner.delta_snapshots).await? {
             Some(snapshot) => Some(CatalogEntry::Table(CatalogTable { log, snapshot })),
             // Views are not read from other stores: their writers must not decide what a query here reads.
@@ -129,7 +142,10 @@ impl<'a> Catalog<'a> {
 
     /// Makes the next look-up of a folder see what the statement itself has done to it.
     pub(crate) fn forget(&self, folder: &str) {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner).remove(folder);
+        let home = self.find_home(folder);
+        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        seen.remove(folder);
+        home.and_then(|home| seen.remove(&home));
     }
 
     /// Returns the table or view that a statement names, or says why there is none.
@@ -145,7 +161,7 @@ impl<'a> Catalog<'a> {
                 format!("{name} is plain files, and not a table that Shoal has written"),
                 format!("make a table of them: CREATE TABLE schema.name AS FROM '{}'", name.folder),
             ),
-            false => Error::not_found(format!("there is no table {name}"), "see what there is with: SHOW TABLES"),
+            false => no_table(name),
         })
     }
 
@@ -166,6 +182,9 @@ impl<'a> Catalog<'a> {
 
     /// Whether a folder has visible files, or is a file. Those that a failed write has left do not count.
     pub(crate) async fn has_plain_files(&self, folder: &str) -> Result<bool> {
+        if self.is_overridden(folder) {
+            return Ok(false);
+        }
         // The mesh also finds `orders.csv` by the name `orders`.
         let is_beside = |name: &str| name.strip_prefix(folder).is_some_and(|ending| ending.starts_with('.'));
         match self.planning.resolve(folder.to_owned()).await {
@@ -181,7 +200,7 @@ impl<'a> Catalog<'a> {
             return Box::pin(information_schema::rows(self, table)).await.map(Some);
         }
         Ok(match self.entry(folder).await? {
-            Some(CatalogEntry::View(view, _)) => Some(ViewBody::Definition(view.statement.clone())),
+            Some(CatalogEntry::View(view, _)) => Some(view.body()?),
             Some(CatalogEntry::Table(_) | CatalogEntry::Live(_)) | None => None,
         })
     }
@@ -189,12 +208,31 @@ impl<'a> Catalog<'a> {
     /// Returns the visible folders in `folder`; for the empty name these are the schemas.
     pub(crate) async fn folders(&self, folder: &str) -> Result<Vec<String>> {
         let Some(store) = &self.store else { return Ok(Vec::new()) };
-        Ok(store.folders(folder).await?.into_iter().filter(|name| !TableFile::is_hidden(name)).collect())
+        let mut names = self.session_names_in(folder);
+        if !self.is_temporary_schema(folder) {
+            names.extend(store.folders(folder).await?.into_iter().filter(|name| !TableFile::is_hidden(name)));
+        }
+        names.sort();
+        names.dedup();
+        Ok(names)
+    }
+
+    fn is_temporary_schema(&self, folder: &str) -> bool {
+        self.session.is_some() && folder == TEMPORARY_SCHEMA
+    }
+
+    /// Whether CREATE SCHEMA has made a schema, which then exists without tables.
+    pub(crate) async fn is_schema_created(&self, schema: &str) -> Result<bool> {
+        match self.with_transaction(|it| it.changes.schemas.get(schema).copied()).flatten() {
+            Some(is_created) => Ok(is_created),
+            None => Ok(self.store()?.find(&format!("{schema}/{SCHEMA_FILE}")).await?.is_some()),
+        }
     }
 
     /// Returns the last parts of the live names directly in a folder.
     async fn live_names(&self, folder: &str) -> Result<Vec<String>> {
-        if folder.is_empty() || is_remote_url(folder) || self.planning.live_store().is_none() {
+        let has_none = folder.is_empty() || is_remote_url(folder) || self.is_temporary_schema(folder);
+        if has_none || self.planning.live_store().is_none() {
             return Ok(Vec::new());
         }
         let mut names = Vec::new();
@@ -212,7 +250,7 @@ impl<'a> Catalog<'a> {
     pub(crate) async fn entries_in(&self, folder: &str) -> Result<Vec<(String, CatalogEntry)>> {
         let look_up = async |name: String| {
             let whole = if folder.is_empty() { name.clone() } else { format!("{folder}/{name}") };
-            match self.entry(&whole).await {
+            match self.listed_entry(&whole).await {
                 Ok(entry) => Ok(entry.map(|entry| (name, entry))),
                 Err(error @ (Error::Invalid { .. } | Error::BadData { .. } | Error::Forbidden { .. })) => {
                     tracing::info!(%error, folder = whole, "a table is not listed");
@@ -242,4 +280,8 @@ pub(crate) fn half_dropped(name: &TableName) -> Error {
         format!("there is no table {name}: it is being dropped or undropped"),
         format!("if that was interrupted, finish it with DROP TABLE {sql} or UNDROP TABLE {sql}"),
     )
+}
+
+pub(crate) fn no_table(name: &TableName) -> Error {
+    Error::not_found(format!("there is no table {name}"), "see what there is with: SHOW TABLES")
 }

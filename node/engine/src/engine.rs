@@ -16,7 +16,7 @@ use shoal_ports::{
     CommitSearch, Compute, Cutter, DescriptionDetail, FrameStream, Intake, LiveCompute, Merge, Planning, Records,
     RemoteStores, Rows, SourceDescription, Step, StepIo, StepOutput, TableCompute, TableDelivery, TaskIo,
 };
-use shoal_sql::{STACK_BYTES, may_write, tables_of};
+use shoal_sql::{STACK_BYTES, Session, may_write, tables_of};
 use shoal_tables::chunker::{CutLimits, SpoolDir, cutter_in, ends_record};
 use shoal_tables::parquet_scan::ColumnCache;
 use shoal_tables::table::SchemaCorrections;
@@ -33,7 +33,9 @@ use crate::front_end::{FrontEnd, FrontEnds, SqlQuery};
 use crate::live;
 use crate::planner::{Fragment, PlanCache, PlanIdentity, Planner, SessionPool, cancellable, check_reading};
 use crate::session::{SessionResources, running_state, runtime_env};
-use crate::statements::{CatalogChange, MissingTable, find_commit, plan_delivery, plan_source, purge_expired};
+use crate::statements::{
+    CatalogChange, MissingTable, find_commit, is_commit, plan_delivery, plan_source, purge_expired,
+};
 use crate::task::{BuildSides, MemoryBudget, PerStage, TaskRunner, WorkerContext};
 
 /// The number of an output's frames that are encoded ahead of the transport.
@@ -227,7 +229,7 @@ impl Drop for Engine {
 }
 
 /// The version of plans. Raise it whenever fragments change, or readers interpret bytes differently.
-const PLANS: u32 = 15;
+const PLANS: u32 = 16;
 
 /// Returns the version that peers must share to decode a fragment and compute the same bits.
 fn version() -> String {
@@ -258,7 +260,15 @@ impl Compute for Engine {
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<JobPlan>> {
         let worker = Arc::clone(&self.worker);
-        self.spawn(async move { plan_source(&worker.planner, source, task_memory_bytes, &planning).await })
+        let is_commit = is_commit(&source);
+        let plan = async move { plan_source(&worker.planner, source, task_memory_bytes, &planning).await }.boxed();
+        if !is_commit {
+            return self.spawn(plan);
+        }
+        // A commit that has begun goes on if its job is cancelled, since it may have taken some of its steps.
+        self.spawn(async {
+            tokio::spawn(plan).await.unwrap_or_else(|it| Err(Error::unknown_outcome(it.to_string(), "")))
+        })
     }
 
     fn describe_source(
@@ -351,7 +361,8 @@ impl Compute for Engine {
             self.worker.planner.learn_oversized_broadcast(refuted);
             return true;
         }
-        match self.worker.planner.corrections.learn(source, notes) {
+        match Session::default().adopt(source).and_then(|source| self.worker.planner.corrections.learn(&source, notes))
+        {
             Ok(()) => true,
             Err(error) => {
                 tracing::warn!(%error, "what a task found out is not understood");
@@ -367,7 +378,8 @@ impl Compute for Engine {
         };
         let cancellation = Cancellation::default();
         let dropped = cancellation.cancel_on_drop();
-        let runner = TaskRunner { worker: Arc::clone(&self.worker), task, io, cancellation };
+        let answer_metadata = fragment.answer_metadata.clone();
+        let runner = TaskRunner { worker: Arc::clone(&self.worker), task, io, cancellation, answer_metadata };
         let running = self.spawn(async move { runner.run(&fragment.part).await });
         async move {
             let _dropped = dropped;

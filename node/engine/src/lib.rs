@@ -42,6 +42,9 @@
 //! - `session`: DataFusion's settings, rules and functions.
 //! - `tpch`: the TPC-H queries.
 
+// Planning nests futures deeply, and the compiler looks through all of them for `Send`.
+#![recursion_limit = "256"]
+
 mod catalog;
 mod config;
 mod engine;

@@ -72,7 +72,7 @@ pub(crate) use cancellable_rules::{CancellableRule, cancellable, check_cancelled
 pub(crate) use codec::{ShoalCodec, decode_plan};
 pub(crate) use context::PlannedJob;
 pub(crate) use delta_table::FileSelection;
-pub(crate) use fragment::{Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment};
+pub(crate) use fragment::{Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment, with_answer_metadata};
 pub(crate) use logical_plan::TableOpener;
 pub(crate) use oversized_broadcasts::PlanIdentity;
 pub(crate) use pipe::PipePlanner;

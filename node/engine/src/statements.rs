@@ -13,6 +13,7 @@ mod describe;
 mod drop;
 mod explain;
 mod history;
+mod in_session;
 mod insert;
 mod lossless;
 mod managed_tables;
@@ -30,6 +31,7 @@ mod show_tables;
 mod stored_types;
 mod summarize;
 mod table_statement;
+mod transaction;
 mod undrop;
 mod upkeep;
 mod vacuum;
@@ -37,7 +39,7 @@ mod vacuum;
 use std::sync::Arc;
 
 use shoal_ports::Planning;
-use shoal_sql::{Parameters, StatementKind, parse_table_statement};
+use shoal_sql::{Parameters, Session, StatementKind, parse_table_statement};
 use shoal_types::{JobPlan, QuerySource, Result};
 
 use crate::catalog::Catalog;
@@ -50,6 +52,7 @@ pub(crate) use explain::stage_texts;
 pub(crate) use output_guard::OutputChange;
 pub(crate) use repeated::find_commit;
 pub(crate) use summarize::summarize;
+pub(crate) use transaction::is_commit;
 pub(crate) use undrop::purge_expired;
 pub(crate) use upkeep::UpkeepTimes;
 
@@ -60,10 +63,13 @@ pub(crate) async fn plan_source(
     task_memory_bytes: u64,
     planning: &Arc<dyn Planning>,
 ) -> Result<JobPlan> {
-    if SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) {
-        return plan_statement(planner, source, task_memory_bytes, planning).await;
+    if source.front_end == Session::FRONT_END {
+        return Box::pin(in_session::plan(planner, &source, task_memory_bytes, planning)).await;
     }
     let catalog = Catalog::new(planner, planning);
+    if SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) {
+        return plan_statement(&catalog, &source, task_memory_bytes).await;
+    }
     if source.front_end == CatalogChange::FRONT_END {
         return catalog_change::plan_catalog_change(&catalog, &source).await;
     }
@@ -84,18 +90,13 @@ pub(crate) async fn plan_source(
 }
 
 /// Plans the job that answers a statement.
-async fn plan_statement(
-    planner: &Planner,
-    source: QuerySource,
-    task_memory_bytes: u64,
-    planning: &Arc<dyn Planning>,
-) -> Result<JobPlan> {
-    let catalog = Catalog::new(planner, planning);
-    let (text, parameters) = Parameters::decode(&source)?;
+async fn plan_statement(catalog: &Catalog<'_>, source: &QuerySource, task_memory_bytes: u64) -> Result<JobPlan> {
+    let (planner, planning) = (catalog.planner, catalog.planning);
+    let (text, parameters) = Parameters::decode(source)?;
     if let Some(statement) = parse_table_statement(&text, &parameters)? {
-        return Box::pin(table_statement::plan(&catalog, &source, &text, &statement, task_memory_bytes)).await;
+        return Box::pin(table_statement::plan(catalog, source, &text, &statement, task_memory_bytes)).await;
     }
-    let (query, kind) = catalog.prepare_sql(&source, QueryDerivation::default(), None).await?;
+    let (query, kind) = catalog.prepare_sql(source, QueryDerivation::default(), None).await?;
     match kind {
         StatementKind::Query | StatementKind::Summarize => {
             planner.plan_cached(&query, task_memory_bytes, planning).await
@@ -103,7 +104,7 @@ async fn plan_statement(
         StatementKind::Explain => explain::plan(planner, &query, task_memory_bytes, planning).await,
         StatementKind::Describe => describe::plan(planner, &query, planning).await,
         StatementKind::ShowTables { below, like } => {
-            let rows = show_tables::rows(below.as_deref(), like.as_deref(), &catalog).await?;
+            let rows = show_tables::rows(below.as_deref(), like.as_deref(), catalog).await?;
             planner.constant_job(query.parsed.text(), &rows, planning)
         }
     }

@@ -13,11 +13,13 @@ pub(crate) use build_sides::BuildSides;
 pub(crate) use memory::TaskMemory;
 pub(crate) use per_stage::PerStage;
 
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use arrow::array::RecordBatch;
+use arrow::datatypes::{Schema, SchemaRef};
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::execution::TaskContext;
@@ -37,6 +39,7 @@ use shoal_exec::operators::{
 use shoal_exec::programs::{PipeExec, ProgramExec, ProgramRunner};
 use shoal_optimizer::volatile;
 use shoal_ports::{Planning, TaskIo};
+use shoal_sql::Session;
 use shoal_tables::parquet_scan::{ColumnCache, with_cached_columns};
 use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
 use shoal_types::{Error, Query, Result, TaskReport, TaskSpec};
@@ -98,6 +101,8 @@ pub(crate) struct TaskRunner {
     pub task: TaskSpec,
     pub io: Arc<dyn TaskIo>,
     pub cancellation: Cancellation,
+    /// What the schema of its output says beside the columns.
+    pub answer_metadata: BTreeMap<String, String>,
 }
 
 /// A task's plan, bound to its inputs.
@@ -306,9 +311,19 @@ impl TaskRunner {
         with_stable_sorts(plan, self.task.memory_bytes, outputs, spill_dir)
     }
 
+    fn output_schema(&self, bound: &BoundPlan) -> SchemaRef {
+        let schema = plain_schema(&bound.plan.schema(), bound.answer);
+        // A file that was saved from an answer must not hand its session to a reader.
+        if !bound.answer || self.answer_metadata.is_empty() && !schema.metadata().contains_key(Session::METADATA_KEY) {
+            return schema;
+        }
+        let metadata: HashMap<_, _> = self.answer_metadata.clone().into_iter().collect();
+        Arc::new(Schema::new_with_metadata(schema.fields().clone(), metadata))
+    }
+
     async fn execute(&self, mut bound: BoundPlan) -> Result<TaskReport> {
         let failed = |error| execution_error(error, &bound.reads);
-        let schema = plain_schema(&bound.plan.schema(), bound.answer);
+        let schema = self.output_schema(&bound);
         let (outputs, spill_dir) = (Arc::clone(&self.worker.outputs), Arc::clone(&self.worker.spill_dir));
         let mut writer = BucketWriter::new(Arc::clone(&schema), bound.buckets, outputs, spill_dir);
         if bound.answer {

@@ -15,6 +15,7 @@
 //! | `statement` | parses one statement into a [`ParsedStatement`] |
 //! | `words`, `statement_tables` | find the leading keywords and the tables in the text of a statement |
 //! | `parameters` | binds [`Parameters`], the values that come apart from the text |
+//! | `session` | holds what statements share, a [`Session`]; parses BEGIN and its like; follows the search path |
 //! | `dialect` | defines the grammar, [`ShoalDialect`] |
 //! | `shorthand` | expands DuckDB shorthand that the parser rejects |
 //! | `keyword_names` | lets columns have the names of keywords that SQL does not reserve |
@@ -47,6 +48,7 @@ mod keyword_names;
 mod limits;
 mod parameters;
 mod script;
+mod session;
 mod shorthand;
 mod statement;
 mod statement_tables;
@@ -74,8 +76,12 @@ pub use script::{
     Copied, Export, KEEP_SPELLINGS, NamedQueries, NamingOutcome, ScriptStatement, TableCopy, TableWrite, is_ended,
     statements,
 };
+pub use session::{
+    NameChange, OpenTransaction, PendingChanges, PinnedVersion, Session, SessionSettings, SqlDialect, StoredKind,
+    TEMPORARY_SCHEMA, TransactionControl, TransactionModes, parse_transaction_control,
+};
 pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, parse_with};
-pub use statement_tables::tables_of;
+pub use statement_tables::{folders_of, tables_of};
 pub use table_name::{CATALOG, INFORMATION_SCHEMA, TableName, plain_path, quoted_name, quoted_text, table_folder};
 pub use table_refs::{TableRef, table_refs};
 pub use table_statement::{

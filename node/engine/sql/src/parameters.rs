@@ -15,6 +15,7 @@ mod literal;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 use serde::{Deserialize, Serialize};
@@ -23,13 +24,17 @@ use shoal_types::{Error, QuerySource, Result};
 
 use self::literal::ParameterValue;
 use crate::dialect::ShoalDialect;
+use crate::session::{Session, SessionSettings};
 
 /// The most bytes of values in a statement. A value counts each time that it is used.
 const BOUND_BYTES_MAX: usize = 4 << 20;
 
-/// The values of a statement's placeholders.
+/// What comes with the text of a statement: the values of its placeholders, and the settings of its session.
 #[derive(Debug, Default)]
-pub struct Parameters(ParameterValues);
+pub struct Parameters {
+    values: ParameterValues,
+    settings: Option<SessionSettings>,
+}
 
 #[derive(Debug, Default)]
 enum ParameterValues {
@@ -42,40 +47,63 @@ enum ParameterValues {
     Given(BTreeMap<String, (ParameterValue, usize)>),
 }
 
-/// The bytes of a source of [`Parameters::FRONT_END`].
+/// The bytes of a source of [`Parameters::FRONT_END`] or [`Session::FRONT_END`].
 #[derive(Serialize, Deserialize)]
-struct Request<'a> {
-    sql: String,
+pub(crate) struct Request<'a> {
+    pub sql: String,
     #[serde(borrow)]
-    params: &'a RawValue,
+    pub params: Option<&'a RawValue>,
+    pub session: Option<String>,
 }
 
 impl Parameters {
     /// The name of the front end whose sources are JSON: `{"sql": …, "params": …}`.
     pub const FRONT_END: &str = "sql-with-parameters";
 
-    /// Returns the text and the parameters of a source of either SQL front end.
+    /// Returns the text and the parameters of a source of any SQL front end.
     ///
     /// # Errors
     /// A value is malformed, a placeholder has no value, or a value has no placeholder.
     pub fn decode(source: &QuerySource) -> Result<(String, Self)> {
-        if source.front_end != Self::FRONT_END {
+        if !is_json(source) {
             let sql = str::from_utf8(&source.bytes);
             let sql = sql.map_err(|_| Error::invalid("the query is not UTF-8", "send it as UTF-8"))?;
             return Ok((sql.to_owned(), Self::default()));
         }
-        let Request { sql, params } = request(source)?;
-        let values = values(params)?;
+        let Request { sql, params, .. } = request(source)?;
+        let settings = Session::of_source(source)?.map(|session| session.settings);
+        if params.is_none() && settings.is_some() {
+            return Ok((sql, Self::without_values(settings)));
+        }
+        let values = values(params.unwrap_or(RawValue::NULL))?;
         // The parser reports a text that has no tokens.
         if let Ok(tokens) = Tokenizer::new(&ShoalDialect, &sql).tokenize_with_location() {
             check_names(&placeholders(&tokens), &values)?;
         }
-        Ok((sql, Self(ParameterValues::Given(values))))
+        Ok((sql, Self { values: ParameterValues::Given(values), settings }))
+    }
+
+    pub fn without_values(settings: Option<SessionSettings>) -> Self {
+        Self { values: ParameterValues::None, settings }
+    }
+
+    pub fn has_values(&self) -> bool {
+        matches!(&self.values, ParameterValues::Given(values) if !values.is_empty())
+    }
+
+    /// The settings of the statement's session; `None` outside a session.
+    pub fn settings(&self) -> Option<&SessionSettings> {
+        self.settings.as_ref()
+    }
+
+    /// See [`SessionSettings::apply`].
+    pub fn apply_settings(&self, statement: &mut Statement) -> Result<()> {
+        self.settings().map_or(Ok(()), |settings| settings.apply(statement))
     }
 
     /// Returns the text alone, without looking at the values; `None` if the source is malformed.
-    pub(crate) fn text_of(source: &QuerySource) -> Option<Cow<'_, str>> {
-        match source.front_end == Self::FRONT_END {
+    pub fn text_of(source: &QuerySource) -> Option<Cow<'_, str>> {
+        match is_json(source) {
             true => request(source).ok().map(|request| Cow::Owned(request.sql)),
             false => str::from_utf8(&source.bytes).ok().map(Cow::Borrowed),
         }
@@ -83,12 +111,12 @@ impl Parameters {
 
     /// Stand-ins that let a statement parse without its values: `$name` is the text `'$name'`.
     pub(crate) fn unknown() -> Self {
-        Self(ParameterValues::Unknown)
+        Self { values: ParameterValues::Unknown, settings: None }
     }
 
     /// Returns the text that a placeholder such as `$name` stands for.
     pub(crate) fn text(&self, placeholder: &str) -> Option<&str> {
-        let ParameterValues::Given(values) = &self.0 else { return None };
+        let ParameterValues::Given(values) = &self.values else { return None };
         match values.get(placeholder.strip_prefix('$')?)? {
             (ParameterValue::Text(text), _) => Some(text),
             _ => None,
@@ -97,14 +125,14 @@ impl Parameters {
 
     /// Replaces each placeholder that has a value. The literal has the placeholder's position.
     pub(crate) fn bind(&self, tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
-        if matches!(self.0, ParameterValues::None) {
+        if matches!(self.values, ParameterValues::None) {
             return tokens;
         }
         let mut placeholders = placeholders(&tokens).into_iter().peekable();
         let mut bound = Vec::with_capacity(tokens.len());
         for (at, token) in tokens.iter().enumerate() {
             let mut literal = Vec::new();
-            match (placeholders.next_if(|(place, _)| *place == at), &self.0) {
+            match (placeholders.next_if(|(place, _)| *place == at), &self.values) {
                 (Some((_, name)), ParameterValues::Given(values)) if values.contains_key(&name) => {
                     values[&name].0.write(PlaceholderSite::of(&tokens, at), &mut literal);
                 }
@@ -153,7 +181,11 @@ impl PlaceholderSite {
     }
 }
 
-fn request(source: &QuerySource) -> Result<Request<'_>> {
+fn is_json(source: &QuerySource) -> bool {
+    [Parameters::FRONT_END, Session::FRONT_END].contains(&source.front_end.as_str())
+}
+
+pub(crate) fn request(source: &QuerySource) -> Result<Request<'_>> {
     serde_json::from_slice(&source.bytes).map_err(|error| {
         Error::invalid(format!("the query is malformed: {error}"), r#"send {"sql": "SELECT $1", "params": [7]}"#)
     })

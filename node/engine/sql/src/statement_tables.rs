@@ -20,3 +20,15 @@ fn table_patterns(sql: &str) -> Vec<String> {
     let found = query.and_then(|mut query| table_refs(&mut query).ok()).unwrap_or_default();
     found.into_iter().flat_map(|table| table.patterns).filter(|pattern| pattern != TARGET_TABLE).collect()
 }
+
+/// Returns the folders of the tables that a statement reads or changes; none if it is invalid.
+pub fn folders_of(sql: &str, parameters: &Parameters) -> Vec<String> {
+    limits::with_stack_for(sql, || {
+        let (changed, query) = match parse_table_statement(sql, parameters) {
+            Ok(Some(statement)) => (Some(statement.name.folder.clone()), statement.reading_query()),
+            _ => (None, parse_with(sql, parameters).ok().map(|parsed| parsed.statement)),
+        };
+        let read = query.and_then(|mut it| parameters.apply_settings(&mut it).and_then(|()| table_refs(&mut it)).ok());
+        read.into_iter().flatten().filter_map(|table| table.folder).chain(changed).collect()
+    })
+}

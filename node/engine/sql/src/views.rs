@@ -12,7 +12,7 @@ use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{self, DataType, Expr, Ident, Query, SelectItem, TableFactor, Value, VisitorMut};
 use datafusion::sql::sqlparser::tokenizer::Span;
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, QuerySource, Result};
 
 use crate::parameters::Parameters;
 use crate::table_name::{is_bare, normalized_path};
@@ -35,6 +35,8 @@ pub enum ViewBody {
     Definition(String),
     /// Constant rows. Each column has a name, and a flag that says whether its texts are integers.
     Rows { columns: Vec<(String, bool)>, rows: Vec<Vec<Option<String>>> },
+    /// The CREATE statement with the settings of its session.
+    InSession(QuerySource),
 }
 
 /// Replaces the names of views by their queries, at any depth.
@@ -74,7 +76,8 @@ impl Inliner<'_> {
             ));
         }
         let mut query = match body {
-            ViewBody::Definition(sql) => self.defined_query(sql, &path.join("."))?,
+            ViewBody::Definition(sql) => self.defined_query(&QuerySource::sql(sql), &path.join("."))?,
+            ViewBody::InSession(source) => self.defined_query(source, &path.join("."))?,
             ViewBody::Rows { columns, rows } => constant_query(columns, rows),
         };
         // Positions in the view's text mean nothing in the statement's.
@@ -84,10 +87,11 @@ impl Inliner<'_> {
         Ok(Some(path))
     }
 
-    fn defined_query(&self, sql: &str, view: &str) -> Result<Box<Query>> {
+    fn defined_query(&self, source: &QuerySource, view: &str) -> Result<Box<Query>> {
         let damaged = || Error::invalid(format!("the definition of {view} is no view"), "create it again");
-        let statement = parse_table_statement(sql, &Parameters::default())?.ok_or_else(damaged)?;
-        let statement = statement.query(&QueryPart::Rows)?;
+        let (sql, parameters) = Parameters::decode(source)?;
+        let mut statement = parse_table_statement(&sql, &parameters)?.ok_or_else(damaged)?.query(&QueryPart::Rows)?;
+        parameters.apply_settings(&mut statement)?;
         let is_hidden = |name: &String| self.named_queries.iter().any(|names| names.contains(name));
         if let Some(name) = table_refs(&mut statement.clone())?.iter().map(|table| table.path.join(".")).find(is_hidden)
         {

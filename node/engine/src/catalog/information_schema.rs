@@ -3,9 +3,9 @@
 use arrow::datatypes::SchemaRef;
 use shoal_arrow::type_names::sql_type_name;
 use shoal_sql::{CATALOG, ViewBody};
-use shoal_types::{Error, ErrorClass, QuerySource, Result};
+use shoal_types::{Error, ErrorClass, Result};
 
-use super::{Catalog, CatalogEntry, SCHEMA_FILE};
+use super::{Catalog, CatalogEntry};
 use crate::front_end::QueryDerivation;
 
 type Row = Vec<Option<String>>;
@@ -47,8 +47,7 @@ pub(super) async fn rows(catalog: &Catalog<'_>, table: &str) -> Result<ViewBody>
 async fn schemata(catalog: &Catalog<'_>) -> Result<ViewBody> {
     let mut rows = Vec::new();
     for schema in catalog.folders("").await? {
-        let is_created =
-            catalog.store()?.find(&format!("{schema}/{SCHEMA_FILE}")).await.is_ok_and(|file| file.is_some());
+        let is_created = catalog.is_schema_created(&schema).await.unwrap_or(false);
         if is_created || !catalog.entries_in(&schema).await?.is_empty() {
             rows.push(vec![Some(CATALOG.to_owned()), Some(schema)]);
         }
@@ -94,7 +93,7 @@ async fn columns_of(catalog: &Catalog<'_>, entry: &CatalogEntry) -> Result<Schem
             Err(Error::invalid("a view of information_schema", ""))
         }
         CatalogEntry::View(view, _) => {
-            let source = QuerySource::sql(&view.statement);
+            let source = view.source()?;
             let (query, _) = catalog.prepare_sql(&source, QueryDerivation::rows(), None).await?;
             catalog.schema_of(&query).await
         }

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use shoal_ports::{StoredFile, TableStore};
-use shoal_types::{Error, Result};
+use shoal_sql::{Session, SessionSettings, ViewBody};
+use shoal_types::{Error, QuerySource, Result};
 
 /// The content of `_shoal_view.json`. Later releases may add keys.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -20,14 +21,32 @@ pub(crate) struct ViewDefinition {
     /// The transaction id of the CREATE statement.
     #[serde(default)]
     pub created_by: Option<String>,
+    /// The settings of its author's session, if its meaning may depend on them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings: Option<SessionSettings>,
 }
 
 impl ViewDefinition {
+    /// Returns the CREATE statement with its settings.
+    pub(crate) fn source(&self) -> Result<QuerySource> {
+        match &self.settings {
+            Some(settings) => Session::with_settings(settings.clone()).source(&self.statement, None),
+            None => Ok(QuerySource::sql(&self.statement)),
+        }
+    }
+
+    pub(super) fn body(&self) -> Result<ViewBody> {
+        match self.settings {
+            Some(_) => self.source().map(ViewBody::InSession),
+            None => Ok(ViewBody::Definition(self.statement.clone())),
+        }
+    }
+
     pub(crate) fn file_name(folder: &str) -> String {
         format!("{folder}/_shoal_view.json")
     }
 
-    pub(super) async fn read(store: &Arc<dyn TableStore>, folder: &str) -> Result<Option<(Self, StoredFile)>> {
+    pub(crate) async fn read(store: &Arc<dyn TableStore>, folder: &str) -> Result<Option<(Self, StoredFile)>> {
         let Some(file) = store.find(&Self::file_name(folder)).await? else { return Ok(None) };
         let view = serde_json::from_slice(&store.read(&file).await?).map_err(|error| Error::BadData {
             object: file.file.name.clone(),

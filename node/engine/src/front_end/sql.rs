@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_optimizer::{analyze, volatile};
 use shoal_sql::{
-    ColumnsByTable, HiddenColumns, Parameters, ParsedStatement, QueryPart, StatementKind, TableRef, Views, bind_names,
-    desugar, inline_views, mark_decimal_literals, parse_table_statement, parse_with, table_refs,
+    ColumnsByTable, HiddenColumns, Parameters, ParsedStatement, QueryPart, Session, StatementKind, TableRef, Views,
+    bind_names, desugar, inline_views, mark_decimal_literals, parse_table_statement, parse_with, table_refs,
 };
 use shoal_tables::table::{PathReference, ReadOptions};
 use shoal_types::{Error, QuerySource, Result};
@@ -70,8 +70,8 @@ pub(crate) struct SqlQuery {
 }
 
 impl SqlQuery {
-    /// The names of the front ends for SQL: plain text, and text with parameters.
-    pub(crate) const FRONT_ENDS: [&str; 2] = [QuerySource::SQL, Parameters::FRONT_END];
+    /// The names of the front ends for SQL: plain text, text with parameters, and text in a session.
+    pub(crate) const FRONT_ENDS: [&str; 3] = [QuerySource::SQL, Parameters::FRONT_END, Session::FRONT_END];
 
     /// Parses a statement and binds its parameters. Returns the query inside it, and the kind of statement.
     pub(crate) fn derive(source: &QuerySource, derivation: &QueryDerivation) -> Result<(Box<Self>, StatementKind)> {
@@ -84,6 +84,7 @@ impl SqlQuery {
                 ParsedStatement { statement: whole.query(part)?, kind: StatementKind::Query }
             }
         };
+        parameters.apply_settings(&mut statement)?;
         inline_views(&mut statement, &derivation.views)?;
         desugar(&mut statement)?;
         let hidden = HiddenColumns::of(&statement);

@@ -38,7 +38,7 @@ impl Planner {
             answer: true,
             snapshots: Vec::new(),
         };
-        let fragment = wire::encode(&Fragment { engine: self.version.clone(), part: FragmentBody::Stage(fragment) })?;
+        let fragment = wire::encode(&Fragment::new(&self.version, FragmentBody::Stage(fragment)))?;
         let stage = StagePlan {
             title: "what is known".into(),
             fragment,

@@ -19,7 +19,7 @@ impl Planner {
         detail: DescriptionDetail,
         planning: &Arc<dyn Planning>,
     ) -> Result<SourceDescription> {
-        let catalog = Catalog::new(self, planning);
+        let (catalog, source) = &Catalog::of_source(self, planning, source).await?;
         let query = catalog.prepare_source(source).await?;
         let schema = catalog.schema_of(&query).await?;
         let stream = StreamWriter::try_new(Vec::new(), &schema).and_then(StreamWriter::into_inner);

@@ -10,7 +10,7 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use serde::{Deserialize, Serialize};
 use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::TableSnapshot;
-use shoal_types::{Error, QuerySource, StagePlan, wire};
+use shoal_types::{Error, JobPlan, QuerySource, StagePlan, wire};
 
 use super::codec::{ShoalCodec, decode_plan, encode_plan};
 use super::context::PlanningContext;
@@ -33,12 +33,29 @@ pub(crate) struct Fragment {
     /// The version of the engine that planned it. No other version can read it.
     pub engine: String,
     pub part: FragmentBody,
+    /// What the schema of the answer says beside the columns.
+    pub answer_metadata: BTreeMap<String, String>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum FragmentBody {
     Stage(StageFragment),
     SingleTask(SingleTaskFragment),
+}
+
+impl Fragment {
+    pub(crate) fn new(engine: &str, part: FragmentBody) -> Self {
+        Self { engine: engine.to_owned(), part, answer_metadata: BTreeMap::new() }
+    }
+}
+
+/// Adds a key to the metadata of the schema of a job's answer.
+pub(crate) fn with_answer_metadata(mut job: JobPlan, key: &str, value: String) -> Result<JobPlan, Error> {
+    let last = job.stages.last_mut().ok_or_else(|| Error::bug("a job has no stage"))?;
+    let mut fragment: Fragment = wire::decode(&last.fragment)?;
+    fragment.answer_metadata.insert(key.to_owned(), value);
+    last.fragment = wire::encode(&fragment)?;
+    Ok(job)
 }
 
 /// One stage of a plan that was cut.
@@ -136,7 +153,7 @@ pub(super) fn stage_plan(
         answer,
         snapshots: snapshots.into_values().collect(),
     });
-    let fragment = wire::encode(&Fragment { engine: context.planner.version.clone(), part })?;
+    let fragment = wire::encode(&Fragment::new(&context.planner.version, part))?;
     let title = distributable::title(draft.plan.as_ref());
     let stage = StagePlan { title, fragment, partitions, buckets, inputs: draft.inputs.clone(), chunks };
     Ok(EncodedStage { stage, is_repeatable: codec.is_repeatable() })

@@ -52,7 +52,7 @@ impl Catalog<'_> {
         let may_be_view = matches!(request.optional, Some(OptionalTable::Stored)) && !request.is_delta;
         let Some(folder) = request.folder.as_ref().filter(|_| may_be_view) else { return Ok(None) };
         let Some(CatalogEntry::View(view, _)) = self.entry(folder).await? else { return Ok(None) };
-        let source = QuerySource::sql(&view.statement);
+        let source = view.source()?;
         let (query, _) = self.prepare_sql(&source, QueryDerivation::rows(), None).await?;
         let (reference, derivation) = (request.reference.clone(), query.derivation);
         Ok(Some(ViewSnapshot { reference, source, derivation, tables: query.tables, live: query.live }))

@@ -3,13 +3,12 @@
 use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
-use chrono::Utc;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use shoal_arrow::error::refuse_unknown_schemes;
 use shoal_delta::AsOf;
 use shoal_ports::{Planning, TableFile};
-use shoal_sql::{StatementKind, TARGET_TABLE, TableVersion, ViewBody, table_folder, tables_of};
+use shoal_sql::{Session, StatementKind, TARGET_TABLE, TableName, TableVersion, ViewBody, table_folder, tables_of};
 use shoal_tables::snapshot::{ByteSource, FileSnapshot};
 use shoal_tables::table::{
     PathReference, SchemaCorrection, TABLE_FILES_MAX, TableSnapshot, expand_archives, split_archive_path,
@@ -20,7 +19,7 @@ use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder
 use super::optional_table::ViewSnapshot;
 use super::session_pool::settle_types;
 use super::stored_options::apply_stored_options;
-use crate::catalog::{Catalog, CatalogEntry, CatalogTable};
+use crate::catalog::{Catalog, CatalogEntry, CatalogTable, no_table};
 use crate::front_end::{ParsedQuery, QueryDerivation, SqlQuery, TableRequest};
 use crate::live::{LiveLookup, LiveSnapshot};
 
@@ -112,7 +111,7 @@ impl Catalog<'_> {
         mut target: Option<TargetFiles<'_>>,
     ) -> Result<PreparedQuery> {
         refuse_unknown_schemes(parsed.tables().iter().flat_map(|table| &table.reference.patterns).map(String::as_str))?;
-        let lookup = LiveLookup::new(self.planner.corrections.of(source));
+        let lookup = LiveLookup::new(self.planner.corrections.of(&Session::default().adopt(source)?));
         let lookups = parsed.tables().iter().map(|request| Box::pin(self.live_table(request, &lookup))).collect();
         let live = several_at_once(lookups).await?;
         let mut lookups = Vec::with_capacity(parsed.tables().len());
@@ -132,7 +131,7 @@ impl Catalog<'_> {
         let tables = several_at_once(lookups).await?.into_iter().flatten().collect();
         let views = self.views_among(parsed.tables()).await?;
         let (source, derivation) = (source.clone(), QueryDerivation::default());
-        let (live, now_us) = (live.into_iter().flatten().collect(), Utc::now().timestamp_micros());
+        let (live, now_us) = (live.into_iter().flatten().collect(), self.now_us());
         let mut query = PreparedQuery { source, derivation, parsed, tables, live, views, now_us };
         Box::pin(self.planner.skip_remote_partitions(&mut query, self.planning)).await;
         Ok(query)
@@ -186,7 +185,10 @@ impl Catalog<'_> {
     /// Returns the Delta table that a request names, in the version that it asks for.
     async fn stored_table(&self, request: &TableRequest) -> Result<Option<CatalogTable>> {
         let table = match self.folder_of(request).filter(|_| request.iceberg.is_none()) {
-            Some(folder) => self.table_in(&folder, request.version).await?,
+            Some(folder) => match self.table_in(&folder, request.version).await? {
+                None if self.is_overridden(&folder) => return Err(no_table(&TableName::of_folder(&folder))),
+                table => table,
+            },
             None => None,
         };
         if table.is_none() && request.is_delta && request.version.is_none() {

@@ -29,7 +29,7 @@ impl Planner {
         let (live, views, now_us) = (query.live.clone(), query.views.clone(), query.now_us);
         let part =
             FragmentBody::SingleTask(SingleTaskFragment { source, derivation, tables, live, views, now_us, sink });
-        let fragment = Fragment { engine: self.version.clone(), part };
+        let fragment = Fragment::new(&self.version, part);
         let stage = StagePlan {
             title: "the whole query".into(),
             fragment: wire::encode(&fragment)?,

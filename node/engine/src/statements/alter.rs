@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use arrow::datatypes::{Field, Schema};
 use shoal_delta::{Isolation, TableMetadata};
 use shoal_sql::DeclaredColumns;
-use shoal_types::{Error, JobPlan, QuerySource, Result};
+use shoal_types::{Error, JobPlan, Result};
 
 use super::create_table::declared_fields;
 use super::request::{StatementRequest, find_column};
@@ -95,10 +95,10 @@ pub(super) async fn comment(
             let what = format!("the {} {} has no comments", entry.kind(), request.name);
             Err(Error::invalid(what, "write them into its statement with --, and SHOW CREATE shows them"))
         }
-        (CatalogEntry::View(view, file), column) => {
+        (CatalogEntry::View(view, _), column) => {
             let mut view = ViewDefinition::clone(&view);
             if let Some(column) = column {
-                let source = QuerySource::sql(&view.statement);
+                let source = view.source()?;
                 let (query, _) = request.catalog.prepare_sql(&source, QueryDerivation::rows(), None).await?;
                 let schema = request.schema_of(&query).await?;
                 let column = schema.field(request.column(&schema, column)?).name();
@@ -107,7 +107,7 @@ pub(super) async fn comment(
             } else {
                 view.comment = text;
             }
-            request.catalog.store()?.replace(&file.file.name, view.to_bytes()?).await?;
+            request.catalog.replace_view(&request.name.folder, &view).await?;
             request.summary(None)
         }
     }

@@ -9,8 +9,8 @@ use shoal_sql::{
 };
 use shoal_tables::intake::can_take;
 use shoal_types::{
-    Error, ErrorClass, Format, JobPlan, LiveDefinition, LiveKind, LiveRef, ObjectName, QuerySource, Result,
-    WatermarkRule, is_remote_url,
+    Error, ErrorClass, Format, JobPlan, LiveDefinition, LiveKind, LiveRef, ObjectName, Result, WatermarkRule,
+    is_remote_url,
 };
 
 use super::create_table::{claim_folder, name_is_taken};
@@ -85,7 +85,7 @@ fn check_statement(request: &StatementRequest<'_>, kind: LiveKind, if_exists: If
         let hint = "call it SCHEMA.NAME, as in live.bids, or 'live/bids', without the ending of a file";
         return Err(Error::invalid(format!("'{folder}' cannot be the name of a {kind}"), hint));
     }
-    if request.source.front_end != QuerySource::SQL {
+    if shoal_sql::Parameters::decode(request.source)?.1.has_values() {
         return Err(Error::invalid(format!("a {kind} cannot have parameters"), "write the values into the statement"));
     }
     if if_exists == IfExists::Replace && kind != LiveKind::View {

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use arrow::datatypes::{Field, Schema};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_delta::{DropEnd, Isolation, TableMetadata, checked_properties, storable_type};
-use shoal_sql::{CreateTable, DeclaredColumns, IfExists, QueryPart};
+use shoal_sql::{CreateTable, DeclaredColumns, IfExists, QueryPart, StoredKind};
 use shoal_tables::spelling::store_spellings;
 use shoal_types::{Error, JobPlan, Result};
 
@@ -43,6 +43,9 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
         return Err(Error::invalid(what, "give as many; they meet by position"));
     }
     let metadata = metadata(request, create, &schema)?;
+    if replaced.is_none() {
+        request.catalog.new_home(&request.name.folder, StoredKind::Table).await?;
+    }
     let operation = if replaced.is_some() { "REPLACE TABLE" } else { "CREATE TABLE" };
     let operation = if query.is_some() { format!("{operation} AS SELECT") } else { operation.to_owned() };
     let mut transaction = request.begin(&operation, replaced.as_deref(), Isolation::Replaces);
@@ -111,6 +114,9 @@ pub(super) fn name_is_taken(request: &StatementRequest<'_>, by: &CatalogEntry) -
 /// Makes sure that a new table or view hides no files, and meets no rest of a dropped table.
 pub(super) async fn claim_folder(request: &StatementRequest<'_>) -> Result<()> {
     let folder = &request.name.folder;
+    if request.catalog.is_overridden(folder) {
+        return Ok(());
+    }
     super::OutputChange::CreateTable.check(folder, request.catalog.planning).await?;
     if request.catalog.log(folder)?.finish_drop().await? == Some(DropEnd::Undropped) {
         request.catalog.forget(folder);

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use shoal_sql::{CreateView, IfExists, QueryPart, table_folder};
-use shoal_types::{Error, JobPlan, QuerySource, Result, is_remote_url};
+use shoal_sql::{CreateView, IfExists, Parameters, QueryPart, SessionSettings, TEMPORARY_SCHEMA, table_folder};
+use shoal_types::{Error, JobPlan, Result, is_remote_url};
 
 use super::create_table::{claim_folder, name_is_taken};
 use super::repeated::is_written;
@@ -18,7 +18,8 @@ pub(super) async fn view(request: &StatementRequest<'_>, create: &CreateView) ->
         let hint = "call it SCHEMA.NAME; its query or LOCATION may name URLs";
         return Err(Error::invalid("a view or an external table cannot be kept at a URL", hint));
     }
-    if request.source.front_end != QuerySource::SQL {
+    let (_, parameters) = Parameters::decode(request.source)?;
+    if parameters.has_values() {
         return Err(Error::invalid("a view cannot have parameters", "write the values into its query"));
     }
     match (request.catalog.entry(&name.folder).await?, create.if_exists) {
@@ -42,10 +43,12 @@ pub(super) async fn view(request: &StatementRequest<'_>, create: &CreateView) ->
     request.schema_of(&query).await?;
     let (statement, comment) = (request.text.trim().to_owned(), create.comment.clone());
     let (is_external, created_by) = (create.is_external, Some(request.id.clone()));
-    let view = ViewDefinition { statement, is_external, comment, column_comments: BTreeMap::new(), created_by };
+    let settings = parameters.settings().and_then(|settings| kept_settings(request, settings));
+    let view =
+        ViewDefinition { statement, is_external, comment, column_comments: BTreeMap::new(), created_by, settings };
     let (file, content) = (ViewDefinition::file_name(&name.folder), view.to_bytes()?);
-    if create.if_exists == IfExists::Replace {
-        store.replace(&file, content).await?;
+    if create.if_exists == IfExists::Replace || request.catalog.is_private(&name.folder) {
+        request.catalog.replace_view(&name.folder, &view).await?;
     } else if !store.create(&file, content.clone()).await?
         && create.if_exists == IfExists::Fail
         && !is_written(request, &file, &content).await?
@@ -58,10 +61,26 @@ pub(super) async fn view(request: &StatementRequest<'_>, create: &CreateView) ->
     request.summary(None)
 }
 
+/// Returns what a view needs of its session's settings.
+fn kept_settings(request: &StatementRequest<'_>, settings: &SessionSettings) -> Option<SessionSettings> {
+    let mut settings = settings.clone();
+    settings.of_client.clear();
+    if request.catalog.temporary_name(&request.name.folder).is_some() {
+        return Some(settings);
+    }
+    settings.found_in.retain(|_, schema| schema != TEMPORARY_SCHEMA);
+    Some(settings).filter(|settings| *settings != SessionSettings::default())
+}
+
 /// Refuses a query that is to be stored, and reads a table that only this statement has.
 pub(super) fn refuse_aliases(request: &StatementRequest<'_>, query: &PreparedQuery) -> Result<()> {
-    let mut tables = query.parsed.tables().iter().flat_map(|table| &table.reference.patterns);
-    match tables.find(|table| request.catalog.planning.alias_target(table).is_some()) {
+    let (catalog, tables) = (request.catalog, query.parsed.tables());
+    let views = query.derivation.views.keys().filter_map(|path| table_folder(path));
+    let mut folders = tables.iter().filter_map(|table| table.folder.clone()).chain(views);
+    let temporary = folders.find_map(|folder| catalog.temporary_name(&folder).map(str::to_owned));
+    let mut patterns = tables.iter().flat_map(|table| &table.reference.patterns);
+    let alias = patterns.find(|table| catalog.planning.alias_target(table).is_some());
+    match alias.or(temporary.as_ref().filter(|_| catalog.temporary_name(&request.name.folder).is_none())) {
         Some(table) => Err(Error::invalid(
             format!("{table} lasts for this statement only, or its script"),
             "store it with CREATE TABLE SCHEMA.NAME",
@@ -74,10 +93,22 @@ pub(super) async fn schema(request: &StatementRequest<'_>, if_not_exists: bool) 
     let name = request.name;
     let has_tables = !request.catalog.entries_in(&name.folder).await?.is_empty();
     let file = format!("{}/{SCHEMA_FILE}", name.folder);
-    let content = Bytes::from(format!("{}\n", serde_json::json!({ "created_by": request.id })));
-    let is_new = !has_tables && request.catalog.store()?.create(&file, content.clone()).await?;
+    let content = schema_definition(&request.id);
+    let is_new = !has_tables
+        && match request.catalog.is_in_transaction() {
+            true => !request.catalog.is_schema_created(&name.folder).await?,
+            false => request.catalog.store()?.create(&file, content.clone()).await?,
+        };
+    if is_new {
+        request.catalog.with_transaction(|it| it.changes.schemas.insert(name.folder.clone(), true));
+    }
     if !is_new && !if_not_exists && !is_written(request, &file, &content).await? {
         return Err(Error::invalid(format!("the schema {name} exists already"), "say CREATE SCHEMA IF NOT EXISTS"));
     }
     request.summary(None)
+}
+
+/// The content of the file of a schema that the transaction `id` creates.
+pub(super) fn schema_definition(id: &str) -> Bytes {
+    format!("{}\n", serde_json::json!({ "created_by": id })).into()
 }

@@ -3,12 +3,12 @@
 use arrow::array::{RecordBatch, new_null_array};
 use arrow::datatypes::DataType;
 use shoal_delta::DropEnd;
-use shoal_sql::DropKind;
+use shoal_sql::{DropKind, TableName};
 use shoal_types::{Error, JobPlan, LiveKind, Result};
 
 use super::request::{StatementRequest, rows_in};
 use super::undrop::delete_expired;
-use crate::catalog::{CatalogEntry, SCHEMA_FILE};
+use crate::catalog::{Catalog, CatalogEntry, CatalogTable, SCHEMA_FILE};
 use crate::writer::{RowCounts, change_summary};
 
 /// `retain_ms` is how long a table can be undropped, if not as long as it says itself.
@@ -19,14 +19,15 @@ pub(super) async fn plan(
     retain_ms: Option<u64>,
 ) -> Result<JobPlan> {
     let (name, catalog) = (request.name, request.catalog);
-    let log = catalog.log(&name.folder)?;
-    if kind != DropKind::View {
-        delete_expired(&log).await;
+    let is_private = catalog.is_private(&name.folder);
+    if kind != DropKind::View && !is_private {
+        delete_expired(&catalog.log(&name.folder)?).await;
     }
     if kind == DropKind::Schema {
         return schema(request, if_exists).await;
     }
-    if kind == DropKind::Table && catalog.entry(&name.folder).await?.is_none() {
+    if kind == DropKind::Table && !is_private && catalog.entry(&name.folder).await?.is_none() {
+        let log = catalog.log(&name.folder)?;
         // A repeated purge must not go on to the earlier tables of the name.
         let purges = retain_ms == Some(0) && (!request.is_repeated() || log.is_half_dropped().await?);
         if purges && log.purge_dropped().await? || log.finish_drop().await? == Some(DropEnd::Dropped) {
@@ -44,19 +45,10 @@ pub(super) async fn plan(
     };
     match (&entry, kind) {
         (CatalogEntry::Table(table), DropKind::Table) => {
-            let of_table = || {
-                table.snapshot.metadata.drop_retention_ms().map_err(|error| {
-                    Error::invalid(error.to_string(), format!("say DROP TABLE {} RETAIN 24 HOURS", name.as_sql()))
-                })
-            };
-            match retain_ms.map_or_else(of_table, Ok)? {
-                0 => log.drop_table(&table.snapshot, &request.id).await?,
-                retain_ms => {
-                    log.drop_to_trash(&table.snapshot, &request.id, retain_ms).await?;
-                    if let Err(error) = catalog.planning.schedule_purge(&name.folder, retain_ms).await {
-                        tracing::warn!(%error, table = %name, "a dropped table stays until the next DROP or VACUUM");
-                    }
-                }
+            let retain_ms = retain_ms.map_or_else(|| own_retention_ms(table, name), Ok)?;
+            match is_private {
+                true => catalog.drop_privately(&name.folder, Some(retain_ms)).await?,
+                false => drop_table(catalog, table, &request.id, retain_ms).await?,
             }
             let counts = RowCounts { deleted: rows_in(&table.snapshot.files), ..RowCounts::default() };
             request.answer(&change_summary(&name.shown, None, counts)?)
@@ -66,11 +58,33 @@ pub(super) async fn plan(
                 let what = format!("the external table {name} has no files of its own, and cannot be undropped");
                 return Err(Error::invalid(what, "leave out RETAIN; SHOW CREATE TABLE gives its definition"));
             }
-            catalog.store()?.remove(file).await?;
+            match is_private {
+                true => catalog.drop_privately(&name.folder, None).await?,
+                false => catalog.store()?.remove(file).await?,
+            }
             request.summary(None)
         }
         _ => Err(other_kind(request, &entry, if kind == DropKind::Table { "table" } else { "view" })),
     }
+}
+
+/// Returns how long a table can be undropped, by its own properties.
+pub(super) fn own_retention_ms(table: &CatalogTable, name: &TableName) -> Result<u64> {
+    let hint = || format!("say DROP TABLE {} RETAIN 24 HOURS", name.as_sql());
+    table.snapshot.metadata.drop_retention_ms().map_err(|error| Error::invalid(error.to_string(), hint()))
+}
+
+/// Drops a table for everybody.
+pub(super) async fn drop_table(catalog: &Catalog<'_>, table: &CatalogTable, id: &str, retain_ms: u64) -> Result<()> {
+    let CatalogTable { log, snapshot } = table;
+    if retain_ms == 0 {
+        return log.drop_table(snapshot, id).await;
+    }
+    log.drop_to_trash(snapshot, id, retain_ms).await?;
+    if let Err(error) = catalog.planning.schedule_purge(log.folder(), retain_ms).await {
+        tracing::warn!(%error, table = log.folder(), "a dropped table stays until the next DROP or VACUUM");
+    }
+    Ok(())
 }
 
 /// Drops a source, a materialized view or a sink.
@@ -119,7 +133,12 @@ async fn schema(request: &StatementRequest<'_>, if_exists: bool) -> Result<JobPl
             "drop what it has first",
         ));
     }
-    match store.find(&format!("{}/{SCHEMA_FILE}", name.folder)).await? {
+    let is_private = request.catalog.is_in_transaction();
+    if is_private && request.catalog.is_schema_created(&name.folder).await? {
+        request.catalog.with_transaction(|it| it.changes.schemas.insert(name.folder.clone(), false));
+        return request.summary(None);
+    }
+    match store.find(&format!("{}/{SCHEMA_FILE}", name.folder)).await?.filter(|_| !is_private) {
         Some(file) => store.remove(&file).await?,
         None if if_exists || request.is_repeated() => {}
         None => {

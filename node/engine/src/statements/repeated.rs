@@ -15,6 +15,7 @@ use uuid::{Builder, Uuid};
 
 use super::CatalogChange;
 use super::request::StatementRequest;
+use super::transaction::is_commit;
 use crate::catalog::{Catalog, CatalogEntry};
 use crate::front_end::{SqlQuery, WriteFormat};
 use crate::planner::Planner;
@@ -22,9 +23,12 @@ use crate::writer::{RowCounts, change_summary};
 
 /// Returns the id of a statement's transaction: that of its job as a UUID, or a random one without a job.
 pub(super) fn transaction_id(planning: &Arc<dyn Planning>) -> String {
-    let Some(job) = planning.job() else { return Uuid::new_v4().to_string() };
+    planning.job().map_or_else(|| Uuid::new_v4().to_string(), |job| uuid_of(job.as_bytes()))
+}
+
+pub(super) fn uuid_of(seed: &[u8]) -> String {
     let mut bytes = [0; 16];
-    blake3::Hasher::new().update(job.as_bytes()).finalize_xof().fill(&mut bytes);
+    blake3::Hasher::new().update(seed).finalize_xof().fill(&mut bytes);
     Builder::from_random_bytes(bytes).into_uuid().to_string()
 }
 
@@ -51,9 +55,12 @@ pub(crate) async fn find_commit(
     since_ms: u64,
     planning: &Arc<dyn Planning>,
 ) -> Result<CommitSearch> {
+    if is_commit(source) {
+        return Ok(CommitSearch::Absent);
+    }
+    let (catalog, source) = &Catalog::of_source(planner, planning, source).await?;
     let Some((name, title)) = written_table(planner, source)? else { return Ok(CommitSearch::Untraceable) };
-    let catalog = Catalog::new(planner, planning);
-    if catalog.live(&name.folder).await?.is_some() {
+    if catalog.is_private(&name.folder) || catalog.live(&name.folder).await?.is_some() {
         return Ok(CommitSearch::Untraceable);
     }
     let log = catalog.log(&name.folder)?;

@@ -50,6 +50,7 @@ impl StatementRequest<'_> {
     pub(super) fn begin(&self, operation: &str, read: Option<&Snapshot>, isolation: Isolation) -> Transaction {
         let mut transaction = Transaction::new(self.id.clone(), operation, read, isolation);
         transaction.progress.clone_from(&self.progress);
+        transaction.pending = read.and_then(|_| self.catalog.pending_place(&self.name.folder));
         transaction
     }
 
@@ -66,6 +67,11 @@ impl StatementRequest<'_> {
     pub(super) async fn job(&self, query: &PreparedQuery, mut sink: Sink) -> Result<JobPlan> {
         if let Sink::Write(write) = &mut sink {
             Box::pin(self.add_reads(query, write)).await?;
+            if let WriteDestination::Table { transaction, .. } = &write.destination
+                && let Some(place) = &transaction.pending
+            {
+                self.catalog.leave_to_job(place);
+            }
         }
         let Catalog { planner, planning, .. } = self.catalog;
         Ok(Box::pin(planner.plan_job(query, self.task_memory_bytes, planning, sink)).await?.job)
@@ -92,7 +98,7 @@ impl StatementRequest<'_> {
         let schema = metadata.schema()?;
         let partition_columns = metadata.partition_columns.iter().map(|name| self.column(&schema, name));
         let files = FileLayout {
-            folder: self.name.folder.clone(),
+            folder: self.catalog.home(&self.name.folder)?,
             schema: encode_schema(&schema).map_err(planning_error)?,
             sources: columns.sources,
             action: columns.action,

@@ -7,7 +7,7 @@ use super::request::StatementRequest;
 use super::upkeep::{Writer, keep_table};
 use super::{
     alter, change_rows, copy, create_live, create_table, create_view, drop, history, insert, optimize, repeated,
-    restore, show_create, undrop, vacuum,
+    restore, show_create, transaction, undrop, vacuum,
 };
 use crate::catalog::Catalog;
 
@@ -28,7 +28,8 @@ pub(super) async fn plan(
             | TableAction::Vacuum { is_dry_run: true, .. }
     );
     if !only_reads {
-        catalog.planning.check_write(&statement.name.folder)?;
+        catalog.check_write(&statement.name.folder)?;
+        transaction::check_allowed(catalog, statement).await?;
     }
     if matches!(statement.action, TableAction::CreateTable(_) | TableAction::Insert(_) | TableAction::ChangeRows(_)) {
         Box::pin(keep_table(catalog, &statement.name, Writer::Statement, task_memory_bytes)).await?;

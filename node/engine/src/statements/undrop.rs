@@ -11,6 +11,7 @@ use shoal_types::{Error, JobPlan, Result};
 
 use super::request::{StatementRequest, batch, rows_in};
 use crate::catalog::CatalogEntry;
+use crate::catalog::scratch::{delete_expired_scratch, is_in_scratch, scratch_root};
 use crate::writer::{RowCounts, change_summary};
 
 pub(super) async fn plan(request: &StatementRequest<'_>, id: Option<&str>) -> Result<JobPlan> {
@@ -85,6 +86,9 @@ pub(super) async fn delete_expired(log: &DeltaLog) {
 /// Like [`delete_expired`], for the mesh's own round. It fails if a table stays.
 pub(crate) async fn purge_expired(table: &str, planning: &Arc<dyn Planning>) -> Result<()> {
     let Some(store) = planning.table_store() else { return Ok(()) };
+    if is_in_scratch(table) {
+        return delete_expired_scratch(&store, &scratch_root(table, &planning.caller())).await;
+    }
     let log = DeltaLog::new(store, table);
     for (trash, _) in log.trashes() {
         trash.delete_expired().await?;

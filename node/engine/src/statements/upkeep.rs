@@ -62,6 +62,9 @@ pub(super) async fn keep_table(
     writer: Writer,
     task_memory_bytes: u64,
 ) -> Result<()> {
+    if catalog.is_private(&name.folder) {
+        return Ok(());
+    }
     // A repeated statement is about to search the log for its own commit.
     if catalog.planning.is_repeated() || catalog.planning.caller().check_write(&name.folder).is_err() {
         return Ok(());

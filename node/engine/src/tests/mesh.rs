@@ -17,6 +17,7 @@ use futures::future::{BoxFuture, FutureExt};
 use futures::{StreamExt, TryStreamExt};
 use globset::Glob;
 use shoal_ports::{ByteStream, Compute, FrameStream, LiveStore, Planning, TableFile, TableSource, TableStore, TaskIo};
+use shoal_sql::Session;
 use shoal_types::{
     ChunkId, ChunkRef, Error, Etag, Fingerprint, Format, FragmentId, InputPin, JobId, JobPlan, Live, Manifest,
     ObjectName, OutputId, PeerId, Query, Result, StageId, TaskId, TaskReport, TaskSpec,
@@ -177,6 +178,17 @@ impl Mesh {
             }
         }
         panic!("the query was planned {PLANS_MAX} times");
+    }
+
+    /// Runs a statement of a session, which any engine plans, and takes the session that its answer brings.
+    pub(super) async fn sql_in(self: &Arc<Self>, session: &mut Session, sql: &str) -> Result<Answer> {
+        let (engine, memory) = (&self.engines[self.odd() as usize % self.engines.len()], Query::TASK_MEMORY_BYTES);
+        let plan = engine.plan_source(session.source(sql, None)?, memory, Arc::new(Asker(Arc::clone(self)))).await?;
+        let answer = self.run(plan, memory).await?;
+        if let Some(next) = Session::of_answer(&answer.schema)? {
+            *session = next;
+        }
+        Ok(answer)
     }
 
     /// Runs every task of a job, those of a stage in any order, on any engine.

@@ -20,10 +20,11 @@ impl StatementParser {
         let replaces = self.take("OR REPLACE");
         if let Some(kind) = self.live_kind() {
             let if_exists = self.if_exists(replaces)?;
-            let name = TableName::of(&self.inner.parse_object_name(false)?)?;
+            let name = self.new_name(false)?;
             return Ok((name, TableAction::CreateLive(Box::new(self.live_definition(kind, if_exists)?))));
         }
-        if self.take("TEMP") || self.take("TEMPORARY") {
+        let is_temporary = ["TEMP", "TEMPORARY", "LOCAL TEMP", "LOCAL TEMPORARY"].iter().any(|words| self.take(words));
+        if is_temporary && self.settings.is_none() {
             let hint = "here each statement stands alone: name a query with WITH, or store its rows as SCHEMA.NAME";
             return refuse("a temporary table or view lasts for a script of shoal sql", hint);
         }
@@ -35,12 +36,15 @@ impl StatementParser {
             );
         };
         let if_exists = self.if_exists(replaces)?;
-        let name = self.inner.parse_object_name(false)?;
         if kind == "SCHEMA" {
+            if is_temporary {
+                return refuse("a schema cannot be temporary", "leave out TEMP");
+            }
+            let name = self.inner.parse_object_name(false)?;
             let action = TableAction::CreateSchema { if_not_exists: if_exists != IfExists::Fail };
             return Ok((TableName::of_schema(&name)?, action));
         }
-        let name = TableName::of(&name)?;
+        let name = self.new_name(is_temporary)?;
         let action = match kind {
             "TABLE" => TableAction::CreateTable(Box::new(self.table_definition(if_exists)?)),
             "VIEW" => TableAction::CreateView(Box::new(self.view_definition(if_exists)?)),
@@ -210,7 +214,7 @@ impl StatementParser {
         let column = if is_column { name.0.pop().and_then(|part| Some(part.as_ident()?.value.clone())) } else { None };
         self.expect("IS")?;
         let text = if self.take("NULL") { None } else { Some(self.inner.parse_literal_string()?) };
-        Ok((TableName::of(&name)?, TableAction::Comment { column, text }))
+        Ok((self.existing_name(&name)?, TableAction::Comment { column, text }))
     }
 
     fn optional_comment(&mut self) -> ParseResult<Option<String>> {

@@ -66,7 +66,7 @@ impl StatementParser {
         if !self.take("TABLE") {
             return refuse("only a table can be undropped", "say UNDROP TABLE name; SHOW DROPPED TABLES lists them");
         }
-        let name = TableName::of(&self.inner.parse_object_name(false)?)?;
+        let name = self.next_name()?;
         let id = if self.take("WITH ID") { Some(self.inner.parse_literal_string()?) } else { None };
         Ok((name, TableAction::Undrop { id }))
     }

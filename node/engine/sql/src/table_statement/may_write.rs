@@ -5,35 +5,44 @@ use shoal_types::QuerySource;
 use super::parser::VERBS;
 use crate::parameters::Parameters;
 use crate::script::read_only::only_reads;
+use crate::session::{Session, TransactionControl, parse_transaction_control};
 use crate::words::leading_words;
 
 /// A longer text is not cut into tokens.
 const TOKENIZED_BYTES_MAX: usize = 16 << 10;
 
-/// Whether a statement of either SQL front end may change tables, views or objects. In doubt it may.
+/// Whether a statement of any SQL front end may change tables, views or objects. In doubt it may.
 ///
 /// The first word decides for most. A text that begins with `WITH` is searched once for a verb that writes, and only
 /// cut into tokens if it has one.
 pub fn may_write(source: &QuerySource) -> bool {
-    Parameters::text_of(source).is_some_and(|sql| text_may_write(&sql))
+    let Some(sql) = Parameters::text_of(source) else { return false };
+    let Ok(Some(Session { transaction, .. })) = Session::of_source(source) else { return text_may_write(&sql) };
+    match (parse_transaction_control(&sql), transaction) {
+        (Ok(Some(TransactionControl::Commit)), Some(transaction)) => transaction.has_written(),
+        (Ok(None), None) => text_may_write(&sql),
+        // Plain files do not wait for the commit.
+        (Ok(None), Some(_)) => text_may_write(&sql) && has_word(&sql, &["COPY"]),
+        _ => false,
+    }
 }
 
 fn text_may_write(sql: &str) -> bool {
     let words = leading_words(sql, 3);
     match words.first().map(|(word, _)| word.as_str()) {
         Some("WITH" | "DESCRIBE" | "DESC" | "SHOW") => {
-            has_verb(sql) && (sql.len() > TOKENIZED_BYTES_MAX || !only_reads(sql))
+            has_word(sql, &VERBS) && (sql.len() > TOKENIZED_BYTES_MAX || !only_reads(sql))
         }
-        Some("EXPLAIN") => words.get(1).is_some_and(|(word, _)| word == "ANALYZE") && has_verb(sql),
+        Some("EXPLAIN") => words.get(1).is_some_and(|(word, _)| word == "ANALYZE") && has_word(sql, &VERBS),
         Some(word) => VERBS.contains(&word),
         None => false,
     }
 }
 
 /// Whether a verb stands anywhere in the text, be it in a comment or a literal.
-fn has_verb(sql: &str) -> bool {
+fn has_word(sql: &str, verbs: &[&str]) -> bool {
     let mut words = sql.as_bytes().split(|byte| !byte.is_ascii_alphanumeric() && *byte != b'_');
-    words.any(|word| VERBS.iter().any(|verb| word.eq_ignore_ascii_case(verb.as_bytes())))
+    words.any(|word| verbs.iter().any(|verb| word.eq_ignore_ascii_case(verb.as_bytes())))
 }
 
 #[cfg(test)]

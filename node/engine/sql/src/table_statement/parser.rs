@@ -18,6 +18,7 @@ use crate::dialect::ShoalDialect;
 use crate::limits::{self, checked};
 use crate::parameters::Parameters;
 use crate::script::copy_options;
+use crate::session::{SessionSettings, TEMPORARY_SCHEMA, in_schema};
 use crate::shorthand::parse_with_shorthand;
 use crate::statement::{check_length, tokenize};
 use crate::syntax_error::explain;
@@ -28,6 +29,9 @@ pub(super) const VERBS: [&str; 20] = [
     "CREATE", "INSERT", "DELETE", "TRUNCATE", "UPDATE", "MERGE", "ALTER", "COMMENT", "DROP", "OPTIMIZE", "VACUUM",
     "COPY", "BEGIN", "START", "COMMIT", "ROLLBACK", "USE", "RESTORE", "UNDROP", "FSCK",
 ];
+
+pub(super) const SESSIONS: &str =
+    "run it in a script of shoal sql; Python has mesh.transaction(), and HTTP takes \"session\" beside \"sql\"";
 
 /// Why a statement is not taken.
 pub(super) enum ParseFault {
@@ -65,7 +69,7 @@ pub fn parse_table_statement(sql: &str, parameters: &Parameters) -> Result<Optio
         if !is_about_table(&tokens) {
             return Ok(Ok(None));
         }
-        match StatementParser::new(tokens).statement() {
+        match StatementParser::new(tokens, parameters).statement() {
             Ok(statement) => Ok(Ok(Some(statement))),
             Err(ParseFault::Refused(error)) => Ok(Err(error)),
             Err(ParseFault::Syntax(error)) => Err(DataFusionError::from(error)),
@@ -81,7 +85,7 @@ pub(crate) fn is_for_script(sql: &str) -> bool {
     const BEFORE_NAME: [&str; 10] =
         ["CREATE", "DROP", "OR", "REPLACE", "TEMP", "TEMPORARY", "TABLE", "VIEW", "IF NOT EXISTS", "IF EXISTS"];
     let Ok(tokens) = tokenize(sql, &Parameters::default()) else { return false };
-    let mut parser = StatementParser::new(tokens);
+    let mut parser = StatementParser::new(tokens, &Parameters::default());
     let words: Vec<&str> = BEFORE_NAME.into_iter().filter(|words| parser.take(words)).collect();
     let has = |one: &str, other: &str| words.contains(&one) || words.contains(&other);
     has("CREATE", "DROP")
@@ -122,13 +126,16 @@ pub(super) struct StatementParser {
     pub(super) with: Option<With>,
     /// Whether the statement ended with `EMIT ON WINDOW CLOSE`.
     pub(super) emits_on_close: bool,
+    /// `None` outside a session.
+    pub(super) settings: Option<SessionSettings>,
 }
 
 impl StatementParser {
-    fn new(mut tokens: Vec<TokenWithSpan>) -> Self {
+    fn new(mut tokens: Vec<TokenWithSpan>, parameters: &Parameters) -> Self {
         let emits_on_close = take_emit_clause(&mut tokens);
         let parser = Parser::new(&ShoalDialect).with_recursion_limit(limits::PARSER_DEPTH_MAX);
-        Self { inner: parser.with_tokens_with_locations(tokens), with: None, emits_on_close }
+        let settings = parameters.settings().cloned();
+        Self { inner: parser.with_tokens_with_locations(tokens), with: None, emits_on_close, settings }
     }
 
     fn statement(&mut self) -> ParseResult<TableStatement> {
@@ -151,7 +158,7 @@ impl StatementParser {
             "VACUUM" => self.vacuum()?,
             "COPY" => self.copy()?,
             word @ ("BEGIN" | "START" | "COMMIT" | "ROLLBACK") => {
-                return refuse(format!("{word} is not supported"), "each statement is a transaction of its own");
+                return refuse(format!("{word} needs a session, and this statement stands alone"), SESSIONS);
             }
             "USE" => return refuse("USE is not supported", "write the schema in each name: shop.orders"),
             "RESTORE" => self.restore()?,
@@ -223,7 +230,7 @@ impl StatementParser {
     fn drop(&mut self) -> ParseResult<(TableName, TableAction)> {
         if let Some(kind) = self.live_kind() {
             let if_exists = self.take("IF EXISTS");
-            let name = TableName::of(&self.inner.parse_object_name(false)?)?;
+            let name = self.next_name()?;
             let cascades = !self.take("RESTRICT") && self.take("CASCADE");
             return Ok((name, TableAction::DropLive { kind, if_exists, cascades }));
         }
@@ -236,7 +243,7 @@ impl StatementParser {
         };
         let if_exists = self.take("IF EXISTS");
         let name = self.inner.parse_object_name(false)?;
-        let name = if kind == DropKind::Schema { TableName::of_schema(&name)? } else { TableName::of(&name)? };
+        let name = if kind == DropKind::Schema { TableName::of_schema(&name)? } else { self.existing_name(&name)? };
         let retain_ms = match kind {
             DropKind::Table if self.take("PURGE") => Some(0),
             DropKind::Table => self.retain_ms()?,
@@ -293,7 +300,32 @@ impl StatementParser {
         if self.take("IF EXISTS") {
             return refuse("IF EXISTS is not supported in this statement", "leave it out");
         }
-        Ok(TableName::of(&self.inner.parse_object_name(false)?)?)
+        self.next_name()
+    }
+
+    /// Reads the name of something that exists.
+    pub(super) fn next_name(&mut self) -> ParseResult<TableName> {
+        let name = self.inner.parse_object_name(false)?;
+        Ok(self.existing_name(&name)?)
+    }
+
+    /// Checks a name, which may be bare if the session knows its schema.
+    pub(super) fn existing_name(&self, name: &ObjectName) -> Result<TableName> {
+        TableName::of(&self.settings.as_ref().map_or_else(|| name.clone(), |settings| settings.qualified(name)))
+    }
+
+    /// Reads the name of something that is created.
+    pub(super) fn new_name(&mut self, is_temporary: bool) -> ParseResult<TableName> {
+        let first = self.settings.as_ref().and_then(|settings| settings.search_path.first());
+        let schema = if is_temporary { Some(TEMPORARY_SCHEMA) } else { first.map(String::as_str) };
+        let name = TableName::of(&in_schema(&self.inner.parse_object_name(false)?, schema))?;
+        if is_temporary && name.folder.rsplit_once('/').is_none_or(|(schema, _)| schema != TEMPORARY_SCHEMA) {
+            return refuse(
+                format!("{name} is the name of a stored table"),
+                "a temporary one has no schema in its name",
+            );
+        }
+        Ok(name)
     }
 
     pub(super) fn query(&mut self) -> ParseResult<Box<Query>> {

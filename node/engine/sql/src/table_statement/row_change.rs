@@ -158,7 +158,7 @@ impl StatementParser {
             return refuse("MERGE ends with one or more WHEN clauses", MERGE);
         }
         let target = qualifier(name, alias.as_ref().map(|alias| &alias.name));
-        let name = TableName::of(name)?;
+        let name = self.existing_name(name)?;
         let clauses =
             merge.clauses.into_iter().map(|clause| merge_clause(clause, &target)).collect::<ParseResult<_>>()?;
         let change = self.row_change("MERGE", &target, Some((merge.source, *merge.on)), clauses);
@@ -170,7 +170,7 @@ impl StatementParser {
         let name = self.inner.parse_object_name(false)?;
         let has_alias = self.take("AS") || is_alias_of_target(&self.inner.peek_token().token);
         let alias = has_alias.then(|| self.inner.parse_identifier()).transpose()?;
-        Ok((TableName::of(&name)?, qualifier(&name, alias.as_ref())))
+        Ok((self.existing_name(&name)?, qualifier(&name, alias.as_ref())))
     }
 
     fn condition(&mut self) -> ParseResult<Option<Expr>> {

@@ -1,16 +1,28 @@
 //! Scripts whose statements the engine runs itself, in one partition and in many.
+//!
+//! `connection NAME` runs the next statement in a session. If the name begins with `pg`, it is one of PostgreSQL's clients.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
-use sqllogictest::{DefaultColumnType, Record, SortMode, StatementExpect};
+use shoal_sql::{Session, SqlDialect};
+use sqllogictest::{Connection, DefaultColumnType, Record, SortMode, StatementExpect};
 
 use super::check;
 use super::compare::cells;
 use crate::EngineConfig;
 use crate::tests::mesh::Mesh;
 
+fn new_session(name: &str) -> Session {
+    let mut session = Session::default();
+    if name.starts_with("pg") {
+        (session.settings.dialect, session.settings.search_path) = (SqlDialect::Postgres, vec!["public".into()]);
+    }
+    session
+}
+
 async fn run(file: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/tests/tables").join(file);
+    let path = Path::new("src/tests/tables").join(file);
     let mut wrong = String::new();
     for target in [1 << 30, 512] {
         let mesh =
@@ -19,9 +31,20 @@ async fn run(file: &str) {
         mesh.put("raw/spelled.csv", "day,amount\n15/01/2026,\"1,250.50\"\n27/03/2026,1.50\n");
         mesh.put("more/codes.csv", "id;flag;code;at;sum\n1;TRUE;1,50;2026-01-15T08:30;123456789012345,678\n");
         mesh.put("raw/y=1/codes.jsonl", r#"{"id": 2, "flag": false, "code": 1e3, "at": {"a": 1}, "sum": 2.5e-1}"#);
+        let mut sessions = BTreeMap::new();
         for record in sqllogictest::parse_file::<DefaultColumnType>(&path).unwrap() {
-            let rows = async |sql: &str| {
-                mesh.sql(sql).await.map(|answer| cells(&answer.batches)).map_err(|error| error.to_string())
+            let connection = match &record {
+                Record::Query { connection, .. } | Record::Statement { connection, .. } => connection.clone(),
+                _ => continue,
+            };
+            let mut rows = async |sql: &str| {
+                let answer = match &connection {
+                    Connection::Default => mesh.sql(sql).await,
+                    Connection::Named(name) => {
+                        mesh.sql_in(sessions.entry(name.clone()).or_insert_with(|| new_session(name)), sql).await
+                    }
+                };
+                answer.map(|answer| cells(&answer.batches)).map_err(|error| error.to_string())
             };
             let (outcome, place, sql) = match record {
                 Record::Query { sql, expected, loc, .. } => {

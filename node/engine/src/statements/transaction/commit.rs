@@ -1,0 +1,250 @@
+//! Takes the steps of a commit. Each knows whether it was taken before, so any peer can repeat the whole.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use shoal_delta::{Isolation, PreparedCommit, Transaction};
+use shoal_sql::{OpenTransaction, TableName};
+use shoal_types::{Error, ErrorClass, Result, wire};
+
+use super::fate::Fate;
+use super::steps::{CommitSteps, Step, StepAction};
+use crate::catalog::{Catalog, CatalogEntry, CatalogTable, SCHEMA_FILE, ViewDefinition};
+use crate::statements::create_view::schema_definition;
+use crate::statements::drop::{drop_table, own_retention_ms};
+use crate::statements::repeated::uuid_of;
+use crate::statements::request::rows_in;
+use crate::statements::upkeep::{Writer, keep_table};
+
+/// Makes all changes of a transaction visible, or none.
+pub(super) async fn commit(
+    catalog: &Catalog<'_>,
+    transaction: &OpenTransaction,
+    steps: &CommitSteps,
+    task_memory_bytes: u64,
+) -> Result<()> {
+    let committer = Committer { catalog, transaction, digest: wire::encode(&(&transaction.id, &transaction.changes))? };
+    let deciding: Vec<&Step> = steps.creations.iter().chain(&steps.contested).collect();
+    deciding.iter().copied().chain(&steps.rest).try_for_each(|step| catalog.planning.check_write(&step.folder))?;
+    Fate::Commit.decide(catalog, transaction).await?;
+    if let Err(error) = committer.decide(&deciding, &steps.rest).await {
+        if error.class() != ErrorClass::User || error.is_in_doubt() {
+            return Err(error);
+        }
+        // Another attempt may have committed, and deleted what this one was about to read.
+        if deciding.is_empty() || !committer.untaken(&deciding).await?.is_empty() {
+            for step in &steps.creations {
+                committer.undo(step).await.map_err(Error::after_write)?;
+            }
+            Fate::give_up(catalog, transaction).await?;
+            return Err(error);
+        }
+    }
+    committer.finish(&steps.rest).await.map_err(Error::after_write)?;
+    for Step { folder, .. } in &steps.contested {
+        let (outside, name) = (Catalog::new(catalog.planner, catalog.planning), TableName::of_folder(folder));
+        if let Err(error) = Box::pin(keep_table(&outside, &name, Writer::Statement, task_memory_bytes)).await {
+            tracing::warn!(%error, table = %name, "the upkeep of a table waits for its next write");
+        }
+    }
+    Ok(())
+}
+
+struct Committer<'a> {
+    catalog: &'a Catalog<'a>,
+    transaction: &'a OpenTransaction,
+    /// The same for all attempts at the commit.
+    digest: Bytes,
+}
+
+/// A step whose slow part is done.
+enum PreparedStep {
+    Commit(Box<PreparedCommit>),
+    CreateView(Bytes),
+    ReplaceView(Bytes),
+    DropTable(CatalogTable, u64),
+    CreateSchema,
+    /// Removes the file of this name.
+    Remove(String),
+}
+
+impl Committer<'_> {
+    /// Checks all that can be checked, and then takes the steps that can fail in quick succession.
+    async fn decide(&self, deciding: &[&Step], rest: &[Step]) -> Result<()> {
+        let (untaken, mut prepared) = (self.untaken(deciding).await?, Vec::new());
+        for step in &untaken {
+            prepared.push(self.prepare(step).await?);
+        }
+        if !untaken.is_empty() || deciding.is_empty() && !self.catalog.planning.is_repeated() {
+            for step in rest.iter().filter(|step| matches!(step.action, StepAction::DropTable { .. })) {
+                self.check_unchanged(&step.folder).await?;
+            }
+        }
+        for (step, prepared) in untaken.iter().zip(&prepared).filter(|_| deciding.len() > 1).collect::<Vec<_>>() {
+            if let PreparedStep::Commit(commit) = prepared {
+                self.catalog.stored_log(&step.folder)?.check_conflicts(&commit.transaction).await?;
+            }
+        }
+        for (step, prepared) in untaken.into_iter().zip(prepared) {
+            self.take(step, prepared).await?;
+        }
+        Ok(())
+    }
+
+    async fn finish(&self, rest: &[Step]) -> Result<()> {
+        for step in rest {
+            if !self.is_taken(step).await? {
+                self.take(step, self.prepare(step).await?).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn untaken<'s>(&self, steps: &[&'s Step]) -> Result<Vec<&'s Step>> {
+        let mut untaken = Vec::new();
+        for step in steps {
+            untaken.extend((!self.is_taken(step).await?).then_some(*step));
+        }
+        Ok(untaken)
+    }
+
+    async fn is_taken(&self, step: &Step) -> Result<bool> {
+        let (folder, id, store) = (&step.folder, self.id_of(step), self.catalog.store()?);
+        let log = self.catalog.stored_log(folder)?;
+        Ok(match &step.action {
+            StepAction::PutTable { .. } | StepAction::ChangeTable { .. } => {
+                let first = self.transaction.pins.get(folder).map_or(0, |pin| pin.version.saturating_add(1));
+                log.find_commit_from(first, &id).await?.is_some()
+            }
+            StepAction::PutView { .. } => {
+                ViewDefinition::read(store, folder).await?.is_some_and(|(view, _)| view.created_by == Some(id))
+            }
+            StepAction::DropTable { table_id, .. } => match self.latest(folder).await? {
+                Some(table) => table.snapshot.metadata.id != *table_id,
+                None => log.finish_drop().await.map(|_| true)?,
+            },
+            StepAction::DropView { etag } => {
+                store.find(&ViewDefinition::file_name(folder)).await?.is_none_or(|file| file.etag != *etag)
+            }
+            StepAction::CreateSchema | StepAction::DropSchema => false,
+        })
+    }
+
+    async fn prepare(&self, step: &Step) -> Result<PreparedStep> {
+        let (catalog, folder, id) = (self.catalog, &step.folder, self.id_of(step));
+        let gone = || {
+            let what = format!("what this transaction has made of {} is gone", TableName::of_folder(folder));
+            Error::invalid(what, "it has ended already; say ROLLBACK, and begin again")
+        };
+        if self.transaction.changes.names.get(folder).is_some_and(|change| change.was.is_none())
+            && Catalog::new(catalog.planner, catalog.planning).entry(folder).await?.is_some()
+            && !self.is_taken(step).await?
+        {
+            return Err(conflict(folder, "took the name"));
+        }
+        Ok(match &step.action {
+            StepAction::PutTable { home, replaces } => {
+                let Some(CatalogEntry::Table(source)) = catalog.entry_in_transaction(home).await? else {
+                    return Err(gone());
+                };
+                let replaced = if *replaces { catalog.pinned_table(folder).await?.map(|it| it.snapshot) } else { None };
+                let (log, replaced) = (catalog.stored_log(folder)?, replaced.as_deref());
+                let operation = if *replaces { "REPLACE TABLE AS SELECT" } else { "CREATE TABLE AS SELECT" };
+                let mut transaction = Transaction::new(id, operation, replaced, Isolation::Replaces);
+                log.prepare_clone(&mut transaction, replaced, (&source.log, &source.snapshot)).await?;
+                let rows = [("numInsertedRows", &transaction.restored), ("numDeletedRows", &transaction.removed)];
+                let metrics = BTreeMap::from(rows.map(|(key, files)| (key.to_owned(), rows_in(files).unsigned_abs())));
+                PreparedStep::Commit(Box::new(PreparedCommit { transaction, metrics }))
+            }
+            StepAction::ChangeTable { last } => {
+                let base = catalog.pinned_table(folder).await?.ok_or_else(gone)?;
+                PreparedStep::Commit(Box::new(base.log.join_pending(&base.snapshot, last, &id).await?))
+            }
+            StepAction::PutView { home, replaces } => {
+                let (view, _) = ViewDefinition::read(catalog.store()?, home).await?.ok_or_else(gone)?;
+                let content = ViewDefinition { created_by: Some(id), ..view }.to_bytes()?;
+                if *replaces { PreparedStep::ReplaceView(content) } else { PreparedStep::CreateView(content) }
+            }
+            StepAction::DropTable { retain_ms, .. } => {
+                let table = catalog.pinned_table(folder).await?.ok_or_else(gone)?;
+                let retain_ms =
+                    retain_ms.map_or_else(|| own_retention_ms(&table, &TableName::of_folder(folder)), Ok)?;
+                PreparedStep::DropTable(table, retain_ms)
+            }
+            StepAction::DropView { .. } => PreparedStep::Remove(ViewDefinition::file_name(folder)),
+            StepAction::CreateSchema => PreparedStep::CreateSchema,
+            StepAction::DropSchema => PreparedStep::Remove(format!("{folder}/{SCHEMA_FILE}")),
+        })
+    }
+
+    async fn take(&self, step: &Step, prepared: PreparedStep) -> Result<()> {
+        let (folder, id, store) = (&step.folder, self.id_of(step), self.catalog.store()?);
+        match prepared {
+            PreparedStep::Commit(commit) => {
+                let metrics: Vec<_> = commit.metrics.iter().map(|(key, count)| (key.as_str(), *count)).collect();
+                self.catalog.stored_log(folder)?.commit(&commit.transaction, &[], &metrics).await.map(drop)
+            }
+            PreparedStep::CreateView(content) => {
+                match store.create(&ViewDefinition::file_name(folder), content).await? || self.is_taken(step).await? {
+                    true => Ok(()),
+                    false => Err(conflict(folder, "took the name")),
+                }
+            }
+            PreparedStep::ReplaceView(content) => store.replace(&ViewDefinition::file_name(folder), content).await,
+            PreparedStep::DropTable(table, retain_ms) => drop_table(self.catalog, &table, &id, retain_ms).await,
+            PreparedStep::CreateSchema => {
+                store.create(&format!("{folder}/{SCHEMA_FILE}"), schema_definition(&id)).await.map(drop)
+            }
+            PreparedStep::Remove(name) => match store.find(&name).await? {
+                Some(file) => store.remove(&file).await,
+                None => Ok(()),
+            },
+        }
+    }
+
+    /// Removes what a step has created. A table goes to the trash, since somebody may have written to it.
+    async fn undo(&self, step: &Step) -> Result<()> {
+        let is_taken = self.is_taken(step).await?;
+        let undoing = match (&step.action, self.latest(&step.folder).await?) {
+            (StepAction::PutTable { .. }, Some(table)) if is_taken => {
+                let retain_ms = own_retention_ms(&table, &TableName::of_folder(&step.folder))?;
+                PreparedStep::DropTable(table, retain_ms)
+            }
+            (StepAction::PutTable { home, .. }, None) => {
+                let Ok(Some(CatalogEntry::Table(source))) = self.catalog.entry_in_transaction(home).await else {
+                    return Ok(());
+                };
+                return self.catalog.stored_log(&step.folder)?.abandon_clone((&source.log, &source.snapshot)).await;
+            }
+            (StepAction::PutView { .. }, _) if is_taken => {
+                PreparedStep::Remove(ViewDefinition::file_name(&step.folder))
+            }
+            _ => return Ok(()),
+        };
+        self.take(step, undoing).await
+    }
+
+    /// Fails if a table that is to be dropped has rows that the transaction has not seen.
+    async fn check_unchanged(&self, folder: &str) -> Result<()> {
+        match (self.latest(folder).await?, self.transaction.pins.get(folder)) {
+            (Some(table), Some(pin)) if table.snapshot.version != pin.version => {
+                Err(conflict(folder, "changed the table"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    async fn latest(&self, folder: &str) -> Result<Option<CatalogTable>> {
+        let log = self.catalog.stored_log(folder)?;
+        Ok(log.latest(&self.catalog.planner.delta_snapshots).await?.map(|snapshot| CatalogTable { log, snapshot }))
+    }
+
+    fn id_of(&self, step: &Step) -> String {
+        uuid_of(&[&self.digest, step.folder.as_bytes()].concat())
+    }
+}
+
+fn conflict(folder: &str, what: &str) -> Error {
+    let found = format!("conflict with a concurrent write that {what}; this transaction changed nothing");
+    Error::Conflict { name: folder.to_owned(), found }
+}

@@ -1,0 +1,90 @@
+//! Turns what a transaction has changed into the steps of its commit. It asks no store.
+
+use shoal_sql::{NameChange, Session, StoredKind};
+
+use crate::catalog::scratch::is_in_scratch;
+
+/// The steps of a commit, in their order.
+#[derive(Default)]
+pub(super) struct CommitSteps {
+    /// They fail if a name was taken meanwhile, and can be undone.
+    pub creations: Vec<Step>,
+    /// They may conflict, and cannot be undone. So there must be one at most, and it decides the transaction.
+    pub contested: Vec<Step>,
+    /// They cannot conflict.
+    pub rest: Vec<Step>,
+}
+
+pub(super) struct Step {
+    pub folder: String,
+    pub action: StepAction,
+}
+
+pub(super) enum StepAction {
+    /// Creates or replaces a table, with the contents of the one in `home`.
+    PutTable {
+        home: String,
+        replaces: bool,
+    },
+    PutView {
+        home: String,
+        replaces: bool,
+    },
+    /// Commits the pending entries up to `last`.
+    ChangeTable {
+        last: String,
+    },
+    DropTable {
+        table_id: String,
+        retain_ms: Option<u64>,
+    },
+    DropView {
+        etag: String,
+    },
+    CreateSchema,
+    DropSchema,
+}
+
+impl CommitSteps {
+    pub(super) fn of(session: &Session) -> Self {
+        let mut steps = Self::default();
+        let Some(changes) = session.transaction.as_ref().map(|it| &it.changes) else { return steps };
+        for (home, last) in changes.entries.iter().filter(|(home, _)| !changes.names.contains_key(*home)) {
+            let step = Step { folder: home.clone(), action: StepAction::ChangeTable { last: last.clone() } };
+            if !is_in_scratch(home) {
+                steps.contested.push(step);
+            } else if session.temporary.values().any(|temporary| temporary == home) {
+                steps.rest.push(step);
+            }
+        }
+        for (folder, change) in &changes.names {
+            steps.add_name(folder, change.clone());
+        }
+        for (schema, is_created) in &changes.schemas {
+            let action = if *is_created { StepAction::CreateSchema } else { StepAction::DropSchema };
+            steps.rest.push(Step { folder: schema.clone(), action });
+        }
+        steps
+    }
+
+    /// A table hides a view in its folder. So a name that changes its kind is never missing.
+    fn add_name(&mut self, folder: &str, NameChange { was, now, retain_ms }: NameChange) {
+        let step = |action| Step { folder: folder.to_owned(), action };
+        let replaces = was.as_ref().map(|it| it.0) == now.as_ref().map(|it| it.0);
+        match now {
+            Some((StoredKind::Table, home)) => {
+                let list = if replaces { &mut self.contested } else { &mut self.creations };
+                list.push(step(StepAction::PutTable { home, replaces }));
+            }
+            Some((StoredKind::View, home)) => {
+                let list = if replaces { &mut self.rest } else { &mut self.creations };
+                list.push(step(StepAction::PutView { home, replaces }));
+            }
+            None => {}
+        }
+        self.rest.extend(was.filter(|_| !replaces).map(|was| match was {
+            (StoredKind::Table, table_id) => step(StepAction::DropTable { table_id, retain_ms }),
+            (StoredKind::View, etag) => step(StepAction::DropView { etag }),
+        }));
+    }
+}
