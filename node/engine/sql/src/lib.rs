@@ -17,6 +17,7 @@
 //! | `parameters` | binds [`Parameters`], the values that come apart from the text |
 //! | `session` | holds what statements share, a [`Session`]; parses BEGIN and its like; follows the search path |
 //! | `dialect` | defines the grammar, [`ShoalDialect`] |
+//! | `postgres` | lists PostgreSQL's types; gives a query the meaning that it has there |
 //! | `shorthand` | expands DuckDB shorthand that the parser rejects |
 //! | `keyword_names` | lets columns have the names of keywords that SQL does not reserve |
 //! | `syntax_error`, `foreign_clauses` | explain why a text does not parse |
@@ -47,6 +48,7 @@ mod hidden_columns;
 mod keyword_names;
 mod limits;
 mod parameters;
+pub mod postgres;
 mod script;
 mod session;
 mod shorthand;
