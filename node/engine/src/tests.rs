@@ -27,6 +27,7 @@ mod stopping;
 mod subqueries;
 mod top_k;
 mod tpch;
+mod transactions;
 mod upkeep;
 mod windows;
 mod writes;

@@ -124,6 +124,11 @@ impl Mesh {
         self.objects.files.lock().unwrap().insert(name.into(), manifest);
     }
 
+    /// Makes a later call to the store take effect and report a timeout.
+    pub(super) fn fail_after(&self, calls: usize) {
+        self.objects.fail_after(calls);
+    }
+
     pub(super) fn names(&self) -> Vec<String> {
         self.objects.names()
     }

@@ -94,3 +94,8 @@ async fn the_catalogue_knows_tables_views_and_comments() {
 async fn dropped_tables_and_earlier_versions_come_back() {
     run("undrop_restore.slt").await;
 }
+
+#[tokio::test]
+async fn transactions_read_one_snapshot_and_commit_all_or_nothing() {
+    run("transactions.slt").await;
+}
