@@ -7,6 +7,7 @@
 //! | nothing, and the name itself is live | a source, a materialized view or a sink |
 //! | none of these | plain files, if any |
 
+mod dependent_views;
 mod information_schema;
 mod private_changes;
 pub(crate) mod scratch;

@@ -74,6 +74,7 @@ pub use duration::duration_us;
 pub use hidden_columns::{APPEND_COLUMN, AT_COLUMN, HIDDEN_KEY, HiddenColumns};
 pub use limits::STACK_BYTES;
 pub use parameters::Parameters;
+pub use script::renamed_view::with_view_name;
 pub use script::{
     Copied, Export, KEEP_SPELLINGS, NamedQueries, NamingOutcome, ScriptStatement, TableCopy, TableWrite, is_ended,
     statements,
@@ -83,13 +84,13 @@ pub use session::{
     TEMPORARY_SCHEMA, TransactionControl, TransactionModes, parse_transaction_control,
 };
 pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, parse_with};
-pub use statement_tables::{folders_of, tables_of};
+pub use statement_tables::{folders_of, tables_of, tables_read_by};
 pub use table_name::{CATALOG, INFORMATION_SCHEMA, TableName, plain_path, quoted_name, quoted_text, table_folder};
 pub use table_refs::{TableRef, table_refs};
 pub use table_statement::{
-    AssignedColumn, CopyTo, CreateLive, CreateTable, CreateView, DeclaredColumns, DropKind, IfExists, Insert,
-    InsertColumns, LiveBody, MatchHandling, QueryPart, RowAction, RowChange, TARGET_TABLE, TableAction, TableStatement,
-    may_write, parse_table_statement,
+    AlterTable, AssignedColumn, CopyTo, CreateLive, CreateTable, CreateView, DeclaredColumns, Dependents, DropKind,
+    DropNames, IfExists, Insert, InsertColumns, LiveBody, MatchHandling, QueryPart, Rename, RowAction, RowChange,
+    TARGET_TABLE, TableAction, TableChange, TableStatement, may_write, parse_table_statement,
 };
 pub use time_travel::TableVersion;
 pub use views::{ViewBody, Views, inline_views};

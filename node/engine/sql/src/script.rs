@@ -3,6 +3,7 @@
 mod copy;
 mod named_queries;
 pub(crate) mod read_only;
+pub(crate) mod renamed_view;
 mod table_write;
 mod temporary_name;
 

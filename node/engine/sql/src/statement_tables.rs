@@ -4,7 +4,7 @@ use crate::limits;
 use crate::parameters::Parameters;
 use crate::statement::parse_with;
 use crate::table_refs::table_refs;
-use crate::table_statement::{TARGET_TABLE, parse_table_statement};
+use crate::table_statement::{TARGET_TABLE, TableAction, TableStatement, parse_table_statement};
 
 /// Returns the names and patterns of the tables that a statement reads; none if it is invalid.
 pub fn tables_of(sql: &str) -> Vec<String> {
@@ -23,12 +23,27 @@ fn table_patterns(sql: &str) -> Vec<String> {
 
 /// Returns the folders of the tables that a statement reads or changes; none if it is invalid.
 pub fn folders_of(sql: &str, parameters: &Parameters) -> Vec<String> {
+    read_and_changed(sql, parameters).concat()
+}
+
+/// Like [`folders_of`], without those that the statement only changes.
+pub fn tables_read_by(sql: &str, parameters: &Parameters) -> Vec<String> {
+    let [read, _] = read_and_changed(sql, parameters);
+    read
+}
+
+fn changed_folders(statement: &TableStatement) -> Vec<String> {
+    let others = if let TableAction::DropNames(drop) = &statement.action { &drop.others[..] } else { &[] };
+    others.iter().chain([&statement.name]).map(|name| name.folder.clone()).collect()
+}
+
+fn read_and_changed(sql: &str, parameters: &Parameters) -> [Vec<String>; 2] {
     limits::with_stack_for(sql, || {
         let (changed, query) = match parse_table_statement(sql, parameters) {
-            Ok(Some(statement)) => (Some(statement.name.folder.clone()), statement.reading_query()),
-            _ => (None, parse_with(sql, parameters).ok().map(|parsed| parsed.statement)),
+            Ok(Some(statement)) => (changed_folders(&statement), statement.reading_query()),
+            _ => (Vec::new(), parse_with(sql, parameters).ok().map(|parsed| parsed.statement)),
         };
         let read = query.and_then(|mut it| parameters.apply_settings(&mut it).and_then(|()| table_refs(&mut it)).ok());
-        read.into_iter().flatten().filter_map(|table| table.folder).chain(changed).collect()
+        [read.into_iter().flatten().filter_map(|table| table.folder).collect(), changed]
     })
 }

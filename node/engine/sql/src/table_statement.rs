@@ -3,6 +3,7 @@
 //! Their rows come from ordinary queries, which this module builds as trees. The engine plans
 //! those like any other, and puts a writer on top.
 
+mod alter;
 mod columns;
 mod definitions;
 mod live;
@@ -24,6 +25,7 @@ use datafusion::sql::sqlparser::ast::{self, Query};
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, LiveKind, Result};
 
+pub use self::alter::{AlterTable, Rename, TableChange};
 pub use self::columns::DeclaredColumns;
 pub use self::live::{CreateLive, LiveBody};
 pub use self::may_write::may_write;
@@ -56,16 +58,8 @@ pub enum TableAction {
     Insert(Box<Insert>),
     /// DELETE, TRUNCATE, UPDATE and MERGE.
     ChangeRows(Box<RowChange>),
-    AddColumns {
-        columns: DeclaredColumns,
-        if_not_exists: bool,
-    },
-    /// ALTER TABLE … SET TBLPROPERTIES.
-    SetProperties(BTreeMap<String, String>),
-    UnsetProperties {
-        keys: Vec<String>,
-        if_exists: bool,
-    },
+    Alter(Box<AlterTable>),
+    Rename(Rename),
     /// COMMENT ON. `None` as the text removes the comment.
     Comment {
         column: Option<String>,
@@ -77,6 +71,7 @@ pub enum TableAction {
         /// How long a table can be undropped, if the statement says so. `PURGE` is zero.
         retain_ms: Option<u64>,
     },
+    DropNames(DropNames),
     Undrop {
         /// Chooses among the dropped tables of one name.
         id: Option<String>,
@@ -115,6 +110,25 @@ pub enum DropKind {
     Table,
     View,
     Schema,
+}
+
+/// A DROP of several names, or one that says CASCADE or RESTRICT.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DropNames {
+    pub kind: DropKind,
+    pub if_exists: bool,
+    pub retain_ms: Option<u64>,
+    /// The names after the statement's own, each once.
+    pub others: Vec<TableName>,
+    pub dependents: Dependents,
+}
+
+/// What a DROP does about the views that read a name, and about the contents of a schema.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Dependents {
+    Keep,
+    Restrict,
+    Cascade,
 }
 
 /// What a CREATE does if the name is taken.
@@ -204,7 +218,7 @@ impl TableStatement {
             (TableAction::CreateTable(create), QueryPart::Columns) => {
                 create.columns.as_ref().map(DeclaredColumns::query)
             }
-            (TableAction::AddColumns { columns, .. }, QueryPart::Columns) => Some(columns.query()),
+            (TableAction::Alter(alter), QueryPart::Columns) => Some(alter.columns.query()),
             (TableAction::CreateView(view), QueryPart::Rows) => Some(view.query.clone()),
             (TableAction::CreateLive(create), _) => match (&create.body, part) {
                 (LiveBody::Source { columns, .. }, QueryPart::Columns) => Some(columns.query()),

@@ -3,7 +3,7 @@
 use std::sync::{MutexGuard, PoisonError};
 
 use shoal_delta::PendingPlace;
-use shoal_sql::{NameChange, StoredKind};
+use shoal_sql::{NameChange, StoredKind, TableName};
 use shoal_types::{Error, Result};
 use uuid::Uuid;
 
@@ -33,6 +33,16 @@ impl Catalog<'_> {
             self.planning.check_write(folder)?;
         }
         self.find_home(folder).map_or(Ok(()), |home| caller.check_write(&home))
+    }
+
+    /// Like [`Catalog::check_write`], and also refuses what a read-only transaction may not change.
+    pub(crate) fn check_change(&self, name: &TableName) -> Result<()> {
+        self.check_write(&name.folder)?;
+        if self.with_transaction(|it| it.is_read_only) == Some(true) && self.temporary_name(&name.folder).is_none() {
+            let what = format!("{name} cannot be changed in a read-only transaction");
+            return Err(Error::invalid(what, "end it, and BEGIN without READ ONLY"));
+        }
+        Ok(())
     }
 
     /// Returns the folder to write a new table or view to. A private one gets a hidden folder, for which its name
@@ -65,7 +75,6 @@ impl Catalog<'_> {
     }
 
     /// Renames a [private](Catalog::is_private) table or view. The name `to` must be free.
-    #[expect(dead_code, reason = "no statement renames yet")]
     pub(crate) async fn rename_privately(&self, from: &str, entry: &CatalogEntry, to: &str) -> Result<()> {
         if self.temporary_name(from).is_some() != self.temporary_name(to).is_some() {
             let hint = "copy it with CREATE TABLE … AS FROM";

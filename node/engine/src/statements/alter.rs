@@ -1,10 +1,8 @@
 //! `ALTER TABLE` and `COMMENT ON`: they change a definition, and no file of rows.
 
-use std::collections::BTreeMap;
-
 use arrow::datatypes::{Field, Schema};
 use shoal_delta::{Isolation, TableMetadata};
-use shoal_sql::DeclaredColumns;
+use shoal_sql::{AlterTable, TableChange};
 use shoal_types::{Error, JobPlan, Result};
 
 use super::create_table::declared_fields;
@@ -12,63 +10,62 @@ use super::request::{StatementRequest, find_column};
 use crate::catalog::{CatalogEntry, CatalogTable, ViewDefinition};
 use crate::front_end::QueryDerivation;
 
-pub(super) async fn add_columns(
-    request: &StatementRequest<'_>,
-    columns: &DeclaredColumns,
-    if_not_exists: bool,
-) -> Result<JobPlan> {
-    let table = request.catalog.table(request.name).await?;
-    let schema = table.snapshot.metadata.schema()?;
-    let mut fields = fields_of(&schema);
-    for field in declared_fields(request, columns).await? {
-        let name = field.name();
-        match find_column(&schema, name) {
-            Some(_) if if_not_exists => {}
-            Some(_) => {
-                return Err(Error::invalid(
-                    format!("{} has a column {name} already", request.name),
-                    "choose another name",
-                ));
-            }
-            None if field.is_nullable() => fields.push(field),
-            None => {
-                return Err(Error::invalid(
-                    format!("{name} cannot be NOT NULL"),
-                    "a new column is NULL in all rows so far",
-                ));
-            }
-        }
+pub(super) async fn plan(request: &StatementRequest<'_>, alter: &AlterTable) -> Result<JobPlan> {
+    let table = match request.catalog.table(request.name).await {
+        Err(Error::NotFound { .. }) if alter.if_exists => return request.summary(None),
+        table => table?,
+    };
+    let declares = !alter.columns.is_nullable.is_empty();
+    let declared = if declares { declared_fields(request, &alter.columns).await? } else { Vec::new() };
+    let (mut metadata, mut operations) = (table.snapshot.metadata.clone(), Vec::new());
+    for change in &alter.changes {
+        operations.extend(apply(request, &mut metadata, change, &declared)?);
     }
-    if fields.len() == schema.fields().len() {
-        return request.summary(Some(table.snapshot.version));
+    operations.dedup();
+    match operations[..] {
+        [] => request.summary(Some(table.snapshot.version)),
+        [operation] => commit(request, &table, operation, metadata).await,
+        _ => commit(request, &table, "ALTER TABLE", metadata).await,
     }
-    commit(request, &table, "ADD COLUMNS", table.snapshot.metadata.with_schema(&Schema::new(fields))?).await
 }
 
-pub(super) async fn set_properties(
+/// Returns the change's name in the history; `None` if it is passed over.
+fn apply(
     request: &StatementRequest<'_>,
-    properties: &BTreeMap<String, String>,
-) -> Result<JobPlan> {
-    let table = request.catalog.table(request.name).await?;
-    let mut metadata = table.snapshot.metadata.clone();
-    metadata.set_properties(properties)?;
-    commit(request, &table, "SET TBLPROPERTIES", metadata).await
-}
-
-pub(super) async fn unset_properties(
-    request: &StatementRequest<'_>,
-    keys: &[String],
-    if_exists: bool,
-) -> Result<JobPlan> {
-    let table = request.catalog.table(request.name).await?;
-    let mut metadata = table.snapshot.metadata.clone();
-    for key in keys {
-        if !metadata.unset_property(key)? && !if_exists {
-            let hint = format!("see what it has with: SHOW CREATE TABLE {}", request.name.as_sql());
-            return Err(Error::invalid(format!("{} has no property {key}", request.name), hint));
+    metadata: &mut TableMetadata,
+    change: &TableChange,
+    declared: &[Field],
+) -> Result<Option<&'static str>> {
+    let schema = metadata.schema()?;
+    Ok(Some(match change {
+        TableChange::AddColumn { declared: at, if_not_exists } => {
+            let (field, name) = (&declared[*at], declared[*at].name());
+            if find_column(&schema, name).is_some() {
+                let what = format!("{} has a column {name} already", request.name);
+                return if *if_not_exists { Ok(None) } else { Err(Error::invalid(what, "choose another name")) };
+            }
+            if !field.is_nullable() {
+                let hint = "a new column is NULL in all rows so far";
+                return Err(Error::invalid(format!("{name} cannot be NOT NULL"), hint));
+            }
+            *metadata = metadata.with_schema(&Schema::new([fields_of(&schema), vec![field.clone()]].concat()))?;
+            "ADD COLUMNS"
         }
-    }
-    commit(request, &table, "UNSET TBLPROPERTIES", metadata).await
+        TableChange::SetProperties(properties) => {
+            metadata.set_properties(properties)?;
+            "SET TBLPROPERTIES"
+        }
+        TableChange::UnsetProperties { keys, if_exists } => {
+            for key in keys {
+                if !metadata.unset_property(key)? && !if_exists {
+                    let hint = format!("see what it has with: SHOW CREATE TABLE {}", request.name.as_sql());
+                    return Err(Error::invalid(format!("{} has no property {key}", request.name), hint));
+                }
+            }
+            "UNSET TBLPROPERTIES"
+        }
+        _ => return Err(Error::invalid("ALTER TABLE can only ADD COLUMN", "use CREATE OR REPLACE TABLE")),
+    }))
 }
 
 pub(super) async fn comment(

@@ -108,7 +108,7 @@ pub(super) async fn live(
     request.summary(None)
 }
 
-fn other_kind(request: &StatementRequest<'_>, entry: &CatalogEntry, said: &str) -> Error {
+pub(super) fn other_kind(request: &StatementRequest<'_>, entry: &CatalogEntry, said: &str) -> Error {
     let (name, kind) = (request.name, entry.kind());
     let what = match entry {
         CatalogEntry::Live(_) if said == "view" => format!("the {kind} {name} is no plain view"),
@@ -128,10 +128,7 @@ fn without_count(request: &StatementRequest<'_>) -> Result<JobPlan> {
 async fn schema(request: &StatementRequest<'_>, if_exists: bool) -> Result<JobPlan> {
     let (name, store) = (request.name, request.catalog.store()?);
     if let Some((first, entry)) = request.catalog.entries_in(&name.folder).await?.first() {
-        return Err(Error::invalid(
-            format!("the schema {name} has the {} {first}", entry.kind()),
-            "drop what it has first",
-        ));
+        return Err(schema_in_use(name, first, entry));
     }
     let is_private = request.catalog.is_in_transaction();
     if is_private && request.catalog.is_schema_created(&name.folder).await? {
@@ -141,10 +138,21 @@ async fn schema(request: &StatementRequest<'_>, if_exists: bool) -> Result<JobPl
     match store.find(&format!("{}/{SCHEMA_FILE}", name.folder)).await?.filter(|_| !is_private) {
         Some(file) => store.remove(&file).await?,
         None if if_exists || request.is_repeated() => {}
-        None => {
-            let hint = "one that CREATE SCHEMA has not made ends with its last table";
-            return Err(Error::not_found(format!("there is no schema {name}"), hint));
-        }
+        None => return Err(no_schema(name)),
     }
     request.summary(None)
+}
+
+pub(super) fn schema_in_use(schema: &TableName, name: &str, entry: &CatalogEntry) -> Error {
+    Error::invalid(
+        format!("the schema {schema} has the {} {name}", entry.kind()),
+        "drop what it has first, or say CASCADE",
+    )
+}
+
+pub(super) fn no_schema(name: &TableName) -> Error {
+    Error::not_found(
+        format!("there is no schema {name}"),
+        "one that CREATE SCHEMA has not made ends with its last table",
+    )
 }

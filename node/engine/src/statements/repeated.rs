@@ -104,9 +104,7 @@ fn commits(action: &TableAction) -> bool {
         TableAction::CreateTable(_)
             | TableAction::Insert(_)
             | TableAction::ChangeRows(_)
-            | TableAction::AddColumns { .. }
-            | TableAction::SetProperties(_)
-            | TableAction::UnsetProperties { .. }
+            | TableAction::Alter(_)
             | TableAction::Comment { .. }
             | TableAction::Optimize
             | TableAction::Restore(_)

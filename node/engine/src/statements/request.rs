@@ -40,7 +40,12 @@ impl ColumnMapping {
     }
 }
 
-impl StatementRequest<'_> {
+impl<'a> StatementRequest<'a> {
+    /// Returns the same request for another of the statement's names.
+    pub(super) fn about(&self, name: &'a TableName) -> Self {
+        Self { name, id: self.id.clone(), progress: None, ..*self }
+    }
+
     /// Whether an earlier coordinator may have planned the statement.
     pub(super) fn is_repeated(&self) -> bool {
         self.catalog.planning.is_repeated()

@@ -6,8 +6,8 @@ use shoal_types::{JobPlan, QuerySource, Result};
 use super::request::StatementRequest;
 use super::upkeep::{Writer, keep_table};
 use super::{
-    alter, change_rows, copy, create_live, create_table, create_view, drop, history, insert, optimize, repeated,
-    restore, show_create, transaction, undrop, vacuum,
+    alter, change_rows, copy, create_live, create_table, create_view, drop, drop_cascade, history, insert, optimize,
+    rename, repeated, restore, show_create, transaction, undrop, vacuum,
 };
 use crate::catalog::Catalog;
 
@@ -46,13 +46,9 @@ pub(super) async fn plan(
         TableAction::CreateSchema { if_not_exists } => create_view::schema(request, *if_not_exists).await,
         TableAction::Insert(insert) => Box::pin(insert::plan(request, insert)).await,
         TableAction::ChangeRows(change) => Box::pin(change_rows::plan(request, change)).await,
-        TableAction::AddColumns { columns, if_not_exists } => {
-            Box::pin(alter::add_columns(request, columns, *if_not_exists)).await
-        }
-        TableAction::SetProperties(properties) => Box::pin(alter::set_properties(request, properties)).await,
-        TableAction::UnsetProperties { keys, if_exists } => {
-            Box::pin(alter::unset_properties(request, keys, *if_exists)).await
-        }
+        TableAction::Alter(alter) => Box::pin(alter::plan(request, alter)).await,
+        TableAction::Rename(rename) => Box::pin(rename::plan(request, rename)).await,
+        TableAction::DropNames(drop) => Box::pin(drop_cascade::plan(request, drop)).await,
         TableAction::Comment { column, text } => {
             Box::pin(alter::comment(request, column.as_deref(), text.as_deref())).await
         }

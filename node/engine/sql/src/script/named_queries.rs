@@ -213,8 +213,11 @@ impl NamedQueries {
         else {
             return;
         };
-        use TableAction::{ChangeRows, CreateTable, Drop, Insert};
-        if !matches!(action, ChangeRows(_) | CreateTable(_) | Drop { .. } | Insert(_)) {
+        use TableAction::{Alter, ChangeRows, CreateTable, Drop, DropNames, Insert, Rename};
+        if !matches!(
+            action,
+            ChangeRows(_) | CreateTable(_) | Drop { .. } | Insert(_) | Alter(_) | DropNames(_) | Rename(_)
+        ) {
             return;
         }
         let is_it =

@@ -1,4 +1,4 @@
-//! Parses CREATE, ALTER and COMMENT.
+//! Parses CREATE and COMMENT.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::parser::{ParseResult, StatementParser, refuse, values_of};
 use super::tree::{alias, all_of, alone, argument, derived_table, select, table, text};
-use super::{CreateTable, CreateView, DeclaredColumns, IfExists, TableAction};
+use super::{CreateTable, CreateView, IfExists, TableAction};
 use crate::limits::checked;
 use crate::table_name::TableName;
 
@@ -92,7 +92,7 @@ impl StatementParser {
     }
 
     /// `('key' = 'value', …)`.
-    fn properties(&mut self) -> ParseResult<BTreeMap<String, String>> {
+    pub(super) fn properties(&mut self) -> ParseResult<BTreeMap<String, String>> {
         self.inner.expect_token(&Token::LParen)?;
         let properties = self.inner.parse_comma_separated(|parser| {
             let key = property_key(parser)?;
@@ -175,35 +175,6 @@ impl StatementParser {
         Ok(options)
     }
 
-    pub(super) fn alter(&mut self) -> ParseResult<(TableName, TableAction)> {
-        const HINT: &str = "for other changes: CREATE OR REPLACE TABLE shop.t AS SELECT … FROM shop.t; \
-                            repeat the partitions and properties that SHOW CREATE TABLE gives";
-        if !self.take("TABLE") {
-            return refuse(format!("ALTER {} is not supported", self.inner.peek_token()), "use CREATE OR REPLACE");
-        }
-        let name = self.table_name()?;
-        if self.take("SET TBLPROPERTIES") {
-            return Ok((name, TableAction::SetProperties(self.properties()?)));
-        }
-        if self.take("UNSET TBLPROPERTIES") {
-            let if_exists = self.take("IF EXISTS");
-            self.inner.expect_token(&Token::LParen)?;
-            let keys = self.inner.parse_comma_separated(property_key)?;
-            self.inner.expect_token(&Token::RParen)?;
-            return Ok((name, TableAction::UnsetProperties { keys, if_exists }));
-        }
-        if !self.take("ADD") {
-            return refuse("ALTER TABLE can only ADD COLUMN, and SET or UNSET TBLPROPERTIES", HINT);
-        }
-        let _ = self.take("COLUMN") || self.take("COLUMNS");
-        let if_not_exists = self.take("IF NOT EXISTS");
-        let columns = match self.optional_columns()? {
-            Some(columns) => columns,
-            None => self.column(DeclaredColumns::default())?,
-        };
-        Ok((name, TableAction::AddColumns { columns, if_not_exists }))
-    }
-
     pub(super) fn comment(&mut self) -> ParseResult<(TableName, TableAction)> {
         self.expect("ON")?;
         let is_column = self.take("COLUMN");
@@ -226,7 +197,7 @@ const EXTERNAL: &str = "for example: CREATE EXTERNAL TABLE raw.orders STORED AS 
                         OPTIONS (delim => ';'); the formats are CSV, PARQUET, JSON, AVRO and XLSX";
 
 /// Reads `'delta.appendOnly'`, or the same without quotes.
-fn property_key(parser: &mut Parser<'_>) -> Result<String, ParserError> {
+pub(super) fn property_key(parser: &mut Parser<'_>) -> Result<String, ParserError> {
     let key = parser.parse_object_name(false)?;
     let parts: Vec<&str> = key.0.iter().filter_map(|part| part.as_ident()).map(|part| part.value.as_str()).collect();
     Ok(parts.join("."))

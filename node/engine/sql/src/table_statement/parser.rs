@@ -13,7 +13,7 @@ use shoal_types::{Error, Result};
 use super::live::take_emit_clause;
 use super::new_values::prepare_values;
 use super::tree::{all_of, table, under};
-use super::{CopyTo, DropKind, Insert, InsertColumns, TableAction, TableStatement};
+use super::{CopyTo, Dependents, DropKind, DropNames, Insert, InsertColumns, TableAction, TableStatement};
 use crate::dialect::ShoalDialect;
 use crate::limits::{self, checked};
 use crate::parameters::Parameters;
@@ -242,14 +242,30 @@ impl StatementParser {
             );
         };
         let if_exists = self.take("IF EXISTS");
-        let name = self.inner.parse_object_name(false)?;
-        let name = if kind == DropKind::Schema { TableName::of_schema(&name)? } else { self.existing_name(&name)? };
+        let mut names = Vec::new();
+        for name in self.inner.parse_comma_separated(|parser| parser.parse_object_name(false))? {
+            let name = if kind == DropKind::Schema { TableName::of_schema(&name)? } else { self.existing_name(&name)? };
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+        let (name, others) = (names.remove(0), names);
+        let dependents = self.dependents();
         let retain_ms = match kind {
             DropKind::Table if self.take("PURGE") => Some(0),
             DropKind::Table => self.retain_ms()?,
             DropKind::View | DropKind::Schema => None,
         };
-        Ok((name, TableAction::Drop { kind, if_exists, retain_ms }))
+        Ok(match dependents.or_else(|| self.dependents()).unwrap_or(Dependents::Keep) {
+            Dependents::Keep if others.is_empty() => (name, TableAction::Drop { kind, if_exists, retain_ms }),
+            dependents => (name, TableAction::DropNames(DropNames { kind, if_exists, retain_ms, others, dependents })),
+        })
+    }
+
+    /// `CASCADE` or `RESTRICT`, if that comes next.
+    pub(super) fn dependents(&mut self) -> Option<Dependents> {
+        let words = [("CASCADE", Dependents::Cascade), ("RESTRICT", Dependents::Restrict)];
+        words.into_iter().find(|(word, _)| self.take(word)).map(|(_, dependents)| dependents)
     }
 
     fn copy(&mut self) -> ParseResult<(TableName, TableAction)> {

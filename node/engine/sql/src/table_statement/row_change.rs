@@ -124,7 +124,10 @@ impl StatementParser {
     pub(super) fn truncate(&mut self) -> ParseResult<(TableName, TableAction)> {
         let clauses = vec![ChangeClause { rows: ClauseRows::Matched, condition: None, effect: ClauseEffect::Delete }];
         let target = [Ident::new("target")];
-        Ok((self.table_name()?, self.row_change("TRUNCATE", &target, None, clauses).with_distinct_names(&target)?))
+        let name = self.table_name()?;
+        // They are about sequences and foreign keys, which no table has.
+        let _ = (self.take("RESTART IDENTITY") || self.take("CONTINUE IDENTITY"), self.dependents());
+        Ok((name, self.row_change("TRUNCATE", &target, None, clauses).with_distinct_names(&target)?))
     }
 
     pub(super) fn update(&mut self) -> ParseResult<(TableName, TableAction)> {
