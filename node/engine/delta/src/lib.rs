@@ -12,6 +12,7 @@
 //! | `snapshot`, `cache`, `history` | give the table at its latest or an earlier version |
 //! | `data_file` | finds a snapshot's files and their deleted rows |
 //! | `metadata`, `schema`, `settings`, `protocol` | describe columns, properties, and the features that a table needs |
+//! | `rules`, `field_ids` | keep defaults, lengths and constraints; number the fields |
 //! | `statistics`, `partition` | describe a new data file |
 //! | `transaction`, `commit` | detect conflicts and commit exactly once |
 //! | `pending` | keeps the entries of a transaction of several statements, and joins them |
@@ -38,6 +39,7 @@ mod compaction;
 mod contents;
 mod data_file;
 mod drop_table;
+mod field_ids;
 mod folder_walk;
 mod history;
 mod kernel;
@@ -52,6 +54,7 @@ mod progress;
 mod protocol;
 mod replay;
 mod restore;
+mod rules;
 mod schema;
 mod settings;
 mod snapshot;
@@ -75,6 +78,7 @@ pub use metadata::TableMetadata;
 pub use partition::{partition_folder, partition_value, plain_partition_value};
 pub use pending::{PendingPlace, PreparedCommit};
 pub use protocol::ColumnMapping;
+pub use rules::ColumnRules;
 pub use schema::storable_type;
 pub use settings::{DROP_RETENTION, FILE_RETENTION, Upkeep, checked_properties};
 pub use snapshot::Snapshot;

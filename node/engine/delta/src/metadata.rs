@@ -39,7 +39,7 @@ impl TableMetadata {
     ///
     /// The metadata key `comment` of a field is the column's comment.
     pub fn new(id: &str, schema: &Schema, partition_columns: Vec<String>) -> Result<Self> {
-        let id = table_id(id);
+        let id = uuid_of(id);
         let (properties, schema_json) = Default::default();
         let empty =
             Self { partition_columns, comment: None, properties, id, name: None, schema_json, created_ms: None };
@@ -79,7 +79,7 @@ impl TableMetadata {
 
     /// The same definition for another table, which the statement `id` creates.
     pub(crate) fn renewed(&self, id: &str) -> Self {
-        Self { id: table_id(id), name: None, created_ms: None, ..self.clone() }
+        Self { id: uuid_of(id), name: None, created_ms: None, ..self.clone() }
     }
 
     /// Takes the properties that describe a log from the table whose log goes on.
@@ -89,6 +89,7 @@ impl TableMetadata {
         self.properties.retain(|key, _| !is_about_log(key));
         let theirs = table.into_iter().flat_map(|table| table.properties.clone());
         self.properties.extend(theirs.filter(|(key, _)| is_about_log(key)));
+        table.into_iter().for_each(|table| self.reserve_ids_of(table));
         self
     }
 
@@ -109,9 +110,11 @@ impl TableMetadata {
         })
     }
 
-    fn with_fields(mut self, fields: Vec<DeltaField>) -> Result<Self> {
-        let row = DeltaType::Nested(Box::new(NestedType::Struct { fields }));
+    /// Replaces the columns, and numbers the new fields among them.
+    pub(crate) fn with_fields(mut self, fields: Vec<DeltaField>) -> Result<Self> {
+        let mut row = DeltaType::Nested(Box::new(NestedType::Struct { fields }));
         row.check_names()?;
+        self.number_fields(&mut row);
         self.schema_json = json!(row).to_string();
         self.check_partitioning().map(|()| self)
     }
@@ -139,7 +142,7 @@ impl TableMetadata {
     }
 }
 
-fn table_id(statement: &str) -> String {
-    let hex = blake3::hash(statement.as_bytes()).to_hex();
+pub(crate) fn uuid_of(text: &str) -> String {
+    let hex = blake3::hash(text.as_bytes()).to_hex();
     format!("{}-{}-4{}-8{}-{}", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..32])
 }

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use shoal_types::{Error, Result};
 
 use crate::TableMetadata;
-use crate::schema::{DeltaType, TIMESTAMP_WITHOUT_ZONE};
-use crate::settings::APPEND_ONLY;
+use crate::schema::{DEFAULT, DeltaType, GENERATION, PHYSICAL_NAME, TIMESTAMP_WITHOUT_ZONE};
+use crate::settings::{APPEND_ONLY, MAPPING_MODE};
 
 /// Marks a dropped table. No engine knows this feature, so none reads or writes on.
 const DROPPED: &str = "droppedByShoal";
@@ -89,13 +89,25 @@ impl Protocol {
         self.supports(DROPPED)
     }
 
-    /// Raises the protocol as far as the table's columns need.
+    /// Raises the protocol as far as the table's columns, rules and properties need.
     pub(crate) fn raised_for(&self, metadata: &TableMetadata) -> Result<Self> {
-        let mut is_needed = false;
-        metadata.row_type()?.walk(&mut |within| {
-            is_needed |= matches!(within, DeltaType::Primitive(name) if name == TIMESTAMP_WITHOUT_ZONE);
+        let (row, mut has_local_times) = (metadata.row_type()?, false);
+        row.walk(&mut |within| {
+            has_local_times |= matches!(within, DeltaType::Primitive(name) if name == TIMESTAMP_WITHOUT_ZONE);
         });
-        Ok(if is_needed && !self.supports(TIMESTAMP_NTZ) { self.with_feature(TIMESTAMP_NTZ) } else { self.clone() })
+        let has = |key: &str| row.all_fields().iter().any(|field| field.metadata.contains_key(key));
+        // Those that no version implies come first, so that a list has only the features in use.
+        let needs = [
+            (TIMESTAMP_NTZ, has_local_times),
+            ("typeWidening", has("delta.typeChanges") && !self.supports("typeWidening-preview")),
+            ("allowColumnDefaults", has(DEFAULT)),
+            ("checkConstraints", !metadata.checks().is_empty()),
+            ("changeDataFeed", metadata.has_change_data_feed()),
+            ("generatedColumns", has(GENERATION)),
+            ("columnMapping", metadata.maps_columns() && has(PHYSICAL_NAME)),
+        ];
+        let needed = needs.into_iter().filter(|(_, is_needed)| *is_needed);
+        Ok(needed.fold(self.clone(), |protocol, (feature, _)| protocol.with_feature(feature)))
     }
 
     /// Raises the protocol until it has all features of another.
@@ -123,7 +135,7 @@ impl Protocol {
     /// Fails for a mode that is not known: read without its mapping, every column would be NULL.
     pub(crate) fn column_mapping(&self, metadata: &TableMetadata) -> Result<ColumnMapping> {
         let is_supported = self.min_reader_version == 2 || self.supports("columnMapping");
-        match metadata.setting("delta.columnMapping.mode").filter(|_| is_supported).as_deref() {
+        match metadata.setting(MAPPING_MODE).filter(|_| is_supported).as_deref() {
             None | Some("none") => Ok(ColumnMapping::None),
             Some("name") => Ok(ColumnMapping::Name),
             Some("id") => Ok(ColumnMapping::Id),
@@ -204,12 +216,25 @@ impl Protocol {
         self.features().contains(&feature)
     }
 
-    /// Adds a feature for readers and writers, and lists those that the old versions implied.
-    fn with_feature(&self, feature: &str) -> Self {
-        let implied = self.supports("columnMapping").then(|| "columnMapping".to_owned());
-        let mut reader_features = self.reader_features.clone().unwrap_or_else(|| implied.into_iter().collect());
-        reader_features.push(feature.to_owned());
-        let writer_features = Some(self.features().into_iter().chain([feature]).map(str::to_owned).collect());
-        Self { min_reader_version: 3, min_writer_version: 7, reader_features: Some(reader_features), writer_features }
+    /// Adds a feature: by the least version that implies it, or else by listing all features.
+    fn with_feature(mut self, feature: &str) -> Self {
+        if self.supports(feature) {
+            return self;
+        }
+        match LEGACY_FEATURES.iter().find(|(_, legacy)| *legacy == feature) {
+            Some((since, _)) if self.writer_features.is_none() => self.min_writer_version = *since,
+            _ => {
+                let listed = self.features().into_iter().chain([feature]).map(str::to_owned).collect();
+                (self.min_writer_version, self.writer_features) = (7, Some(listed));
+            }
+        }
+        if feature == "columnMapping" && self.reader_features.is_none() {
+            self.min_reader_version = 2;
+        } else if ["columnMapping", "typeWidening", TIMESTAMP_NTZ, DROPPED].contains(&feature) {
+            let implied = self.supports("columnMapping").then(|| "columnMapping".to_owned());
+            self.reader_features.get_or_insert_with(|| implied.into_iter().collect()).push(feature.to_owned());
+            self.min_reader_version = 3;
+        }
+        self
     }
 }

@@ -18,6 +18,12 @@ pub(crate) const COMMENT: &str = "comment";
 /// The field metadata that Arrow's and Delta's schemas share: the comment, and how a text spells dates or numbers.
 const SHARED_METADATA: [&str; 2] = [COMMENT, "shoal.spelling"];
 
+/// Further keys of Delta's field metadata.
+pub(crate) const DEFAULT: &str = "CURRENT_DEFAULT";
+pub(crate) const GENERATION: &str = "delta.generationExpression";
+pub(crate) const MAPPED_ID: &str = "delta.columnMapping.id";
+pub(crate) const PHYSICAL_NAME: &str = "delta.columnMapping.physicalName";
+
 pub(crate) const TIMESTAMP_WITHOUT_ZONE: &str = "timestamp_ntz";
 
 #[derive(Serialize, Deserialize, Clone, Debug)]
@@ -131,6 +137,31 @@ impl DeltaType {
         }
     }
 
+    /// The fields of all structs within this type.
+    pub(crate) fn all_fields(&self) -> Vec<&DeltaField> {
+        let mut all = Vec::new();
+        self.walk(&mut |within| all.extend(within.fields()));
+        all
+    }
+
+    /// Calls `change` with each of those, depth first.
+    pub(crate) fn change_fields(&mut self, change: &mut impl FnMut(&mut DeltaField)) {
+        let Self::Nested(nested) = self else { return };
+        match nested.as_mut() {
+            NestedType::Struct { fields } => {
+                for field in fields {
+                    change(field);
+                    field.data_type.change_fields(change);
+                }
+            }
+            NestedType::Array { element_type, .. } => element_type.change_fields(change),
+            NestedType::Map { key_type, value_type, .. } => {
+                key_type.change_fields(change);
+                value_type.change_fields(change);
+            }
+        }
+    }
+
     /// The fields of a struct; other types have none.
     pub(crate) fn fields(&self) -> &[DeltaField] {
         match self {
@@ -157,6 +188,17 @@ impl DeltaType {
 }
 
 impl DeltaField {
+    pub(crate) fn text(&self, key: &str) -> Option<&str> {
+        self.metadata.get(key)?.as_str()
+    }
+
+    pub(crate) fn set_text(&mut self, key: &str, text: Option<String>) {
+        match text {
+            Some(text) => self.metadata.insert(key.into(), text.into()),
+            None => self.metadata.remove(key),
+        };
+    }
+
     pub(crate) fn from_arrow(field: &Field) -> Result<Self> {
         let data_type = DeltaType::from_arrow(field.data_type()).ok_or_else(|| {
             let (name, data_type) = (field.name(), sql_type_name(field.data_type()));
@@ -169,14 +211,13 @@ impl DeltaField {
     }
 
     pub(crate) fn to_arrow(&self, mapping: ColumnMapping) -> Result<Field, String> {
-        let text = |key: &str| self.metadata.get(key).and_then(Value::as_str);
-        let shared = |key: &str| Some((key.to_owned(), text(key)?.to_owned()));
+        let shared = |key: &str| Some((key.to_owned(), self.text(key)?.to_owned()));
         let (name, metadata): (_, HashMap<_, _>) = match mapping {
-            ColumnMapping::None => (None, SHARED_METADATA.into_iter().filter_map(shared).collect()),
+            ColumnMapping::None => (None, SHARED_METADATA.into_iter().chain([DEFAULT]).filter_map(shared).collect()),
             ColumnMapping::Name | ColumnMapping::Id => {
-                let id = self.metadata.get("delta.columnMapping.id").filter(|_| mapping == ColumnMapping::Id);
+                let id = self.metadata.get(MAPPED_ID).filter(|_| mapping == ColumnMapping::Id);
                 let id = id.map(|id| (PARQUET_FIELD_ID_META_KEY.to_owned(), id.to_string()));
-                (text("delta.columnMapping.physicalName"), id.into_iter().collect())
+                (self.text(PHYSICAL_NAME), id.into_iter().collect())
             }
         };
         let field = Field::new(name.unwrap_or(&self.name), self.data_type.to_arrow(mapping)?, self.nullable);

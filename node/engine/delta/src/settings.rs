@@ -8,6 +8,8 @@ use shoal_types::{Error, Result};
 use crate::TableMetadata;
 
 pub(crate) const APPEND_ONLY: &str = "delta.appendOnly";
+pub(crate) const CHANGE_DATA_FEED: &str = "delta.enableChangeDataFeed";
+pub(crate) const MAPPING_MODE: &str = "delta.columnMapping.mode";
 const CHECKPOINT_INTERVAL: &str = "delta.checkpointInterval";
 
 /// The property that says how long `VACUUM` leaves removed files.
@@ -107,6 +109,17 @@ impl TableMetadata {
 
     pub(crate) fn is_enabled(&self, key: &str) -> bool {
         self.setting(key).is_some_and(|value| value == "true")
+    }
+
+    /// Replaces or removes a property, in any capitals.
+    pub(crate) fn set_setting(&mut self, key: &str, value: Option<String>) {
+        self.properties.retain(|its, _| !its.eq_ignore_ascii_case(key));
+        self.properties.extend(value.map(|value| (key.to_owned(), value)));
+    }
+
+    /// Whether writers record the rows that they change.
+    pub fn has_change_data_feed(&self) -> bool {
+        self.is_enabled(CHANGE_DATA_FEED)
     }
 
     /// The name of one of the table's `CHECK` constraints.
