@@ -183,12 +183,21 @@ impl Client {
     /// # Errors
     /// An older peer [refuses](ClientError::refuses_job_options) all options but the default ones.
     pub async fn submit_sql(&self, query: &Query, options: &JobOptions) -> Result<Rows> {
-        let body = SqlRequest {
-            sql: query.sql.clone(),
-            params: None,
-            task_memory: Some(query.task_memory_bytes),
-            tables: query.tables.clone(),
-        };
+        self.post_sql(SqlRequest::of(query), options).await
+    }
+
+    /// Like [`Client::submit_sql`], in a session; the empty text is a new one. If the statement changes the session,
+    /// the metadata of the answer's schema has the next one under `shoal.session`.
+    pub async fn submit_in_session(&self, query: &Query, session: &str, options: &JobOptions) -> Result<Rows> {
+        self.post_sql(SqlRequest { session: Some(session.to_owned()), ..SqlRequest::of(query) }, options).await
+    }
+
+    /// Runs several statements as one job, whose answer is that of the last.
+    pub async fn submit_script(&self, script: &Query, options: &JobOptions) -> Result<Rows> {
+        self.post_sql(SqlRequest { script: true, ..SqlRequest::of(script) }, options).await
+    }
+
+    async fn post_sql(&self, body: SqlRequest, options: &JobOptions) -> Result<Rows> {
         let url = with_options(self.url(&["sql"]), options);
         let response = self.send(self.request(Method::POST, url).json(&body)).await?;
         Ok(Rows::new(self.clone(), response))

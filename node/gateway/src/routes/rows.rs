@@ -13,6 +13,7 @@ use arrow::util::display::{ArrayFormatter, FormatOptions};
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::BoxStream;
+use serde::Serialize;
 use serde_json::{Number, Value};
 use shoal_runtime::Update;
 use shoal_types::{Error, Result};
@@ -35,8 +36,20 @@ const END_MARK: [u8; 8] = [255, 255, 255, 255, 0, 0, 0, 0];
 /// Whole numbers up to this are the same in every program that reads JSON.
 const EXACT_MAX: u64 = (1 << 53) - 1;
 
+/// The key of the next session in the metadata of an answer's schema.
+const SESSION_KEY: &str = "shoal.session";
+
+#[derive(Serialize)]
+pub(super) struct JsonAnswer {
+    #[serde(flatten)]
+    rows: RowsView,
+    /// The session after the statement, if that has changed it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    session: Option<String>,
+}
+
 /// Gathers the first rows of an answer.
-pub(super) async fn gather(mut updates: BoxStream<'static, Result<Update>>) -> Result<RowsView> {
+pub(super) async fn gather(mut updates: BoxStream<'static, Result<Update>>) -> Result<JsonAnswer> {
     let mut rows = RowCollector::default();
     let mut until: Option<Instant> = None;
     loop {
@@ -118,13 +131,15 @@ impl RowCollector {
         Ok(())
     }
 
-    fn view(mut self, job: Option<JobView>) -> RowsView {
+    fn view(mut self, job: Option<JobView>) -> JsonAnswer {
         // Until something follows the schema, the decoder does not read it. What
         // else may be wrong with a frame was found when it came.
         let _ = self.decoder.decode(&mut Buffer::from(&END_MARK));
         let total = job.as_ref().and_then(|job| job.rows);
         let columns = self.decoder.schema().map(columns).unwrap_or_default();
-        RowsView { columns, cut: total.is_none_or(|total| total > self.rows.len() as u64), rows: self.rows, total, job }
+        let session = self.decoder.schema().and_then(|schema| schema.metadata().get(SESSION_KEY).cloned());
+        let cut = total.is_none_or(|total| total > self.rows.len() as u64);
+        JsonAnswer { rows: RowsView { columns, cut, rows: self.rows, total, job }, session }
     }
 }
 

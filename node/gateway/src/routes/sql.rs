@@ -32,11 +32,18 @@ use crate::{JOB_HEADER, REPEATED_HEADER};
 /// are written by programs; larger ones belong into a table.
 pub(super) const SQL_BYTES_MAX: usize = 1 << 20;
 
+/// The longest body with a session. That has up to 4 MiB, and twice as much once it is escaped.
+pub(super) const WITH_SESSION_BYTES_MAX: usize = SQL_BYTES_MAX + (8 << 20);
+
+/// The engine's front ends that read `session` too: for one statement, and for several.
+const IN_SESSION: &str = "sql-in-session";
+const SCRIPT: &str = "sql-script";
+
 /// The engine's front end for SQL with parameters. It reads `sql` and `params` of a request's body.
 const WITH_PARAMETERS: &str = "sql-with-parameters";
 
 /// The body of the request.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SqlRequest {
     pub(crate) sql: String,
@@ -49,6 +56,19 @@ pub(crate) struct SqlRequest {
     /// Names in the statement, and the objects that they stand for.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) tables: BTreeMap<String, String>,
+    /// The session as the last answer gave it; the empty text is a new one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) session: Option<String>,
+    /// Whether `sql` has several statements, which run as one job.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) script: bool,
+}
+
+impl SqlRequest {
+    pub(crate) fn of(query: &Query) -> Self {
+        let (sql, tables) = (query.sql.clone(), query.tables.clone());
+        Self { sql, task_memory: Some(query.task_memory_bytes), tables, ..Self::default() }
+    }
 }
 
 /// The answer of `POST /v1/sql/tables`.
@@ -78,7 +98,7 @@ pub(crate) async fn sql(
 ) -> Result<Response, ErrorReply> {
     let options = parameters.into_options(&headers)?;
     let request = parse(body)?;
-    let source = request.params.as_ref().map(|_| source_with_parameters(&request)).transpose()?;
+    let source = source_of(&request)?;
     let mut query = Query { tables: request.tables, ..Query::new(request.sql) };
     if let Some(bytes) = request.task_memory {
         query.task_memory_bytes = bytes;
@@ -108,12 +128,19 @@ pub(super) async fn submit(
     Ok((StatusCode::ACCEPTED, headers, repeated, Json(serde_json::json!({ "id": id }))).into_response())
 }
 
-fn source_with_parameters(request: &SqlRequest) -> Result<QuerySource> {
+/// Returns the source of a request that is more than the text of one statement.
+fn source_of(request: &SqlRequest) -> Result<Option<QuerySource>> {
+    let front_end = match request {
+        SqlRequest { script: true, .. } => SCRIPT,
+        SqlRequest { session: Some(_), .. } => IN_SESSION,
+        SqlRequest { params: Some(_), .. } => WITH_PARAMETERS,
+        _ => return Ok(None),
+    };
     // The front end reads no more, and the rest may differ when the request is repeated.
     let (sql, params) = (request.sql.clone(), request.params.clone());
-    let request = SqlRequest { sql, params, task_memory: None, tables: BTreeMap::new() };
+    let request = SqlRequest { sql, params, session: request.session.clone(), ..SqlRequest::default() };
     let json = serde_json::to_vec(&request).map_err(|error| Error::bug(format!("writing a query as JSON: {error}")))?;
-    Ok(QuerySource { front_end: WITH_PARAMETERS.into(), bytes: json.into() })
+    Ok(Some(QuerySource { front_end: front_end.into(), bytes: json.into() }))
 }
 
 /// The answer of a job, as the client asks for it.
@@ -132,17 +159,21 @@ pub(super) async fn respond(headers: &HeaderMap, answer: Answer) -> Result<Respo
 }
 
 fn parse(body: Result<Bytes, BytesRejection>) -> Result<SqlRequest, ErrorReply> {
+    let too_long = || {
+        let what = format!("the query is longer than {SQL_BYTES_MAX} bytes");
+        let error = Error::invalid(what, "put long lists of values into an object and join with it");
+        ErrorReply::with_status(StatusCode::PAYLOAD_TOO_LARGE, error)
+    };
     let body = body.map_err(|error| match error.status() {
-        StatusCode::PAYLOAD_TOO_LARGE => ErrorReply::with_status(
-            StatusCode::PAYLOAD_TOO_LARGE,
-            Error::invalid(
-                format!("the query is longer than {SQL_BYTES_MAX} bytes"),
-                "put long lists of values into an object and join with it",
-            ),
-        ),
+        StatusCode::PAYLOAD_TOO_LARGE => too_long(),
         _ => Error::invalid(format!("the query did not arrive: {}", error.body_text()), "").into(),
     })?;
-    serde_json::from_slice(&body).map_err(|error| {
+    let request = serde_json::from_slice::<SqlRequest>(&body);
+    let session = request.as_ref().ok().and_then(|request| request.session.as_deref()).unwrap_or_default();
+    if body.len() > SQL_BYTES_MAX + session.len() + session.matches(['"', '\\']).count() {
+        return Err(too_long());
+    }
+    request.map_err(|error| {
         Error::invalid(format!("the body is not a query: {error}"), r#"send {"sql": "select 1"}, as JSON"#).into()
     })
 }
