@@ -76,6 +76,8 @@ pub use shoal_sql::{
     Copied, Export, NamedQueries, NamingOutcome, ScriptStatement, TableCopy, TableVersion, TableWrite, is_ended,
     statements,
 };
+#[doc(hidden)]
+pub use shoal_sql::{Session as SqlSession, TransactionControl};
 pub use shoal_tables::chunker::{CutLimits, cutter};
 #[doc(hidden)]
 pub use shoal_tables::json::check_objects as check_json_objects;

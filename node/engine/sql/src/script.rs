@@ -1,6 +1,7 @@
 //! Splits a script into its statements, which run one after the other.
 
 mod copy;
+mod in_session;
 mod named_queries;
 pub(crate) mod read_only;
 pub(crate) mod renamed_view;

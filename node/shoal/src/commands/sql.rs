@@ -1,5 +1,6 @@
 mod analyze;
 mod answer;
+mod carried_session;
 pub(crate) mod origin;
 mod pipes;
 mod prompt;
@@ -9,6 +10,7 @@ mod session;
 pub(crate) mod source;
 mod stats;
 mod temporary_tables;
+mod transaction;
 mod watch;
 
 use std::io::IsTerminal;
@@ -120,22 +122,32 @@ impl SqlArgs {
             }
             let session = self.session(false)?;
             let outcome = prompt::run(&session, shape.format, self.stats).await;
-            session.temporary().close().await;
-            return outcome;
+            return transaction::close(&session, outcome).await;
         }
         let (text, is_stdin_taken) = script::text(self.query.take(), self.file.as_deref())?;
         let statements = shoal_engine::statements(&text);
         if statements.is_empty() {
             return Err(Failure::usage("there is no statement", "shoal sql \"SELECT 1\""));
         }
-        let answers = statements.iter().filter(|statement| !statement.is_temporary()).count();
-        if answers > 1 && (self.output.is_some() || shape.format.is_binary()) {
+        if self.job.options(None).request_id.is_some() && statements.iter().any(|it| it.transaction_control().is_some())
+        {
+            let hint = "add --detach: the mesh then runs the whole script once";
+            return Err(Failure::usage("this command cannot repeat a transaction under --request-id", hint));
+        }
+        let answers = statements.iter().filter(|it| !it.is_temporary() && !it.is_about_session()).count();
+        let is_one_answer = self.output.is_some() || shape.format.is_binary();
+        if answers > 1 && is_one_answer {
             let what = format!("there are {answers} statements, and a file holds one answer");
             return Err(Failure::usage(what, "run them one by one; or write all answers as text: --format csv > FILE"));
         }
-        let is_write = |statement: &ScriptStatement| !statement.only_reads() && !statement.is_temporary();
+        // After USE a bare name is no temporary one.
+        let has_session = statements.iter().any(ScriptStatement::is_about_session);
+        let is_write = |it: &ScriptStatement| !it.only_reads() && (has_session || !it.is_temporary());
         let (writes, last_write) = (statements.iter().any(is_write), statements.iter().rposition(is_write));
-        let session = self.session(is_stdin_taken)?.single(statements.len() == 1).writing(writes);
+        let session = self
+            .session(is_stdin_taken)?
+            .single(matches!(&statements[..], [one] if !one.needs_session()))
+            .writing(writes);
         let work = async {
             let (mut named, mut answers) = (NamedQueries::default(), 0);
             for (at, statement) in statements.iter().enumerate() {
@@ -148,6 +160,10 @@ impl SqlArgs {
                     .await
                     .map_err(about)?
                 {
+                    continue;
+                }
+                if is_one_answer && statement.is_temporary() {
+                    session.answer(&named.within(statement), None).await.map_err(about)?;
                     continue;
                 }
                 // Separate answers by a blank line, except in JSON lines. The next answer meets the same errors.
@@ -164,8 +180,7 @@ impl SqlArgs {
             Ok(())
         };
         let outcome = interruptible(work, async || session.cancel().await).await;
-        session.temporary().close().await;
-        outcome
+        transaction::close(&session, outcome).await
     }
 
     async fn watch(mut self) -> Result<(), Failure> {
@@ -188,7 +203,7 @@ impl SqlArgs {
         interruptible(watch::run(&session, query, shape), async || session.cancel().await).await
     }
 
-    /// Hands one statement to the mesh, with the queries that are named before it.
+    /// Hands the statements to the mesh. Queries that are named before a single one become a part of it.
     async fn detach(mut self) -> Result<(), Failure> {
         let later = "a detached job stores its answer; later: shoal job result ID -o FILE";
         if self.output.is_some() || self.format.is_some() || self.escape_formulas || self.stats {
@@ -196,21 +211,25 @@ impl SqlArgs {
         }
         let (text, is_stdin_taken) = script::text(self.query.take(), self.file.as_deref())?;
         let statements = shoal_engine::statements(&text);
-        let one = |(last, before): &(&ScriptStatement, &[ScriptStatement])| {
-            !last.names_query() && before.iter().all(ScriptStatement::names_query)
+        let Some((last, before)) = statements.split_last() else {
+            return Err(Failure::usage("there is no statement", "shoal sql \"SELECT 1\""));
         };
-        let Some((last, before)) = statements.split_last().filter(one) else {
-            let hint = "detach statements one by one, and wait with: shoal job watch ID; a stored table is SCHEMA.NAME";
-            return Err(Failure::usage("--detach takes one statement that answers or writes", hint));
-        };
-        if last.export()?.is_some() || last.analyzed().is_some() {
-            return Err(Failure::usage("this statement needs its client, so it cannot be detached", later));
+        for statement in &statements {
+            if statement.export()?.is_some() || statement.analyzed().is_some() {
+                let what =
+                    format!("the statement in line {} needs its client, so it cannot be detached", statement.line);
+                return Err(Failure::usage(what, later));
+            }
+        }
+        if statements.iter().all(ScriptStatement::names_query) {
+            let hint = "a stored table is SCHEMA.NAME";
+            return Err(Failure::usage("--detach takes at least one statement that answers or writes", hint));
         }
         let (session, mut named) = (self.session(is_stdin_taken)?, NamedQueries::default());
-        for statement in before {
-            named.take(statement)?;
+        let is_one = !last.is_temporary() && !last.needs_session() && before.iter().all(ScriptStatement::names_query);
+        if !is_one || statements.iter().any(|statement| named.take(statement).is_err()) {
+            return print_detached(&session.detach_script(&text).await?, false);
         }
-        named.take(last)?;
         print_detached(&session.detach(&named.within(last)).await?, false)
     }
 

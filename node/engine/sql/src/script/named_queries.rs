@@ -110,6 +110,19 @@ impl NamedQueries {
         }
     }
 
+    /// Whether a statement creates or drops a bare name that means a stored table once a schema is in use.
+    pub fn leaves_to_schema(&self, statement: &ScriptStatement) -> bool {
+        let words = leading_words(&statement.sql, 4);
+        let mut before_kind =
+            words.iter().map(|(word, _)| word.as_str()).take_while(|it| !["TABLE", "VIEW"].contains(it));
+        statement.names_query()
+            && !before_kind.any(|word| ["TEMP", "TEMPORARY"].contains(&word))
+            && !matches!(
+                NameStatement::parse(statement),
+                Ok(NameStatement::Drop { names, .. }) if names.iter().any(|name| self.has(name))
+            )
+    }
+
     /// Whether a name is that of a table whose rows the caller keeps.
     pub fn is_copy(&self, name: &str) -> bool {
         self.copies.contains_key(&name.to_lowercase())

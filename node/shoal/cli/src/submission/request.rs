@@ -13,6 +13,13 @@ pub enum JobRequest {
         query: Query,
         only_reads: bool,
     },
+    InSession {
+        query: Query,
+        session: String,
+        /// Whether others see what it changes.
+        is_write: bool,
+    },
+    Script(Query),
     Run {
         request: Box<RunRequest>,
         options: RunOptions,
@@ -28,6 +35,12 @@ impl JobRequest {
     pub(super) async fn send(&self, client: &Client, job_options: &JobOptions) -> Result<Rows, ClientError> {
         match self {
             Self::Sql { query, .. } => client.submit_sql(query, job_options).await,
+            Self::InSession { query, session, .. } => {
+                client.submit_in_session(query, session, job_options).await.map_err(|error| if_older(error, client))
+            }
+            Self::Script(script) => {
+                client.submit_script(script, job_options).await.map_err(|error| if_older(error, client))
+            }
             Self::Run { request, options, files } => client.submit_run(request, options, job_options, files()).await,
             Self::Result { job } => client.job_result(job).await,
         }
@@ -45,8 +58,20 @@ impl JobRequest {
     pub(super) fn is_write(&self) -> bool {
         match self {
             Self::Sql { only_reads, .. } => !only_reads,
+            Self::InSession { is_write, .. } => *is_write,
+            Self::Script(_) => true,
             Self::Run { request, .. } => request.output.is_some(),
             Self::Result { .. } => false,
         }
     }
+}
+
+/// Explains the refusal of a peer that knows no sessions.
+fn if_older(error: ClientError, client: &Client) -> ClientError {
+    const REFUSAL: &str = "the body is not a query: unknown field";
+    if !matches!(&error, ClientError::Shoal(Error::Invalid { what, .. }) if what.starts_with(REFUSAL)) {
+        return error;
+    }
+    let what = format!("the peer at {} is older than this command, and has no sessions", client.address());
+    Error::invalid(what, "update the peer; or do without transactions, SET, USE and detached scripts").into()
 }

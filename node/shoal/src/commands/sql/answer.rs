@@ -9,10 +9,10 @@ use shoal_engine::{Named, NamedQueries, ScriptStatement};
 use shoal_gateway::view::JobView;
 use shoal_types::{Format, is_remote_url};
 
-use super::analyze;
 use super::origin::Origin;
 use super::session::Session;
 use super::source::WriteAnswer;
+use super::{analyze, transaction};
 
 pub(super) struct AnswerSummary {
     pub(super) job: JobView,
@@ -21,7 +21,7 @@ pub(super) struct AnswerSummary {
     pub(super) file: Option<PathBuf>,
 }
 
-/// Handles a statement that creates, changes or drops a temporary table or view, and returns whether it was one.
+/// Handles a statement about the session or a temporary table or view, and returns whether it was one.
 /// `later` are the statements that follow, if they are known. A query is tried before it is named.
 pub(super) async fn apply_temporary(
     session: &Session,
@@ -29,6 +29,12 @@ pub(super) async fn apply_temporary(
     later: Option<&[ScriptStatement]>,
     named: &mut NamedQueries,
 ) -> Result<bool, Failure> {
+    if statement.is_about_session() {
+        return transaction::run(session, statement, named).await.map(|()| true);
+    }
+    if session.carried().has_schema() && named.leaves_to_schema(statement) {
+        return Ok(false);
+    }
     let (mut after, tables) = (named.clone(), session.temporary());
     let write = after.take_write(statement)?;
     let is_temporary = write.is_some() || statement.names_query();

@@ -17,7 +17,7 @@ use self::command::Command;
 use self::editor::{Editor, PromptInput};
 use super::answer::{self, AnswerSummary};
 use super::session::Session;
-use super::stats;
+use super::{stats, transaction};
 
 /// The prompt's settings and named queries.
 struct PromptState {
@@ -37,7 +37,7 @@ pub(super) async fn run(session: &Session, format: RowFormat, has_stats: bool) -
     eprintln!("{}\nstatements end with a semicolon; .help tells more, Ctrl-D ends", session.greeting());
     let mut showing = PromptState { format, output: None, has_stats, named: NamedQueries::default() };
     loop {
-        let text = match editor.next().await? {
+        let text = match editor.next(session.carried().is_in_transaction()).await? {
             PromptInput::Text(text) => text,
             PromptInput::Nothing => continue,
             PromptInput::End => return Ok(()),
@@ -61,6 +61,8 @@ pub(super) async fn run(session: &Session, format: RowFormat, has_stats: bool) -
                 _ = interrupts.recv() => {
                     session.cancel().await;
                     eprintln!("interrupted");
+                    transaction::finish_commit(session, &mut showing.named).await;
+                    tell_of_transaction(session);
                     break;
                 }
             };
@@ -69,10 +71,18 @@ pub(super) async fn run(session: &Session, format: RowFormat, has_stats: bool) -
                 Ok(()) | Err(Failure::Silent(0)) => {}
                 Err(failure) => {
                     failure.report();
+                    tell_of_transaction(session);
                     break;
                 }
             }
         }
+    }
+}
+
+/// A failure at the prompt undoes only its statement: after a rollback, lines that were typed ahead would each commit.
+fn tell_of_transaction(session: &Session) {
+    if session.carried().is_in_transaction() {
+        eprintln!("the transaction is still open, without this statement; ROLLBACK ends it");
     }
 }
 

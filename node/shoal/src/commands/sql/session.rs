@@ -8,13 +8,14 @@ use shoal_cli::answer::Sink;
 use shoal_cli::failover::Failover;
 use shoal_cli::failure::Failure;
 use shoal_cli::submission::{JobFlags, JobRequest, Submission, SubmissionError};
-use shoal_engine::ScriptStatement;
+use shoal_engine::{ScriptStatement, SqlSession, TransactionControl};
 use shoal_gateway::view::{EventView, JobView, RunReport};
 use shoal_gateway::{Client, ClientError, parse_request_id};
 use shoal_host::Embedded;
 use shoal_types::{Error, JobOptions, JobWork, Query};
 use tokio::sync::OnceCell;
 
+use super::carried_session::CarriedSession;
 use super::origin::{Origin, mesh_is_not_asked};
 use super::pipes::{PipeFormat, Pipes};
 use super::source::{Events, Receiver, Source};
@@ -35,6 +36,7 @@ pub(super) struct Session {
     escapes_formulas: bool,
     pipes: Arc<Pipes>,
     temporary: TemporaryTables,
+    carried: CarriedSession,
     /// The embedded peer, started on first use.
     here: OnceCell<Embedded>,
     /// The peer that is asked now, from the first statement on the mesh on.
@@ -70,6 +72,7 @@ impl Session {
             escapes_formulas: false,
             pipes,
             temporary: TemporaryTables::default(),
+            carried: CarriedSession::default(),
             here: OnceCell::new(),
             failover: OnceLock::new(),
             options: JobOptions::default(),
@@ -146,6 +149,10 @@ impl Session {
         Ok(JobRun { events: events.of(&job), job })
     }
 
+    pub(super) fn carried(&self) -> &CarriedSession {
+        &self.carried
+    }
+
     pub(super) fn temporary(&self) -> &TemporaryTables {
         &self.temporary
     }
@@ -207,21 +214,35 @@ impl Session {
         Ok(self.submit(client, statement, options).await?.job().to_owned())
     }
 
-    /// Cancels the running job.
+    /// Hands several statements to the mesh as one job, and returns its id.
+    pub(super) async fn detach_script(&self, script: &str) -> Result<String, Failure> {
+        let options = JobOptions { is_detached: true, ..self.next_options()? };
+        let are_on_mesh = shoal_engine::statements(script).iter().all(|statement| self.peer_for(statement).is_some());
+        let client = self.mesh().filter(|_| are_on_mesh).ok_or_else(|| JobFlags::needs_mesh("--detach"))?;
+        let request = JobRequest::Script(Query { task_memory_bytes: self.task_memory, ..Query::new(script) });
+        Ok(Submission::start(Failover::new(client.clone()), request, options).await?.job().to_owned())
+    }
+
+    /// Cancels the running job. A COMMIT goes on.
     pub(super) async fn cancel(&self) {
-        if let Some(failover) = self.failover.get() {
+        if let Some(failover) = self.failover.get().filter(|_| !self.carried.state().is_committing) {
             failover.cancel_job().await;
         }
     }
 
-    async fn receive(
+    pub(super) async fn receive(
         &self,
         statement: &ScriptStatement,
         receiver: &mut impl Receiver,
     ) -> Result<JobView, SubmissionError> {
         let options = self.next_options()?;
         if let Some(client) = self.peer_for(statement) {
-            return Source::Peer(&mut self.submit(client, statement, options).await?).receive(receiver).await;
+            let submission = &mut self.submit(client, statement, options).await?;
+            let (job, next) = Source::Peer(submission).receive_in_session(receiver).await?;
+            if let Some(next) = next {
+                self.carried.state().session = next;
+            }
+            return Ok(job);
         }
         JobFlags::check_local(&options)?;
         self.check_local_write(statement)?;
@@ -231,9 +252,23 @@ impl Session {
             false => Embedded::with_files(Arc::clone(&self.pipes) as _).await,
         };
         let embedded = self.here.get_or_try_init(start).await?;
-        let answer =
-            embedded.running.peer.submit(JobWork::Query(self.query(statement, false)), options, Vec::new()).await?;
-        Source::Here(answer.updates).receive(receiver).await
+        // A transaction on the mesh says nothing about the files here, so only the settings apply.
+        let (query, is_beside_mesh) = (self.query(statement, false), self.mesh().is_some());
+        let work = match self.carried.for_statement(statement) {
+            Some(session) => {
+                let session = if is_beside_mesh { SqlSession::with_settings(session.settings) } else { session };
+                JobWork::Source { source: session.source(&statement.sql, None)?, query }
+            }
+            None => JobWork::Query(query),
+        };
+        let answer = embedded.running.peer.submit(work, options, Vec::new()).await?;
+        let (job, next) = Source::Here(answer.updates).receive_in_session(receiver).await?;
+        match next {
+            Some(next) if is_beside_mesh => self.carried.state().session.settings = next.settings,
+            Some(next) => self.carried.state().session = next,
+            None => {}
+        }
+        Ok(job)
     }
 
     /// Refuses to change local tables unless they are meant: `--local` says so, or there is no mesh to mean.
@@ -266,12 +301,28 @@ impl Session {
         options: JobOptions,
     ) -> Result<Submission, SubmissionError> {
         let failover = self.failover.get_or_init(|| Failover::new(client.clone()));
-        let request = JobRequest::Sql { query: self.query(statement, true), only_reads: statement.only_reads() };
+        let (query, only_reads) = (self.query(statement, true), statement.only_reads());
+        let request = match self.carried.for_statement(statement) {
+            Some(session) => {
+                let is_write = match session.transaction {
+                    Some(_) => statement.transaction_control() == Some(TransactionControl::Commit),
+                    None => !only_reads && !statement.is_about_session(),
+                };
+                JobRequest::InSession { query, session: session.encode()?, is_write }
+            }
+            None => JobRequest::Sql { query, only_reads },
+        };
         Submission::start(failover.clone(), request, options).await
     }
 
     fn query(&self, statement: &ScriptStatement, is_on_mesh: bool) -> Query {
-        let tables = self.temporary.places(|| statement.tables(), is_on_mesh);
+        let mut tables = self.temporary.places(|| statement.tables(), is_on_mesh);
+        if self.carried.has_schema() {
+            // A name that stands for something gets no schema.
+            for pipe in statement.tables().into_iter().filter(|table| Pipes::is_pipe(table)) {
+                tables.entry(pipe.clone()).or_insert(pipe);
+            }
+        }
         Query { task_memory_bytes: self.task_memory, tables, ..Query::new(&statement.sql) }
     }
 

@@ -8,11 +8,13 @@ use shoal_cli::answer::{Progress, Sink};
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::say;
 use shoal_cli::submission::{Submission, SubmissionError, SubmissionUpdate};
-use shoal_engine::AnswerReader;
+use shoal_engine::{AnswerReader, SqlSession};
 use shoal_gateway::SqlUpdate;
 use shoal_gateway::view::{EventView, JobStateView, JobView, TimedEvent};
 use shoal_runtime::Update;
 use shoal_types::Error;
+
+use super::carried_session::SessionReader;
 
 /// Where the updates of a job come from.
 pub(crate) enum Source<'a> {
@@ -36,8 +38,17 @@ pub(crate) trait Receiver {
 
 impl Source<'_> {
     /// Passes the answer to `receiver` and shows progress. Returns the summary of a job that is done.
-    pub(crate) async fn receive(mut self, receiver: &mut impl Receiver) -> Result<JobView, SubmissionError> {
-        let received = self.pass_on(receiver).await;
+    pub(crate) async fn receive(self, receiver: &mut impl Receiver) -> Result<JobView, SubmissionError> {
+        Ok(self.receive_in_session(receiver).await?.0)
+    }
+
+    /// Like [`Self::receive`]. Also returns the session after the statement, if that has changed it.
+    pub(super) async fn receive_in_session(
+        mut self,
+        receiver: &mut impl Receiver,
+    ) -> Result<(JobView, Option<SqlSession>), SubmissionError> {
+        let mut receiver = SessionReader::new(receiver);
+        let received = self.pass_on(&mut receiver).await;
         let is_cut = match &received {
             Err(SubmissionError::Here(failure)) => failure.is_mesh_error(),
             Err(SubmissionError::Peer(error)) => error.is_peer_lost(),
@@ -46,7 +57,7 @@ impl Source<'_> {
         if is_cut && matches!(&self, Self::Peer(submission) if submission.has_rows()) && !receiver.restart() {
             say("the rows written so far are not the whole answer");
         }
-        received
+        Ok((received?, receiver.into_next()))
     }
 
     async fn pass_on(&mut self, receiver: &mut impl Receiver) -> Result<JobView, SubmissionError> {

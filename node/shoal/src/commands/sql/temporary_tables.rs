@@ -2,6 +2,9 @@
 //!
 //! A copy is an Arrow file, which holds every type; for a mesh it is an object too. Its first change makes a Delta
 //! table of it, so that the statement means what it means for a stored table.
+//!
+//! Rows that a rollback may bring back are never changed: the first change after BEGIN or a savepoint goes to a new
+//! table. As the transaction creates that, it does not count as the one existing table that it may change.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -11,7 +14,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use shoal_cli::answer::{OutputFormat, RowFormat, Sink};
 use shoal_cli::failure::Failure;
 use shoal_cli::random;
-use shoal_engine::{NamedQueries, ScriptStatement, TableCopy, TableWrite};
+use shoal_engine::{NamedQueries, ScriptStatement, TableCopy, TableWrite, TransactionControl};
 use shoal_gateway::parse_request_id;
 use shoal_types::RequestId;
 use tokio::sync::OnceCell;
@@ -24,6 +27,8 @@ use super::session::Session;
 pub(super) struct TemporaryTables {
     /// By their names in lowercase.
     tables: Mutex<BTreeMap<String, TableRows>>,
+    /// The state at BEGIN, and at each savepoint.
+    saved: Mutex<Vec<SavedNames>>,
     here: OnceCell<LocalScratch>,
     on_mesh: OnceCell<MeshScratch>,
     /// How many places have been named.
@@ -33,8 +38,14 @@ pub(super) struct TemporaryTables {
     script: Option<RequestId>,
 }
 
+struct SavedNames {
+    savepoint: Option<String>,
+    named: NamedQueries,
+    tables: BTreeMap<String, TableRows>,
+}
+
 /// Where the rows of a table are: in a file, or in a folder whose name ends with a slash.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, PartialEq)]
 struct TableRows {
     here: Option<String>,
     /// `None` if no mesh has the rows, so that this process runs the statements that read them.
@@ -84,8 +95,8 @@ impl TemporaryTables {
         write: TableWrite,
         named: &NamedQueries,
     ) -> Result<(), Failure> {
-        let known = self.tables().get(&write.name).and_then(TableRows::folder).cloned();
-        let folder = match known {
+        let known = self.tables().get(&write.name).cloned();
+        let folder = match known.filter(|rows| !self.is_saved(rows)).and_then(|rows| rows.folder().cloned()) {
             _ if write.creates => return self.create(session, &write, named).await.map(drop),
             Some(folder) => folder,
             None => self.create(session, &write.copying_table(), named).await?,
@@ -107,6 +118,40 @@ impl TemporaryTables {
         session.answer(&named.within(&write.at(&folder)), None).await?;
         self.insert(write.name.clone(), rows).await;
         Ok(folder)
+    }
+
+    /// Does to the temporary names what a statement has done to the transaction.
+    pub(super) async fn follow(&self, control: &TransactionControl, named: &mut NamedQueries) {
+        let unused: Vec<TableRows> = {
+            let (mut tables, mut saved) = (self.tables(), self.saved());
+            let before = tables.clone();
+            let mut save =
+                |savepoint| saved.push(SavedNames { savepoint, named: named.clone(), tables: before.clone() });
+            let savepoint = match control {
+                TransactionControl::Begin(_) => return save(None),
+                TransactionControl::Savepoint(name) => return save(Some(name.clone())),
+                TransactionControl::Release(name) | TransactionControl::RollbackTo(name) => Some(name),
+                _ => None,
+            };
+            let at = saved.iter().rposition(|it| it.savepoint.as_ref() == savepoint);
+            let kept = match (control, at) {
+                (TransactionControl::Commit | TransactionControl::Release(_), Some(at)) => at,
+                (TransactionControl::Rollback | TransactionControl::RollbackTo(_), Some(at)) => {
+                    (*named, *tables) = (saved[at].named.clone(), saved[at].tables.clone());
+                    at + usize::from(savepoint.is_some())
+                }
+                (TransactionControl::DiscardTemporary, _) => {
+                    (*named, *tables) = Default::default();
+                    saved.len()
+                }
+                _ => return,
+            };
+            let all = saved.drain(kept..).map(|it| it.tables).chain([before]).flat_map(BTreeMap::into_values);
+            all.filter(|rows| tables.values().all(|used| used != rows)).collect()
+        };
+        for rows in unused {
+            self.remove(rows).await;
+        }
     }
 
     /// Whether the key allows a copy of a query's rows.
@@ -180,12 +225,23 @@ impl TemporaryTables {
     }
 
     async fn remove(&self, rows: TableRows) {
+        if self.is_saved(&rows) {
+            return;
+        }
         if let Some(path) = rows.here {
             let _ = std::fs::remove_file(&path).or_else(|_| std::fs::remove_dir_all(&path));
         }
         if let (Some(prefix), Some(mesh), None) = (rows.on_mesh, self.on_mesh.get(), self.script) {
             mesh.remove_below(&prefix).await;
         }
+    }
+
+    fn is_saved(&self, rows: &TableRows) -> bool {
+        self.saved().iter().any(|saved| saved.tables.values().any(|it| it == rows))
+    }
+
+    fn saved(&self) -> MutexGuard<'_, Vec<SavedNames>> {
+        self.saved.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn tables(&self) -> MutexGuard<'_, BTreeMap<String, TableRows>> {

@@ -16,6 +16,7 @@ use super::completion::SqlHelper;
 const HISTORY_MAX: usize = 10_000;
 
 const PROMPT: &str = "shoal> ";
+const PROMPT_IN_TRANSACTION: &str = "shoal*> ";
 
 /// The result of one prompt.
 pub(super) enum PromptInput {
@@ -27,7 +28,7 @@ pub(super) enum PromptInput {
 }
 
 pub(super) struct Editor {
-    asks: mpsc::UnboundedSender<oneshot::Sender<Result<String, ReadlineError>>>,
+    asks: mpsc::UnboundedSender<(&'static str, oneshot::Sender<Result<String, ReadlineError>>)>,
 }
 
 impl Editor {
@@ -43,7 +44,7 @@ impl Editor {
             .build();
         let history = history_file();
         let assistant = SqlHelper::new(mesh, Handle::current());
-        let (asks, mut asked) = mpsc::unbounded_channel::<oneshot::Sender<_>>();
+        let (asks, mut asked) = mpsc::unbounded_channel::<(&str, oneshot::Sender<_>)>();
         let (begun, has_begun) = std::sync::mpsc::channel();
         let work = move || {
             let mut editor = match rustyline::Editor::<SqlHelper, DefaultHistory>::with_config(config) {
@@ -56,8 +57,8 @@ impl Editor {
                 let _ = editor.load_history(history);
             }
             let _ = begun.send(Ok(()));
-            while let Some(answer) = asked.blocking_recv() {
-                let line = editor.readline(PROMPT);
+            while let Some((prompt, answer)) = asked.blocking_recv() {
+                let line = editor.readline(prompt);
                 if let (Ok(_), Some(history)) = (&line, &history) {
                     // Save at once, so that other sessions see the entry. A failure only loses history.
                     let _ = editor.append_history(history);
@@ -76,10 +77,11 @@ impl Editor {
     }
 
     /// Prompts for the next input.
-    pub(super) async fn next(&mut self) -> Result<PromptInput, Failure> {
+    pub(super) async fn next(&mut self, is_in_transaction: bool) -> Result<PromptInput, Failure> {
         let (answer, typed) = oneshot::channel();
         let gone = || Failure::request("the prompt is gone", "");
-        self.asks.send(answer).map_err(|_| gone())?;
+        let prompt = if is_in_transaction { PROMPT_IN_TRANSACTION } else { PROMPT };
+        self.asks.send((prompt, answer)).map_err(|_| gone())?;
         match typed.await.map_err(|_| gone())? {
             Ok(text) if text.trim().is_empty() => Ok(PromptInput::Nothing),
             Ok(text) => Ok(PromptInput::Text(text)),
