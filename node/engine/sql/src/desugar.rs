@@ -21,6 +21,7 @@ use shoal_types::Result;
 
 pub(crate) use self::exact_numbers::{as_decimal, number_literal, with_point};
 pub(crate) use self::interval_arithmetic::unwrap_counts;
+pub(crate) use self::output_names::name_outputs;
 
 pub(crate) use table_functions::{SERIES_COLUMN, series};
 

@@ -80,8 +80,10 @@ pub use script::{
     statements,
 };
 pub use session::{
-    NameChange, OpenTransaction, PendingChanges, PinnedVersion, Session, SessionSettings, SqlDialect, StoredKind,
-    TEMPORARY_SCHEMA, TransactionControl, TransactionModes, parse_transaction_control,
+    NameChange, OpenTransaction, PendingChanges, PinnedVersion, Session, SessionSettings, Setting, SettingChange,
+    SettingStatement, SqlDialect, StoredKind, TEMPORARY_SCHEMA, TransactionControl, TransactionModes,
+    bind_session_functions, needs_session, parse_setting_statement, parse_transaction_control, set_config_calls,
+    setting_statement_tag,
 };
 pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, parse_with};
 pub use statement_tables::{folders_of, tables_of, tables_read_by};

@@ -4,9 +4,15 @@
 //! keeps anything for a session, and any peer takes its next statement. See `docs/design/transactions.md`.
 
 mod control;
+mod functions;
+mod known_settings;
 mod search_path;
+mod setting_statement;
+mod setting_values;
 mod settings;
+mod show;
 mod transaction;
+mod zone_names;
 
 use std::collections::BTreeMap;
 
@@ -16,8 +22,12 @@ use serde_json::value::RawValue;
 use shoal_types::{Error, QuerySource, Result};
 
 pub use self::control::{TransactionControl, TransactionModes, parse_transaction_control};
+pub use self::functions::{bind_session_functions, needs_session, set_config_calls};
+pub use self::known_settings::Setting;
 pub(crate) use self::search_path::in_schema;
+pub use self::setting_statement::{SettingChange, SettingStatement, parse_setting_statement, setting_statement_tag};
 pub use self::settings::{SessionSettings, SqlDialect};
+pub(crate) use self::show::show_query;
 pub use self::transaction::{NameChange, OpenTransaction, PendingChanges, PinnedVersion, StoredKind};
 use crate::parameters::{Request, request};
 

@@ -10,6 +10,7 @@ use crate::desugar::unwrap_counts;
 use crate::dialect::ShoalDialect;
 use crate::keyword_names::keywords_as_names;
 use crate::parameters::Parameters;
+use crate::session::{needs_session, show_query};
 use crate::table_name::plain_path;
 use crate::time_travel::clauses_as_arguments;
 use crate::words::{blank, leading_words};
@@ -73,8 +74,11 @@ pub fn parse_with(sql: &str, parameters: &Parameters) -> Result<ParsedStatement>
         [("SHOW", _), ("TABLES", end), ..] | [("SHOW", _), ("ALL", _), ("TABLES", end), ..] => {
             tables(&sql[*end..], parameters)
         }
-        [("SHOW", _), (what, _), ..] => {
-            Err(Error::invalid(format!("SHOW {what} is not there"), "there are SHOW TABLES, DESCRIBE and SUMMARIZE"))
+        [("SHOW", _), ..] => {
+            Ok(ParsedStatement { statement: show_query(sql, parameters)?, kind: StatementKind::Query })
+        }
+        [(verb @ ("SET" | "RESET" | "USE" | "DISCARD"), _), ..] if parameters.settings().is_none() => {
+            Err(needs_session(verb))
         }
         _ => {
             let (statement, is_explained) = parse_query(sql, parameters)?;

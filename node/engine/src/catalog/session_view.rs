@@ -22,7 +22,7 @@ impl<'a> Catalog<'a> {
     ) -> Result<(Self, QuerySource)> {
         let mut catalog = Self::new(planner, planning);
         let Some(session) = Session::of_source(source)? else { return Ok((catalog, source.clone())) };
-        let mut bound = Session::with_settings(session.settings.clone());
+        let mut bound = Session::with_settings(session.current_settings());
         bound.settings.found_in = session.temporary.keys().map(|it| (it.clone(), TEMPORARY_SCHEMA.into())).collect();
         catalog.session = Some(session.into());
         if let [first, _, ..] = &bound.settings.search_path[..] {

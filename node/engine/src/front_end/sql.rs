@@ -14,7 +14,8 @@ use shoal_arrow::error::external;
 use shoal_optimizer::{analyze, volatile};
 use shoal_sql::{
     ColumnsByTable, HiddenColumns, Parameters, ParsedStatement, QueryPart, Session, StatementKind, TableRef, Views,
-    bind_names, desugar, inline_views, mark_decimal_literals, parse_table_statement, parse_with, table_refs,
+    bind_names, bind_session_functions, desugar, inline_views, mark_decimal_literals, parse_table_statement,
+    parse_with, table_refs,
 };
 use shoal_tables::table::{PathReference, ReadOptions};
 use shoal_types::{Error, QuerySource, Result};
@@ -86,6 +87,7 @@ impl SqlQuery {
         };
         parameters.apply_settings(&mut statement)?;
         inline_views(&mut statement, &derivation.views)?;
+        bind_session_functions(&mut statement, parameters.settings(), derivation.part.is_none())?;
         desugar(&mut statement)?;
         let hidden = HiddenColumns::of(&statement);
         let tables = table_refs(&mut statement)?.into_iter().map(|table| table_request(table, hidden));

@@ -63,8 +63,7 @@ pub(super) async fn view(request: &StatementRequest<'_>, create: &CreateView) ->
 
 /// Returns what a view needs of its session's settings.
 fn kept_settings(request: &StatementRequest<'_>, settings: &SessionSettings) -> Option<SessionSettings> {
-    let mut settings = settings.clone();
-    settings.of_client.clear();
+    let mut settings = settings.of_definition();
     if request.catalog.temporary_name(&request.name.folder).is_some() {
         return Some(settings);
     }

@@ -1,11 +1,13 @@
 //! Plans a statement of a session. Its answer brings the session as it is after the statement.
 
+mod settings;
+
 use std::sync::Arc;
 
 use arrow::array::StringArray;
 use chrono::Utc;
 use shoal_ports::Planning;
-use shoal_sql::{Parameters, Session, parse_transaction_control};
+use shoal_sql::{Parameters, Session, TransactionControl, parse_transaction_control, setting_statement_tag};
 use shoal_types::{JobPlan, QuerySource, Result};
 
 use super::request::batch;
@@ -22,10 +24,18 @@ pub(super) async fn plan(
     let (began_ms, before) = (Utc::now().timestamp_millis(), Session::of_source(source)?.unwrap_or_default());
     let (catalog, source) = &Catalog::of_source(planner, planning, source).await?;
     let text = Parameters::text_of(source).unwrap_or_default();
-    let job = if let Some(control) = parse_transaction_control(&text)? {
+    let job = if let Some(mut control) = parse_transaction_control(&text)? {
+        if let TransactionControl::Begin(modes) = &mut control {
+            *modes = before.settings.with_default_modes(*modes);
+        }
         Box::pin(transaction::control(catalog, &control, task_memory_bytes)).await?;
         status(catalog, &text, control.tag())?
+    } else if let Some(tag) = setting_statement_tag(&text) {
+        Box::pin(settings::run(catalog, source)).await?;
+        status(catalog, &text, tag)?
     } else {
+        settings::check_read_only(catalog, source)?;
+        settings::run_set_config(catalog, source, &text)?;
         transaction::check_age(catalog)?;
         let job = Box::pin(plan_statement(catalog, source, task_memory_bytes)).await?;
         catalog.adopt_pending_entries().await?;

@@ -17,7 +17,7 @@ use crate::binder::has_columns;
 use crate::walk::rewrite_expressions;
 
 /// Aliases each select item that is not a plain column. Duplicates get a numeric suffix.
-pub(super) fn name_outputs(select: &mut Select) {
+pub(crate) fn name_outputs(select: &mut Select) {
     let mut known: HashMap<String, usize> = HashMap::new();
     for item in &mut select.projection {
         let SelectItem::UnnamedExpr(expr) = item else { continue };

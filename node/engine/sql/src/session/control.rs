@@ -83,7 +83,7 @@ pub fn parse_transaction_control(sql: &str) -> Result<Option<TransactionControl>
     Ok(Some(control))
 }
 
-fn modes(parser: &mut Parser) -> Result<TransactionModes> {
+pub(super) fn modes(parser: &mut Parser) -> Result<TransactionModes> {
     let (mut modes, mut is_serializable) = (TransactionModes::default(), false);
     loop {
         let _ = parser.consume_token(&Token::Comma);

@@ -20,8 +20,17 @@ pub struct SessionSettings {
     pub found_in: BTreeMap<String, String>,
     /// The zone in which times are read and shown; `None` is UTC.
     pub time_zone: Option<String>,
-    /// The settings that only a client's protocol heeds, such as `application_name`, by their names in lowercase.
+    /// The other settings that differ from their defaults, by their names in lowercase.
     pub of_client: BTreeMap<String, String>,
+    /// The values that `RESET` goes back to, where they are not the defaults.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) initial: BTreeMap<String, String>,
+    /// The encoded value of each variable.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) variables: BTreeMap<String, String>,
+    /// The definition of each temporary macro.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub macros: BTreeMap<String, String>,
 }
 
 /// Whose meaning a text has where dialects differ.
@@ -35,6 +44,12 @@ pub enum SqlDialect {
 }
 
 impl SessionSettings {
+    /// Returns what a stored query keeps. The zone, the variables and all other settings are its reader's.
+    pub fn of_definition(&self) -> Self {
+        let (search_path, found_in) = (self.search_path.clone(), self.found_in.clone());
+        Self { dialect: self.dialect, search_path, found_in, ..Self::default() }
+    }
+
     /// Rewrites a parsed query so that it means the same without these settings.
     pub fn apply(&self, statement: &mut Statement) -> Result<()> {
         let Statement::Statement(statement) = statement else { return Ok(()) };

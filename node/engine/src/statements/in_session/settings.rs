@@ -1,0 +1,40 @@
+//! `SET`, `RESET`, `USE`, `DISCARD ALL` and `SELECT set_config(…)`.
+
+use shoal_sql::{Parameters, SettingStatement, may_write, parse_setting_statement, set_config_calls};
+use shoal_types::{Error, QuerySource, Result};
+
+use crate::catalog::Catalog;
+
+/// Runs a statement that only changes settings or variables.
+pub(super) async fn run(catalog: &Catalog<'_>, source: &QuerySource) -> Result<()> {
+    let (text, parameters) = Parameters::decode(source)?;
+    let statement = parse_setting_statement(&text, &parameters)?;
+    if let SettingStatement::Use(schema) = &statement
+        && !catalog.folders("").await?.contains(schema)
+    {
+        return Err(Error::not_found(format!("there is no schema {schema}"), "make it with CREATE SCHEMA"));
+    }
+    change(catalog, &statement)
+}
+
+/// Makes the changes that a query asks for by `set_config()`.
+pub(super) fn run_set_config(catalog: &Catalog<'_>, source: &QuerySource, text: &str) -> Result<()> {
+    if !text.to_ascii_lowercase().contains("set_config") {
+        return Ok(());
+    }
+    set_config_calls(text, &Parameters::decode(source)?.1)?.iter().try_for_each(|it| change(catalog, it))
+}
+
+/// Refuses a single statement that writes, if its session only reads.
+pub(super) fn check_read_only(catalog: &Catalog<'_>, source: &QuerySource) -> Result<()> {
+    let only_reads = catalog.with_session(|session| session.transaction.is_none() && session.settings.is_read_only());
+    if only_reads == Some(true) && may_write(source) {
+        let hint = "SET default_transaction_read_only = off, or BEGIN READ WRITE";
+        return Err(Error::invalid("nothing can be changed in a read-only transaction", hint));
+    }
+    Ok(())
+}
+
+fn change(catalog: &Catalog<'_>, statement: &SettingStatement) -> Result<()> {
+    catalog.with_session(|session| session.change_settings(statement)).unwrap_or(Ok(()))
+}
