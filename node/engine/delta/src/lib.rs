@@ -13,6 +13,7 @@
 //! | `data_file` | finds a snapshot's files and their deleted rows |
 //! | `metadata`, `schema`, `settings`, `protocol` | describe columns, properties, and the features that a table needs |
 //! | `rules`, `field_ids` | keep defaults, lengths and constraints; number the fields |
+//! | `column_changes` | renames, drops and retypes columns |
 //! | `statistics`, `partition` | describe a new data file |
 //! | `transaction`, `commit` | detect conflicts and commit exactly once |
 //! | `pending` | keeps the entries of a transaction of several statements, and joins them |
@@ -33,6 +34,7 @@ mod actions;
 mod appends;
 mod cache;
 mod clone;
+mod column_changes;
 mod commit;
 mod commit_search;
 mod compaction;

@@ -4,6 +4,7 @@
 //! those like any other, and puts a writer on top.
 
 mod alter;
+mod altered_rows;
 mod columns;
 mod definitions;
 mod live;
@@ -26,6 +27,7 @@ use serde::{Deserialize, Serialize};
 use shoal_types::{Error, LiveKind, Result};
 
 pub use self::alter::{AlterTable, Rename, TableChange};
+pub use self::altered_rows::ColumnSource;
 pub use self::columns::DeclaredColumns;
 pub use self::live::{CreateLive, LiveBody};
 pub use self::may_write::may_write;
@@ -208,6 +210,10 @@ pub enum QueryPart {
     AssignedRows(Vec<Option<AssignedColumn>>),
     /// [`Self::TouchedFiles`], as if every match changed its row.
     MatchedFiles,
+    /// The rows of [`TARGET_TABLE`] with other columns, converted as in [`Self::AssignedRows`]; then a [`RowAction`].
+    AlteredRows(Vec<ColumnSource>, Vec<Option<AssignedColumn>>),
+    /// How often each of these columns of [`TARGET_TABLE`] is NULL.
+    NullCounts(Vec<String>),
 }
 
 impl TableStatement {
@@ -219,6 +225,12 @@ impl TableStatement {
                 create.columns.as_ref().map(DeclaredColumns::query)
             }
             (TableAction::Alter(alter), QueryPart::Columns) => Some(alter.columns.query()),
+            (TableAction::Alter(alter), QueryPart::AlteredRows(sources, targets)) => {
+                alter.rows(&self.name, sources, targets)
+            }
+            (TableAction::Alter(_), QueryPart::NullCounts(columns)) => {
+                Some(altered_rows::null_counts(&self.name, columns))
+            }
             (TableAction::CreateView(view), QueryPart::Rows) => Some(view.query.clone()),
             (TableAction::CreateLive(create), _) => match (&create.body, part) {
                 (LiveBody::Source { columns, .. }, QueryPart::Columns) => Some(columns.query()),

@@ -1,12 +1,16 @@
-//! `ALTER TABLE` and `COMMENT ON`: they change a definition, and no file of rows.
+//! `ALTER TABLE` and `COMMENT ON`. Each is one commit.
+
+mod draft;
+mod rows;
 
 use arrow::datatypes::{Field, Schema};
 use shoal_delta::{Isolation, TableMetadata};
-use shoal_sql::{AlterTable, TableChange};
+use shoal_sql::AlterTable;
 use shoal_types::{Error, JobPlan, Result};
 
+use self::draft::TableDraft;
 use super::create_table::declared_fields;
-use super::request::{StatementRequest, find_column};
+use super::request::StatementRequest;
 use crate::catalog::{CatalogEntry, CatalogTable, ViewDefinition};
 use crate::front_end::QueryDerivation;
 
@@ -17,55 +21,23 @@ pub(super) async fn plan(request: &StatementRequest<'_>, alter: &AlterTable) -> 
     };
     let declares = !alter.columns.is_nullable.is_empty();
     let declared = if declares { declared_fields(request, &alter.columns).await? } else { Vec::new() };
-    let (mut metadata, mut operations) = (table.snapshot.metadata.clone(), Vec::new());
-    for change in &alter.changes {
-        operations.extend(apply(request, &mut metadata, change, &declared)?);
+    let (mut draft, mut operations) = (TableDraft::new(request, &table.snapshot, declared)?, Vec::new());
+    for (position, change) in alter.changes.iter().enumerate() {
+        operations.extend(draft.apply(position, change)?);
     }
     operations.dedup();
-    match operations[..] {
-        [] => request.summary(Some(table.snapshot.version)),
-        [operation] => commit(request, &table, operation, metadata).await,
-        _ => commit(request, &table, "ALTER TABLE", metadata).await,
+    let operation = match operations[..] {
+        [] => return request.summary(Some(table.snapshot.version)),
+        [operation] => operation,
+        _ => "ALTER TABLE",
+    };
+    let has_checked_rows = rows::check_nulls(request, &table, &draft).await?;
+    if draft.rewrites {
+        return rows::rewrite(request, &table, operation, draft).await;
     }
-}
-
-/// Returns the change's name in the history; `None` if it is passed over.
-fn apply(
-    request: &StatementRequest<'_>,
-    metadata: &mut TableMetadata,
-    change: &TableChange,
-    declared: &[Field],
-) -> Result<Option<&'static str>> {
-    let schema = metadata.schema()?;
-    Ok(Some(match change {
-        TableChange::AddColumn { declared: at, if_not_exists } => {
-            let (field, name) = (&declared[*at], declared[*at].name());
-            if find_column(&schema, name).is_some() {
-                let what = format!("{} has a column {name} already", request.name);
-                return if *if_not_exists { Ok(None) } else { Err(Error::invalid(what, "choose another name")) };
-            }
-            if !field.is_nullable() {
-                let hint = "a new column is NULL in all rows so far";
-                return Err(Error::invalid(format!("{name} cannot be NOT NULL"), hint));
-            }
-            *metadata = metadata.with_schema(&Schema::new([fields_of(&schema), vec![field.clone()]].concat()))?;
-            "ADD COLUMNS"
-        }
-        TableChange::SetProperties(properties) => {
-            metadata.set_properties(properties)?;
-            "SET TBLPROPERTIES"
-        }
-        TableChange::UnsetProperties { keys, if_exists } => {
-            for key in keys {
-                if !metadata.unset_property(key)? && !if_exists {
-                    let hint = format!("see what it has with: SHOW CREATE TABLE {}", request.name.as_sql());
-                    return Err(Error::invalid(format!("{} has no property {key}", request.name), hint));
-                }
-            }
-            "UNSET TBLPROPERTIES"
-        }
-        _ => return Err(Error::invalid("ALTER TABLE can only ADD COLUMN", "use CREATE OR REPLACE TABLE")),
-    }))
+    // Rows that come meanwhile are not checked.
+    let isolation = if has_checked_rows { Isolation::Replaces } else { Isolation::BlindAppend };
+    commit(request, &table, (operation, isolation), draft.metadata).await
 }
 
 pub(super) async fn comment(
@@ -78,7 +50,7 @@ pub(super) async fn comment(
         (CatalogEntry::Table(table), None) => {
             let mut metadata = table.snapshot.metadata.clone();
             metadata.comment = text;
-            commit(request, &table, "SET TBLPROPERTIES", metadata).await
+            commit(request, &table, ("SET TBLPROPERTIES", Isolation::BlindAppend), metadata).await
         }
         (CatalogEntry::Table(table), Some(column)) => {
             let schema = table.snapshot.metadata.schema()?;
@@ -86,7 +58,8 @@ pub(super) async fn comment(
             let comment: std::collections::HashMap<_, _> =
                 text.map(|text| ("comment".to_owned(), text)).into_iter().collect();
             fields[at].set_metadata(comment);
-            commit(request, &table, "CHANGE COLUMN", table.snapshot.metadata.with_schema(&Schema::new(fields))?).await
+            let metadata = table.snapshot.metadata.with_schema(&Schema::new(fields))?;
+            commit(request, &table, ("CHANGE COLUMN", Isolation::BlindAppend), metadata).await
         }
         (entry @ CatalogEntry::Live(_), _) => {
             let what = format!("the {} {} has no comments", entry.kind(), request.name);
@@ -117,11 +90,11 @@ fn fields_of(schema: &Schema) -> Vec<Field> {
 async fn commit(
     request: &StatementRequest<'_>,
     table: &CatalogTable,
-    operation: &str,
+    (operation, isolation): (&str, Isolation),
     metadata: TableMetadata,
 ) -> Result<JobPlan> {
     table.snapshot.check_writable(false)?;
-    let mut transaction = request.begin(operation, Some(&table.snapshot), Isolation::BlindAppend);
+    let mut transaction = request.begin(operation, Some(&table.snapshot), isolation);
     transaction.metadata = Some(metadata);
     request.summary(Some(table.log.commit(&transaction, &[], &[]).await?))
 }

@@ -159,7 +159,7 @@ impl StatementParser {
         let column = name.value.clone();
         Ok(if self.take("TYPE") || self.take("SET DATA TYPE") || self.take("SET TYPE") {
             let declared = alter.columns.is_nullable.len();
-            alter.columns = self.column(take(&mut alter.columns))?;
+            self.column_type(&mut alter.columns, name)?;
             let using = if self.take("USING") { Some(Box::new(checked(self.inner.parse_expr()?)?)) } else { None };
             TableChange::SetType { column, declared, using }
         } else if self.take("SET NOT NULL") {

@@ -56,10 +56,7 @@ impl StatementParser {
     pub(super) fn column(&mut self, mut columns: DeclaredColumns) -> ParseResult<DeclaredColumns> {
         let constraints = ["PRIMARY KEY", "FOREIGN KEY", "CONSTRAINT"];
         if self.inner.peek_nth_token_ref(2).token == Token::Period && self.take("LIKE") {
-            return refuse(
-                "LIKE is not supported",
-                "copy the columns: CREATE TABLE shop.copy AS FROM shop.orders LIMIT 0",
-            );
+            return refuse("LIKE cannot stand beside other columns", "add those afterwards, by ALTER TABLE");
         }
         if let Some(constraint) = constraints.into_iter().find(|words| self.take(words)) {
             return refuse(format!("{constraint} is not supported"), CONSTRAINTS);
@@ -68,16 +65,13 @@ impl StatementParser {
         if self.inner.peek_token() == Token::LParen {
             return refuse(format!("{name} (…) is not supported"), CONSTRAINTS);
         }
-        if columns.names.iter().any(|earlier| earlier.value.eq_ignore_ascii_case(&name.value)) {
-            return refuse(format!("the column {name} is declared twice"), "give each column a name of its own");
-        }
-        columns.samples.push(self.sample_of_type(0)?);
-        let (mut is_nullable, mut comment) = (true, None);
+        let at = columns.names.len();
+        self.column_type(&mut columns, name.clone())?;
         loop {
             if self.take("NOT NULL") {
-                is_nullable = false;
+                columns.is_nullable[at] = false;
             } else if self.take("COMMENT") {
-                comment = Some(self.inner.parse_literal_string()?);
+                columns.comments[at] = Some(self.inner.parse_literal_string()?);
             } else if !self.take("NULL") && !self.take("DEFAULT NULL") {
                 break;
             }
@@ -87,10 +81,19 @@ impl StatementParser {
         if let Some(option) = primary_key.or_else(other) {
             return refuse(format!("{option} is not supported, on the column {name}"), CONSTRAINTS);
         }
-        columns.names.push(name);
-        columns.is_nullable.push(is_nullable);
-        columns.comments.push(comment);
         Ok(columns)
+    }
+
+    /// Adds a column of the type that comes next.
+    pub(super) fn column_type(&mut self, columns: &mut DeclaredColumns, name: Ident) -> ParseResult<()> {
+        if columns.names.iter().any(|earlier| earlier.value.eq_ignore_ascii_case(&name.value)) {
+            return refuse(format!("the column {name} is declared twice"), "give each column a name of its own");
+        }
+        columns.samples.push(self.sample_of_type(0)?);
+        columns.names.push(name);
+        columns.is_nullable.push(true);
+        columns.comments.push(None);
+        Ok(())
     }
 
     /// Parses a type, and returns an expression that has it. CAST knows neither `STRUCT(…)` nor `MAP(…)`.

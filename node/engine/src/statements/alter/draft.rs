@@ -1,0 +1,106 @@
+//! Applies the changes of an `ALTER TABLE` to a definition, and notes what they ask of the rows.
+
+use arrow::datatypes::{Field, Schema};
+use shoal_delta::{ColumnMapping, Snapshot, TableMetadata};
+use shoal_sql::{ColumnSource, TableChange};
+use shoal_types::{Error, Result};
+
+use super::fields_of;
+use crate::statements::request::{StatementRequest, find_column};
+
+/// A table as the changes so far leave it.
+pub(super) struct TableDraft<'a> {
+    request: &'a StatementRequest<'a>,
+    /// The columns that the statement declares.
+    declared: Vec<Field>,
+    /// Whether the files name their columns in a way of their own.
+    is_mapped: bool,
+    pub metadata: TableMetadata,
+    /// One for each column.
+    pub sources: Vec<ColumnSource>,
+    /// Whether all files must be written anew.
+    pub rewrites: bool,
+}
+
+impl<'a> TableDraft<'a> {
+    pub(super) fn new(request: &'a StatementRequest<'a>, table: &Snapshot, declared: Vec<Field>) -> Result<Self> {
+        let (metadata, is_mapped) = (table.metadata.clone(), table.column_mapping()? != ColumnMapping::None);
+        let sources = metadata.schema()?.fields().iter().map(|it| ColumnSource::Stored(it.name().clone())).collect();
+        Ok(Self { request, declared, is_mapped, metadata, sources, rewrites: false })
+    }
+
+    /// Applies the change at a position of the statement. Returns its name in the history; `None` if it is passed over.
+    pub(super) fn apply(&mut self, position: usize, change: &TableChange) -> Result<Option<&'static str>> {
+        let (request, schema) = (self.request, self.metadata.schema()?);
+        let (find, has) =
+            (|name: &str| request.column(&schema, name), |name: &str| find_column(&schema, name).is_some());
+        Ok(Some(match change {
+            TableChange::AddColumn { declared, if_not_exists } => {
+                let field = self.declared[*declared].clone();
+                if has(field.name()) {
+                    return if *if_not_exists { Ok(None) } else { Err(self.name_is_taken(field.name())) };
+                }
+                self.metadata = self.metadata.with_schema(&Schema::new([fields_of(&schema), vec![field]].concat()))?;
+                self.sources.push(ColumnSource::Added);
+                "ADD COLUMNS"
+            }
+            TableChange::DropColumn { column, if_exists: true } if !has(column) => return Ok(None),
+            TableChange::DropColumn { column, .. } => {
+                let at = find(column)?;
+                self.metadata = self.metadata.without_column(at)?;
+                self.rewrites |= self.sources.remove(at) != ColumnSource::Added && !self.is_mapped;
+                "DROP COLUMNS"
+            }
+            TableChange::RenameColumn { column, to } => {
+                let at = find(column)?;
+                if find_column(&schema, to).is_some_and(|other| other != at || schema.field(at).name() == to) {
+                    return Err(self.name_is_taken(to));
+                }
+                self.metadata = self.metadata.with_column_name(at, to)?;
+                self.rewrites |= self.sources[at] != ColumnSource::Added && !self.is_mapped;
+                "RENAME COLUMN"
+            }
+            TableChange::SetType { column, declared, using } => {
+                let (at, typed) = (find(column)?, &self.declared[*declared]);
+                if using.is_some() {
+                    self.sources[at] = ColumnSource::Using(position);
+                }
+                if using.is_some() || typed.data_type() != schema.field(at).data_type() {
+                    (self.metadata, self.rewrites) = (self.metadata.with_column_type(at, typed)?, true);
+                }
+                self.metadata = self.metadata.clone().with_length(schema.field(at).name(), None)?;
+                "CHANGE COLUMN"
+            }
+            TableChange::SetNullable { column, is_nullable } => {
+                self.change_field(find(column)?, |field| field.set_nullable(*is_nullable))?
+            }
+            TableChange::SetComment { column, text } => self.change_field(find(column)?, |field| {
+                _ = field.metadata_mut().insert("comment".to_owned(), text.clone())
+            })?,
+            TableChange::SetProperties(properties) => {
+                self.metadata.set_properties(properties)?;
+                "SET TBLPROPERTIES"
+            }
+            TableChange::UnsetProperties { keys, if_exists } => {
+                for key in keys {
+                    if !self.metadata.unset_property(key)? && !if_exists {
+                        let hint = format!("see what it has with: SHOW CREATE TABLE {}", request.name.as_sql());
+                        return Err(Error::invalid(format!("{} has no property {key}", request.name), hint));
+                    }
+                }
+                "UNSET TBLPROPERTIES"
+            }
+        }))
+    }
+
+    fn change_field(&mut self, at: usize, change: impl FnOnce(&mut Field)) -> Result<&'static str> {
+        let mut fields = fields_of(&*self.metadata.schema()?);
+        change(&mut fields[at]);
+        self.metadata = self.metadata.with_schema(&Schema::new(fields))?;
+        Ok("CHANGE COLUMN")
+    }
+
+    fn name_is_taken(&self, column: &str) -> Error {
+        Error::invalid(format!("{} has a column {column} already", self.request.name), "choose another name")
+    }
+}

@@ -1,0 +1,78 @@
+//! What an `ALTER TABLE` does with the rows: it writes them anew, or checks that they fit the new definition.
+
+use arrow::array::AsArray;
+use arrow::datatypes::{FieldRef, Int64Type};
+use shoal_arrow::answer_reader::read_frames;
+use shoal_delta::Isolation;
+use shoal_sql::{AssignedColumn, ColumnSource, QueryPart};
+use shoal_types::{Error, JobPlan, Result};
+
+use super::draft::TableDraft;
+use crate::catalog::CatalogTable;
+use crate::planner::{FileSelection, Sink};
+use crate::statements::request::{ColumnMapping, StatementRequest};
+
+/// Plans the job that replaces all files and the definition in one commit. Any concurrent write conflicts with it.
+pub(super) async fn rewrite(
+    request: &StatementRequest<'_>,
+    table: &CatalogTable,
+    operation: &str,
+    draft: TableDraft<'_>,
+) -> Result<JobPlan> {
+    table.snapshot.check_writable(true)?;
+    let (old, schema) = (table.snapshot.metadata.schema()?, draft.metadata.schema()?);
+    // Only the query knows how a text spells its dates or numbers. The writer converts all else.
+    let target = |(field, source): (&FieldRef, &ColumnSource)| {
+        let to = field.data_type();
+        let has_type = |name| old.field_with_name(name).is_ok_and(|stored| stored.data_type() == to);
+        let is_kept = matches!(source, ColumnSource::Stored(name) if has_type(name));
+        (!is_kept && !to.is_nested()).then(|| AssignedColumn { name: field.name().clone(), data_type: to.to_string() })
+    };
+    let targets = schema.fields().iter().zip(&draft.sources).map(target).collect();
+    let part = QueryPart::AlteredRows(draft.sources.clone(), targets);
+    let query = request.prepare(part, Some((table, FileSelection::default()))).await?;
+    let mut transaction = request.begin(operation, Some(&table.snapshot), Isolation::Replaces);
+    transaction.removed.clone_from(&table.snapshot.files);
+    transaction.metadata = Some(draft.metadata.clone());
+    let columns = schema.fields().len();
+    let mapping = ColumnMapping { action: Some(columns), ..ColumnMapping::in_order(columns) };
+    let write = request.table_write(&draft.metadata, mapping, transaction, 0)?;
+    request.job(&query, Sink::Write(write.into())).await
+}
+
+/// Fails if a column that becomes NOT NULL has a NULL. Returns whether any becomes so.
+pub(super) async fn check_nulls(
+    request: &StatementRequest<'_>,
+    table: &CatalogTable,
+    draft: &TableDraft<'_>,
+) -> Result<bool> {
+    let (old, schema) = (table.snapshot.metadata.schema()?, draft.metadata.schema()?);
+    let (mut columns, mut has_added) = (Vec::new(), false);
+    for (field, source) in schema.fields().iter().zip(&draft.sources).filter(|(field, _)| !field.is_nullable()) {
+        match source {
+            ColumnSource::Stored(name) if old.field_with_name(name).is_ok_and(|it| it.is_nullable()) => {
+                columns.push(name.clone())
+            }
+            ColumnSource::Added if table.snapshot.files.is_empty() => has_added = true,
+            ColumnSource::Added => {
+                let what = format!("{} cannot be NOT NULL", field.name());
+                return Err(Error::invalid(what, "a new column is NULL in all rows so far"));
+            }
+            _ => {}
+        }
+    }
+    if columns.is_empty() {
+        return Ok(has_added);
+    }
+    let query =
+        request.prepare(QueryPart::NullCounts(columns.clone()), Some((table, FileSelection::default()))).await?;
+    let (_, batches) = read_frames(request.catalog.planning.evaluate(request.job(&query, Sink::Answer).await?).await?)?;
+    for (name, counts) in batches.iter().flat_map(|batch| columns.iter().zip(batch.columns())) {
+        let counts = counts.as_primitive_opt::<Int64Type>().ok_or_else(|| Error::bug("a count is no BIGINT"))?;
+        if let Some(nulls) = counts.iter().flatten().find(|nulls| *nulls > 0) {
+            let what = format!("the column {name} cannot be NOT NULL: it is NULL in {nulls} of the rows");
+            return Err(Error::invalid(what, "nothing was changed; UPDATE or DELETE those rows first"));
+        }
+    }
+    Ok(true)
+}
