@@ -56,6 +56,9 @@ __all__ = [
 for _public in (Answer, Appended, Error, Folder, Job, JobHandle, Listing, Member, Mesh, Object, Status, Stream, Tail):
     _public.__module__ = __name__
 
+#: The connection of :func:`sql`.
+_here = Folder()
+
 
 def sql(
     query: str, *, params: Params | None = None, tables: Mapping[str, Any] | None = None, task_memory: int | None = None
@@ -68,6 +71,6 @@ def sql(
     how many bytes one task may use. Ctrl-C cancels the query.
     """
     try:
-        return Folder()._ask(query, sys._getframe(1), params, tables, task_memory)
+        return _here._ask(query, sys._getframe(1), params, tables, task_memory)
     except (Error, KeyboardInterrupt) as error:
         raise error.with_traceback(None)

@@ -41,11 +41,14 @@ class Answer:
         is_lazy: bool = False,
         session: Session | None = None,
         write: Callable[[Target], Answer] | None = None,
+        may_write: Callable[[], bool] = lambda: True,
     ) -> None:
         self._run = run
         self._session = session
         #: Has the peers write the rows into a table, if they can.
         self._write = write
+        #: Whether the query still means the same: settings change, and transactions end.
+        self._may_write = may_write
         self._batches: Batches | None = None if is_lazy else run()
         self._schema: pa.Schema | None = self._batches.schema if self._batches else None
         self._table: pa.Table | None = None
@@ -155,7 +158,7 @@ class Answer:
     def _save_table(self, target: Target) -> Answer:
         if self._session is None:
             raise Error("this answer belongs to no mesh or folder", "store it with: mesh.put(answer, table=…)")
-        if self._write is None or self._table is not None:
+        if self._write is None or self._table is not None or not self._may_write():
             return target.write_source(self._session, self.arrow())
         if self._batches is not None:
             self._batches.close()

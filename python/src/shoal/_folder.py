@@ -21,6 +21,7 @@ from ._listing import Job, Listing, Object, Status, job_of, status_of
 from ._process import Engine, engine
 from ._python import Python
 from ._session import Session
+from ._state import ConnectionState
 from ._streams import Appended, Stream, Tail
 
 
@@ -31,6 +32,7 @@ class Folder(Session):
     """
 
     def __init__(self, python: str | None = None, memory: int | None = None, threads: int = 1) -> None:
+        self._state = ConnectionState()
         self._python = Python(python or sys.executable or "python3", memory, threads)
         #: The directory of the peer that `connect` has found to be down.
         self._stopped_peer: Path | None = None

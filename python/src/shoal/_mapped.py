@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import pickle
+import re
 import tempfile
 from collections import deque
 from collections.abc import Iterator, Sequence
@@ -25,6 +26,7 @@ from ._printed import Printed
 from ._raised import exception_of, explained, refusal_of
 from ._records import Batches, Records
 from ._run import Work, detach_work, run, stream_of, tables_of
+from ._state import part_of
 from ._submission import Duration, JobOptions
 from ._tables import Mode, Target, choose_target
 from ._worker.tables import Columns
@@ -96,6 +98,7 @@ class Mapped(Answer):
                 raise Error("rows go into a table through this program, so it cannot detach", "save to a folder")
             return self._save_table(target)
         self._session._check_write()
+        self._check_session()
         folder = target if target.endswith("/") else f"{target}/"
 
         def store(records: Records, printed: Printed) -> None:
@@ -112,7 +115,19 @@ class Mapped(Answer):
         self._ask(work, store)
         return self._session.ls(folder)
 
+    def _check_session(self) -> None:
+        """A function's job has no session, so it must not read what a session would change."""
+        head, session = self._work.head, self._session._state.text
+        if "sql" not in head and "input" not in head:
+            return
+        words = re.findall(r"\w+", head["sql"].lower()) if "sql" in head else [head["input"].lower()]
+        has_settings = part_of(session, "settings") and "/" not in head.get("input", "")
+        if self._session._transaction() or has_settings or part_of(session, "temporary").keys() & words:
+            what = "map does not see the transaction, settings or temporary tables of its connection"
+            raise Error(what, "give it the rows: map(function, mesh.sql(…)); or use another connection")
+
     def _ask(self, work: Work, read: Callable[[Records, Printed], Any]) -> Any:
+        self._check_session()
         """Runs a job, and reads all of its answer. What the function raised is raised here."""
 
         def ask(gateway: Gateway) -> Any:

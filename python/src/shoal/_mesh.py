@@ -22,6 +22,7 @@ from ._login import Login
 from ._peers import Peers
 from ._python import Python
 from ._session import Session
+from ._state import ConnectionState
 from ._streams import Appended, Stream, Tail, append, stream_of
 
 #: Where frames are while a query reads them, and large values while calls use them.
@@ -49,6 +50,7 @@ class Mesh(Session):
         login: Login | None = None,
     ) -> None:
         self._peers = Peers(address, login or Login())
+        self._state = ConnectionState()
         self._python = Python(python or "python3", memory, threads)
         self._frames: str | None = None if login and login.key else f"{FRAMES_BUCKET}/"
         self._has_removed_stale = False
@@ -103,6 +105,7 @@ class Mesh(Session):
         ``rows`` is a dict, a list of dicts, a frame or the path of a file. If the peer dies or hangs, another one is
         asked, and the rows are appended once. With a ``request_id`` that holds for a repeat by another program too.
         """
+        self._refuse_in_transaction("an append to a source")
         return append(self, name, rows, request_id)
 
     def tail(self, name: str, *, after: int | None = None, follow: bool = False) -> Tail:

@@ -1,14 +1,21 @@
-"""Tells the statements that only read, and so may be sent twice, from all others."""
+"""Tells the statements that only read, and so may be sent twice, from those that write or need a session."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from itertools import islice
 
 _QUERIES = {"SELECT", "FROM", "VALUES"}
 _READING = {*_QUERIES, "TABLE", "PIVOT", "UNPIVOT", "DESCRIBE", "DESC", "SHOW", "SUMMARIZE", "EXPLAIN"}
 #: The statements that PostgreSQL allows inside `WITH`.
 _WRITING = {"INSERT", "UPDATE", "DELETE", "MERGE"}
+
+_OF_SESSION = re.compile(
+    r"(BEGIN|START|COMMIT|END|ROLLBACK|ABORT|SAVEPOINT|RELEASE|SET|RESET|USE|DISCARD"
+    r"|(CREATE( OR REPLACE)?|DROP)( LOCAL| GLOBAL)? (TEMP|TEMPORARY|MACRO|FUNCTION))\b"
+)
+_ENDING = re.compile(r"(?:(COMMIT|END)|ROLLBACK|ABORT)( WORK| TRANSACTION)?( AND NO CHAIN)?( ;)*")
 
 _TOKEN = re.compile(
     r"""[eE]'(?:[^'\\]|\\.|'')*' | '[^']*' | "[^"]*" | `[^`]*` | --[^\n]* | /\*
@@ -26,6 +33,23 @@ def only_reads(query: str) -> bool:
 def is_plain_query(query: str) -> bool:
     """Whether a statement is a query that can give its rows to `INSERT` or `CREATE TABLE … AS`."""
     return _first_keyword(query) in _QUERIES
+
+
+def needs_session(query: str) -> bool:
+    """Whether a statement may change its session."""
+    return "set_config" in query.lower() or bool(_OF_SESSION.match(" ".join(islice(_tokens(query), 5))))
+
+
+def ending_of(query: str) -> str | None:
+    """``COMMIT`` or ``ROLLBACK``, if a statement ends its transaction."""
+    found = _ENDING.fullmatch(" ".join(islice(_tokens(query), 8)))
+    return None if found is None else "COMMIT" if found[1] else "ROLLBACK"
+
+
+def is_script(query: str) -> bool:
+    """Whether a text has several statements."""
+    tokens = _tokens(query)
+    return ";" in tokens and any(token != ";" for token in tokens)
 
 
 def _first_keyword(query: str) -> str:

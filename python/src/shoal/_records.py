@@ -20,6 +20,7 @@ from ._submission import Submission
 
 _HEAD = struct.Struct("<BI")
 _EVENT, _FRAME, _SUMMARY, _ERROR = 1, 2, 3, 4
+_SESSION_KEY = b"shoal.session"
 
 
 class Records(io.RawIOBase):
@@ -208,17 +209,21 @@ class Batches:
         self._records = records
         self._reader = pa.ipc.open_stream(records)
         self.schema = _unique_names(self._reader.schema)
+        #: The session after the statement, if that has changed it.
+        self.session: str = (self.schema.metadata or {}).get(_SESSION_KEY, b"").decode()
+        if self.session:
+            self.schema = self.schema.remove_metadata()
         #: Whether the caller keeps all batches.
         self.are_kept = False
 
     def __iter__(self) -> Iterator[pa.RecordBatch]:
         schema, size = self.schema, 0
-        is_renamed = schema.names != self._reader.schema.names
+        differs = self.session or schema.names != self._reader.schema.names
         for batch in self._reader:
             if self.are_kept:
                 size += batch.get_total_buffer_size()
                 self._records.note_kept(size)
-            yield pa.RecordBatch.from_arrays(batch.columns, schema=schema) if is_renamed else batch
+            yield pa.RecordBatch.from_arrays(batch.columns, schema=schema) if differs else batch
 
     @property
     def job(self) -> dict[str, Any] | None:

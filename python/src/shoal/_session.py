@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import json
+import copy
 import os
 import sys
 import threading
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
-from contextlib import ExitStack
-from dataclasses import replace
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
 from types import FrameType
 from typing import TYPE_CHECKING, Any, Callable, Literal, TypeVar, overload
 
@@ -21,13 +20,13 @@ from ._error import Error
 from ._files import is_meant_as_it_is, target_of
 from ._frames import referenced_frames, to_arrow, visible_frames
 from ._http import Gateway, PeerLost, PeersLost
-from ._job import JobHandle, send_detached
+from ._job import JobHandle
 from ._listing import Job, Listing, Object, Status
 from ._params import Params, encode_params
 from ._python import Python
-from ._read_only import is_plain_query, only_reads
-from ._records import Batches, Records
-from ._submission import DEFAULT_OPTIONS, Duration, JobOptions, Priority, Submission
+from ._state import ConnectionState, Transaction, part_of
+from ._statement import Statement
+from ._submission import DEFAULT_OPTIONS, Duration, JobOptions, Priority
 from ._tables import Mode, Target, choose_target
 
 if TYPE_CHECKING:
@@ -38,6 +37,7 @@ if TYPE_CHECKING:
 
 _Answered = TypeVar("_Answered")
 _Result = TypeVar("_Result")
+_Connection = TypeVar("_Connection", bound="Session")
 _calls_turn = threading.Lock()
 
 
@@ -50,6 +50,9 @@ class Session(ABC):
     _is_mesh = False
     _calls: Calls | None = None
     _blobs: BlobStore | None = None
+    _state: ConnectionState
+    #: The transaction of all statements, in the copy that :meth:`transaction` gives.
+    _bound: Transaction | None = None
 
     @overload
     def sql(
@@ -105,7 +108,11 @@ class Session(ABC):
         job, and keeps its answer for ``keep`` seconds, by default a day. Jobs with
         a higher ``priority`` get slots first: ``"low"``, ``"normal"``, ``"high"``
         or a number. The job fails after ``timeout`` seconds. A write or a detached
-        job that is repeated under one ``request_id`` is made once.
+        job that is repeated under one ``request_id`` is made once. A detached
+        query may be a script of several statements, which answers as its last does.
+
+        ``SET``, ``USE`` and temporary tables hold for the later statements of this
+        connection. ``BEGIN`` opens a transaction for this thread.
         """
         options = JobOptions(detach, priority, timeout, keep, request_id)
         try:
@@ -115,6 +122,35 @@ class Session(ABC):
         except (Error, KeyboardInterrupt) as error:
             # How the package asked is of no use to who reads the traceback.
             raise error.with_traceback(None)
+
+    @contextmanager
+    def transaction(self: _Connection) -> Iterator[_Connection]:
+        """Makes the statements of a ``with`` block one transaction: it commits at the end, and an exception undoes it.
+
+        A block within another is a savepoint. The transaction is that of this thread or asyncio task. Other threads
+        take part only through the connection that ``as`` gives.
+        """
+        is_outermost = self._transaction() is None
+        Statement(self, self._gateway(), "BEGIN" if is_outermost else "SAVEPOINT shoal_block").run()
+        inside = copy.copy(self)
+        transaction = inside._bound = self._transaction()
+        assert transaction is not None
+        gateway = self._gateway()
+        try:
+            with self._state.block(transaction, is_outermost=is_outermost):
+                yield inside
+        except BaseException:
+            is_undone = False
+            try:
+                with suppress(Error):
+                    for sql in ["ROLLBACK"] if is_outermost else ["ROLLBACK TO shoal_block", "RELEASE shoal_block"]:
+                        Statement(inside, gateway, sql).run()
+                    is_undone = True
+            finally:
+                # The outer block must not commit what this one could not undo.
+                transaction.is_open &= is_undone
+            raise
+        Statement(inside, gateway, "COMMIT" if is_outermost else "RELEASE shoal_block").run()
 
     def job(self, job: str | Job) -> JobHandle:
         """A job by its id, whichever peer took it: to wait for it, fetch its result, or cancel it."""
@@ -241,6 +277,20 @@ class Session(ABC):
     def _check_write(self) -> None:
         """Refuses a write that would not go where the program means it to."""
 
+    def _transaction(self) -> Transaction | None:
+        return self._bound or self._state.transaction()
+
+    def _refuse_in_transaction(self, what: str) -> None:
+        if self._transaction():
+            raise Error(f"{what} cannot take part in a transaction", "do it before or after")
+
+    def _is_table(self, name: str) -> bool:
+        """Whether a plain name is a table without any frame: temporary, of a schema in use, or stored."""
+        transaction = self._transaction()
+        session = transaction.text if transaction else self._state.text
+        paths = [f"{schema}/{name}" for schema in part_of(session, "settings").get("search_path", [])]
+        return name in part_of(session, "temporary") or any(map(self._exists, paths or [name]))
+
     def _with_failover(
         self,
         ask: Callable[[Gateway], _Answered],
@@ -321,12 +371,7 @@ class Session(ABC):
     ) -> JobHandle:
         values, gateway = encode_params(params), self._gateway()
         frames = self._frames_of(query, caller, values, tables, gateway)
-        with ExitStack() as cleanup:
-            body = self._body_of(query, values, frames, task_memory, gateway, cleanup)
-            submission = Submission(self, gateway, "sql", body, options)
-            # The job reads its frames after this program has ended. They go with a later sweep.
-            cleanup.pop_all()
-        return send_detached(submission)
+        return Statement(self, gateway, query, values, frames, task_memory, options).detach()
 
     def _frames_of(
         self,
@@ -347,7 +392,7 @@ class Session(ABC):
             named = self._with_failover(lambda now: _tables_of(now, query), gateway)
             return [table for table in (texts.get(its, its) for its in named) if table not in given]
 
-        found = referenced_frames(words, seen, tables_read, self._exists)
+        found = referenced_frames(words, seen, tables_read, self._is_table)
         # Taken as they are now: the program may change them before the query runs again.
         return {name: to_arrow(frame, name) for name, frame in {**found, **given}.items()}
 
@@ -361,55 +406,7 @@ class Session(ABC):
         options: JobOptions = DEFAULT_OPTIONS,
     ) -> Answer:
         """Runs a statement with encoded parameters, and with frames under the names that it has for them."""
-        is_write = not only_reads(query)
-        if is_write:
-            self._check_write()
-
-        def write(target: Target) -> Answer:
-            # The request id names the query, and not the statements that store its rows.
-            unnamed = replace(options, request_id=None)
-            return target.write_query(query, lambda sql: self._run(sql, values, frames, task_memory, gateway, unnamed))
-
-        def ask() -> Batches:
-            with ExitStack() as cleanup:
-                body = self._body_of(query, values, frames, task_memory, self._gateway(gateway), cleanup)
-                submission = Submission(self, self._gateway(gateway), "sql", body, options, is_write=is_write)
-                return _start(submission, query, cleanup.pop_all())
-
-        answer = Answer(ask, session=self, write=write if not is_write and is_plain_query(query) else None)
-        if is_write:
-            # An answer that keeps its rows never runs its statement again.
-            answer.arrow()
-        return answer
-
-    def _body_of(
-        self,
-        query: str,
-        values: Mapping[str, Any],
-        frames: Mapping[str, pa.Table],
-        task_memory: int | None,
-        gateway: Gateway,
-        cleanup: ExitStack,
-    ) -> bytes:
-        """The request for a statement. Its frames are uploaded, and stay until the cleanup."""
-        request: dict[str, Any] = {"sql": query}
-        if values:
-            request["params"] = values
-        if task_memory is not None:
-            request["task_memory"] = task_memory
-        if frames:
-            request["tables"] = {name: self._upload_frame(gateway, its, cleanup) for name, its in frames.items()}
-        return json.dumps(request, separators=(",", ":")).encode()
-
-
-def _start(submission: Submission, query: str, cleanup: ExitStack) -> Batches:
-    """Sends a query, and waits for its columns."""
-    try:
-        return Batches(Records(submission, cleanup, query=query))
-    except Error as error:
-        if "unknown field `params`" not in error.message:
-            raise
-        raise Error("the peer is older than this package, and takes no params", "update the peer") from None
+        return Statement(self, gateway, query, values, frames, task_memory, options).run()
 
 
 def _tables_of(gateway: Gateway, query: str) -> list[str]:
