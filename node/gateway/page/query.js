@@ -41,6 +41,9 @@ export function draw({ jobs }) {
   say(document.getElementById("progress"), `${part}${span((performance.now() - running.since) / 1000)}`);
 }
 
+/** The session of this tab: its settings, temporary tables and transaction. A reload begins a new one. */
+let session = "";
+
 async function run() {
   const sql = box.value;
   if (!sql.trim() || running) return;
@@ -49,8 +52,10 @@ async function run() {
   toggle(true);
   const panel = document.getElementById("answer");
   try {
-    const request = { method: "POST", signal: mine.signal, headers: { accept: "application/json" }, body: JSON.stringify({ sql }) };
-    drawAnswer(panel, await ask("/v1/sql", request));
+    const request = { method: "POST", signal: mine.signal, headers: { accept: "application/json" }, body: JSON.stringify({ sql, session }) };
+    const answer = await ask("/v1/sql", request);
+    session = answer.session ?? session;
+    drawAnswer(panel, answer);
   } catch (error) {
     drawError(panel, error);
   }
@@ -62,7 +67,8 @@ async function run() {
 function toggle(runs) {
   document.getElementById("run").disabled = runs;
   document.getElementById("stop").hidden = !runs;
-  say(document.getElementById("progress"), "");
+  const isOpen = !runs && session && JSON.parse(session).transaction;
+  say(document.getElementById("progress"), isOpen ? "in a transaction, until COMMIT or ROLLBACK" : "");
 }
 
 function drawAnswer(panel, answer) {
