@@ -16,7 +16,7 @@ use shoal_ports::{
     CommitSearch, Compute, Cutter, DescriptionDetail, FrameStream, Intake, LiveCompute, Merge, Planning, Records,
     RemoteStores, Rows, SourceDescription, Step, StepIo, StepOutput, TableCompute, TableDelivery, TaskIo,
 };
-use shoal_sql::{STACK_BYTES, Session, may_write, tables_of};
+use shoal_sql::{STACK_BYTES, ScriptJob, Session, may_write, tables_of};
 use shoal_tables::chunker::{CutLimits, SpoolDir, cutter_in, ends_record};
 use shoal_tables::parquet_scan::ColumnCache;
 use shoal_tables::table::SchemaCorrections;
@@ -32,6 +32,7 @@ use crate::config::EngineConfig;
 use crate::front_end::{FrontEnd, FrontEnds, SqlQuery};
 use crate::live;
 use crate::planner::{Fragment, PlanCache, PlanIdentity, Planner, SessionPool, cancellable, check_reading};
+use crate::script::{plan_script, planned_source};
 use crate::session::{SessionResources, running_state, runtime_env};
 use crate::statements::{
     CatalogChange, MissingTable, find_commit, is_commit, plan_delivery, plan_source, purge_expired,
@@ -260,6 +261,10 @@ impl Compute for Engine {
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<JobPlan>> {
         let worker = Arc::clone(&self.worker);
+        if source.front_end == ScriptJob::FRONT_END {
+            return self
+                .spawn(async move { plan_script(&worker.planner, &source, task_memory_bytes, &planning).await });
+        }
         let is_commit = is_commit(&source);
         let plan = async move { plan_source(&worker.planner, source, task_memory_bytes, &planning).await }.boxed();
         if !is_commit {
@@ -319,6 +324,8 @@ impl Compute for Engine {
     fn is_write(&self, source: &QuerySource) -> bool {
         match source.front_end.as_str() {
             CatalogChange::FRONT_END => true,
+            // Each of its statements is a job, and settles its own write.
+            ScriptJob::FRONT_END => false,
             name if SqlQuery::FRONT_ENDS.contains(&name) => may_write(source),
             _ => self.worker.planner.front_ends.parse(source).is_ok_and(|query| query.write().is_some()),
         }
@@ -361,7 +368,9 @@ impl Compute for Engine {
             self.worker.planner.learn_oversized_broadcast(refuted);
             return true;
         }
-        match Session::default().adopt(source).and_then(|source| self.worker.planner.corrections.learn(&source, notes))
+        match Session::default()
+            .adopt(&planned_source(source))
+            .and_then(|source| self.worker.planner.corrections.learn(&source, notes))
         {
             Ok(()) => true,
             Err(error) => {

@@ -51,6 +51,7 @@ mod engine;
 mod front_end;
 mod live;
 mod planner;
+mod script;
 mod session;
 mod statements;
 mod task;

@@ -20,6 +20,7 @@ mod record;
 pub(crate) mod remote;
 mod removal;
 mod rights;
+mod script;
 pub(crate) mod serve;
 mod shared_pins;
 mod standby;

@@ -76,8 +76,8 @@ pub use limits::STACK_BYTES;
 pub use parameters::Parameters;
 pub use script::renamed_view::with_view_name;
 pub use script::{
-    Copied, Export, KEEP_SPELLINGS, NamedQueries, NamingOutcome, ScriptStatement, TableCopy, TableWrite, is_ended,
-    statements,
+    Copied, Export, KEEP_SPELLINGS, NamedQueries, NamingOutcome, ScriptJob, ScriptStatement, TableCopy, TableWrite,
+    is_ended, statements,
 };
 pub use session::{
     NameChange, OpenTransaction, PendingChanges, PinnedVersion, Session, SessionSettings, Setting, SettingChange,

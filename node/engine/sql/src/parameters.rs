@@ -109,9 +109,11 @@ impl Parameters {
         }
     }
 
-    /// Stand-ins that let a statement parse without its values: `$name` is the text `'$name'`.
+    /// Stand-ins that let a statement parse without its values: `$name` is the text `'$name'`. As in a session, the
+    /// table that it writes may have a bare name.
     pub(crate) fn unknown() -> Self {
-        Self { values: ParameterValues::Unknown, settings: None }
+        let settings = SessionSettings::in_some_schema();
+        Self { values: ParameterValues::Unknown, settings: Some(settings) }
     }
 
     /// Returns the text that a placeholder such as `$name` stands for.

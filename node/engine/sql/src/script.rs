@@ -2,6 +2,7 @@
 
 mod copy;
 mod in_session;
+mod job;
 mod named_queries;
 pub(crate) mod read_only;
 pub(crate) mod renamed_view;
@@ -18,6 +19,7 @@ use crate::words::{blank, leading_words};
 
 pub(crate) use copy::copy_options;
 pub use copy::{Copied, Export};
+pub use job::ScriptJob;
 pub use named_queries::{KEEP_SPELLINGS, NamedQueries, NamingOutcome, TableCopy};
 pub use table_write::TableWrite;
 
@@ -110,6 +112,10 @@ impl ScriptStatement {
 
 /// Splits a script at its semicolons. Invalid SQL becomes a statement too, so that running it reports the error.
 pub fn statements(script: &str) -> Vec<ScriptStatement> {
+    split(script).into_iter().map(|(text, place)| statement(text, place)).collect()
+}
+
+fn split(script: &str) -> Vec<(&str, Location)> {
     let mut tokens = Vec::new();
     // After an unterminated string or comment, the rest is one statement.
     let is_whole = Tokenizer::new(&GenericDialect {}, script).tokenize_with_location_into_buf(&mut tokens).is_ok();
@@ -122,7 +128,7 @@ pub fn statements(script: &str) -> Vec<ScriptStatement> {
             Token::SemiColon => {
                 let end = cursor.find(token.span.start);
                 if let Some((start, place)) = begun.take() {
-                    statements.push(statement(&script[start..end], place));
+                    statements.push((&script[start..end], place));
                 }
             }
             _ if begun.is_none() => begun = Some((cursor.find(token.span.start), token.span.start)),
@@ -134,9 +140,9 @@ pub fn statements(script: &str) -> Vec<ScriptStatement> {
         begun = Some((cursor.find(place), place));
     }
     if let Some((start, place)) = begun {
-        statements.push(statement(script[start..].trim_end(), place));
+        statements.push((script[start..].trim_end(), place));
     }
-    statements.retain(|statement| !statement.sql.trim().is_empty());
+    statements.retain(|(text, _)| !text.trim().is_empty());
     statements
 }
 

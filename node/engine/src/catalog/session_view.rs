@@ -5,7 +5,9 @@ use std::sync::{Arc, PoisonError};
 use chrono::Utc;
 use shoal_delta::AsOf;
 use shoal_ports::Planning;
-use shoal_sql::{OpenTransaction, Parameters, PinnedVersion, Session, TEMPORARY_SCHEMA, TableName, folders_of};
+use shoal_sql::{
+    OpenTransaction, Parameters, PinnedVersion, Session, TEMPORARY_SCHEMA, TableName, folders_of, tables_of,
+};
 use shoal_types::{Error, QuerySource, Result};
 
 use super::scratch::{is_in_scratch, is_usable};
@@ -24,6 +26,12 @@ impl<'a> Catalog<'a> {
         let Some(session) = Session::of_source(source)? else { return Ok((catalog, source.clone())) };
         let mut bound = Session::with_settings(session.current_settings());
         bound.settings.found_in = session.temporary.keys().map(|it| (it.clone(), TEMPORARY_SCHEMA.into())).collect();
+        if !bound.settings.search_path.is_empty() || !session.temporary.is_empty() {
+            // The name of a data frame, or of a table that the client keeps, has the empty schema.
+            let named = tables_of(&Parameters::text_of(source).unwrap_or_default());
+            let aliases = named.into_iter().filter(|name| planning.alias_target(name).is_some());
+            bound.settings.found_in.extend(aliases.map(|name| (name, String::new())));
+        }
         catalog.session = Some(session.into());
         if let [first, _, ..] = &bound.settings.search_path[..] {
             let (text, parameters) = Parameters::decode(&bound.adopt(source)?)?;

@@ -22,10 +22,29 @@ use crate::jobs::tables::{PlannedJob, Tables};
 use crate::jobs::tombstone::used_for_other_work;
 use crate::keys::audit;
 
+/// Whether a full queue refuses a job.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Admission {
+    IfRoom,
+    /// For a statement of a script, which has its room already.
+    Always,
+}
+
 impl Jobs {
     /// Starts a job here, unless its request has one, which the flag tells. `files` are kept for as long as it runs here.
     pub(crate) fn submit(
         self: &Arc<Self>,
+        caller: Caller,
+        work: JobWork,
+        options: JobOptions,
+        files: Vec<UnpublishedObject>,
+    ) -> ServiceFuture<'_, Result<(Answer, bool)>> {
+        self.submit_by(Admission::IfRoom, caller, work, options, files)
+    }
+
+    pub(super) fn submit_by(
+        self: &Arc<Self>,
+        admission: Admission,
         caller: Caller,
         work: JobWork,
         mut options: JobOptions,
@@ -50,7 +69,9 @@ impl Jobs {
             {
                 return Ok((self.join(earlier.job, &record), true));
             }
-            self.check_room()?;
+            if admission == Admission::IfRoom {
+                self.check_room()?;
+            }
             let mut writer = self.keeps_records().then(Arc::<RecordWriter>::default);
             let _starting = self.mark_starting(record.job);
             if let Some(writer) = writer.as_mut().filter(|_| record.is_durable) {

@@ -12,8 +12,8 @@ use shoal_cluster::common::lock;
 use shoal_objects::gc::holds::Hold;
 use shoal_ports::{BoxFuture, LiveStore, Planning, TableFile, TableSource, TableStore};
 use shoal_types::{
-    Caller, ChunkId, Error, JobId, JobPlan, ObjectName, ProgramReport, Query, Reach, RemoteFile, ReplicationFactor,
-    Result, is_remote_url,
+    Caller, ChunkId, Error, JobId, JobPlan, ObjectName, ProgramReport, Query, QuerySource, Reach, RemoteFile,
+    ReplicationFactor, Result, is_remote_url,
 };
 
 use crate::jobs::remote::RemoteFiles;
@@ -166,6 +166,10 @@ impl Planning for Tables {
             Ok(frames)
         }
         .boxed()
+    }
+
+    fn run_statement(&self, index: u32, source: QuerySource) -> BoxFuture<'static, Result<Vec<Bytes>>> {
+        self.jobs.clone().run_statement(self.planned.clone(), index, source, self.query.clone()).boxed()
     }
 
     fn job(&self) -> Option<JobId> {

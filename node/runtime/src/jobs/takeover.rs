@@ -11,6 +11,7 @@ use shoal_types::{Error, Etag, FlowHeader, JobId, JobStanding, PeerId, Request, 
 use crate::jobs::coordinator::{CoordinatorArgs, JobOrigin};
 use crate::jobs::executors::Executor;
 use crate::jobs::record::{JobProgress, JobRecord, RecordWriteOutcome, RecordWriter};
+use crate::jobs::script::is_script;
 use crate::jobs::worker::WorkerMsg;
 use crate::jobs::{Jobs, messages};
 
@@ -19,6 +20,9 @@ const TAKEOVERS_MAX: u32 = 10_000;
 
 /// The most successors that may die while they plan a job.
 const PLANNING_TRIES_MAX: u32 = 3;
+
+/// The same for a script, which is planned for as long as its statements run.
+const SCRIPT_TRIES_MAX: u32 = 20;
 
 /// A successor that dies so soon after it began to plan was most likely killed by the statement.
 const FATAL_PLANNING_MS: u64 = 5_000;
@@ -134,6 +138,13 @@ impl Jobs {
         match &record.progress {
             _ if record.epoch >= TAKEOVERS_MAX => {
                 Some(Error::invalid(format!("the job has lost {TAKEOVERS_MAX} coordinators"), "see: shoal doctor"))
+            }
+            JobProgress::Planning { work, tries, began_ms }
+                if is_script(work)
+                    && (*tries < PLANNING_TRIES_MAX
+                        || *tries < SCRIPT_TRIES_MAX && since(*began_ms) >= FATAL_PLANNING_MS) =>
+            {
+                None
             }
             JobProgress::Planning { tries, began_ms, .. }
                 if *tries >= PLANNING_TRIES_MAX || *tries > 0 && since(*began_ms) < FATAL_PLANNING_MS =>

@@ -21,10 +21,17 @@ impl ScriptStatement {
         let words = leading_words(&self.sql, 4);
         let words: Vec<_> = words.iter().map(|(word, _)| word.as_str()).collect();
         self.is_about_session()
+            || self.sql.to_ascii_lowercase().contains("set_config")
             || matches!(
                 words[..],
                 ["CREATE" | "DROP", "MACRO" | "FUNCTION", ..] | ["CREATE", "OR", "REPLACE", "MACRO" | "FUNCTION"]
             )
+    }
+
+    /// Whether the statement drops all temporary tables.
+    pub fn discards_temporary(&self) -> bool {
+        let words = leading_words(&self.sql, 2);
+        matches!(&words[..], [(verb, _), (what, _)] if verb == "DISCARD" && ["ALL", "TEMP", "TEMPORARY"].contains(&&**what))
     }
 
     /// What the statement does to the transaction, if it is valid.

@@ -17,6 +17,10 @@ use crate::time_travel::version_argument;
 use crate::walk::walk;
 
 impl SessionSettings {
+    pub(crate) fn in_some_schema() -> Self {
+        Self { search_path: vec![super::TEMPORARY_SCHEMA.into()], ..Self::default() }
+    }
+
     /// Returns the name of an existing table with its schema.
     pub(crate) fn qualified(&self, name: &ObjectName) -> ObjectName {
         let bare = normalized_path(name).concat();
@@ -27,7 +31,9 @@ impl SessionSettings {
 
 /// Puts a schema before a name that is bare.
 pub(crate) fn in_schema(name: &ObjectName, schema: Option<&str>) -> ObjectName {
-    let schema = schema.filter(|_| is_bare(name)).map(|it| ObjectNamePart::Identifier(Ident::with_quote('"', it)));
+    let schema = schema
+        .filter(|schema| is_bare(name) && !schema.is_empty())
+        .map(|it| ObjectNamePart::Identifier(Ident::with_quote('"', it)));
     ObjectName(schema.into_iter().chain(name.0.iter().cloned()).collect())
 }
 

@@ -30,7 +30,7 @@ pub(super) async fn run(
         return commit(session, named).await;
     }
     session.answer(&named.within(statement), None).await?;
-    if let Some(control) = control {
+    if let Some(control) = control.or(statement.discards_temporary().then_some(TransactionControl::DiscardTemporary)) {
         session.temporary().follow(&control, named).await;
     }
     Ok(())
