@@ -1,8 +1,49 @@
-//! PostgreSQL's types and dialect.
+//! PostgreSQL's types, its dialect, and the shape of its catalogue. See `docs/postgres-sql.md`.
+//!
+//! ```text
+//! tokens ─▶ parser ─▶ tables ─▶ output_names ─▶ empty_relations ─▶ expressions (casts, functions)
+//! ```
+//!
+//! What depends on types is only marked here, and the engine plans it. The engine also has the catalogue's rows.
 
+mod casts;
+mod catalog_needs;
+mod empty_relations;
+mod expressions;
+mod functions;
+mod lookups;
+mod output_names;
+mod relations;
+mod tables;
+mod texts;
+mod tokens;
 mod types;
 
+use datafusion::sql::sqlparser::ast::Statement;
+use shoal_types::Result;
+
+pub use self::catalog_needs::{CatalogNeeds, Detail, RelationFilter};
+pub use self::expressions::TypedRewrite;
+pub use self::lookups::{Lookup, bind_lookups};
+pub use self::relations::{PG_CATALOG, SystemColumn, SystemRelation};
+pub use self::texts::{RESERVED_WORDS, array_elements, parse_ident, quote_ident};
+pub(crate) use self::tokens::{normalize_tokens, refuse_missing_statement};
 pub use self::types::{ColumnType, PgType, TYPE_KEY, TYPES};
+use crate::limits;
+use crate::session::SessionSettings;
 
 /// The release of PostgreSQL whose catalogue a peer shows.
 pub const SERVER_VERSION: &str = "15.0";
+
+/// Rewrites a query so that it has PostgreSQL's meaning in Shoal's dialect.
+pub(crate) fn rewrite(statement: &mut Statement, settings: &SessionSettings) -> Result<()> {
+    let Statement::Query(query) = statement else { return Ok(()) };
+    let reads_catalog = tables::rewrite(query, settings)?;
+    output_names::name_outputs(query)?;
+    if reads_catalog {
+        empty_relations::fold(query)?;
+    }
+    casts::show_names_of_oids(&mut query.body);
+    expressions::rewrite(query, settings)?;
+    limits::check(query)
+}

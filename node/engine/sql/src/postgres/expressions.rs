@@ -1,0 +1,222 @@
+//! Rewrites PostgreSQL's operators and literals, and marks those whose meaning depends on types.
+//!
+//! ```text
+//! before:  kind = ANY('{r,v}'),  n * 1.10,                          at || ''
+//! after:   kind IN ('r', 'v'),   n * CAST('1.10' AS DECIMAL(3, 2)),  (at <postgres Text> NULL) || ''
+//! ```
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::{
+    BinaryOperator, DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Query, Select, SelectItem,
+    TableAlias, TableAliasColumnDef, TableFactor, Value, VisitorMut,
+};
+use shoal_types::{Error, Result};
+
+use super::casts::{self, constant_text};
+use super::functions::{self, expanded, keyword_function};
+use super::output_names::column_of;
+use super::{PgType, SystemRelation};
+use crate::desugar::{as_decimal, series};
+use crate::session::SessionSettings;
+use crate::table_statement::{cast, text};
+use crate::tree;
+use crate::walk::{flow, walk};
+
+/// A rewrite that needs the type of an expression. DataFusion shows types to the planners of binary operators, so the
+/// expression becomes the left operand of an operator, which the engine plans.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TypedRewrite {
+    /// A value that is cast to text.
+    Text,
+    /// An operand of `||`, which is text unless it is a list.
+    Concatenated,
+    /// An argument of `concat` or `format`, where a boolean is `t` or `f`.
+    Output,
+    /// A cast to `numeric` without a precision, which keeps the digits of an exact number.
+    Numeric,
+    /// The sum of a time and an interval, which is never a date.
+    ShiftedTime,
+    /// A comparison with a text that may stand for a boolean or an array.
+    Comparison,
+    /// An argument of `generate_series`, which takes only the widest integers.
+    SeriesBound,
+    /// The argument of `pg_typeof`.
+    TypeName,
+}
+
+impl TypedRewrite {
+    pub fn of_operator(operator: &BinaryOperator) -> Option<Self> {
+        use TypedRewrite::*;
+        let all = [Text, Concatenated, Output, Numeric, ShiftedTime, Comparison, SeriesBound, TypeName];
+        all.into_iter().find(|it| matches!(operator, BinaryOperator::Custom(_)) && it.operator() == *operator)
+    }
+
+    fn operator(self) -> BinaryOperator {
+        BinaryOperator::Custom(format!("<postgres {self:?}>"))
+    }
+
+    pub(super) fn mark(self, expr: &mut Expr) {
+        *expr = tree::binary(tree::take(expr), self.operator(), text(None));
+    }
+}
+
+pub(super) fn rewrite(query: &mut Query, settings: &SessionSettings) -> Result<()> {
+    walk(query, &mut ExpressionRewriter(settings))
+}
+
+pub(super) fn values_of(arguments: &mut [FunctionArg]) -> impl Iterator<Item = &mut Expr> {
+    arguments.iter_mut().filter_map(|argument| match argument {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => Some(value),
+        _ => None,
+    })
+}
+
+struct ExpressionRewriter<'a>(&'a SessionSettings);
+
+impl VisitorMut for ExpressionRewriter<'_> {
+    type Break = Error;
+
+    fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
+        for item in &mut select.projection {
+            // The queries that change rows have columns of their own.
+            if let SelectItem::ExprWithAlias { expr, alias } = item
+                && !alias.value.starts_with("__shoal")
+            {
+                casts::type_number(expr);
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Error> {
+        if let TableFactor::Table { name, args: Some(call), .. } = factor
+            && series(name).is_some()
+        {
+            for (at, value) in values_of(&mut call.args).enumerate() {
+                match value {
+                    Expr::Value(step) if at == 2 && matches!(step.value, Value::SingleQuotedString(_)) => {
+                        *value = cast(tree::take(value), DataType::Interval { fields: None, precision: None });
+                    }
+                    _ => TypedRewrite::SeriesBound.mark(value),
+                }
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        if let Some(function) = keyword_function(expr) {
+            *expr = tree::call(function, []);
+        }
+        casts::show_name_in_text(expr);
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        flow(rewrite_one(expr, self.0))
+    }
+}
+
+fn rewrite_one(expr: &mut Expr, settings: &SessionSettings) -> Result<()> {
+    if let Some((time, microseconds)) = seconds_of(expr) {
+        *expr = expanded("pg_seconds", &[time, &tree::number(microseconds)])?;
+        return Ok(());
+    }
+    match expr {
+        Expr::Cast { .. } => casts::rewrite(expr)?,
+        Expr::Function(call) => match &call.args {
+            FunctionArguments::Subquery(query) if tree::function_name(call) == "array" => *expr = array_of(query),
+            _ => functions::rewrite(expr, settings)?,
+        },
+        Expr::BinaryOp { .. } => rewrite_operator(expr)?,
+        Expr::AnyOp { .. } | Expr::AllOp { .. } => rewrite_quantifier(expr)?,
+        Expr::Substring { expr: whole, substring_from: Some(from), substring_for: None, shorthand: false, .. }
+            if matches!(from.as_ref(), Expr::Value(it) if matches!(it.value, Value::SingleQuotedString(_))) =>
+        {
+            *expr = expanded("pg_substring_matching", &[whole, from])?;
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+/// Recognises the parts of a time that have a fraction. Returns the time, and the microseconds of the unit.
+fn seconds_of(expr: &Expr) -> Option<(&Expr, u32)> {
+    let (part, time) = match expr {
+        Expr::Extract { field, expr, .. } => (field.to_string(), expr.as_ref()),
+        Expr::Function(call) if tree::function_name(call) == "date_part" => {
+            let [part, time] = tree::arguments(call)[..] else { return None };
+            (constant_text(part)?.to_owned(), time)
+        }
+        _ => return None,
+    };
+    match part.to_lowercase().trim_matches('\'').trim_end_matches('s') {
+        "second" => Some((time, 1_000_000)),
+        "millisecond" => Some((time, 1_000)),
+        _ => None,
+    }
+}
+
+/// `coalesce((SELECT array_agg(element) FROM (query) AS elements (element)), [])`.
+fn array_of(query: &Query) -> Expr {
+    let element = tree::quoted("__element");
+    let columns = vec![TableAliasColumnDef { name: element.clone(), data_type: None }];
+    let rows = tree::derived(query.clone(), Some(TableAlias { columns, ..tree::alias("__elements") }));
+    let list = tree::named(tree::call("array_agg", [Expr::Identifier(element)]), "array");
+    let list = Expr::Subquery(Box::new(tree::query_of(tree::select(vec![list], Some(rows)))));
+    tree::call("coalesce", [list, tree::call("make_array", [])])
+}
+
+fn rewrite_operator(expr: &mut Expr) -> Result<()> {
+    use BinaryOperator::{Eq, Minus, Modulo, Multiply, NotEq, Plus, StringConcat};
+    let Expr::BinaryOp { left, op, right } = expr else { return Ok(()) };
+    let is_interval = |side: &Expr| {
+        matches!(tree::without_parentheses(side), Expr::Interval(_) | Expr::Cast { data_type: DataType::Interval { .. }, .. })
+    };
+    match op {
+        Plus | Minus if is_interval(left) || is_interval(right) => TypedRewrite::ShiftedTime.mark(expr),
+        Plus | Minus | Multiply | Modulo => [left, right].into_iter().for_each(|side| as_decimal(side)),
+        StringConcat => {
+            for side in [left, right] {
+                as_decimal(side);
+                if !matches!(**side, Expr::Value(_) | Expr::BinaryOp { op: StringConcat, .. }) {
+                    TypedRewrite::Concatenated.mark(side);
+                }
+            }
+        }
+        Eq | NotEq => match constant_text(right) {
+            Some("0") if is_function_of_type(left) => **right = tree::text("-"),
+            Some(text) if text.starts_with('{') || ["t", "f", "true", "false"].contains(&text.to_lowercase().as_str()) => {
+                TypedRewrite::Comparison.mark(expr);
+            }
+            _ => {}
+        },
+        BinaryOperator::AtArrow | BinaryOperator::ArrowAt | BinaryOperator::PGOverlap => casts::read_array(right)?,
+        _ => {}
+    }
+    Ok(())
+}
+
+/// Whether a column is one like `typreceive`, where 0 stands for no function.
+fn is_function_of_type(expr: &Expr) -> bool {
+    let name = column_of(expr).map(|(_, name)| name).filter(|name| name.starts_with("typ"));
+    let column = name.and_then(|name| SystemRelation::find("pg_type")?.column(&name));
+    column.is_some_and(|column| column.column_type.base == PgType::REGPROC)
+}
+
+/// Makes `IN` of `= ANY` and `<> ALL` over a written array, so that its texts take the type of the left side.
+fn rewrite_quantifier(expr: &mut Expr) -> Result<()> {
+    let negated = matches!(expr, Expr::AllOp { .. });
+    let (Expr::AnyOp { left, compare_op, right, .. } | Expr::AllOp { left, compare_op, right }) = expr else { return Ok(()) };
+    casts::read_array(right)?;
+    if let Expr::Array(array) = right.as_mut()
+        && *compare_op == if negated { BinaryOperator::NotEq } else { BinaryOperator::Eq }
+    {
+        *expr = match std::mem::take(&mut array.elem) {
+            list if list.is_empty() => Expr::value(Value::Boolean(negated)),
+            list => Expr::InList { expr: Box::new(tree::take(left)), list, negated },
+        };
+    }
+    Ok(())
+}

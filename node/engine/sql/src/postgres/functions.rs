@@ -1,0 +1,184 @@
+//! Expands PostgreSQL's functions that Shoal lacks, or has with another meaning.
+
+use std::collections::HashMap;
+use std::sync::LazyLock;
+
+use datafusion::sql::sqlparser::ast::{Array, DataType, Expr, Function, FunctionArguments, Ident};
+use datafusion::sql::sqlparser::parser::Parser;
+use shoal_types::{Error, Result};
+
+use super::{SERVER_VERSION, TypedRewrite};
+use crate::dialect::ShoalDialect;
+use crate::session::SessionSettings;
+use crate::table_statement::cast;
+use crate::unsupported::SCALAR;
+use crate::walk::{count_expressions, rewrite_expressions};
+use crate::{limits, tree};
+
+/// The calls that mean the same, and their meaning in Shoal's dialect.
+const RULES: &[(&str, &str)] = &[
+    // The session.
+    ("current_database(), current_catalog()", "'shoal'"),
+    (
+        "current_user(), session_user(), current_role(), user(), pg_get_userbyid(o)",
+        "coalesce(current_setting('session_authorization', true), 'shoal')",
+    ),
+    ("pg_backend_pid()", "current_setting('backend_pid', true)::INT"),
+    ("pg_is_in_recovery(), pg_is_other_temp_schema(o), pg_relation_is_publishable(o)", "false"),
+    ("pg_my_temp_schema()", "coalesce(pg_lookup('schema oid', 'pg_temp')::BIGINT, 0)"),
+    ("pg_encoding_to_char(e), pg_client_encoding(), getdatabaseencoding()", "'UTF8'"),
+    ("pg_advisory_unlock_all(), pg_tablespace_location(o)", "''"),
+    // Names and OIDs.
+    ("regclass(r)", "pg_lookup('oid', r)::BIGINT"),
+    ("to_regclass(r)", "pg_lookup('optional oid', r)::BIGINT"),
+    ("regclassout(r)", "coalesce(pg_lookup('name', r), r::TEXT)"),
+    ("regnamespace(s), to_regnamespace(s)", "pg_lookup('schema oid', s)::BIGINT"),
+    ("regnamespaceout(s)", "pg_lookup('schema name', s)"),
+    ("regtype(t)", "pg_type_oid(t, 'required')::BIGINT"),
+    ("to_regtype(t)", "pg_type_oid(t)::BIGINT"),
+    ("regtypeout(t)", "format_type(t, NULL)"),
+    ("regproc(f)", "replace(f::TEXT, 'pg_catalog.', '')"),
+    // The catalogue.
+    ("pg_table_is_visible(r)", "pg_lookup('is visible', r)::BOOLEAN"),
+    ("pg_type_is_visible(o), pg_function_is_visible(o), pg_collation_is_visible(o)", "true"),
+    ("obj_description(r), obj_description(r, c)", "pg_lookup('comment', r)"),
+    ("col_description(r, n)", "pg_lookup('column comment', concat_ws(':', r, n))"),
+    ("pg_get_viewdef(r), pg_get_viewdef(r, p)", "pg_lookup('view query', pg_lookup('oid', r))"),
+    ("pg_get_expr(e, r), pg_get_expr(e, r, p)", "e::TEXT"),
+    (
+        "pg_table_size(r), pg_relation_size(r), pg_total_relation_size(r)",
+        "pg_lookup('bytes', pg_lookup('oid', r))::BIGINT",
+    ),
+    ("pg_indexes_size(r)", "0"),
+    ("pg_database_size(d), pg_tablespace_size(t)", "NULL::BIGINT"),
+    (
+        "pg_get_constraintdef(o), pg_get_constraintdef(o, p), pg_get_indexdef(o), pg_get_indexdef(o, n, p), \
+         pg_get_partkeydef(r), pg_get_serial_sequence(r, c), shobj_description(o, c)",
+        "NULL::TEXT",
+    ),
+    // The catalogue has only what the caller may read.
+    (
+        "has_table_privilege(r, p), has_table_privilege(u, r, p), has_any_column_privilege(r, p), \
+         has_any_column_privilege(u, r, p), has_column_privilege(r, c, p), has_column_privilege(u, r, c, p)",
+        "pg_lookup('may write', pg_lookup('oid', r)) IN ('true', (p !~* 'select')::TEXT)",
+    ),
+    (
+        "has_schema_privilege(s, p), has_schema_privilege(u, s, p)",
+        "coalesce(pg_lookup('may write schema', s) IN ('true', (p !~* 'usage')::TEXT), false)",
+    ),
+    ("has_database_privilege(d, p), has_database_privilege(u, d, p), pg_has_role(r, p), pg_has_role(u, r, p)", "true"),
+    // Arrays and sets.
+    ("array_length(a, d), array_upper(a, d)", "nullif(array_length(a, d)::INT, 0::INT)"),
+    ("array_lower(a, d)", "CASE WHEN array_length(a, d) > 0 THEN 1::INT END"),
+    ("generate_series(a, b)", "unnest(generate_series(a, b))"),
+    ("generate_series(a, b, s)", "unnest(generate_series(a, b, s))"),
+    ("generate_subscripts(a, d)", "unnest(generate_series(1, array_length(a, d)::BIGINT))"),
+    ("string_to_table(s, d)", "unnest(string_to_array(s, d))"),
+    // Texts.
+    ("parse_ident(s)", "string_to_array(pg_name_parts(s), chr(31))"),
+    ("quote_literal(s)", "nullif(pg_format('%L', s), 'NULL')"),
+    ("quote_nullable(s)", "pg_format('%L', s)"),
+    ("pg_substring_matching(s, p)", "regexp_match(s, p)[1]"),
+    // Times.
+    ("now(), current_timestamp(), transaction_timestamp()", "now()::TIMESTAMPTZ"),
+    ("localtimestamp()", "now()::TIMESTAMP"),
+    ("timezone(z, t)", "t AT TIME ZONE z"),
+    ("to_timestamp(s)", "TIMESTAMPTZ '1970-01-01 00:00:00Z' + to_microseconds((s::DOUBLE * 1000000)::BIGINT)"),
+    ("to_timestamp(s, f)", "to_timestamp(s, f)::TIMESTAMPTZ"),
+    ("pg_seconds(t, n)", "date_part('microsecond', t)::DOUBLE / n"),
+];
+
+/// The functions that are called without parentheses, and that the parser may take for columns.
+const KEYWORDS: [&str; 6] = ["current_catalog", "current_role", "current_schema", "current_user", "session_user", "user"];
+
+/// The parameters and the meaning of each rule, by its name and its number of arguments.
+type Macros = HashMap<(String, usize), (Vec<Expr>, Expr)>;
+
+static MACROS: LazyLock<Macros> = LazyLock::new(|| {
+    let mut macros = Macros::new();
+    for (calls, meaning) in RULES {
+        let Ok(meaning) = Parser::new(&ShoalDialect).try_with_sql(meaning).and_then(|mut it| it.parse_expr()) else { continue };
+        for (name, parameters) in calls.split(')').filter_map(|call| call.trim_start_matches(", ").split_once('(')) {
+            let parameters: Vec<_> = parameters.split_terminator(", ").map(|it| Expr::Identifier(it.into())).collect();
+            macros.insert((name.to_owned(), parameters.len()), (parameters, meaning.clone()));
+        }
+    }
+    macros
+});
+
+pub(super) fn keyword_function(expr: &Expr) -> Option<&'static str> {
+    let Expr::Identifier(Ident { value, quote_style: None, .. }) = expr else { return None };
+    KEYWORDS.into_iter().find(|keyword| keyword == value)
+}
+
+/// Whether a call is known to be no aggregate.
+pub(super) fn is_scalar(call: &Function) -> bool {
+    let name = tree::function_name(call);
+    ["pg_", "_pg_", "current_", "format", "quote_", "json_build_"].iter().any(|start| name.starts_with(start))
+        || ["array", "oidvectortypes"].contains(&name.as_str())
+        || SCALAR.contains(&name)
+        || MACROS.contains_key(&(name, tree::arguments(call).len()))
+}
+
+/// Returns the meaning of a call by its rule.
+pub(super) fn expanded(name: &str, arguments: &[&Expr]) -> Result<Expr> {
+    let rule = MACROS.get(&(name.to_owned(), arguments.len()));
+    let (parameters, mut meaning) = rule.cloned().ok_or_else(|| Error::bug(format!("there is no rule for {name}")))?;
+    rewrite_expressions(&mut meaning, |part| {
+        if let Some(at) = parameters.iter().position(|parameter| parameter == part) {
+            *part = arguments[at].clone();
+        }
+    });
+    // A rule may copy an argument, so nested calls multiply.
+    limits::check_expressions(count_expressions(&meaning)).map(|()| meaning)
+}
+
+pub(super) fn rewrite(expr: &mut Expr, settings: &SessionSettings) -> Result<()> {
+    let Expr::Function(call) = expr else { return Ok(()) };
+    let (name, arguments) = (tree::function_name(call), tree::arguments(call));
+    let is_plain = call.over.is_none() && call.filter.is_none() && call.within_group.is_empty();
+    match (name.as_str(), &arguments[..]) {
+        _ if call.name.0.len() > 1 => {}
+        _ if is_plain && MACROS.contains_key(&(name.clone(), arguments.len())) => *expr = expanded(&name, &arguments)?,
+        ("version", []) => {
+            *expr = tree::text(format!("PostgreSQL {SERVER_VERSION} (Shoal {})", env!("CARGO_PKG_VERSION")));
+        }
+        ("current_schemas", [has_implicit]) => {
+            let path = Expr::Array(Array { elem: settings.search_path.iter().map(tree::text).collect(), named: true });
+            let whole = tree::call("array_prepend", [tree::text(super::PG_CATALOG), path.clone()]);
+            *expr = tree::call("if", [(*has_implicit).clone(), whole, path]);
+        }
+        ("pg_typeof", [value]) => {
+            *expr = (*value).clone();
+            super::casts::type_number(expr);
+            TypedRewrite::TypeName.mark(expr);
+        }
+        ("row_number" | "rank" | "dense_rank", _) => *expr = cast(tree::take(expr), DataType::BigInt(None)),
+        ("ntile" | "cardinality" | "array_position" | "array_ndims" | "length", _) => {
+            *expr = cast(tree::take(expr), DataType::Int(None));
+        }
+        ("every", _) => call.name = vec![Ident::new("bool_and")].into(),
+        ("format" | "concat" | "concat_ws", _) => {
+            if let FunctionArguments::List(list) = &mut call.args {
+                super::expressions::values_of(&mut list.args).for_each(|value| TypedRewrite::Output.mark(value));
+            }
+            call.name = vec![Ident::new(name.replace("format", "pg_format"))].into();
+        }
+        ("regexp_matches", _) => {
+            let hint = "regexp_match gives the groups of the first match, and regexp_extract_all every match";
+            return Err(Error::invalid("regexp_matches is not supported", hint));
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_rule_can_be_read() {
+        assert_eq!(MACROS.len(), RULES.iter().map(|(calls, _)| calls.matches('(').count()).sum::<usize>());
+    }
+}

@@ -1,0 +1,83 @@
+//! Brings PostgreSQL's spellings into a form that the parser knows in every kind of statement.
+//!
+//! ```text
+//! before:  pg_catalog.Lower(X) OPERATOR(pg_catalog.~) $$a$$ COLLATE "C"
+//! after:   lower(x) ~ 'a'
+//! ```
+
+use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
+use shoal_types::{Error, Result};
+
+use super::PG_CATALOG;
+use crate::words::{is_word, leading_words};
+
+/// The collations that compare code points, as Shoal does.
+const COLLATIONS: [&str; 4] = ["default", "C", "POSIX", "ucs_basic"];
+
+pub(crate) fn normalize_tokens(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    for TokenWithSpan { token, .. } in &mut tokens {
+        match token {
+            Token::Word(word) if word.quote_style.is_none() => word.value.make_ascii_lowercase(),
+            Token::DollarQuotedString(text) => *token = Token::SingleQuotedString(std::mem::take(&mut text.value)),
+            Token::EscapedStringLiteral(text) | Token::UnicodeStringLiteral(text) | Token::NationalStringLiteral(text) => {
+                *token = Token::SingleQuotedString(std::mem::take(text));
+            }
+            _ => {}
+        }
+    }
+    without(without(tokens, schema_of_builtin), words_without_effect)
+}
+
+/// Removes tokens. `find` sees those from each place on, and returns the offsets to remove.
+fn without(tokens: Vec<TokenWithSpan>, find: fn(&[&Token]) -> &'static [usize]) -> Vec<TokenWithSpan> {
+    let syntax = tokens.iter().map(|it| &it.token).enumerate().filter(|(_, it)| !matches!(it, Token::Whitespace(_)));
+    let (places, syntax): (Vec<_>, Vec<_>) = syntax.unzip();
+    let mut is_kept = vec![true; tokens.len()];
+    for at in 0..syntax.len() {
+        find(&syntax[at..]).iter().for_each(|offset| is_kept[places[at + offset]] = false);
+    }
+    tokens.into_iter().zip(is_kept).filter_map(|(token, is_kept)| is_kept.then_some(token)).collect()
+}
+
+/// Finds `pg_catalog.` before a function, a type, an operator or a collation.
+fn schema_of_builtin(tokens: &[&Token]) -> &'static [usize] {
+    match tokens {
+        [before, Token::Word(schema), Token::Period, name, rest @ ..] if schema.value == PG_CATALOG => {
+            let is_relation = matches!(name, Token::Word(name) if name.value.starts_with("pg_"));
+            let is_called = rest.first() == Some(&&Token::LParen);
+            let is_table = ["TABLE", "VIEW", "INTO", "EXISTS", "UPDATE"].iter().any(|word| is_word(before, word));
+            if is_table || !is_called && (is_relation || is_word(before, "FROM")) { &[] } else { &[1, 2] }
+        }
+        _ => &[],
+    }
+}
+
+fn words_without_effect(tokens: &[&Token]) -> &'static [usize] {
+    let begin = |words: &[&str]| words.iter().zip(tokens).all(|(word, token)| is_word(token, word));
+    match tokens {
+        [_, Token::LParen, operator, Token::RParen, ..] if begin(&["OPERATOR"]) => {
+            if matches!(operator, Token::Word(_)) { &[] } else { &[0, 1, 3] }
+        }
+        [_, Token::Word(name), ..] if begin(&["COLLATE"]) && COLLATIONS.contains(&name.value.as_str()) => &[0, 1],
+        [_, _, Token::LParen, ..] if begin(&["AS", "MATERIALIZED"]) => &[1],
+        [_, _, _, Token::LParen, ..] if begin(&["AS", "NOT", "MATERIALIZED"]) => &[1, 2],
+        [_, _, ..] if begin(&["CREATE", "UNLOGGED"]) => &[1],
+        _ => &[],
+    }
+}
+
+/// Refuses the statements about things that PostgreSQL has and Shoal lacks.
+pub(crate) fn refuse_missing_statement(sql: &str) -> Result<()> {
+    const KEYS: &str = "rights belong to keys: see shoal key --help; in dbt, leave out the config grants";
+    let words = leading_words(sql, 2);
+    let (what, hint) = match words.iter().map(|(word, _)| word.as_str()).collect::<Vec<_>>()[..] {
+        ["CREATE" | "DROP" | "ALTER", "INDEX" | "UNIQUE"] | ["REINDEX", ..] => {
+            ("an index", "scans skip files by their statistics and partitions; in dbt, leave out the config indexes")
+        }
+        [verb @ ("GRANT" | "REVOKE"), ..] => (verb, KEYS),
+        ["CREATE" | "DROP" | "ALTER", "ROLE" | "USER"] => ("a role", KEYS),
+        ["CREATE" | "DROP" | "ALTER", "SEQUENCE"] => ("a sequence", "number rows with row_number(), or use uuid()"),
+        _ => return Ok(()),
+    };
+    Err(Error::invalid(format!("{what} is not supported"), hint))
+}
