@@ -26,7 +26,7 @@ pub use self::catalog_needs::{CatalogNeeds, Detail, RelationFilter};
 pub use self::expressions::TypedRewrite;
 pub use self::lookups::{Lookup, bind_lookups};
 pub use self::relations::{PG_CATALOG, SystemColumn, SystemRelation};
-pub use self::texts::{RESERVED_WORDS, array_elements, parse_ident, quote_ident};
+pub use self::texts::{RESERVED_WORDS, array_elements, parse_ident, query_of_view, quote_ident};
 pub(crate) use self::tokens::{normalize_tokens, refuse_missing_statement};
 pub use self::types::{ColumnType, PgType, TYPE_KEY, TYPES};
 use crate::limits;

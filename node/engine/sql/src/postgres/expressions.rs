@@ -1,8 +1,8 @@
 //! Rewrites PostgreSQL's operators and literals, and marks those whose meaning depends on types.
 //!
 //! ```text
-//! before:  kind = ANY('{r,v}'),  n * 1.10,                          at || ''
-//! after:   kind IN ('r', 'v'),   n * CAST('1.10' AS DECIMAL(3, 2)),  (at <postgres Text> NULL) || ''
+//! before:  kind = ANY('{r,v}'),  n * 1.10,                          at::text
+//! after:   kind IN ('r', 'v'),   n * CAST('1.10' AS DECIMAL(3, 2)),  (at <postgres Text> NULL)::text
 //! ```
 
 use std::ops::ControlFlow;
@@ -29,7 +29,7 @@ use crate::walk::{flow, walk};
 pub enum TypedRewrite {
     /// A value that is cast to text.
     Text,
-    /// An operand of `||`, which is text unless it is a list.
+    /// `||`, whose operands are cast to text unless one is a list.
     Concatenated,
     /// An argument of `concat` or `format`, where a boolean is `t` or `f`.
     Output,
@@ -178,12 +178,8 @@ fn rewrite_operator(expr: &mut Expr) -> Result<()> {
         Plus | Minus if is_interval(left) || is_interval(right) => TypedRewrite::ShiftedTime.mark(expr),
         Plus | Minus | Multiply | Modulo => [left, right].into_iter().for_each(|side| as_decimal(side)),
         StringConcat => {
-            for side in [left, right] {
-                as_decimal(side);
-                if !matches!(**side, Expr::Value(_) | Expr::BinaryOp { op: StringConcat, .. }) {
-                    TypedRewrite::Concatenated.mark(side);
-                }
-            }
+[left, right].into_iter().for_each(|side| as_decimal(side));
+TypedRewrite::Concatenated.mark(expr);
         }
         Eq | NotEq => match constant_text(right) {
             Some("0") if is_function_of_type(left) => **right = tree::text("-"),

@@ -80,8 +80,7 @@ const RULES: &[(&str, &str)] = &[
     ("quote_nullable(s)", "pg_format('%L', s)"),
     ("pg_substring_matching(s, p)", "regexp_match(s, p)[1]"),
     // Times.
-    ("now(), current_timestamp(), transaction_timestamp()", "now()::TIMESTAMPTZ"),
-    ("localtimestamp()", "now()::TIMESTAMP"),
+    ("transaction_timestamp()", "now()"),
     ("timezone(z, t)", "t AT TIME ZONE z"),
     ("to_timestamp(s)", "TIMESTAMPTZ '1970-01-01 00:00:00Z' + to_microseconds((s::DOUBLE * 1000000)::BIGINT)"),
     ("to_timestamp(s, f)", "to_timestamp(s, f)::TIMESTAMPTZ"),

@@ -1,5 +1,13 @@
 //! Reads and writes names and arrays as PostgreSQL has them in texts.
 
+use std::collections::HashSet;
+use std::sync::LazyLock;
+
+use datafusion::sql::sqlparser::tokenizer::Tokenizer;
+
+use crate::dialect::ShoalDialect;
+use crate::words::is_word;
+
 /// The words that are names only in quotes.
 pub const RESERVED_WORDS: &str = "\
     all analyse analyze and any array as asc asymmetric authorization binary both case cast check collate \
@@ -12,9 +20,10 @@ pub const RESERVED_WORDS: &str = "\
 
 /// Quotes a name if it needs that.
 pub fn quote_ident(name: &str) -> String {
+    static RESERVED: LazyLock<HashSet<&str>> = LazyLock::new(|| RESERVED_WORDS.split(' ').collect());
     let is_plain = name.starts_with(|c: char| !c.is_ascii_digit())
         && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
-        && !(name.bytes().all(|c| !c.is_ascii_digit()) && RESERVED_WORDS.split(' ').any(|word| word == name));
+        && !RESERVED.contains(name);
     if is_plain { name.to_owned() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
 }
 
@@ -55,6 +64,15 @@ pub fn array_elements(text: &str) -> Option<Vec<Option<String>>> {
         has_more = chars.next_if_eq(&',').is_some();
     }
     chars.next().is_none().then_some(elements)
+}
+
+/// Returns the query of a CREATE VIEW as its author wrote it.
+pub fn query_of_view(statement: &str) -> Option<&str> {
+    let tokens = Tokenizer::new(&ShoalDialect, statement).tokenize_with_location().ok()?;
+    let end = tokens.iter().find(|it| is_word(&it.token, "AS"))?.span.end;
+    let line: usize = statement.split_inclusive('\n').take(end.line as usize - 1).map(str::len).sum();
+    let (column, _) = statement[line..].char_indices().nth(end.column as usize - 1)?;
+    Some(statement[line + column..].trim())
 }
 
 #[cfg(test)]

@@ -98,7 +98,7 @@ impl ColumnType {
         if plain.base == PgType::TEXT
             && let Some(length) = declared_length(field)
         {
-            return Self { base: PgType::VARCHAR, typmod: length.saturating_add(HEADER_BYTES), ..plain };
+            return Self { is_array: plain.is_array, ..Self::varchar(length) };
         }
         // Metadata may outlive a cast, so it counts only where it fits the values.
         let base = match (plain.base.name, field.metadata().get(TYPE_KEY).map(String::as_str)) {
@@ -165,7 +165,11 @@ impl ColumnType {
         Some(Self { base, is_array: element.is_some(), typmod: -1 })
     }
 
-    fn numeric(precision: u8, scale: i8) -> Self {
+    pub fn varchar(length: u32) -> Self {
+Self { typmod: HEADER_BYTES.saturating_add_unsigned(length), ..PgType::VARCHAR.into() }
+}
+
+fn numeric(precision: u8, scale: i8) -> Self {
         let typmod = ((i32::from(precision) << 16) | (i32::from(scale) & 0x7ff)) + HEADER_BYTES;
         Self { typmod, ..PgType::NUMERIC.into() }
     }
@@ -209,6 +213,6 @@ impl std::fmt::Display for ColumnType {
     }
 }
 
-fn declared_length(field: &Field) -> Option<i32> {
+fn declared_length(field: &Field) -> Option<u32> {
     field.metadata().get(DECLARED_TEXT_KEY)?.split(['(', ')']).nth(1)?.parse().ok()
 }

@@ -1,0 +1,67 @@
+//! Plans the expressions that the dialect has marked, now that their types are known.
+//!
+//! ```text
+//! before:  (at <postgres Text> NULL),  (name <postgres Text> NULL)
+//! after:   pg_text(at),                name
+//! ```
+
+use arrow::datatypes::{DataType, TimeUnit};
+use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
+use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
+use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
+use shoal_sql::postgres::{ColumnType, TypedRewrite, array_elements};
+
+use super::output_text;
+
+#[derive(Debug)]
+pub(super) struct TypedRewritePlanner;
+
+impl ExprPlanner for TypedRewritePlanner {
+    fn plan_binary_op(&self, marked: RawBinaryExpr, schema: &DFSchema) -> DfResult<PlannerResult<RawBinaryExpr>> {
+        Ok(match TypedRewrite::of_operator(&marked.op) {
+            Some(rewrite) => PlannerResult::Planned(plan(rewrite, marked.left, schema)),
+            None => PlannerResult::Original(marked),
+        })
+    }
+}
+
+fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
+    use TypedRewrite::{Comparison, Concatenated, Numeric, Output, SeriesBound, ShiftedTime, Text, TypeName};
+    // An expression without a type is reported later.
+    let type_of = |expr: &Expr| expr.get_type(schema).unwrap_or(DataType::Null);
+    let as_text = |expr| output_text::function().call(vec![expr]);
+    match (rewrite, type_of(&expr), expr) {
+        (Text | Output, of, expr) if output_text::differs(&of) => as_text(expr),
+        (Output, DataType::Boolean, expr) => as_text(expr),
+        (Concatenated, _, Expr::BinaryExpr(mut both)) => {
+            for side in [&mut both.left, &mut both.right] {
+                let of = type_of(side);
+                if of.is_floating() || of.is_temporal() {
+                    **side = as_text(std::mem::take(side.as_mut()));
+                }
+            }
+            Expr::BinaryExpr(both)
+        }
+        (Numeric, _, Expr::Cast(given)) => match type_of(&given.expr) {
+            DataType::Decimal128(..) => *given.expr,
+            of if of.is_integer() => cast(*given.expr, DataType::Decimal128(20, 0)),
+            _ => Expr::Cast(given),
+        },
+        (ShiftedTime, DataType::Date32, expr) => cast(expr, DataType::Timestamp(TimeUnit::Microsecond, None)),
+        (SeriesBound, of, expr) if of.is_integer() && of != DataType::Int64 => cast(expr, DataType::Int64),
+        (TypeName, of, _) => lit(ColumnType { typmod: -1, ..ColumnType::of_arrow(&of) }.to_string()),
+        (Comparison, _, Expr::BinaryExpr(mut both)) => {
+            let text = both.right.as_literal().and_then(|value| value.try_as_str()?);
+            match (type_of(&both.left), text, text.and_then(array_elements)) {
+                (DataType::Boolean, Some(text), _) => *both.right = cast(lit(text), DataType::Boolean),
+                (list @ DataType::List(_), _, Some(elements)) => {
+                    let elements: Vec<_> = elements.into_iter().map(ScalarValue::Utf8).collect();
+                    *both.right = cast(lit(ScalarValue::List(ScalarValue::new_list_nullable(&elements, &DataType::Utf8))), list);
+                }
+                _ => {}
+            }
+            Expr::BinaryExpr(both)
+        }
+        (.., expr) => expr,
+    }
+}
