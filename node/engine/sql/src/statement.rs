@@ -102,7 +102,11 @@ pub(crate) fn check_length(sql: &str) -> Result<()> {
 
 /// Returns the tokens that the parser gets: with parameters bound, and time travel as an argument.
 pub(crate) fn tokenize(sql: &str, parameters: &Parameters) -> Result<Vec<TokenWithSpan>, ParserError> {
-    let tokens = parameters.bind(Tokenizer::new(&ShoalDialect, sql).tokenize_with_location()?);
+    let mut tokens = Tokenizer::new(&ShoalDialect, sql).tokenize_with_location()?;
+    if parameters.settings().is_some_and(|settings| settings.dialect == crate::SqlDialect::Postgres) {
+        tokens = crate::postgres::normalize_tokens(tokens);
+    }
+    let tokens = parameters.bind(tokens);
     limits::check_tokens(&tokens)?;
     time_windows::refuse_flink_form(&tokens)?;
     let tokens = shorthand::complete_subqueries(shorthand::complete_asof_joins(keywords_as_names(tokens)));

@@ -302,7 +302,7 @@ fn clause_of_aggregates(function: &Function) -> Option<&'static str> {
 }
 
 /// The names of all scalar functions.
-static SCALAR: LazyLock<HashSet<String>> = LazyLock::new(|| {
+pub(crate) static SCALAR: LazyLock<HashSet<String>> = LazyLock::new(|| {
     let functions = datafusion::functions::all_default_functions().into_iter();
     let functions = functions.chain(datafusion::functions_nested::all_default_nested_functions());
     let names = functions.flat_map(|function| [vec![function.name().to_owned()], function.aliases().to_vec()].concat());

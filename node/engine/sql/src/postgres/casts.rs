@@ -38,7 +38,9 @@ pub(super) fn planned_type(of: ColumnType) -> Option<DataType> {
         "int8" | "oid" => DataType::BigInt(None),
         "float4" => DataType::Real,
         "float8" => DataType::DoublePrecision,
-        "text" | "name" | "char" | "bpchar" | "varchar" | "json" | "jsonb" | "uuid" | "regproc" | "unknown" => DataType::Text,
+        "text" | "name" | "char" | "bpchar" | "varchar" | "json" | "jsonb" | "uuid" | "regproc" | "unknown" => {
+            DataType::Text
+        }
         _ => return None,
     };
     Some(if of.is_array { DataType::Array(ArrayElemTypeDef::SquareBracket(Box::new(base), None)) } else { base })
@@ -62,7 +64,9 @@ pub(super) fn show_names_of_oids(body: &mut SetExpr) {
             }
         }
         SetExpr::Query(query) => show_names_of_oids(&mut query.body),
-        SetExpr::SetOperation { left, right, .. } => [left, right].into_iter().for_each(|side| show_names_of_oids(side)),
+        SetExpr::SetOperation { left, right, .. } => {
+            [left, right].into_iter().for_each(|side| show_names_of_oids(side))
+        }
         _ => {}
     }
 }

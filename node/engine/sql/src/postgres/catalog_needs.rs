@@ -60,7 +60,9 @@ impl CatalogNeeds {
             let detail = match relation.schema_and_name().1 {
                 "pg_attribute" | "pg_attrdef" | "columns" => Detail::Columns,
                 "pg_description" => Detail::Definition,
-                "pg_class" | "pg_tables" | "pg_views" | "pg_matviews" | "pg_stat_user_tables" | "tables" | "views" => finder.detail.unwrap_or(Detail::Name),
+                "pg_class" | "pg_tables" | "pg_views" | "pg_matviews" | "pg_stat_user_tables" | "tables" | "views" => {
+                    finder.detail.unwrap_or(Detail::Name)
+                }
                 other => {
                     needs.lists_schemas |= matches!(other, "pg_namespace" | "schemata");
                     continue;
@@ -116,7 +118,9 @@ impl VisitorMut for NeedFinder {
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
         match column_of(expr) {
             Some((_, name)) if name == "relnatts" => self.detail = Some(Detail::Columns),
-            Some((_, name)) if DETAILED_COLUMNS.contains(&name.as_str()) => self.detail = self.detail.max(Some(Detail::Definition)),
+            Some((_, name)) if DETAILED_COLUMNS.contains(&name.as_str()) => {
+                self.detail = self.detail.max(Some(Detail::Definition))
+            }
             _ => {}
         }
         let Some((lookup, key)) = Lookup::of_call(expr) else { return ControlFlow::Continue(()) };
@@ -124,7 +128,9 @@ impl VisitorMut for NeedFinder {
         let filter = filter_of_key(self.scopes.last().map_or(&[], Vec::as_slice), key);
         match lookup {
             Lookup::SchemaOid | Lookup::SchemaName | Lookup::MayWriteSchema => needs.lists_schemas = true,
-            Lookup::Comment | Lookup::ColumnComment | Lookup::ViewQuery | Lookup::Bytes => needs.relations.push((Detail::Definition, filter)),
+            Lookup::Comment | Lookup::ColumnComment | Lookup::ViewQuery | Lookup::Bytes => {
+                needs.relations.push((Detail::Definition, filter))
+            }
             // A relation of the same name in another schema may hide it.
             Lookup::Oid | Lookup::OptionalOid | Lookup::Name | Lookup::IsVisible | Lookup::MayWrite => {
                 needs.relations.push((Detail::Name, RelationFilter { names: filter.names, ..Default::default() }));
@@ -150,7 +156,9 @@ fn filtered_uses(select: &Select) -> Vec<RelationUse> {
         use {JoinConstraint::On, JoinOperator as J};
         match &join.join_operator {
             J::Join(On(on)) | J::Inner(On(on)) => conditions.push((on, None)),
-            J::Left(On(on)) | J::LeftOuter(On(on)) => conditions.extend(place_of(&uses, &join.relation).map(|at| (on, Some(at)))),
+            J::Left(On(on)) | J::LeftOuter(On(on)) => {
+                conditions.extend(place_of(&uses, &join.relation).map(|at| (on, Some(at))))
+            }
             _ => return uses,
         }
     }
@@ -168,7 +176,9 @@ fn place_of(uses: &[RelationUse], factor: &TableFactor) -> Option<usize> {
 
 fn restrict(uses: &mut [RelationUse], condition: &Expr, only: Option<usize>) {
     let mut equate = |column: &Expr, values: &[Expr]| {
-        let Some((at, role)) = role_of(uses, column).filter(|(at, _)| only.is_none_or(|only| only == *at)) else { return };
+        let Some((at, role)) = role_of(uses, column).filter(|(at, _)| only.is_none_or(|only| only == *at)) else {
+            return;
+        };
         let texts = values.iter().map(|value| constant_text(value).map(str::to_owned)).collect();
         let found = match (role, values) {
             (Role::Schema, _) => RelationFilter { schemas: texts, ..Default::default() },
@@ -176,12 +186,19 @@ fn restrict(uses: &mut [RelationUse], condition: &Expr, only: Option<usize>) {
             (Role::Oid, [key]) => filter_of_key(uses, key),
             (Role::SchemaOid, [key]) => {
                 let other = role_of(uses, key).filter(|(_, role)| *role == Role::SchemaOid);
-                RelationFilter { schemas: other.and_then(|(at, _)| uses[at].filter.schemas.clone()), ..Default::default() }
+                RelationFilter {
+                    schemas: other.and_then(|(at, _)| uses[at].filter.schemas.clone()),
+                    ..Default::default()
+                }
             }
             _ => return,
         };
         let RelationFilter { schemas, names, oids } = std::mem::take(&mut uses[at].filter);
-        uses[at].filter = RelationFilter { schemas: schemas.or(found.schemas), names: names.or(found.names), oids: oids.or(found.oids) };
+        uses[at].filter = RelationFilter {
+            schemas: schemas.or(found.schemas),
+            names: names.or(found.names),
+            oids: oids.or(found.oids),
+        };
     };
     match tree::without_parentheses(condition) {
         Expr::BinaryOp { left, op: BinaryOperator::And, right } => {
@@ -194,7 +211,10 @@ fn restrict(uses: &mut [RelationUse], condition: &Expr, only: Option<usize>) {
         }
         Expr::InList { expr, list, negated: false } => equate(expr, list),
         Expr::Like { expr, pattern, negated: false, escape_char: None, .. }
-            if constant_text(pattern).is_some_and(|text| !text.contains(['%', '_', '\\'])) => equate(expr, std::slice::from_ref(pattern)),
+            if constant_text(pattern).is_some_and(|text| !text.contains(['%', '_', '\\'])) =>
+        {
+            equate(expr, std::slice::from_ref(pattern))
+        }
         _ => {}
     }
 }
@@ -210,7 +230,9 @@ enum Role {
 
 fn role_of(uses: &[RelationUse], expr: &Expr) -> Option<(usize, Role)> {
     let (table, name) = column_of(expr)?;
-    let at = uses.iter().position(|it| table.as_ref().is_none_or(|table| *table == it.alias) && it.relation.column(&name).is_some())?;
+    let at = uses
+        .iter()
+        .position(|it| table.as_ref().is_none_or(|table| *table == it.alias) && it.relation.column(&name).is_some())?;
     let role = match (uses[at].relation.key, name.as_str()) {
         (_, "nspname" | "schemaname" | "table_schema") => Role::Schema,
         (_, "relname" | "tablename" | "viewname" | "matviewname" | "table_name") => Role::Name,

@@ -10,8 +10,8 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, FunctionArguments, GroupByExpr, JoinOperator, Query, Select, SelectItem, SetExpr, TableFactor,
-    TableWithJoins, Value, VisitorMut,
+    BinaryOperator, Expr, FunctionArguments, GroupByExpr, JoinOperator, Query, Select, SelectItem, SetExpr,
+    TableFactor, TableWithJoins, Value, VisitorMut,
 };
 use shoal_types::{Error, Result};
 
@@ -96,7 +96,9 @@ impl VisitorMut for Folder {
     fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
         match expr {
             Expr::Subquery(query) if is_empty(&query.body) => *expr = null_like(query),
-            Expr::Exists { subquery, negated } | Expr::InSubquery { subquery, negated, .. } if is_empty(&subquery.body) => {
+            Expr::Exists { subquery, negated } | Expr::InSubquery { subquery, negated, .. }
+                if is_empty(&subquery.body) =>
+            {
                 *expr = Expr::value(Value::Boolean(*negated));
             }
             Expr::Function(call) => {
@@ -153,7 +155,8 @@ fn make_empty(select: &mut Select) {
     for item in &mut projection {
         let column = tree::expression_of(item).and_then(column_of).map(|(_, name)| name);
         let known = column.as_ref().and_then(|name| relations.iter().find_map(|relation| relation.column(name)));
-        let null = known.and_then(|it| planned_type(it.column_type)).map_or_else(|| text(None), |it| cast(text(None), it));
+        let null =
+            known.and_then(|it| planned_type(it.column_type)).map_or_else(|| text(None), |it| cast(text(None), it));
         match (&mut *item, column) {
             (SelectItem::ExprWithAlias { expr, .. }, _) => *expr = null,
             (_, Some(name)) if !has_star => {

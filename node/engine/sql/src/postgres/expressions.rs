@@ -131,8 +131,7 @@ fn rewrite_one(expr: &mut Expr, settings: &SessionSettings) -> Result<()> {
         },
         Expr::BinaryOp { .. } => rewrite_operator(expr)?,
         Expr::AnyOp { .. } | Expr::AllOp { .. } => rewrite_quantifier(expr)?,
-        Expr::Substring { expr: whole, substring_from: Some(from), substring_for: None, shorthand: false, .. }
-            if matches!(from.as_ref(), Expr::Value(it) if matches!(it.value, Value::SingleQuotedString(_))) =>
+        Expr::Substring { expr: whole, substring_from: Some(from), substring_for: None, shorthand: false, .. } if matches!(from.as_ref(), Expr::Value(it) if matches!(it.value, Value::SingleQuotedString(_))) =>
         {
             *expr = expanded("pg_substring_matching", &[whole, from])?;
         }
@@ -172,18 +171,23 @@ fn rewrite_operator(expr: &mut Expr) -> Result<()> {
     use BinaryOperator::{Eq, Minus, Modulo, Multiply, NotEq, Plus, StringConcat};
     let Expr::BinaryOp { left, op, right } = expr else { return Ok(()) };
     let is_interval = |side: &Expr| {
-        matches!(tree::without_parentheses(side), Expr::Interval(_) | Expr::Cast { data_type: DataType::Interval { .. }, .. })
+        matches!(
+            tree::without_parentheses(side),
+            Expr::Interval(_) | Expr::Cast { data_type: DataType::Interval { .. }, .. }
+        )
     };
     match op {
         Plus | Minus if is_interval(left) || is_interval(right) => TypedRewrite::ShiftedTime.mark(expr),
         Plus | Minus | Multiply | Modulo => [left, right].into_iter().for_each(|side| as_decimal(side)),
         StringConcat => {
-[left, right].into_iter().for_each(|side| as_decimal(side));
-TypedRewrite::Concatenated.mark(expr);
+            [left, right].into_iter().for_each(|side| as_decimal(side));
+            TypedRewrite::Concatenated.mark(expr);
         }
         Eq | NotEq => match constant_text(right) {
             Some("0") if is_function_of_type(left) => **right = tree::text("-"),
-            Some(text) if text.starts_with('{') || ["t", "f", "true", "false"].contains(&text.to_lowercase().as_str()) => {
+            Some(text)
+                if text.starts_with('{') || ["t", "f", "true", "false"].contains(&text.to_lowercase().as_str()) =>
+            {
                 TypedRewrite::Comparison.mark(expr);
             }
             _ => {}
@@ -204,7 +208,9 @@ fn is_function_of_type(expr: &Expr) -> bool {
 /// Makes `IN` of `= ANY` and `<> ALL` over a written array, so that its texts take the type of the left side.
 fn rewrite_quantifier(expr: &mut Expr) -> Result<()> {
     let negated = matches!(expr, Expr::AllOp { .. });
-    let (Expr::AnyOp { left, compare_op, right, .. } | Expr::AllOp { left, compare_op, right }) = expr else { return Ok(()) };
+    let (Expr::AnyOp { left, compare_op, right, .. } | Expr::AllOp { left, compare_op, right }) = expr else {
+        return Ok(());
+    };
     casts::read_array(right)?;
     if let Expr::Array(array) = right.as_mut()
         && *compare_op == if negated { BinaryOperator::NotEq } else { BinaryOperator::Eq }

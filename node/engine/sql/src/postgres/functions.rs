@@ -88,7 +88,8 @@ const RULES: &[(&str, &str)] = &[
 ];
 
 /// The functions that are called without parentheses, and that the parser may take for columns.
-const KEYWORDS: [&str; 6] = ["current_catalog", "current_role", "current_schema", "current_user", "session_user", "user"];
+const KEYWORDS: [&str; 6] =
+    ["current_catalog", "current_role", "current_schema", "current_user", "session_user", "user"];
 
 /// The parameters and the meaning of each rule, by its name and its number of arguments.
 type Macros = HashMap<(String, usize), (Vec<Expr>, Expr)>;
@@ -96,7 +97,9 @@ type Macros = HashMap<(String, usize), (Vec<Expr>, Expr)>;
 static MACROS: LazyLock<Macros> = LazyLock::new(|| {
     let mut macros = Macros::new();
     for (calls, meaning) in RULES {
-        let Ok(meaning) = Parser::new(&ShoalDialect).try_with_sql(meaning).and_then(|mut it| it.parse_expr()) else { continue };
+        let Ok(meaning) = Parser::new(&ShoalDialect).try_with_sql(meaning).and_then(|mut it| it.parse_expr()) else {
+            continue;
+        };
         for (name, parameters) in calls.split(')').filter_map(|call| call.trim_start_matches(", ").split_once('(')) {
             let parameters: Vec<_> = parameters.split_terminator(", ").map(|it| Expr::Identifier(it.into())).collect();
             macros.insert((name.to_owned(), parameters.len()), (parameters, meaning.clone()));

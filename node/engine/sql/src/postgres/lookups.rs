@@ -60,7 +60,9 @@ impl Lookup {
     pub(super) fn of_call(expr: &Expr) -> Option<(Self, &Expr)> {
         let Expr::Function(call) = expr else { return None };
         match tree::arguments(call)[..] {
-            [name, key] if tree::function_name(call) == Self::FUNCTION => Some((Self::named(constant_text(name)?)?, key)),
+            [name, key] if tree::function_name(call) == Self::FUNCTION => {
+                Some((Self::named(constant_text(name)?)?, key))
+            }
             _ => None,
         }
     }

@@ -11,8 +11,7 @@ use std::collections::HashMap;
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    AccessExpr, DataType, Expr, Query, Select, SelectItem, SelectItemQualifiedWildcardKind,
-    TrimWhereField, VisitorMut,
+    AccessExpr, DataType, Expr, Query, Select, SelectItem, SelectItemQualifiedWildcardKind, TrimWhereField, VisitorMut,
 };
 use shoal_types::{Error, Result};
 
@@ -110,7 +109,8 @@ fn own_name(expr: &Expr) -> Option<String> {
             return own_name(inner);
         }
         Expr::CompoundFieldAccess { root, access_chain } => {
-            let field = access_chain.iter().rev().find_map(|it| if let AccessExpr::Dot(it) = it { Some(it) } else { None });
+            let field =
+                access_chain.iter().rev().find_map(|it| if let AccessExpr::Dot(it) = it { Some(it) } else { None });
             return own_name(field.unwrap_or(root));
         }
         Expr::Subquery(query) => match query.body.as_select()?.projection.first()? {

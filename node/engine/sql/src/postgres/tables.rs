@@ -25,8 +25,15 @@ use crate::walk::{flow, walk};
 
 /// The functions that are a table of one column in FROM, and are planned in a select list.
 const SELECTED_FUNCTIONS: [&str; 9] = [
-    "current_database", "current_schema", "current_schemas", "current_setting", "generate_series",
-    "generate_subscripts", "string_to_array", "string_to_table", "version",
+    "current_database",
+    "current_schema",
+    "current_schemas",
+    "current_setting",
+    "generate_series",
+    "generate_subscripts",
+    "string_to_array",
+    "string_to_table",
+    "version",
 ];
 
 /// Returns whether the query reads a relation of the catalogue.
@@ -100,7 +107,9 @@ fn name_function(factor: &mut TableFactor) {
         TableFactor::UNNEST { array_exprs, alias, with_ordinality: false, .. } if array_exprs.len() == 1 => {
             ("unnest".to_owned(), Vec::new(), alias)
         }
-        TableFactor::Table { name, args: Some(given), alias, .. } => (name.to_string(), tree::unnamed(&given.args), alias),
+        TableFactor::Table { name, args: Some(given), alias, .. } => {
+            (name.to_string(), tree::unnamed(&given.args), alias)
+        }
         TableFactor::Function { name, args, alias, .. } => (name.to_string(), tree::unnamed(args), alias),
         _ => return,
     };

@@ -19,7 +19,9 @@ pub(crate) fn normalize_tokens(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithS
         match token {
             Token::Word(word) if word.quote_style.is_none() => word.value.make_ascii_lowercase(),
             Token::DollarQuotedString(text) => *token = Token::SingleQuotedString(std::mem::take(&mut text.value)),
-            Token::EscapedStringLiteral(text) | Token::UnicodeStringLiteral(text) | Token::NationalStringLiteral(text) => {
+            Token::EscapedStringLiteral(text)
+            | Token::UnicodeStringLiteral(text)
+            | Token::NationalStringLiteral(text) => {
                 *token = Token::SingleQuotedString(std::mem::take(text));
             }
             _ => {}
@@ -67,7 +69,7 @@ fn words_without_effect(tokens: &[&Token]) -> &'static [usize] {
 }
 
 /// Refuses the statements about things that PostgreSQL has and Shoal lacks.
-pub(crate) fn refuse_missing_statement(sql: &str) -> Result<()> {
+pub fn refuse_missing_statement(sql: &str) -> Result<()> {
     const KEYS: &str = "rights belong to keys: see shoal key --help; in dbt, leave out the config grants";
     let words = leading_words(sql, 2);
     let (what, hint) = match words.iter().map(|(word, _)| word.as_str()).collect::<Vec<_>>()[..] {

@@ -166,10 +166,10 @@ impl ColumnType {
     }
 
     pub fn varchar(length: u32) -> Self {
-Self { typmod: HEADER_BYTES.saturating_add_unsigned(length), ..PgType::VARCHAR.into() }
-}
+        Self { typmod: HEADER_BYTES.saturating_add_unsigned(length), ..PgType::VARCHAR.into() }
+    }
 
-fn numeric(precision: u8, scale: i8) -> Self {
+    fn numeric(precision: u8, scale: i8) -> Self {
         let typmod = ((i32::from(precision) << 16) | (i32::from(scale) & 0x7ff)) + HEADER_BYTES;
         Self { typmod, ..PgType::NUMERIC.into() }
     }

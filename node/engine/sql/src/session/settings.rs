@@ -53,6 +53,9 @@ impl SessionSettings {
     /// Rewrites a parsed query so that it means the same without these settings.
     pub fn apply(&self, statement: &mut Statement) -> Result<()> {
         let Statement::Statement(statement) = statement else { return Ok(()) };
+        if self.dialect == SqlDialect::Postgres {
+            crate::postgres::rewrite(statement, self)?;
+        }
         qualify_tables(statement, self)
     }
 }
