@@ -1,9 +1,10 @@
-//! The HTTP listener that every face of a peer uses: the gateway, S3, WebHDFS, Spark Connect.
+//! The listener that every face of a peer uses: the gateway, S3, WebHDFS, Spark Connect, Postgres.
 //!
 //! A face is an [`axum::Router`]. [`Listener`] binds an address and serves the
 //! router within [`Limits`], until [`Serving`] is stopped. Each request carries its
 //! [`Connection`] as an extension. Beyond loopback a listener needs [`Tls`], whose
 //! [`Identity`] is the user's certificate or one from the mesh's [`Authority`].
+//! A face that is not HTTP gets each connection as a [`ClientStream`].
 //!
 //! The listener checks no keys: that is each face's task. It logs no URI and no
 //! header, since either may hold a key.
@@ -13,6 +14,7 @@
 mod account;
 mod activity;
 mod authority;
+mod client_stream;
 mod connection;
 mod limits;
 mod listener;
@@ -25,6 +27,7 @@ mod tests;
 
 pub use account::can_identify_accounts;
 pub use authority::{Authority, fingerprint};
+pub use client_stream::ClientStream;
 pub use connection::{Connection, Protocol};
 pub use limits::Limits;
 pub use listener::{Listener, Serving};

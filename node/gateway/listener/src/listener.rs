@@ -18,7 +18,7 @@ use tokio_util::task::TaskTracker;
 use crate::activity::{Activity, Usage};
 use crate::connection::Server;
 use crate::socket::Socket;
-use crate::{Connection, Limits, Protocol, Tls};
+use crate::{ClientStream, Connection, Limits, Protocol, Tls};
 
 /// A socket that listens and does not serve yet: a peer wants to know its
 /// addresses before it starts. Connections that come early wait.
@@ -57,18 +57,46 @@ impl Listener {
 
     /// Serves `router` until stopped.
     pub fn serve_over(self, protocol: Protocol, router: Router, limits: Limits) -> Serving {
-        let (stopping, tasks) = (CancellationToken::new(), TaskTracker::new());
         // This prepares the handlers once, instead of at each request.
-        let router = router.with_state(());
+        let (router, stopping) = (router.with_state(()), CancellationToken::new());
+        let server = Arc::new(Server { protocol, router, tls: self.tls.clone(), limits, stopping: stopping.clone() });
+        self.start(protocol, limits, stopping, move |socket, connection| {
+            let server = server.clone();
+            async move { server.serve(socket, connection).await }
+        })
+    }
+
+    /// Hands each connection to `serve` until stopped.
+    pub fn serve_streams<F>(self, limits: Limits, serve: impl Fn(ClientStream) -> F + Send + 'static) -> Serving
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let (tls, stopping) = (self.tls.clone(), CancellationToken::new());
+        // Its activity is tracked as that of one request of HTTP/1.
+        self.start(Protocol::Http1, limits, stopping.clone(), move |socket, connection| {
+            serve(ClientStream::new(socket, connection, tls.clone(), limits, stopping.clone()))
+        })
+    }
+
+    fn start<F: Future<Output = ()> + Send + 'static>(
+        self,
+        protocol: Protocol,
+        limits: Limits,
+        stopping: CancellationToken,
+        serve: impl Fn(Socket, Connection) -> F + Send + 'static,
+    ) -> Serving {
+        let tasks = TaskTracker::new();
         let acceptor = Acceptor {
             listener: self.listener,
-            server: Arc::new(Server { protocol, router, tls: self.tls, limits, stopping: stopping.clone() }),
+            protocol,
+            is_tls: self.tls.is_some(),
+            limits,
             room: Arc::new(Semaphore::new(limits.connections)),
             open: Vec::new(),
             checked: Instant::now(),
             tasks: tasks.clone(),
         };
-        tasks.spawn(stopping.clone().run_until_cancelled_owned(acceptor.run()));
+        tasks.spawn(stopping.clone().run_until_cancelled_owned(acceptor.run(serve)));
         Serving { address: self.address, stopping: stopping.drop_guard(), tasks }
     }
 }
@@ -97,7 +125,9 @@ impl Serving {
 /// Takes a connection only while there is room.
 struct Acceptor {
     listener: TcpListener,
-    server: Arc<Server>,
+    protocol: Protocol,
+    is_tls: bool,
+    limits: Limits,
     room: Arc<Semaphore>,
     open: Vec<Activity>,
     /// When the time limits were last checked.
@@ -106,17 +136,16 @@ struct Acceptor {
 }
 
 impl Acceptor {
-    async fn run(mut self) {
+    async fn run<F: Future<Output = ()> + Send + 'static>(mut self, serve: impl Fn(Socket, Connection) -> F) {
         loop {
             let (stream, client) = self.accept().await;
             let Ok(address) = stream.local_addr() else { continue };
             let permit = self.make_room().await;
-            let activity = Activity::new(self.server.protocol);
+            let activity = Activity::new(self.protocol);
             self.open.push(activity.clone());
-            let server = self.server.clone();
+            let served = serve(Socket::new(stream, activity), Connection::new(client, address, self.is_tls));
             self.tasks.spawn(async move {
-                let connection = Connection::new(client, address, server.tls.is_some());
-                server.serve(Socket::new(stream, activity), connection).await;
+                served.await;
                 drop(permit);
             });
         }
@@ -127,14 +156,14 @@ impl Acceptor {
             self.close_expired();
             // Axum's accept waits out errors such as too many open files.
             let accepting = axum::serve::Listener::accept(&mut self.listener);
-            if let Ok(accepted) = timeout(self.server.limits.grace, accepting).await {
+            if let Ok(accepted) = timeout(self.limits.grace, accepting).await {
                 return accepted;
             }
         }
     }
 
     fn close_expired(&mut self) {
-        let limits = self.server.limits;
+        let limits = self.limits;
         if self.checked.elapsed() < limits.grace {
             return;
         }
@@ -156,7 +185,7 @@ impl Acceptor {
                 self.close_expired();
                 self.evict();
             }
-            if let Ok(Ok(permit)) = timeout(self.server.limits.grace, self.room.clone().acquire_owned()).await {
+            if let Ok(Ok(permit)) = timeout(self.limits.grace, self.room.clone().acquire_owned()).await {
                 return permit;
             }
         }
@@ -164,7 +193,7 @@ impl Acceptor {
 
     /// Closes the connection that has been idle longest, or else cuts the one that has stalled longest.
     fn evict(&self) {
-        let limits = self.server.limits;
+        let limits = self.limits;
         let candidates =
             self.open.iter().filter(|activity| activity.is_open()).filter_map(|activity| match activity.usage() {
                 Usage::Idle { since, .. } if since.elapsed() >= limits.grace => Some((false, since, activity)),

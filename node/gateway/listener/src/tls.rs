@@ -24,6 +24,8 @@ pub fn install_crypto_provider() {
 pub struct Identity {
     http1: Arc<ServerConfig>,
     http2: Arc<ServerConfig>,
+    /// It names no protocol.
+    plain: Arc<ServerConfig>,
     /// The certificate of the mesh's authority as PEM, if that has issued the chain.
     pub(crate) authority: Option<String>,
 }
@@ -54,12 +56,16 @@ impl Identity {
             config.alpn_protocols = vec![protocol.to_vec()];
             Arc::new(config)
         };
-        Ok(Self { http1: offering(b"http/1.1"), http2: offering(b"h2"), authority: None })
+        Ok(Self { http1: offering(b"http/1.1"), http2: offering(b"h2"), plain: Arc::new(config), authority: None })
     }
 
     /// The certificate of the mesh's authority as PEM. `None` for a certificate of the user's.
     pub fn authority(&self) -> Option<&str> {
         self.authority.as_deref()
+    }
+
+    pub(crate) fn plain_acceptor(&self) -> TlsAcceptor {
+        TlsAcceptor::from(self.plain.clone())
     }
 
     pub(crate) fn acceptor(&self, protocol: Protocol) -> TlsAcceptor {
