@@ -16,6 +16,7 @@
 //! | `words`, `statement_tables` | find the leading keywords and the tables in the text of a statement |
 //! | `parameters` | binds [`Parameters`], the values that come apart from the text |
 //! | `session` | holds what statements share, a [`Session`]; parses BEGIN and its like; follows the search path |
+//! | [`scratch`] | names the hidden folders of sessions |
 //! | `dialect` | defines the grammar, [`ShoalDialect`] |
 //! | `postgres` | lists PostgreSQL's types; gives a query the meaning that it has there |
 //! | `shorthand` | expands DuckDB shorthand that the parser rejects |
@@ -49,6 +50,7 @@ mod keyword_names;
 mod limits;
 mod parameters;
 pub mod postgres;
+pub mod scratch;
 mod script;
 mod session;
 mod shorthand;

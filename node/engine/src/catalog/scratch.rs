@@ -5,16 +5,12 @@ use std::sync::Arc;
 use chrono::Utc;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_ports::TableStore;
+use shoal_sql::scratch::{SCRATCH_FOLDER, scratch_id};
+pub(crate) use shoal_sql::scratch::{SCRATCH_LIFETIME_MS, temporary_root};
 use shoal_types::{Caller, Result};
 use uuid::Uuid;
 
 use super::LOOKUPS_AT_ONCE;
-
-/// The folder that holds them, beside the tables.
-const SCRATCH_FOLDER: &str = "_shoal-pending";
-
-/// How long a folder is kept if its session does not delete it.
-pub(crate) const SCRATCH_LIFETIME_MS: u64 = 7 * 86_400_000;
 
 /// A folder is no longer used this long before it expires, since clocks differ and statements take time.
 const EXPIRY_MARGIN_MS: u64 = 86_400_000;
@@ -24,7 +20,7 @@ pub(crate) const FATE_FILE: &str = "fate";
 
 /// Returns the last part of the name of a new folder.
 pub(crate) fn new_scratch_id() -> String {
-    format!("{}-{}", now_ms() + SCRATCH_LIFETIME_MS, Uuid::new_v4().simple())
+    scratch_id(now_ms(), Uuid::new_v4().as_u128())
 }
 
 /// Whether a folder with this last part may be used.
@@ -47,12 +43,6 @@ pub(crate) fn scratch_root(table: &str, caller: &Caller) -> String {
         None if caller.has_all_buckets() => SCRATCH_FOLDER.to_owned(),
         _ => format!("{table}/{SCRATCH_FOLDER}"),
     }
-}
-
-/// Like [`scratch_root`], for temporary tables. A key that reaches only some buckets uses the first.
-pub(super) fn temporary_root(caller: &Caller) -> String {
-    let bucket = caller.key().and_then(|key| key.rights.buckets.as_ref()?.first());
-    bucket.map_or_else(|| SCRATCH_FOLDER.to_owned(), |bucket| format!("{bucket}/{SCRATCH_FOLDER}"))
 }
 
 /// Deletes a hidden folder, its fate last. Does nothing to any other folder.
