@@ -91,6 +91,12 @@ impl Parameters {
         matches!(&self.values, ParameterValues::Given(values) if !values.is_empty())
     }
 
+    /// Counts the parameters given as `{"null": "unknown"}`. They stay placeholders, whose types a description tells.
+    pub fn count_untyped(&self) -> usize {
+        let ParameterValues::Given(values) = &self.values else { return 0 };
+        values.values().filter(|(value, _)| matches!(value, ParameterValue::Untyped)).count()
+    }
+
     /// The settings of the statement's session; `None` outside a session.
     pub fn settings(&self) -> Option<&SessionSettings> {
         self.settings.as_ref()
@@ -136,7 +142,10 @@ impl Parameters {
             let mut literal = Vec::new();
             match (placeholders.next_if(|(place, _)| *place == at), &self.values) {
                 (Some((_, name)), ParameterValues::Given(values)) if values.contains_key(&name) => {
-                    values[&name].0.write(PlaceholderSite::of(&tokens, at), &mut literal);
+                    match (&values[&name].0, PlaceholderSite::of(&tokens, at)) {
+                        (ParameterValue::Untyped, place) => literal.push(untyped(&name, place, &mut bound)),
+                        (value, place) => value.write(place, &mut literal),
+                    }
                 }
                 (Some((_, name)), ParameterValues::Unknown) => {
                     let (text, place) = (ParameterValue::Text(format!("${name}")), PlaceholderSite::of(&tokens, at));
@@ -181,6 +190,17 @@ impl PlaceholderSite {
             _ => Self::Other,
         }
     }
+}
+
+/// Returns the placeholder of a parameter without a type. `x = ANY($1)` would not plan, and becomes `x = ($1[])`.
+fn untyped(name: &str, place: PlaceholderSite, before: &mut Vec<TokenWithSpan>) -> Token {
+    if place != PlaceholderSite::ListArgument {
+        return Token::Placeholder(format!("${name}"));
+    }
+    if let Some(at) = before.iter().rposition(|it| matches!(it.token, Token::Word(_))) {
+        before.remove(at);
+    }
+    Token::Placeholder(format!("${name}[]"))
 }
 
 fn is_json(source: &QuerySource) -> bool {

@@ -1,10 +1,15 @@
-//! Describes a query without running it: its columns, its files or its stages.
+//! Describes a query without running it: its columns, its files, its stages, or the types of its parameters.
+
+mod parameter_types;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use arrow::datatypes::Schema;
 use arrow::ipc::writer::StreamWriter;
+use bytes::Bytes;
 use shoal_ports::{DescriptionDetail, Planning, SourceDescription};
+use shoal_sql::{Parameters, Session};
 use shoal_types::{Error, Query, QuerySource, Result};
 
 use super::Sink;
@@ -20,11 +25,18 @@ impl Planner {
         planning: &Arc<dyn Planning>,
     ) -> Result<SourceDescription> {
         let (catalog, source) = &Catalog::of_source(self, planning, source).await?;
-        let query = catalog.prepare_source(source).await?;
-        let schema = catalog.schema_of(&query).await?;
-        let stream = StreamWriter::try_new(Vec::new(), &schema).and_then(StreamWriter::into_inner);
         let mut description = SourceDescription::default();
-        description.schema = stream.map_err(|error| Error::bug(format!("encoding a schema: {error}")))?.into();
+        if source.front_end == Session::FRONT_END {
+            let (text, parameters) = Parameters::decode(source)?;
+            // The columns depend on these types, so the caller asks again with them.
+            if parameters.count_untyped() > 0 {
+                let types = Box::pin(parameter_types::infer(catalog, source, &text, &parameters)).await?;
+                description.parameters = empty_stream(&types)?;
+                return Ok(description);
+            }
+        }
+        let query = catalog.prepare_source(source).await?;
+        description.schema = empty_stream(&*catalog.schema_of(&query).await?)?;
         match detail {
             DescriptionDetail::Columns => {}
             DescriptionDetail::Files => {
@@ -39,4 +51,9 @@ impl Planner {
         }
         Ok(description)
     }
+}
+
+fn empty_stream(schema: &Schema) -> Result<Bytes> {
+    let stream = StreamWriter::try_new(Vec::new(), schema).and_then(StreamWriter::into_inner);
+    stream.map(Bytes::from).map_err(|error| Error::bug(format!("encoding a schema: {error}")))
 }

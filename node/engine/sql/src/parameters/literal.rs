@@ -24,6 +24,8 @@ pub(super) enum ParameterValue {
     List(Vec<ParameterValue>),
     /// A tuple: `(1, 'a')`.
     Row(Vec<ParameterValue>),
+    /// No value; its type is asked for.
+    Untyped,
 }
 
 impl ParameterValue {
@@ -48,6 +50,7 @@ impl ParameterValue {
                 let mut typed: BTreeMap<String, &RawValue> = serde_json::from_str(json).ok()?;
                 let (kind, value) = typed.pop_first().filter(|_| typed.is_empty())?;
                 match kind.as_str() {
+                    "null" if value.get() == "\"unknown\"" => Self::Untyped,
                     "row" => Self::Row(items(value.get())?),
                     _ => Self::Scalar(typed_literal(&kind, serde_json::from_str(value.get()).ok()?)?),
                 }
@@ -79,6 +82,7 @@ impl ParameterValue {
     fn write_as_list(&self, out: &mut Vec<Token>) {
         match self {
             Self::Text(text) => out.push(Token::SingleQuotedString(text.clone())),
+            Self::Untyped => out.push(word("NULL")),
             Self::Scalar(tokens) => out.extend_from_slice(tokens),
             Self::List(items) | Self::Row(items) => {
                 out.push(Token::LBracket);
@@ -110,7 +114,8 @@ fn write_separated(items: &[ParameterValue], write: fn(&ParameterValue, &mut Vec
 fn typed_literal(kind: &str, text: String) -> Option<Vec<Token>> {
     match kind {
         "integer" => integer(&text),
-        "double" => Some(cast(text, "DOUBLE", &[])),
+        "double" | "real" => Some(cast(text, &kind.to_ascii_uppercase(), &[])),
+        "null" => typed_null(&text),
         "decimal" => {
             let unsigned = text.strip_prefix('-').unwrap_or(&text);
             let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
@@ -128,6 +133,21 @@ fn typed_literal(kind: &str, text: String) -> Option<Vec<Token>> {
         }
         _ => None,
     }
+}
+
+/// Returns a NULL of a kind such as `date` or `integer[]`.
+fn typed_null(kind: &str) -> Option<Vec<Token>> {
+    let item = kind.strip_suffix("[]");
+    let name = match item.unwrap_or(kind) {
+        "integer" => "bigint",
+        "bytes" => "bytea",
+        same @ ("boolean" | "text" | "real" | "double" | "decimal") => same,
+        same @ ("date" | "time" | "timestamp" | "timestamptz" | "interval") => same,
+        _ => return None,
+    };
+    let start = [word("CAST"), Token::LParen, word("NULL"), word("AS"), word(&name.to_ascii_uppercase())];
+    let brackets = item.into_iter().flat_map(|_| [Token::LBracket, Token::RBracket]);
+    Some(start.into_iter().chain(brackets).chain([Token::RParen]).collect())
 }
 
 /// Returns the precision that a timestamp needs, unless any will do. Nanoseconds reach from 1677 to 2262.
