@@ -121,7 +121,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-listener", &["shoal-types"]),
     ("shoal-s3", &["shoal-types", "shoal-runtime"]),
     ("shoal-webhdfs", &["shoal-types", "shoal-listener", "shoal-runtime", "shoal-table-guard"]),
-    ("shoal-postgres", &["shoal-types"]),
+    ("shoal-postgres", &["shoal-types", "shoal-arrow", "shoal-sql", "shoal-runtime", "shoal-listener"]),
     ("shoal-gateway", &["shoal-types", "shoal-listener", "shoal-runtime", "shoal-table-guard"]),
     (
         "shoal-cli",

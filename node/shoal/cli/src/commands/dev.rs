@@ -26,11 +26,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
   shoal dev --allow-exec                         peers that also run programs
   shoal dev --s3 -- aws s3 mb s3://trips         any S3 client, with a key
   shoal dev -n 3 --spark -- python job.py        a Spark program, on three peers
+  shoal dev --postgres -- dbt build              any client of PostgreSQL
   shoal dev -n 3 -- sh -c 'shoal put data/ d/ && shoal sql \"SELECT count(*) FROM '\\''d/*.csv'\\''\"'
 
 COMMAND finds the first peer in SHOAL_PEER, and all gateways in SHOAL_DEV_PEERS, separated by commas. \
 With --s3 it gets AWS_ENDPOINT_URL, a region and an admin key, and s3:// in a query means this mesh; with --webhdfs, SHOAL_WEBHDFS and HADOOP_USER_NAME; \
-with --spark, SPARK_REMOTE. \
+with --spark, SPARK_REMOTE; with --postgres, PGHOST, PGPORT, PGUSER and PGDATABASE. \
 Its exit code becomes that of this command.")]
 pub struct DevArgs {
     /// How many peers.
@@ -65,6 +66,10 @@ pub struct DevArgs {
     #[arg(long)]
     spark: bool,
 
+    /// Let the peers serve PostgreSQL's protocol.
+    #[arg(long)]
+    postgres: bool,
+
     /// Seconds to wait for the peers to be one mesh [default: 60 and 2 per peer].
     #[arg(long, value_name = "SECONDS")]
     timeout: Option<u64>,
@@ -90,7 +95,7 @@ impl DevArgs {
             timeout: self.timeout.map(Duration::from_secs),
             ..MeshOptions::default()
         };
-        let faces = [("s3", self.s3), ("webhdfs", self.webhdfs), ("spark", self.spark)];
+        let faces = [("s3", self.s3), ("webhdfs", self.webhdfs), ("spark", self.spark), ("postgres", self.postgres)];
         let faces: Vec<_> = faces.into_iter().filter_map(|(face, is_wanted)| is_wanted.then_some(face)).collect();
         // Dropping the mesh kills the peers, on any return path.
         let mut mesh = tokio::select! {
@@ -110,7 +115,7 @@ impl DevArgs {
         }
         print(children)?;
         eprintln!("\nask any of them, for example: SHOAL_PEER={} shoal status", gateways[0]);
-        if self.s3 || self.webhdfs || self.spark {
+        if self.s3 || self.webhdfs || self.spark || self.postgres {
             eprintln!("for other clients, in another shell:\n{}", variables.for_shell());
         }
         eprintln!("watch them in a browser: {}\nCtrl-C ends all", browser::page(&gateways[0]));

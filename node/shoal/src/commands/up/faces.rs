@@ -5,14 +5,13 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use axum::Router;
 use clap::Args;
 use futures::future::join_all;
 use shoal_cli::failure::Failure;
 use shoal_cli::home::Home;
 use shoal_gateway::{Api, LocalAccess};
 use shoal_host::{RunningPeer, host_name};
-use shoal_listener::{Limits, Listener, Protocol, Serving, Tls};
+use shoal_listener::{Limits, Listener, Serving, Tls};
 use shoal_runtime::Peer;
 use shoal_types::Faces;
 use tokio::sync::watch;
@@ -47,6 +46,12 @@ pub(super) struct FaceArgs {
     #[arg(long, value_name = "ADDR", value_parser = ports::parse_address)]
     spark: Option<SocketAddr>,
 
+    /// Also serve PostgreSQL's protocol here, usually at port 5432. The database is 'shoal'. User and password are a
+    /// key's name and token; on loopback the user 'shoal' needs none.
+    #[cfg(feature = "postgres")]
+    #[arg(long, value_name = "ADDR", value_parser = ports::parse_address)]
+    postgres: Option<SocketAddr>,
+
     /// A name or address by which clients reach this machine. All are put into its certificate, and the first is told
     /// to clients [default: the address at which peers reach it].
     #[arg(long, value_name = "HOST", value_parser = parse_host)]
@@ -71,10 +76,7 @@ struct Face {
     name: &'static str,
     address: Option<SocketAddr>,
     always_tls: bool,
-    protocol: Protocol,
-    limits: Limits,
-    /// Gets the peer, and whether the listener speaks TLS.
-    router: Box<dyn FnOnce(Peer, bool) -> Router>,
+    serve: Box<dyn FnOnce(Listener, Peer) -> Serving>,
 }
 
 impl FaceArgs {
@@ -86,38 +88,47 @@ impl FaceArgs {
                 name: "https",
                 address: self.https,
                 always_tls: true,
-                protocol: Protocol::Http1,
-                limits: Api::limits(),
-                router: Box::new(move |peer, _| api.router(peer)),
+                serve: Box::new(move |listener, peer| listener.serve(api.router(peer), Api::limits())),
             },
             Face {
                 name: "s3",
                 address: self.s3,
                 always_tls: false,
-                protocol: Protocol::Http1,
-                limits: Limits::default(),
-                router: Box::new(move |peer, _| shoal_s3::router_for_hosts(peer, &own_names)),
+                serve: Box::new(move |listener, peer| {
+                    listener.serve(shoal_s3::router_for_hosts(peer, &own_names), Limits::default())
+                }),
             },
             Face {
                 name: "webhdfs",
                 address: self.webhdfs,
                 always_tls: false,
-                protocol: Protocol::Http1,
-                limits: shoal_webhdfs::limits(),
-                router: Box::new(|peer, _| shoal_webhdfs::router(peer)),
+                serve: Box::new(|listener, peer| listener.serve(shoal_webhdfs::router(peer), shoal_webhdfs::limits())),
             },
             #[cfg(feature = "spark")]
             Face {
                 name: "spark",
                 address: self.spark,
                 always_tls: false,
-                protocol: Protocol::Http2,
-                limits: shoal_spark::limits(),
-                router: match self.local_access {
-                    LocalAccess::All => Box::new(|peer, _| shoal_spark::router(peer, shoal_spark::LoopbackAccess::All)),
-                    LocalAccess::Owner => {
-                        Box::new(|peer, _| shoal_spark::router(peer, shoal_spark::LoopbackAccess::Owner))
-                    }
+                serve: {
+                    let access = match self.local_access {
+                        LocalAccess::All => shoal_spark::LoopbackAccess::All,
+                        LocalAccess::Owner => shoal_spark::LoopbackAccess::Owner,
+                    };
+                    Box::new(move |listener, peer| {
+                        let router = shoal_spark::router(peer, access);
+                        listener.serve_over(shoal_listener::Protocol::Http2, router, shoal_spark::limits())
+                    })
+                },
+            },
+            #[cfg(feature = "postgres")]
+            Face {
+                name: "postgres",
+                address: self.postgres,
+                always_tls: false,
+                serve: {
+                    let mut options = shoal_postgres::ServerOptions::default();
+                    options.is_owner_only = matches!(self.local_access, LocalAccess::Owner);
+                    Box::new(move |listener, peer| shoal_postgres::serve(listener, peer, options))
                 },
             },
         ]
@@ -171,9 +182,8 @@ impl BoundFaces {
         let (mut endpoints, mut servings) = (Vec::new(), Vec::new());
         for (face, listener) in self.faces {
             let (address, is_tls) = (listener.address(), listener.is_tls());
-            endpoints.push(Endpoint { name: face.name, protocol: face.protocol, address, is_tls });
-            let router = (face.router)(running.peer.clone(), is_tls);
-            servings.push(listener.serve_over(face.protocol, router, face.limits));
+            endpoints.push(Endpoint { name: face.name, address, is_tls });
+            servings.push((face.serve)(listener, running.peer.clone()));
         }
         let (certified, hosts) = watch::channel(urls_and_hosts(&endpoints, &self.public_hosts, &running.addresses).1);
         match (self.tls, self.files) {
@@ -190,7 +200,6 @@ impl BoundFaces {
 /// Where and how a face listens.
 struct Endpoint {
     name: &'static str,
-    protocol: Protocol,
     address: SocketAddr,
     is_tls: bool,
 }
@@ -206,7 +215,7 @@ fn urls_and_hosts(endpoints: &[Endpoint], public_hosts: &[String], addresses: &[
         let ip = face.address.ip();
         let is_public = ip.is_unspecified() || (face.is_tls && !public_hosts.is_empty());
         let host = if is_public { hosts[0].clone() } else { ip.to_string() };
-        urls.insert(face.name.into(), url(face.protocol, face.is_tls, &host, face.address.port()));
+        urls.insert(face.name.into(), url(face.name, face.is_tls, &host, face.address.port()));
         hosts.extend((!ip.is_unspecified()).then(|| ip.to_string()));
     }
     if endpoints.iter().any(|face| face.name == "s3") {
@@ -245,14 +254,16 @@ impl ServedFaces {
     }
 }
 
-/// The one face over HTTP/2 is Spark Connect, whose clients have a scheme of their own.
-fn url(protocol: Protocol, is_tls: bool, host: &str, port: u16) -> String {
+/// The address of a face as its clients write it.
+fn url(face: &str, is_tls: bool, host: &str, port: u16) -> String {
     let address = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
-    match (protocol, is_tls) {
-        (Protocol::Http1, false) => format!("http://{address}"),
-        (Protocol::Http1, true) => format!("https://{address}"),
-        (Protocol::Http2, false) => format!("sc://{address}"),
-        (Protocol::Http2, true) => format!("sc://{address}/;use_ssl=true"),
+    match (face, is_tls) {
+        ("spark", false) => format!("sc://{address}"),
+        ("spark", true) => format!("sc://{address}/;use_ssl=true"),
+        ("postgres", false) => format!("postgresql://shoal@{address}/shoal"),
+        ("postgres", true) => format!("postgresql://{address}/shoal?sslmode=verify-full"),
+        (_, false) => format!("http://{address}"),
+        (_, true) => format!("https://{address}"),
     }
 }
 
@@ -272,7 +283,7 @@ mod tests {
 
     #[test]
     fn a_host_is_a_name_or_an_address_and_goes_into_a_url() {
-        let url = |host| parse_host(host).map(|host| url(Protocol::Http1, true, &host, 7443)).ok();
+        let url = |host| parse_host(host).map(|host| url("https", true, &host, 7443)).ok();
         assert_eq!(url("Data-7.example").as_deref(), Some("https://data-7.example:7443"));
         assert_eq!(url("[::1]").as_deref(), Some("https://[::1]:7443"));
         for bad in ["", "a:1", "https://a", "a..b", "ü.example", "a/b"] {

@@ -33,6 +33,7 @@ impl Variables {
         let mut variables = Self { set: Vec::new(), unset: vec!["SHOAL_KEY"] };
         variables.add_addresses("SHOAL_PEER", "SHOAL_DEV_PEERS", &mesh.gateways());
         variables.add_spark(&mesh.urls("spark"));
+        variables.add_postgres(&mesh.urls("postgres"));
         let (s3, webhdfs) = (mesh.urls("s3"), mesh.urls("webhdfs"));
         if s3.is_empty() {
             own_store::forget(&mesh.client(0)?).await?;
@@ -77,6 +78,23 @@ impl Variables {
     pub(super) fn for_shell(&self) -> String {
         let set: Vec<_> = self.set.iter().map(|(name, value)| format!("{name}={value}")).collect();
         format!("unset {}\nexport {}", self.unset.join(" "), set.join(" "))
+    }
+
+    /// Each URL is `postgresql://USER@HOST:PORT/DATABASE`.
+    fn add_postgres(&mut self, urls: &[String]) {
+        let Some((_, first)) = urls.first().and_then(|url| url.split_once("://")) else { return };
+        let parts = first.split(['@', ':', '/']).map(str::to_owned);
+        self.set.extend(["PGUSER", "PGHOST", "PGPORT", "PGDATABASE"].into_iter().zip(parts));
+        self.add_addresses("SHOAL_POSTGRES", "SHOAL_DEV_POSTGRES", urls);
+        // These would send a client to another server, or have it insist on TLS or a password.
+        self.unset.extend([
+            "PGHOSTADDR",
+            "PGSERVICE",
+            "PGSSLMODE",
+            "PGSSLROOTCERT",
+            "PGCHANNELBINDING",
+            "PGREQUIREAUTH",
+        ]);
     }
 
     fn add_addresses(&mut self, of_first: &'static str, of_all: &'static str, addresses: &[String]) {

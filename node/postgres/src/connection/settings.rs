@@ -1,0 +1,59 @@
+//! The settings with which a connection begins, and those that its client is told.
+
+use shoal_sql::{SessionSettings, SqlDialect};
+
+use super::Connection;
+use crate::error::{PgError, Result};
+use crate::startup::{OWNER, StartupParameters};
+
+/// The settings of which a client learns each change.
+const REPORTED: [&str; 12] = [
+    "application_name",
+    "client_encoding",
+    "DateStyle",
+    "default_transaction_read_only",
+    "in_hot_standby",
+    "integer_datetimes",
+    "IntervalStyle",
+    "is_superuser",
+    "server_encoding",
+    "server_version",
+    "standard_conforming_strings",
+    "TimeZone",
+];
+
+pub(super) fn at_startup(parameters: &StartupParameters) -> Result<SessionSettings> {
+    let mut settings = SessionSettings::default();
+    settings.dialect = SqlDialect::Postgres;
+    settings.set("search_path", "public")?;
+    settings.set_initial("default_transaction_isolation", "read committed")?;
+    // A backslash keeps a space within a value, and no value has a zero byte.
+    let options = parameters.get("options").map(|options| options.replace("\\ ", "\0")).unwrap_or_default();
+    for option in options.split_whitespace().filter(|word| *word != "-c") {
+        let pair = option.strip_prefix("-c").or(option.strip_prefix("--")).unwrap_or(option).split_once('=');
+        let (name, value) =
+            pair.ok_or_else(|| PgError::unsupported(format!("the option {option}"), "write -c NAME=VALUE"))?;
+        settings.set_initial(&name.replace('-', "_"), &value.replace('\0', " "))?;
+    }
+    for (name, value) in parameters.iter().filter(|(name, _)| !["user", "database", "options"].contains(&name.as_str()))
+    {
+        settings.set_initial(name, value)?;
+    }
+    Ok(settings)
+}
+
+impl Connection {
+    pub(super) fn user(&self) -> String {
+        self.peer.caller().key().map_or_else(|| OWNER.to_owned(), |key| key.name.to_string())
+    }
+
+    pub(super) fn report_settings(&mut self) {
+        let values = REPORTED.into_iter().filter_map(|name| Some((name, self.session.settings.get(name).ok()?)));
+        for (name, value) in values.chain([("session_authorization", self.user())]) {
+            if self.reported.get(name) != Some(&value) {
+                self.wire.replies.parameter_status(name, &value);
+                self.reported.insert(name, value);
+            }
+        }
+    }
+}

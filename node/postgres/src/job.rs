@@ -1,0 +1,81 @@
+//! A statement while it runs as a job of the mesh.
+
+use std::time::Duration;
+
+use arrow::array::RecordBatch;
+use arrow::datatypes::SchemaRef;
+use futures::TryStreamExt;
+use shoal_arrow::answer_reader::AnswerReader;
+use shoal_runtime::{Answer, Peer, Update};
+use shoal_sql::Session;
+use shoal_types::{Error, JobId, JobOptions, JobState, JobWork, Query, QuerySource, RequestId, Result};
+
+/// How much of a statement the job's title has.
+const TITLE_CHARS_MAX: usize = 2_000;
+
+/// Dropping it cancels the job.
+pub(crate) struct Job {
+    answer: Answer,
+    reader: AnswerReader,
+}
+
+impl Job {
+    /// Returns the time to wait if the peer's queue is full.
+    pub(crate) async fn submit(peer: &Peer, source: &QuerySource, text: &str) -> Result<Result<Self, Duration>> {
+        // With an id, a peer that takes a write over commits it once.
+        let request_id = shoal_sql::may_write(source).then(|| RequestId::from_bytes(rand::random()));
+        let query = Query::new(text.chars().take(TITLE_CHARS_MAX).collect::<String>());
+        let work = JobWork::Source { source: source.clone(), query };
+        match peer.submit(work, JobOptions { request_id, ..JobOptions::default() }, Vec::new()).await {
+            Err(Error::Busy { retry_after_ms, .. }) => Ok(Err(Duration::from_millis(retry_after_ms))),
+            answer => Ok(Ok(Self { answer: answer?, reader: AnswerReader::new() })),
+        }
+    }
+
+    pub(crate) fn id(&self) -> JobId {
+        self.answer.job
+    }
+
+    /// The answer's columns, once [`Job::next`] has returned.
+    pub(crate) fn schema(&self) -> Result<SchemaRef> {
+        self.reader.schema().ok_or_else(|| Error::bug("an answer without a schema"))
+    }
+
+    /// Takes the session that the answer brings.
+    pub(crate) fn update(&self, session: &mut Session) -> Result<()> {
+        if let Some(next) = Session::of_answer(&*self.schema()?)? {
+            *session = next;
+        }
+        Ok(())
+    }
+
+    /// Returns the next batch, or `None` when the job is done. Nothing is lost if the future is dropped.
+    pub(crate) async fn next(&mut self) -> Result<Option<RecordBatch>> {
+        while let Some(update) = self.answer.updates.try_next().await? {
+            match update {
+                Update::Event(..) => {}
+                Update::Frame(frame) => {
+                    if let Some(batch) = self.reader.push(frame)?.filter(|batch| batch.num_rows() > 0) {
+                        return Ok(Some(batch));
+                    }
+                }
+                Update::Summary(job) => {
+                    return match job.state {
+                        JobState::Failed(error) => Err(error),
+                        JobState::Cancelled => Err(Error::Cancelled),
+                        JobState::Planning | JobState::Running | JobState::Done => Ok(None),
+                    };
+                }
+            }
+        }
+        Err(Error::bug("an answer ended before it was whole"))
+    }
+
+    /// Reads the rest of a short answer.
+    pub(crate) async fn read_into(&mut self, batches: &mut Vec<RecordBatch>) -> Result<()> {
+        while let Some(batch) = self.next().await? {
+            batches.push(batch);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,44 @@
+//! Serves the connections of a listener.
+
+use std::sync::Arc;
+
+use futures::FutureExt;
+use shoal_listener::{ClientStream, Limits, Listener, Serving};
+use shoal_runtime::Peer;
+
+use crate::backends::{BACKENDS_MAX, Backends};
+use crate::connection::Connection;
+use crate::startup;
+use crate::wire::Wire;
+
+/// Connections beside the sessions: for cancel requests, and to tell a client that there is no room.
+const SPARE_CONNECTIONS: usize = 64;
+
+/// How a peer serves the protocol.
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct ServerOptions {
+    /// Whether only the peer's account and root may connect on loopback without a key.
+    pub is_owner_only: bool,
+}
+
+/// Serves PostgreSQL's protocol until stopped. `owner` is the handle of the peer's owner.
+pub fn serve(listener: Listener, owner: Peer, options: ServerOptions) -> Serving {
+    let backends = Arc::new(Backends::default());
+    let limits = Limits { connections: BACKENDS_MAX + SPARE_CONNECTIONS, ..Limits::default() };
+    listener.serve_streams(limits, move |stream| serve_client(stream, owner.clone(), options, backends.clone()).boxed())
+}
+
+async fn serve_client(stream: ClientStream, owner: Peer, options: ServerOptions, backends: Arc<Backends>) {
+    let Ok(Some((stream, request))) = startup::negotiate(stream, &backends).await else { return };
+    let mut wire = Wire::new(stream);
+    let admitted = async {
+        let parameters = startup::parameters(&mut wire, &request)?;
+        let peer = startup::admit(&mut wire, &parameters, &owner, options).await?;
+        Ok((backends.register(peer.caller())?, peer, parameters))
+    };
+    match admitted.await {
+        Ok((backend, peer, parameters)) => Connection::new(wire, peer, backend).serve(&parameters).await,
+        Err(error) => wire.close(Some(error)).await,
+    }
+}
