@@ -4,9 +4,6 @@ use std::collections::VecDeque;
 
 use shoal_types::{Health, PeerId, PeerInfo, PeerMap};
 
-/// Releases that cannot open an envelope.
-const RELEASES_WITHOUT_RELAYS: [&str; 3] = ["0.1.", "0.2.", "0.3."];
-
 /// Relays that have worked lately, which every search asks.
 const PROVEN_MAX: usize = 3;
 
@@ -26,8 +23,7 @@ pub(crate) struct Neighbours {
 }
 
 impl Neighbours {
-    pub(crate) fn insert(&mut self, peer: PeerId, info: &PeerInfo, health: Health) {
-        let knows_relays = !RELEASES_WITHOUT_RELAYS.iter().any(|release| info.version.starts_with(release));
+    pub(crate) fn insert(&mut self, peer: PeerId, info: &PeerInfo, health: Health, knows_relays: bool) {
         self.linked.insert(peer, Neighbour { health, is_guest: info.is_guest(), knows_relays });
     }
 

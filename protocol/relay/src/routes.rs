@@ -158,12 +158,12 @@ impl Routes {
         self.way(peer)
     }
 
-    /// A direct link has opened. It replaces a route.
-    pub fn link_up(&mut self, peer: PeerId, info: Arc<PeerInfo>) {
+    /// A direct link has opened. It replaces a route. Only a peer that knows relays is sent envelopes.
+    pub fn link_up(&mut self, peer: PeerId, info: Arc<PeerInfo>, knows_relays: bool) {
         self.end_route_if_restarted(peer, &info);
         self.set_relay(peer, None);
         let health = self.unlinked.swap_remove(&peer).map_or(Health::Dead, |unlinked| unlinked.health);
-        self.neighbours.insert(peer, &info, health);
+        self.neighbours.insert(peer, &info, health, knows_relays);
         self.actions.push(Action::Up { peer, info });
     }
 

@@ -16,6 +16,7 @@ pub mod member_table;
 pub mod merkle;
 pub mod meters;
 pub mod node;
+pub mod release;
 pub mod rpc;
 pub mod shutdown;
 pub mod sites;

@@ -32,7 +32,8 @@ fn linked_to(neighbours: impl IntoIterator<Item = PeerInfo>) -> Routes {
     let mut routes = Routes::new(0);
     for info in neighbours {
         routes.set_health(info.id, Health::Alive, Duration::ZERO);
-        routes.link_up(info.id, info.into());
+        let knows_relays = info.version == "0.4.0";
+        routes.link_up(info.id, info.into(), knows_relays);
     }
     routes.set_health(FAR, Health::Alive, Duration::ZERO);
     routes.take_actions();
@@ -68,7 +69,7 @@ fn a_dial_has_a_head_start_and_no_search_follows_if_it_succeeds() {
     let mut routes = linked_to([info(id(1))]);
     assert_eq!(routes.send(FAR, || SECOND), Way::Undecided);
     routes.tick(SECOND + HEAD_START / 2);
-    routes.link_up(FAR, info(FAR).into());
+    routes.link_up(FAR, info(FAR).into(), true);
     routes.tick(10 * SECOND);
     assert_eq!((search_of(&mut routes), routes.way(FAR)), (None, Way::Direct));
 }
@@ -142,6 +143,6 @@ fn a_relayed_peer_is_dialled_ever_more_rarely_until_a_link_replaces_the_route() 
         routes.take_actions() == [Action::Dial { peer: FAR }]
     });
     assert_eq!(dials.collect::<Vec<u32>>(), [1, 2, 4, 8, 16, 32, 64, 124, 184]);
-    routes.link_up(FAR, info(FAR).into());
+    routes.link_up(FAR, info(FAR).into(), true);
     assert_eq!((search_of(&mut routes), routes.way(FAR)), (None, Way::Direct));
 }

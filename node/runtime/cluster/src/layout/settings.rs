@@ -12,6 +12,7 @@ use shoal_types::{Error, Layout, MeshId, MeshSettings, PeerId, PeerInfo, Request
 
 use crate::common::ServiceFuture;
 use crate::common::node::Node;
+use crate::common::release::Release;
 use crate::layout::Layouts;
 use crate::layout::manager::LayoutMsg;
 
@@ -21,15 +22,12 @@ const NOTE: &str = "settings";
 /// Peers asked at once.
 const ASKED_AT_ONCE: usize = 32;
 
-/// The releases that know no settings, by the beginning of their versions.
-const EARLIER_RELEASES: [&str; 3] = ["0.1.", "0.2.", "0.3."];
-
 pub(super) fn read(store: &dyn Store) -> Result<Option<MeshSettings>> {
     store.note_get(NOTE)?.map(|note| wire::decode(&note)).transpose()
 }
 
 fn is_earlier(info: &PeerInfo) -> bool {
-    EARLIER_RELEASES.iter().any(|release| info.version.starts_with(release))
+    Release::MESH_SETTINGS.is_lacking_at(info)
 }
 
 impl Node {

@@ -1,15 +1,13 @@
 //! Reads and changes the attributes of objects.
 
 use bytes::Bytes;
+use shoal_cluster::common::release::Release;
 use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_register::{Decision, Ending};
 use shoal_types::{Attributes, Error, ObjectName, PeerId, PeerInfo, RequestId, Result, StoredObject};
 
 use crate::metadata::Metadata;
 use crate::metadata::names::{self, NameRecord};
-
-/// The releases that know no attributes, by the beginning of their versions.
-const EARLIER_RELEASES: [&str; 2] = ["0.1.", "0.2."];
 
 impl Metadata {
     /// The object of a name with its attributes, if it exists.
@@ -72,7 +70,7 @@ impl Metadata {
     }
 
     fn peer_of_earlier_release(&self, is_wanted: impl Fn(PeerId) -> bool) -> Option<PeerId> {
-        let is_earlier = |info: &PeerInfo| EARLIER_RELEASES.iter().any(|release| info.version.starts_with(release));
+        let is_earlier = |info: &PeerInfo| Release::ATTRIBUTES.is_lacking_at(info);
         self.members.look(|table| {
             let mut wanted = table.live().filter(|(peer, _)| is_wanted(*peer));
             wanted.find(|(_, entry)| entry.info.as_deref().is_some_and(is_earlier)).map(|(peer, _)| peer)

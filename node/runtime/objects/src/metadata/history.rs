@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use shoal_cluster::common::release::Release;
 use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_register::{Decision, Ending};
 use shoal_types::{Manifest, NameValue, ObjectName, PeerInfo, RegisterKey, RequestId, Result, StoredObject, wire};
@@ -11,9 +12,6 @@ use crate::metadata::Metadata;
 use crate::metadata::names::{self, NameRecord};
 use crate::metadata::version_id::{self, VersionId};
 use crate::metadata::versions::{self, NoncurrentVersion};
-
-/// The releases that would take a delete marker for an empty version, by the beginning of their versions.
-const EARLIER_RELEASES: [&str; 3] = ["0.1.", "0.2.", "0.3."];
 
 /// All versions of a name.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,7 +59,7 @@ impl Metadata {
     pub(super) async fn archive_delete_marker(&self, name: &ObjectName, deleted_ms: u64) -> VersionId {
         let marker = version_id::delete_marker(deleted_ms);
         let id = VersionId::of(&marker);
-        let is_earlier = |info: &PeerInfo| EARLIER_RELEASES.iter().any(|release| info.version.starts_with(release));
+        let is_earlier = |info: &PeerInfo| Release::DELETE_MARKERS.is_lacking_at(info);
         if self.members.look(|table| table.live().any(|(_, entry)| entry.info.as_deref().is_some_and(is_earlier))) {
             return id;
         }

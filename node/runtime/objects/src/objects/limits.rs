@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use shoal_cluster::common::ServiceFuture;
+use shoal_cluster::common::release::Release;
 use shoal_types::{BucketLimits, BucketName, Error, Etag, Format, LimitsChange, Manifest, ObjectName, Result, wire};
 
 use crate::gc::lease::Lease;
@@ -18,9 +19,6 @@ const PAGE: u32 = 200;
 
 /// The attempts at a change while other peers make theirs.
 const CHANGE_TRIES: u32 = 20;
-
-/// The releases that know no limits, by the beginning of their versions.
-const EARLIER_RELEASES: [&str; 3] = ["0.1.", "0.2.", "0.3."];
 
 /// The content of a record. It is always in the manifest, so that a full disk takes it.
 #[derive(Serialize, Deserialize)]
@@ -111,7 +109,7 @@ impl Objects {
     fn require_limits_everywhere(&self) -> Result<()> {
         let earlier = self.members.look(|table| {
             let mut infos = table.live().filter_map(|(_, entry)| entry.info.clone());
-            infos.find(|info| EARLIER_RELEASES.iter().any(|release| info.version.starts_with(release)))
+            infos.find(|info| Release::BUCKET_LIMITS.is_lacking_at(info))
         });
         earlier.map_or(Ok(()), |info| {
             let what = format!("{} runs release {}, which would ignore quotas and expiry", info.name, info.version);

@@ -1,0 +1,40 @@
+//! Tells which features another peer has, by its release.
+
+use shoal_types::PeerInfo;
+
+/// A release of Shoal: its major and minor version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Release(u32, u32);
+
+impl Release {
+    pub const ATTRIBUTES: Self = Self(0, 3);
+    pub const BUCKET_LIMITS: Self = Self(0, 4);
+    /// Earlier releases take a delete marker for an empty version.
+    pub const DELETE_MARKERS: Self = Self(0, 4);
+    pub const MESH_SETTINGS: Self = Self(0, 4);
+    pub const RELAYS: Self = Self(0, 4);
+
+    /// Whether a peer runs an earlier release. A version without numbers counts as the newest.
+    pub fn is_lacking_at(self, peer: &PeerInfo) -> bool {
+        Self::parse(&peer.version).is_some_and(|theirs| theirs < self)
+    }
+
+    fn parse(version: &str) -> Option<Self> {
+        let mut numbers = version.split('.').map(|number| number.parse().ok());
+        Some(Self(numbers.next()??, numbers.next()??))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn releases_are_compared_as_numbers() {
+        let lacks = |version: &str| {
+            Release::RELAYS.is_lacking_at(&PeerInfo { version: version.into(), ..shoal_mocks::info(1) })
+        };
+        assert!(["0.1.0", "0.3.12"].into_iter().all(lacks));
+        assert!(!["0.4.0-rc.1", "0.10.0", "1.0.0", "simulated"].into_iter().any(lacks));
+    }
+}
