@@ -53,6 +53,8 @@ pub struct Proposal<C> {
     step: u32,
     /// The step in which each acceptor answered last.
     answered: BTreeMap<PeerId, u32>,
+    /// The acceptors whose last request was answered, even if its phase was over by then.
+    reachable: BTreeSet<PeerId>,
     phase: Phase,
     attempts: Attempts,
     conflicts: u32,
@@ -114,6 +116,7 @@ impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
             seen: Ballot::ZERO,
             step: 0,
             answered: BTreeMap::new(),
+            reachable: BTreeSet::new(),
             phase: Phase::Waiting,
             attempts: Attempts::default(),
             conflicts: 0,
@@ -181,6 +184,7 @@ impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
     /// The answer of `from` to what was sent in `step`. Late and repeated answers are
     /// harmless.
     pub fn on_reply(&mut self, step: u32, from: PeerId, reply: RegisterReply) -> Vec<Action> {
+        self.reachable.insert(from);
         if let RegisterReply::Prepare(PrepareReply::Conflict { seen })
         | RegisterReply::Accept(AcceptReply::Conflict { seen, .. }) = &reply
         {
@@ -236,6 +240,7 @@ impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
     /// No answer of `from` to what was sent in `step` will come: it is unreachable, refused
     /// the layout, or took too long.
     pub fn on_failure(&mut self, step: u32, from: PeerId) -> Vec<Action> {
+        self.reachable.remove(&from);
         if !self.awaits(step, from) {
             return Vec::new();
         }

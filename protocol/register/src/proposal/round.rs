@@ -90,7 +90,8 @@ impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
         if self.quorum.reached(|peer| !missing.has(peer)) {
             return Vec::new();
         }
-        let (answered, needed) = self.quorum.shortest(|peer| !missing.lost.contains(peer));
+        let (answered, needed) =
+            self.quorum.shortest(|peer| self.reachable.contains(peer) && !missing.lost.contains(peer));
         let is_refused = !missing.refused.is_empty();
         let failure = if is_refused {
             self.conflicts += 1;

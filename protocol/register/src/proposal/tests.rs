@@ -150,6 +150,17 @@ fn a_minority_down_changes_nothing_and_a_majority_down_is_no_quorum() {
     assert_eq!(acceptors.check(&[], read), Err(Failure::NoQuorum { answered: 0, needed: 1 }));
 }
 
+/// A round ends before all have failed, and the rest counted as having answered.
+#[test]
+fn a_missing_quorum_counts_the_acceptors_that_have_answered() {
+    for down in 3..=5 {
+        let mut acceptors = Acceptors::default();
+        acceptors.down.extend((1..=down).map(peer));
+        let failure = Failure::NoQuorum { answered: u32::from(5 - down), needed: 3 };
+        assert_eq!(acceptors.check(&[&[1, 2, 3, 4, 5]], write("a")), Err(failure));
+    }
+}
+
 #[test]
 fn who_gives_up_on_a_silent_majority_has_no_quorum_and_has_written_nothing() {
     let mut acceptors = Acceptors::default();
