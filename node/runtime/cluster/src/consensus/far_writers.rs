@@ -23,7 +23,7 @@ const HEAD_START_PARTS: u32 = 10;
 /// Registers that are reserved at once.
 const RESERVATIONS_MAX: usize = 1_024;
 
-/// For whom each register is reserved, and until when.
+/// The reserved registers, each with its writer and the end of its reservation.
 pub(crate) struct Reservations(Watch<BTreeMap<RegisterKey, (PeerId, Duration)>>);
 
 impl Default for Reservations {
