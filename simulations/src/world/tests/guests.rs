@@ -131,3 +131,25 @@ fn a_listing_a_put_and_a_read_go_on_when_their_guest_wakes() {
         assert_eq!(mesh.get(0, "b/x").await, Ok(content(1)));
     });
 }
+
+/// Each death left a task that slept for a day.
+#[test]
+fn a_guest_that_sleeps_often_leaves_no_tasks() {
+    let world = || {
+        let world = World::build(1, config(), NetworkConfig::default(), specs(2));
+        world.make_guests(1);
+        world.form().unwrap();
+        world.hosts().into_iter().for_each(|host| world.start(host));
+        world
+    };
+    mesh_in(world, async |mesh| {
+        let timers = || mesh.world.state().hosts[0].running.as_ref().unwrap().incarnation.running()["swim timer"];
+        mesh.pass(5 * SECOND).await;
+        let before = timers();
+        for _ in 0..12 {
+            mesh.world.pause(HostId(1), 12 * SECOND);
+            mesh.pass(20 * SECOND).await;
+        }
+        assert!(timers() < before + 6, "{} after {before}", timers());
+    });
+}

@@ -24,6 +24,9 @@ const ADDRESSES_NOTE: &str = "addresses";
 /// Addresses found on the local network that are dialled.
 const FOUND_MAX: usize = 256;
 
+/// Longer timers wait in a queue, not in a task each: every death starts one of a day.
+const TIMER_TASK_MAX: Duration = Duration::from_secs(60);
+
 /// Messages to the [`MembersActor`].
 pub enum MembersMsg {
     Up {
@@ -114,6 +117,8 @@ pub struct MembersState {
     /// Its revision on the first links.
     pub(super) first_revision: u64,
     pub(super) ticks: u64,
+    /// Timers beyond [`TIMER_TASK_MAX`], by the time at which they are due.
+    long_timers: BTreeMap<Duration, Vec<Timer>>,
 }
 
 impl Actor for MembersActor {
@@ -190,7 +195,9 @@ impl Actor for MembersActor {
                     // If the actor has stopped, ticking ends.
                     let _ = next.cast(MembersMsg::Tick);
                 });
-                state.tick()
+                let mut actions = state.tick();
+                actions.extend(state.fire_long_timers());
+                actions
             }
             MembersMsg::Leave(reply) => {
                 let actions = state.leave();
@@ -234,6 +241,7 @@ impl MembersState {
             presentations: 0,
             first_revision: membership.info().revision,
             ticks: 0,
+            long_timers: BTreeMap::new(),
         })
     }
 
@@ -395,12 +403,24 @@ impl MembersState {
         }
     }
 
+    fn fire_long_timers(&mut self) -> Vec<Action> {
+        let (now, mut actions) = (self.membership.ports.clock.now(), Vec::new());
+        while let Some(due) = self.long_timers.first_entry().filter(|first| *first.key() <= now) {
+            // The wait for a tick does not mean that this peer is slow.
+            actions.extend(due.remove().into_iter().flat_map(|timer| self.swim.timer(timer, Duration::ZERO)));
+        }
+        actions
+    }
+
     fn perform(&mut self, myself: &ActorRef<MembersMsg>, actions: Vec<Action>) {
         for action in actions {
             match action {
                 Action::Send { to, packet } => self.gossip(to, &Gossip::Swim(packet)),
                 Action::NotifyDead { to, incarnation } => self.gossip(to, &Gossip::Dead { incarnation }),
                 Action::NotifyStale { to, incarnation } => self.gossip(to, &Gossip::StaleIncarnation { incarnation }),
+                Action::After { delay, timer } if delay > TIMER_TASK_MAX => {
+                    self.long_timers.entry(self.membership.ports.clock.now() + delay).or_default().push(timer);
+                }
                 Action::After { delay, timer } => {
                     let (membership, myself) = (self.membership.clone(), myself.clone());
                     let since = membership.ports.clock.now() + delay;
