@@ -107,3 +107,26 @@ fn two_offices_find_the_one_member_that_reaches_both() {
         assert!(notices(&mesh, 0).await.last().unwrap().starts_with("144 pairs"));
     });
 }
+
+/// The office had links within itself, so it dialled nobody.
+#[test]
+fn an_office_finds_the_open_member_again_that_it_has_dropped_and_forgotten() {
+    let world = || {
+        let mut config = config();
+        config.timing.swim.forget_down_after = 90 * SECOND;
+        let world = World::build(1, config, NetworkConfig::default(), specs(4));
+        world.add_nat(&[1, 2, 3].map(HostId));
+        world.hosts().into_iter().for_each(|host| world.start(host));
+        world
+    };
+    mesh_in(world, async |mesh| {
+        mesh.pass(20 * SECOND).await;
+        mesh.world.crash(HostId(0), Death::Kill);
+        mesh.pass(150 * SECOND).await;
+        let peer = mesh.peer(1);
+        assert_eq!(mesh.ask(async move { peer.status().await }).await.unwrap().members.len(), 3);
+        mesh.world.start(HostId(0));
+        mesh.pass(40 * SECOND).await;
+        assert_eq!((mesh.peer(0).live_count(), mesh.peer(1).layout().unwrap().members.len()), (3, 4));
+    });
+}

@@ -21,6 +21,9 @@ const REACHES: usize = 16;
 /// Members of the layout, never seen so far, that are dialled in one attempt.
 const REACHES_ABSENT: usize = 4;
 
+/// Ticks between two dials of former members.
+const FORMER_MEMBER_TICKS: u64 = 50;
+
 /// Linked peers that get another announcement in one attempt.
 const ANNOUNCEMENTS: usize = 8;
 
@@ -56,12 +59,26 @@ impl MembersState {
                 self.reach(peer, self.book.get(peer));
             }
         }
+        if self.ticks.is_multiple_of(FORMER_MEMBER_TICKS) {
+            self.reach_former_member();
+        }
         for peer in self.unlinked.next(REACHES) {
             self.reach(peer, self.swim.get(peer).map(|(identity, _)| &identity.addresses));
         }
         let note = self.book.due(self.membership.ports.clock.now());
         self.write_book(note);
         actions
+    }
+
+    /// Dials the remembered peers in turn that the layout has dropped. One that returns cannot dial through a NAT.
+    fn reach_former_member(&self) {
+        let Some(layout) = &self.layout.1 else { return };
+        let is_former = |peer| !self.is_linked(peer) && !self.swim.is_member(peer) && !is_in(layout, peer);
+        let former: Vec<_> = self.book.iter().filter(|(peer, _)| is_former(*peer)).collect();
+        if let Some(turn) = (self.ticks / FORMER_MEMBER_TICKS).checked_rem(former.len() as u64) {
+            let (peer, addresses) = former[turn as usize];
+            self.reach(peer, Some(addresses));
+        }
     }
 
     /// Dials some of the known addresses, whatever peer is there.
