@@ -168,12 +168,16 @@ fn of_members(members: &[MemberStatus], unreached: &ImpairedMembers<'_>, outlook
     }
     let copies = match (keeping >= outlook.replicas, outlook.repair_delay_secs) {
         (true, 0) => "others make copies in its place".into(),
-        (true, secs) => format!("others make copies in its place once it has been away for {secs} s"),
+        (true, secs) => format!("others make copies in its place once it has been away for {}", format_delay(secs)),
         (false, _) => "nobody is left to make the copies that it has".into(),
     };
-    let delay_secs = outlook.removal_secs;
+    let delay = format_delay(outlook.removal_secs);
     for member in belonging {
         let name = &member.info.name;
+        let remedy = match outlook.repair_delay_secs {
+            0 => String::new(),
+            _ => format!("; if it is lost for good: shoal leave --lost {name}"),
+        };
         match member.health {
             Health::Dead | Health::Leaving if decides && outlook.kept.contains(&member.id) => {
                 let state = if member.health == Health::Dead { "is dead" } else { "has stopped" };
@@ -185,14 +189,14 @@ fn of_members(members: &[MemberStatus], unreached: &ImpairedMembers<'_>, outlook
             }
             Health::Dead if !decides => notices.push(format!("{name} is dead")),
             Health::Dead => notices.push(format!(
-                "{name} is dead; {copies}, and the layout goes on without it once it has been dead for {delay_secs} s"
+                "{name} is dead; {copies}, and the layout goes on without it once it has been dead for {delay}{remedy}"
             )),
             Health::Leaving if member.info.leaves => {
                 notices.push(format!("{name} is leaving: it goes once others keep what it holds"));
             }
             Health::Leaving if !decides => notices.push(format!("{name} has stopped")),
             Health::Leaving => {
-                notices.push(format!("{name} has stopped; {copies}, and the layout waits for it for {delay_secs} s"))
+                notices.push(format!("{name} has stopped; {copies}, and the layout waits for it for {delay}{remedy}"))
             }
             Health::Suspected => notices.push(format!("{name} does not answer")),
             Health::Alive if alive > 2 && unreached.unlinked.contains(&member.id) => notices.push(format!(
@@ -208,6 +212,14 @@ fn of_members(members: &[MemberStatus], unreached: &ImpairedMembers<'_>, outlook
         }
     }
     notices
+}
+
+/// Formats seconds in the largest unit of which they are two or more, exactly.
+fn format_delay(secs: u64) -> String {
+    let units = [(86_400, "d"), (3_600, "h"), (60, "min")];
+    let (size, unit) =
+        units.into_iter().find(|(size, _)| secs > *size && secs.is_multiple_of(*size)).unwrap_or((1, "s"));
+    format!("{} {unit}", secs / size)
 }
 
 /// What a joint layout waits for, if time alone does not help.
@@ -267,6 +279,18 @@ mod tests {
         assert_eq!(few.len(), 3);
         assert!(told(&[Alive, Alive, Alive], 3)[0].contains("no link"), "others see it");
         assert_eq!(told(&[Alive, Alive], 2), Vec::<String>::new(), "there are no others");
+    }
+
+    #[test]
+    fn a_long_delay_is_told_in_hours_with_the_way_to_end_it() {
+        let (none, secs) = (&BTreeSet::new(), 15 * 3_600);
+        let outlook = Outlook { replicas: 2, repair_delay_secs: secs, removal_secs: secs, ..Outlook::default() };
+        for health in [Health::Dead, Health::Leaving] {
+            let members = [member(1, Health::Alive), member(2, Health::Alive), member(3, health)];
+            let told = of_members(&members, &ImpairedMembers { unlinked: none, unresponsive: none }, &outlook);
+            let end = format!("for 15 h; if it is lost for good: shoal leave --lost {}", members[2].info.name);
+            assert!(told[0].contains("away for 15 h") && told[0].ends_with(&end), "{told:?}");
+        }
     }
 
     #[test]
