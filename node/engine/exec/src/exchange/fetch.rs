@@ -3,18 +3,23 @@
 //! A consumer reads its producers in their order, wherever they ran. With few holders, all flows are open at once, and
 //! each runs a little ahead of the reader. With many, some flows are open at a time, and each is read to its end into a
 //! *spool*: memory of the exchange, and a file beyond that.
+//!
+//! Holders and relays limit their flows. So while a task waits for a flow, its open ones spool too: tasks that held
+//! some flows and waited for more would block each other.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use futures::channel::mpsc::{self, UnboundedReceiver, UnboundedSender};
+use futures::future::{Either, select};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_ports::{FrameStream, TaskIo};
 use shoal_types::{Error, InputPin, OutputId, PeerId, Result};
 use tokio::runtime::Handle;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::AbortHandle;
 
 use super::outputs::{MemoryShare, TaskOutputs};
@@ -58,10 +63,43 @@ enum FlowEvent {
 }
 
 /// Where the frames of a flow wait for their reader.
-enum FlowBuffer {
-    /// The bytes by which the flow may still run ahead.
-    Credit(Arc<Semaphore>),
-    Spool(Arc<Mutex<Option<SpillWriter>>>),
+struct FlowBuffer {
+    /// The bytes by which the flow may still run ahead. Without, it is read to its end.
+    credit: Option<Arc<Semaphore>>,
+    spool: Arc<Mutex<Option<SpillWriter>>>,
+    opening: OpeningFlows,
+}
+
+impl FlowBuffer {
+    /// Waits until the flow may run ahead by a frame. `None` if the frame goes to the spool.
+    async fn take_credit(&self, frame: &Bytes) -> Option<OwnedSemaphorePermit> {
+        let credit = self.credit.clone()?.acquire_many_owned(frame.len().min(AHEAD_BYTES / FLOWS_AT_ONCE) as u32);
+        let mut opening = self.opening.0.subscribe();
+        match select(pin!(credit), pin!(opening.wait_for(|flows| *flows > 0))).await {
+            Either::Left((credit, _)) => credit.ok(),
+            Either::Right(_) => None,
+        }
+    }
+}
+
+/// Counts the flows that a task has asked for, and that are not open yet.
+#[derive(Clone, Default)]
+pub(super) struct OpeningFlows(watch::Sender<usize>);
+
+/// One of them, until it is dropped.
+struct OpeningFlow<'a>(&'a watch::Sender<usize>);
+
+impl OpeningFlows {
+    fn begin(&self) -> OpeningFlow<'_> {
+        self.0.send_modify(|flows| *flows += 1);
+        OpeningFlow(&self.0)
+    }
+}
+
+impl Drop for OpeningFlow<'_> {
+    fn drop(&mut self) {
+        self.0.send_modify(|flows| *flows -= 1);
+    }
 }
 
 /// Ends all flows once nobody reads them.
@@ -75,7 +113,13 @@ impl Drop for AbortOnDrop {
 
 impl Fetcher {
     /// Starts to fetch a bucket of each output, and returns their frames; `None` for those that are here.
-    pub(super) fn start(&self, pins: &[InputPin], bucket: u32, order: ReadOrder) -> Vec<Option<FrameStream>> {
+    pub(super) fn start(
+        &self,
+        pins: &[InputPin],
+        bucket: u32,
+        order: ReadOrder,
+        opening: &OpeningFlows,
+    ) -> Vec<Option<FrameStream>> {
         let mut holders: BTreeMap<PeerId, Flow> = BTreeMap::new();
         let enqueue = |pin: &InputPin| {
             (!self.io.is_local(pin)).then(|| {
@@ -99,10 +143,12 @@ impl Fetcher {
         // The consumers of a stage begin with different holders.
         flows.rotate_left(bucket as usize % count);
         // A flow that waits for the reader must not keep back a frame that the reader waits for.
-        let spool = (count > FLOWS_AT_ONCE || order == ReadOrder::Interleaved).then(Arc::default);
-        let buffer = move || match &spool {
-            Some(spool) => FlowBuffer::Spool(Arc::clone(spool)),
-            None => FlowBuffer::Credit(Arc::new(Semaphore::new(AHEAD_BYTES / count))),
+        let may_wait = count <= FLOWS_AT_ONCE && order == ReadOrder::OneByOne;
+        let (spool, opening) = (Arc::default(), opening.clone());
+        let buffer = move || FlowBuffer {
+            credit: may_wait.then(|| Arc::new(Semaphore::new(AHEAD_BYTES / count))),
+            spool: Arc::clone(&spool),
+            opening: opening.clone(),
         };
         let this = self.clone();
         let receive = move |(holder, flow)| this.clone().receive(holder, flow, bucket, buffer());
@@ -114,7 +160,11 @@ impl Fetcher {
     /// Passes the frames of a flow to the queues of its outputs. An empty frame ends each output.
     async fn receive(self, holder: PeerId, flow: Flow, bucket: u32, buffer: FlowBuffer) {
         let (outputs, queues): (Vec<_>, Vec<_>) = flow.into_iter().unzip();
-        let frames = stream::once(self.io.fetch_several(holder, outputs, bucket)).try_flatten();
+        let opened = {
+            let _opening = buffer.opening.begin();
+            self.io.fetch_several(holder, outputs, bucket).await
+        };
+        let frames = stream::iter([opened]).try_flatten();
         let (mut frames, mut at) = (frames.chain(stream::iter([Ok(Bytes::new())])), 0);
         // A queue fails only if its reader has left.
         while let Some(queue) = queues.get(at)
@@ -141,18 +191,12 @@ impl Fetcher {
     async fn keep(&self, frame: Bytes, buffer: &FlowBuffer) -> Result<FlowEvent> {
         self.fetched_bytes.fetch_add(frame.len() as u64, Ordering::Relaxed);
         let memory = self.outputs.memory();
-        let credit = match buffer {
-            FlowBuffer::Credit(credit) => {
-                let bytes = frame.len().min(AHEAD_BYTES / FLOWS_AT_ONCE) as u32;
-                Arc::clone(credit).acquire_many_owned(bytes).await.ok()
-            }
-            FlowBuffer::Spool(spool) if memory.is_over() => {
-                let mut spool = spool.lock().unwrap_or_else(PoisonError::into_inner);
-                let writer = self.spill_dir.writer_in(&mut spool)?;
-                return Ok(FlowEvent::Spilled(writer.file(), writer.append(&frame)?));
-            }
-            FlowBuffer::Spool(_) => None,
-        };
+        let credit = buffer.take_credit(&frame).await;
+        if credit.is_none() && memory.is_over() {
+            let mut spool = buffer.spool.lock().unwrap_or_else(PoisonError::into_inner);
+            let writer = self.spill_dir.writer_in(&mut spool)?;
+            return Ok(FlowEvent::Spilled(writer.file(), writer.append(&frame)?));
+        }
         Ok(FlowEvent::Frame { _memory: memory.add(frame.len() as u64), frame, _credit: credit })
     }
 }

@@ -17,7 +17,7 @@ use shoal_arrow::error::external;
 use shoal_ports::FrameStream;
 use shoal_types::{Error, InputPin};
 
-use super::fetch::{Fetcher, ReadOrder};
+use super::fetch::{Fetcher, OpeningFlows, ReadOrder};
 use super::frames::spilled_frames;
 use super::outputs::TaskOutput;
 use super::parts::{decode_parts, whole_batches};
@@ -34,6 +34,7 @@ pub struct TaskInputs {
     /// What the task reads in place of its own bucket, if the tasks of its stage are balanced.
     pub portion: OnceLock<InputPortion>,
     fetcher: Fetcher,
+    opening: OpeningFlows,
 }
 
 /// The rows that one task of a balanced stage reads of its partitioned inputs.
@@ -60,7 +61,7 @@ impl fmt::Debug for TaskInputs {
 
 impl TaskInputs {
     pub fn new(pins: Vec<Vec<InputPin>>, fetcher: Fetcher) -> Self {
-        Self { pins, portion: OnceLock::new(), fetcher }
+        Self { pins, portion: OnceLock::new(), fetcher, opening: OpeningFlows::default() }
     }
 
     pub fn fetched_bytes(&self) -> u64 {
@@ -83,7 +84,7 @@ impl TaskInputs {
     ) -> BatchStream {
         let (this, pins, schema) = (Arc::clone(self), pins.to_vec(), Arc::clone(schema));
         let open = lazy(move |_| {
-            let fetched = this.fetcher.start(&pins, selection.number(), ReadOrder::OneByOne);
+            let fetched = this.fetcher.start(&pins, selection.number(), ReadOrder::OneByOne, &this.opening);
             let read = move |(pin, frames)| this.read(pin, frames, &selection, &schema);
             stream::iter(pins.into_iter().zip(fetched)).map(read).try_flatten()
         });
@@ -101,7 +102,7 @@ impl TaskInputs {
         if pins.len() <= MERGE_FLOWS_MAX {
             return Ok(pins.iter().map(|pin| self.in_order(&[*pin], selection.clone(), schema)).collect());
         }
-        let fetched = self.fetcher.start(pins, bucket, ReadOrder::Interleaved);
+        let fetched = self.fetcher.start(pins, bucket, ReadOrder::Interleaved, &self.opening);
         pins.iter().zip(fetched).map(|(pin, frames)| self.read(*pin, frames, &selection, schema)).collect()
     }
 

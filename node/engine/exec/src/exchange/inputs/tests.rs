@@ -156,3 +156,44 @@ async fn a_lost_output_is_named_with_and_without_a_spool() {
         assert_eq!(error, Error::OutputLost { output: pins[31].output, holder: pins[31].holder });
     }
 }
+
+/// Holders of 20 MiB each, behind a relay with room for so many flows.
+struct BehindRelay(Arc<tokio::sync::Semaphore>);
+
+impl TaskIo for BehindRelay {
+    fn read_chunk(&self, chunk: ChunkId, _: Option<(u32, u32)>) -> BoxFuture<'static, Result<(Bytes, bool)>> {
+        async move { Err(Error::ChunkLost { chunk }) }.boxed()
+    }
+
+    fn fetch(&self, pin: InputPin, bucket: u32) -> BoxFuture<'static, Result<FrameStream>> {
+        self.fetch_several(pin.holder, vec![pin.output], bucket)
+    }
+
+    fn fetch_several(&self, _: PeerId, _: Vec<OutputId>, _: u32) -> BoxFuture<'static, Result<FrameStream>> {
+        let frames = stream::repeat(Ok(Bytes::from(vec![1; 1 << 20]))).take(20);
+        Arc::clone(&self.0)
+            .acquire_owned()
+            .map(|room| Ok(frames.inspect(move |_| assert!(room.is_ok())).boxed()))
+            .boxed()
+    }
+
+    fn is_local(&self, _: &InputPin) -> bool {
+        false
+    }
+}
+
+/// An open flow waited for the reader, which waited for a flow without room.
+#[tokio::test]
+async fn a_reader_gets_all_outputs_through_a_relay_with_room_for_one_flow() {
+    for memory_bytes in [u64::MAX, 0] {
+        let (inputs, _, _dir) = consumer(0, 3, memory_bytes);
+        let io = Arc::new(BehindRelay(Arc::new(tokio::sync::Semaphore::new(1))));
+        let fetcher = Fetcher { io, ..inputs.fetcher.clone() };
+        // The consumer of this bucket begins with the second holder.
+        for frames in fetcher.start(&[pin(1, 3), pin(2, 3)], 1, ReadOrder::OneByOne, &inputs.opening) {
+            let read =
+                tokio::time::timeout(std::time::Duration::from_secs(60), frames.unwrap().try_collect::<Vec<_>>());
+            assert_eq!(read.await.expect("a deadlock").unwrap().len(), 20);
+        }
+    }
+}
