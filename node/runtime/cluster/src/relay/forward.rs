@@ -25,7 +25,7 @@ const DATA_FLOWS_MIN: usize = 128;
 /// When to come back to a relay without room.
 const RETRY_AFTER_MS: u64 = 100;
 
-/// Room for forwarded flows. Those of tasks have their own, since they wait for those of data.
+/// Room for forwarded flows. Those of tasks and other long requests have their own, since they wait for those of data.
 pub(super) struct Forwarding {
     task_flows: Arc<Semaphore>,
     /// Each holds a frame and a window while its reader lags.
@@ -44,9 +44,16 @@ impl Forwarding {
 
     fn admit(&self, to: PeerId, header: &[u8]) -> Result<OwnedSemaphorePermit> {
         let room = match wire::decode(header) {
-            Ok(FlowHeader::TaskStart { .. } | FlowHeader::TaskAwait { .. } | FlowHeader::JobFollow { .. }) => {
-                &self.task_flows
-            }
+            Ok(
+                FlowHeader::TaskStart { .. }
+                | FlowHeader::TaskAwait { .. }
+                | FlowHeader::JobFollow { .. }
+                | FlowHeader::JobAdopt { .. }
+                | FlowHeader::RegisterSlot { .. }
+                | FlowHeader::Transfer(_)
+                | FlowHeader::Scrub { .. }
+                | FlowHeader::CollectGarbage { .. },
+            ) => &self.task_flows,
             Ok(_) | Err(_) => &self.data_flows,
         };
         room.clone().try_acquire_owned().map_err(|_| Error::Busy { peer: to, retry_after_ms: RETRY_AFTER_MS })
