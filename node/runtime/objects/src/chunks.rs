@@ -6,8 +6,11 @@ pub(crate) mod circuit_breaker;
 pub(crate) mod guard;
 pub(crate) mod hedge_delay;
 pub(crate) mod hedged_read;
+pub(crate) mod per_peer;
+pub(crate) mod progress;
 pub(crate) mod read;
 pub(crate) mod read_pattern;
+pub(crate) mod receive;
 pub(crate) mod serve;
 pub(crate) mod transfer;
 pub(crate) mod write;
@@ -24,7 +27,10 @@ use crate::chunks::cache::ChunkCache;
 use crate::chunks::circuit_breaker::CircuitBreaker;
 use crate::chunks::guard::ChunkGuard;
 use crate::chunks::hedge_delay::HedgeDelay;
+use crate::chunks::per_peer::PerPeer;
+use crate::chunks::progress::SendProgress;
 use crate::chunks::read_pattern::RangeReads;
+use crate::chunks::receive::InboundLanes;
 
 /// The longest chunk that any peer takes.
 const CHUNK_BYTES_MAX: u32 = 64 << 20;
@@ -47,7 +53,9 @@ pub struct Chunks {
     hedge_delay: HedgeDelay,
     range_reads: RangeReads,
     /// Slots for chunks that other peers put here.
-    inbound_write_permits: Semaphore,
+    inbound_write_permits: Arc<Semaphore>,
+    inbound_lanes: InboundLanes,
+    send_progress: PerPeer<SendProgress>,
     /// Slots for chunks that are put through this peer and written here.
     local_write_permits: Arc<Semaphore>,
     /// Memory for chunks whose put has returned before all copies were made, a permit
@@ -65,7 +73,9 @@ impl Chunks {
             cache: ChunkCache::new(bounds.chunk_cache_bytes),
             hedge_delay: HedgeDelay::new(),
             range_reads: RangeReads::default(),
-            inbound_write_permits: Semaphore::new(bounds.inbound_chunks),
+            inbound_write_permits: Arc::new(Semaphore::new(bounds.inbound_chunks)),
+            inbound_lanes: InboundLanes::new(bounds.inbound_chunks),
+            send_progress: PerPeer::default(),
             local_write_permits: Arc::new(Semaphore::new(KEEPING_AT_ONCE)),
             async_replication_budget: Arc::new(Semaphore::new(bounds.lagging_bytes)),
         }

@@ -166,7 +166,7 @@ impl Services {
         match header {
             FlowHeader::ChunkPut { chunk, bytes, copies } => {
                 self.gc.note_writer(from);
-                self.chunks.receive(chunk, bytes, copies, flow).await
+                self.chunks.receive(from, chunk, bytes, copies, flow).await
             }
             FlowHeader::ChunkRepair { chunk, bytes, copies } => {
                 self.repair.receive(from, chunk, bytes, copies, flow).await

@@ -221,3 +221,74 @@ fn everything_works_on_a_full_line() {
 fn everything_works_on_a_full_line_with_many_seeds() {
     (2..=8).for_each(check_full_line);
 }
+
+/// Starts so many puts of five chunks at a host.
+fn start_puts(mesh: &Mesh, host: u32, count: u8) -> tokio::task::JoinHandle<shoal_types::Result<Vec<()>>> {
+    let put = |byte| {
+        let (peer, body) = (mesh.peer(host), futures::stream::iter([Ok(content(byte))]).boxed());
+        async move { peer.put(name(&format!("b/{byte}")), Format::Bytes, PutCondition::Always, body).await.map(drop) }
+    };
+    let puts: Vec<_> = (0..count).map(|byte| tokio::spawn(put(byte))).collect();
+    tokio::spawn(async { futures::future::join_all(puts).await.into_iter().map(Result::unwrap).collect() })
+}
+
+/// The laptop's chunks held all slots of the owners while they crossed the line.
+#[test]
+fn a_slow_upload_holds_up_no_other_put() {
+    mesh("peers = 4\nguests = 1\n[[site]]\nzones = ['guests']\nbandwidth = '500 kB'", async |mesh| {
+        let _slow = start_puts(&mesh, 3, 5);
+        mesh.pass(3 * SECOND).await;
+        mesh.put(0, "b/near", 99).await;
+        assert_eq!(mesh.copies(), 3 * CHUNKS, "no chunk of the laptop has arrived yet");
+    });
+}
+
+/// A near transfer was given up after a minute, however well it went.
+#[test]
+fn a_chunk_crosses_a_near_line_that_takes_over_a_minute_for_it() {
+    const BYTES: usize = 32 << 20;
+    let world = || {
+        let network = NetworkConfig { bandwidth: 400_000, ..NetworkConfig::default() };
+        let world = World::build(1, WorldConfig { chunk_bytes: BYTES, ..config() }, network, specs(2));
+        world.make_guests(1);
+        world.form().unwrap();
+        world.hosts().into_iter().for_each(|host| world.start(host));
+        world
+    };
+    mesh_in(world, async |mesh| {
+        mesh.pass(5 * SECOND).await;
+        let bytes = bytes::Bytes::from(vec![7; BYTES]);
+        mesh.put_bytes(1, "b/x", bytes.clone(), PutCondition::Always).await.unwrap();
+        assert!(mesh.get(1, "b/x").await.unwrap() == bytes);
+        assert_eq!(mesh.copies(), 1);
+    });
+}
+
+#[test]
+fn a_far_disk_that_hangs_is_given_up_like_a_near_one() {
+    mesh("peers = 3\nzones = 3\n[[site]]\nzones = ['zone-2']", async |mesh| {
+        mesh.world.state().hosts[2].disk_ready = 3_600 * SECOND;
+        // More chunks than it has slots.
+        let puts = start_puts(&mesh, 0, 5);
+        mesh.pass(150 * SECOND).await;
+        assert!(puts.is_finished() && mesh.copies_on(2) == 0);
+        puts.await.unwrap().unwrap();
+    });
+}
+
+/// A put gave up after three tries within a second.
+#[test]
+fn puts_wait_for_room_at_a_full_relay() {
+    let simulation = Simulation::new(Scenario::parse("peers = 4\nguests = 1").unwrap(), 1);
+    mesh_in(
+        || simulation.world().unwrap(),
+        async |mesh| {
+            (1..4).for_each(|host| _ = mesh.world.add_nat(&[HostId(host)]));
+            mesh.world.hosts().into_iter().for_each(|host| mesh.world.start(host));
+            mesh.pass(20 * SECOND).await;
+            // They need 192 flows at once, and the relay has 128.
+            mesh.ask(start_puts(&mesh, 3, 24)).await.unwrap().unwrap();
+            assert_eq!(mesh.copies(), 24 * 3 * CHUNKS);
+        },
+    );
+}

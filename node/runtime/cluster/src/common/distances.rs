@@ -128,7 +128,7 @@ impl Node {
         peer == self.me || self.distance_table().distance(peer) == Distance::Near
     }
 
-    /// The time limit for moving so many bytes to or from a peer.
+    /// How long a transfer of so many bytes to or from a peer may show no progress.
     pub fn transfer_limit(&self, peer: PeerId, bytes: u64) -> Duration {
         match self.is_far(peer) {
             true => self.config.timing.chunk * FAR_LIMIT_TIMES + Duration::from_secs(bytes / FAR_BYTES_PER_SECOND_MIN),

@@ -199,8 +199,16 @@ impl Chunks {
     ///
     /// # Errors
     /// [`Error::BadFrame`] for bytes that are not that chunk.
-    pub(crate) async fn keep(self: &Arc<Self>, chunk: ChunkId, bytes: Bytes, copies: ReplicationFactor) -> Result<()> {
+    pub(crate) async fn keep(
+        self: &Arc<Self>,
+        chunk: ChunkId,
+        bytes: Bytes,
+        copies: ReplicationFactor,
+        slot: Option<OwnedSemaphorePermit>,
+    ) -> Result<()> {
         self.while_guarded(chunk, move |store| {
+            // Held until it is written, even if the caller has gone.
+            let _slot = slot;
             let hashed = HashedChunk::of(bytes);
             if hashed.id() != chunk {
                 return Err(Error::BadFrame { what: format!("bytes that are not chunk {}", chunk.short()) });

@@ -229,14 +229,12 @@ impl Chunks {
             self.hedge_delay.note(self.ports.clock.now().saturating_sub(asked + self.time_on_the_way(from)));
             Ok((reader, proof, length))
         };
-        let (mut reader, proof, length) = self.timeout("fetching a chunk", self.config.timing.chunk, begin).await?;
-        let work = async {
-            let bytes = read_exactly(&mut reader, length).await?;
-            let checked = self.blocking(move || Ok(check(chunk, proof, bytes))).await?;
-            checked.ok_or_else(|| Error::BadFrame { what: "a chunk that is not what its name says".into() })
-        };
-        let left = (asked + self.transfer_limit(from, length.into())).saturating_sub(self.ports.clock.now());
-        self.timeout("fetching a chunk", left, work).await
+        let (reader, proof, length) = self.timeout("fetching a chunk", self.config.timing.chunk, begin).await?;
+        let mut reader = self.read_until_stalled(reader, self.transfer_limit(from, length.into()));
+        let bytes = read_exactly(&mut reader, length).await?;
+        let checked = self.blocking(move || Ok(check(chunk, proof, bytes)));
+        let checked = self.timeout("verifying a chunk", self.config.timing.chunk, checked).await?;
+        checked.ok_or_else(|| Error::BadFrame { what: "a chunk that is not what its name says".into() })
     }
 }
 

@@ -1,18 +1,17 @@
-//! Chunks on their way between peers.
+//! Sends chunks to other peers.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use shoal_cluster::common::client_load::ClientRequest;
-use shoal_cluster::common::rpc::{self, first_frame, read_exactly};
+use futures::future::try_join;
+use shoal_cluster::common::rpc::{self, first_frame};
 use shoal_ports::Flow;
 use shoal_types::{
     ChunkId, Error, FlowHeader, HashedChunk, PeerId, ReplicationFactor, Request, Response, Result, wire,
 };
-use tokio::sync::Semaphore;
 
-use crate::chunks::{CHUNK_BYTES_MAX, Chunks, TRIES};
+use crate::chunks::{Chunks, TRIES};
 
 /// The smallest chunk for which an owner is asked first whether it has it. For a
 /// shorter one, the question costs as much as the chunk.
@@ -83,16 +82,14 @@ impl Chunks {
         copies: ReplicationFactor,
         cause: TransferCause,
     ) -> Result<()> {
-        let mut tries = 0;
+        let (progress, limit) = (self.send_progress.of(to), self.transfer_limit(to, bytes.len() as u64));
+        let (mut tries, began) = (0, self.ports.clock.now());
+        // A full relay has room again when other transfers end. Repair comes back by itself.
+        let waits_for_room = || matches!(cause, TransferCause::Put) && self.ports.clock.now() < began + limit;
         loop {
             tries += 1;
-            let sent = self.timeout(
-                "sending a chunk",
-                self.transfer_limit(to, bytes.len() as u64),
-                self.send_once(to, chunk, &bytes, copies, cause),
-            );
-            match sent.await {
-                Err(Error::Busy { retry_after_ms, .. }) if tries < TRIES => {
+            match self.send_until_stalled(&progress, limit, self.send_once(to, chunk, &bytes, copies, cause)).await {
+                Err(Error::Busy { retry_after_ms, .. }) if tries < TRIES || waits_for_room() => {
                     self.ports.clock.sleep(Duration::from_millis(retry_after_ms.clamp(10, 2_000))).await;
                 }
                 // Behind a slow line or a hanging disk, others wait too.
@@ -122,68 +119,19 @@ impl Chunks {
             // The receiver grants a slot before any bytes are sent.
             first_frame::<()>(&mut reader, to).await?;
         }
-        rpc::send_frames(&mut writer, bytes.clone()).await?;
-        writer.finish().await?;
-        first_frame::<()>(&mut reader, to).await
-    }
-
-    /// Receives a chunk that is put. Waits for room among other such chunks.
-    pub async fn receive(
-        self: &Arc<Self>,
-        chunk: ChunkId,
-        length: u32,
-        copies: ReplicationFactor,
-        flow: Flow,
-    ) -> Result<()> {
-        let _request = ClientRequest::begin(&self.node);
-        self.receive_bytes(chunk, length, copies, flow, Some(&self.inbound_write_permits)).await
-    }
-
-    /// Receives a chunk at once: the caller bounds how many come.
-    pub(crate) async fn receive_unbounded(
-        self: &Arc<Self>,
-        chunk: ChunkId,
-        length: u32,
-        copies: ReplicationFactor,
-        flow: Flow,
-    ) -> Result<()> {
-        self.receive_bytes(chunk, length, copies, flow, None).await
-    }
-
-    /// An error if the disk here has no room for a new chunk of so many bytes.
-    pub(crate) async fn require_room(&self, chunk: ChunkId, length: u32) -> Result<()> {
-        let store = self.ports.store.clone();
-        let look = move || match store.chunk_len(chunk)? {
-            Some(_) => Ok(()),
-            None => store.chunk_room(u64::from(length)),
-        };
-        self.blocking(look).await
-    }
-
-    /// Receives a chunk, when there is a slot among `inbound`.
-    async fn receive_bytes(
-        self: &Arc<Self>,
-        chunk: ChunkId,
-        length: u32,
-        copies: ReplicationFactor,
-        flow: Flow,
-        inbound: Option<&Semaphore>,
-    ) -> Result<()> {
-        let Flow { mut writer, mut reader } = flow;
-        let kept = async {
-            if length > CHUNK_BYTES_MAX {
-                return Err(Error::BadFrame { what: format!("a chunk of {length} bytes") });
+        let progress = self.send_progress.of(to);
+        let send = async {
+            let mut rest = bytes.clone();
+            while rest.len() > wire::FRAME_BYTES_MAX {
+                writer.send(rest.split_to(wire::FRAME_BYTES_MAX)).await?;
+                progress.note(self.ports.clock.now());
             }
-            let _permit = match inbound {
-                Some(inbound) => Some(inbound.acquire().await.map_err(|_| self.not_ready("it is stopping"))?),
-                None => None,
-            };
-            let bytes = read_exactly(&mut reader, length).await?;
-            self.keep(chunk, bytes, copies).await
+            rpc::send_frames(&mut writer, rest).await?;
+            writer.finish().await
         };
-        let answer: Result<()> = kept.await;
-        self.drain(reader).await;
-        writer.send(wire::encode(&answer)?).await?;
-        writer.finish().await
+        // A refusal may come before all bytes are sent.
+        try_join(first_frame::<()>(&mut reader, to), send).await?;
+        progress.note(self.ports.clock.now());
+        Ok(())
     }
 }

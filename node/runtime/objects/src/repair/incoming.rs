@@ -28,9 +28,7 @@ impl Repair {
         match begun.await {
             Ok(moving) => {
                 flow.writer.send(wire::encode(&Ok::<(), Error>(()))?).await?;
-                let received = self.chunks.receive_unbounded(chunk, length, copies, flow);
-                // The sender gives up after the same time.
-                let received = self.timeout("a copy to come", self.transfer_limit(from, length.into()), received).await;
+                let received = self.chunks.receive_unbounded(from, chunk, length, copies, flow).await;
                 moving.rest().await;
                 received
             }
