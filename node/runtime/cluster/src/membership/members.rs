@@ -361,6 +361,12 @@ impl MembersState {
     }
 
     fn refused(&mut self, address: String, why: String) {
+        // Private addresses repeat between sites, so an invite or another peer may name one of this peer's own.
+        let (own, join) = (&self.swim.identity().addresses, &self.membership.config.join);
+        let joins_only_itself = !join.is_empty() && join.iter().all(|address| own.contains(address));
+        if own.contains(&address) && !joins_only_itself {
+            return;
+        }
         // It is retried every second, perhaps for days.
         if self.refusals.note(self.ticks, address.clone(), why.clone()) {
             tracing::warn!(%address, %why, "connection failed");
