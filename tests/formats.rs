@@ -212,7 +212,7 @@ fn a_table_takes_a_workbook_and_a_source_says_how_to_send_one() {
 fn a_copy_that_cannot_be_made_says_what_to_write_instead() {
     let mesh = Mesh::of(1);
     for (copy, said) in [
-        ("COPY s.t FROM 'a.csv' (HEADER)", "INSERT INTO"),
+        ("COPY s.t FROM 'a.csv' (HEADER) WHERE n > 1", "INSERT INTO"),
         ("COPY (SELECT INTERVAL 1 DAY AS span) TO 'shoal://out/a.parquet'", "CAST(\"span\" AS VARCHAR)"),
     ] {
         assert!(mesh.peers[0].fails(1, &["sql", copy]).contains(said), "{copy}");

@@ -79,7 +79,7 @@ pub(crate) use pipe::PipePlanner;
 pub use pipe::pipe_through;
 pub(crate) use plan_cache::PlanCache;
 pub(crate) use prepared_query::{PreparedQuery, TargetFiles};
-pub(crate) use session_pool::{SessionPool, settle_types};
+pub(crate) use session_pool::{SessionPool, register, settle_types};
 pub(crate) use sink::Sink;
 pub(crate) use state::Planner;
 pub(crate) use stored_options::check_reading;

@@ -26,6 +26,7 @@ mod repeated;
 mod request;
 mod requested_write;
 mod restore;
+mod rules;
 mod same_choice;
 mod same_inputs;
 mod show_create;

@@ -6,13 +6,15 @@
 //!     WriteExec                   a task for each partition: stores files, which have no names yet
 //!       SortExec                  ┐ for a partitioned table: each value goes to one task,
 //!         RepartitionExec         ┘ which has one file open at a time
-//!           query
+//!           RulesExec             for a table with rules or a change data feed
+//!             query
 //! ```
 //!
 //! Files without a name are given up with their job, so a statement that fails leaves nothing. A table in another
 //! store is the exception: its files are written in place. See `docs/design/writes.md`.
 
 mod assign;
+mod change_data;
 mod commit;
 mod compressor;
 mod encoder;
@@ -21,8 +23,13 @@ mod files;
 mod folder;
 mod in_place;
 mod lines;
+mod physical_names;
 mod read_partitions;
+mod row_rules;
+mod rule_evaluator;
+mod rules_step;
 mod single_match;
+mod text_length;
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -45,6 +52,9 @@ pub(crate) use self::encoder::FileFormat;
 pub(crate) use self::exec::{WriteExec, WriteStep};
 pub(crate) use self::folder::FolderMode;
 pub(crate) use self::read_partitions::ReadPartitions;
+pub(crate) use self::row_rules::{RowRule, RowRules};
+pub(crate) use self::rules_step::JudgedRows;
+use self::rules_step::RulesStep;
 pub(crate) use self::single_match::{several_matches, single_match_function};
 
 /// The rows of a partitioned table are spread over at most this many tasks.
@@ -57,6 +67,8 @@ pub(crate) struct WritePlan {
     pub destination: WriteDestination,
     /// Whether one task writes all rows of a table without partitions.
     pub is_gathered: bool,
+    pub rules: RowRules,
+    pub judged: JudgedRows,
 }
 
 /// How rows become files.
@@ -65,7 +77,9 @@ pub(crate) struct FileLayout {
     pub folder: String,
     /// The columns that are written, with the partition columns, encoded.
     pub schema: Vec<u8>,
-    /// For each of them the query's column that it takes, or none for NULL.
+    /// The same with the names and field ids that a table's files have.
+    pub physical_schema: Option<Vec<u8>>,
+    /// For each of them the query's column that it takes, or none for its default.
     pub sources: Vec<Option<usize>>,
     /// The query's column that holds each row's [`RowAction`](shoal_sql::RowAction). Without it all are inserted.
     pub action: Option<usize>,
@@ -75,6 +89,8 @@ pub(crate) struct FileLayout {
     pub names: FileNames,
     /// A file has at most this many rows.
     pub rows_max: Option<NonZeroU64>,
+    /// Whether changed rows also go into the files of a change data feed.
+    pub records_changes: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -108,6 +124,11 @@ pub(crate) enum WriteDestination {
 }
 
 impl WritePlan {
+    /// A write without rules.
+    pub(crate) fn new(files: FileLayout, destination: WriteDestination, is_gathered: bool) -> Self {
+        Self { files, destination, is_gathered, rules: RowRules::default(), judged: JudgedRows::New }
+    }
+
     /// Says that the write of a table depends only on these of its partitions.
     pub(crate) fn reading(mut self, partitions: ReadPartitions) -> Self {
         if let WriteDestination::Table { read, .. } = &mut self.destination {
@@ -122,8 +143,16 @@ impl WritePlan {
         mut plan: Arc<dyn ExecutionPlan>,
         runner: Option<&Arc<ProgramRunner>>,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        let step = |step, input| WriteExec::try_new(Arc::new(step), input, runner.cloned()).map(Arc::new);
+        let mut files = self.files.clone();
+        if !self.rules.rules.is_empty() || files.records_changes || self.judged == JudgedRows::AllInPlace {
+            let rules = RulesStep { files: files.clone(), rules: self.rules.clone(), judged: self.judged };
+            plan = step(WriteStep::Rules(rules), plan)?;
+            let width = files.sources.len();
+            (files.sources, files.action) = ((0..width).map(Some).collect(), Some(width));
+        }
         let (schema, partitions) = (plan.schema(), plan.output_partitioning().partition_count());
-        let sources = self.files.partition_columns.iter().filter_map(|at| self.files.sources[*at]);
+        let sources = files.partition_columns.iter().filter_map(|at| files.sources[*at]);
         let keys: Vec<_> =
             sources.map(|at| Arc::new(Column::new(schema.field(at).name(), at)) as Arc<dyn PhysicalExpr>).collect();
         let sorts = keys.iter().map(|key| PhysicalSortExpr::new(Arc::clone(key), SortOptions::default()));
@@ -136,9 +165,8 @@ impl WritePlan {
         } else if self.is_gathered {
             plan = gather(plan);
         }
-        let step = |step, input| Arc::new(WriteExec::new(Arc::new(step), input, runner.cloned()));
-        let written = gather(step(WriteStep::Files(self.files.clone()), plan));
-        Ok(step(WriteStep::Commit(self.clone()), written))
+        let written = gather(step(WriteStep::Files(files), plan)?);
+        Ok(step(WriteStep::Commit(self.clone()), written)?)
     }
 }
 

@@ -11,7 +11,7 @@ use crate::actions::Actions;
 use crate::log::{LOG_FOLDER, LogListing};
 
 /// The folder of the change data feed, within the table's.
-pub(crate) const CHANGE_DATA_FOLDER: &str = "_change_data";
+pub const CHANGE_DATA_FOLDER: &str = "_change_data";
 
 impl DeltaLog {
     /// The path of every file that the log mentions, with the time of its last removal.

@@ -14,7 +14,7 @@
 //! | `metadata`, `schema`, `settings`, `protocol` | describe columns, properties, and the features that a table needs |
 //! | `rules`, `field_ids` | keep defaults, lengths and constraints; number the fields |
 //! | `column_changes` | renames, drops and retypes columns |
-//! | `statistics`, `partition` | describe a new data file |
+//! | `statistics`, `partition`, `change_data` | describe a new file |
 //! | `transaction`, `commit` | detect conflicts and commit exactly once |
 //! | `pending` | keeps the entries of a transaction of several statements, and joins them |
 //! | `clone` | gives a table the files of another |
@@ -33,6 +33,7 @@
 mod actions;
 mod appends;
 mod cache;
+mod change_data;
 mod clone;
 mod column_changes;
 mod commit;
@@ -70,7 +71,9 @@ mod vacuum;
 
 pub use actions::StreamProgress;
 pub use cache::SnapshotCache;
+pub use change_data::CHANGE_COLUMNS;
 pub use commit_search::TransactionStatus;
+pub use contents::CHANGE_DATA_FOLDER;
 pub use data_file::{DataFile, NewFile};
 pub use drop_table::DropEnd;
 pub use folder_walk::walk_folder;

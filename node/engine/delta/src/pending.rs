@@ -115,8 +115,10 @@ impl DeltaLog {
         for pending in self.pending_up_to(self.read_pending(last).await?).await? {
             // A file with another time was only added again, and earlier versions have it too.
             let written_ms = pending.entry.actions.info.timestamp_ms();
-            for add in pending.entry.actions.added.iter().filter(|add| add.modification_time == written_ms) {
-                if let Some(file) = self.store.find(&self.name_of(&self.decode_path(&add.path)?)).await? {
+            let added = pending.entry.actions.added.iter().filter(|add| add.modification_time == written_ms);
+            let change_data = pending.change_data.iter().filter_map(|action| action["cdc"]["path"].as_str());
+            for uri in Vec::from_iter(added.map(|add| add.path.as_str()).chain(change_data)) {
+                if let Some(file) = self.store.find(&self.name_of(&self.decode_path(uri)?)).await? {
                     self.store.remove(&file).await?;
                 }
             }

@@ -47,14 +47,6 @@ const TOLERATED_FEATURES: [&str; 14] = [
 /// Features that our writer lacks, and that keep no files of their own in a table's folder.
 const FEATURES_WITHOUT_FILES: [&str; 2] = ["clustering", "rowTracking"];
 
-/// Keys of field metadata that bind writers, with what they declare.
-const COLUMN_RULES: [(&str, &str); 4] = [
-    ("delta.invariants", "has an invariant"),
-    ("delta.generationExpression", "is a generated column"),
-    ("delta.identity.start", "is an identity column"),
-    ("CURRENT_DEFAULT", "has a default value"),
-];
-
 /// Delta's `protocol` action.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
@@ -95,6 +87,7 @@ impl Protocol {
         row.walk(&mut |within| {
             has_local_times |= matches!(within, DeltaType::Primitive(name) if name == TIMESTAMP_WITHOUT_ZONE);
         });
+        metadata.check_change_columns()?;
         let has = |key: &str| row.all_fields().iter().any(|field| field.metadata.contains_key(key));
         // Those that no version implies come first, so that a list has only the features in use.
         let needs = [
@@ -153,28 +146,9 @@ impl Protocol {
     /// Names a rule of the table that our writer would break.
     pub(crate) fn obstacle_to_writing(&self, metadata: &TableMetadata, removes_rows: bool) -> Result<Option<String>> {
         let suspended: &[&str] = if metadata.is_enabled("delta.rowTrackingSuspended") { &["rowTracking"] } else { &[] };
-        let mut column_rule = None;
-        let row = metadata.row_type()?;
-        row.walk(&mut |within| {
-            for field in within.fields() {
-                if let Some((_, rule)) = COLUMN_RULES.iter().find(|(key, _)| field.metadata.contains_key(*key)) {
-                    column_rule.get_or_insert_with(|| format!("its column '{}' {rule}", field.name));
-                }
-            }
-        });
-        Ok(if let Some(unknown) = self.unknown_feature(suspended) {
-            Some(unknown)
-        } else if self.column_mapping(metadata)? != ColumnMapping::None {
-            Some("it uses column mapping (columnMapping)".into())
-        } else if let Some(name) = metadata.constraint() {
-            Some(format!("it has the CHECK constraint '{name}'"))
-        } else if removes_rows && metadata.is_enabled(APPEND_ONLY) {
-            Some("it is append-only (delta.appendOnly)".into())
-        } else if removes_rows && metadata.is_enabled("delta.enableChangeDataFeed") {
-            Some("it has a change data feed (delta.enableChangeDataFeed), so rows can only be added".into())
-        } else {
-            column_rule
-        })
+        self.column_mapping(metadata)?;
+        let is_barred = removes_rows && metadata.is_enabled(APPEND_ONLY);
+        Ok(self.unknown_feature(suspended).or_else(|| is_barred.then(|| "it is append-only (delta.appendOnly)".into())))
     }
 
     /// Names a feature that may need files of which Shoal knows nothing.

@@ -19,6 +19,7 @@ impl DeltaLog {
     ) -> Result<()> {
         latest.check_writable(true)?;
         earlier.check_writable(false)?;
+        earlier.metadata.refuse_identity()?;
         if let Some((_, path)) = self.lost_files(earlier).await?.first() {
             return Err(self.lost_file(earlier, path));
         }

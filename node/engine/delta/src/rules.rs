@@ -7,7 +7,7 @@ use shoal_types::{Error, Result};
 
 use crate::TableMetadata;
 use crate::schema::{DEFAULT, DeltaField, DeltaType, GENERATION};
-use crate::settings::behind_prefix;
+use crate::settings::{CHANGE_DATA_FEED, behind_prefix};
 
 const CHECK_PREFIX: &str = "delta.constraints.";
 const INVARIANT: &str = "delta.invariants";
@@ -52,15 +52,6 @@ impl TableMetadata {
         self.with_fields(fields)
     }
 
-    /// Gives a column a type such as `varchar(3)`, or takes its length away.
-    pub fn with_length(self, column: &str, sized_type: Option<&str>) -> Result<Self> {
-        let mut fields = self.row_type()?.fields().to_vec();
-        for field in fields.iter_mut().filter(|field| field.name == column) {
-            field.set_text(SIZED_TYPE, sized_type.map(str::to_owned));
-        }
-        self.with_fields(fields)
-    }
-
     /// For each column, the greatest length of each text in its type, depth first.
     pub fn text_lengths(&self) -> Result<Vec<Vec<Option<u32>>>> {
         self.row_type()?.fields().iter().map(lengths_of_field).collect()
@@ -77,6 +68,12 @@ impl TableMetadata {
         let was_there = self.setting(&key).is_some();
         self.set_setting(&key, condition);
         was_there
+    }
+
+    /// Takes over the constraints and the change data feed of a table that this one replaces.
+    pub fn keep_checks_and_feed_of(&mut self, replaced: &Self) {
+        replaced.checks().into_iter().for_each(|(name, condition)| _ = self.set_check(&name, Some(condition)));
+        self.set_setting(CHANGE_DATA_FEED, replaced.setting(CHANGE_DATA_FEED));
     }
 
     /// The field and condition of each invariant, which is the older form of a constraint.

@@ -24,10 +24,12 @@ const LOG_CLEANUP: &str = "delta.enableExpiredLogCleanup";
 const LOG_RETENTION: &str = "delta.logRetentionDuration";
 
 /// The properties that can be set. Delta's others need features that Shoal does not write.
-const SETTABLE: [&str; 8] = [
+const SETTABLE: [&str; 10] = [
     APPEND_ONLY,
     AUTO_COMPACT,
+    CHANGE_DATA_FEED,
     CHECKPOINT_INTERVAL,
+    MAPPING_MODE,
     FILE_RETENTION,
     LOG_CLEANUP,
     LOG_RETENTION,
@@ -78,6 +80,10 @@ impl TableMetadata {
     /// Sets properties, in the place of those that differ in capitals.
     pub fn set_properties(&mut self, given: &BTreeMap<String, String>) -> Result<()> {
         for (key, value) in checked_properties(given)? {
+            if key == MAPPING_MODE {
+                self.set_mapping_mode(&value)?;
+                continue;
+            }
             self.properties.retain(|its, _| !is_reserved(&key) || !its.eq_ignore_ascii_case(&key));
             self.properties.insert(key, value);
         }
@@ -86,9 +92,24 @@ impl TableMetadata {
 
     /// Removes a property, and returns whether the table had it.
     pub fn unset_property(&mut self, key: &str) -> Result<bool> {
+        if key.eq_ignore_ascii_case(MAPPING_MODE) {
+            self.set_mapping_mode("none")?;
+        }
         let (is_setting, count) = (settable(key)?.is_some(), self.properties.len());
         self.properties.retain(|its, _| if is_setting { !its.eq_ignore_ascii_case(key) } else { its != key });
         Ok(self.properties.len() < count)
+    }
+
+    /// Allows the one change after which the files can still be read.
+    fn set_mapping_mode(&mut self, mode: &str) -> Result<()> {
+        match (self.setting(MAPPING_MODE).as_deref().unwrap_or("none"), mode) {
+            ("none", "name") => self.with_column_mapping().map(|mapped| *self = mapped),
+            (old, _) if old == mode => Ok(()),
+            (old, _) => Err(Error::invalid(
+                format!("{MAPPING_MODE} cannot change from '{old}' to '{mode}'"),
+                "it can become 'name'; CREATE OR REPLACE TABLE … AS SELECT makes a table without it",
+            )),
+        }
     }
 
     /// How long removed files stay: a week, unless the table says otherwise.
@@ -120,11 +141,6 @@ impl TableMetadata {
     /// Whether writers record the rows that they change.
     pub fn has_change_data_feed(&self) -> bool {
         self.is_enabled(CHANGE_DATA_FEED)
-    }
-
-    /// The name of one of the table's `CHECK` constraints.
-    pub(crate) fn constraint(&self) -> Option<&str> {
-        self.properties.keys().find_map(|key| behind_prefix(key, "delta.constraints."))
     }
 
     pub(crate) fn checkpoint_interval(&self) -> u64 {
@@ -168,7 +184,7 @@ pub(crate) fn behind_prefix<'a>(key: &'a str, prefix: &str) -> Option<&'a str> {
 
 fn checked_value(key: &str, value: String) -> Result<String> {
     match key {
-        APPEND_ONLY | AUTO_COMPACT | AUTO_VACUUM | LOG_CLEANUP if value.parse::<bool>().is_err() => {
+        APPEND_ONLY | AUTO_COMPACT | AUTO_VACUUM | CHANGE_DATA_FEED | LOG_CLEANUP if value.parse::<bool>().is_err() => {
             Err(not_understood(key, &value, "write 'true' or 'false'"))
         }
         CHECKPOINT_INTERVAL if !value.parse::<i32>().is_ok_and(|versions| versions > 0) => {

@@ -10,7 +10,7 @@ use shoal_types::Result;
 use crate::actions::Actions;
 use crate::log::LogAnchor;
 use crate::protocol::Protocol;
-use crate::{DataFile, DeltaLog, NewFile, PendingPlace, Snapshot, StreamProgress, TableMetadata};
+use crate::{ColumnMapping, DataFile, DeltaLog, NewFile, PendingPlace, Snapshot, StreamProgress, TableMetadata};
 
 /// All of a commit that is known before its files are written.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -110,6 +110,15 @@ impl Transaction {
         (self.removed, self.restored) = (only_in(&read.files, files), only_in(files, &read.files));
     }
 
+    /// How its new files name the columns of the table, which it leaves with this definition.
+    pub fn column_mapping(&self, metadata: &TableMetadata) -> Result<ColumnMapping> {
+        let protocol = self.read.as_ref().map_or(&Protocol::BASIC, |read| &read.protocol);
+        match self.metadata {
+            Some(_) => protocol.raised_for(metadata)?.column_mapping(metadata),
+            None => protocol.column_mapping(metadata),
+        }
+    }
+
     pub(crate) fn first_version(&self) -> u64 {
         self.read.as_ref().map_or(0, |read| read.version + 1)
     }
@@ -188,6 +197,9 @@ impl Transaction {
             json!({ "remove": remove })
         });
         let adds = added.iter().map(|file| {
+            if file.is_change_data() {
+                return file.to_cdc_action();
+            }
             json!({ "add": {
                 "path": file.uri(),
                 "partitionValues": file.partition_values,

@@ -5,7 +5,7 @@ use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer};
 use crate::dialect::ShoalDialect;
 use crate::words::leading_words;
 
-pub(crate) const LOAD_HINT: &str = "load a file with INSERT INTO shop.t FROM 'a.csv', or FROM read_csv('a.csv', delim => ';'); \
+const LOAD_HINT: &str = "load a file with INSERT INTO shop.t FROM 'a.csv', or FROM read_csv('a.csv', delim => ';'); \
                                     a file of this machine goes into a mesh with: shoal append a.csv shop.t";
 const SAMPLE: &str = "for about one row in a hundred: WHERE random() < 0.01; for some rows: LIMIT 100";
 const FRAME: &str = "end the frame at 1 PRECEDING, or subtract the row's own value";
@@ -59,7 +59,6 @@ const CLAUSES: &[(&str, &str, &str, &str)] = &[
     ("INSERT", "OR REPLACE", "INSERT OR REPLACE", UPSERT),
     ("INSERT", "OR IGNORE", "INSERT OR IGNORE", UPSERT),
     ("INSERT", "IGNORE", "INSERT IGNORE", UPSERT),
-    ("INSERT", "DEFAULT VALUES", "DEFAULT VALUES", "every default is NULL: INSERT INTO shop.t (id) VALUES (NULL)"),
     ("INSERT", "PARTITION", "INSERT … PARTITION", SOME_ROWS),
     ("INSERT", "REPLACE WHERE", "REPLACE WHERE", SOME_ROWS),
     ("DELETE", "LIMIT", "DELETE … LIMIT", CHOOSE),

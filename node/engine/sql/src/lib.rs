@@ -27,6 +27,7 @@
 //! | `unsupported` | rewrites or refuses clauses that DataFusion would ignore |
 //! | `table_refs` | finds the tables that a statement reads |
 //! | `table_statement` | parses the statements that write or define tables, and builds their queries |
+//! | `rule` | translates defaults and constraints to and from a table's log |
 //! | `table_name`, `time_travel`, `views` | map names to folders, versions and queries |
 //! | `time_windows`, `duration` | rewrite `TUMBLE`, `HOP` and `SESSION`; read lengths of time |
 //! | `hidden_columns` | finds the uses of `_at` and `_append` |
@@ -50,6 +51,7 @@ mod keyword_names;
 mod limits;
 mod parameters;
 pub mod postgres;
+mod rule;
 pub mod scratch;
 mod script;
 mod session;
@@ -76,6 +78,7 @@ pub use duration::duration_us;
 pub use hidden_columns::{APPEND_COLUMN, AT_COLUMN, HIDDEN_KEY, HiddenColumns};
 pub use limits::STACK_BYTES;
 pub use parameters::Parameters;
+pub use rule::{RuleExpression, RuleUse, rule_names_column, shown_check, shown_rule};
 pub use script::renamed_view::with_view_name;
 pub use script::{
     Copied, Export, KEEP_SPELLINGS, NamedQueries, NamingOutcome, ScriptJob, ScriptStatement, TableCopy, TableWrite,
@@ -92,9 +95,10 @@ pub use statement_tables::{folders_of, tables_of, tables_read_by};
 pub use table_name::{CATALOG, INFORMATION_SCHEMA, TableName, plain_path, quoted_name, quoted_text, table_folder};
 pub use table_refs::{TableRef, table_refs};
 pub use table_statement::{
-    AlterTable, AssignedColumn, ColumnSource, CopyTo, CreateLive, CreateTable, CreateView, DeclaredColumns, Dependents,
-    DropKind, DropNames, IfExists, Insert, InsertColumns, LiveBody, MatchHandling, QueryPart, Rename, RowAction,
-    RowChange, TARGET_TABLE, TableAction, TableChange, TableStatement, may_write, parse_table_statement,
+    AlterTable, AssignedColumn, ColumnSource, CopyTo, CreateLive, CreateTable, CreateView, DeclaredCheck,
+    DeclaredColumns, DeclaredRules, Dependents, DropKind, DropNames, IfExists, Insert, InsertColumns, LiveBody,
+    MatchHandling, QueryPart, Rename, RowAction, RowChange, TARGET_TABLE, TableAction, TableChange, TableStatement,
+    TargetColumn, TargetDefinition, may_write, parse_table_statement,
 };
 pub use time_travel::TableVersion;
 pub use views::{ViewBody, Views, inline_views};

@@ -17,8 +17,8 @@ use crate::statement_tables::tables_of;
 use crate::table_statement::is_for_script;
 use crate::words::{blank, leading_words};
 
-pub(crate) use copy::copy_options;
 pub use copy::{Copied, Export};
+pub(crate) use copy::{copy_options, is_copy_from};
 pub use job::ScriptJob;
 pub use named_queries::{KEEP_SPELLINGS, NamedQueries, NamingOutcome, TableCopy};
 pub use table_write::TableWrite;

@@ -6,6 +6,8 @@
 mod alter;
 mod altered_rows;
 mod columns;
+mod copy_from;
+mod declared_rules;
 mod definitions;
 mod live;
 mod maintenance;
@@ -15,6 +17,7 @@ mod parser;
 mod qualifiers;
 mod row_change;
 mod row_queries;
+mod target_definition;
 #[cfg(test)]
 mod tests;
 mod tree;
@@ -29,6 +32,7 @@ use shoal_types::{Error, LiveKind, Result};
 pub use self::alter::{AlterTable, Rename, TableChange};
 pub use self::altered_rows::ColumnSource;
 pub use self::columns::DeclaredColumns;
+pub use self::declared_rules::{DeclaredCheck, DeclaredRules};
 pub use self::live::{CreateLive, LiveBody};
 pub use self::may_write::may_write;
 pub use self::new_values::AssignedColumn;
@@ -37,6 +41,7 @@ pub use self::parser::parse_table_statement;
 pub use self::row_change::RowChange;
 pub(crate) use self::row_change::is_alias_of_target;
 pub use self::row_queries::{MatchHandling, RowAction, TARGET_TABLE};
+pub use self::target_definition::{TargetColumn, TargetDefinition};
 pub(crate) use self::tree::{alias, call, cast, derived_table, select, table, text};
 use crate::statement::check_query;
 use crate::table_name::TableName;
@@ -57,6 +62,7 @@ pub enum TableAction {
     CreateSchema {
         if_not_exists: bool,
     },
+    /// INSERT, and COPY … FROM.
     Insert(Box<Insert>),
     /// DELETE, TRUNCATE, UPDATE and MERGE.
     ChangeRows(Box<RowChange>),
@@ -170,6 +176,8 @@ pub struct CreateView {
 pub struct Insert {
     pub overwrites: bool,
     pub columns: InsertColumns,
+    /// Whether it is a COPY of CSV that does not say HEADER.
+    pub may_have_header: bool,
     query: Box<Query>,
 }
 
@@ -178,6 +186,7 @@ pub struct Insert {
 pub enum InsertColumns {
     ByPosition,
     ByName,
+    /// Empty for `DEFAULT VALUES`.
     Listed(Vec<String>),
 }
 
@@ -259,6 +268,7 @@ impl TableStatement {
         };
         let mut query = query.ok_or_else(|| Error::bug(format!("a statement about {} has no {part:?}", self.name)))?;
         if matches!(self.action, TableAction::CreateTable(_) | TableAction::Insert(_) | TableAction::ChangeRows(_)) {
+            new_values::clear_defaults(&mut query);
             new_values::keep_digits(&mut query)?;
         }
         check_query(Statement::Statement(Box::new(ast::Statement::Query(query))))

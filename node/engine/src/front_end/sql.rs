@@ -13,9 +13,9 @@ use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_optimizer::{analyze, volatile};
 use shoal_sql::{
-    ColumnsByTable, HiddenColumns, Parameters, ParsedStatement, QueryPart, Session, StatementKind, TableRef, Views,
-    bind_names, bind_session_functions, desugar, inline_views, mark_decimal_literals, parse_table_statement,
-    parse_with, table_refs,
+    ColumnsByTable, HiddenColumns, Parameters, ParsedStatement, QueryPart, Session, StatementKind, TableRef,
+    TargetDefinition, Views, bind_names, bind_session_functions, desugar, inline_views, mark_decimal_literals,
+    parse_table_statement, parse_with, table_refs,
 };
 use shoal_tables::table::{PathReference, ReadOptions};
 use shoal_types::{Error, QuerySource, Result};
@@ -47,11 +47,13 @@ pub(crate) struct QueryDerivation {
     /// Which query of a statement about a table it is.
     pub part: Option<QueryPart>,
     pub views: Views,
+    /// The table that the statement writes.
+    pub target: TargetDefinition,
 }
 
 impl QueryDerivation {
     pub(crate) fn of(part: QueryPart) -> Self {
-        Self { part: Some(part), views: Views::new() }
+        Self { part: Some(part), ..Self::default() }
     }
 
     /// For the query in a CREATE VIEW.
@@ -81,7 +83,8 @@ impl SqlQuery {
             None => parse_with(&text, &parameters)?,
             Some(part) => {
                 let whole = parse_table_statement(&text, &parameters)?;
-                let whole = whole.ok_or_else(|| Error::invalid("the statement is not about a table", ""))?;
+                let mut whole = whole.ok_or_else(|| Error::invalid("the statement is not about a table", ""))?;
+                whole.complete_for(&derivation.target)?;
                 ParsedStatement { statement: whole.query(part)?, kind: StatementKind::Query }
             }
         };

@@ -253,7 +253,7 @@ impl PhysicalExtensionCodec for ShoalCodec {
             }
             EncodedNode::Arguments(list) => Ok(Arc::new(ArgumentsExec::new(list))),
             EncodedNode::Write(step) => match inputs {
-                [input] => Ok(Arc::new(WriteExec::new(step.into(), Arc::clone(input), self.runner.clone()))),
+                [input] => Ok(Arc::new(WriteExec::try_new(step.into(), Arc::clone(input), self.runner.clone())?)),
                 _ => internal_err!("a write has one input"),
             },
             EncodedNode::Pipe { pipe, answer } => match inputs {

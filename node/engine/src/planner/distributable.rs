@@ -41,6 +41,7 @@ const KNOWN: &[(&str, &str)] = &[
     ("PublishExec", "publish"),
     ("RecordScanExec", "scan"),
     ("RollupExec", ""),
+    ("RulesExec", "rules"),
     ("SortExec", "sort"),
     ("SortExec(TopK)", "top rows"),
     ("SortMergeJoinExec", "join"),

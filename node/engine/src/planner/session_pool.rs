@@ -94,7 +94,7 @@ pub(crate) fn settle_types(state: &SessionState, plan: LogicalPlan) -> Result<Lo
 }
 
 /// Registers a table, and creates its catalog and schema if they are missing.
-pub(super) fn register(state: &SessionState, reference: TableReference, table: Arc<dyn TableProvider>) -> DfResult<()> {
+pub(crate) fn register(state: &SessionState, reference: TableReference, table: Arc<dyn TableProvider>) -> DfResult<()> {
     let defaults = &state.config_options().catalog;
     let resolved = reference.resolve(&defaults.default_catalog, &defaults.default_schema);
     let catalogs = state.catalog_list();

@@ -21,7 +21,8 @@ pub(super) async fn plan(request: &StatementRequest<'_>, alter: &AlterTable) -> 
     };
     let declares = !alter.columns.is_nullable.is_empty();
     let declared = if declares { declared_fields(request, &alter.columns).await? } else { Vec::new() };
-    let (mut draft, mut operations) = (TableDraft::new(request, &table.snapshot, declared)?, Vec::new());
+    let (mut draft, mut operations) =
+        (TableDraft::new(request, &table.snapshot, declared, &alter.columns.rules)?, Vec::new());
     for (position, change) in alter.changes.iter().enumerate() {
         operations.extend(draft.apply(position, change)?);
     }
@@ -31,9 +32,13 @@ pub(super) async fn plan(request: &StatementRequest<'_>, alter: &AlterTable) -> 
         [operation] => operation,
         _ => "ALTER TABLE",
     };
+    rows::check_defaults(&table, &draft).await?;
     let has_checked_rows = rows::check_nulls(request, &table, &draft).await?;
     if draft.rewrites {
         return rows::rewrite(request, &table, operation, draft).await;
+    }
+    if draft.may_break_rules {
+        return Box::pin(rows::check_in_place(request, &table, operation, draft)).await;
     }
     // Rows that come meanwhile are not checked.
     let isolation = if has_checked_rows { Isolation::Replaces } else { Isolation::BlindAppend };

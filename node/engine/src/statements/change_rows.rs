@@ -16,6 +16,7 @@ use shoal_tables::snapshot::ByteSource;
 use shoal_types::{Error, JobPlan, Result};
 
 use super::request::{ColumnMapping, StatementRequest, rows_in};
+use super::rules::target_definition;
 use super::same_choice::chooses_same_rows;
 use crate::planner::{FileSelection, PreparedQuery, Sink};
 use crate::writer::{ReadPartitions, several_matches};
@@ -49,7 +50,9 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     let columns: Vec<String> = snapshot.metadata.schema()?.fields().iter().map(|field| field.name().clone()).collect();
     let target = |only, with_row_ids| Some((&table, FileSelection { only, with_row_ids }));
     // A wrong statement fails before any row is read, and also if no row matches.
-    let mut checked = request.prepare(QueryPart::ChangedRows(columns.clone()), target(Some(&[]), false)).await?;
+    let definition = target_definition(&snapshot.metadata)?;
+    let mut checked =
+        request.prepare_for(definition, QueryPart::ChangedRows(columns.clone()), target(Some(&[]), false)).await?;
     if change.has_using() {
         let joined = request.prepare_like(&checked, QueryPart::JoinedTables, target(Some(&[]), false)).await?;
         request.schema_of(&joined).await?;
@@ -61,7 +64,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
         true => Some(request.prepare_like(&checked, QueryPart::TouchedFiles, target(None, true)).await?),
         false => None,
     };
-    let files = match &search {
+    let mut files = match &search {
         Some(search) if is_repeatable(request, search).await? => {
             let touched = touched_files(request, search).await?;
             if !change.deletes_all_matches() && touched.iter().any(|file| file.changes > file.changed_rows) {
@@ -82,6 +85,13 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
         None => FileChanges { searched: snapshot.files.clone(), ..FileChanges::default() },
     };
     let mut transaction = request.begin(change.operation, Some(snapshot), Isolation::ReadsTable);
+    // A feed takes the rows of a removed file for deleted only in a version without change data.
+    let records_changes =
+        snapshot.metadata.has_change_data_feed() && (transaction.pending.is_some() || !files.rewritten.is_empty());
+    if records_changes {
+        files.has_several_matches |= change.has_source() && !files.emptied.is_empty();
+        files.rewritten.append(&mut files.emptied);
+    }
     transaction.removed = [&files.rewritten[..], &files.emptied].concat();
     if transaction.removed.is_empty() && !change.inserts() && change.removes_rows() {
         return request.summary(Some(snapshot.version));
@@ -93,7 +103,9 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     let read = [files.rewritten, files.searched].concat();
     let query = request.prepare_like(&checked, part, target(Some(&read), needs_ids)).await?;
     let partitions = read_partitions(request, change, search.as_ref().unwrap_or(&query)).await?;
-    let write = request.table_write(&snapshot.metadata, mapping, transaction, rows_in(&files.emptied))?;
+    let describe = if change.assigns() { StatementRequest::table_write } else { StatementRequest::table_rewrite };
+    let mut write = describe(request, &snapshot.metadata, mapping, transaction, rows_in(&files.emptied))?;
+    write.files.records_changes = records_changes;
     request.job(&query, Sink::Write(write.reading(partitions).into())).await
 }
 

@@ -59,8 +59,10 @@ pub(super) async fn plan(request: &StatementRequest<'_>, copy: &CopyTo) -> Resul
         format,
         names,
         rows_max: None,
+        physical_schema: None,
+        records_changes: false,
     };
-    let write = WritePlan { files, destination: WriteDestination::Files { overwrites }, is_gathered: is_one_file };
+    let write = WritePlan::new(files, WriteDestination::Files { overwrites }, is_one_file);
     request.job(&query, Sink::Write(write.into())).await
 }
 

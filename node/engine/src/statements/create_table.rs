@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use arrow::datatypes::{Field, Schema};
 use shoal_arrow::type_names::sql_type_name;
-use shoal_delta::{DropEnd, Isolation, TableMetadata, checked_properties, storable_type};
+use shoal_delta::{DropEnd, Isolation, TableMetadata, storable_type};
 use shoal_sql::{CreateTable, DeclaredColumns, IfExists, QueryPart, StoredKind};
 use shoal_tables::spelling::store_spellings;
 use shoal_types::{Error, JobPlan, Result};
@@ -42,7 +42,10 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
         let what = format!("the table has the columns {}, and the query gives {}", names(&schema), names(given));
         return Err(Error::invalid(what, "give as many; they meet by position"));
     }
-    let metadata = metadata(request, create, &schema)?;
+    let mut metadata = metadata(request, create, &schema)?;
+    if let Some(columns) = &create.columns {
+        super::rules::declare_all(&mut metadata, request.name, columns).await?;
+    }
     if replaced.is_none() {
         request.catalog.new_home(&request.name.folder, StoredKind::Table).await?;
     }
@@ -72,7 +75,7 @@ fn metadata(request: &StatementRequest<'_>, create: &CreateTable, schema: &Schem
     let partition_columns = create.partition_columns.iter().map(as_declared).collect::<Result<_>>()?;
     let mut metadata = TableMetadata::new(&request.id, schema, partition_columns)?;
     metadata.comment.clone_from(&create.comment);
-    metadata.properties = checked_properties(&create.properties)?;
+    metadata.set_properties(&create.properties)?;
     Ok(metadata)
 }
 

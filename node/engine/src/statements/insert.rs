@@ -1,17 +1,18 @@
-//! `INSERT INTO` and `INSERT OVERWRITE`.
+//! `INSERT INTO`, `INSERT OVERWRITE` and `COPY … FROM`.
 
 use arrow::array::{RecordBatch, new_null_array};
 use arrow::datatypes::{FieldRef, Schema};
 use shoal_arrow::answer_reader::read_frames;
 use shoal_delta::Isolation;
 use shoal_ports::Records;
-use shoal_sql::{Insert, InsertColumns, QueryPart};
+use shoal_sql::{Insert, InsertColumns, QueryPart, TargetDefinition};
 use shoal_types::{Error, Format, JobPlan, LiveDefinition, LiveKind, Result};
 
-use super::request::{ColumnMapping, StatementRequest, names, rows_in};
+use super::request::{ColumnMapping, StatementRequest, find_column, names, rows_in};
+use super::rules::target_definition;
 use crate::catalog::CatalogEntry;
 use crate::live::{RowsWriter, columns_of, intake};
-use crate::planner::Sink;
+use crate::planner::{PreparedQuery, Sink};
 use crate::writer::{RowCounts, assign, change_summary};
 
 pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Result<JobPlan> {
@@ -23,9 +24,9 @@ pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Res
     }
     let snapshot = request.catalog.table(request.name).await?.snapshot;
     snapshot.check_writable(insert.overwrites)?;
-    let query = request.prepare(QueryPart::Rows, None).await?;
-    let given = request.schema_of(&query).await?;
     let schema = snapshot.metadata.schema()?;
+    let query = prepare_rows(request, insert, target_definition(&snapshot.metadata)?, &schema).await?;
+    let given = request.schema_of(&query).await?;
     let columns = map_columns(request, &insert.columns, &given, &schema)?;
     let query = request.assigned_rows(query, &given, &columns, &schema).await?;
     let isolation = if insert.overwrites { Isolation::ReadsTable } else { Isolation::BlindAppend };
@@ -41,7 +42,8 @@ pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Res
 
 /// Appends the rows to a source. They pass through the planner, so they must be few.
 async fn append(request: &StatementRequest<'_>, insert: &Insert, source: &LiveDefinition) -> Result<JobPlan> {
-    let (query, schema) = (request.prepare(QueryPart::Rows, None).await?, columns_of(source)?);
+    let schema = columns_of(source)?;
+    let query = prepare_rows(request, insert, TargetDefinition::default(), &schema).await?;
     let given = request.schema_of(&query).await?;
     let mapping = map_columns(request, &insert.columns, &given, &schema)?;
     let query = request.assigned_rows(query, &given, &mapping, &schema).await?;
@@ -69,6 +71,29 @@ async fn append(request: &StatementRequest<'_>, insert: &Insert, source: &LiveDe
     request.answer(&change_summary(&request.name.shown, Some(append), counts)?)
 }
 
+/// Unless a COPY says otherwise, a first line with the names of the table's columns is a header.
+async fn prepare_rows(
+    request: &StatementRequest<'_>,
+    insert: &Insert,
+    target: TargetDefinition,
+    table: &Schema,
+) -> Result<PreparedQuery> {
+    if insert.may_have_header {
+        let with_header = TargetDefinition { has_header: true, ..target.clone() };
+        let query = request.prepare_for(with_header, QueryPart::Rows, None).await?;
+        let given = request.schema_of(&query).await?;
+        match given.fields().iter().filter(|field| find_column(table, field.name()).is_some()).count() {
+            0 => {}
+            known if known == given.fields().len() => return Ok(query),
+            _ => {
+                let what = format!("the first line may be a header or a row: {}", names(&given));
+                return Err(Error::invalid(what, "say which, by (HEADER) or (HEADER false)"));
+            }
+        }
+    }
+    request.prepare_for(target, QueryPart::Rows, None).await
+}
+
 fn map_columns(
     request: &StatementRequest<'_>,
     columns: &InsertColumns,
@@ -81,7 +106,7 @@ fn map_columns(
         InsertColumns::ByName => names_of(given),
         InsertColumns::Listed(listed) => listed.clone(),
     };
-    if targets.len() != given.fields().len() {
+    if !targets.is_empty() && targets.len() != given.fields().len() {
         return Err(Error::invalid(
             format!(
                 "{} columns are inserted ({}), and there are {} values",

@@ -69,6 +69,6 @@ async fn plan_round(request: &StatementRequest<'_>, table: &CatalogTable, files:
     transaction.removed = files;
     let columns = snapshot.metadata.schema()?.fields().len();
     let mapping = ColumnMapping { action: Some(columns), ..ColumnMapping::in_order(columns) };
-    let write = WritePlan { is_gathered, ..request.table_write(&snapshot.metadata, mapping, transaction, 0)? };
+    let write = WritePlan { is_gathered, ..request.table_rewrite(&snapshot.metadata, mapping, transaction, 0)? };
     request.job(&query, Sink::Write(write.into())).await
 }

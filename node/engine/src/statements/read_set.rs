@@ -69,7 +69,7 @@ impl StatementRequest<'_> {
         if columns.is_empty() || own.iter().any(|read| read.delta.is_none()) {
             return Ok(ReadPartitions::All);
         }
-        Ok(Box::pin(self.scanned_partitions(query, &own, columns)).await.unwrap_or(ReadPartitions::All))
+        Box::pin(self.scanned_partitions(query, &own, columns)).await.unwrap_or(ReadPartitions::All).in_table(snapshot)
     }
 
     /// Collects the filters that the optimizer gives to the scans of these tables.

@@ -3,16 +3,16 @@
 use arrow::array::{ArrayRef, RecordBatch};
 use arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use shoal_arrow::error::planning_error;
-use shoal_arrow::schema_codec::encode_schema;
+use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_delta::{DataFile, Isolation, Snapshot, StreamProgress, TableMetadata, Transaction};
-use shoal_sql::{QueryPart, TableName};
+use shoal_sql::{QueryPart, TableName, TargetDefinition};
 use shoal_types::{Error, JobPlan, QuerySource, Result};
 
 use crate::catalog::Catalog;
 use crate::front_end::QueryDerivation;
 use crate::planner::{PreparedQuery, Sink, TargetFiles};
 use crate::writer::{
-    FileFormat, FileLayout, FileNames, ReadPartitions, RowCounts, WriteDestination, WritePlan, change_summary,
+    FileFormat, FileLayout, FileNames, ReadPartitions, RowCounts, RowRules, WriteDestination, WritePlan, change_summary,
 };
 
 /// A statement about one table, while it is planned.
@@ -64,6 +64,17 @@ impl<'a> StatementRequest<'a> {
         Ok(Box::pin(self.catalog.prepare_sql(self.source, QueryDerivation::of(part), target)).await?.0)
     }
 
+    /// Prepares a query that gives rows to a table, with its defaults.
+    pub(super) async fn prepare_for(
+        &self,
+        table: TargetDefinition,
+        part: QueryPart,
+        target: Option<TargetFiles<'_>>,
+    ) -> Result<PreparedQuery> {
+        let derivation = QueryDerivation { target: table, ..QueryDerivation::of(part) };
+        Ok(Box::pin(self.catalog.prepare_sql(self.source, derivation, target)).await?.0)
+    }
+
     pub(super) async fn schema_of(&self, query: &PreparedQuery) -> Result<SchemaRef> {
         Box::pin(self.catalog.schema_of(query)).await
     }
@@ -71,6 +82,8 @@ impl<'a> StatementRequest<'a> {
     /// Plans the job that runs a query into a sink.
     pub(super) async fn job(&self, query: &PreparedQuery, mut sink: Sink) -> Result<JobPlan> {
         if let Sink::Write(write) = &mut sink {
+            write.rules.now_us = query.now_us;
+            write.rules.validate(&*decode_schema(&write.files.schema).map_err(planning_error)?).await?;
             Box::pin(self.add_reads(query, write)).await?;
             if let WriteDestination::Table { transaction, .. } = &write.destination
                 && let Some(place) = &transaction.pending
@@ -92,8 +105,25 @@ impl<'a> StatementRequest<'a> {
         self.answer(&change_summary(&self.name.shown, version, RowCounts::default())?)
     }
 
-    /// Describes how a query's rows become files of the table, and one commit.
+    /// Describes how a query's rows become files of the table, and one commit. They must obey its rules.
     pub(super) fn table_write(
+        &self,
+        metadata: &TableMetadata,
+        columns: ColumnMapping,
+        transaction: Transaction,
+        deleted: i64,
+    ) -> Result<WritePlan> {
+        metadata.refuse_identity()?;
+        let rules = RowRules::of(metadata, |at| columns.sources[at].is_some())?;
+        // Another statement of the transaction may write change data, and readers then heed nothing else.
+        let is_pending_append = transaction.pending.is_some() && transaction.removed.is_empty();
+        let mut write = WritePlan { rules, ..self.table_rewrite(metadata, columns, transaction, deleted)? };
+        write.files.records_changes = is_pending_append && metadata.has_change_data_feed();
+        Ok(write)
+    }
+
+    /// Like [`Self::table_write`], for rows that the table has already. They can break no rule.
+    pub(super) fn table_rewrite(
         &self,
         metadata: &TableMetadata,
         columns: ColumnMapping,
@@ -102,15 +132,18 @@ impl<'a> StatementRequest<'a> {
     ) -> Result<WritePlan> {
         let schema = metadata.schema()?;
         let partition_columns = metadata.partition_columns.iter().map(|name| self.column(&schema, name));
+        let physical = metadata.file_schema(transaction.column_mapping(metadata)?)?;
         let files = FileLayout {
             folder: self.catalog.home(&self.name.folder)?,
             schema: encode_schema(&schema).map_err(planning_error)?,
+            physical_schema: Some(encode_schema(&physical).map_err(planning_error)?),
             sources: columns.sources,
             action: columns.action,
             partition_columns: partition_columns.collect::<Result<_>>()?,
             format: FileFormat::of_tables(),
             names: FileNames::Unique(transaction.id.replace('-', "")),
             rows_max: None,
+            records_changes: false,
         };
         let destination = WriteDestination::Table {
             name: self.name.shown.clone(),
@@ -119,7 +152,7 @@ impl<'a> StatementRequest<'a> {
             keeps_other_partitions: false,
             read: ReadPartitions::All,
         };
-        Ok(WritePlan { files, destination, is_gathered: false })
+        Ok(WritePlan::new(files, destination, false))
     }
 
     /// Finds a column of the table, whatever its capitals.

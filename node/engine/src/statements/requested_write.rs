@@ -80,9 +80,19 @@ async fn plan_files(
         write.partition_by.iter().map(|name| request.column(&given, name)).collect::<Result<_>>()?;
     let ColumnMapping { sources, action } = ColumnMapping::in_order(given.fields().len());
     let (folder, names) = (folder.clone(), FileNames::Hadoop(request.id.clone()));
-    let files =
-        FileLayout { folder, schema, sources, action, partition_columns, format, names, rows_max: write.file_rows_max };
-    let write = WritePlan { files, destination: WriteDestination::Folder(mode), is_gathered: write.is_gathered };
+    let files = FileLayout {
+        folder,
+        schema,
+        sources,
+        action,
+        partition_columns,
+        format,
+        names,
+        rows_max: write.file_rows_max,
+        physical_schema: None,
+        records_changes: false,
+    };
+    let write = WritePlan::new(files, WriteDestination::Folder(mode), write.is_gathered);
     request.job(query, Sink::Write(write.into())).await
 }
 
@@ -109,10 +119,14 @@ async fn plan_table(
     let (given, removes) = (request.schema_of(query).await?, write.mode != WriteMode::Append);
     present.iter().try_for_each(|snapshot| snapshot.check_writable(removes))?;
     let kept = present.as_deref().filter(|_| write.mode != WriteMode::Replace);
-    let metadata = match kept {
+    let mut metadata = match kept {
         Some(snapshot) => kept_metadata(request, snapshot, write, adds_columns.then_some(&given))?,
         None => new_metadata(request, write, &given)?,
     };
+    // In Spark, `overwriteSchema` replaces the columns alone.
+    if let Some(replaced) = present.as_ref().filter(|_| kept.is_none() && query.parsed.writes_by_path()) {
+        metadata.keep_checks_and_feed_of(&replaced.metadata);
+    }
     let (operation, isolation) = match kept {
         None if present.is_some() => ("REPLACE TABLE AS SELECT", Isolation::Replaces),
         // As Spark's Delta does. `DROP` tells by this that no name was created.

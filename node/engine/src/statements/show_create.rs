@@ -5,8 +5,8 @@ use std::sync::Arc;
 use arrow::array::StringArray;
 use arrow::datatypes::FieldRef;
 use shoal_arrow::type_names::sql_type_name;
-use shoal_delta::TableMetadata;
-use shoal_sql::{quoted_name, quoted_text};
+use shoal_delta::{ColumnRules, TableMetadata};
+use shoal_sql::{quoted_name, quoted_text, shown_check, shown_rule};
 use shoal_types::{JobPlan, Result};
 
 use super::request::{StatementRequest, batch};
@@ -24,20 +24,30 @@ pub(super) async fn plan(request: &StatementRequest<'_>) -> Result<JobPlan> {
 fn create_table(name: &str, metadata: &TableMetadata) -> Result<String> {
     let comment =
         |text: Option<&String>| text.map_or_else(String::new, |text| format!(" COMMENT {}", quoted_text(text)));
-    let column = |field: &FieldRef| {
-        let (name, data_type) = (quoted_name(field.name()), sql_type_name(field.data_type()));
+    let schema = metadata.schema()?;
+    let column = |(field, rules): (&FieldRef, ColumnRules)| {
+        let sized = rules.length().and(rules.sized_type).map(|sized| sized.to_uppercase());
+        let (name, data_type) = (quoted_name(field.name()), sized.unwrap_or_else(|| sql_type_name(field.data_type())));
         let not_null = if field.is_nullable() { "" } else { " NOT NULL" };
-        format!("  {name} {data_type}{not_null}{}", comment(field.metadata().get("comment")))
+        let default = rules.default.map(|text| format!(" DEFAULT {}", shown_rule(&text, &schema)));
+        let generation = rules.generation.map(|text| format!(" GENERATED ALWAYS AS ({})", shown_rule(&text, &schema)));
+        let value = default.or(generation).unwrap_or_default();
+        format!("  {name} {data_type}{not_null}{value}{}", comment(field.metadata().get("comment")))
     };
+    let mut lines: Vec<_> = schema.fields().iter().zip(metadata.column_rules()?).map(column).collect();
+    for (name, condition) in metadata.checks() {
+        lines.push(format!("  CONSTRAINT {} CHECK ({})", quoted_name(&name), shown_check(&condition, &schema)));
+    }
+    lines.extend(metadata.invariants()?.iter().map(|(_, text)| format!("  CHECK ({})", shown_check(text, &schema))));
     let clause = |words: &str, items: Vec<String>| match items.is_empty() {
         true => String::new(),
         false => format!(" {words} ({})", items.join(", ")),
     };
     let properties =
-        metadata.properties.iter().map(|(key, value)| format!("{} = {}", quoted_text(key), quoted_text(value)));
+        metadata.declared_properties().map(|(key, value)| format!("{} = {}", quoted_text(key), quoted_text(value)));
     Ok(format!(
         "CREATE TABLE {name} (\n{}\n){}{}{}",
-        metadata.schema()?.fields().iter().map(column).collect::<Vec<_>>().join(",\n"),
+        lines.join(",\n"),
         clause("PARTITIONED BY", metadata.partition_columns.iter().map(|name| quoted_name(name)).collect()),
         comment(metadata.comment.as_ref()),
         clause("TBLPROPERTIES", properties.collect()),

@@ -122,7 +122,7 @@ fn unrelated() -> ArrowError {
 }
 
 /// Returns the items that a slice of lists or maps refers to, and its offsets into those.
-fn used_items(offsets: &OffsetBuffer<i32>, items: &dyn Array) -> (OffsetBuffer<i32>, ArrayRef) {
+pub(super) fn used_items(offsets: &OffsetBuffer<i32>, items: &dyn Array) -> (OffsetBuffer<i32>, ArrayRef) {
     let (start, end) = (offsets[0] as usize, offsets[offsets.len() - 1] as usize);
     (OffsetBuffer::from_lengths(offsets.lengths()), items.slice(start, end - start))
 }

@@ -11,7 +11,7 @@ use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
-use shoal_delta::{DeltaLog, NewFile, PartitionTest, PartitionValues, Transaction};
+use shoal_delta::{DeltaLog, Isolation, NewFile, PartitionTest, PartitionValues, Transaction};
 use shoal_exec::programs::ProgramRunner;
 use shoal_ports::TableStore;
 use shoal_types::{Error, JobId, ProgramOutput, Result, wire};
@@ -82,7 +82,12 @@ pub(super) async fn commit(
             };
             let removed_rows = |it: &Transaction| it.removed.iter().filter_map(|file| file.live_rows).sum::<u64>();
             counts.deleted += narrowed.as_ref().map_or(*deleted, |it| removed_rows(it).cast_signed());
-            let transaction = narrowed.as_ref().unwrap_or(transaction);
+            let mut transaction = narrowed.unwrap_or_else(|| Transaction::clone(transaction));
+            // Without change data, a feed would show each rewritten row as deleted and inserted.
+            if write.files.records_changes && !files.is_empty() && files.iter().all(|it| !it.file.is_change_data()) {
+                transaction.isolation = Isolation::Rearranges;
+            }
+            let transaction = &transaction;
             let table = TableCommit { log: DeltaLog::new(Arc::clone(&store), folder), store, transaction, counts };
             let version = table.commit(runner, &was_read, files).await.map_err(external)?;
             change_summary(name, Some(version), counts).map_err(external)
@@ -211,11 +216,12 @@ impl TableCommit<'_> {
         self.log.check_store().await?;
         publish(&self.store, runner.output.task.job, self.log.folder(), &files).await?;
         in_place::check_present(&self.store, self.log.folder(), &files).await?;
-        let rows = files.iter().map(|it| it.rows).sum();
+        let data_files = files.iter().filter(|it| !it.file.is_change_data());
+        let (count, rows) = (data_files.clone().count(), data_files.map(|it| it.rows).sum());
         let added: Vec<NewFile> = files.into_iter().map(|it| it.file).collect();
         let RowCounts { inserted, updated, deleted } = self.counts;
         let metrics = [
-            ("numAddedFiles", added.len() as u64),
+            ("numAddedFiles", count as u64),
             ("numRemovedFiles", self.transaction.removed.len() as u64),
             ("numOutputRows", rows),
             ("numInsertedRows", inserted.unsigned_abs()),

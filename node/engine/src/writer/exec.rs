@@ -1,4 +1,4 @@
-//! The two operators of a write: one stores files, the other commits them.
+//! The operators of a write: they apply the table's rules, store files, and commit them.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,20 +13,23 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, Partitioning, PlanProperties,
 };
+use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_arrow::single_input_plan_methods;
 use shoal_exec::programs::ProgramRunner;
+use shoal_optimizer::volatile;
 use shoal_types::{Result, wire};
 
 use super::commit::{answer_schema, commit};
 use super::files::write_partition;
-use super::{FileLayout, WritePlan};
+use super::{FileLayout, RulesStep, WritePlan};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum WriteStep {
     Files(FileLayout),
     Commit(WritePlan),
+    Rules(RulesStep),
 }
 
 /// Performs one step of a write on each partition of its input.
@@ -40,10 +43,15 @@ pub(crate) struct WriteExec {
 }
 
 impl WriteExec {
-    pub(crate) fn new(step: Arc<WriteStep>, input: Arc<dyn ExecutionPlan>, runner: Option<Arc<ProgramRunner>>) -> Self {
+    pub(crate) fn try_new(
+        step: Arc<WriteStep>,
+        input: Arc<dyn ExecutionPlan>,
+        runner: Option<Arc<ProgramRunner>>,
+    ) -> DfResult<Self> {
         let schema = match step.as_ref() {
             WriteStep::Files(_) => reports_schema(),
             WriteStep::Commit(write) => answer_schema(&write.destination),
+            WriteStep::Rules(rules) => rules.output_schema()?,
         };
         let properties = Arc::new(PlanProperties::new(
             EquivalenceProperties::new(schema),
@@ -51,7 +59,7 @@ impl WriteExec {
             EmissionType::Final,
             Boundedness::Bounded,
         ));
-        Self { step, input, runner, properties }
+        Ok(Self { step, input, runner, properties })
     }
 }
 
@@ -62,7 +70,9 @@ fn reports_schema() -> SchemaRef {
 
 impl DisplayAs for WriteExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (WriteStep::Files(files) | WriteStep::Commit(WritePlan { files, .. })) = self.step.as_ref();
+        let (WriteStep::Files(files)
+        | WriteStep::Commit(WritePlan { files, .. })
+        | WriteStep::Rules(RulesStep { files, .. })) = self.step.as_ref();
         write!(f, "{}: {:?}", self.name(), files.folder)
     }
 }
@@ -72,6 +82,7 @@ impl ExecutionPlan for WriteExec {
         match self.step.as_ref() {
             WriteStep::Files(_) => "WriteExec",
             WriteStep::Commit(_) => "CommitExec",
+            WriteStep::Rules(_) => "RulesExec",
         }
     }
 
@@ -80,7 +91,7 @@ impl ExecutionPlan for WriteExec {
     }
 
     single_input_plan_methods!(input, |this, input| {
-        Ok(Arc::new(Self::new(Arc::clone(&this.step), input, this.runner.clone())))
+        Ok(Arc::new(Self::try_new(Arc::clone(&this.step), input, this.runner.clone())?))
     });
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
@@ -89,15 +100,21 @@ impl ExecutionPlan for WriteExec {
         let (step, input) = (Arc::clone(&self.step), self.input.execute(partition, Arc::clone(&context))?);
         let partitions = self.properties.partitioning.partition_count();
         let output = async move {
-            match step.as_ref() {
+            let answer = match step.as_ref() {
+                WriteStep::Rules(rules) => {
+                    // The query's own calls of random() have the task's seed.
+                    let seed = !volatile::seed(runner.output.task) ^ ((partition as u64) << 32);
+                    return rules.clone().run(seed, input).await.map(StreamExt::boxed);
+                }
                 WriteStep::Files(layout) => {
                     let written = write_partition(layout, &runner, (partition, partitions), input).await?;
                     let reports = written.iter().map(wire::encode).collect::<Result<Vec<_>>>().map_err(external)?;
                     Ok(RecordBatch::try_new(reports_schema(), vec![Arc::new(BinaryArray::from_iter_values(reports))])?)
                 }
                 WriteStep::Commit(write) => commit(write, (&runner, &context), input).await,
-            }
+            };
+            Ok(stream::iter([answer]).boxed())
         };
-        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), futures::stream::once(output))))
+        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), stream::once(output).try_flatten())))
     }
 }

@@ -3,7 +3,7 @@
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, BooleanArray, RecordBatch, new_null_array};
+use arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Int64Array, RecordBatch, new_null_array};
 use arrow::compute::{cast, filter_record_batch, partition};
 use arrow::datatypes::{DataType, Int64Type, SchemaRef};
 use arrow::ipc::writer::StreamWriter;
@@ -16,7 +16,9 @@ use futures::{SinkExt, StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_arrow::schema_codec::decode_schema;
-use shoal_delta::{NewFile, file_statistics, partition_folder, partition_value, plain_partition_value};
+use shoal_delta::{
+    CHANGE_DATA_FOLDER, NewFile, file_statistics, partition_folder, partition_value, plain_partition_value,
+};
 use shoal_exec::programs::ProgramRunner;
 use shoal_formats::hive::FolderEscapes;
 use shoal_sql::RowAction;
@@ -24,8 +26,10 @@ use shoal_types::{Error, Manifest, Result, is_remote_url};
 use uuid::Uuid;
 
 use super::assign::assign;
+use super::change_data::{changed_rows, with_change_type};
 use super::commit::RowCounts;
 use super::encoder::FileEncoder;
+use super::physical_names::with_physical_names;
 use super::{FileLayout, FileNames, in_place};
 
 /// A file is closed once it has this many bytes.
@@ -69,10 +73,18 @@ pub(super) async fn write_partition(
     mut input: SendableRecordBatchStream,
 ) -> DfResult<Vec<WriteReport>> {
     let mut files = FileWriter::new(layout, runner, format!("{partition:05}"))?;
+    let mut changes = layout.records_changes.then(|| files.for_change_data());
     let (mut counts, mut few, mut few_bytes) = (RowCounts::default(), Vec::new(), 0);
     let mut has_few = layout.partition_columns.is_empty();
     while let Some(rows) = input.try_next().await? {
-        let rows = conform(&written_rows(rows, layout.action, &mut counts)?, layout, &files.schema)?;
+        if let Some(changes) = &mut changes {
+            let changed = changed_rows(&rows, &actions_of(&rows, layout.action)?)?;
+            if changed.num_rows() > 0 {
+                let sources: Vec<_> = (0..changed.num_columns()).map(Some).collect();
+                changes.write(&conform(&changed, &sources, &changes.schema)?).await?;
+            }
+        }
+        let rows = conform(&written_rows(rows, layout.action, &mut counts)?, &layout.sources, &files.schema)?;
         if has_few {
             few_bytes += rows.get_array_memory_size();
             has_few = few_bytes < FEW_ROWS_BYTES.min(HANDED_OVER_BYTES_MAX / partitions.max(1));
@@ -90,29 +102,40 @@ pub(super) async fn write_partition(
         few.iter().try_for_each(|rows| stream.write(rows))?;
         written.push(WriteReport::FewRows(stream.into_inner()?.into()));
     }
-    written.extend(files.finish().await?.into_iter().map(|file| WriteReport::File(Box::new(file))));
+    for files in [files].into_iter().chain(changes) {
+        written.extend(files.finish().await?.into_iter().map(|file| WriteReport::File(Box::new(file))));
+    }
     Ok(written)
 }
 
 /// Counts rows by their action, and returns those that are written.
 fn written_rows(rows: RecordBatch, action: Option<usize>, counts: &mut RowCounts) -> DfResult<RecordBatch> {
-    let Some(action) = action else {
+    if action.is_none() {
         counts.inserted += rows.num_rows() as i64;
         return Ok(rows);
-    };
-    let actions = cast(rows.column(action), &DataType::Int64)?;
-    let actions = actions.as_primitive::<Int64Type>().values();
-    let count = |action: RowAction| actions.iter().filter(|code| **code == action as i64).count() as i64;
+    }
+    let actions = actions_of(&rows, action)?;
+    let count = |action: RowAction| is_among(&actions, &[action]).true_count() as i64;
     let (inserted, updated, deleted) = (count(RowAction::Insert), count(RowAction::Update), count(RowAction::Delete));
     counts.add(RowCounts { inserted, updated, deleted });
-    let is_written = |code: &i64| *code != RowAction::Delete as i64 && *code != RowAction::Skip as i64;
-    Ok(filter_record_batch(&rows, &BooleanArray::from(actions.iter().map(is_written).collect::<Vec<_>>()))?)
+    Ok(filter_record_batch(&rows, &is_among(&actions, &[RowAction::Keep, RowAction::Insert, RowAction::Update]))?)
+}
+
+pub(super) fn actions_of(rows: &RecordBatch, action: Option<usize>) -> DfResult<Int64Array> {
+    Ok(match action {
+        Some(at) => cast(rows.column(at), &DataType::Int64)?.as_primitive::<Int64Type>().clone(),
+        None => Int64Array::from_value(RowAction::Insert as i64, rows.num_rows()),
+    })
+}
+
+pub(super) fn is_among(actions: &Int64Array, wanted: &[RowAction]) -> BooleanArray {
+    BooleanArray::from_unary(actions, |code| wanted.iter().any(|action| *action as i64 == code))
 }
 
 /// Gives rows the columns and types of the table.
-fn conform(rows: &RecordBatch, layout: &FileLayout, schema: &SchemaRef) -> DfResult<RecordBatch> {
-    let mut columns = Vec::with_capacity(layout.sources.len());
-    for (field, source) in schema.fields().iter().zip(&layout.sources) {
+pub(super) fn conform(rows: &RecordBatch, sources: &[Option<usize>], schema: &SchemaRef) -> DfResult<RecordBatch> {
+    let mut columns = Vec::with_capacity(sources.len());
+    for (field, source) in schema.fields().iter().zip(sources) {
         let values = match source {
             Some(at) => assign(rows.column(*at), field.data_type(), field.name()).map_err(external)?,
             None => new_null_array(field.data_type(), rows.num_rows()),
@@ -133,6 +156,8 @@ pub(super) struct FileWriter<'a> {
     /// Tells this writer's files from those of other tasks.
     label: String,
     pub schema: SchemaRef,
+    physical_schema: SchemaRef,
+    is_change_data: bool,
     /// The columns that are in the files.
     stored_columns: Vec<usize>,
     open: Option<OpenFile>,
@@ -156,24 +181,42 @@ impl<'a> FileWriter<'a> {
     pub(super) fn new(layout: &'a FileLayout, runner: &'a ProgramRunner, label: String) -> DfResult<Self> {
         let schema = decode_schema(&layout.schema)?;
         let stored_columns = (0..schema.fields().len()).filter(|at| !layout.partition_columns.contains(at)).collect();
-        Ok(Self { layout, runner, label, schema, stored_columns, open: None, finished: Vec::new() })
+        let physical_schema =
+            layout.physical_schema.as_deref().map_or_else(|| Ok(Arc::clone(&schema)), decode_schema)?;
+        let (is_change_data, open, finished) = Default::default();
+        Ok(Self { layout, runner, label, schema, physical_schema, is_change_data, stored_columns, open, finished })
+    }
+
+    /// A writer for the same task's part of the change data feed.
+    fn for_change_data(&self) -> Self {
+        Self {
+            label: self.label.clone(),
+            schema: with_change_type(&self.schema),
+            physical_schema: with_change_type(&self.physical_schema),
+            is_change_data: true,
+            stored_columns: [&self.stored_columns[..], &[self.schema.fields().len()]].concat(),
+            open: None,
+            finished: Vec::new(),
+            ..*self
+        }
     }
 
     /// Writes rows that have the table's columns. Even no rows begin a file, unless there are partitions.
     pub(super) async fn write(&mut self, rows: &RecordBatch) -> DfResult<()> {
         let keys: Vec<ArrayRef> = self.layout.partition_columns.iter().map(|at| Arc::clone(rows.column(*at))).collect();
-        let stored = rows.project(&self.stored_columns)?;
+        let stored = with_physical_names(rows, &self.physical_schema)?.project(&self.stored_columns)?;
         if keys.is_empty() {
             return self.write_run(Vec::new(), &stored).await;
         }
         let serialise = if self.has_log() { partition_value } else { plain_partition_value };
         for run in partition(&keys)?.ranges() {
-            let value = |(key, name): (&ArrayRef, String)| {
+            let value = |(key, at): (&ArrayRef, &usize)| {
+                let name = self.schema.field(*at).name();
                 serialise(key, run.start).map_err(|error| {
                     external(Error::invalid(format!("the partition column {name}: {error}"), error.hint()))
                 })
             };
-            let values = keys.iter().zip(self.partition_names()).map(value).collect::<DfResult<_>>()?;
+            let values = keys.iter().zip(&self.layout.partition_columns).map(value).collect::<DfResult<_>>()?;
             self.write_run(values, &stored.slice(run.start, run.len())).await?;
         }
         Ok(())
@@ -190,7 +233,7 @@ impl<'a> FileWriter<'a> {
     }
 
     fn partition_names(&self) -> Vec<String> {
-        self.layout.partition_columns.iter().map(|at| self.schema.field(*at).name().clone()).collect()
+        self.layout.partition_columns.iter().map(|at| self.physical_schema.field(*at).name().clone()).collect()
     }
 
     /// Names the folder of files without a log. Readers take the values from it, so it cannot be shortened.
@@ -251,7 +294,9 @@ impl<'a> FileWriter<'a> {
             FileNames::Hadoop(_) => self.plain_folder(FolderEscapes::Hive, &partition_values)?,
             _ => self.plain_folder(FolderEscapes::Portable, &partition_values)?,
         };
-        let part = format!("{folder}part-{}-{:04}", self.label, self.finished.len());
+        let start =
+            if self.is_change_data { format!("{CHANGE_DATA_FOLDER}/{folder}cdc") } else { format!("{folder}part") };
+        let part = format!("{start}-{}-{:04}", self.label, self.finished.len());
         let path = match &self.layout.names {
             // It gets its name at once, so no other file may ever have that. Another plan repeats attempt numbers.
             FileNames::Unique(id) if is_remote_url(&self.layout.folder) => {
@@ -300,7 +345,7 @@ impl<'a> FileWriter<'a> {
         let _ = end.send(last);
         drop(body);
         let content = stored.join_unwind().await.unwrap_or(Err(Error::Cancelled)).map_err(external)?;
-        let footer = footer.filter(|_| matches!(self.layout.names, FileNames::Unique(_)));
+        let footer = footer.filter(|_| self.has_log() && !self.is_change_data);
         let statistics = footer.map(|footer| file_statistics(&footer, &schema)).unwrap_or_default();
         let partition_values = self.partition_names().into_iter().zip(partition_values).collect();
         let file = NewFile { path, bytes: content.bytes, partition_values, statistics };

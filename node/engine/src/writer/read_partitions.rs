@@ -16,7 +16,8 @@ use datafusion::physical_expr::create_physical_expr;
 use datafusion_proto::bytes::Serializeable;
 use serde::{Deserialize, Serialize};
 use shoal_arrow::schema_codec::{decode_schema, encode_schema};
-use shoal_delta::{DataFile, PartitionValues};
+use shoal_delta::{DataFile, PartitionValues, Snapshot};
+use shoal_types::Result;
 
 use crate::session::functions;
 
@@ -32,6 +33,8 @@ pub(crate) enum ReadPartitions {
 pub(crate) struct PartitionCondition {
     columns: Vec<u8>,
     condition: Bytes,
+    /// The names that the log has for the columns.
+    physical_names: BTreeMap<String, String>,
 }
 
 impl ReadPartitions {
@@ -40,9 +43,26 @@ impl ReadPartitions {
     /// The partitions that pass a condition on these columns.
     pub(crate) fn matching(columns: &Schema, condition: &Expr) -> Self {
         match (encode_schema(columns), condition.to_bytes()) {
-            (Ok(columns), Ok(condition)) => Self::Matching(vec![PartitionCondition { columns, condition }]),
+            (Ok(columns), Ok(condition)) => {
+                Self::Matching(vec![PartitionCondition { columns, condition, physical_names: BTreeMap::new() }])
+            }
             _ => Self::All,
         }
+    }
+
+    /// Lets the conditions find their columns in a table with column mapping.
+    pub(crate) fn in_table(mut self, table: &Snapshot) -> Result<Self> {
+        let (schema, physical) = (table.metadata.schema()?, table.metadata.physical_schema(table.column_mapping()?)?);
+        let names = schema
+            .fields()
+            .iter()
+            .zip(physical.fields())
+            .map(|(it, stored)| (it.name().clone(), stored.name().clone()));
+        let names: BTreeMap<_, _> = names.filter(|(name, _)| table.metadata.partition_columns.contains(name)).collect();
+        if let Self::Matching(conditions) = &mut self {
+            conditions.iter_mut().for_each(|condition| condition.physical_names.clone_from(&names));
+        }
+        Ok(self)
     }
 
     pub(crate) fn union(self, other: Self) -> Self {
@@ -75,7 +95,8 @@ impl PartitionCondition {
     fn passes(&self, values: &PartitionValues, context: &TaskContext) -> DfResult<bool> {
         let schema = decode_schema(&self.columns)?;
         let column = |field: &FieldRef| -> DfResult<ArrayRef> {
-            let value = values.iter().find(|(name, _)| name.eq_ignore_ascii_case(field.name()));
+            let physical = self.physical_names.get(field.name()).unwrap_or(field.name());
+            let value = values.iter().find(|(name, _)| name.eq_ignore_ascii_case(physical));
             let (_, text) = value.ok_or_else(|| exec_datafusion_err!("a file has no value of {}", field.name()))?;
             let text = StringArray::from(vec![text.as_deref().filter(|text| !text.is_empty())]);
             Ok(cast_with_options(&text, field.data_type(), &CastOptions { safe: false, ..Default::default() })?)

@@ -123,13 +123,17 @@ async fn what_is_not_read_is_refused_by_name() {
 #[tokio::test]
 async fn only_features_in_use_stop_a_writer() {
     let mapped = json!({ "delta.columnMapping.id": 1, "delta.columnMapping.physicalName": "col-1" });
+    for (feature, properties, column) in [
+        ("columnMapping", json!({ "delta.columnMapping.mode": "name" }), mapped),
+        ("checkConstraints", json!({ "delta.constraints.positive": "n > 0" }), json!({})),
+        ("generatedColumns", json!({}), json!({ "delta.generationExpression": "1" })),
+        ("changeDataFeed", json!({ "delta.enableChangeDataFeed": "true" }), json!({})),
+    ] {
+        assert_eq!(foreign(&[feature], properties, column, &[]).latest().await.check_writable(true), Ok(()));
+    }
     let cases = [
         ("futureWriting", json!({}), json!({}), "futureWriting", false),
-        ("columnMapping", json!({ "delta.columnMapping.mode": "name" }), mapped, "column mapping", false),
-        ("checkConstraints", json!({ "delta.constraints.positive": "n > 0" }), json!({}), "'positive'", false),
-        ("generatedColumns", json!({}), json!({ "delta.generationExpression": "1" }), "generated", false),
         ("appendOnly", json!({ "delta.appendOnly": "true" }), json!({}), "append-only", true),
-        ("changeDataFeed", json!({ "delta.enableChangeDataFeed": "true" }), json!({}), "change data feed", true),
     ];
     for (feature, properties, column, named, may_append) in cases {
         let snapshot = foreign(&[feature], properties, column, &[]).latest().await;
@@ -149,9 +153,10 @@ async fn settings_count_in_any_capitals() {
     };
     assert_eq!((mapping("NAME").await, mapping("Id").await), (Ok(ColumnMapping::Name), Ok(ColumnMapping::Id)));
     assert!(mapping("other").await.unwrap_err().to_string().contains("'other'"));
-    for properties in [json!({ "DELTA.APPENDONLY": "True" }), json!({ "Delta.Constraints.positive": "n > 0" })] {
-        assert!(foreign(&[], properties, json!({}), &[]).latest().await.check_writable(true).is_err());
-    }
+    let properties = json!({ "DELTA.APPENDONLY": "True", "Delta.Constraints.positive": "n > 0" });
+    let snapshot = foreign(&[], properties, json!({}), &[]).latest().await;
+    assert!(snapshot.check_writable(true).is_err());
+    assert_eq!(snapshot.metadata.checks(), [("positive".into(), "n > 0".into())]);
     let properties = json!({ "delta.deletedfileretentionduration": "INTERVAL 1 Day 30 MINUTES" });
     assert_eq!(foreign(&[], properties, json!({}), &[]).latest().await.metadata.file_retention_ms(), Ok(88_200_000));
 }

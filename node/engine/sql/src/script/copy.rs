@@ -5,7 +5,6 @@ use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 use shoal_types::{Error, Result};
 
 use super::{Cursor, ScriptStatement};
-use crate::foreign_clauses::LOAD_HINT;
 use crate::words::{blank, is_word, leading_words};
 
 const USAGE: &str = "for example: COPY (SELECT * FROM 'a.csv') TO 'b.parquet'; COPY 'a.csv' TO 'b' (FORMAT parquet)";
@@ -45,11 +44,11 @@ impl TryFrom<Export> for Copied {
     }
 }
 
-/// Parses a COPY statement; returns `None` for other statements.
+/// Parses a COPY … TO; returns `None` for other statements.
 pub(super) fn export(statement: &ScriptStatement) -> Result<Option<Export>> {
     let sql = &statement.sql;
     let begin = match &leading_words(sql, 1)[..] {
-        [(word, end)] if word == "COPY" => *end,
+        [(word, end)] if word == "COPY" && !is_copy_from(sql) => *end,
         _ => return Ok(None),
     };
     let tokens = Tokenizer::new(&GenericDialect {}, sql).tokenize_with_location();
@@ -57,7 +56,7 @@ pub(super) fn export(statement: &ScriptStatement) -> Result<Option<Export>> {
     tokens.retain(|token| !matches!(token.token, Token::Whitespace(_) | Token::EOF));
     // The last TO before a string belongs to COPY; earlier ones belong to the query.
     let to = tokens.windows(2).rposition(|pair| is_word(&pair[0].token, "TO") && text_of(&pair[1].token).is_some());
-    let Some(to) = to else { return Err(without_target(&tokens)) };
+    let Some(to) = to else { return Err(wrong("COPY wants TO or FROM, and a file's name in quotes".into())) };
     let end = Cursor { text: sql, at: 0, line: 1, column: 1 }.find(tokens[to].span.start);
     let source = &sql[begin..end];
     let mut query = blank(&sql[..begin]);
@@ -74,14 +73,19 @@ pub(super) fn export(statement: &ScriptStatement) -> Result<Option<Export>> {
     }))
 }
 
-/// Words the error of a COPY that names no file to write. In other dialects, COPY also loads a table.
-fn without_target(tokens: &[TokenWithSpan]) -> Error {
-    let has = |word: &str| tokens.iter().any(|token| is_word(&token.token, word));
-    let is_query = tokens.get(1).is_some_and(|token| token.token == Token::LParen);
-    match has("FROM") && !is_query {
-        true => Error::invalid("COPY … FROM is not supported", LOAD_HINT),
-        false => wrong("COPY wants TO and a file's name in quotes".into()),
+/// Whether a statement is a COPY that loads a table.
+pub(crate) fn is_copy_from(sql: &str) -> bool {
+    if leading_words(sql, 1).first().is_none_or(|(word, _)| word != "COPY") {
+        return false;
     }
+    let tokens = Tokenizer::new(&GenericDialect {}, sql).tokenize().unwrap_or_default();
+    let mut tokens = tokens.iter().filter(|token| !matches!(token, Token::Whitespace(_)));
+    let mut depth = 0_i64;
+    let direction = tokens.find(|token| {
+        depth += i64::from(**token == Token::LParen) - i64::from(**token == Token::RParen);
+        depth == 0 && (is_word(token, "FROM") || is_word(token, "TO"))
+    });
+    direction.is_some_and(|word| is_word(word, "FROM"))
 }
 
 /// Reads `[WITH] (NAME value, NAME (value, …), NAME)`, PostgreSQL's older `CSV HEADER DELIMITER AS ';'`, and
@@ -167,7 +171,8 @@ mod tests {
         check("COPY 'x.csv' TO 'y' (FORMAT PARQUET)", Some(("FROM 'x.csv'", "y", Some("parquet"))));
         check("COPY t TO 'y' WITH (FORMAT 'csv', HEADER true)", Some(("FROM t", "y", Some("csv"))));
         check("COPY t TO 'y' STORED AS JSON", Some(("FROM t", "y", Some("json"))));
-        for wrong in ["COPY t FROM 'x'", "COPY t TO y", "COPY t TO 'y' (DELIMITER ';')"] {
+        check("COPY t FROM 'x'", None);
+        for wrong in ["COPY t TO y", "COPY t TO 'y' (DELIMITER ';')"] {
             assert!(statements(wrong)[0].copied().is_err(), "{wrong}");
         }
     }

@@ -44,7 +44,7 @@ impl TableWrite {
 
     /// Recognizes a statement that changes the rows or columns of such a table, or drops it.
     pub(super) fn of(statement: &ScriptStatement) -> Option<Self> {
-        const VERBS: [&str; 7] = ["INSERT", "DELETE", "TRUNCATE", "UPDATE", "MERGE", "ALTER", "DROP"];
+        const VERBS: [&str; 8] = ["INSERT", "DELETE", "TRUNCATE", "UPDATE", "MERGE", "ALTER", "DROP", "COPY"];
         const BEFORE_NAME: [&str; 6] = ["OVERWRITE", "INTO", "FROM", "TABLE", "VIEW", "IF EXISTS"];
         let sql = &statement.sql;
         let tokens = Tokenizer::new(&ShoalDialect, sql).tokenize_with_location().ok()?;
@@ -55,7 +55,7 @@ impl TableWrite {
         let verb = *VERBS.iter().find(|verb| take_words(parser, verb))?;
         BEFORE_NAME.iter().for_each(|words| _ = take_words(parser, words));
         let (name, next) = (parser.parse_identifier().ok()?, parser.peek_token().token);
-        if next == Token::Period {
+        if next == Token::Period || verb == "COPY" && !super::is_copy_from(sql) {
             return None;
         }
         let mut cursor = Cursor { text: sql, at: 0, line: 1, column: 1 };

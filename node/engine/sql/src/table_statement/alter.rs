@@ -9,12 +9,12 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::definitions::property_key;
 use super::parser::{ParseResult, StatementParser, refuse, values_of};
-use super::{DeclaredColumns, TableAction};
+use super::{DeclaredCheck, DeclaredColumns, TableAction};
 use crate::limits::checked;
 use crate::table_name::{TableName, is_bare, normalized_path};
 
-const CHANGES: &str =
-    "it can RENAME TO, SET SCHEMA, ADD, DROP, RENAME or ALTER a COLUMN, and SET or UNSET TBLPROPERTIES";
+const CHANGES: &str = "it can RENAME TO, SET SCHEMA, ADD, DROP, RENAME or ALTER a COLUMN, ADD or DROP a CONSTRAINT, \
+     and SET or UNSET TBLPROPERTIES";
 
 /// The changes of one ALTER TABLE. They take effect in their order, and as one commit.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -34,6 +34,9 @@ pub enum TableChange {
     SetType { column: String, declared: usize, using: Option<Box<Expr>> },
     SetNullable { column: String, is_nullable: bool },
     SetComment { column: String, text: String },
+    SetDefault { column: String, value: Option<Box<Expr>> },
+    AddCheck(DeclaredCheck),
+    DropCheck { name: String, if_exists: bool },
     SetProperties(BTreeMap<String, String>),
     UnsetProperties { keys: Vec<String>, if_exists: bool },
 }
@@ -105,6 +108,10 @@ impl StatementParser {
             return self.added_columns(alter);
         } else if self.take("DROP PARTITION") || self.take("DROP IF EXISTS PARTITION") {
             return refuse("DROP PARTITION is not supported", "say DELETE FROM … WHERE, which rewrites no file for it");
+        } else if self.take("DROP CONSTRAINT") {
+            let (if_exists, name) = (self.take("IF EXISTS"), self.inner.parse_identifier()?.value);
+            self.dependents();
+            TableChange::DropCheck { name, if_exists }
         } else if self.take("DROP") {
             return self.dropped_columns(alter);
         } else if self.take("RENAME TO") || self.take("SET SCHEMA") {
@@ -137,6 +144,7 @@ impl StatementParser {
         }
         let added = first..alter.columns.is_nullable.len();
         alter.changes.extend(added.map(|declared| TableChange::AddColumn { declared, if_not_exists }));
+        alter.changes.extend(alter.columns.checks.drain(..).map(TableChange::AddCheck));
         Ok(())
     }
 
@@ -166,10 +174,16 @@ impl StatementParser {
             TableChange::SetNullable { column, is_nullable: false }
         } else if self.take("DROP NOT NULL") {
             TableChange::SetNullable { column, is_nullable: true }
+        } else if self.take("SET DEFAULT") {
+            TableChange::SetDefault { column, value: self.default_value()?.map(Box::new) }
+        } else if self.take("DROP DEFAULT") {
+            TableChange::SetDefault { column, value: None }
         } else if self.take("COMMENT") {
             TableChange::SetComment { column, text: self.inner.parse_literal_string()? }
         } else {
-            return Ok(self.inner.expected("TYPE, SET NOT NULL, DROP NOT NULL or COMMENT", self.inner.peek_token())?);
+            return Ok(self
+                .inner
+                .expected("TYPE, COMMENT, or SET or DROP with NOT NULL or DEFAULT", self.inner.peek_token())?);
         })
     }
 

@@ -3,10 +3,9 @@
 use datafusion::sql::sqlparser::ast::{Array, DataType, Expr, Ident, Query, SelectItem, TimezoneInfo};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
+use super::declared_rules::{CONSTRAINTS, DeclaredCheck, DeclaredRules};
 use super::parser::{ParseResult, StatementParser, refuse};
 use super::tree::{call, cast, named, select, text};
-
-const CONSTRAINTS: &str = "a column can have NOT NULL and COMMENT; keep keys unique with MERGE";
 
 /// How deep structs and maps may nest.
 const DEPTH_MAX: usize = 32;
@@ -16,12 +15,23 @@ const DEPTH_MAX: usize = 32;
 pub struct DeclaredColumns {
     pub is_nullable: Vec<bool>,
     pub comments: Vec<Option<String>>,
+    pub rules: Vec<DeclaredRules>,
+    /// The constraints that stand beside the columns.
+    pub checks: Vec<DeclaredCheck>,
     names: Vec<Ident>,
     /// For each, an expression of its type. It is planned and never run.
     samples: Vec<Expr>,
 }
 
 impl DeclaredColumns {
+    /// Fails for the rules that only a table's writer obeys.
+    pub(super) fn refuse_rules(&self, kind: &str) -> ParseResult<()> {
+        if self.checks.is_empty() && self.rules.iter().all(|rules| !rules.gives_value() && rules.checks.is_empty()) {
+            return Ok(());
+        }
+        refuse(format!("{kind} has no DEFAULT, CHECK or GENERATED"), "declare them on a table that takes its rows")
+    }
+
     /// `SELECT CAST(NULL AS type) AS name, …`: types mean what they mean in a query.
     pub(super) fn query(&self) -> Box<Query> {
         let columns = self.names.iter().zip(&self.samples).map(|(name, sample)| named(sample.clone(), &name.value));
@@ -49,17 +59,20 @@ impl StatementParser {
             columns = self.column(columns)?;
         }
         self.inner.expect_token(&Token::RParen)?;
+        if columns.names.is_empty() {
+            return refuse("a table needs at least one column", "declare its columns beside the constraint");
+        }
         Ok(Some(columns))
     }
 
-    /// Adds the next column to those before it.
+    /// Adds the next column or constraint to those before it.
     pub(super) fn column(&mut self, mut columns: DeclaredColumns) -> ParseResult<DeclaredColumns> {
-        let constraints = ["PRIMARY KEY", "FOREIGN KEY", "CONSTRAINT"];
         if self.inner.peek_nth_token_ref(2).token == Token::Period && self.take("LIKE") {
             return refuse("LIKE cannot stand beside other columns", "add those afterwards, by ALTER TABLE");
         }
-        if let Some(constraint) = constraints.into_iter().find(|words| self.take(words)) {
-            return refuse(format!("{constraint} is not supported"), CONSTRAINTS);
+        if let Some(check) = self.optional_check()? {
+            columns.checks.push(check);
+            return Ok(columns);
         }
         let name = self.inner.parse_identifier()?;
         if self.inner.peek_token() == Token::LParen {
@@ -72,13 +85,11 @@ impl StatementParser {
                 columns.is_nullable[at] = false;
             } else if self.take("COMMENT") {
                 columns.comments[at] = Some(self.inner.parse_literal_string()?);
-            } else if !self.take("NULL") && !self.take("DEFAULT NULL") {
+            } else if !self.take("NULL") && !self.column_rule(&mut columns.rules[at])? {
                 break;
             }
         }
-        let primary_key = self.take("PRIMARY KEY").then(|| "PRIMARY KEY".to_owned());
-        let other = || if let Token::Word(word) = self.inner.peek_token().token { Some(word.value) } else { None };
-        if let Some(option) = primary_key.or_else(other) {
+        if let Token::Word(option) = self.inner.peek_token().token {
             return refuse(format!("{option} is not supported, on the column {name}"), CONSTRAINTS);
         }
         Ok(columns)
@@ -89,7 +100,9 @@ impl StatementParser {
         if columns.names.iter().any(|earlier| earlier.value.eq_ignore_ascii_case(&name.value)) {
             return refuse(format!("the column {name} is declared twice"), "give each column a name of its own");
         }
-        columns.samples.push(self.sample_of_type(0)?);
+        let sample = self.sample_of_type(0)?;
+        columns.rules.push(DeclaredRules::of_type(&sample));
+        columns.samples.push(sample);
         columns.names.push(name);
         columns.is_nullable.push(true);
         columns.comments.push(None);

@@ -130,6 +130,7 @@ impl StatementParser {
         if columns.as_ref().is_some_and(|columns| columns.is_nullable.contains(&false)) {
             return refuse("an external table cannot promise NOT NULL", "leave it out: others write its files");
         }
+        columns.iter().try_for_each(|columns| columns.refuse_rules("an external table"))?;
         let (mut format, mut location, mut options, mut comment) = (None, None, Vec::new(), None);
         loop {
             if self.take("STORED AS") || self.take("USING") {

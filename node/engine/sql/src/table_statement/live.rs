@@ -80,6 +80,7 @@ impl StatementParser {
         if columns.is_nullable.is_empty() {
             return refuse("a source needs at least one column", USAGE);
         }
+        columns.refuse_rules("a source")?;
         Ok(LiveBody::Source { columns, watermark })
     }
 

@@ -4,6 +4,7 @@ use shoal_types::QuerySource;
 
 use super::parser::VERBS;
 use crate::parameters::Parameters;
+use crate::script::is_copy_from;
 use crate::script::read_only::only_reads;
 use crate::session::{Session, TransactionControl, parse_transaction_control};
 use crate::words::leading_words;
@@ -22,7 +23,7 @@ pub fn may_write(source: &QuerySource) -> bool {
         (Ok(Some(TransactionControl::Commit)), Some(transaction)) => transaction.has_written(),
         (Ok(None), None) => text_may_write(&sql),
         // Plain files do not wait for the commit.
-        (Ok(None), Some(_)) => text_may_write(&sql) && has_word(&sql, &["COPY"]),
+        (Ok(None), Some(_)) => text_may_write(&sql) && has_word(&sql, &["COPY"]) && !is_copy_from(&sql),
         _ => false,
     }
 }

@@ -13,7 +13,7 @@ use super::RowAction;
 use super::tree::{alias, alone, call, cast, column, derived_table, named, quoted, select, text};
 use crate::desugar::{as_decimal, number_literal};
 use crate::tree::take;
-use crate::walk::walk;
+use crate::walk::{rewrite_expressions, walk};
 
 /// The column of a table into which a column of a query goes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ pub(super) fn assigned_rows(query: Box<Query>, targets: &[Option<AssignedColumn>
     select(targets.iter().enumerate().map(item).collect(), vec![alone(rows)], None, Vec::new())
 }
 
-/// Prepares the values of one column. DEFAULT becomes NULL, which is every column's default.
+/// Prepares the values of one column. DEFAULT becomes a [`default_mark`].
 ///
 /// VALUES would find a common type for them, in which `'007'` beside `8` loses its zeros, and a fraction its digits.
 /// So literals of several kinds become texts, which the writer converts.
@@ -47,10 +47,10 @@ pub(super) fn prepare_values(mut values: Vec<&mut Expr>) {
     for value in &mut values {
         if matches!(value, Expr::Identifier(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case("default"))
         {
-            **value = text(None);
+            **value = default_mark();
         }
     }
-    values.retain(|value| !matches!(value, Expr::Value(value) if value.value == Value::Null));
+    values.retain(|value| !matches!(value, Expr::Value(value) if value.value == Value::Null) && !is_default(value));
     let is_text =
         |value: &Expr| matches!(value, Expr::Value(value) if matches!(value.value, Value::SingleQuotedString(_)));
     let is_integer = |value: &Expr| number_literal(value).is_some_and(|number| number.parse::<i64>().is_ok());
@@ -65,6 +65,24 @@ pub(super) fn prepare_values(mut values: Vec<&mut Expr>) {
             None => cast(take(value), DataType::Varchar(None)),
         };
     }
+}
+
+/// Stands for a column's default until the table is known.
+pub(super) fn default_mark() -> Expr {
+    Expr::value(Value::Placeholder("DEFAULT".into()))
+}
+
+fn is_default(value: &Expr) -> bool {
+    matches!(value, Expr::Value(value) if matches!(&value.value, Value::Placeholder(word) if word == "DEFAULT"))
+}
+
+/// Makes NULL of the defaults that the table does not declare.
+pub(super) fn clear_defaults(query: &mut impl VisitMut) {
+    rewrite_expressions(query, |value| {
+        if is_default(value) {
+            *value = text(None);
+        }
+    });
 }
 
 /// Makes a DECIMAL of each literal that a query selects or lists and that a DOUBLE cannot hold.

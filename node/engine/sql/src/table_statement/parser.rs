@@ -12,12 +12,11 @@ use shoal_types::{Error, Result};
 
 use super::live::take_emit_clause;
 use super::new_values::prepare_values;
-use super::tree::{all_of, table, under};
+use super::tree::{all_of, named, number, select, table, under};
 use super::{CopyTo, Dependents, DropKind, DropNames, Insert, InsertColumns, TableAction, TableStatement};
 use crate::dialect::ShoalDialect;
 use crate::limits::{self, checked};
 use crate::parameters::Parameters;
-use crate::script::copy_options;
 use crate::session::{SessionSettings, TEMPORARY_SCHEMA, in_schema};
 use crate::shorthand::parse_with_shorthand;
 use crate::statement::{check_length, tokenize};
@@ -218,13 +217,16 @@ impl StatementParser {
                 InsertColumns::ByPosition
             }
         };
-        let mut query = self.query()?;
+        let (columns, mut query) = match columns == InsertColumns::ByPosition && self.take("DEFAULT VALUES") {
+            true => (InsertColumns::Listed(Vec::new()), select(vec![named(number(1), "row")], vec![], None, vec![])),
+            false => (columns, self.query()?),
+        };
         if let SetExpr::Values(values) = query.body.as_mut() {
             for at in 0..values.rows.first().map_or(0, |row| row.len()) {
                 prepare_values(values.rows.iter_mut().filter_map(|row| row.get_mut(at)).collect());
             }
         }
-        Ok((name, TableAction::Insert(Box::new(Insert { overwrites, columns, query }))))
+        Ok((name, TableAction::Insert(Box::new(Insert { overwrites, may_have_header: false, columns, query }))))
     }
 
     fn drop(&mut self) -> ParseResult<(TableName, TableAction)> {
@@ -276,22 +278,20 @@ impl StatementParser {
                 query
             }
             false => {
-                let all = all_of(table(self.inner.parse_object_name(false)?, None, None), None);
-                under(self.with.as_ref(), all)
+                let name = self.inner.parse_object_name(false)?;
+                let listed = self.inner.parse_parenthesized_column_list(IsOptional::Optional, false)?;
+                if !listed.is_empty() || is_word(&self.inner.peek_token_ref().token, "FROM") {
+                    self.expect("FROM")?;
+                    return Ok((self.existing_name(&name)?, TableAction::Insert(Box::new(self.copy_from(listed)?))));
+                }
+                under(self.with.as_ref(), all_of(table(name, None, None), None))
             }
         };
-        if self.take("FROM") {
-            return refuse("COPY … FROM is not supported", "use INSERT INTO shop.orders SELECT * FROM 'orders.csv'");
-        }
         self.expect("TO")?;
         let target = self.inner.parse_literal_string()?;
         let is_folder = target.ends_with('/');
         let name = TableName::of(&ObjectName::from(vec![Ident::with_quote('\'', target)]))?;
-        let mut tokens = Vec::new();
-        while !matches!(self.inner.peek_token_ref().token, Token::SemiColon | Token::EOF) {
-            tokens.push(self.inner.next_token().token);
-        }
-        let options = copy_options(&tokens.iter().collect::<Vec<_>>())?;
+        let options = self.options_of_copy()?;
         Ok((name, TableAction::Copy(Box::new(CopyTo { is_folder, options, query }))))
     }
 

@@ -29,6 +29,8 @@ pub struct RowChange {
     pub(super) using: Vec<TableWithJoins>,
     /// The first one that applies to a row counts. Without a source, every row is matched.
     pub(super) clauses: Vec<ChangeClause>,
+    /// Whether the changed rows have their old values behind their action.
+    pub(super) shows_old_values: bool,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -72,6 +74,11 @@ impl RowChange {
     /// Whether it may change rows that match nothing, in any file.
     pub fn changes_unmatched_rows(&self) -> bool {
         self.has(ClauseRows::OnlyInTarget)
+    }
+
+    /// Whether it gives rows new values.
+    pub fn assigns(&self) -> bool {
+        self.clauses.iter().any(|clause| matches!(clause.effect, ClauseEffect::Assign(_)))
     }
 
     /// Whether it adds rows.
@@ -187,7 +194,15 @@ impl StatementParser {
         source: Option<(TableFactor, Expr)>,
         clauses: Vec<ChangeClause>,
     ) -> RowChange {
-        RowChange { operation, with: self.with.take(), target: last_of(target), source, using: Vec::new(), clauses }
+        RowChange {
+            operation,
+            with: self.with.take(),
+            target: last_of(target),
+            source,
+            using: Vec::new(),
+            clauses,
+            shows_old_values: false,
+        }
     }
 }
 

@@ -50,6 +50,8 @@ pub enum RowAction {
     Delete,
     /// It is not written, and nothing is lost by that.
     Skip,
+    /// It is an updated row as it was, for a change data feed.
+    Replaced,
 }
 
 impl RowAction {
@@ -133,12 +135,16 @@ impl RowChange {
         }
         let values =
             columns.iter().zip(arms).map(|(name, arms)| case(Some(clause.clone()), arms, column(&self.target, name)));
-        let values = values.chain([self.action(clause.clone())]).enumerate();
+        let old = if self.shows_old_values { columns } else { &[] };
+        let values = values
+            .chain([self.action(clause.clone())])
+            .chain(old.iter().map(|name| column(&self.target, name)))
+            .enumerate();
         let ids = handling.iter().flat_map(|_| [FILE, ROW]).map(|id| named(column(&self.target, id), id));
         let projection = values.map(|(at, value)| named(value, output_name(at))).chain(ids).collect();
         let rows = select(projection, vec![from], None, Vec::new());
         let rows = match handling {
-            Some(handling) => handling.apply(rows, columns.len()),
+            Some(handling) => handling.apply(rows, columns.len(), old.len()),
             None => rows,
         };
         Ok(under(self.with.as_ref(), rows))
@@ -209,7 +215,7 @@ impl RowChange {
         Ok((join(target, source, kind, on), clause))
     }
 
-    fn source_name(&self) -> Ident {
+    pub(super) fn source_name(&self) -> Ident {
         last_of(&self.source.as_ref().map(|(source, _)| qualifier_of(source)).unwrap_or_default())
     }
 
@@ -287,8 +293,8 @@ impl RowChange {
 }
 
 impl MatchHandling {
-    /// Corrects the actions of rows that have so many columns, an action, and their ids.
-    fn apply(self, rows: Box<Query>, columns: usize) -> Box<Query> {
+    /// Corrects the actions of rows that have so many columns, an action, old values, and their ids.
+    fn apply(self, rows: Box<Query>, columns: usize, old_values: usize) -> Box<Query> {
         let name = Ident::new("changed");
         let of = |part: &str| column(&name, part);
         let mut action = of(&output_name(columns));
@@ -306,7 +312,8 @@ impl MatchHandling {
         }
         let is_searched = binary(of(FILE), BinaryOperator::GtEq, number(self.rewritten_files));
         let action = case(None, vec![(is_searched, number(RowAction::Skip as usize))], action);
-        let values = (0..columns).map(|at| of(&output_name(at))).chain([action]).enumerate();
+        let old = (1..=old_values).map(|at| of(&output_name(columns + at)));
+        let values = (0..columns).map(|at| of(&output_name(at))).chain([action]).chain(old).enumerate();
         let projection = values.map(|(at, value)| named(value, format!("__shoal_final_{at}"))).collect();
         select(projection, vec![alone(derived_table(rows, alias(name.clone())))], None, Vec::new())
     }

@@ -54,7 +54,7 @@ fn a_clause_without_effect_is_refused_by_name() {
     for (sql, named) in [
         ("CREATE TABLE s.t (a INT PRIMARY KEY)", "PRIMARY KEY"),
         ("CREATE TABLE s.t (a INT, UNIQUE (a))", "UNIQUE"),
-        ("CREATE TABLE s.t (a INT DEFAULT 3)", "DEFAULT"),
+        ("CREATE SOURCE s.t (a INT DEFAULT 3)", "DEFAULT"),
         ("CREATE TABLE s.t (a INT) CLUSTER BY (a)", "CLUSTER"),
         ("CREATE SOURCE s.t (a TIMESTAMP, WATERMARK FOR a AS b)", "minus a constant delay"),
         ("CREATE SOURCE s.t (a TIMESTAMP, WATERMARK FOR a AS a - INTERVAL '1 month')", "no fixed length"),

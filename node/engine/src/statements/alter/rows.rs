@@ -3,7 +3,7 @@
 use arrow::array::AsArray;
 use arrow::datatypes::{FieldRef, Int64Type};
 use shoal_arrow::answer_reader::read_frames;
-use shoal_delta::Isolation;
+use shoal_delta::{Isolation, TableMetadata};
 use shoal_sql::{AssignedColumn, ColumnSource, QueryPart};
 use shoal_types::{Error, JobPlan, Result};
 
@@ -11,6 +11,7 @@ use super::draft::TableDraft;
 use crate::catalog::CatalogTable;
 use crate::planner::{FileSelection, Sink};
 use crate::statements::request::{ColumnMapping, StatementRequest};
+use crate::writer::{JudgedRows, RowRule, RowRules};
 
 /// Plans the job that replaces all files and the definition in one commit. Any concurrent write conflicts with it.
 pub(super) async fn rewrite(
@@ -36,8 +37,52 @@ pub(super) async fn rewrite(
     transaction.metadata = Some(draft.metadata.clone());
     let columns = schema.fields().len();
     let mapping = ColumnMapping { action: Some(columns), ..ColumnMapping::in_order(columns) };
-    let write = request.table_write(&draft.metadata, mapping, transaction, 0)?;
+    let mut write = request.table_rewrite(&draft.metadata, mapping, transaction, 0)?;
+    if draft.may_break_rules {
+        (write.rules, write.judged) = (RowRules::of(&draft.metadata, |_| true)?, JudgedRows::All);
+        let first_values = draft.first_values.into_iter().enumerate();
+        write.rules.rules.splice(..0, first_values.filter_map(|(at, text)| Some(RowRule::Default(at, text?))));
+    }
     request.job(&query, Sink::Write(write.into())).await
+}
+
+/// Plans the job that judges all rows by the new constraints, and commits these. Any concurrent write conflicts with it.
+pub(super) async fn check_in_place(
+    request: &StatementRequest<'_>,
+    table: &CatalogTable,
+    operation: &str,
+    draft: TableDraft<'_>,
+) -> Result<JobPlan> {
+    table.snapshot.check_writable(false)?;
+    let (old, schema) = (table.snapshot.metadata.checks(), draft.metadata.schema()?);
+    let is_renamed =
+        !draft.sources.iter().zip(schema.fields()).all(|(it, field)| *it == ColumnSource::Stored(field.name().clone()));
+    let checks = draft.metadata.checks().into_iter().filter(|check| is_renamed || !old.contains(check));
+    let rules: Vec<_> = checks.map(|(name, condition)| RowRule::Check { name, condition }).collect();
+    // Only the columns of the constraints are read.
+    let (mut sources, columns) = (draft.sources, schema.fields().len());
+    for at in (0..columns).filter(|at| !rules.iter().any(|rule| rule.uses(*at, &schema))) {
+        sources[at] = ColumnSource::Added;
+    }
+    let part = QueryPart::AlteredRows(sources, vec![None; columns]);
+    let query = request.prepare(part, Some((table, FileSelection::default()))).await?;
+    let mut transaction = request.begin(operation, Some(&table.snapshot), Isolation::Replaces);
+    transaction.metadata = Some(draft.metadata.clone());
+    let mapping = ColumnMapping { action: Some(columns), ..ColumnMapping::in_order(columns) };
+    let mut write = request.table_rewrite(&draft.metadata, mapping, transaction, 0)?;
+    (write.rules.rules, write.judged) = (rules, JudgedRows::AllInPlace);
+    request.job(&query, Sink::Write(write.into())).await
+}
+
+/// Fails if a default does not fit its column, where either has changed.
+pub(super) async fn check_defaults(table: &CatalogTable, draft: &TableDraft<'_>) -> Result<()> {
+    let typed_rules = |of: &TableMetadata| -> Result<Vec<_>> {
+        Ok(of.schema()?.fields().iter().map(|field| field.data_type().clone()).zip(of.column_rules()?).collect())
+    };
+    let (old, new) = (typed_rules(&table.snapshot.metadata)?, typed_rules(&draft.metadata)?);
+    let mut changed = RowRules::of(&draft.metadata, |at| old.contains(&new[at]))?;
+    changed.rules.retain(|rule| matches!(rule, RowRule::Default(..) | RowRule::Lengths(..)));
+    changed.validate(&*draft.metadata.schema()?).await
 }
 
 /// Fails if a column that becomes NOT NULL has a NULL. Returns whether any becomes so.
@@ -48,15 +93,19 @@ pub(super) async fn check_nulls(
 ) -> Result<bool> {
     let (old, schema) = (table.snapshot.metadata.schema()?, draft.metadata.schema()?);
     let (mut columns, mut has_added) = (Vec::new(), false);
-    for (field, source) in schema.fields().iter().zip(&draft.sources).filter(|(field, _)| !field.is_nullable()) {
-        match source {
+    let rules = draft.metadata.column_rules()?;
+    for (at, field) in schema.fields().iter().enumerate().filter(|(_, field)| !field.is_nullable()) {
+        match &draft.sources[at] {
+            // The writer judges the values that it fills in.
+            _ if draft.first_values[at].is_some() => {}
+            ColumnSource::Added if rules[at].generation.is_some() => {}
             ColumnSource::Stored(name) if old.field_with_name(name).is_ok_and(|it| it.is_nullable()) => {
                 columns.push(name.clone())
             }
             ColumnSource::Added if table.snapshot.files.is_empty() => has_added = true,
             ColumnSource::Added => {
                 let what = format!("{} cannot be NOT NULL", field.name());
-                return Err(Error::invalid(what, "a new column is NULL in all rows so far"));
+                return Err(Error::invalid(what, "a new column is NULL in all rows so far, unless it has a DEFAULT"));
             }
             _ => {}
         }

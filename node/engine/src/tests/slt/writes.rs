@@ -99,3 +99,18 @@ async fn dropped_tables_and_earlier_versions_come_back() {
 async fn transactions_read_one_snapshot_and_commit_all_or_nothing() {
     run("transactions.slt").await;
 }
+
+#[tokio::test]
+async fn every_write_obeys_the_rules_of_its_table() {
+    run("constraints.slt").await;
+}
+
+#[tokio::test]
+async fn tables_with_column_mapping_or_a_feed_are_changed() {
+    run("mapped_columns.slt").await;
+}
+
+#[tokio::test]
+async fn files_are_copied_into_tables() {
+    run("copy_from.slt").await;
+}

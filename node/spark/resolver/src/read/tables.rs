@@ -114,6 +114,11 @@ impl OpenedTables {
 }
 
 impl OpenedTable {
+    pub(crate) fn has_default(&self, column: &str) -> bool {
+        let field = self.declared.as_ref().and_then(|schema| schema.field_with_name(column).ok());
+        field.is_some_and(|field| field.metadata().contains_key("CURRENT_DEFAULT"))
+    }
+
     async fn open(name: String, session: &SessionState) -> Result<Self> {
         // A session without any table has no schema either.
         let provider = match session.schema_for_ref(TableReference::bare(name.as_str())) {

@@ -43,6 +43,12 @@ impl Resolver<'_> {
         for column in &columns {
             let value = match values.iter().position(|value| self.settings.same_name(&value.name, &column.name)) {
                 Some(at) => values.remove(at),
+                // The engine fills it in.
+                None if target.has_default(&column.name) && !layout.keeps_rows => continue,
+                None if target.has_default(&column.name) => {
+                    let what = format!("the default of `{}` in a write that replaces some rows", column.name);
+                    return Err(refusal(&what, "give the column a value"));
+                }
                 None if layout.is_delta || !by_name => context.value(lit(ScalarValue::Null), "NULL")?,
                 None => {
                     return Err(incompatible("CANNOT_FIND_DATA", format!("there is no data for `{}`", column.name)));

@@ -1,0 +1,67 @@
+//! Compiles the expression of a rule as that of a query, so that both compute alike.
+
+use std::sync::{Arc, LazyLock};
+
+use arrow::array::{ArrayRef, RecordBatch};
+use arrow::datatypes::SchemaRef;
+use chrono::DateTime;
+use datafusion::catalog::MemoryCatalogProviderList;
+use datafusion::common::{Result as DfResult, internal_err};
+use datafusion::datasource::empty::EmptyTable;
+use datafusion::execution::context::ExecutionProps;
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::optimizer::Optimizer;
+use datafusion::optimizer::simplify_expressions::SimplifyExpressions;
+use datafusion::physical_expr::PhysicalExpr;
+use shoal_arrow::error::external;
+use shoal_optimizer::{analyze, check_arithmetic, volatile};
+use shoal_sql::{ColumnsByTable, RuleExpression, RuleUse, TARGET_TABLE, bind_names, desugar, mark_decimal_literals};
+
+use crate::planner::{register, settle_types};
+use crate::session::planning_state;
+
+/// Compiles expressions over the columns of one table.
+pub(super) struct RuleCompiler {
+    state: SessionState,
+    columns: ColumnsByTable,
+    seed: u64,
+}
+
+pub(super) struct RuleEvaluator(Arc<dyn PhysicalExpr>);
+
+impl RuleCompiler {
+    pub(super) fn new(schema: &SchemaRef, now_us: i64, seed: u64) -> DfResult<Self> {
+        static STATE: LazyLock<SessionState> = LazyLock::new(|| planning_state(Arc::default()));
+        let (mut state, now) = (STATE.clone(), DateTime::from_timestamp_micros(now_us).unwrap_or_default());
+        *state.execution_props_mut() = ExecutionProps::new().with_query_execution_start_time(now);
+        state.register_catalog_list(Arc::new(MemoryCatalogProviderList::new()));
+        register(&state, TARGET_TABLE.into(), Arc::new(EmptyTable::new(Arc::clone(schema))))?;
+        Ok(Self { state, columns: ColumnsByTable::from([(vec![TARGET_TABLE.into()], Arc::clone(schema))]), seed })
+    }
+
+    /// Each rule draws random values of its own.
+    pub(super) async fn compile(&mut self, rule: &RuleExpression, used: RuleUse<'_>) -> DfResult<RuleEvaluator> {
+        self.seed = self.seed.wrapping_add(1);
+        volatile::register(&mut self.state, self.seed);
+        let mut query = rule.query(used).map_err(external)?;
+        desugar(&mut query).map_err(external)?;
+        bind_names(&mut query, &self.columns, &|_| false).map_err(external)?;
+        mark_decimal_literals(&mut query, &|_| false).map_err(external)?;
+        let plan = analyze(self.state.statement_to_plan(query).await?)?;
+        let plan = settle_types(&self.state, plan).map_err(external)?;
+        let simplifier = Optimizer::with_rules(vec![Arc::new(SimplifyExpressions::new())]);
+        match check_arithmetic(simplifier.optimize(plan, &self.state, |_, _| {})?)? {
+            LogicalPlan::Projection(only) if matches!(*only.input, LogicalPlan::TableScan(_)) => {
+                Ok(RuleEvaluator(self.state.create_physical_expr(only.expr[0].clone(), only.input.schema())?))
+            }
+            other => internal_err!("a rule is planned as more than an expression: {other}"),
+        }
+    }
+}
+
+impl RuleEvaluator {
+    pub(super) fn evaluate(&self, rows: &RecordBatch) -> DfResult<ArrayRef> {
+        self.0.evaluate(rows)?.into_array(rows.num_rows())
+    }
+}
