@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from itertools import islice
+from itertools import groupby, islice
 
 _QUERIES = {"SELECT", "FROM", "VALUES"}
 _READING = {*_QUERIES, "TABLE", "PIVOT", "UNPIVOT", "DESCRIBE", "DESC", "SHOW", "SUMMARIZE", "EXPLAIN"}
@@ -46,10 +46,10 @@ def ending_of(query: str) -> str | None:
     return None if found is None else "COMMIT" if found[1] else "ROLLBACK"
 
 
-def is_script(query: str) -> bool:
-    """Whether a text has several statements."""
-    tokens = _tokens(query)
-    return ";" in tokens and any(token != ";" for token in tokens)
+def statements_of(script: str) -> list[str]:
+    """The statements between the semicolons of a text."""
+    runs = (list(run) for is_end, run in groupby(_matches(script), lambda token: token[0] == ";") if not is_end)
+    return [script[run[0].start() : run[-1].end()] for run in runs]
 
 
 def _first_keyword(query: str) -> str:
@@ -76,13 +76,17 @@ def _after_named_queries(tokens: Iterator[str]) -> str:
 
 def _tokens(query: str) -> Iterator[str]:
     """The tokens in capitals, without comments."""
+    return (token[0].upper() for token in _matches(query))
+
+
+def _matches(query: str) -> Iterator[re.Match[str]]:
     at = 0
     while token := _TOKEN.search(query, at):
         at = token.end()
         if token[0] == "/*":
             at = _end_of_comment(query, at)
         elif not token[0].startswith("--"):
-            yield token[0].upper()
+            yield token
 
 
 def _end_of_comment(query: str, at: int) -> int:

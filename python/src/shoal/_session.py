@@ -24,6 +24,7 @@ from ._job import JobHandle
 from ._listing import Job, Listing, Object, Status
 from ._params import Params, encode_params
 from ._python import Python
+from ._read_only import statements_of
 from ._state import ConnectionState, Transaction, part_of
 from ._statement import Statement
 from ._submission import DEFAULT_OPTIONS, Duration, JobOptions, Priority
@@ -389,7 +390,9 @@ class Session(ABC):
         seen = visible_frames(caller, words)
 
         def tables_read() -> list[str]:
-            named = self._with_failover(lambda now: _tables_of(now, query), gateway)
+            parts = statements_of(query)
+            parts = parts if len(parts) > 1 else [query]
+            named = self._with_failover(lambda now: [its for part in parts for its in _tables_of(now, part)], gateway)
             return [table for table in (texts.get(its, its) for its in named) if table not in given]
 
         found = referenced_frames(words, seen, tables_read, self._is_table)

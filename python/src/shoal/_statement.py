@@ -17,7 +17,7 @@ from ._answer import Answer
 from ._error import Error
 from ._http import Gateway
 from ._job import JobHandle, send_detached
-from ._read_only import ending_of, is_plain_query, is_script, needs_session, only_reads
+from ._read_only import ending_of, is_plain_query, needs_session, only_reads, statements_of
 from ._records import Batches, Records
 from ._state import Transaction, part_of
 from ._submission import DEFAULT_OPTIONS, JobOptions, Submission
@@ -64,7 +64,7 @@ class Statement:
     def detach(self) -> JobHandle:
         self.connection._refuse_in_transaction("a detached job")
         with ExitStack() as cleanup:
-            as_script = is_script(self.query) or needs_session(self.query)
+            as_script = len(statements_of(self.query)) > 1 or needs_session(self.query)
             body = self._body(self.connection._state.text or None, cleanup, as_script=as_script)
             submission = Submission(self.connection, self.gateway, "sql", body, self.options)
             # The job reads its frames after this program has ended. They go with a later sweep.
