@@ -16,7 +16,7 @@ use shoal_cli::failure::Failure;
 use shoal_cli::random;
 use shoal_engine::{NamedQueries, ScriptStatement, TableCopy, TableWrite, TransactionControl};
 use shoal_gateway::parse_request_id;
-use shoal_types::RequestId;
+use shoal_types::{Error, RequestId};
 use tokio::sync::OnceCell;
 
 use super::scratch::{LocalScratch, MeshScratch};
@@ -95,9 +95,10 @@ impl TemporaryTables {
         write: TableWrite,
         named: &NamedQueries,
     ) -> Result<(), Failure> {
-        let known = self.tables().get(&write.name).cloned();
-        let folder = match known.filter(|rows| !self.is_saved(rows)).and_then(|rows| rows.folder().cloned()) {
+        let known = self.tables().get(&write.name).cloned().unwrap_or_default();
+        let folder = match known.folder().cloned() {
             _ if write.creates => return self.create(session, &write, named).await.map(drop),
+            Some(_) if self.is_saved(&known) => self.clone_table(session, &write, known).await?,
             Some(folder) => folder,
             None => self.create(session, &write.copying_table(), named).await?,
         };
@@ -118,6 +119,20 @@ impl TemporaryTables {
         session.answer(&named.within(&write.at(&folder)), None).await?;
         self.insert(write.name.clone(), rows).await;
         Ok(folder)
+    }
+
+    /// Moves a table to a clone beside its folder, and returns that.
+    async fn clone_table(&self, session: &Session, write: &TableWrite, mut rows: TableRows) -> Result<String, Failure> {
+        let old = rows.folder().cloned().unwrap_or_default();
+        let [_, table, _, root] = old.rsplitn(4, '/').collect::<Vec<_>>()[..] else {
+            return Err(Error::bug(format!("'{old}' is no folder of a temporary table")).into());
+        };
+        let new = format!("{root}/_{}/{table}/", self.new_name(&old)?);
+        let sql = format!("CREATE TABLE '{}' CLONE '{}'", new.replace('\'', "''"), old.replace('\'', "''"));
+        session.answer(&ScriptStatement { sql, line: 1 }, None).await?;
+        rows.here.iter_mut().chain(&mut rows.on_mesh).for_each(|place| place.clone_from(&new));
+        self.insert(write.name.clone(), rows).await;
+        Ok(new)
     }
 
     /// Does to the temporary names what a statement has done to the transaction.
