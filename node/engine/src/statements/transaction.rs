@@ -43,6 +43,8 @@ pub(super) async fn control(catalog: &Catalog<'_>, control: &TransactionControl,
             session.end_committed();
         }
         TransactionControl::Rollback => {
+            let steps = CommitSteps::of(&session);
+            commit::refuse_if_committed(catalog, session.open_transaction()?, &steps).await?;
             roll_back(catalog, session.open_transaction()?).await?;
             session.abandon_transaction();
         }
@@ -72,6 +74,9 @@ pub(super) async fn check_allowed(catalog: &Catalog<'_>, statement: &TableStatem
     if catalog.with_transaction(|it| it.is_read_only) == Some(true) && !is_temporary {
         let what = format!("{name} cannot be changed in a read-only transaction");
         return Err(Error::invalid(what, "end it, and BEGIN without READ ONLY"));
+    }
+    if matches!(action, TableAction::ChangeRows(_)) {
+        catalog.with_transaction(|it| it.reads_committed || it.searched.insert(name.folder.clone()));
     }
     const OF_STREAMS: &str = "a change of a source, a materialized view or a sink";
     let what = match action {

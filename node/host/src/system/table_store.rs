@@ -195,16 +195,23 @@ fn sync_folder_of(path: &Path) -> io::Result<()> {
     File::open(folder_of(path))?.sync_all()
 }
 
+/// The folder in which the engine keeps transactions and temporary tables.
+const PENDING_FOLDER: &str = "_shoal-pending";
+
 /// Removes the folders that a removed file leaves empty, up to the folder of its table, or the trash.
 fn remove_empty_folders(file: &Path) {
     let is_within_table = |path: &Path| {
         path.file_name().and_then(|part| part.to_str()).is_some_and(|part| part.starts_with('_') || part.contains('='))
     };
     let is_in_trash = |path: &Path| folder_of(path).iter().any(|part| part == TRASH_FOLDER);
+    // The hidden folder of sessions goes with its last file.
+    let is_pending = |path: &Path| folder_of(path).iter().any(|part| part == PENDING_FOLDER);
     let mut folder = folder_of(file);
     // Only an empty folder can be removed.
     while fs::remove_dir(folder).is_ok()
-        && (is_in_trash(folder) || is_within_table(folder) && !folder.ends_with(TRASH_FOLDER))
+        && (is_in_trash(folder)
+            || is_pending(folder)
+            || is_within_table(folder) && !folder.ends_with(TRASH_FOLDER) && !folder.ends_with(PENDING_FOLDER))
     {
         folder = folder_of(folder);
     }

@@ -1,6 +1,6 @@
 //! The state of an open transaction, and its savepoints.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
@@ -22,6 +22,9 @@ pub struct OpenTransaction {
     /// The version that it reads of each table, by the table's home.
     pub pins: BTreeMap<String, PinnedVersion>,
     pub changes: PendingChanges,
+    /// The tables in which it has looked for rows to change. Its inserts depend on that, even if it found none.
+    #[serde(default)]
+    pub searched: BTreeSet<String>,
     /// The hidden folders that it has written to, oldest first.
     pub scratch: Vec<String>,
     /// The settings that hold after its commit, if `SET LOCAL` has made them differ from the session's.

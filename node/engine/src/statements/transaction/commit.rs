@@ -1,6 +1,6 @@
 //! Takes the steps of a commit. Each knows whether it was taken before, so any peer can repeat the whole.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use shoal_delta::{Isolation, PreparedCommit, Transaction};
@@ -23,7 +23,7 @@ pub(super) async fn commit(
     steps: &CommitSteps,
     task_memory_bytes: u64,
 ) -> Result<()> {
-    let committer = Committer { catalog, transaction, digest: wire::encode(&(&transaction.id, &transaction.changes))? };
+    let committer = Committer::new(catalog, transaction)?;
     let deciding: Vec<&Step> = steps.creations.iter().chain(&steps.contested).collect();
     deciding.iter().copied().chain(&steps.rest).try_for_each(|step| catalog.planning.check_write(&step.folder))?;
     Fate::Commit.decide(catalog, transaction).await?;
@@ -50,6 +50,20 @@ pub(super) async fn commit(
     Ok(())
 }
 
+/// Refuses to roll back what is committed. The fate cannot tell that: it goes with the transaction's folder.
+pub(super) async fn refuse_if_committed(
+    catalog: &Catalog<'_>,
+    transaction: &OpenTransaction,
+    steps: &CommitSteps,
+) -> Result<()> {
+    match steps.contested.last().or(steps.creations.last()) {
+        Some(deciding) if Committer::new(catalog, transaction)?.is_taken(deciding).await == Ok(true) => {
+            Err(Fate::Rollback.too_late())
+        }
+        _ => Ok(()),
+    }
+}
+
 struct Committer<'a> {
     catalog: &'a Catalog<'a>,
     transaction: &'a OpenTransaction,
@@ -68,7 +82,11 @@ enum PreparedStep {
     Remove(String),
 }
 
-impl Committer<'_> {
+impl<'a> Committer<'a> {
+    fn new(catalog: &'a Catalog<'a>, transaction: &'a OpenTransaction) -> Result<Self> {
+        Ok(Self { catalog, transaction, digest: wire::encode(&(&transaction.id, &transaction.changes))? })
+    }
+
     /// Checks all that can be checked, and then takes the steps that can fail in quick succession.
     async fn decide(&self, deciding: &[&Step], rest: &[Step]) -> Result<()> {
         let (untaken, mut prepared) = (self.untaken(deciding).await?, Vec::new());
@@ -147,6 +165,9 @@ impl Committer<'_> {
                 let Some(CatalogEntry::Table(source)) = catalog.entry_in_transaction(home).await? else {
                     return Err(gone());
                 };
+                if !replaces {
+                    self.check_no_plain_files(folder, &source).await?;
+                }
                 let replaced = if *replaces { catalog.pinned_table(folder).await?.map(|it| it.snapshot) } else { None };
                 let (log, replaced) = (catalog.stored_log(folder)?, replaced.as_deref());
                 let operation = if *replaces { "REPLACE TABLE AS SELECT" } else { "CREATE TABLE AS SELECT" };
@@ -158,7 +179,12 @@ impl Committer<'_> {
             }
             StepAction::ChangeTable { last } => {
                 let base = catalog.pinned_table(folder).await?.ok_or_else(gone)?;
-                PreparedStep::Commit(Box::new(base.log.join_pending(&base.snapshot, last, &id).await?))
+                let mut commit = base.log.join_pending(&base.snapshot, last, &id).await?;
+                if commit.transaction.isolation == Isolation::BlindAppend && self.transaction.searched.contains(folder)
+                {
+                    commit.transaction.isolation = Isolation::ReadsTable;
+                }
+                PreparedStep::Commit(Box::new(commit))
             }
             StepAction::PutView { home, replaces } => {
                 let (view, _) = ViewDefinition::read(catalog.store()?, home).await?.ok_or_else(gone)?;
@@ -231,6 +257,20 @@ impl Committer<'_> {
                 Err(conflict(folder, "changed the table"))
             }
             _ => Ok(()),
+        }
+    }
+
+    /// Fails if files have come into the folder of a new table: it would hide them, and its VACUUM delete them.
+    async fn check_no_plain_files(&self, folder: &str, source: &CatalogTable) -> Result<()> {
+        if !Catalog::new(self.catalog.planner, self.catalog.planning).has_plain_files(folder).await? {
+            return Ok(());
+        }
+        // An earlier attempt may have brought files that another engine has named.
+        let own: BTreeSet<_> = source.snapshot.files.iter().map(|file| file.path.rsplit('/').next()).collect();
+        let found = self.catalog.planning.resolve(folder.to_owned()).await?;
+        match found.iter().any(|file| own.contains(&file.name.rsplit('/').next())) {
+            true => Ok(()),
+            false => Err(conflict(folder, "put files under the name")),
         }
     }
 

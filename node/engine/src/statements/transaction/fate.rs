@@ -43,7 +43,7 @@ impl Fate {
         })
     }
 
-    fn too_late(self) -> Error {
+    pub(super) fn too_late(self) -> Error {
         match self {
             Self::Commit => {
                 Error::invalid("the transaction has failed, or was rolled back", "ROLLBACK, and begin again")
