@@ -121,7 +121,8 @@ fn a_job_ends_or_says_what_it_waits_for() {
     let endless = detach(first, &["sql", ENDLESS]);
     second.ok(&["job", "cancel", &endless]);
     assert!(second.fails(1, &["job", "result", &endless]).contains("cancelled"));
-    first.fails(2, &["sql", "--detach", "SELECT 1; SELECT 2"]);
+    let script = detach(first, &["sql", "SELECT 1; SELECT 2 AS n"]);
+    assert_eq!(second.ok(&["job", "result", &script, "--format", "csv"]), "n\n2\n");
     first.fails(2, &["sql", "--detach", "SELECT 1", "-o", "a.csv"]);
 }
 

@@ -63,5 +63,6 @@ mod storage;
 mod streaming;
 mod tables;
 mod traces;
+mod transactions;
 mod versions;
 mod workspace;
