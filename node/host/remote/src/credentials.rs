@@ -57,6 +57,7 @@ fn known_settings(service: Service) -> &'static [&'static str] {
         Service::Google => &["service_account_key", "token", "endpoint", "anonymous", "user_project"],
         Service::Web => &["token", "user", "password"],
         Service::Broker => &["user", "password", "mechanism", "token"],
+        Service::Database => &["user", "password", "sslmode", "sslrootcert"],
         Service::Hdfs => &[],
     }
 }
@@ -80,6 +81,10 @@ pub fn check_credential(credential: &Credential) -> Result<()> {
         Prefix::Scheme(Service::Broker, _) => {
             let hint = format!("name the broker: {scope}HOST:PORT");
             return Err(Error::invalid(format!("the scope '{scope}' would send the secret to every broker"), hint));
+        }
+        Prefix::Scheme(Service::Database, _) => {
+            let hint = "name the server: postgres://db.example.org";
+            return Err(Error::invalid(format!("the scope '{scope}' would send the secret to every server"), hint));
         }
         _ if prefix.service() == Service::Hdfs => {
             let hint = "set HADOOP_USER_NAME for each peer, or give it a Kerberos ticket";
@@ -195,7 +200,7 @@ fn of_service(service: Service, account: Option<&str>, environment: &Environment
         Service::S3 => aws::settings(environment)?,
         Service::Azure => azure::settings(account, environment)?,
         Service::Google => google::settings(environment)?,
-        Service::Hdfs | Service::Web | Service::Broker => Settings::default(),
+        Service::Hdfs | Service::Web | Service::Broker | Service::Database => Settings::default(),
     }
     .checked()
 }

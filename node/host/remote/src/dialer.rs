@@ -21,7 +21,8 @@ use crate::{Allowed, threads, web};
 
 /// Decides which brokers and web hooks a peer reaches, and with which credentials.
 ///
-/// A broker is named by a URL without a path: `kafka://HOST:PORT`, `nats://…` or `mqtt://…`.
+/// A broker is named by a URL without a path: `kafka://HOST:PORT`, `nats://…` or `mqtt://…`. A database is reached
+/// in the same way, as `postgres://HOST:PORT/NAME`.
 #[derive(Clone)]
 pub struct Dialer(pub(crate) Arc<Context>);
 
@@ -101,7 +102,7 @@ impl Dialer {
 pub struct Login(Settings);
 
 impl Login {
-    /// `user`, `password`, `mechanism` or `token`.
+    /// A setting such as `user` or `password`.
     pub fn get(&self, setting: &str) -> Option<&str> {
         self.0.get(setting)
     }

@@ -52,7 +52,7 @@ impl Guard {
     /// Takes a URL apart, if the peer may reach it.
     pub(crate) fn locate(&self, url: &str) -> Result<Location> {
         let location = Location::parse(url)?;
-        if matches!(location.service, Service::Web | Service::Hdfs | Service::Broker) {
+        if matches!(location.service, Service::Web | Service::Hdfs | Service::Broker | Service::Database) {
             check_host(host_name(&location.host))?;
         }
         match &self.0 {

@@ -21,6 +21,8 @@ pub(crate) enum Service {
     Web,
     /// Kafka, NATS or MQTT, which only connectors reach.
     Broker,
+    /// PostgreSQL. A database stands where a bucket does.
+    Database,
 }
 
 impl Service {
@@ -31,6 +33,7 @@ impl Service {
             "gs" | "gcs" => Some(Self::Google),
             "hdfs" => Some(Self::Hdfs),
             "http" | "https" => Some(Self::Web),
+            "postgres" | "postgresql" => Some(Self::Database),
             scheme if default_port(scheme).is_some() => Some(Self::Broker),
             _ => None,
         }
@@ -81,6 +84,9 @@ impl Location {
         refuse_secrets(url, service, rest)?;
         if service == Service::Broker {
             return Self::parse_broker(url);
+        }
+        if service == Service::Database {
+            return Self::parse_database(url);
         }
         let (authority, mut key) = rest.split_once('/').unwrap_or((rest, ""));
         let mut base = format!("{scheme}://{authority}/");
@@ -136,6 +142,18 @@ impl Location {
         })?;
         let (bucket, key) = Default::default();
         Ok(Self { url: url.into(), base: host.clone(), service: Service::Broker, host, bucket, key })
+    }
+
+    fn parse_database(url: &str) -> Result<Self> {
+        let parsed = Url::parse(url).ok().filter(|parsed| parsed.query().is_none() && parsed.fragment().is_none());
+        let parts = parsed.and_then(|parsed| {
+            let (host, port) = (url::Host::parse(parsed.host_str()?).ok()?, parsed.port().unwrap_or(5432));
+            let name = percent_decode_str(parsed.path().trim_matches('/')).decode_utf8().ok()?.into_owned();
+            Some((format!("postgres://{host}:{port}"), name))
+        });
+        let hint = "it is a host, a port and a name: postgres://db.example.org:5432/shop";
+        let (host, bucket) = parts.ok_or_else(|| Error::invalid("the address of a database is not valid", hint))?;
+        Ok(Self { url: url.into(), base: url.into(), service: Service::Database, host, bucket, key: String::new() })
     }
 
     /// The Azure account that the URL names.

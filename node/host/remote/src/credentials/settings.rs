@@ -200,6 +200,13 @@ impl Settings {
                 "server_side_encryption" => {
                     (matches!(value.as_str(), "AES256" | "aws:kms" | "aws:kms:dsse"), "AES256, aws:kms or aws:kms:dsse")
                 }
+                "sslmode" => (
+                    matches!(value.as_str(), "disable" | "prefer" | "require" | "verify-ca" | "verify-full"),
+                    "disable, prefer, require, verify-ca or verify-full",
+                ),
+                "sslrootcert" => {
+                    (value.contains("-----BEGIN CERTIFICATE-----"), "the content of a PEM file: give @FILE")
+                }
                 "duration_seconds" => (value.parse::<u32>().is_ok(), "a number"),
                 "mechanism" => (
                     matches!(value.as_str(), "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512"),
@@ -245,6 +252,7 @@ impl Settings {
             Service::Web | Service::Broker if self.has_keys() => {
                 return format!("check that {} is valid and may do this", self.origin);
             }
+            Service::Database => return "give the settings user and password".into(),
             Service::Broker => {
                 return "store a user and a password for the broker with: shoal credentials add".into();
             }

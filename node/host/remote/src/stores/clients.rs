@@ -35,6 +35,7 @@ pub(super) async fn connect(context: &Context, target: &Target, region: &str) ->
         #[cfg(not(feature = "hdfs"))]
         Service::Hdfs => Err(Error::invalid("this build has no HDFS", "build it with the feature 'hdfs'").into()),
         Service::Broker => Err(Error::invalid("a broker has no files", "read it with CREATE SOURCE").into()),
+        Service::Database => Err(Error::invalid("a database has no files", "read it with a query").into()),
         Service::Web => Err(Error::bug("a web URL was taken for a bucket").into()),
     }
 }
