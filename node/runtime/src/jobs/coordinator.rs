@@ -169,6 +169,9 @@ pub(crate) struct CoordinatorState {
     permissions: Option<Permissions>,
     program_reports: TaskReports,
     planning_report: ProgramReport,
+    /// What the present plan was made with, if the engine has a weak reference to it. The engine holds the plan's
+    /// snapshots of databases while this lives.
+    planning: Option<Arc<dyn shoal_ports::Planning>>,
     /// Why and since when the job is to end early.
     interruption: Option<(Error, Duration)>,
     settlement: Settlement,
@@ -230,6 +233,7 @@ impl Actor for Coordinator {
             permissions: runs_programs.then(Permissions::default),
             program_reports: TaskReports::default(),
             planning_report: ProgramReport::default(),
+            planning: None,
             interruption: None,
             settlement: Settlement::default(),
             delivery: Delivery::new(record.is_durable, now),

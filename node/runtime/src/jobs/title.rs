@@ -11,11 +11,22 @@ pub(crate) fn without_url_secrets(text: &str) -> String {
         let scheme =
             word.split_once("://").map(|(before, _)| before.trim_end_matches(|c: char| c.is_ascii_alphanumeric()));
         match scheme.map(|before| word.split_at(before.len())) {
-            Some((before, url)) => shown.extend([before, shown_url(url).as_str(), &piece[word.len()..]]),
+            Some((before, url)) => {
+                shown.extend([before, shown_url(&without_database_login(url)).as_str(), &piece[word.len()..]])
+            }
             None => shown += piece,
         }
     }
     shown
+}
+
+/// The URL of a database keeps its query string, which names the table.
+fn without_database_login(url: &str) -> String {
+    let Some((scheme, rest)) = url.split_once("://").filter(|it| it.0.to_lowercase().starts_with("postgres")) else {
+        return url.to_owned();
+    };
+    let rest = &rest[..rest.to_ascii_lowercase().find("password=").unwrap_or(rest.len())];
+    format!("{scheme}://{}", rest.rsplit('@').next().unwrap_or(rest))
 }
 
 #[cfg(test)]

@@ -143,6 +143,7 @@ impl CoordinatorState {
             self.update_standbys();
         }
         self.planning_report = tables.remote_report();
+        self.planning = (Arc::weak_count(&tables) > 0).then(|| tables.clone() as _);
         self.schedule(&plan, &tables.kept()).map_or_else(fail, |()| self.members(None))
     }
 
@@ -180,6 +181,7 @@ impl CoordinatorState {
         self.cancel_attempts(running.into_values());
         self.jobs.ports.compute.forget(self.record.job);
         self.job = None;
+        self.planning = None;
         self.workers.clear();
         self.plans += 1;
     }
