@@ -29,6 +29,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-tables", &["shoal-types", "shoal-ports", "shoal-arrow", "shoal-formats"]),
     ("shoal-delta", &["shoal-types", "shoal-ports", "shoal-arrow", "shoal-formats"]),
     ("shoal-iceberg", &["shoal-types", "shoal-ports"]),
+    ("shoal-database", &["shoal-types", "shoal-ports", "shoal-arrow"]),
     ("shoal-exec", &["shoal-types", "shoal-ports", "shoal-arrow"]),
     (
         "shoal-engine",
@@ -42,6 +43,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-tables",
             "shoal-delta",
             "shoal-iceberg",
+            "shoal-database",
             "shoal-table-guard",
             "shoal-exec",
         ],

@@ -15,7 +15,9 @@ pub(super) fn read(read: messages::Read) -> Result<RelationKind> {
         ReadKind::NamedTable(table) => {
             RelationKind::Table { name: parse_name(&table.unparsed_identifier)?, options: options(table.options)? }
         }
-        ReadKind::DataSource(source) if !source.predicates.is_empty() => return Err(unsupported("JDBC", "")),
+        ReadKind::DataSource(source) if !source.predicates.is_empty() => {
+            return Err(unsupported("JDBC with predicates", "use filter(); a table is split without them"));
+        }
         ReadKind::DataSource(source) => RelationKind::Read(Read {
             format: Some(source.format.to_lowercase()).filter(|format| !format.is_empty()),
             paths: source.paths,

@@ -1,0 +1,25 @@
+//! Reads and writes the tables of PostgreSQL servers.
+//!
+//! ```text
+//! read:   DatabaseUrl ─▶ held snapshot ─▶ DatabaseTable ─▶ DatabaseScanExec ─▶ binary COPY of page ranges
+//! write:  DatabaseWrite ─▶ PlannedWrite ─▶ DatabaseWriteExec ─▶ one transaction: rows and receipt
+//! ```
+//!
+//! [`Databases`] is a peer's state. It reaches servers only through a [`DatabaseAccess`], which has the guard and the
+//! credentials. See `docs/design/databases.md`.
+//!
+//! This crate is internal to Shoal and may change in any release.
+
+mod access;
+mod connection;
+mod database_url;
+mod databases;
+mod quoting;
+mod read;
+mod write;
+
+pub use access::{DatabaseAccess, DatabaseRoute};
+pub use database_url::DatabaseUrl;
+pub use databases::Databases;
+pub use read::{DatabaseScan, DatabaseScanExec, DatabaseTable};
+pub use write::{DatabaseWrite, DatabaseWriteExec, IfTableExists, PlannedWrite};
