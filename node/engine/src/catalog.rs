@@ -9,6 +9,7 @@
 
 mod dependent_views;
 mod information_schema;
+mod pg_catalog;
 mod private_changes;
 pub(crate) mod scratch;
 mod session_view;
@@ -23,6 +24,7 @@ use shoal_ports::{LiveStore, Planning, StoredFile, TableFile, TableStore};
 use shoal_sql::{INFORMATION_SCHEMA, Session, TEMPORARY_SCHEMA, TableName, ViewBody};
 use shoal_types::{Error, Live, LiveKind, Result, is_remote_url};
 
+pub(crate) use self::pg_catalog::{CatalogFacts, DetailsCache};
 pub(crate) use self::view::ViewDefinition;
 use crate::planner::{Planner, is_written_for_table};
 

@@ -122,6 +122,7 @@ impl Engine {
             plans: PlanCache::default(),
             answers: Default::default(),
             delta_snapshots: Default::default(),
+            relation_details: Default::default(),
             upkeep_times: Default::default(),
             iceberg_scans: Default::default(),
             sessions: SessionPool::default(),

@@ -35,6 +35,7 @@
 //! - `front_end`: query languages ([`FrontEnd`]). SQL is built in.
 //! - `statements`: one file for each statement that is more than a query.
 //! - `catalog`: the tables and views that names stand for.
+//! - `postgres`: the functions of PostgreSQL's dialect.
 //! - `live`: reads sources and materialized views, and computes their steps.
 //! - `writer`: turns rows into files, and commits them.
 //! - `planner`: turns a query into the stages of a job.
@@ -51,6 +52,7 @@ mod engine;
 mod front_end;
 mod live;
 mod planner;
+mod postgres;
 mod script;
 mod session;
 mod statements;

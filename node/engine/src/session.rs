@@ -172,6 +172,7 @@ pub(crate) fn functions() -> &'static SessionState {
 
 fn register_functions(state: &mut SessionState) {
     shoal_optimizer::register(state);
+    crate::postgres::register(state);
     for function in shoal_tables::functions().chain([assign_function(), single_match_function()]) {
         // Registering fails only where functions cannot be registered at all.
         let _ = state.register_udf(function);

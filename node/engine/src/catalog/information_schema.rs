@@ -94,7 +94,7 @@ async fn columns_of(catalog: &Catalog<'_>, entry: &CatalogEntry) -> Result<Schem
         }
         CatalogEntry::View(view, _) => {
             let source = view.source()?;
-            let (query, _) = catalog.prepare_sql(&source, QueryDerivation::rows(), None).await?;
+            let (query, _) = catalog.prepare_sql(&source, QueryDerivation::columns(), None).await?;
             catalog.schema_of(&query).await
         }
     }

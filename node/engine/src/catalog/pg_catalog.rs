@@ -118,7 +118,8 @@ impl Catalog<'_> {
             let relations = self.relations(&folders, needs).await?;
             let mut schemas: BTreeSet<&str> = relations.iter().map(|relation| relation.schema.as_str()).collect();
             schemas.extend(FIXED_SCHEMAS.map(|(name, _)| name));
-            let others: Vec<_> = folders.iter().filter(|it| needs.lists_schemas && !schemas.contains(it.as_str())).collect();
+            let others: Vec<_> =
+                folders.iter().filter(|it| needs.lists_schemas && !schemas.contains(it.as_str())).collect();
             let exist = at_once(others.iter().map(|folder| self.is_schema(folder)).collect()).await?;
             schemas.extend(others.iter().zip(exist).filter(|(_, exists)| *exists).map(|(name, _)| name.as_str()));
             Ok(CatalogFacts {

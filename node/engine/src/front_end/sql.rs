@@ -4,6 +4,8 @@
 //! text ─▶ parse ─▶ inline views ─▶ desugar ─▶ table_refs ─▶ bind ─▶ DataFusion's logical plan ─▶ analyze
 //! ```
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
@@ -12,6 +14,7 @@ use datafusion::sql::parser::Statement;
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_optimizer::{analyze, volatile};
+use shoal_sql::postgres::{CatalogNeeds, SystemRelation};
 use shoal_sql::{
     ColumnsByTable, HiddenColumns, Parameters, ParsedStatement, QueryPart, Session, StatementKind, TableRef,
     TargetDefinition, Views, bind_names, bind_session_functions, desugar, inline_views, mark_decimal_literals,
@@ -21,6 +24,7 @@ use shoal_tables::table::{PathReference, ReadOptions};
 use shoal_types::{Error, QuerySource, Result};
 
 use super::{FrontEnd, IcebergOptions, ParsedQuery, TableRequest};
+use crate::catalog::CatalogFacts;
 use crate::live::LiveRows;
 use crate::statements::summarize;
 
@@ -49,11 +53,18 @@ pub(crate) struct QueryDerivation {
     pub views: Views,
     /// The table that the statement writes.
     pub target: TargetDefinition,
+    /// What it sees of PostgreSQL's catalogue, if it uses that.
+    pub catalog: Option<CatalogFacts>,
 }
 
 impl QueryDerivation {
     pub(crate) fn of(part: QueryPart) -> Self {
         Self { part: Some(part), ..Self::default() }
+    }
+
+    /// For the columns of a view. They do not depend on the catalogue's rows, which may in turn need them.
+    pub(crate) fn columns() -> Self {
+        Self { catalog: Some(CatalogFacts::default()), ..Self::rows() }
     }
 
     /// For the query in a CREATE VIEW.
@@ -67,6 +78,9 @@ pub(crate) struct SqlQuery {
     text: String,
     statement: Statement,
     tables: Vec<TableRequest>,
+    system_tables: Vec<&'static SystemRelation>,
+    pub(crate) catalog_needs: Option<CatalogNeeds>,
+    pub(crate) catalog: Option<Arc<CatalogFacts>>,
     is_summarized: bool,
     /// Whether a literal that meets a DECIMAL is one.
     pub(crate) has_decimal_literals: bool,
@@ -93,10 +107,26 @@ impl SqlQuery {
         bind_session_functions(&mut statement, parameters.settings(), derivation.part.is_none())?;
         desugar(&mut statement)?;
         let hidden = HiddenColumns::of(&statement);
-        let tables = table_refs(&mut statement)?.into_iter().map(|table| table_request(table, hidden));
+        let (catalog_needs, catalog) = (CatalogNeeds::of(&mut statement)?, derivation.catalog.clone().map(Arc::new));
+        let mut tables = table_refs(&mut statement)?;
+        let system_tables = tables.iter().filter_map(|table| SystemRelation::at(&table.path)).collect();
+        tables.retain(|table| SystemRelation::at(&table.path).is_none());
+        let tables = tables.into_iter().map(|table| table_request(table, hidden));
         let tables = tables.collect::<Result<_>>()?;
         let is_summarized = kind == StatementKind::Summarize;
-        Ok((Box::new(Self { text, statement, tables, is_summarized, has_decimal_literals: true }), kind))
+        Ok((
+            Box::new(Self {
+                text,
+                statement,
+                tables,
+                system_tables,
+                catalog_needs,
+                catalog,
+                is_summarized,
+                has_decimal_literals: true,
+            }),
+            kind,
+        ))
     }
 
     async fn columns_by_table(&self, session: &SessionState) -> DfResult<ColumnsByTable> {
@@ -123,8 +153,11 @@ impl ParsedQuery for SqlQuery {
     }
 
     async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
-        let columns = self.columns_by_table(session).await?;
+        let mut columns = self.columns_by_table(session).await?;
         let mut statement = self.statement.clone();
+        if let Some(catalog) = &self.catalog {
+            catalog.bind(&self.system_tables, session, &mut statement, &mut columns)?;
+        }
         let is_aggregate = &|name: &str| session.aggregate_functions().contains_key(name);
         bind_names(&mut statement, &columns, is_aggregate).map_err(external)?;
         if self.has_decimal_literals {

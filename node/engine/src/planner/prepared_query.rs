@@ -43,7 +43,7 @@ pub(crate) struct PreparedQuery {
 
 impl PreparedQuery {
     /// Hashes the inputs of planning: the query, the task memory, and the snapshots of tables and live names.
-    pub(super) fn cache_key(&self, task_memory_bytes: u64) -> Result<FragmentId> {
+    pub(crate) fn cache_key(&self, task_memory_bytes: u64) -> Result<FragmentId> {
         let of = (&self.source, &self.derivation, task_memory_bytes, &self.tables, &self.live, &self.views);
         Ok(FragmentId::of(&wire::encode(&of)?))
     }
@@ -76,7 +76,7 @@ impl Catalog<'_> {
     ) -> Result<(PreparedQuery, StatementKind)> {
         // Each round finds the views that those of the last one read. Inlining bounds their depth.
         loop {
-            let (parsed, kind) = SqlQuery::derive(source, &derivation)?;
+            let (mut parsed, kind) = SqlQuery::derive(source, &derivation)?;
             let known = derivation.views.len();
             let requests = parsed.tables().iter().filter(|request| request.may_be_view());
             let named: Vec<_> = requests
@@ -89,6 +89,10 @@ impl Catalog<'_> {
             }
             derivation.views.extend(named.into_iter().zip(bodies).filter_map(|((path, _), body)| Some((path, body?))));
             if derivation.views.len() == known {
+                if let (Some(needs), None) = (&parsed.catalog_needs, &derivation.catalog) {
+                    derivation.catalog = Some(self.facts(needs).await?);
+                    parsed.catalog = derivation.catalog.clone().map(Arc::new);
+                }
                 return Ok((PreparedQuery { derivation, ..self.prepare(source, parsed, target).await? }, kind));
             }
         }

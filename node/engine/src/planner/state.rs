@@ -24,6 +24,7 @@ pub(crate) struct Planner {
     pub plans: PlanCache,
     pub answers: AnswerCache,
     pub delta_snapshots: shoal_delta::SnapshotCache,
+    pub relation_details: crate::catalog::DetailsCache,
     pub upkeep_times: crate::statements::UpkeepTimes,
     pub iceberg_scans: shoal_iceberg::ScanCache,
     pub sessions: SessionPool,

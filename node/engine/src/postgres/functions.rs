@@ -12,8 +12,16 @@ use shoal_sql::postgres::{ColumnType, Lookup, parse_ident, quote_ident};
 use shoal_sql::{CATALOG, quoted_text};
 use shoal_types::Error;
 
-const NAMES: [&str; 8] =
-    [Lookup::FUNCTION, "format_type", "pg_format", "pg_name_parts", "pg_size_pretty", "pg_type_oid", "pg_uuid", "quote_ident"];
+const NAMES: [&str; 8] = [
+    Lookup::FUNCTION,
+    "format_type",
+    "pg_format",
+    "pg_name_parts",
+    "pg_size_pretty",
+    "pg_type_oid",
+    "pg_uuid",
+    "quote_ident",
+];
 
 /// The most bytes that a function makes for one batch.
 const BATCH_BYTES_MAX: usize = 64 << 20;
@@ -57,11 +65,17 @@ impl ScalarUDFImpl for TextFunction {
                 }
                 ("format_type", [Some(oid), typmod]) => Some(format_type(oid, *typmod)),
                 ("pg_format", [Some(pattern), values @ ..]) => Some(format(pattern, values)?),
-                ("pg_name_parts", [Some(name)]) => Some(parse_ident(name).ok_or_else(|| malformed(name, "name"))?.join("\u{1f}")),
-                ("pg_size_pretty", [Some(bytes)]) => Some(pretty_size(bytes.parse().map_err(|_| malformed(bytes, "size"))?)),
+                ("pg_name_parts", [Some(name)]) => {
+                    Some(parse_ident(name).ok_or_else(|| malformed(name, "name"))?.join("\u{1f}"))
+                }
+                ("pg_size_pretty", [Some(bytes)]) => {
+                    Some(pretty_size(bytes.parse().map_err(|_| malformed(bytes, "size"))?))
+                }
                 ("pg_type_oid", [Some(name)]) => type_oid(name),
                 ("pg_type_oid", [Some(name), _]) => Some(type_oid(name).ok_or_else(|| malformed(name, "type"))?),
-                ("pg_uuid", [Some(id)]) => Some(uuid::Uuid::try_parse(id).map_err(|_| malformed(id, "UUID"))?.to_string()),
+                ("pg_uuid", [Some(id)]) => {
+                    Some(uuid::Uuid::try_parse(id).map_err(|_| malformed(id, "UUID"))?.to_string())
+                }
                 ("quote_ident", [Some(name)]) => Some(quote_ident(name)),
                 (name, _) => return exec_err!("{name} takes another number of arguments"),
             });
@@ -84,22 +98,28 @@ fn malformed(text: &str, what: &str) -> datafusion::common::DataFusionError {
 
 fn check_size(bytes: usize) -> DfResult<()> {
     if bytes > BATCH_BYTES_MAX {
-        return exec_err!("a function would make more than {} MiB of text for one batch of rows", BATCH_BYTES_MAX >> 20);
+        return exec_err!(
+            "a function would make more than {} MiB of text for one batch of rows",
+            BATCH_BYTES_MAX >> 20
+        );
     }
     Ok(())
 }
 
 fn look_up(lookup: &str, key: &str, answers: &HashMap<String, String>) -> DfResult<Option<String>> {
-    let Some(lookup @ (Lookup::Oid | Lookup::OptionalOid)) = Lookup::named(lookup) else { return Ok(answers.get(key).cloned()) };
+    let Some(lookup @ (Lookup::Oid | Lookup::OptionalOid)) = Lookup::named(lookup) else {
+        return Ok(answers.get(key).cloned());
+    };
     if key.parse::<u32>().is_ok() {
         return Ok(Some(key.to_owned()));
     }
     let parts: Vec<_> = parse_ident(key).iter().flatten().map(|part| quote_ident(part)).collect();
     let has_catalog = parts.len() == 3 && parts[0] == CATALOG;
     match answers.get(&parts[usize::from(has_catalog)..].join(".")) {
-        None if lookup == Lookup::Oid => {
-            Err(external(Error::not_found(format!("there is no table {key}"), "to_regclass gives NULL for such a name")))
-        }
+        None if lookup == Lookup::Oid => Err(external(Error::not_found(
+            format!("there is no table {key}"),
+            "to_regclass gives NULL for such a name",
+        ))),
         oid => Ok(oid.cloned()),
     }
 }
@@ -138,7 +158,9 @@ fn format(mut pattern: &str, values: &[Option<&str>]) -> DfResult<String> {
         }
         let (digits, behind) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
         (position, pattern) = digits.parse().ok().zip(behind.strip_prefix('$')).unwrap_or((position + 1, rest));
-        let Some(value) = values.get(position.wrapping_sub(1)) else { return exec_err!("format has no argument {position}") };
+        let Some(value) = values.get(position.wrapping_sub(1)) else {
+            return exec_err!("format has no argument {position}");
+        };
         text.push_str(&match (pattern.chars().next(), value) {
             (Some('s'), _) => value.unwrap_or_default().to_owned(),
             (Some('L'), _) => value.map_or_else(|| "NULL".to_owned(), quoted_text),

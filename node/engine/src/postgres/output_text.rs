@@ -53,10 +53,16 @@ fn texts(values: &dyn Array) -> DfResult<StringViewArray> {
     if let DataType::Interval(_) | DataType::Duration(_) = of {
         let spans = cast(values, &DataType::Interval(arrow::datatypes::IntervalUnit::MonthDayNano))?;
         let with_days = |span: IntervalMonthDayNano| match of {
-            DataType::Duration(_) => IntervalMonthDayNano::new(0, (span.nanoseconds / DAY_NS) as i32, span.nanoseconds % DAY_NS),
+            DataType::Duration(_) => {
+                IntervalMonthDayNano::new(0, (span.nanoseconds / DAY_NS) as i32, span.nanoseconds % DAY_NS)
+            }
             _ => span,
         };
-        return Ok(spans.as_primitive::<IntervalMonthDayNanoType>().iter().map(|it| it.map(with_days).map(interval)).collect());
+        return Ok(spans
+            .as_primitive::<IntervalMonthDayNanoType>()
+            .iter()
+            .map(|it| it.map(with_days).map(interval))
+            .collect());
     }
     if let Some(lists) = values.as_list_opt::<i32>() {
         return lists.iter().map(|list| list.map(|list| array(&list)).transpose()).collect();
@@ -77,7 +83,9 @@ fn texts(values: &dyn Array) -> DfResult<StringViewArray> {
             _ => plain,
         })
     };
-    (0..values.len()).map(|row| nulls.as_ref().is_none_or(|it| it.is_valid(row)).then(|| text(row)).transpose()).collect()
+    (0..values.len())
+        .map(|row| nulls.as_ref().is_none_or(|it| it.is_valid(row)).then(|| text(row)).transpose())
+        .collect()
 }
 
 /// Removes the zeros at the end of a fraction.
@@ -89,7 +97,9 @@ fn without_zeros(text: &str) -> String {
 
 /// Writes an exponent from `digits` digits on.
 fn float(plain: String, digits: i32) -> String {
-    let Some(value) = plain.parse::<f64>().ok().filter(|it| it.is_finite()) else { return plain.replace("inf", "Infinity") };
+    let Some(value) = plain.parse::<f64>().ok().filter(|it| it.is_finite()) else {
+        return plain.replace("inf", "Infinity");
+    };
     match format!("{value:e}").split_once('e').map(|(mantissa, exponent)| (mantissa, exponent.parse::<i32>())) {
         Some((mantissa, Ok(exponent))) if !(-4..digits).contains(&exponent) => format!("{mantissa}e{exponent:+03}"),
         _ => value.to_string(),
@@ -99,8 +109,10 @@ fn float(plain: String, digits: i32) -> String {
 fn interval(IntervalMonthDayNano { months, days, nanoseconds }: IntervalMonthDayNano) -> String {
     // A part behind a negative one has its sign.
     let (mut text, mut plus) = (String::new(), "");
-    for (count, unit) in [(months / 12, "year"), (months % 12, "mon"), (days, "day")].into_iter().filter(|it| it.0 != 0) {
-        let _ = write!(text, "{}{count} {unit}{} ", if count > 0 { plus } else { "" }, if count == 1 { "" } else { "s" });
+    for (count, unit) in [(months / 12, "year"), (months % 12, "mon"), (days, "day")].into_iter().filter(|it| it.0 != 0)
+    {
+        let _ =
+            write!(text, "{}{count} {unit}{} ", if count > 0 { plus } else { "" }, if count == 1 { "" } else { "s" });
         plus = if count < 0 { "+" } else { "" };
     }
     if nanoseconds != 0 || text.is_empty() {
@@ -113,7 +125,9 @@ fn interval(IntervalMonthDayNano { months, days, nanoseconds }: IntervalMonthDay
 
 fn array(elements: &dyn Array) -> DfResult<String> {
     let needs_quotes = |text: &str| {
-        text.is_empty() || text.eq_ignore_ascii_case("null") || text.contains(|c: char| c.is_ascii_whitespace() || "{},\"\\".contains(c))
+        text.is_empty()
+            || text.eq_ignore_ascii_case("null")
+            || text.contains(|c: char| c.is_ascii_whitespace() || "{},\"\\".contains(c))
     };
     let element = |text: Option<&str>| match text {
         Some(text) if needs_quotes(text) && !matches!(elements.data_type(), DataType::List(_)) => {

@@ -56,7 +56,8 @@ fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
                 (DataType::Boolean, Some(text), _) => *both.right = cast(lit(text), DataType::Boolean),
                 (list @ DataType::List(_), _, Some(elements)) => {
                     let elements: Vec<_> = elements.into_iter().map(ScalarValue::Utf8).collect();
-                    *both.right = cast(lit(ScalarValue::List(ScalarValue::new_list_nullable(&elements, &DataType::Utf8))), list);
+                    *both.right =
+                        cast(lit(ScalarValue::List(ScalarValue::new_list_nullable(&elements, &DataType::Utf8))), list);
                 }
                 _ => {}
             }

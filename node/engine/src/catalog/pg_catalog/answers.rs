@@ -36,7 +36,8 @@ impl CatalogFacts {
                     None
                 }
                 Lookup::ColumnComment => {
-                    let comments = details.columns.iter().zip(1..).filter_map(|(it, at)| Some((at, it.comment.clone()?)));
+                    let comments =
+                        details.columns.iter().zip(1..).filter_map(|(it, at)| Some((at, it.comment.clone()?)));
                     comments.for_each(|(at, comment)| answer(format!("{oid}:{at}"), comment));
                     None
                 }

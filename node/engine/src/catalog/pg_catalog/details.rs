@@ -61,7 +61,12 @@ impl Catalog<'_> {
         })
     }
 
-    async fn remembered(&self, folder: &str, version: u64, make: impl Future<Output = Result<Details>>) -> Result<Details> {
+    async fn remembered(
+        &self,
+        folder: &str,
+        version: u64,
+        make: impl Future<Output = Result<Details>>,
+    ) -> Result<Details> {
         let cache = &self.planner.relation_details.0;
         if let Some((_, details)) = cache.get(folder).filter(|(known, _)| *known == version) {
             return Ok(details);
@@ -114,7 +119,8 @@ fn table_details(Snapshot { metadata, files, .. }: &Snapshot) -> Result<Details>
     for (field, rules) in schema.fields().iter().zip(metadata.column_rules()?) {
         let column_type = rules.length().map_or_else(|| ColumnType::of_field(field), ColumnType::varchar);
         let (is_required, comment) = (!field.is_nullable(), field.metadata().get("comment").cloned());
-        columns.push(Column { is_required, comment, default: rules.default, ..Column::new(field.name(), column_type) });
+        let default = rules.default.map(|text| shoal_sql::shown_rule(&text, &schema));
+        columns.push(Column { is_required, comment, default, ..Column::new(field.name(), column_type) });
     }
     let (bytes, rows) = (files.iter().map(|file| file.bytes).sum(), files.iter().map(|file| file.live_rows).sum());
     Ok(Details { comment: metadata.comment.clone(), query: None, bytes, rows, columns })

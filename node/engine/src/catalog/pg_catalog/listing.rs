@@ -30,7 +30,9 @@ impl Found {
     pub(super) fn kind(&self) -> RelationKind {
         match self {
             Self::Entry(CatalogEntry::View(view, _)) if !view.is_external => RelationKind::View,
-            Self::Entry(CatalogEntry::Live(live)) if live.definition.kind == LiveKind::View => RelationKind::MaterializedView,
+            Self::Entry(CatalogEntry::Live(live)) if live.definition.kind == LiveKind::View => {
+                RelationKind::MaterializedView
+            }
             Self::Entry(CatalogEntry::View(..)) | Self::Files(_) => RelationKind::Foreign,
             Self::Entry(_) | Self::Table(_) => RelationKind::Table,
         }
@@ -61,7 +63,8 @@ impl Sighting {
         } else if file.name == ViewDefinition::file_name(folder) {
             self.view = Some(stored);
         } else if !self.has_log && !path.split('/').any(TableFile::is_hidden) && !is_written_for_table(path) {
-            self.has_plain_files |= file.manifest().map_or_else(|| Format::of_name(path), |it| it.format) != Format::Bytes;
+            self.has_plain_files |=
+                file.manifest().map_or_else(|| Format::of_name(path), |it| it.format) != Format::Bytes;
         }
     }
 }
@@ -81,9 +84,14 @@ impl Catalog<'_> {
     }
 
     /// Returns all relations of a schema, or at least those with these names, in their order.
-    pub(super) async fn list_relations(&self, schema: &str, names: Option<Vec<String>>) -> Result<Vec<(String, Found)>> {
+    pub(super) async fn list_relations(
+        &self,
+        schema: &str,
+        names: Option<Vec<String>>,
+    ) -> Result<Vec<(String, Found)>> {
         let mut seen = BTreeMap::<String, Sighting>::new();
-        let is_name = |name: &String| !TableFile::is_hidden(name) && table_folder(&[schema.into(), name.clone()]).is_some();
+        let is_name =
+            |name: &String| !TableFile::is_hidden(name) && table_folder(&[schema.into(), name.clone()]).is_some();
         match names.filter(|names| names.len() <= NAMES_MAX) {
             Some(names) => {
                 for name in names.into_iter().filter(is_name) {

@@ -80,11 +80,18 @@ impl TableProvider for SystemTable {
         TableType::View
     }
 
-    async fn scan(&self, _: &dyn Session, projection: Option<&[usize]>, _: &[Expr], _: Option<usize>) -> DfResult<Arc<dyn ExecutionPlan>> {
+    async fn scan(
+        &self,
+        _: &dyn Session,
+        projection: Option<&[usize]>,
+        _: &[Expr],
+        _: Option<usize>,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
         let chosen = projection.map_or_else(|| (0..self.relation.columns.len()).collect(), <[usize]>::to_vec);
         let (rows, schema) = (self.facts.rows(self.relation), Arc::new(self.schema.project(&chosen)?));
         let values = |at: usize| {
-            let (SystemColumn { name, default, column_type }, to) = (&self.relation.columns[at], self.schema.field(at).data_type());
+            let (SystemColumn { name, default, column_type }, to) =
+                (&self.relation.columns[at], self.schema.field(at).data_type());
             if column_type.is_array {
                 return Ok(new_null_array(to, rows.len()));
             }

@@ -44,8 +44,15 @@ impl CatalogFacts {
             "pg_attribute" | "columns" => columns.collect(),
             "pg_attrdef" => columns.filter(has("adbin")).collect(),
             "pg_description" => relations(|_| true).chain(columns).filter(has("description")).collect(),
-            "pg_type" => TYPES.iter().flat_map(|it| [it.oid, it.array_oid]).filter_map(ColumnType::of_oid).map(Row::Type).collect(),
-            "pg_settings" => Setting::all().iter().zip(&self.settings).map(|(it, value)| Row::Setting(it, value)).collect(),
+            "pg_type" => TYPES
+                .iter()
+                .flat_map(|it| [it.oid, it.array_oid])
+                .filter_map(ColumnType::of_oid)
+                .map(Row::Type)
+                .collect(),
+            "pg_settings" => {
+                Setting::all().iter().zip(&self.settings).map(|(it, value)| Row::Setting(it, value)).collect()
+            }
             "pg_get_keywords" => RESERVED_WORDS.split(' ').map(Row::Keyword).collect(),
             _ => vec![Row::Only],
         }
@@ -55,7 +62,9 @@ impl CatalogFacts {
     pub(super) fn value(&self, row: &Row<'_>, name: &str) -> Option<String> {
         match (row, name) {
             (Row::Column(relation, column, at), _) => column_value(relation, column, *at, name),
-            (_, "rolname" | "usename" | "schema_owner" | "tableowner" | "viewowner" | "matviewowner") => text(&self.user),
+            (_, "rolname" | "usename" | "schema_owner" | "tableowner" | "viewowner" | "matviewowner") => {
+                text(&self.user)
+            }
             (Row::Only, "rolsuper" | "usesuper") => text(self.is_admin),
             (Row::Schema(schema), "oid") => text(oid_of(schema)),
             (Row::Schema(schema), "nspname" | "schema_name") => text(schema),
