@@ -1,34 +1,38 @@
 """Transactions, settings and temporary tables of a connection."""
 
 import asyncio
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
 
 import pyarrow as pa
 import pytest
 
 import shoal
+from shoal._session import Session
 
 from .conftest import run_python
 
 
 @pytest.fixture(params=["mesh", "folder"])
-def db(request, folder):
+def db(request: pytest.FixtureRequest, folder: Path) -> Iterator[Session]:
     found = request.getfixturevalue("mesh") if request.param == "mesh" else shoal.Folder()
     found.sql("CREATE OR REPLACE TABLE shop.t AS SELECT 1 AS n")
     yield found
     found.sql("DISCARD TEMP")
 
 
-def numbers(db, table="shop.t"):
-    return sorted(n for (n,) in db.sql(f"FROM {table}"))
+def numbers(db: Session) -> list[int]:
+    return sorted(n for (n,) in db.sql("FROM shop.t"))
 
 
-def in_thread(function, *args):
+def in_thread(function: Callable[..., Any], *args: Any) -> Any:
     with ThreadPoolExecutor() as pool:
         return pool.submit(function, *args).result()
 
 
-def test_a_block_commits_all_of_its_writes_and_an_exception_undoes_its_block(db):
+def test_a_block_commits_all_of_its_writes_and_an_exception_undoes_its_block(db: Session) -> None:
     with db.transaction() as inside:
         db.put(pa.table({"n": [2]}), table="shop.t", mode="append")
         db.sql("SELECT max(n) + 1 AS n FROM shop.t").save("shop.t", mode="append")
@@ -45,7 +49,7 @@ def test_a_block_commits_all_of_its_writes_and_an_exception_undoes_its_block(db)
     assert numbers(db) == [1, 2, 3, 4]
 
 
-def test_a_conflict_ends_the_transaction(db):
+def test_a_conflict_ends_the_transaction(db: Session) -> None:
     db.sql("BEGIN")
     db.sql("UPDATE shop.t SET n = n + 1")
     in_thread(db.sql, "UPDATE shop.t SET n = n + 10")
@@ -54,7 +58,7 @@ def test_a_conflict_ends_the_transaction(db):
     assert (caught.value.kind, numbers(db)) == ("conflict", [11])
 
 
-def test_an_answer_keeps_the_rows_of_its_transaction_and_not_its_session(db):
+def test_an_answer_keeps_the_rows_of_its_transaction_and_not_its_session(db: Session) -> None:
     db.sql("BEGIN")
     assert not db.sql("FROM shop.t").arrow().schema.metadata
     db.sql("UPDATE shop.t SET n = 2")
@@ -66,7 +70,7 @@ def test_an_answer_keeps_the_rows_of_its_transaction_and_not_its_session(db):
         streamed.rows()
 
 
-def test_threads_share_settings_and_temporary_tables(db):
+def test_threads_share_settings_and_temporary_tables(db: Session) -> None:
     frame = pa.table({"n": [5]})
     with db.transaction():
         db.sql("CREATE TEMP TABLE mine AS FROM frame")
@@ -77,13 +81,13 @@ def test_threads_share_settings_and_temporary_tables(db):
     assert numbers(db) == [1, 5, 5, 5, 6]
 
 
-def test_another_asyncio_task_stays_outside(db):
-    async def delete():
+def test_another_asyncio_task_stays_outside(db: Session) -> None:
+    async def delete() -> None:
         with db.transaction():
             db.sql("DELETE FROM shop.t")
             await asyncio.sleep(0)
 
-    async def look():
+    async def look() -> None:
         deleting = asyncio.create_task(delete())
         await asyncio.sleep(0)
         assert numbers(db) == [1]
@@ -93,19 +97,20 @@ def test_another_asyncio_task_stays_outside(db):
     assert numbers(db) == []
 
 
-def test_what_cannot_take_part_is_refused(mesh):
+def test_what_cannot_take_part_is_refused(mesh: shoal.Mesh) -> None:
     with mesh.transaction():
-        for call in (
+        calls: tuple[Callable[[], object], ...] = (
             lambda: mesh.append("live.bids", {"n": 1}),
             lambda: mesh.sql("SELECT 1", detach=True),
             lambda: mesh.sql("DELETE FROM shop.t", request_id="once"),
             lambda: mesh.map(len, "shop.t").rows(),
-        ):
+        )
+        for call in calls:
             with pytest.raises(shoal.Error, match="transaction"):
                 call()
 
 
-def test_a_detached_script_begins_with_the_settings_and_frames_of_its_connection(mesh):
+def test_a_detached_script_begins_with_the_settings_and_frames_of_its_connection(mesh: shoal.Mesh) -> None:
     mesh.sql("CREATE SCHEMA scripts")
     mesh.sql("USE scripts")
     script = "BEGIN; CREATE TABLE t AS FROM frame; UPDATE t SET n = n + 1; COMMIT; FROM scripts.t"
@@ -114,7 +119,7 @@ def test_a_detached_script_begins_with_the_settings_and_frames_of_its_connection
         assert mesh.sql(script, detach=True, request_id="script").result().rows() == [(6,)]
 
 
-def test_temporary_tables_end_with_their_program(folder):
+def test_temporary_tables_end_with_their_program(folder: Path) -> None:
     program = "import shoal; shoal.sql('CREATE TEMP TABLE t AS SELECT 1'); print(shoal.sql('FROM t').rows())"
     assert run_python(program).communicate() == ("[(1,)]\n", "")
     assert not list(folder.iterdir())

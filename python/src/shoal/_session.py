@@ -33,12 +33,13 @@ from ._tables import Mode, Target, choose_target
 if TYPE_CHECKING:
     from concurrent.futures import Executor, Future
 
+    from typing_extensions import Self
+
     from ._mapped import Mapped
     from ._submit import Calls
 
 _Answered = TypeVar("_Answered")
 _Result = TypeVar("_Result")
-_Connection = TypeVar("_Connection", bound="Session")
 _calls_turn = threading.Lock()
 
 
@@ -125,7 +126,7 @@ class Session(ABC):
             raise error.with_traceback(None)
 
     @contextmanager
-    def transaction(self: _Connection) -> Iterator[_Connection]:
+    def transaction(self) -> Iterator[Self]:
         """Makes the statements of a ``with`` block one transaction: it commits at the end, and an exception undoes it.
 
         A block within another is a savepoint. The transaction is that of this thread or asyncio task. Other threads
