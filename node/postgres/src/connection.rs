@@ -65,7 +65,9 @@ impl Connection {
         self.session.settings = settings::at_startup(parameters)?;
         self.wire.replies.backend_key(self.backend.pid, self.backend.secret());
         loop {
-            self.report_settings();
+            if self.block != Block::Failed {
+                self.report_settings();
+            }
             self.wire.replies.ready(self.transaction_status());
             self.wire.flush().await?;
             let mut message = self.next_message().await?;
@@ -166,11 +168,6 @@ impl Connection {
         if self.batch.is_some() || self.wire.replies.bytes.len() < BUFFER_BYTES {
             return Ok(());
         }
-        self.peer.check_key_is_valid().await?;
-        tokio::select! {
-            biased;
-            error = jobs::interruption(&self.backend, self.deadline) => Err(error),
-            flushed = self.wire.flush() => flushed,
-        }
+        self.wire.flush().await
     }
 }

@@ -5,6 +5,7 @@ mod text;
 
 use std::borrow::Cow;
 
+use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value as Json, json};
 use shoal_sql::postgres::{ColumnType, PgType};
 
@@ -42,24 +43,30 @@ impl<'a> Value<'a> {
         }
         let (text, decode) = (utf8(bytes)?, if pg_type.is_array { text::array } else { text::scalar });
         decode(text, pg_type.base).ok_or_else(|| {
+            if !pg_type.is_array && pg_type.base.category == 'N' && text.trim().parse::<i128>().is_ok() {
+                return PgError::new(state::OUT_OF_RANGE, format!("{text} is out of range for type {pg_type}"));
+            }
             let what = format!("invalid input syntax for type {pg_type}: \"{text:.100}\"");
             PgError::new(state::INVALID_TEXT, what).hint(hint())
         })
     }
 
     /// Returns it as a parameter of the engine.
-    pub(crate) fn to_json(&self, base: PgType) -> Json {
-        match (self, parameter_kind(base)) {
+    pub(crate) fn to_json(&self, base: PgType) -> Box<RawValue> {
+        encoded(&match (self, parameter_kind(base)) {
             (Self::Null, _) => Json::Null,
             (Self::Bytes(bytes), _) => json!({"bytes": data_encoding::HEXLOWER.encode(bytes)}),
-            (Self::List(items), _) => items.iter().map(|item| item.to_json(base)).collect(),
+            (Self::List(items), _) => {
+                let items: Vec<_> = items.iter().map(|item| item.to_json(base)).collect();
+                return to_raw_value(&items).unwrap_or_default();
+            }
             (Self::Text(text), "text") => json!(text),
             (Self::Text(text), "boolean") => json!(text == "true"),
             (Self::Text(text), "integer") => json!(text.parse::<i64>().ok()),
             // No decimal is NaN or infinite.
             (Self::Text(text), "decimal") if text.ends_with(char::is_alphabetic) => json!({"double": text}),
             (Self::Text(text), kind) => json!({kind: text}),
-        }
+        })
     }
 
     fn of(value: impl ToString) -> Self {
@@ -68,8 +75,13 @@ impl<'a> Value<'a> {
 }
 
 /// Returns a NULL of a type as a parameter of the engine.
-pub(crate) fn typed_null(pg_type: ColumnType) -> Json {
-    json!({"null": format!("{}{}", parameter_kind(pg_type.base), if pg_type.is_array { "[]" } else { "" })})
+pub(crate) fn typed_null(pg_type: ColumnType) -> Box<RawValue> {
+    let brackets = if pg_type.is_array { "[]" } else { "" };
+    encoded(&json!({"null": format!("{}{brackets}", parameter_kind(pg_type.base))}))
+}
+
+pub(crate) fn encoded(value: &Json) -> Box<RawValue> {
+    to_raw_value(value).unwrap_or_default()
 }
 
 fn parameter_kind(base: PgType) -> &'static str {

@@ -17,6 +17,7 @@ pub(crate) mod state {
     pub(crate) const PROTOCOL_VIOLATION: &str = "08P01";
     pub(crate) const NOT_SUPPORTED: &str = "0A000";
     pub(crate) const INVALID_DATA: &str = "22000";
+    pub(crate) const OUT_OF_RANGE: &str = "22003";
     pub(crate) const INVALID_BYTES: &str = "22021";
     pub(crate) const INVALID_TEXT: &str = "22P02";
     pub(crate) const INVALID_BINARY: &str = "22P03";
@@ -53,12 +54,15 @@ const REFUSALS: &[(&str, &str, &str)] = &[
     ("there is no function", "", "42883"),
     ("there is no savepoint", "", "3B001"),
     ("there is no setting", "", "42704"),
+    ("SHOW ", "is not there", "42704"),
     ("division by zero", "", "22012"),
     ("a result is too large", "", "22003"),
     ("Can't cast value", "", "22003"),
     ("the value NULL", "NOT NULL", "23502"),
+    ("the value '", "is too long for the column", "22001"),
     ("the value '", "does not fit", "22P02"),
-    ("the value ", "does not fit", "22003"),
+    ("the ", "does not fit the column", "22003"),
+    ("a row violates", "", "23514"),
     ("'", "' is no ", "22P02"),
     ("the schema ", "exists already", "42P06"),
     ("the ", "exists already", "42P07"),

@@ -17,18 +17,21 @@ const TITLE_CHARS_MAX: usize = 2_000;
 pub(crate) struct Job {
     answer: Answer,
     reader: AnswerReader,
+    is_write: bool,
 }
 
 impl Job {
     /// Returns the time to wait if the peer's queue is full.
     pub(crate) async fn submit(peer: &Peer, source: &QuerySource, text: &str) -> Result<Result<Self, Duration>> {
+        let is_write = shoal_sql::may_write(source);
         // With an id, a peer that takes a write over commits it once.
-        let request_id = shoal_sql::may_write(source).then(|| RequestId::from_bytes(rand::random()));
+        let request_id = is_write.then(|| RequestId::from_bytes(rand::random()));
         let query = Query::new(text.chars().take(TITLE_CHARS_MAX).collect::<String>());
         let work = JobWork::Source { source: source.clone(), query };
         match peer.submit(work, JobOptions { request_id, ..JobOptions::default() }, Vec::new()).await {
             Err(Error::Busy { retry_after_ms, .. }) => Ok(Err(Duration::from_millis(retry_after_ms))),
-            answer => Ok(Ok(Self { answer: answer?, reader: AnswerReader::new() })),
+            Err(error) => Err(in_doubt(error, is_write)),
+            Ok(answer) => Ok(Ok(Self { answer, reader: AnswerReader::new(), is_write })),
         }
     }
 
@@ -51,7 +54,7 @@ impl Job {
 
     /// Returns the next batch, or `None` when the job is done. Nothing is lost if the future is dropped.
     pub(crate) async fn next(&mut self) -> Result<Option<RecordBatch>> {
-        while let Some(update) = self.answer.updates.try_next().await? {
+        while let Some(update) = self.answer.updates.try_next().await.map_err(|error| in_doubt(error, self.is_write))? {
             match update {
                 Update::Event(..) => {}
                 Update::Frame(frame) => {
@@ -77,5 +80,14 @@ impl Job {
             batches.push(batch);
         }
         Ok(())
+    }
+}
+
+/// A client cannot repeat a write under its request id, so it must not be told that trying again is safe.
+fn in_doubt(error: Error, is_write: bool) -> Error {
+    if is_write && error.is_in_doubt() && !error.is_unknown_outcome() {
+        Error::unknown_outcome(error, "")
+    } else {
+        error
     }
 }

@@ -7,8 +7,8 @@ use shoal_sql::postgres::{ColumnType, PgType};
 
 use super::Connection;
 use super::execute::PLAN_COLUMN;
-use super::portal::{Portal, Prepared, Values, encoded};
-use crate::decode::typed_null;
+use super::portal::{Portal, Prepared, Values};
+use crate::decode::{encoded, typed_null};
 use crate::error::{PgError, Result};
 use crate::rows::Column;
 use crate::statement::{Placeholder, Sql, StatementKind};
@@ -92,13 +92,10 @@ impl Connection {
 
 /// Returns for each parameter a NULL of its type, or the request to infer that.
 fn stand_ins(placeholders: &[Placeholder]) -> Values {
-    let stand_in = |oid| match oid {
-        0 => json!({"null": "unknown"}),
-        _ => typed_null(ColumnType::of_oid(oid).unwrap_or(PgType::TEXT.into())),
+    let stand_in = |it: &Placeholder| match it.oid {
+        _ if it.is_time_unit => encoded(&json!("day")),
+        0 => encoded(&json!({"null": "unknown"})),
+        oid => typed_null(ColumnType::of_oid(oid).unwrap_or(PgType::TEXT.into())),
     };
-    (1..)
-        .zip(placeholders)
-        .filter(|(_, it)| it.is_used)
-        .map(|(number, it)| (number, encoded(&stand_in(it.oid))))
-        .collect()
+    (1..).zip(placeholders).filter(|(_, it)| it.is_used).map(|(number, it)| (number, stand_in(it))).collect()
 }

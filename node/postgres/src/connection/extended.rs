@@ -4,12 +4,13 @@ use pgwire::messages::extendedquery::{Bind, Close, Describe, Execute, Parse};
 use shoal_sql::postgres::{ColumnType, PgType};
 
 use super::Connection;
-use super::portal::{Portal, Prepared, encoded};
+use super::portal::{Portal, Prepared};
 use crate::decode::{Value, typed_null};
 use crate::encode::Formats;
 use crate::error::{PgError, Result, state};
 use crate::replies::Reply;
 use crate::statement::{Placeholder, StatementKind, split};
+use crate::wire::MESSAGE_BYTES_MAX;
 
 /// What Describe and Close say of a statement, and not of a portal.
 pub(super) const OF_STATEMENT: u8 = b'S';
@@ -51,6 +52,7 @@ impl Connection {
         if is_promised || placeholders.iter().zip(&given).any(|(it, value)| it.oid == 0 && value.is_some()) {
             placeholders = self.typed_placeholders(&statement).await?;
         }
+        let mut bytes = 0;
         let value = |(at, placeholder): (usize, &Placeholder)| {
             // A value of a type that is not known here is taken as a text.
             let pg_type = ColumnType::of_oid(placeholder.oid).unwrap_or(PgType::UNKNOWN.into());
@@ -59,7 +61,11 @@ impl Connection {
                 Ok(value) => value.to_json(pg_type.base),
                 Err(error) => return Err(error.within(format!("parameter ${}", at + 1))),
             };
-            Ok((at + 1, encoded(&json)))
+            bytes += json.get().len();
+            if bytes > MESSAGE_BYTES_MAX {
+                return Err(PgError::limit("the values are too long".into(), "send them with COPY FROM STDIN"));
+            }
+            Ok((at + 1, json))
         };
         let values = placeholders.iter().enumerate().filter(|(_, it)| it.is_used).map(value).collect::<Result<_>>()?;
         self.portals.insert(name, Portal::new(statement, values, Formats(message.result_column_format_codes)));

@@ -101,9 +101,17 @@ impl Connection {
     }
 }
 
-/// The types of the values that name theirs, as `{"date": …}` does.
+/// The type of each value, as its JSON shows it. NULLs and integers keep their values beside any other type.
 fn types(values: &Values) -> impl Iterator<Item = (usize, String)> {
-    values
-        .iter()
-        .filter_map(|(number, value)| Some((*number, value.get().strip_prefix('{')?.split_once(':')?.0.into())))
+    values.iter().filter_map(|(number, value)| {
+        let item = value.get().trim_start_matches(|sign| "[],nul".contains(sign));
+        let name = match item.bytes().next()? {
+            b'{' => item.split_once(':')?.0,
+            b'"' => "text",
+            b't' | b'f' => "boolean",
+            _ if value.get().starts_with('[') => "integers",
+            _ => return None,
+        };
+        Some((*number, name.to_owned()))
+    })
 }

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use super::Connection;
@@ -24,10 +23,6 @@ const RUNNING_PORTALS_MAX: usize = 16;
 
 /// The values of parameters as the engine takes them, each with its number.
 pub(super) type Values = Vec<(usize, Box<RawValue>)>;
-
-pub(super) fn encoded(value: &Json) -> Box<RawValue> {
-    serde_json::value::to_raw_value(value).unwrap_or_default()
-}
 
 /// Returns the values as one JSON object.
 pub(super) fn params(values: &Values) -> Option<Box<RawValue>> {

@@ -1,6 +1,7 @@
 //! Sends rows as fast as the client reads them. One batch and one buffer are in memory.
 
 use super::Connection;
+use super::jobs::interruption;
 use super::portal::Values;
 use crate::copy::{CopyOut, CopyWriter};
 use crate::encode::{ColumnEncoder, Formats, write_tuple};
@@ -51,11 +52,20 @@ impl Connection {
             for row in 0..batch.num_rows() {
                 write(&columns, row, &mut self.wire.replies);
                 if self.wire.replies.bytes.len() >= BUFFER_BYTES {
-                    self.flush_if_full().await?;
+                    self.flush_rows().await?;
                 }
             }
             count += batch.num_rows();
         }
         Ok(count)
+    }
+
+    async fn flush_rows(&mut self) -> Result<()> {
+        self.peer.check_key_is_valid().await?;
+        tokio::select! {
+            biased;
+            error = interruption(&self.backend, self.deadline) => Err(error),
+            flushed = self.wire.flush() => flushed,
+        }
     }
 }

@@ -1,7 +1,8 @@
 //! Reads the text forms of values. The engine checks dates and times.
 
+use std::borrow::Cow;
 use std::iter::Peekable;
-use std::str::Chars;
+use std::str::{Chars, FromStr};
 
 use shoal_sql::postgres::PgType;
 
@@ -11,16 +12,21 @@ use crate::lexer::unescape;
 /// The most digits on each side of a number's point. No decimal of the engine has more.
 const PLACES_MAX: i64 = 80;
 
+/// The longest text of an interval.
+const INTERVAL_BYTES_MAX: usize = 256;
+
 pub(super) fn scalar(text: &str, base: PgType) -> Option<Value<'_>> {
     let trimmed = text.trim();
     Some(Value::Text(match base {
         PgType::BOOL => if boolean(trimmed)? { "true" } else { "false" }.into(),
-        PgType::INT2 | PgType::INT4 | PgType::INT8 | PgType::OID => {
-            trimmed.parse::<i64>().ok().map(|_| trimmed)?.into()
-        }
-        PgType::FLOAT4 | PgType::FLOAT8 => trimmed.parse::<f64>().ok().map(|_| trimmed)?.into(),
+        PgType::INT2 => checked::<i16>(trimmed)?,
+        PgType::INT4 => checked::<i32>(trimmed)?,
+        PgType::INT8 => checked::<i64>(trimmed)?,
+        PgType::OID => checked::<u32>(trimmed)?,
+        PgType::FLOAT4 | PgType::FLOAT8 => checked::<f64>(trimmed)?,
         PgType::NUMERIC => numeric(trimmed)?.into(),
         PgType::DATE | PgType::TIME | PgType::TIMESTAMP => without_offset(trimmed).into(),
+        PgType::INTERVAL if trimmed.len() > INTERVAL_BYTES_MAX => return None,
         PgType::INTERVAL => interval(trimmed).into(),
         PgType::BYTEA => {
             return Some(Value::Bytes(match text.strip_prefix("\\x") {
@@ -30,6 +36,10 @@ pub(super) fn scalar(text: &str, base: PgType) -> Option<Value<'_>> {
         }
         _ => text.into(),
     }))
+}
+
+fn checked<T: FromStr>(text: &str) -> Option<Cow<'_, str>> {
+    text.parse::<T>().ok().map(|_| text.into())
 }
 
 pub(crate) fn boolean(text: &str) -> Option<bool> {

@@ -11,17 +11,20 @@ const PARAMETERS_MAX: usize = u16::MAX as usize;
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Placeholder {
     pub is_used: bool,
+    /// Whether it is the unit of `date_trunc` or `date_part`, which do not plan with a NULL there.
+    pub is_time_unit: bool,
     /// The OID of its type; 0 if that must be inferred.
     pub oid: u32,
 }
 
 /// Returns `$1`, `$2` and so on. A type that the client has `declared` comes before that of a cast.
 pub(crate) fn placeholders(sql: &str, declared: &[u32]) -> Result<Vec<Placeholder>> {
-    let of_client = |&oid: &u32| Placeholder { is_used: false, oid: if oid == PgType::UNKNOWN.oid { 0 } else { oid } };
-    let mut all: Vec<_> = declared.iter().map(of_client).collect();
-    let (mut lexer, mut before) = (Lexer::new(sql), "");
+    let oids = declared.iter().map(|oid| if *oid == PgType::UNKNOWN.oid { 0 } else { *oid });
+    let mut all: Vec<_> = oids.map(|oid| Placeholder { oid, ..Placeholder::default() }).collect();
+    let (mut lexer, mut last_two) = (Lexer::new(sql), [""; 2]);
     while let Some(token) = lexer.next() {
-        let before = std::mem::replace(&mut before, token.text);
+        let [function, before] = last_two;
+        last_two = [before, token.text];
         let TokenKind::Parameter(number) = token.kind else { continue };
         if !(1..=PARAMETERS_MAX).contains(&number) {
             return Err(PgError::new(state::UNKNOWN_PARAMETER, format!("there is no parameter ${number}")));
@@ -29,11 +32,15 @@ pub(crate) fn placeholders(sql: &str, declared: &[u32]) -> Result<Vec<Placeholde
         all.resize(all.len().max(number), Placeholder::default());
         let (this, mut ahead) = (&mut all[number - 1], lexer.clone());
         this.is_used = true;
+        this.is_time_unit |=
+            before == "(" && ["date_trunc", "date_part"].iter().any(|it| it.eq_ignore_ascii_case(function));
         if this.oid != 0 {
             continue;
         }
         if ahead.eat(": :") || before == "(" && ahead.eat("AS") {
             this.oid = named_type(ahead).map_or(0, |named| named.oid());
+        } else if this.is_time_unit {
+            this.oid = PgType::TEXT.oid;
         } else if ["LIMIT", "OFFSET", "FIRST", "NEXT"].iter().any(|word| word.eq_ignore_ascii_case(before)) {
             this.oid = PgType::INT8.oid;
         }
