@@ -22,10 +22,12 @@ def new_key(owner: Shoal, name: str, *options: str) -> dict[str, str]:
 
 
 def wait_for_job(mesh: Server, word: str, state: str) -> None:
-    def states() -> list[str]:
-        return [job["state"] for job in json.loads(mesh.run("job", "ls", "--json")) if word in job["title"]]
+    def is_reached() -> bool:
+        states = [job["state"] for job in json.loads(mesh.run("job", "ls", "--json")) if word in job["title"]]
+        assert "failed" not in states
+        return states == [state]
 
-    wait(f"the state {state}", lambda: states() == [state])
+    wait(f"the state {state}", is_reached)
 
 
 @pytest.mark.parametrize("ending", [signal.SIGINT, signal.SIGKILL])

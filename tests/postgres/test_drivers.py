@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -139,3 +140,10 @@ def test_the_jdbc_example(mesh: Server, oracle: Server) -> None:
     example = Path(__file__).parents[2] / "examples/jdbc/Orders.java"
     command = ["java", "-XX:TieredStopAtLevel=1", "-Duser.timezone=Asia/Tokyo", "-cp", os.environ["SHOAL_TEST_JDBC"]]
     assert mesh.run_program(*command, example).decode() == oracle.run_program(*command, example).decode()
+
+
+@pytest.mark.slow
+def test_the_benchmark_times_both_servers(oracle: Server) -> None:
+    options = ["--peers", "1", "--runs", "5", "--copy-rows", "1000", "--postgres", oracle.url, "--json"]
+    rows = json.loads(oracle.run("bench", "latency", *options))["postgres"]
+    assert [row["query"] for row in rows if row["ratio"]] == ["repeated", "new constant", "no table", "binary COPY"]

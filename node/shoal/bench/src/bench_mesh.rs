@@ -8,8 +8,14 @@ use shoal_host::{memory_bytes, slots};
 
 /// Starts a local mesh. Peers with a memory limit get no more slots than fit into it.
 pub async fn start_mesh(options: &MeshOptions) -> Result<LocalMesh, Failure> {
+    start_mesh_with_faces(options, &[]).await
+}
+
+/// Like [`start_mesh`], with peers that serve these protocols too.
+pub(crate) async fn start_mesh_with_faces(options: &MeshOptions, faces: &[&'static str]) -> Result<LocalMesh, Failure> {
     let fitting = options.memory_bytes.map(|bytes| slots(options.default_slots() as usize, bytes));
-    LocalMesh::start(&MeshOptions { slots: options.slots.or(fitting), ..options.clone() }, memory_bytes()).await
+    let options = MeshOptions { slots: options.slots.or(fitting), ..options.clone() };
+    LocalMesh::start_with_faces(&options, faces, memory_bytes()).await
 }
 
 /// Repeats a request while the mesh recovers from a death, for a minute at most.

@@ -1,3 +1,5 @@
+mod postgres;
+
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -12,8 +14,9 @@ use shoal_host::cores;
 use shoal_runtime::PutCondition;
 use shoal_types::{ObjectName, Query};
 
+use self::postgres::{PsqlRuns, Server};
 use super::tpch::generate;
-use crate::bench_mesh::start_mesh;
+use crate::bench_mesh::{start_mesh, start_mesh_with_faces};
 use crate::options::{OutputOptions, PeerOptions};
 use crate::statistics::percentile;
 
@@ -21,7 +24,8 @@ use crate::statistics::percentile;
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal bench latency
-  shoal bench latency --peers 3 --versus old/shoal --json")]
+  shoal bench latency --peers 3 --versus old/shoal --json
+  shoal bench latency --postgres postgresql://localhost/test")]
 pub(super) struct LatencyArgs {
     #[command(flatten)]
     mesh: PeerOptions,
@@ -34,6 +38,14 @@ pub(super) struct LatencyArgs {
     #[arg(long, value_name = "PATH")]
     versus: Option<PathBuf>,
 
+    /// Also time the queries and a binary COPY with psql, on the mesh and on the PostgreSQL at this URL.
+    #[arg(long, value_name = "URL")]
+    postgres: Option<String>,
+
+    /// Rows of that COPY.
+    #[arg(long, default_value_t = 5_000_000, requires = "postgres")]
+    copy_rows: u64,
+
     #[command(flatten)]
     output: OutputOptions,
 }
@@ -44,6 +56,9 @@ struct Report {
     cores: usize,
     runs: u32,
     queries: Vec<Row>,
+    /// By PostgreSQL's protocol, where `versus` is PostgreSQL.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    postgres: Vec<Row>,
 }
 
 #[derive(Debug, Serialize)]
@@ -74,7 +89,8 @@ const TURN_RUNS: u32 = 50;
 impl LatencyArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
         let options = |program| MeshOptions { program, ..self.mesh.mesh_options() };
-        let mut meshes = vec![start_mesh(&options(None)).await?];
+        let face = self.postgres.as_ref().map(|_| "postgres");
+        let mut meshes = vec![start_mesh_with_faces(&options(None), face.as_slice()).await?];
         if self.versus.is_some() {
             meshes.push(start_mesh(&options(self.versus.clone())).await?);
         }
@@ -104,10 +120,29 @@ impl LatencyArgs {
                 }
             }
             let latencies: Vec<_> = times.iter_mut().map(|all| Latency::of(&mut all[TURN_RUNS as usize..])).collect();
-            let (mesh, versus) = (latencies[0], latencies.get(1).copied());
-            queries.push(Row { query, mesh, versus, ratio: versus.map(|versus| mesh.p50_ms / versus.p50_ms) });
+            queries.push(Row::new(query, latencies[0], latencies.get(1).copied()));
         }
-        Ok(Report { peers: self.mesh.peers, cores: cores(), runs: self.runs, queries })
+        let postgres = self.measure_with_psql(&meshes[0]).await?;
+        Ok(Report { peers: self.mesh.peers, cores: cores(), runs: self.runs, queries, postgres })
+    }
+
+    async fn measure_with_psql(&self, mesh: &LocalMesh) -> Result<Vec<Row>, Failure> {
+        let (Some(theirs), Some(ours)) = (&self.postgres, mesh.urls("postgres").into_iter().next()) else {
+            return Ok(Vec::new());
+        };
+        let psql = PsqlRuns { runs: self.runs, copy_rows: self.copy_rows, dir: mesh.dir() };
+        let (theirs, ours) = (psql.measure(Server::Postgres, theirs).await?, psql.measure(Server::Mesh, &ours).await?);
+        Ok(ours
+            .into_iter()
+            .zip(theirs)
+            .map(|((query, ours), (_, theirs))| Row::new(query, ours, Some(theirs)))
+            .collect())
+    }
+}
+
+impl Row {
+    fn new(query: &'static str, mesh: Latency, versus: Option<Latency>) -> Self {
+        Self { query, mesh, versus, ratio: versus.map(|versus| mesh.p50_ms / versus.p50_ms) }
     }
 }
 
@@ -122,12 +157,21 @@ impl Latency {
 impl Report {
     fn print(&self) -> Result<(), Failure> {
         eprintln!("small queries, one at a time, {} peers, {} cores, {} runs", self.peers, self.cores, self.runs);
+        Self::print_rows(&self.queries)?;
+        if self.postgres.is_empty() {
+            return Ok(());
+        }
+        eprintln!("with psql, versus PostgreSQL");
+        Self::print_rows(&self.postgres)
+    }
+
+    fn print_rows(rows: &[Row]) -> Result<(), Failure> {
         let cells = |row: &Row| -> Vec<String> {
             let times = [Some(row.mesh), row.versus].into_iter().flatten().flat_map(|its| [its.p50_ms, its.p99_ms]);
             let figures = times.chain(row.ratio).map(|figure| format!("{figure:.2}"));
             std::iter::once(row.query.to_owned()).chain(figures).collect()
         };
-        let rows: Vec<_> = self.queries.iter().map(cells).collect();
+        let rows: Vec<_> = rows.iter().map(cells).collect();
         let header = ["QUERY", "P50_MS", "P99_MS", "VERSUS_P50_MS", "VERSUS_P99_MS", "RATIO"];
         stdout::table(&header[..rows.first().map_or(0, Vec::len)], &rows)
     }
