@@ -45,6 +45,12 @@ pub(super) fn assigned_rows(query: Box<Query>, targets: &[Option<AssignedColumn>
 /// So literals of several kinds become texts, which the writer converts.
 pub(super) fn prepare_values(mut values: Vec<&mut Expr>) {
     for value in &mut values {
+        // An integer parameter stands in parentheses.
+        if let Expr::Nested(inner) = &mut **value
+            && number_literal(inner).is_some()
+        {
+            **value = take(inner);
+        }
         if matches!(value, Expr::Identifier(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case("default"))
         {
             **value = default_mark();
