@@ -1,6 +1,6 @@
 //! The manual: its links lead somewhere, its commands are there, and its index and reference are complete.
 
-#[cfg(all(feature = "bench", feature = "sim", feature = "spark"))]
+#[cfg(all(feature = "bench", feature = "postgres", feature = "sim", feature = "spark"))]
 mod reference;
 
 use std::collections::BTreeMap;
@@ -89,7 +89,7 @@ fn the_index_links_to_every_page_of_the_manual() {
 }
 
 /// The reference describes a binary with all commands.
-#[cfg(all(feature = "bench", feature = "sim", feature = "spark"))]
+#[cfg(all(feature = "bench", feature = "postgres", feature = "sim", feature = "spark"))]
 #[test]
 fn the_reference_of_commands_says_what_their_help_says() {
     let (path, wanted) = (format!("{ROOT}/docs/commands.md"), reference::page());
