@@ -4,9 +4,9 @@
 //!
 //! | subject | modules |
 //! |---|---|
-//! | times | `at_time_zone`, `clock`, `date_diff`, `date_part`, `date_trunc`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
+//! | times | `at_time_zone`, `clock`, `date_diff`, `date_part`, `date_trunc`, `in_zone`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
 //! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split` |
-//! | other scalars | `coalesce`, `decimal_*`, `normalize`, `only_value`, `range_key`, `size_limit`, `type_of` |
+//! | other scalars | `coalesce`, `decimal_*`, `normalize`, `only_value`, `range_key`, `row_hash`, `size_limit`, `type_of` |
 //! | aggregates | `avg`, `co_moments`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
 //! | `exp`, `sin` and their kin, for the whole program | `c_math` |
 //! | random values | [`volatile`] |
@@ -29,6 +29,7 @@ mod decimal_divide;
 mod decimal_literals;
 mod expressions;
 mod format;
+mod in_zone;
 mod intervals;
 mod kernel;
 mod length;
@@ -41,6 +42,7 @@ mod range_key;
 mod regexp_extract;
 mod regexp_replace;
 mod registry;
+mod row_hash;
 mod size_limit;
 mod sliding;
 mod string_split;
@@ -57,6 +59,7 @@ pub use at_time_zone::UTC;
 pub use clock::TIMESTAMP;
 pub use co_moments::{CoMoments, moment_ratio};
 pub use expressions::{compared_operands, count_nodes, without_alias};
+pub use in_zone::{add_in_zone, depends_on_zone, in_zone};
 pub use intervals::{INTERVAL, as_interval, is_span, longest_interval, scaled_interval, shortest_interval};
 pub use min_max::{max, min};
 pub use normalize::{comparable_values, normalize, normalize_nan};
@@ -64,6 +67,7 @@ pub use only_value::{only_value, several_rows_error};
 pub use patterns::{translate_like, translate_similar};
 pub use range_key::range_key;
 pub use registry::{aggregate_function, register, register_exact_division};
+pub use row_hash::{row_hash, sample_mark};
 pub use size_limit::{limit_all_sizes, with_folding_limit, with_size_limit};
 pub use sliding::FrameAggregator;
 pub use timestamp_casts::{TIMESTAMP_CAST, clamped_nanoseconds, exact_microseconds, expand_timestamp_cast, with_unit};

@@ -22,6 +22,7 @@ mod range_frames;
 mod range_overflow;
 mod rewrite_expressions;
 mod round_casts;
+mod session_zone;
 mod short_circuit;
 mod size_limits;
 mod time_units;
@@ -29,6 +30,7 @@ mod time_units;
 pub use checked_arithmetic::check_arithmetic;
 pub use compare_floats::CompareFloats;
 pub use overflow::{CheckConstantOverflow, fail_on_overflow};
+pub use session_zone::{compute_in_zone, show_in_zone};
 pub(crate) use short_circuit::can_fail;
 pub use size_limits::with_size_limits;
 

@@ -18,6 +18,7 @@
 //! | `lambda_variables` | keeps the variables of lambdas apart from columns; see [`RenumberLambdaVariables`] |
 //! | `long_conditions` | keeps planning fast for long filters; see [`ReshapeLongConditions`] |
 //! | `push_filters` | pushes filters into scans where that is safe; see [`PushFilters`] |
+//! | `samples` | plans `TABLESAMPLE`; see [`expand_samples`] |
 //! | `sort_unions` | sorts a union whose order DataFusion cannot derive; see [`SortUnions`] |
 //! | `time_windows` | plans `TUMBLE`, `HOP` and `SESSION`; see [`expand_time_windows`] |
 //! | `window_calls` | makes window calls encodable; see [`with_explicit_window_calls`] |
@@ -35,6 +36,7 @@ mod join_order;
 mod lambda_variables;
 mod long_conditions;
 mod push_filters;
+mod samples;
 mod sort_unions;
 #[cfg(test)]
 mod tests;
@@ -42,8 +44,8 @@ mod time_windows;
 mod window_calls;
 
 pub use analyzer::{
-    CheckConstantOverflow, CompareFloats, analyze, analyze_without_dialect, check_arithmetic, fail_on_overflow,
-    with_size_limits,
+    CheckConstantOverflow, CompareFloats, analyze, analyze_without_dialect, check_arithmetic, compute_in_zone,
+    fail_on_overflow, show_in_zone, with_size_limits,
 };
 pub use bounded_inlining::BoundedInlining;
 pub use field_access::FieldAccessPlanner;
@@ -51,8 +53,9 @@ pub use join_order::JoinOrder;
 pub use lambda_variables::RenumberLambdaVariables;
 pub use long_conditions::ReshapeLongConditions;
 pub use push_filters::PushFilters;
+pub use samples::{expand_samples, hash_sampled_rows};
 pub use shoal_functions::{
-    FrameAggregator, UTC, aggregate_function, comparable_values, limit_all_sizes, normalize, register,
+    FrameAggregator, UTC, aggregate_function, comparable_values, depends_on_zone, limit_all_sizes, normalize, register,
     register_exact_division, several_rows_error, volatile, without_alias,
 };
 pub use sort_unions::SortUnions;

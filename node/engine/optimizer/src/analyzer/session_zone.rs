@@ -1,0 +1,119 @@
+//! Makes a plan mean what it does in a session's time zone.
+//!
+//! ```text
+//! before:  CAST(seen AS DATE)                                  seen + INTERVAL '1 day'
+//! after:   CAST(__in_zone(seen, …, 'Asia/Tokyo') AS DATE)      __add_in_zone(seen, INTERVAL '1 day', 'Asia/Tokyo')
+//! ```
+//!
+//! The zone is a constant in the plan, so no task needs a setting. No expression changes its type, so filters still
+//! reach the scans, and rows are stored as in any other session.
+
+use std::sync::Arc;
+
+use arrow::datatypes::DataType;
+use datafusion::common::tree_node::{Transformed, TransformedResult};
+use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
+use datafusion::logical_expr::{
+    BinaryExpr, Cast, Expr, ExprSchemable, LogicalPlan, Operator, Projection, TryCast, cast, lit,
+};
+use shoal_functions::{INTERVAL, add_in_zone, depends_on_zone, in_zone};
+
+use super::rewrite_expressions::rewrite_node;
+
+/// The functions that read a moment in the zone of its type.
+const OF_CALENDAR: [&str; 13] = [
+    "date_part",
+    "date_trunc",
+    "date_diff",
+    "strftime",
+    "format_time",
+    "to_char",
+    "to_local_time",
+    "generate_series",
+    "range",
+    "format",
+    "printf",
+    "to_json",
+    "array_to_string",
+];
+
+/// Rewrites a plan in which type coercion has made every cast explicit. The function `assign` casts its first argument.
+pub fn compute_in_zone(plan: LogicalPlan, zone: &str, assign: &str) -> DfResult<LogicalPlan> {
+    plan.transform_up_with_subqueries(|node| {
+        let node = rewrite_node(node, |expr, inputs| rewrite(expr, inputs, zone, assign).map(Transformed::yes))?;
+        node.data.recompute_schema().map(Transformed::yes)
+    })
+    .data()
+}
+
+/// Gives the moments in an answer the zone.
+pub fn show_in_zone(plan: LogicalPlan, zone: &str) -> DfResult<LogicalPlan> {
+    let schema = Arc::clone(plan.schema());
+    let (mut columns, mut has_moments) = (Vec::new(), false);
+    for (table, field) in schema.iter() {
+        let mut column = Expr::from((table, field));
+        if prepare(&mut column, &DataType::Utf8, &schema, zone)? {
+            (column, has_moments) = (column.alias_qualified(table.cloned(), field.name()), true);
+        }
+        columns.push(column);
+    }
+    if has_moments { Projection::try_new(columns, Arc::new(plan)).map(LogicalPlan::Projection) } else { Ok(plan) }
+}
+
+fn rewrite(mut expr: Expr, inputs: &DFSchema, zone: &str, assign: &str) -> DfResult<Expr> {
+    let type_of = |expr: &Expr| expr.get_type(inputs).unwrap_or(DataType::Null);
+    let is_moment = |of: &DataType| matches!(of, DataType::Timestamp(_, Some(_)));
+    let result = match &expr {
+        Expr::ScalarFunction(call)
+            if OF_CALENDAR.contains(&call.name()) || [assign, "to_date", "to_time"].contains(&call.name()) =>
+        {
+            Some(type_of(&expr))
+        }
+        _ => None,
+    };
+    match (&mut expr, result) {
+        (Expr::Cast(Cast { expr: value, field }) | Expr::TryCast(TryCast { expr: value, field }), _) => {
+            // A number counts from 1970 in UTC.
+            if !matches!(&**value, Expr::Cast(it) if is_seconds(it.field.data_type()) && type_of(&it.expr).is_integer())
+            {
+                prepare(value, field.data_type(), inputs, zone)?;
+            }
+        }
+        (Expr::ScalarFunction(call), Some(result)) if OF_CALENDAR.contains(&call.name()) => {
+            let moment = call.args.iter().map(type_of).find(is_moment).filter(|_| call.name() == "date_diff");
+            for (at, argument) in call.args.iter_mut().enumerate() {
+                if let Some(moment) = moment.as_ref().filter(|_| at > 0) {
+                    prepare(argument, moment, inputs, zone)?;
+                }
+                prepare(argument, &DataType::Utf8, inputs, zone)?;
+            }
+            return if result.is_null() { Ok(expr) } else { expr.cast_to(&result, inputs) };
+        }
+        (Expr::ScalarFunction(call), Some(result)) => {
+            call.args.first_mut().map(|value| prepare(value, &result, inputs, zone)).transpose()?;
+        }
+        (Expr::BinaryExpr(BinaryExpr { left, op: op @ (Operator::Plus | Operator::Minus), right }), _) => {
+            let (time, interval) = if is_moment(&type_of(right)) { (right, left) } else { (left, right) };
+            if matches!(type_of(interval), DataType::Interval(_)) && is_moment(&type_of(time)) {
+                let interval = cast(std::mem::take(interval.as_mut()), INTERVAL);
+                let interval = if *op == Operator::Minus { -interval } else { interval };
+                return Ok(add_in_zone().call(vec![std::mem::take(time.as_mut()), interval, lit(zone)]));
+            }
+        }
+        _ => {}
+    }
+    Ok(expr)
+}
+
+fn is_seconds(of: &DataType) -> bool {
+    *of == DataType::Timestamp(arrow::datatypes::TimeUnit::Second, None)
+}
+
+/// Prepares a value for a cast, and returns whether that depends on the zone.
+fn prepare(value: &mut Expr, to: &DataType, inputs: &DFSchema, zone: &str) -> DfResult<bool> {
+    let depends = value.get_type(inputs).is_ok_and(|from| depends_on_zone(&from, to));
+    if depends {
+        *value = in_zone().call(vec![std::mem::take(value), lit(ScalarValue::try_from(to)?), lit(zone)]);
+    }
+    Ok(depends)
+}
