@@ -202,7 +202,7 @@ fn explain_analyze_runs_the_query_and_tells_what_it_took() {
 fn what_is_not_done_is_refused_by_name() {
     let dir = place();
     for (query, name) in [
-        ("SELECT * FROM 'notes.txt' TABLESAMPLE (10 PERCENT)", "TABLESAMPLE"),
+        ("SELECT * FROM 'notes.txt' TABLESAMPLE (BUCKET 1 OUT OF 4)", "TABLESAMPLE"),
         ("SELECT line FROM 'notes.txt' FOR UPDATE", "FOR UPDATE"),
         ("SHOW STATUS", "SHOW STATUS"),
         ("DROP TABLE x", "named nothing x"),

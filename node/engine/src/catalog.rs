@@ -8,7 +8,9 @@
 //! | none of these | plain files, if any |
 
 mod dependent_views;
+mod function_list;
 mod information_schema;
+mod macros;
 mod pg_catalog;
 mod private_changes;
 pub(crate) mod scratch;
@@ -24,6 +26,8 @@ use shoal_ports::{LiveStore, Planning, StoredFile, TableFile, TableStore};
 use shoal_sql::{INFORMATION_SCHEMA, Session, TEMPORARY_SCHEMA, TableName, ViewBody};
 use shoal_types::{Error, Live, LiveKind, Result, is_remote_url};
 
+pub(crate) use self::function_list::is_built_in;
+pub(crate) use self::macros::macro_file;
 pub(crate) use self::pg_catalog::{CatalogFacts, DetailsCache};
 pub(crate) use self::view::ViewDefinition;
 use crate::planner::{Planner, is_written_for_table};
@@ -199,6 +203,9 @@ impl<'a> Catalog<'a> {
 
     /// Returns what a name stands for if it is a view.
     pub(crate) async fn view_body(&self, folder: &str) -> Result<Option<ViewBody>> {
+        if folder.split_once('/') == Some((INFORMATION_SCHEMA, "functions")) {
+            return Box::pin(function_list::rows(self)).await.map(Some);
+        }
         if let Some((INFORMATION_SCHEMA, table)) = folder.split_once('/') {
             return Box::pin(information_schema::rows(self, table)).await.map(Some);
         }

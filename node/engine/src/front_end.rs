@@ -69,6 +69,12 @@ pub trait ParsedQuery: Send + Sync {
     /// what a cast or a subquery means.
     async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan>;
 
+    /// Completes the plan, once the engine has settled how it reads the text columns of files.
+    #[doc(hidden)]
+    fn finish(&self, plan: LogicalPlan, _: &SessionState) -> DfResult<LogicalPlan> {
+        Ok(plan)
+    }
+
     /// Returns where the rows are written. Without that, they are the answer.
     fn write(&self) -> Option<&WriteRequest> {
         None

@@ -17,6 +17,7 @@ mod history;
 mod in_session;
 mod insert;
 mod lossless;
+mod macros;
 mod managed_tables;
 mod optimize;
 mod output_guard;
@@ -42,7 +43,7 @@ mod vacuum;
 use std::sync::Arc;
 
 use shoal_ports::Planning;
-use shoal_sql::{Parameters, Session, StatementKind, parse_table_statement};
+use shoal_sql::{Parameters, Session, StatementKind, parse_macro_statement, parse_table_statement};
 use shoal_types::{JobPlan, QuerySource, Result};
 
 use crate::catalog::Catalog;
@@ -96,6 +97,9 @@ pub(crate) async fn plan_source(
 async fn plan_statement(catalog: &Catalog<'_>, source: &QuerySource, task_memory_bytes: u64) -> Result<JobPlan> {
     let (planner, planning) = (catalog.planner, catalog.planning);
     let (text, parameters) = Parameters::decode(source)?;
+    if let Some(statement) = parse_macro_statement(&text, &parameters)? {
+        return Box::pin(macros::plan(catalog, &text, &parameters, &statement)).await;
+    }
     if let Some(statement) = parse_table_statement(&text, &parameters)? {
         return Box::pin(table_statement::plan(catalog, source, &text, &statement, task_memory_bytes)).await;
     }

@@ -20,6 +20,7 @@ use datafusion::sql::parser::Statement;
 use shoal_types::Result;
 
 pub(crate) use self::exact_numbers::{as_decimal, number_literal, with_point};
+pub(crate) use self::function_macros::{RULES, unit_as_text};
 pub(crate) use self::interval_arithmetic::unwrap_counts;
 pub(crate) use self::output_names::name_outputs;
 

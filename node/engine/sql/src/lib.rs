@@ -29,6 +29,9 @@
 //! | `table_statement` | parses the statements that write or define tables, and builds their queries |
 //! | `rule` | translates defaults and constraints to and from a table's log |
 //! | `table_name`, `time_travel`, `views` | map names to folders, versions and queries |
+//! | `macros`, `reader_arguments` | expand the user's macros; fold the names of files |
+//! | `samples` | marks `TABLESAMPLE` and `USING SAMPLE` |
+//! | `function_list` | lists the functions that this crate rewrites |
 //! | `time_windows`, `duration` | rewrite `TUMBLE`, `HOP` and `SESSION`; read lengths of time |
 //! | `hidden_columns` | finds the uses of `_at` and `_append` |
 //! | `desugar` | rewrites the functions and clauses of other dialects |
@@ -46,12 +49,16 @@ mod desugar;
 mod dialect;
 mod duration;
 mod foreign_clauses;
+mod function_list;
 mod hidden_columns;
 mod keyword_names;
 mod limits;
+mod macros;
 mod parameters;
 pub mod postgres;
+mod reader_arguments;
 mod rule;
+mod samples;
 pub mod scratch;
 mod script;
 mod session;
@@ -75,10 +82,13 @@ pub use decimal_literals::mark_decimal_literals;
 pub use desugar::desugar;
 pub use dialect::ShoalDialect;
 pub use duration::duration_us;
+pub use function_list::{is_rewritten_function, rewritten_functions};
 pub use hidden_columns::{APPEND_COLUMN, AT_COLUMN, HIDDEN_KEY, HiddenColumns};
 pub use limits::STACK_BYTES;
+pub use macros::{CreateMacro, MacroDefinition, MacroExpansion, MacroName, MacroStatement, parse_macro_statement};
 pub use parameters::Parameters;
 pub use rule::{RuleExpression, RuleUse, rule_names_column, shown_check, shown_rule};
+pub use samples::has_samples;
 pub use script::renamed_view::with_view_name;
 pub use script::{
     Copied, Export, KEEP_SPELLINGS, NamedQueries, NamingOutcome, ScriptJob, ScriptStatement, TableCopy, TableWrite,

@@ -6,12 +6,14 @@
 mod control;
 mod functions;
 mod known_settings;
+mod local_times;
 mod search_path;
 mod setting_statement;
 mod setting_values;
 mod settings;
 mod show;
 mod transaction;
+mod variables;
 mod zone_names;
 
 use std::collections::BTreeMap;
@@ -27,8 +29,9 @@ pub use self::known_settings::Setting;
 pub(crate) use self::search_path::in_schema;
 pub use self::setting_statement::{SettingChange, SettingStatement, parse_setting_statement, setting_statement_tag};
 pub use self::settings::{SessionSettings, SqlDialect};
-pub(crate) use self::show::show_query;
+pub(crate) use self::show::{show_query, statement_of};
 pub use self::transaction::{NameChange, OpenTransaction, PendingChanges, PinnedVersion, StoredKind};
+pub(crate) use self::variables::variable_query;
 use crate::parameters::{Request, request};
 
 /// The schema of a session's temporary tables and views.

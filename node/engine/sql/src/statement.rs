@@ -10,11 +10,11 @@ use crate::desugar::unwrap_counts;
 use crate::dialect::ShoalDialect;
 use crate::keyword_names::keywords_as_names;
 use crate::parameters::Parameters;
-use crate::session::{needs_session, show_query};
+use crate::session::{needs_session, show_query, variable_query};
 use crate::table_name::plain_path;
 use crate::time_travel::clauses_as_arguments;
 use crate::words::{blank, leading_words};
-use crate::{limits, shorthand, time_windows, unsupported};
+use crate::{limits, samples, shorthand, time_windows, unsupported};
 
 /// The longest query, in bytes.
 const QUERY_BYTES_MAX: usize = 1 << 20;
@@ -77,6 +77,9 @@ pub fn parse_with(sql: &str, parameters: &Parameters) -> Result<ParsedStatement>
         [("SHOW", _), ..] => {
             Ok(ParsedStatement { statement: show_query(sql, parameters)?, kind: StatementKind::Query })
         }
+        [("SET", _), ("VARIABLE", _), ..] => {
+            Ok(ParsedStatement { statement: variable_query(sql, parameters)?, kind: StatementKind::Query })
+        }
         [(verb @ ("SET" | "RESET" | "USE" | "DISCARD"), _), ..] if parameters.settings().is_none() => {
             Err(needs_session(verb))
         }
@@ -109,8 +112,11 @@ pub(crate) fn tokenize(sql: &str, parameters: &Parameters) -> Result<Vec<TokenWi
     let tokens = parameters.bind(tokens);
     limits::check_tokens(&tokens)?;
     time_windows::refuse_flink_form(&tokens)?;
+    let tokens = samples::mark_samples(tokens)?;
     let tokens = shorthand::complete_subqueries(shorthand::complete_asof_joins(keywords_as_names(tokens)));
-    Ok(clauses_as_arguments(unwrap_counts(tokens)))
+    let mut tokens = clauses_as_arguments(unwrap_counts(tokens));
+    parameters.settings().iter().try_for_each(|settings| settings.complete_version_times(&mut tokens))?;
+    Ok(tokens)
 }
 
 /// Returns the query after a keyword, at its original position. A table name becomes `FROM name`.
@@ -191,6 +197,7 @@ fn only_query(sql: &str, parameters: &Parameters) -> Result<(Statement, bool)> {
 pub(crate) fn check_query(mut statement: Statement) -> Result<Statement> {
     match &mut statement {
         Statement::Statement(inner) if matches!(inner.as_ref(), SqlStatement::Query(_)) => {
+            samples::rewrite(inner)?;
             time_windows::rewrite(inner)?;
             unsupported::rewrite_or_refuse(inner)?;
             Ok(statement)

@@ -1,7 +1,9 @@
 //! Lists the tables that the text of a statement reads.
 
 use crate::limits;
+use crate::macros::{MacroStatement, parse_macro_statement};
 use crate::parameters::Parameters;
+use crate::session::bind_session_functions;
 use crate::statement::parse_with;
 use crate::table_refs::table_refs;
 use crate::table_statement::{TARGET_TABLE, TableAction, TableStatement, parse_table_statement};
@@ -39,11 +41,20 @@ fn changed_folders(statement: &TableStatement) -> Vec<String> {
 
 fn read_and_changed(sql: &str, parameters: &Parameters) -> [Vec<String>; 2] {
     limits::with_stack_for(sql, || {
+        if let (Ok(Some(MacroStatement::Create(create))), Some(settings)) =
+            (parse_macro_statement(sql, parameters), parameters.settings())
+        {
+            return [create.tables(settings).into_iter().filter_map(|table| table.folder).collect(), Vec::new()];
+        }
         let (changed, query) = match parse_table_statement(sql, parameters) {
             Ok(Some(statement)) => (changed_folders(&statement), statement.reading_query()),
             _ => (Vec::new(), parse_with(sql, parameters).ok().map(|parsed| parsed.statement)),
         };
-        let read = query.and_then(|mut it| parameters.apply_settings(&mut it).and_then(|()| table_refs(&mut it)).ok());
+        let read = query.and_then(|mut it| {
+            parameters.apply_settings(&mut it).ok()?;
+            bind_session_functions(&mut it, parameters.settings(), true).ok()?;
+            table_refs(&mut it).ok()
+        });
         [read.into_iter().flatten().filter_map(|table| table.folder).collect(), changed]
     })
 }

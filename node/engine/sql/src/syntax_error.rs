@@ -114,7 +114,7 @@ mod tests {
             ("SELECT * FROM a x POSITIONAL JOIN b y", "POSITIONAL JOIN"),
             ("DELETE FROM s.t LIMIT 1", "LIMIT"),
             ("MERGE WITH SCHEMA EVOLUTION INTO s.t USING u ON true WHEN MATCHED THEN DELETE", "SCHEMA EVOLUTION"),
-            ("SELECT 1 FROM t USING SAMPLE 10", "USING SAMPLE"),
+            ("SELECT 1 FROM t USING SAMPLE 10 (cluster)", "USING SAMPLE"),
         ] {
             let (what, hint) = told(sql);
             assert!(

@@ -4,8 +4,8 @@
 //! before:  SELECT a, b FROM t ORDER BY ALL FETCH FIRST 5 ROWS ONLY
 //! after:   SELECT a, b FROM t ORDER BY 1, 2 LIMIT 5
 //!
-//! before:  SELECT * FROM t TABLESAMPLE (1 PERCENT)
-//! error:   TABLESAMPLE is not supported
+//! before:  SELECT * FROM t FOR UPDATE
+//! error:   FOR UPDATE is not supported
 //! ```
 
 use std::collections::HashSet;
@@ -80,21 +80,21 @@ impl VisitorMut for IgnoredClauses {
     }
 
     fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Error> {
-        const SAMPLE: &str = "for about one row in a hundred: WHERE random() < 0.01; for some rows: LIMIT 100";
+        const SAMPLE: &str = "there are TABLESAMPLE (1 PERCENT) and (100 ROWS), each with REPEATABLE (seed)";
         alias_of(factor).into_iter().try_for_each(plain_alias)?;
         match factor {
             TableFactor::Table {
                 sample, version, with_ordinality, partitions, json_path, with_hints, args, ..
             } => {
                 refuse(args.as_ref().is_some_and(|args| args.settings.is_some()), "SETTINGS", "leave it out")?;
-                refuse(sample.is_some(), "TABLESAMPLE", SAMPLE)?;
+                refuse(sample.is_some(), "this form of TABLESAMPLE", SAMPLE)?;
                 refuse(version.is_some(), "a table as of another time", "a query reads what is there now")?;
                 refuse(*with_ordinality, "WITH ORDINALITY", "use row_number() OVER ()")?;
                 refuse(!partitions.is_empty(), "PARTITION behind a table", "use WHERE, or name fewer files")?;
                 refuse(json_path.is_some(), "a path behind a table", "choose the part in SELECT")?;
                 refuse(!with_hints.is_empty(), "a hint behind a table", "leave out WITH (…)")
             }
-            TableFactor::Derived { sample, .. } => refuse(sample.is_some(), "TABLESAMPLE", SAMPLE),
+            TableFactor::Derived { sample, .. } => refuse(sample.is_some(), "this form of TABLESAMPLE", SAMPLE),
             TableFactor::Function { name, with_ordinality, .. } => {
                 let is_unnest = name.to_string().eq_ignore_ascii_case("unnest");
                 refuse(*with_ordinality && !is_unnest, "WITH ORDINALITY", "use row_number() OVER ()")
@@ -285,7 +285,7 @@ fn group_with(group_by: &mut GroupByExpr) -> ControlFlow<Error> {
 }
 
 /// Returns a clause of the call that only aggregate and window functions support.
-fn clause_of_aggregates(function: &Function) -> Option<&'static str> {
+pub(crate) fn clause_of_aggregates(function: &Function) -> Option<&'static str> {
     let (is_distinct, is_ordered) = match &function.args {
         FunctionArguments::List(list) => (list.duplicate_treatment.is_some(), !list.clauses.is_empty()),
         _ => (false, false),

@@ -14,6 +14,7 @@ use datafusion::sql::sqlparser::tokenizer::Span;
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, QuerySource, Result};
 
+use crate::macros::MacroExpansion;
 use crate::parameters::Parameters;
 use crate::table_name::{is_bare, normalized_path};
 use crate::table_refs::table_refs;
@@ -26,7 +27,7 @@ const DEPTH_MAX: usize = 24;
 /// The most uses of views in one statement. Views that use views twice multiply.
 const USES_MAX: usize = 1_000;
 
-/// What the names of a statement stand for, by their normalized parts.
+/// What the names of a statement stand for, by their normalized parts. Its stored macros are here too.
 pub type Views = BTreeMap<Vec<String>, ViewBody>;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,15 +41,16 @@ pub enum ViewBody {
 }
 
 /// Replaces the names of views by their queries, at any depth.
-pub fn inline_views(statement: &mut Statement, views: &Views) -> Result<()> {
+pub fn inline_views(statement: &mut Statement, views: &Views, macros: &mut MacroExpansion<'_>) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
     if views.is_empty() {
         return Ok(());
     }
-    walk(statement, &mut Inliner { views, open: Vec::new(), uses: 0, named_queries: Vec::new() })
+    walk(statement, &mut Inliner { views, macros, open: Vec::new(), uses: 0, named_queries: Vec::new() })
 }
 
-struct Inliner<'a> {
+struct Inliner<'a, 'b> {
+    macros: &'a mut MacroExpansion<'b>,
     views: &'a Views,
     /// For each table that the walk is in, the name of its view if it was one.
     open: Vec<Option<Vec<String>>>,
@@ -57,7 +59,7 @@ struct Inliner<'a> {
     named_queries: Vec<BTreeSet<String>>,
 }
 
-impl Inliner<'_> {
+impl Inliner<'_, '_> {
     fn inline(&mut self, factor: &mut TableFactor) -> Result<Option<Vec<String>>> {
         let TableFactor::Table { name, alias: given, args: None, .. } = factor else { return Ok(None) };
         let path = normalized_path(name);
@@ -87,14 +89,16 @@ impl Inliner<'_> {
         Ok(Some(path))
     }
 
-    fn defined_query(&self, source: &QuerySource, view: &str) -> Result<Box<Query>> {
+    fn defined_query(&mut self, source: &QuerySource, view: &str) -> Result<Box<Query>> {
         let damaged = || Error::invalid(format!("the definition of {view} is no view"), "create it again");
         let (sql, parameters) = Parameters::decode(source)?;
         let mut statement = parse_table_statement(&sql, &parameters)?.ok_or_else(damaged)?.query(&QueryPart::Rows)?;
         parameters.apply_settings(&mut statement)?;
+        self.macros.expand(&mut statement, parameters.settings())?;
+        // The name of a file may still be a variable.
+        let tables = table_refs(&mut statement.clone()).unwrap_or_default();
         let is_hidden = |name: &String| self.named_queries.iter().any(|names| names.contains(name));
-        if let Some(name) = table_refs(&mut statement.clone())?.iter().map(|table| table.path.join(".")).find(is_hidden)
-        {
+        if let Some(name) = tables.iter().map(|table| table.path.join(".")).find(is_hidden) {
             let what = format!("WITH {name} would hide the table {name} that the view {view} reads");
             return Err(Error::invalid(what, "give the query behind WITH another name"));
         }
@@ -108,7 +112,7 @@ impl Inliner<'_> {
     }
 }
 
-impl VisitorMut for Inliner<'_> {
+impl VisitorMut for Inliner<'_, '_> {
     type Break = Error;
 
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {

@@ -1,7 +1,7 @@
 //! The front end for SQL text: the one place where a query is parsed, rewritten and bound.
 //!
 //! ```text
-//! text ─▶ parse ─▶ inline views ─▶ desugar ─▶ table_refs ─▶ bind ─▶ DataFusion's logical plan ─▶ analyze
+//! text ─▶ parse ─▶ macros, views ─▶ desugar ─▶ table_refs ─▶ bind ─▶ DataFusion's logical plan ─▶ analyze
 //! ```
 
 use std::sync::Arc;
@@ -10,21 +10,25 @@ use async_trait::async_trait;
 use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
+use datafusion::optimizer::AnalyzerRule;
+use datafusion::optimizer::analyzer::type_coercion::TypeCoercion;
 use datafusion::sql::parser::Statement;
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
-use shoal_optimizer::{analyze, volatile};
+use shoal_optimizer::{analyze, compute_in_zone, expand_samples, hash_sampled_rows, show_in_zone, volatile};
 use shoal_sql::postgres::{CatalogNeeds, SystemRelation};
 use shoal_sql::{
-    ColumnsByTable, HiddenColumns, Parameters, ParsedStatement, QueryPart, Session, StatementKind, TableRef,
-    TargetDefinition, Views, bind_names, bind_session_functions, desugar, inline_views, mark_decimal_literals,
-    parse_table_statement, parse_with, table_refs,
+    ColumnsByTable, HiddenColumns, KEEP_SPELLINGS, MacroExpansion, Parameters, ParsedStatement, QueryPart, RowAction,
+    Session, StatementKind, TableAction, TableRef, TargetDefinition, Views, bind_names, bind_session_functions,
+    desugar, has_samples, inline_views, mark_decimal_literals, needs_session, parse_table_statement, parse_with,
+    setting_statement_tag, table_refs,
 };
 use shoal_tables::table::{PathReference, ReadOptions};
 use shoal_types::{Error, QuerySource, Result};
 
 use super::{FrontEnd, IcebergOptions, ParsedQuery, TableRequest};
 use crate::catalog::CatalogFacts;
+use crate::catalog::is_built_in;
 use crate::live::LiveRows;
 use crate::statements::summarize;
 
@@ -67,6 +71,10 @@ impl QueryDerivation {
         Self { catalog: Some(CatalogFacts::default()), ..Self::rows() }
     }
 
+    pub(crate) fn macros(&self) -> MacroExpansion<'_> {
+        MacroExpansion::new(&self.views, is_built_in)
+    }
+
     /// For the query in a CREATE VIEW.
     pub(crate) fn rows() -> Self {
         Self::of(QueryPart::Rows)
@@ -82,6 +90,11 @@ pub(crate) struct SqlQuery {
     pub(crate) catalog_needs: Option<CatalogNeeds>,
     pub(crate) catalog: Option<Arc<CatalogFacts>>,
     is_summarized: bool,
+    has_samples: bool,
+    /// The zone of its session, unless that is UTC.
+    zone: Option<String>,
+    /// Whether its rows go to a client, and are not stored.
+    is_shown: bool,
     /// Whether a literal that meets a DECIMAL is one.
     pub(crate) has_decimal_literals: bool,
 }
@@ -92,19 +105,41 @@ impl SqlQuery {
 
     /// Parses a statement and binds its parameters. Returns the query inside it, and the kind of statement.
     pub(crate) fn derive(source: &QuerySource, derivation: &QueryDerivation) -> Result<(Box<Self>, StatementKind)> {
+        Self::derive_with(source, derivation, &mut derivation.macros())
+    }
+
+    /// Like [`Self::derive`]. Afterwards `macros` tells which were called or are missing, also after an error.
+    pub(crate) fn derive_with(
+        source: &QuerySource,
+        derivation: &QueryDerivation,
+        macros: &mut MacroExpansion<'_>,
+    ) -> Result<(Box<Self>, StatementKind)> {
         let (text, parameters) = Parameters::decode(source)?;
+        let (settings, setting_tag) = (parameters.settings(), setting_statement_tag(&text));
+        if let (None, Some(tag)) = (settings, setting_tag) {
+            return Err(needs_session(tag));
+        }
+        let is_shown = derivation.part.is_none() && setting_tag.is_none() && !text.ends_with(KEEP_SPELLINGS);
+        let mut matches_rows = false;
         let ParsedStatement { mut statement, kind } = match &derivation.part {
             None => parse_with(&text, &parameters)?,
             Some(part) => {
                 let whole = parse_table_statement(&text, &parameters)?;
                 let mut whole = whole.ok_or_else(|| Error::invalid("the statement is not about a table", ""))?;
+                matches_rows = matches!(&whole.action, TableAction::ChangeRows(change) if change.has_source());
                 whole.complete_for(&derivation.target)?;
                 ParsedStatement { statement: whole.query(part)?, kind: StatementKind::Query }
             }
         };
         parameters.apply_settings(&mut statement)?;
-        inline_views(&mut statement, &derivation.views)?;
-        bind_session_functions(&mut statement, parameters.settings(), derivation.part.is_none())?;
+        macros.expand(&mut statement, settings)?;
+        if let Some(name) = macros.drawing.as_ref().filter(|_| matches_rows) {
+            let what = format!("the macro {name} draws random values, which cannot decide which rows match");
+            return Err(Error::invalid(what, "call it in a temporary table, and use that as the source"));
+        }
+        inline_views(&mut statement, &derivation.views, macros)?;
+        bind_session_functions(&mut statement, settings, is_shown)?;
+        settings.iter().try_for_each(|settings| settings.apply_zone(&mut statement))?;
         desugar(&mut statement)?;
         let hidden = HiddenColumns::of(&statement);
         let (catalog_needs, catalog) = (CatalogNeeds::of(&mut statement)?, derivation.catalog.clone().map(Arc::new));
@@ -113,6 +148,7 @@ impl SqlQuery {
         tables.retain(|table| SystemRelation::at(&table.path).is_none());
         let tables = tables.into_iter().map(|table| table_request(table, hidden));
         let tables = tables.collect::<Result<_>>()?;
+        let (has_samples, zone) = (has_samples(&statement), settings.and_then(|it| it.time_zone.clone()));
         let is_summarized = kind == StatementKind::Summarize;
         Ok((
             Box::new(Self {
@@ -123,10 +159,17 @@ impl SqlQuery {
                 catalog_needs,
                 catalog,
                 is_summarized,
+                has_samples,
+                zone,
+                is_shown,
                 has_decimal_literals: true,
             }),
             kind,
         ))
+    }
+
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        self.statement == other.statement
     }
 
     async fn columns_by_table(&self, session: &SessionState) -> DfResult<ColumnsByTable> {
@@ -163,8 +206,17 @@ impl ParsedQuery for SqlQuery {
         if self.has_decimal_literals {
             mark_decimal_literals(&mut statement, is_aggregate).map_err(external)?;
         }
-        let plan = volatile::draw_once(session.statement_to_plan(statement).await?)?;
+        let plan = session.statement_to_plan(statement).await?;
+        let plan = volatile::draw_once(if self.has_samples { expand_samples(plan)? } else { plan })?;
         analyze(if self.is_summarized { summarize(plan, session)? } else { plan })
+    }
+
+    fn finish(&self, plan: LogicalPlan, session: &SessionState) -> DfResult<LogicalPlan> {
+        let plan = if self.has_samples { hash_sampled_rows(plan)? } else { plan };
+        let Some(zone) = &self.zone else { return Ok(plan) };
+        let plan =
+            compute_in_zone(TypeCoercion::new().analyze(plan, session.config_options())?, zone, RowAction::ASSIGN)?;
+        if self.is_shown { show_in_zone(plan, zone) } else { Ok(plan) }
     }
 }
 

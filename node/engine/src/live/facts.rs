@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_arrow::type_names::sql_type_name;
-use shoal_sql::ViewBody;
+use shoal_sql::{Session, SessionSettings, ViewBody};
 use shoal_types::{Error, LiveDefinition, Mark, QuerySource, Result, ViewMode};
 
 use super::HIDDEN_COLUMNS;
@@ -37,6 +37,9 @@ pub(crate) struct LiveFacts {
     pub has_decimal_literals: bool,
     /// Tables that had files outside their own bucket, each with a file that stands for such a bucket.
     pub outside_files: Vec<(String, String)>,
+    /// The settings of its author's session.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub settings: Option<SessionSettings>,
 }
 
 /// The entry of [`LiveFacts::window_ends`] for sessions, which may end at any time.
@@ -72,10 +75,28 @@ impl LiveFacts {
         Ok(())
     }
 
+    /// Keeps the settings of the session in which a view is created. Its variables are kept only if it reads them.
+    pub(super) fn keep_settings(&mut self, source: &QuerySource, definition: &LiveDefinition) -> Result<()> {
+        let Some(Session { settings: all, .. }) = Session::of_source(source)? else { return Ok(()) };
+        let mut needed = all.of_definition();
+        needed.time_zone.clone_from(&all.time_zone);
+        let lean = Self { settings: Some(needed).filter(|it| *it != SessionSettings::default()), ..self.clone() };
+        self.settings = Some(all);
+        let query = self.query(definition)?;
+        if lean.query(definition).is_ok_and(|it| it.is_same(&query)) {
+            *self = lean;
+        }
+        Ok(())
+    }
+
     /// Parses the query of a view.
     pub(super) fn query(&self, definition: &LiveDefinition) -> Result<Box<SqlQuery>> {
         let derivation = QueryDerivation { views: self.views.iter().cloned().collect(), ..QueryDerivation::rows() };
-        let (mut query, _) = SqlQuery::derive(&QuerySource::sql(&definition.statement), &derivation)?;
+        let source = match &self.settings {
+            Some(settings) => Session::with_settings(settings.clone()).source(&definition.statement, None)?,
+            None => QuerySource::sql(&definition.statement),
+        };
+        let (mut query, _) = SqlQuery::derive(&source, &derivation)?;
         query.has_decimal_literals = self.has_decimal_literals;
         Ok(query)
     }

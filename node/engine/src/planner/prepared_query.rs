@@ -76,7 +76,7 @@ impl Catalog<'_> {
     ) -> Result<(PreparedQuery, StatementKind)> {
         // Each round finds the views that those of the last one read. Inlining bounds their depth.
         loop {
-            let (mut parsed, kind) = SqlQuery::derive(source, &derivation)?;
+            let (mut parsed, kind) = Box::pin(self.derive_with_macros(source, &mut derivation)).await?;
             let known = derivation.views.len();
             let requests = parsed.tables().iter().filter(|request| request.may_be_view());
             let named: Vec<_> = requests
@@ -94,6 +94,26 @@ impl Catalog<'_> {
                     parsed.catalog = derivation.catalog.clone().map(Arc::new);
                 }
                 return Ok((PreparedQuery { derivation, ..self.prepare(source, parsed, target).await? }, kind));
+            }
+        }
+    }
+
+    /// Parses a query, and adds the stored macros that it calls to `derivation`.
+    async fn derive_with_macros(
+        &self,
+        source: &QuerySource,
+        derivation: &mut QueryDerivation,
+    ) -> Result<(Box<SqlQuery>, StatementKind)> {
+        loop {
+            let mut macros = derivation.macros();
+            let derived = SqlQuery::derive_with(source, derivation, &mut macros);
+            let (missing, known) = (macros.missing, derivation.views.len());
+            let found = several_at_once(missing.iter().map(|name| self.read_macro(name)).collect()).await?;
+            let found =
+                missing.iter().zip(found).filter_map(|(name, it)| Some((name.key(), ViewBody::Definition(it?))));
+            derivation.views.extend(found);
+            if derivation.views.len() == known {
+                return derived;
             }
         }
     }

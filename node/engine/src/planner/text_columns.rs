@@ -82,7 +82,7 @@ impl TextColumns {
 
     /// Plans a query, and reads spelled columns wherever it uses them as dates or numbers.
     pub(super) async fn plan(&mut self, query: &dyn ParsedQuery, state: &SessionState) -> DfResult<LogicalPlan> {
-        let plan = Box::pin(self.plan_with_readers(query, state)).await?;
+        let plan = query.finish(Box::pin(self.plan_with_readers(query, state)).await?, state)?;
         match !self.spelled.is_empty() && query.text().ends_with(KEEP_SPELLINGS) {
             true => self.with_spellings(plan),
             false => Ok(plan),

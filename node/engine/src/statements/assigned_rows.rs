@@ -1,9 +1,10 @@
 //! Lets a statement store texts that spell dates or numbers, such as `15/01/2026`, as CAST reads them.
 //!
 //! The writer converts values and knows no files. The spelling of a column is known to the planner alone, so the
-//! query converts these.
+//! query converts these. So it does with the times that depend on the session's zone.
 
 use arrow::datatypes::{DataType, FieldRef, Schema};
+use shoal_optimizer::depends_on_zone;
 use shoal_sql::{AssignedColumn, QueryPart};
 use shoal_types::Result;
 
@@ -34,17 +35,22 @@ impl StatementRequest<'_> {
         }
         let is_value = |of: &DataType| of.is_temporal() || of.is_numeric();
         let (mut targets, mut reads_values) = (vec![None; given.fields().len()], false);
+        let has_zone = self.catalog.with_session(|session| session.settings.time_zone.is_some()) == Some(true);
+        let mut needs_zone = false;
         for (field, at) in table.fields().iter().zip(&mapping.sources) {
             let to = field.data_type();
+            let is_local = has_zone && at.is_some_and(|at| depends_on_zone(given.field(at).data_type(), to));
+            needs_zone |= is_local;
             // A text that is also stored as a text must stay as it is written.
             if let Some(at) =
-                at.filter(|at| given.field(*at).data_type().is_string() && (is_value(to) || to.is_string()))
+                at.filter(|at| is_local || given.field(*at).data_type().is_string() && (is_value(to) || to.is_string()))
             {
                 targets[at] = Some(AssignedColumn { name: field.name().clone(), data_type: to.to_string() });
                 reads_values |= is_value(to);
             }
         }
-        if !reads_values || !rows.tables.iter().any(|table| table.may_have_spellings()) {
+        let needs_spellings = reads_values && rows.tables.iter().any(|table| table.may_have_spellings());
+        if !needs_zone && !needs_spellings {
             return Ok(rows);
         }
         self.prepare_like(&rows, QueryPart::AssignedRows(targets), None).await

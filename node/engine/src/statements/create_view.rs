@@ -10,6 +10,7 @@ use super::create_table::{claim_folder, name_is_taken};
 use super::repeated::is_written;
 use super::request::StatementRequest;
 use crate::catalog::{CatalogEntry, SCHEMA_FILE, ViewDefinition};
+use crate::front_end::SqlQuery;
 use crate::planner::PreparedQuery;
 
 pub(super) async fn view(request: &StatementRequest<'_>, create: &CreateView) -> Result<JobPlan> {
@@ -63,8 +64,9 @@ pub(super) async fn view(request: &StatementRequest<'_>, create: &CreateView) ->
 
 /// Returns what a view needs of its session's settings.
 fn kept_settings(request: &StatementRequest<'_>, settings: &SessionSettings) -> Option<SessionSettings> {
-    let mut settings = settings.of_definition();
+    let (macros, mut settings) = (&settings.macros, settings.of_definition());
     if request.catalog.temporary_name(&request.name.folder).is_some() {
+        settings.macros.clone_from(macros);
         return Some(settings);
     }
     settings.found_in.retain(|_, schema| schema != TEMPORARY_SCHEMA);
@@ -74,6 +76,11 @@ fn kept_settings(request: &StatementRequest<'_>, settings: &SessionSettings) -> 
 /// Refuses a query that is to be stored, and reads a table that only this statement has.
 pub(super) fn refuse_aliases(request: &StatementRequest<'_>, query: &PreparedQuery) -> Result<()> {
     let (catalog, tables) = (request.catalog, query.parsed.tables());
+    let mut macros = query.derivation.macros();
+    SqlQuery::derive_with(&query.source, &query.derivation, &mut macros)?;
+    if let Some(name) = macros.temporary.filter(|_| catalog.temporary_name(&request.name.folder).is_none()) {
+        return Err(super::macros::lasts_for_session(&name));
+    }
     let views = query.derivation.views.keys().filter_map(|path| table_folder(path));
     let mut folders = tables.iter().filter_map(|table| table.folder.clone()).chain(views);
     let temporary = folders.find_map(|folder| catalog.temporary_name(&folder).map(str::to_owned));

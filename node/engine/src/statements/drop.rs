@@ -130,6 +130,7 @@ async fn schema(request: &StatementRequest<'_>, if_exists: bool) -> Result<JobPl
     if let Some((first, entry)) = request.catalog.entries_in(&name.folder).await?.first() {
         return Err(schema_in_use(name, first, entry));
     }
+    super::macros::of_dropped_schema(request.catalog, name, false).await?;
     let is_private = request.catalog.is_in_transaction();
     if is_private && request.catalog.is_schema_created(&name.folder).await? {
         request.catalog.with_transaction(|it| it.changes.schemas.insert(name.folder.clone(), false));

@@ -12,10 +12,15 @@ use crate::catalog::CatalogEntry;
 pub(super) async fn plan(request: &StatementRequest<'_>, statement: &DropNames) -> Result<JobPlan> {
     let (catalog, &DropNames { kind, retain_ms, dependents, .. }) = (request.catalog, statement);
     let (mut named, mut implied) = (Vec::new(), Vec::new());
+    let mut macros = Vec::new();
     for name in [request.name].into_iter().chain(&statement.others) {
         catalog.check_change(name)?;
         match kind {
-            DropKind::Schema => implied.extend(contents(&request.about(name), statement).await?),
+            DropKind::Schema => {
+                implied.extend(contents(&request.about(name), statement).await?);
+                macros
+                    .extend(super::macros::of_dropped_schema(catalog, name, dependents == Dependents::Cascade).await?);
+            }
             _ => named.extend(exists(&request.about(name), statement).await?.then(|| name.folder.clone())),
         }
     }
@@ -40,6 +45,9 @@ pub(super) async fn plan(request: &StatementRequest<'_>, statement: &DropNames) 
             _ => Box::pin(drop::plan(request, kind_of(entry), true, None)).await?,
         };
         catalog.forget(&name.folder);
+    }
+    for file in &macros {
+        catalog.store()?.remove(file).await?;
     }
     for name in &statement.others {
         Box::pin(drop::plan(&part(request, name), kind, true, retain_ms)).await?;
@@ -72,7 +80,8 @@ async fn contents(request: &StatementRequest<'_>, statement: &DropNames) -> Resu
     let (catalog, schema) = (request.catalog, request.name);
     let entries = catalog.entries_in(&schema.folder).await?;
     let may_be_missing = statement.if_exists || request.is_repeated();
-    if entries.is_empty() && !may_be_missing && !catalog.is_schema_created(&schema.folder).await? {
+    let is_empty = entries.is_empty() && catalog.macros_in(&schema.folder).await?.is_empty();
+    if is_empty && !may_be_missing && !catalog.is_schema_created(&schema.folder).await? {
         return Err(drop::no_schema(schema));
     }
     let checked = |(name, entry): (String, CatalogEntry)| {

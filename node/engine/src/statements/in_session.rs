@@ -31,9 +31,11 @@ pub(super) async fn plan(
         Box::pin(transaction::control(catalog, &control, task_memory_bytes)).await?;
         status(catalog, &text, control.tag())?
     } else if let Some(tag) = setting_statement_tag(&text) {
-        Box::pin(settings::run(catalog, source)).await?;
+        Box::pin(settings::run(catalog, source, task_memory_bytes)).await?;
+        catalog.fix_snapshot_time(began_ms);
         status(catalog, &text, tag)?
     } else {
+        shoal_sql::postgres::refuse_missing_statement(&text)?;
         settings::check_read_only(catalog, source)?;
         settings::run_set_config(catalog, source, &text)?;
         transaction::check_age(catalog)?;

@@ -25,7 +25,7 @@ use crate::{limits, tree};
 
 /// Each macro's call and expansion. Calls with another number of arguments are left to DataFusion,
 /// which knows some of the names too.
-const RULES: &[(&str, &str)] = &[
+pub(crate) const RULES: &[(&str, &str)] = &[
     // Dates and times.
     ("year(t)", "date_part('year', t)"),
     ("quarter(t)", "date_part('quarter', t)"),
@@ -262,7 +262,7 @@ fn several_percentiles(expr: &Expr) -> Option<Expr> {
 }
 
 /// Quotes the unit in `datediff(day, a, b)`, which other dialects leave bare.
-fn unit_as_text(expr: &mut Expr) {
+pub(crate) fn unit_as_text(expr: &mut Expr) {
     if let Expr::Function(call) = expr
         && ["datediff", "date_diff", "dateadd", "date_trunc"].contains(&call.name.to_string().to_lowercase().as_str())
         && let FunctionArguments::List(list) = &mut call.args

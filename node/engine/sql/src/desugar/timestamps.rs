@@ -44,6 +44,10 @@ pub(super) fn desugar(expr: &mut Expr) {
             let value = std::mem::replace(value.as_mut(), Expr::value(Value::Null));
             *expr = tree::call("date_part", [part, value]);
         }
+        Expr::Function(call) if tree::function_name(call) == "localtimestamp" && tree::arguments(call).is_empty() => {
+            *expr = tree::call("now", []);
+            desugar(expr);
+        }
         _ if is_now(expr) => {
             let data_type = DataType::Timestamp(MICROSECONDS, TimezoneInfo::None);
             *expr = Expr::Cast { kind: CastKind::Cast, expr: Box::new(expr.clone()), data_type, format: None };

@@ -285,6 +285,11 @@ impl NamedQueries {
         let first = words.iter().find(|(_, end)| *end > behind).map_or("", |(word, _)| word.as_str());
         let rest = &sql[behind..];
         let sql = match first {
+            "SET" => {
+                let to = words.get(3).map(|(_, end)| *end);
+                let (start, value) = sql.split_at(to.or(sql.find('=').map(|at| at + 1)).unwrap_or(0));
+                format!("{start} (WITH {wanted} SELECT {value}\n)")
+            }
             "WITH" => {
                 let end = words.iter().find(|(_, end)| *end > behind).map_or(behind, |(_, end)| *end);
                 let (with, tables) = sql.split_at(end);

@@ -14,8 +14,19 @@ const USAGE: &str = "a temporary table: CREATE TEMP TABLE paid AS SELECT …, or
                      A table that is stored has a schema in its name, and no TEMP: CREATE TABLE shop.paid";
 
 /// The functions whose values differ from one statement to the next.
-const VARYING: [&str; 9] =
-    ["random", "rand", "uuid", "gen_random_uuid", "now", "today", "current_date", "current_time", "current_timestamp"];
+const VARYING: [&str; 11] = [
+    "random",
+    "rand",
+    "uuid",
+    "gen_random_uuid",
+    "now",
+    "today",
+    "current_date",
+    "current_time",
+    "current_timestamp",
+    "localtimestamp",
+    "tablesample",
+];
 
 pub(super) enum NameStatement {
     Create(NameDefinition),
@@ -85,7 +96,8 @@ impl NameStatement {
         let tokens = &tokens[tokens.partition_point(|token| token.span.start < first)..];
         let start = Cursor { text: sql, at: 0, line: 1, column: 1 }.find(first);
         let placed = crate::words::blank(&sql[..start]) + &sql[start..];
-        let varies = tokens.iter().any(|token| VARYING.iter().any(|function| is_word(&token.token, function)));
+        let has = |word: &str| tokens.iter().any(|token| is_word(&token.token, word));
+        let varies = VARYING.into_iter().any(has) || has("USING") && has("SAMPLE");
         Ok(Self::Create(NameDefinition {
             name,
             is_table,

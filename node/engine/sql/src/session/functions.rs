@@ -16,12 +16,16 @@ use super::setting_statement::SettingChange;
 use super::{SessionSettings, SettingStatement, SqlDialect};
 use crate::desugar::name_outputs;
 use crate::parameters::Parameters;
+use crate::reader_arguments::fold_arguments;
 use crate::statement::{ParsedStatement, StatementKind, parse_with};
 use crate::table_statement::{cast, text};
 use crate::tree;
 use crate::walk::{any_expression, flow, walk};
 
-const FUNCTIONS: [&str; 3] = ["current_schema", "current_setting", "set_config"];
+const FUNCTIONS: [&str; 4] = ["current_schema", "current_setting", "getvariable", "set_config"];
+
+/// The most bytes of values in a statement. A value counts each time that it is used.
+const BOUND_BYTES_MAX: usize = 4 << 20;
 
 /// Replaces the calls in a query. Only a statement that `is_plain_query` may change settings; these are returned.
 pub fn bind_session_functions(
@@ -33,7 +37,7 @@ pub fn bind_session_functions(
     if !any_expression(statement, |expr| called(expr).is_some()) {
         return Ok(Vec::new());
     }
-    let mut binder = CallBinder { settings: settings.cloned().unwrap_or_default(), changes: Vec::new() };
+    let mut binder = CallBinder { settings: settings.cloned().unwrap_or_default(), changes: Vec::new(), bytes: 0 };
     if let ast::Statement::Query(query) = statement.as_mut()
         && let SetExpr::Select(select) = query.body.as_mut()
         && (is_plain_query && settings.is_some() && select.from.is_empty() && select.selection.is_none())
@@ -71,6 +75,7 @@ pub fn needs_session(what: &str) -> Error {
 struct CallBinder {
     settings: SessionSettings,
     changes: Vec<SettingChange>,
+    bytes: usize,
 }
 
 impl CallBinder {
@@ -85,6 +90,11 @@ impl CallBinder {
         let constants: Option<Vec<_>> = arguments.into_iter().map(constant_text).collect();
         let is_true = |flag: &Option<String>| flag.as_deref().is_some_and(|flag| ON.contains(&flag));
         let value = match (function, constants.as_deref()) {
+            ("getvariable", Some([Some(name)])) => {
+                let (value, bytes) = self.settings.variable(name)?;
+                *expr = value;
+                return self.count(bytes);
+            }
             ("current_schema", Some([])) => self.settings.search_path.first().cloned(),
             (_, Some([None, ..])) => None,
             ("current_setting", Some([Some(name), may_lack])) if is_true(may_lack) => self.settings.get(name).ok(),
@@ -107,6 +117,15 @@ impl CallBinder {
             }
         };
         *expr = cast(text(value.as_deref()), DataType::Varchar(None));
+        self.count(value.map_or(0, |value| value.len()))
+    }
+
+    fn count(&mut self, bytes: usize) -> Result<()> {
+        self.bytes += bytes;
+        if self.bytes > BOUND_BYTES_MAX {
+            let what = format!("the variables of the query have more than {BOUND_BYTES_MAX} bytes, counting each use");
+            return Err(Error::invalid(what, "put long lists into a table and join it"));
+        }
         Ok(())
     }
 }
@@ -123,6 +142,11 @@ impl VisitorMut for CallBinder {
             }
         }
         name_outputs(select);
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_table_factor(&mut self, table: &mut ast::TableFactor) -> ControlFlow<Error> {
+        fold_arguments(table);
         ControlFlow::Continue(())
     }
 

@@ -10,6 +10,7 @@ use super::setting_values::canonical;
 use super::zone_names::minutes;
 use super::{Session, SessionSettings, Setting, SqlDialect, TransactionModes};
 use crate::dialect::ShoalDialect;
+use crate::limits::PARSER_DEPTH_MAX;
 use crate::parameters::Parameters;
 use crate::statement::{check_length, tokenize};
 use crate::table_name::{CATALOG, normalized_path, quoted_name};
@@ -226,7 +227,9 @@ pub(super) fn variable_name(parser: &mut Parser) -> Result<String> {
 
 pub(super) fn parser_of(sql: &str, parameters: &Parameters) -> Result<Parser<'static>> {
     check_length(sql)?;
-    Ok(Parser::new(&ShoalDialect).with_tokens_with_locations(tokenize(sql, parameters).map_err(malformed)?))
+    Ok(Parser::new(&ShoalDialect)
+        .with_recursion_limit(PARSER_DEPTH_MAX)
+        .with_tokens_with_locations(tokenize(sql, parameters).map_err(malformed)?))
 }
 
 pub(super) fn expect_end(parser: &mut Parser) -> Result<()> {

@@ -1,12 +1,15 @@
 //! `SET`, `RESET`, `USE`, `DISCARD ALL` and `SELECT set_config(…)`.
 
+use arrow::array::{ArrayRef, new_null_array};
+use arrow::datatypes::DataType;
+use shoal_arrow::answer_reader::read_frames;
 use shoal_sql::{Parameters, SettingStatement, may_write, parse_setting_statement, set_config_calls};
 use shoal_types::{Error, QuerySource, Result};
 
 use crate::catalog::Catalog;
 
 /// Runs a statement that only changes settings or variables.
-pub(super) async fn run(catalog: &Catalog<'_>, source: &QuerySource) -> Result<()> {
+pub(super) async fn run(catalog: &Catalog<'_>, source: &QuerySource, task_memory_bytes: u64) -> Result<()> {
     let (text, parameters) = Parameters::decode(source)?;
     let statement = parse_setting_statement(&text, &parameters)?;
     if let SettingStatement::Use(schema) = &statement
@@ -14,7 +17,22 @@ pub(super) async fn run(catalog: &Catalog<'_>, source: &QuerySource) -> Result<(
     {
         return Err(Error::not_found(format!("there is no schema {schema}"), "make it with CREATE SCHEMA"));
     }
-    change(catalog, &statement)
+    let SettingStatement::SetVariable(name) = &statement else { return change(catalog, &statement) };
+    let value = evaluate(catalog, source, task_memory_bytes).await?;
+    catalog.with_session(|session| session.change_lasting(|it| it.set_variable(name, &value))).unwrap_or(Ok(()))
+}
+
+/// Computes the value of a `SET VARIABLE`.
+async fn evaluate(catalog: &Catalog<'_>, source: &QuerySource, task_memory_bytes: u64) -> Result<ArrayRef> {
+    let query = Box::pin(catalog.prepare_source(source)).await?;
+    let job = Box::pin(catalog.planner.plan_cached(&query, task_memory_bytes, catalog.planning)).await?;
+    let (_, batches) = read_frames(catalog.planning.evaluate(job).await?)?;
+    let mut values = batches.iter().flat_map(|batch| batch.columns()).filter(|values| !values.is_empty());
+    match (values.next(), values.next()) {
+        (None, _) => Ok(new_null_array(&DataType::Null, 1)),
+        (Some(value), None) if value.len() == 1 => Ok(value.clone()),
+        _ => Err(Error::invalid("the value of the variable has more than one row", "collect them with list(…)")),
+    }
 }
 
 /// Makes the changes that a query asks for by `set_config()`.

@@ -114,3 +114,23 @@ async fn tables_with_column_mapping_or_a_feed_are_changed() {
 async fn files_are_copied_into_tables() {
     run("copy_from.slt").await;
 }
+
+#[tokio::test]
+async fn sessions_keep_settings_and_variables() {
+    run("settings.slt").await;
+}
+
+#[tokio::test]
+async fn times_follow_the_zone_of_the_session() {
+    run("time_zones.slt").await;
+}
+
+#[tokio::test]
+async fn macros_expand_without_mixing_up_names() {
+    run("macros.slt").await;
+}
+
+#[tokio::test]
+async fn samples_have_their_size_and_follow_their_seed() {
+    run("samples.slt").await;
+}

@@ -1,0 +1,224 @@
+//! Parses `CREATE MACRO` and `DROP MACRO`.
+
+use std::fmt;
+
+use datafusion::sql::sqlparser::ast::{Expr, ObjectName, Query};
+use datafusion::sql::sqlparser::parser::{Parser, ParserError};
+use datafusion::sql::sqlparser::tokenizer::Token;
+use serde::{Deserialize, Serialize};
+use shoal_types::{Error, Result};
+
+use crate::dialect::ShoalDialect;
+use crate::parameters::Parameters;
+use crate::session::{SessionSettings, SqlDialect, TEMPORARY_SCHEMA};
+use crate::shorthand::parse_with_shorthand;
+use crate::statement::{check_length, tokenize};
+use crate::table_name::{TableName, is_bare, normalized_path, quoted_name};
+use crate::table_statement::IfExists;
+use crate::words::{leading_words, take_words};
+use crate::{limits, tree};
+
+const USAGE: &str = "for example: CREATE MACRO shop.gross(net, tax := 0.19) AS net * (1 + tax); \
+                     CREATE MACRO shop.since(day) AS TABLE SELECT …; DROP MACRO shop.gross";
+
+const PARAMETERS_MAX: usize = 256;
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct MacroName {
+    /// A temporary macro has none.
+    pub schema: Option<String>,
+    pub name: String,
+}
+
+pub enum MacroStatement {
+    Create(Box<CreateMacro>),
+    /// It drops the first of the macros that exists.
+    Drop {
+        names: Vec<MacroName>,
+        if_exists: bool,
+    },
+}
+
+pub struct CreateMacro {
+    pub name: MacroName,
+    pub if_exists: IfExists,
+    pub is_table: bool,
+    /// Each in lowercase, with its default.
+    pub(super) parameters: Vec<(String, Option<Expr>)>,
+    /// A value is the one column of a query.
+    pub(super) body: Query,
+}
+
+/// What is kept of a macro, as JSON. Later releases may add keys.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct MacroDefinition {
+    /// The CREATE statement as its author wrote it.
+    pub statement: String,
+    pub settings: SessionSettings,
+}
+
+impl MacroName {
+    /// Its key among the views of a statement.
+    pub fn key(&self) -> Vec<String> {
+        vec!["macro".into(), self.schema.clone().unwrap_or_default(), self.name.clone(), "()".into()]
+    }
+}
+
+impl fmt::Display for MacroName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.schema.iter().try_for_each(|schema| write!(f, "{}.", quoted_name(schema)))?;
+        f.write_str(&quoted_name(&self.name))
+    }
+}
+
+impl MacroDefinition {
+    pub fn encode(&self) -> Result<String> {
+        serde_json::to_string(self).map_err(|error| Error::bug(format!("writing a macro: {error}")))
+    }
+
+    pub fn decode(encoded: &str) -> Result<Self> {
+        serde_json::from_str(encoded).map_err(|_| damaged())
+    }
+
+    pub fn parse(&self) -> Result<Box<CreateMacro>> {
+        match parse_macro_statement(&self.statement, &Parameters::without_values(Some(self.settings.clone())))? {
+            Some(MacroStatement::Create(create)) => Ok(create),
+            _ => Err(damaged()),
+        }
+    }
+}
+
+impl CreateMacro {
+    /// Shows how it is called.
+    pub fn usage(&self) -> String {
+        let shown = |(name, default): &(String, Option<Expr>)| match default {
+            Some(default) => format!("{name} := {default}"),
+            None => name.clone(),
+        };
+        format!("{}({})", self.name, self.parameters.iter().map(shown).collect::<Vec<_>>().join(", "))
+    }
+}
+
+/// Parses a statement about a macro; returns `None` for any other.
+pub fn parse_macro_statement(sql: &str, parameters: &Parameters) -> Result<Option<MacroStatement>> {
+    let words = leading_words(sql, 5);
+    let mut words = words.iter().map(|(word, _)| word.as_str());
+    let is_postgres = parameters.settings().is_some_and(|it| it.dialect == SqlDialect::Postgres);
+    match (words.next(), words.find(|word| !["OR", "REPLACE", "TEMP", "TEMPORARY"].contains(word))) {
+        (Some("CREATE" | "DROP"), Some(noun)) if noun == "MACRO" || noun == "FUNCTION" && !is_postgres => {}
+        _ => return Ok(None),
+    }
+    check_length(sql)?;
+    if parameters.has_values() {
+        return Err(Error::invalid("a macro cannot have placeholders", "write the values into it, or pass arguments"));
+    }
+    let search_path = parameters.settings().map_or(&[][..], |it| &it.search_path);
+    let parse = |sql: &str| {
+        let parser = Parser::new(&ShoalDialect).with_recursion_limit(limits::PARSER_DEPTH_MAX);
+        let parser = &mut parser.with_tokens_with_locations(tokenize(sql, parameters)?);
+        let statement =
+            if take_words(parser, "DROP") { drop(parser, search_path) } else { create(parser, search_path) }?;
+        while parser.consume_token(&Token::SemiColon) {}
+        parser.expect_token(&Token::EOF)?;
+        Ok(statement)
+    };
+    let malformed = |(error, _)| Error::invalid(shoal_arrow::error::planning_error(error).to_string(), USAGE);
+    limits::with_stack_for(sql, || parse_with_shorthand(sql, parse).map_err(malformed)?.map(Some))
+}
+
+fn drop(parser: &mut Parser, search_path: &[String]) -> Result<Result<MacroStatement>, ParserError> {
+    parser.advance_token();
+    take_words(parser, "TABLE");
+    let if_exists = take_words(parser, "IF EXISTS");
+    let name = parser.parse_object_name(false)?;
+    let names = [None].into_iter().chain(search_path.iter().map(Some)).map(|schema| checked_name(&name, schema));
+    Ok(names.collect::<Result<_>>().map(|names| MacroStatement::Drop { names, if_exists }))
+}
+
+fn create(parser: &mut Parser, search_path: &[String]) -> Result<Result<MacroStatement>, ParserError> {
+    parser.advance_token();
+    let replaces = take_words(parser, "OR REPLACE");
+    let is_temporary = take_words(parser, "TEMP") || take_words(parser, "TEMPORARY");
+    parser.advance_token();
+    let if_exists = match replaces {
+        true => IfExists::Replace,
+        false if take_words(parser, "IF NOT EXISTS") => IfExists::Keep,
+        false => IfExists::Fail,
+    };
+    let name = parser.parse_object_name(false)?;
+    parser.expect_token(&Token::LParen)?;
+    let parameter = |parser: &mut Parser| {
+        let name = parser.parse_identifier()?.value.to_lowercase();
+        let has_default = parser.consume_token(&Token::Assignment) || parser.consume_token(&Token::RArrow);
+        Ok((name, has_default.then(|| parser.parse_expr()).transpose()?))
+    };
+    let mut parameters = parser.parse_comma_separated0(parameter, Token::RParen)?;
+    parser.expect_token(&Token::RParen)?;
+    if !take_words(parser, "AS") {
+        return parser.expected("AS", parser.peek_token());
+    }
+    let is_table = take_words(parser, "TABLE");
+    let body = match is_table {
+        true => *parser.parse_query()?,
+        false => tree::query_of(tree::select(vec![tree::named(parser.parse_expr()?, "__value")], None)),
+    };
+    Ok(checked_name(&name, search_path.first().filter(|_| !is_temporary)).and_then(|name| {
+        if is_temporary && name.schema.is_some() {
+            return Err(Error::invalid(
+                format!("{name} is the name of a stored macro"),
+                "leave out TEMP or the schema",
+            ));
+        }
+        let is_repeated = |at: usize| parameters[..at].iter().any(|(name, _)| *name == parameters[at].0);
+        if parameters.len() > PARAMETERS_MAX || (0..parameters.len()).any(is_repeated) {
+            let what = format!("a macro has at most {PARAMETERS_MAX} parameters, each with a name of its own");
+            return Err(Error::invalid(what, USAGE));
+        }
+        parameters.iter_mut().try_for_each(|(_, default)| limits::check(default))?;
+        Ok(MacroStatement::Create(Box::new(CreateMacro {
+            name,
+            if_exists,
+            is_table,
+            parameters,
+            body: limits::checked(body)?,
+        })))
+    }))
+}
+
+/// `schema` is that of a bare name.
+fn checked_name(name: &ObjectName, schema: Option<&String>) -> Result<MacroName> {
+    let whole = crate::session::in_schema(name, schema.map(String::as_str));
+    if !is_bare(&whole) {
+        TableName::of(&whole)?;
+    }
+    let mut path = normalized_path(&whole);
+    Ok(MacroName { name: path.pop().unwrap_or_default(), schema: path.pop().filter(|it| it != TEMPORARY_SCHEMA) })
+}
+
+fn damaged() -> Error {
+    Error::invalid("the definition of a macro is damaged", "say CREATE OR REPLACE MACRO")
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..Default::default() })]
+
+        #[test]
+        fn a_definition_keeps_its_parameters_and_no_word_is_ignored(
+            given in prop::collection::vec("[a-d]( := [0-9]| := '[a ,)]{0,3}')?", 0..4),
+        ) {
+            let usage = format!("s.m({})", given.join(", "));
+            let parse = |end: &str| {
+                MacroDefinition { statement: format!("create macro {usage} as {end}"), settings: Default::default() }.parse()
+            };
+            let names: std::collections::BTreeSet<_> = given.iter().map(|it| &it[..1]).collect();
+            prop_assert_eq!(parse("1;").ok().map(|it| it.usage()), (names.len() == given.len()).then(|| usage.clone()));
+            prop_assert!(parse("1 2").is_err());
+        }
+    }
+}

@@ -1,0 +1,47 @@
+//! Folds the constants that variables and macros leave among the arguments of a table function.
+//!
+//! ```text
+//! before:  read_csv(('2026' || '/') || CAST(7 AS BIGINT) || '.csv')
+//! after:   read_csv('2026/7.csv')
+//! ```
+
+use datafusion::sql::sqlparser::ast::{BinaryOperator, DataType, Expr, TableFactor, Value};
+
+use crate::tree;
+use crate::walk::rewrite_expressions;
+
+pub(crate) fn fold_arguments(table: &mut TableFactor) {
+    let TableFactor::Table { args: Some(call), .. } = table else { return };
+    rewrite_expressions(&mut call.args, |expr| match expr {
+        Expr::Nested(inner) if matches!(**inner, Expr::Value(_) | Expr::Array(_) | Expr::Dictionary(_)) => {
+            *expr = tree::take(inner)
+        }
+        Expr::Cast { expr: inner, data_type: DataType::BigInt(None), .. } if integer(inner).is_some() => {
+            *expr = tree::take(inner)
+        }
+        Expr::Cast { expr: inner, data_type: DataType::Varchar(None), .. } => {
+            if let Some(text) = text(inner) {
+                *expr = tree::text(text);
+            }
+        }
+        Expr::BinaryOp { left, op: BinaryOperator::StringConcat, right } => {
+            if let Some((left, right)) = text(left).zip(text(right)) {
+                *expr = tree::text(left + &right);
+            }
+        }
+        _ => {}
+    });
+}
+
+fn integer(expr: &Expr) -> Option<i64> {
+    let Expr::Value(constant) = expr else { return None };
+    if let Value::Number(digits, _) = &constant.value { digits.parse().ok() } else { None }
+}
+
+fn text(expr: &Expr) -> Option<String> {
+    let Expr::Value(constant) = expr else { return None };
+    match &constant.value {
+        Value::SingleQuotedString(text) => Some(text.clone()),
+        _ => integer(expr).map(|number| number.to_string()),
+    }
+}
