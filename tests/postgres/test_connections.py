@@ -44,7 +44,7 @@ def test_the_job_stops_with_psql(mesh: Server, ending: signal.Signals) -> None:
 
 def test_a_timeout_cancels_a_write(mesh: Server) -> None:
     with mesh.connect(options="-c statement_timeout=300") as db, pytest.raises(errors.QueryCanceled, match="timeout"):
-        db.execute(f"CREATE TABLE late AS {ENDLESS}")
+        db.execute(f"BEGIN; CREATE TABLE late AS {ENDLESS}")
     assert "no table" in mesh.error("FROM public.late")
 
 

@@ -29,7 +29,7 @@ SAMPLES = {
     "text": "007'); -- $1 \\ é",
     "bytea": b"\0\xff",
     "date": date(1900, 2, 28),
-    "timestamp": datetime.fromisoformat("9999-12-31 23:59:59.999999"),
+    "timestamp": datetime.fromisoformat("9999-12-31 23:59:59.999998"),
     "timestamptz": datetime(2026, 7, 1, tzinfo=timezone(timedelta(hours=2))),
     "int[]": [1, None],
     "text[]": ["a,b", ""],

@@ -66,7 +66,7 @@ def test_tags_and_errors(mesh: Server, oracle: Server) -> None:
         ALTER TABLE tags.t ADD COLUMN c date
         COMMENT ON TABLE tags.t IS 'a table'
         TRUNCATE tags.t
-        SELECT * FROM tags.t
+        SELECT a, c FROM tags.t
         VACUUM tags.t
         DROP TABLE tags.t
         DISCARD ALL
@@ -139,6 +139,7 @@ def test_parameters_get_the_types_of_what_they_meet(mesh: Server, oracle: Server
         SELECT count(*) FROM met WHERE i IN (SELECT i FROM met WHERE t > $1) HAVING count(*) > $2
         SELECT date_trunc($1, t), s || $2 FROM met
         SELECT i FROM met WHERE $1
+        SELECT * FROM generate_series(3000000000, $1)
         SELECT i FROM met WHERE (i, d) > ($1, $2)
         INSERT INTO met VALUES ($1, $2, $3, $4, $5)
         INSERT INTO met (d, i) VALUES ($1, 1), ('2026-01-01', $2)
@@ -184,6 +185,17 @@ def test_copy(mesh: Server, oracle: Server) -> None:
         copy("(a) FROM STDIN", b"6\n"),
         "ROLLBACK",
         *(f"COPY (SELECT * FROM copied ORDER BY a) TO STDOUT {options}" for options in formats),
+    )
+
+
+def test_times_without_an_offset_are_in_the_zone_of_the_session(mesh: Server, oracle: Server) -> None:
+    compare(
+        mesh,
+        oracle,
+        "SET TimeZone = 'Asia/Tokyo'; CREATE TABLE zoned (z timestamptz)",
+        message("Q", "COPY zoned FROM STDIN") + message("d", b"2026-01-01 00:00:00\n") + message("c"),
+        run("INSERT INTO zoned VALUES ($1)", "2026-01-02 00:00:00") + SYNC,
+        run("SELECT z FROM zoned WHERE z >= $1 ORDER BY z", "2026-01-01 00:00:00") + SYNC,
     )
 
 

@@ -142,7 +142,7 @@ impl Connection {
             self.start_clock();
             let mut portal = Portal::new(Prepared::new(sql, &[])?, Vec::new(), Formats::default());
             if let StatementKind::Fetch(fetch) = &portal.statement.kind {
-                portal.formats = self.portals.get(&fetch.name).map(|it| it.formats.clone()).unwrap_or_default();
+                portal.formats = Formats::all(self.portals.get(&fetch.name).is_some_and(|it| it.is_binary_cursor));
             }
             if let Some(columns) = self.describe_portal(&mut portal).await? {
                 self.wire.replies.row_description(&columns, &portal.formats);

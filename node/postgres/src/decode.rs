@@ -33,6 +33,9 @@ impl<'a> Value<'a> {
         let Some(bytes) = bytes else { return Ok(Self::Null) };
         let hint = || match pg_type.is_array {
             true => format!("an array has at most {DIMENSIONS_MAX} dimensions and {ITEMS_MAX} items"),
+            false if pg_type.base.category == 'D' => {
+                "no date or time is infinite; asyncpg sends Python's min and max as infinity".into()
+            }
             false => String::new(),
         };
         if is_binary {

@@ -43,7 +43,8 @@ impl Column {
         let converts = from == to
             || is_whole(from) && (is_whole(to) || to == PgType::NUMERIC)
             || from.category == 'N' && to == PgType::FLOAT8
-            || from.category == 'S' && to.category == 'S';
+            || from.category == 'S'
+                && (to.category == 'S' || matches!(to, PgType::CHAR | PgType::JSON | PgType::JSONB));
         converts && self.pg_type.is_array == other.is_array
     }
 }
@@ -75,7 +76,9 @@ impl Rows {
     pub(crate) fn conform_to(&mut self, told: &[Column], has_parameters: bool) -> Result<()> {
         let fits = |(at, (own, told)): (usize, (&Column, &Column))| match has_parameters {
             true => own.converts_to(told.pg_type) || self.ready.front().is_none_or(|it| has_no_type(it.column(at))),
-            false => own.name == told.name && own.pg_type.oid() == told.pg_type.oid(),
+            false => {
+                own.name == told.name && own.converts_to(told.pg_type) && is_alike(own.pg_type.base, told.pg_type.base)
+            }
         };
         if self.columns.len() != told.len() || !self.columns.iter().zip(told).enumerate().all(fits) {
             return Err(PgError::new(state::NOT_SUPPORTED, STALE_STATEMENT).hint("prepare the statement again"));
@@ -115,6 +118,11 @@ impl Rows {
             end => (self.job, self.failure) = (None, end.err().map(PgError::from)),
         }
     }
+}
+
+/// Whether two types differ at most by a column's metadata, which a plan may lose.
+fn is_alike(one: PgType, other: PgType) -> bool {
+    one == other || other == PgType::OID || one == PgType::TEXT
 }
 
 /// Whether the values are untyped NULLs, or lists of them.

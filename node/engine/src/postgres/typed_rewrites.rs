@@ -5,10 +5,11 @@
 //! after:   pg_text(at),                name
 //! ```
 
-use arrow::datatypes::{DataType, TimeUnit};
+use arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
+use datafusion::sql::sqlparser::ast::BinaryOperator;
 use shoal_sql::postgres::{ColumnType, TypedRewrite, array_elements};
 
 use super::output_text;
@@ -20,9 +21,19 @@ impl ExprPlanner for TypedRewritePlanner {
     fn plan_binary_op(&self, marked: RawBinaryExpr, schema: &DFSchema) -> DfResult<PlannerResult<RawBinaryExpr>> {
         Ok(match TypedRewrite::of_operator(&marked.op) {
             Some(rewrite) => PlannerResult::Planned(plan(rewrite, marked.left, schema)),
-            None => PlannerResult::Original(marked),
+            None => PlannerResult::Original(with_interval_parameter(marked, schema)),
         })
     }
+}
+
+/// A parameter that is added to a timestamp is an interval. DataFusion would take it for a timestamp.
+fn with_interval_parameter(mut sum: RawBinaryExpr, schema: &DFSchema) -> RawBinaryExpr {
+    if let (BinaryOperator::Plus, Expr::Placeholder(_)) = (&sum.op, &sum.right)
+        && let Ok(DataType::Timestamp(..)) = sum.left.get_type(schema)
+    {
+        sum.right = cast(sum.right, DataType::Interval(IntervalUnit::MonthDayNano));
+    }
+    sum
 }
 
 fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {

@@ -105,10 +105,13 @@ impl Connection {
         }
         self.check_new_portal(&declare.name)?;
         let query = Prepared::new(declare.query.clone(), &[])?;
-        let mut cursor = Portal::new(query, values.clone(), Formats::all(declare.is_binary));
+        let mut cursor = Portal::new(query, values.clone(), Formats::default());
         let rows = self.rows_of(&mut cursor).await?;
         self.unless_interrupted(rows.read_ahead()).await?;
-        self.portals.insert(declare.name.clone(), Portal { is_held: declare.is_held, ..cursor });
+        self.portals.insert(
+            declare.name.clone(),
+            Portal { is_held: declare.is_held, is_binary_cursor: declare.is_binary, ..cursor },
+        );
         Ok("DECLARE CURSOR".into())
     }
 

@@ -78,11 +78,13 @@ pub(super) struct Portal {
     pub has_run: bool,
     /// Whether it outlasts its transaction.
     pub is_held: bool,
+    /// Whether a FETCH of the simple protocol gives binary values.
+    pub is_binary_cursor: bool,
 }
 
 impl Portal {
     pub(super) fn new(statement: Arc<Prepared>, values: Values, formats: Formats) -> Self {
-        Self { statement, values, formats, rows: None, has_run: false, is_held: false }
+        Self { statement, values, formats, rows: None, has_run: false, is_held: false, is_binary_cursor: false }
     }
 
     pub(super) fn held_bytes(&self) -> usize {

@@ -22,7 +22,11 @@ pub(crate) fn placeholders(sql: &str, declared: &[u32]) -> Result<Vec<Placeholde
     let oids = declared.iter().map(|oid| if *oid == PgType::UNKNOWN.oid { 0 } else { *oid });
     let mut all: Vec<_> = oids.map(|oid| Placeholder { oid, ..Placeholder::default() }).collect();
     let (mut lexer, mut last_two) = (Lexer::new(sql), [""; 2]);
+    let mut series_end = 0;
     while let Some(token) = lexer.next() {
+        if token.is("generate_series") {
+            series_end = end_of_integers(lexer.clone()).unwrap_or(0);
+        }
         let [function, before] = last_two;
         last_two = [before, token.text];
         let TokenKind::Parameter(number) = token.kind else { continue };
@@ -41,11 +45,19 @@ pub(crate) fn placeholders(sql: &str, declared: &[u32]) -> Result<Vec<Placeholde
             this.oid = named_type(ahead).map_or(0, |named| named.oid());
         } else if this.is_time_unit {
             this.oid = PgType::TEXT.oid;
-        } else if ["LIMIT", "OFFSET", "FIRST", "NEXT"].iter().any(|word| word.eq_ignore_ascii_case(before)) {
+        } else if token.start < series_end
+            || ["LIMIT", "OFFSET", "FIRST", "NEXT"].iter().any(|word| word.eq_ignore_ascii_case(before))
+        {
             this.oid = PgType::INT8.oid;
         }
     }
     Ok(all)
+}
+
+/// Returns the end of a list such as `(1, $1)`. A table function does not plan until its arguments have types.
+fn end_of_integers(mut lexer: Lexer) -> Option<usize> {
+    let is_part = |text: &str| text.bytes().all(|byte| b"($,-0123456789".contains(&byte));
+    lexer.find(|token| !is_part(token.text)).filter(|token| token.is(")")).map(|token| token.start)
 }
 
 fn named_type(mut lexer: Lexer) -> Option<ColumnType> {

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, Field, IntervalUnit, Schema};
+use arrow::datatypes::{DataType, Field, Schema};
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::utils::merge_schema;
-use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan, Operator};
+use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan};
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{self, SelectItem, SetExpr};
 use shoal_arrow::error::planning_error;
@@ -114,13 +114,7 @@ impl ParameterTypes {
     fn read_expression(&mut self, expr: &Expr, type_of: &dyn Fn(&Expr) -> DataType) {
         let mut meet = |operand: &Expr, other: &Expr| {
             let Expr::Placeholder(placeholder) = operand else { return };
-            let of = match (expr, type_of(other)) {
-                (Expr::BinaryExpr(BinaryExpr { op: Operator::Plus, .. }), DataType::Timestamp(..)) => {
-                    DataType::Interval(IntervalUnit::MonthDayNano)
-                }
-                (_, of) => of,
-            };
-            self.note(&placeholder.id, &of);
+            self.note(&placeholder.id, &type_of(other));
         };
         match expr {
             Expr::Placeholder(_) => meet(expr, expr),
