@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::future::{FutureExt, join};
+use futures::future::{FutureExt, join, select};
 use shoal_ports::{Flow, FlowReader, FlowWriter, Reply};
 use shoal_relay::Envelope;
 use shoal_types::{Error, FlowHeader, PeerId, Result, wire};
@@ -99,6 +99,7 @@ impl Relays {
     pub(super) fn forward_flow(&self, from: PeerId, to: PeerId, header: &[u8], mut near: Flow) {
         let admitted = self.forwarding.admit(to, header);
         let admitted = admitted.and_then(|room| Ok((room, self.direct.open(to, self.readdress(from, to, header)?))));
+        let (clock, limit) = (self.clock.clone(), self.call_limit);
         let forward = async move {
             let opened = async {
                 let (room, open) = admitted?;
@@ -110,7 +111,12 @@ impl Relays {
                     let (there, back) = join(pump(near.reader, far.writer), pump(far.reader, near.writer)).await;
                     there.and(back)
                 }
-                Err(error) => send_error(near.writer, error).await,
+                Err(error) => {
+                    send_error(near.writer, error).await?;
+                    // The opener ends the flow. A reset from here could overtake the error, and look like a lost peer.
+                    select(near.reader.next(), clock.sleep(limit)).await;
+                    Ok(())
+                }
             }
         };
         // The two ends see a failure as a reset.

@@ -83,17 +83,18 @@ impl Chunks {
         cause: TransferCause,
     ) -> Result<()> {
         let (progress, limit) = (self.send_progress.of(to), self.transfer_limit(to, bytes.len() as u64));
-        let (mut tries, began) = (0, self.ports.clock.now());
+        let (mut refusals, mut breaks, began) = (0, 0, self.ports.clock.now());
         // A full relay has room again when other transfers end. Repair comes back by itself.
         let waits_for_room = || matches!(cause, TransferCause::Put) && self.ports.clock.now() < began + limit;
         loop {
-            tries += 1;
             match self.send_until_stalled(&progress, limit, self.send_once(to, chunk, &bytes, copies, cause)).await {
-                Err(Error::Busy { retry_after_ms, .. }) if tries < TRIES || waits_for_room() => {
+                Err(Error::Busy { retry_after_ms, .. }) if refusals + 1 < TRIES || waits_for_room() => {
+                    refusals += 1;
                     self.ports.clock.sleep(Duration::from_millis(retry_after_ms.clamp(10, 2_000))).await;
                 }
                 // Behind a slow line or a hanging disk, others wait too.
-                Err(Error::Unreachable { .. }) if tries < TRIES && self.is_live(to) => {
+                Err(Error::Unreachable { .. }) if breaks + 1 < TRIES && self.is_live(to) => {
+                    breaks += 1;
                     self.ports.clock.sleep(self.config.timing.tick).await;
                 }
                 result => return result,
