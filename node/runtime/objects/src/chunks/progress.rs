@@ -21,6 +21,10 @@ const EXTENDED_TIMES_MAX: u32 = 60;
 pub(super) struct SendProgress(Mutex<Duration>);
 
 impl SendProgress {
+    pub(super) fn last(&self) -> Duration {
+        *lock(&self.0)
+    }
+
     pub(super) fn note(&self, now: Duration) {
         *lock(&self.0) = now;
     }
@@ -42,7 +46,7 @@ impl Chunks {
             {
                 return sent;
             }
-            let extended = (*lock(&progress.0) + limit).min(began + limit * EXTENDED_TIMES_MAX);
+            let extended = (progress.last() + limit).min(began + limit * EXTENDED_TIMES_MAX);
             if extended <= deadline {
                 return Err(Error::Timeout {
                     what: "sending a chunk".into(),

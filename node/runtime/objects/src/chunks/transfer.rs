@@ -86,6 +86,8 @@ impl Chunks {
         let (mut refusals, mut breaks, began) = (0, 0, self.ports.clock.now());
         // A full relay has room again when other transfers end. Repair comes back by itself.
         let waits_for_room = || matches!(cause, TransferCause::Put) && self.ports.clock.now() < began + limit;
+        // A flow may not open in time while other chunks fill the line.
+        let is_line_full = || waits_for_room() && progress.last() > began;
         loop {
             match self.send_until_stalled(&progress, limit, self.send_once(to, chunk, &bytes, copies, cause)).await {
                 Err(Error::Busy { retry_after_ms, .. }) if refusals + 1 < TRIES || waits_for_room() => {
@@ -93,7 +95,7 @@ impl Chunks {
                     self.ports.clock.sleep(Duration::from_millis(retry_after_ms.clamp(10, 2_000))).await;
                 }
                 // Behind a slow line or a hanging disk, others wait too.
-                Err(Error::Unreachable { .. }) if breaks + 1 < TRIES && self.is_live(to) => {
+                Err(Error::Unreachable { .. }) if (breaks + 1 < TRIES || is_line_full()) && self.is_live(to) => {
                     breaks += 1;
                     self.ports.clock.sleep(self.config.timing.tick).await;
                 }
