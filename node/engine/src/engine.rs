@@ -10,6 +10,7 @@ use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use datafusion::execution::cache::default_cache::DefaultCache;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
+use shoal_database::DatabaseAccess;
 use shoal_exec::exchange::{OutputSelection, SpillDir, TaskOutputs, is_quick_to_serve, output_frames};
 use shoal_exec::operators::Cancellation;
 use shoal_ports::{
@@ -127,10 +128,13 @@ impl Engine {
             iceberg_scans: Default::default(),
             sessions: SessionPool::default(),
             remote,
+            databases: Arc::default(),
         };
+        let mut functions = running_state(env);
+        functions.config_mut().set_extension(Arc::clone(&planner.databases));
         let worker = WorkerContext {
             planner,
-            functions: running_state(env),
+            functions,
             columns,
             budget,
             build_sides: BuildSides::default(),
@@ -141,6 +145,11 @@ impl Engine {
             spill_dir,
         };
         Ok(Arc::new(Self { peer, worker: Arc::new(worker), fragments: Mutex::default(), threads: Some(threads) }))
+    }
+
+    /// Lets queries name the tables of databases. Only the first call counts.
+    pub fn reach_databases(&self, access: Arc<dyn DatabaseAccess>) {
+        self.worker.planner.databases.set_access(access);
     }
 
     /// Decodes a fragment, and caches it for the other tasks of its stage.
@@ -328,7 +337,12 @@ impl Compute for Engine {
             // Each of its statements is a job, and settles its own write.
             ScriptJob::FRONT_END => false,
             name if SqlQuery::FRONT_ENDS.contains(&name) => may_write(source),
-            _ => self.worker.planner.front_ends.parse(source).is_ok_and(|query| query.write().is_some()),
+            _ => self
+                .worker
+                .planner
+                .front_ends
+                .parse(source)
+                .is_ok_and(|query| query.write().is_some() || query.database_write().is_some()),
         }
     }
 
@@ -365,6 +379,9 @@ impl Compute for Engine {
 
     fn learn_source(&self, source: &QuerySource, failure: &Error) -> bool {
         let Error::WrongGuess { notes, .. } = failure else { return false };
+        if let Some(plans_again) = self.worker.planner.databases.may_plan_again(notes) {
+            return plans_again;
+        }
         if let Some(refuted) = PlanIdentity::from_notes(notes) {
             self.worker.planner.learn_oversized_broadcast(refuted);
             return true;

@@ -21,6 +21,7 @@ use async_trait::async_trait;
 use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
+use shoal_database::DatabaseWrite;
 use shoal_types::{QuerySource, Result};
 
 pub use self::functions::FrontEndFunctions;
@@ -77,6 +78,11 @@ pub trait ParsedQuery: Send + Sync {
 
     /// Returns where the rows are written. Without that, they are the answer.
     fn write(&self) -> Option<&WriteRequest> {
+        None
+    }
+
+    /// Returns the table of a database to which the rows are written. It wins over [`ParsedQuery::write`].
+    fn database_write(&self) -> Option<&DatabaseWrite> {
         None
     }
 

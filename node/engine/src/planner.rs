@@ -19,6 +19,7 @@ mod codec;
 mod constant_job;
 mod context;
 mod cut_into_stages;
+mod database_table;
 pub(crate) mod delta_table;
 mod description;
 mod distributable;
@@ -123,7 +124,9 @@ impl Planner {
         planning: &Arc<dyn Planning>,
         sink: Sink,
     ) -> Result<PlannedJob> {
-        let key = matches!(sink, Sink::Write(_)).then(|| query.cache_key(task_memory_bytes)).transpose()?;
+        let key = matches!(sink, Sink::Write(_) | Sink::Database(_))
+            .then(|| query.cache_key(task_memory_bytes))
+            .transpose()?;
         self.plan_keyed(query, key, task_memory_bytes, planning, sink).await
     }
 

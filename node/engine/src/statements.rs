@@ -8,6 +8,7 @@ mod copy;
 mod create_live;
 mod create_table;
 mod create_view;
+mod database_write;
 mod delivery;
 mod describe;
 mod drop;
@@ -81,6 +82,9 @@ pub(crate) async fn plan_source(
         return catalog_change::plan_drop_check(&catalog, &source).await;
     }
     let parsed = planner.front_ends.parse(&source)?;
+    if let Some(write) = parsed.database_write() {
+        return Box::pin(database_write::plan(&catalog, &source, write, task_memory_bytes)).await;
+    }
     match parsed.write().cloned() {
         Some(write) => {
             Box::pin(requested_write::plan_requested_write(&catalog, (&source, parsed), &write, task_memory_bytes))
@@ -101,6 +105,9 @@ async fn plan_statement(catalog: &Catalog<'_>, source: &QuerySource, task_memory
         return Box::pin(macros::plan(catalog, &text, &parameters, &statement)).await;
     }
     if let Some(statement) = parse_table_statement(&text, &parameters)? {
+        if let Some(write) = database_write::of_statement(&statement)? {
+            return Box::pin(database_write::plan(catalog, source, &write, task_memory_bytes)).await;
+        }
         return Box::pin(table_statement::plan(catalog, source, &text, &statement, task_memory_bytes)).await;
     }
     let (query, kind) = catalog.prepare_sql(source, QueryDerivation::default(), None).await?;

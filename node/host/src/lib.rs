@@ -8,6 +8,7 @@
 //! Both give a [`RunningPeer`], whose [`Peer`](shoal_runtime::Peer) takes queries,
 //! puts and gets. [`Parts`] are for those who choose each port themselves.
 
+mod database_access;
 mod embedded;
 mod memory;
 mod mesh_peer;

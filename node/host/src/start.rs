@@ -18,6 +18,7 @@ use shoal_types::{PeerId, PeerInfo, Result, RoleChange, SecretText, Secrets};
 use tokio::sync::mpsc;
 use tracing::Instrument;
 
+use crate::database_access::GuardedDatabases;
 use crate::embedded::NullTransport;
 use crate::memory::MemoryShares;
 use crate::system::{OsRng, SystemClock, TokioSpawner, process_usage};
@@ -164,7 +165,9 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
     let mut info = remembered_role(&*parts.store, configured, &parts.role)?;
     let remote = Remote::new(RemoteConfig { spool_dir: parts.engine.spill_dir.clone(), ..remote })?;
     let connectors = Arc::new(Connectors::new(remote.dialer()));
-    let engine: Arc<dyn Compute> = Engine::with_remote(parts.engine, id, front_ends(), Some(remote))?;
+    let engine = Engine::with_remote(parts.engine, id, front_ends(), Some(remote.clone()))?;
+    engine.reach_databases(Arc::new(GuardedDatabases(remote.dialer())));
+    let engine: Arc<dyn Compute> = engine;
     let rng = Arc::new(OsRng::new()?);
     let secrets = parts.network.secrets();
     let (transport, inbound) = connect(parts.network, &info).await?;

@@ -44,6 +44,7 @@
 
 mod binder;
 mod chains;
+mod database_url;
 mod decimal_literals;
 mod desugar;
 mod dialect;
@@ -78,6 +79,7 @@ mod walk;
 mod words;
 
 pub use binder::{ColumnsByTable, IsAggregate, bind_names};
+pub use database_url::is_database_url;
 pub use decimal_literals::mark_decimal_literals;
 pub use desugar::desugar;
 pub use dialect::ShoalDialect;

@@ -91,7 +91,7 @@ impl ScriptStatement {
     pub fn changes_catalog(&self) -> bool {
         let parse = || crate::parse_table_statement(&self.sql, &crate::Parameters::unknown());
         let statement = (!self.only_reads()).then(|| crate::limits::with_stack_for(&self.sql, parse));
-        matches!(statement, Some(Ok(Some(statement))) if !shoal_types::is_remote_url(&statement.name.folder))
+        matches!(statement, Some(Ok(Some(statement))) if !statement.name.folder.contains("://"))
     }
 
     /// Whether the statement creates or drops a named query; see [`NamedQueries`].

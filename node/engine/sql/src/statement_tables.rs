@@ -36,7 +36,8 @@ pub fn tables_read_by(sql: &str, parameters: &Parameters) -> Vec<String> {
 
 fn changed_folders(statement: &TableStatement) -> Vec<String> {
     let others = if let TableAction::DropNames(drop) = &statement.action { &drop.others[..] } else { &[] };
-    others.iter().chain([&statement.name]).map(|name| name.folder.clone()).collect()
+    let names = others.iter().chain([&statement.name]).filter(|name| !crate::is_database_url(&name.folder));
+    names.map(|name| name.folder.clone()).collect()
 }
 
 fn read_and_changed(sql: &str, parameters: &Parameters) -> [Vec<String>; 2] {

@@ -9,6 +9,7 @@ use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
 use shoal_arrow::schema_codec::decode_schema;
 use shoal_arrow::table_kind::TableKind;
+use shoal_database::DatabaseUrl;
 use shoal_sql::{HiddenColumns, TableVersion, table_folder};
 use shoal_tables::table::{PathReference, ReadOptions, TableSnapshot};
 use shoal_types::{Error, Result};
@@ -40,6 +41,7 @@ pub(crate) enum OptionalTable {
     Files(Arc<dyn FileChooser>),
     Stored,
     Columns,
+    Database(Box<DatabaseUrl>),
 }
 
 /// Chooses the files of a table among those that its patterns find.
@@ -92,6 +94,11 @@ impl TableRequest {
     pub fn iceberg(name: impl Into<String>, folder: String, version: Option<TableVersion>) -> Result<Self> {
         let iceberg = Some(IcebergOptions::from_arguments(&[], version)?);
         Ok(Self { iceberg, version, ..Self::new(name, vec![folder]) })
+    }
+
+    /// Requests a table of a database.
+    pub fn database(name: impl Into<String>, url: DatabaseUrl) -> Self {
+        Self { optional: Some(OptionalTable::Database(url.into())), ..Self::new(name, Vec::new()) }
     }
 
     /// The name of the table in the session.

@@ -28,6 +28,10 @@ pub(crate) async fn define_view(
     emits_on_close: bool,
     view: &mut LiveDefinition,
 ) -> Result<()> {
+    if !query.database_tables()?.is_empty() {
+        let hint = "CREATE VIEW reads it at each query, and CREATE TABLE … AS copies it";
+        return Err(Error::invalid("a materialized view cannot follow a table in a database", hint));
+    }
     let views = query.derivation.views.clone().into_iter().collect();
     let mut facts = LiveFacts { views, has_decimal_literals: true, ..LiveFacts::default() };
     facts.keep_settings(&query.source, view)?;

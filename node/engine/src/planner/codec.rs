@@ -22,6 +22,7 @@ use prost::Message;
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_arrow::schema_codec::{decode_error, decode_schema, encode_schema};
+use shoal_database::{DatabaseScan, DatabaseScanExec, DatabaseWriteExec, PlannedWrite};
 use shoal_exec::exchange::{ExchangeReadExec, GatherOrder, TaskInputs};
 use shoal_exec::operators::{ClearEquivalencesExec, GroupTop, GroupTopExec, RollupExec};
 use shoal_exec::programs::{ArgumentList, ArgumentsExec, Pipe, PipeExec, ProgramExec, ProgramRunner, ProgramWork};
@@ -155,6 +156,8 @@ enum EncodedNode {
     Write(Box<WriteStep>),
     Pipe { pipe: Pipe, answer: Vec<u8> },
     GroupTop { groups: Vec<Vec<u8>>, order: EncodedOrdering, ranks: u32, is_dense: bool },
+    DatabaseScan(Arc<DatabaseScan>),
+    DatabaseWrite(Arc<PlannedWrite>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -204,6 +207,11 @@ impl PhysicalExtensionCodec for ShoalCodec {
         } else if let Some(exec) = node.downcast_ref::<PipeExec>() {
             self.is_once.store(true, Ordering::Relaxed);
             EncodedNode::Pipe { pipe: Pipe::clone(&exec.pipe), answer: encode_schema(&exec.answer)? }
+        } else if let Some(exec) = node.downcast_ref::<DatabaseScanExec>() {
+            EncodedNode::DatabaseScan(Arc::clone(&exec.scan))
+        } else if let Some(exec) = node.downcast_ref::<DatabaseWriteExec>() {
+            self.is_once.store(true, Ordering::Relaxed);
+            EncodedNode::DatabaseWrite(Arc::clone(&exec.write))
         } else if let Some(exec) = node.downcast_ref::<ArgumentsExec>() {
             EncodedNode::Arguments(exec.list.clone())
         } else {
@@ -251,6 +259,11 @@ impl PhysicalExtensionCodec for ShoalCodec {
                     None => internal_err!("GroupTopExec cannot compare its keys"),
                 }
             }
+            EncodedNode::DatabaseScan(scan) => Ok(Arc::new(DatabaseScanExec::new(Arc::unwrap_or_clone(scan)))),
+            EncodedNode::DatabaseWrite(write) => match inputs {
+                [input] => Ok(Arc::new(DatabaseWriteExec::new(write, Arc::clone(input)))),
+                _ => internal_err!("a write has one input"),
+            },
             EncodedNode::Arguments(list) => Ok(Arc::new(ArgumentsExec::new(list))),
             EncodedNode::Write(step) => match inputs {
                 [input] => Ok(Arc::new(WriteExec::try_new(step.into(), Arc::clone(input), self.runner.clone())?)),

@@ -99,7 +99,14 @@ pub(crate) async fn delta_table_snapshot(
         files,
         with_row_ids: selection.with_row_ids,
     };
-    Ok(TableSnapshot { reference, snapshots, corrections: Vec::new(), delta: Some(delta), skipped: Vec::new() })
+    Ok(TableSnapshot {
+        reference,
+        snapshots,
+        corrections: Vec::new(),
+        delta: Some(delta),
+        skipped: Vec::new(),
+        database: None,
+    })
 }
 
 /// Refuses a folder or a `**` glob whose files belong to a Delta, Iceberg or Hudi table. Read as plain files, they

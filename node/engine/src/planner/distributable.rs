@@ -22,6 +22,8 @@ const KNOWN: &[(&str, &str)] = &[
     ("CooperativeExec", ""),
     ("CrossJoinExec", "cross join"),
     ("DataSourceExec", "scan"),
+    ("DatabaseScanExec", "scan"),
+    ("DatabaseWriteExec", "write"),
     ("DeltaScanExec", "scan"),
     ("EmptyExec", "nothing"),
     ("ExchangeReadExec", "read"),

@@ -43,6 +43,7 @@ impl Catalog<'_> {
         self.planning.retain(files.clone()).await?;
         Ok(Some(TableSnapshot {
             skipped: Vec::new(),
+            database: None,
             reference: request.reference.clone(),
             snapshots: files.into_iter().map(FileSnapshot::new).collect::<Result<_>>()?,
             corrections: Vec::new(),

@@ -52,7 +52,7 @@ pub(super) async fn search_json_tables(
 ) -> Result<()> {
     for table in tables {
         let bytes: u64 = table.snapshots.iter().map(|snapshot| snapshot.bytes).sum();
-        if bytes > BYTES_MAX {
+        if bytes > BYTES_MAX || table.database.is_some() {
             continue;
         }
         let source = ByteSource::Planning(Arc::clone(planning));

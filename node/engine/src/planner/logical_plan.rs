@@ -9,11 +9,12 @@ use datafusion::execution::context::SQLOptions;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use shoal_arrow::error::planning_error;
+use shoal_database::DatabaseTable;
 use shoal_optimizer::volatile;
 use shoal_sql::ONLY_QUERIES;
 use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
 use shoal_tables::table::{IpcStreamFile, MeshTable, OpenTable, TableSnapshot, open_streams, open_table};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, Result, wire};
 
 use super::optional_table::ViewSnapshot;
 use super::prepared_query::several_at_once;
@@ -106,6 +107,7 @@ impl Planner {
         let now: DateTime<Utc> = Utc.timestamp_micros(now_us).single().unwrap_or_default();
         let mut state = self.sessions.open(&resources, 1, now).map_err(planning_error)?;
         state.config_mut().set_extension(Arc::new(TableBytes(file_bytes)));
+        state.config_mut().set_extension(Arc::clone(&self.databases));
         let opener = TableOpener { planner: self, store: &store, whole, unseen };
         state.config_mut().set_extension(Arc::new(TableFiles::of(tables)));
         state.config_mut().set_extension(Arc::new(DeclaredSchemas::of(tables)));
@@ -172,9 +174,11 @@ impl TableOpener<'_> {
         for (snapshot, rows) in live.iter().zip(live_rows) {
             register(state, snapshot.reference.table_reference(), Arc::new(rows)).map_err(planning_error)?;
         }
+        let database_bytes = self.register_databases(state, tables)?;
+        let tables: Vec<_> = tables.iter().filter(|table| table.database.is_none()).collect();
         let open = |table| open_table(table, self.store, &self.planner.footers, self.planner.config.scan_bytes_target);
-        let opened = several_at_once(tables.iter().map(open).collect()).await?;
-        let bytes = opened.iter().flat_map(|table| &table.splits).map(|split| split.bytes()).sum();
+        let opened = several_at_once(tables.iter().copied().map(open).collect()).await?;
+        let bytes: u64 = opened.iter().flat_map(|table| &table.splits).map(|split| split.bytes()).sum();
         let (mut texts, mut has_unseen) = (TextColumns::default(), false);
         for (snapshot, mut open) in tables.iter().zip(opened) {
             let reference = snapshot.reference.table_reference();
@@ -185,7 +189,20 @@ impl TableOpener<'_> {
             let table = self.provider(open).opened_from(snapshot);
             texts.register(state, reference, Arc::new(table), findings).map_err(planning_error)?;
         }
-        Ok((texts, has_unseen, bytes))
+        Ok((texts, has_unseen, bytes + database_bytes))
+    }
+
+    /// Registers the tables that are in databases, and returns their size.
+    fn register_databases(&self, state: &SessionState, tables: &[TableSnapshot]) -> Result<u64> {
+        let mut bytes = 0;
+        for TableSnapshot { reference, database, .. } in tables {
+            let Some(encoded) = database else { continue };
+            let table: DatabaseTable = wire::decode(encoded)?;
+            bytes += table.bytes();
+            let table = if self.whole { table.in_one_task() } else { table };
+            register(state, reference.table_reference(), Arc::new(table)).map_err(planning_error)?;
+        }
+        Ok(bytes)
     }
 
     fn provider(&self, table: OpenTable) -> MeshTable {

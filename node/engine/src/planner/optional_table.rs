@@ -36,6 +36,7 @@ impl Catalog<'_> {
     ) -> Result<Option<TableSnapshot>> {
         let only: Option<&[_]> = match wanted {
             OptionalTable::Files(listing) => return self.listed_files(&request.reference, listing.as_ref()).await,
+            OptionalTable::Database(url) => return self.database_table(request, (**url).clone()).await.map(Some),
             OptionalTable::Stored => None,
             OptionalTable::Columns => Some(&[]),
         };
@@ -77,7 +78,7 @@ impl Catalog<'_> {
         }
         let snapshots = files.into_iter().map(FileSnapshot::new).collect::<Result<Vec<_>>>()?;
         let (reference, corrections, skipped) = (reference.clone(), Vec::new(), Vec::new());
-        let table = TableSnapshot { reference, snapshots, corrections, delta: None, skipped };
+        let table = TableSnapshot { reference, snapshots, corrections, delta: None, skipped, database: None };
         Ok(Some(table).filter(|table| !table.snapshots.is_empty()))
     }
 

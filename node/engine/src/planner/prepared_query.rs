@@ -8,7 +8,9 @@ use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use shoal_arrow::error::refuse_unknown_schemes;
 use shoal_delta::AsOf;
 use shoal_ports::{Planning, TableFile};
-use shoal_sql::{Session, StatementKind, TARGET_TABLE, TableName, TableVersion, ViewBody, table_folder, tables_of};
+use shoal_sql::{
+    Session, StatementKind, TARGET_TABLE, TableName, TableVersion, ViewBody, is_database_url, table_folder, tables_of,
+};
 use shoal_tables::snapshot::{ByteSource, FileSnapshot};
 use shoal_tables::table::{
     PathReference, SchemaCorrection, TABLE_FILES_MAX, TableSnapshot, expand_archives, split_archive_path,
@@ -134,7 +136,8 @@ impl Catalog<'_> {
         parsed: Box<dyn ParsedQuery>,
         mut target: Option<TargetFiles<'_>>,
     ) -> Result<PreparedQuery> {
-        refuse_unknown_schemes(parsed.tables().iter().flat_map(|table| &table.reference.patterns).map(String::as_str))?;
+        let patterns = parsed.tables().iter().flat_map(|table| &table.reference.patterns);
+        refuse_unknown_schemes(patterns.map(String::as_str).filter(|pattern| !is_database_url(pattern)))?;
         let lookup = LiveLookup::new(self.planner.corrections.of(&Session::default().adopt(source)?));
         let lookups = parsed.tables().iter().map(|request| Box::pin(self.live_table(request, &lookup))).collect();
         let live = several_at_once(lookups).await?;
@@ -146,6 +149,9 @@ impl Catalog<'_> {
             let target = target.take_if(|_| request.reference.path == [TARGET_TABLE]);
             let corrections = &lookup.corrections;
             lookups.push(async move {
+                if let Some(table) = Box::pin(self.table_at_database_url(request)).await? {
+                    return Ok(Some(table));
+                }
                 match &request.optional {
                     Some(wanted) => Box::pin(self.optional_table(request, wanted)).await,
                     None => self.table_snapshot(request, target, corrections).await.map(Some),
@@ -302,7 +308,7 @@ async fn snapshot_files(
         .filter(|correction| snapshots.iter().any(|snapshot| snapshot.key == correction.file))
         .cloned()
         .collect();
-    Ok(TableSnapshot { reference, snapshots, corrections, delta: None, skipped: Vec::new() })
+    Ok(TableSnapshot { reference, snapshots, corrections, delta: None, skipped: Vec::new(), database: None })
 }
 
 pub(super) fn check_file_count(reference: &PathReference, count: usize) -> Result<()> {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use datafusion::common::Result as DfResult;
 use datafusion::physical_plan::ExecutionPlan;
 use serde::{Deserialize, Serialize};
+use shoal_database::{DatabaseWriteExec, PlannedWrite};
 use shoal_exec::programs::ProgramRunner;
 
 use super::program_chain::ProgramChain;
@@ -16,6 +17,7 @@ pub(crate) enum Sink {
     Answer,
     Programs(ProgramChain),
     Write(Box<WritePlan>),
+    Database(Arc<PlannedWrite>),
 }
 
 impl Sink {
@@ -28,6 +30,7 @@ impl Sink {
         match self {
             Self::Answer => Ok(plan),
             Self::Programs(works) => Ok(works.over_with(plan, runner)),
+            Self::Database(write) => Ok(Arc::new(DatabaseWriteExec::new(Arc::clone(write), plan))),
             Self::Write(write) => write.over(plan, runner),
         }
     }

@@ -30,4 +30,5 @@ pub(crate) struct Planner {
     pub sessions: SessionPool,
     /// The stores outside the mesh, if the engine reaches any.
     pub remote: Option<Arc<dyn shoal_ports::RemoteStores>>,
+    pub databases: Arc<shoal_database::Databases>,
 }

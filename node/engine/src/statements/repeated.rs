@@ -59,6 +59,9 @@ pub(crate) async fn find_commit(
         return Ok(CommitSearch::Absent);
     }
     let (catalog, source) = &Catalog::of_source(planner, planning, source).await?;
+    if let Some(search) = Box::pin(super::database_write::find_commit(catalog, source, since_ms)).await? {
+        return Ok(search);
+    }
     let Some((name, title)) = written_table(planner, source)? else { return Ok(CommitSearch::Untraceable) };
     if catalog.is_private(&name.folder) || catalog.live(&name.folder).await?.is_some() {
         return Ok(CommitSearch::Untraceable);

@@ -80,6 +80,8 @@ pub struct TableSnapshot {
     pub delta: Option<DeltaTable>,
     /// The names of further files, which are not opened: the query's filters rule out their partitions.
     pub skipped: Vec<String>,
+    /// The encoded table of a database. It has no files, and is not opened here.
+    pub database: Option<bytes::Bytes>,
 }
 
 impl TableSnapshot {

@@ -106,7 +106,9 @@ impl SqlArgs {
             return self.watch().await;
         }
         self.output.take_if(|output| output.as_os_str() == "-");
-        let is_url = |path: &str| shoal_types::is_remote_url(path) || path.starts_with("shoal://");
+        let is_url = |path: &str| {
+            shoal_types::is_remote_url(path) || shoal_engine::is_database_url(path) || path.starts_with("shoal://")
+        };
         if self.output.as_deref().and_then(|path| path.to_str()).is_some_and(is_url) {
             let hint = "write to a URL with: COPY (SELECT …) TO 's3://bucket/answer.parquet'";
             return Err(Failure::usage("--output names a file on this machine", hint));

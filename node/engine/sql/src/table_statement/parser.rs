@@ -14,6 +14,7 @@ use super::live::take_emit_clause;
 use super::new_values::prepare_values;
 use super::tree::{all_of, named, number, select, table, under};
 use super::{CopyTo, Dependents, DropKind, DropNames, Insert, InsertColumns, TableAction, TableStatement};
+use crate::database_url::{is_database_url, refuse_database_url};
 use crate::dialect::ShoalDialect;
 use crate::limits::{self, checked};
 use crate::parameters::Parameters;
@@ -290,7 +291,11 @@ impl StatementParser {
         self.expect("TO")?;
         let target = self.inner.parse_literal_string()?;
         let is_folder = target.ends_with('/');
-        let name = TableName::of(&ObjectName::from(vec![Ident::with_quote('\'', target)]))?;
+        let name = match is_database_url(&target) {
+            // The URL is checked when the statement is planned.
+            true => TableName { folder: target, shown: "a table in a database".into() },
+            false => TableName::of(&ObjectName::from(vec![Ident::with_quote('\'', target)]))?,
+        };
         let options = self.options_of_copy()?;
         Ok((name, TableAction::Copy(Box::new(CopyTo { is_folder, options, query }))))
     }
@@ -327,6 +332,7 @@ impl StatementParser {
 
     /// Checks a name, which may be bare if the session knows its schema.
     pub(super) fn existing_name(&self, name: &ObjectName) -> Result<TableName> {
+        refuse_database_url(name)?;
         TableName::of(&self.settings.as_ref().map_or_else(|| name.clone(), |settings| settings.qualified(name)))
     }
 
@@ -334,7 +340,9 @@ impl StatementParser {
     pub(super) fn new_name(&mut self, is_temporary: bool) -> ParseResult<TableName> {
         let first = self.settings.as_ref().and_then(|settings| settings.search_path.first());
         let schema = if is_temporary { Some(TEMPORARY_SCHEMA) } else { first.map(String::as_str) };
-        let name = TableName::of(&in_schema(&self.inner.parse_object_name(false)?, schema))?;
+        let name = self.inner.parse_object_name(false)?;
+        refuse_database_url(&name)?;
+        let name = TableName::of(&in_schema(&name, schema))?;
         if is_temporary && name.folder.rsplit_once('/').is_none_or(|(schema, _)| schema != TEMPORARY_SCHEMA) {
             return refuse(
                 format!("{name} is the name of a stored table"),

@@ -79,7 +79,10 @@ pub(super) async fn write(
 ) -> Result<AnswerSummary, Failure> {
     let options = WriteOptions::new(session.escapes_formulas());
     // A peer writes to a URL itself, and answers with the files.
-    if let Some(export) = statement.export()?.filter(|export| !is_remote_url(&export.file)) {
+    if let Some(export) = statement
+        .export()?
+        .filter(|export| !is_remote_url(&export.file) && !shoal_engine::is_database_url(&export.file))
+    {
         let path = PathBuf::from(export.file);
         let options = options.with(&export.options)?;
         let shape = OutputFormat::of_copy(&path, &options)?;

@@ -2,6 +2,7 @@
 
 use shoal_cli::failure::Failure;
 use shoal_cli::terminal::printable;
+use shoal_engine::is_database_url;
 use shoal_gateway::Client;
 use shoal_host::SystemFiles;
 use shoal_ports::LocalFiles;
@@ -27,7 +28,7 @@ impl Origin {
         }
         let tables = self.tables.iter().map(|table| shown_url(table)).collect::<Vec<_>>().join(", ");
         let tables = printable(&tables);
-        let are_urls = self.tables.iter().all(|table| is_remote_url(table));
+        let are_urls = self.tables.iter().all(|table| is_remote_url(table) || is_database_url(table));
         Some(match &self.peer {
             Some(_) if are_urls => format!("{tables}: read by the mesh; with --local, by this process"),
             None if are_urls => format!("{tables}: read by this process"),
@@ -52,7 +53,7 @@ impl Origin {
             ));
         }
         let Some(client) = client else { return failure };
-        for table in self.tables.iter().filter(|table| !is_remote_url(table)) {
+        for table in self.tables.iter().filter(|table| !is_remote_url(table) && !is_database_url(table)) {
             let prefix = table.split(['*', '?', '[', '{']).next().unwrap_or(table);
             if !prefix.is_empty() && client.list(prefix, None).await.is_ok_and(|page| !page.objects.is_empty()) {
                 return failure
