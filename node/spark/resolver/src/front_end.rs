@@ -5,13 +5,14 @@ use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use shoal_arrow::error::planning_error;
-use shoal_engine::{Evaluator, FrontEnd, FrontEndFunctions, ParsedQuery, TableRequest, WriteRequest};
+use shoal_engine::{DatabaseWrite, Evaluator, FrontEnd, FrontEndFunctions, ParsedQuery, TableRequest, WriteRequest};
 use shoal_functions::volatile;
 use shoal_optimizer::analyze_without_dialect;
 use shoal_spark_functions::{aggregate_functions, higher_order_functions, scalar_functions, window_functions};
 use shoal_spark_plan::{Query, WriteTarget};
 use shoal_types::{QuerySource, Result};
 
+use crate::jdbc;
 use crate::read::{OpenedTables, settle, table_requests};
 use crate::resolver::Resolver;
 use crate::write::write_request;
@@ -27,6 +28,7 @@ struct SparkQuery {
     query: Query,
     tables: Vec<TableRequest>,
     write: Option<WriteRequest>,
+    database_write: Option<DatabaseWrite>,
 }
 
 impl FrontEnd for SparkFrontEnd {
@@ -38,7 +40,8 @@ impl FrontEnd for SparkFrontEnd {
         let query = Query::decode(bytes)?;
         let write = write_request(&query).map_err(planning_error)?;
         let tables = table_requests(&query).map_err(planning_error)?;
-        Ok(Box::new(SparkQuery { query, tables, write }))
+        let database_write = jdbc::database_write(&query).map_err(planning_error)?;
+        Ok(Box::new(SparkQuery { query, tables, write, database_write }))
     }
 
     fn functions(&self) -> FrontEndFunctions {
@@ -67,6 +70,10 @@ impl ParsedQuery for SparkQuery {
 
     fn write(&self) -> Option<&WriteRequest> {
         self.write.as_ref()
+    }
+
+    fn database_write(&self) -> Option<&DatabaseWrite> {
+        self.database_write.as_ref()
     }
 
     fn writes_by_path(&self) -> bool {

@@ -20,6 +20,7 @@ mod expression;
 mod filter;
 mod front_end;
 mod growth;
+mod jdbc;
 mod project;
 mod python;
 mod read;

@@ -43,6 +43,9 @@ impl<'a> Resolver<'a> {
             ReadSource::Lake { folder, .. } => self.stored(&table)?.ok_or_else(|| {
                 error("PATH_NOT_FOUND", format!("There is no Delta table at {}.", shoal_types::shown_url(&folder)))
             }),
+            ReadSource::Database(url) => {
+                self.stored(&table)?.ok_or_else(|| internal_datafusion_err!("{url} was not opened"))
+            }
             ReadSource::Files(files) => self.files(&files, &table),
             ReadSource::Column { input, format, schema } => {
                 let (plan, record) = self.records_in_column(input)?;

@@ -47,6 +47,10 @@ impl Resolver<'_> {
         if values.is_empty() {
             return Err(error("EMPTY_SCHEMA_NOT_SUPPORTED_FOR_DATASOURCE", "Rows without columns cannot be written."));
         }
+        if crate::jdbc::database_write(query)?.is_some() {
+            check_distinct(values.iter().map(|value| value.name.as_str()), self.settings)?;
+            return named(plan, values.into_iter().map(|value| (value.name, value.expr)));
+        }
         let Some(WriteDestination { layout, .. }) = WriteDestination::of(query)? else {
             return LogicalPlanBuilder::from(plan)
                 .filter(discard(values.into_iter().map(|it| it.expr).collect()))?

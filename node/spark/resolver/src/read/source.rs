@@ -7,12 +7,15 @@ use arrow::datatypes::TimestampMicrosecondType;
 use datafusion::common::{DataFusionError, Result, internal_err};
 use shoal_arrow::error::external;
 use shoal_arrow::table_kind::TableKind;
-use shoal_engine::{Encoding, ReadOptions, RecordEnd, RecordSyntax, TableRequest, TableVersion, catalog_folder};
+use shoal_engine::{
+    DatabaseUrl, Encoding, ReadOptions, RecordEnd, RecordSyntax, TableRequest, TableVersion, catalog_folder,
+};
 use shoal_spark_functions::{CastMode, RecordFormat, cast_array, error, refusal};
 use shoal_spark_plan::{FormatOptions, Read, RelationId, RelationKind, Settings, SparkType, StructField, spark_error};
 
 use super::listing::FileListing;
 use super::{OptionList, plain_path};
+use crate::jdbc;
 
 const CATALOG: &str = "spark_catalog";
 
@@ -28,6 +31,7 @@ pub(super) enum ReadSource<'a> {
         is_delta: bool,
     },
     Files(Box<SourceFiles<'a>>),
+    Database(Box<DatabaseUrl>),
     /// Records in the one column of a relation.
     Column {
         input: RelationId,
@@ -94,8 +98,8 @@ pub(crate) fn format_of(format: Option<&str>, settings: &Settings) -> Result<Str
         "com.databricks.spark.csv" | "org.apache.spark.sql.csv" => Ok("csv".into()),
         "org.apache.spark.sql.json" => Ok("json".into()),
         "org.apache.spark.sql.parquet" => Ok("parquet".into()),
-        "parquet" | "csv" | "json" | "text" | "delta" | "avro" | "iceberg" | "noop" => Ok(format),
-        "orc" | "xml" | "jdbc" | "binaryfile" | "image" | "libsvm" | "kafka" | "hive" => {
+        "parquet" | "csv" | "json" | "text" | "delta" | "avro" | "iceberg" | "jdbc" | "noop" => Ok(format),
+        "orc" | "xml" | "binaryfile" | "image" | "libsvm" | "kafka" | "hive" => {
             Err(refusal(format!("the format {format}"), "it has parquet, csv, json, text and delta"))
         }
         _ => Err(error("DATA_SOURCE_NOT_FOUND", format!("Failed to find the data source: {format}."))),
@@ -124,6 +128,9 @@ impl<'a> ReadSource<'a> {
 
     fn of_read(read: &'a Read, settings: &Settings) -> Result<Self> {
         let (name, mut options) = (format_of(read.format.as_deref(), settings)?, OptionList(read.options.clone()));
+        if name == jdbc::FORMAT {
+            return Ok(Self::Database(jdbc::read_url(read)?.into()));
+        }
         let paths: Vec<String> = read.paths.iter().chain(&options.text("path")).map(|path| plain_path(path)).collect();
         if paths.iter().any(String::is_empty) {
             return Err(error("PATH_NOT_FOUND", "A path cannot be empty."));
@@ -168,6 +175,7 @@ impl<'a> ReadSource<'a> {
                 let kind = if let SourceFormat::Typed(kind) = files.format { kind } else { TableKind::Text };
                 TableRequest::files(name, files.listing.paths.clone(), (kind, files.options), Arc::new(files.listing))
             }
+            Self::Database(url) => TableRequest::database(name, *url),
             Self::Column { .. } => return Ok(None),
         }))
     }

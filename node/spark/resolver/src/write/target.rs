@@ -38,11 +38,14 @@ pub(super) struct TableLayout {
 }
 
 impl WriteDestination {
-    /// Returns `None` if nothing is written.
+    /// Returns `None` if no files are written.
     pub(super) fn of(query: &Query) -> Result<Option<Self>> {
         let Some(write) = &query.write else { return Ok(None) };
         let (settings, mut options) = (&query.settings, OptionList(write.options.clone()));
         let format = format_of(write.format.as_deref(), settings)?;
+        if format == crate::jdbc::FORMAT {
+            return Ok(None);
+        }
         if format != "csv" {
             options.without_effect(&["header"]);
         }
