@@ -16,6 +16,7 @@ mod output_names;
 mod relations;
 mod tables;
 mod texts;
+mod time_literals;
 mod tokens;
 mod types;
 

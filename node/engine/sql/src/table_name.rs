@@ -46,6 +46,9 @@ impl TableName {
         if folder.split('/').next() == Some(INFORMATION_SCHEMA) {
             return refuse("information_schema only describes other tables");
         }
+        if path.len() > 1 && folder.split('/').next() == Some(crate::postgres::PG_CATALOG) {
+            return refuse("pg_catalog only describes other tables");
+        }
         if path.len() > 1 && folder.split('/').any(|part| part.starts_with(['_', '.'])) {
             return refuse("a name that begins with _ or . would be hidden");
         }

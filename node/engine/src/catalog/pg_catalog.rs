@@ -58,8 +58,8 @@ enum RelationKind {
     Table,
     View,
     MaterializedView,
-    /// An external table, or a folder of plain files.
-    Foreign,
+    /// An external table, or a folder of plain files. It shows as a table, since tools leave out foreign ones.
+    Files,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

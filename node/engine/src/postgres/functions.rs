@@ -8,13 +8,15 @@ use arrow::datatypes::DataType;
 use datafusion::common::{Result as DfResult, exec_datafusion_err, exec_err};
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
 use shoal_arrow::error::external;
-use shoal_sql::postgres::{ColumnType, Lookup, parse_ident, quote_ident};
+use shoal_sql::postgres::{ColumnType, Lookup, array_elements, parse_ident, quote_ident};
 use shoal_sql::{CATALOG, quoted_text};
 use shoal_types::Error;
 
-const NAMES: [&str; 8] = [
+const NAMES: [&str; 10] = [
     Lookup::FUNCTION,
     "format_type",
+    "pg_array_as_json",
+    "pg_bytes_as_hex",
     "pg_format",
     "pg_name_parts",
     "pg_size_pretty",
@@ -27,8 +29,11 @@ const NAMES: [&str; 8] = [
 const BATCH_BYTES_MAX: usize = 64 << 20;
 
 pub(super) fn all() -> impl Iterator<Item = Arc<ScalarUDF>> {
-    let function = |name| TextFunction { name, signature: Signature::user_defined(Volatility::Immutable) };
-    NAMES.into_iter().map(move |name| Arc::new(function(name).into()))
+    NAMES.into_iter().map(named)
+}
+
+pub(super) fn named(name: &'static str) -> Arc<ScalarUDF> {
+    Arc::new(TextFunction { name, signature: Signature::user_defined(Volatility::Immutable) }.into())
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -64,6 +69,10 @@ impl ScalarUDFImpl for TextFunction {
                     look_up(lookup, key, answers.get_or_insert_with(|| serde_json::from_str(json).unwrap_or_default()))?
                 }
                 ("format_type", [Some(oid), typmod]) => Some(format_type(oid, *typmod)),
+                ("pg_array_as_json", [Some(text)]) => Some(
+                    array_elements(text).map_or_else(|| (*text).to_owned(), |it| serde_json::json!(it).to_string()),
+                ),
+                ("pg_bytes_as_hex", [Some(text)]) => Some(bytes_as_hex(text)?),
                 ("pg_format", [Some(pattern), values @ ..]) => Some(format(pattern, values)?),
                 ("pg_name_parts", [Some(name)]) => {
                     Some(parse_ident(name).ok_or_else(|| malformed(name, "name"))?.join("\u{1f}"))
@@ -121,6 +130,18 @@ fn look_up(lookup: &str, key: &str, answers: &HashMap<String, String>) -> DfResu
             "to_regclass gives NULL for such a name",
         ))),
         oid => Ok(oid.cloned()),
+    }
+}
+
+fn bytes_as_hex(text: &str) -> DfResult<String> {
+    match text.strip_prefix("\\x") {
+        Some(digits) => Ok(digits.to_owned()),
+        None if text.contains('\\') => exec_err!("bytes with escapes are not supported: write them as '\\x00ff'"),
+        None => Ok(text
+            .bytes()
+            .flat_map(|it| [it >> 4, it & 15])
+            .filter_map(|it| char::from_digit(it.into(), 16))
+            .collect()),
     }
 }
 

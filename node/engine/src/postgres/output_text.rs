@@ -22,7 +22,7 @@ pub(super) fn differs(of: &DataType) -> bool {
     of.is_floating() || of.is_temporal() && *of != DataType::Date32 || matches!(of, DataType::List(_)) || is_bytes(of)
 }
 
-fn is_bytes(of: &DataType) -> bool {
+pub(super) fn is_bytes(of: &DataType) -> bool {
     matches!(of, DataType::Binary | DataType::LargeBinary | DataType::BinaryView)
 }
 

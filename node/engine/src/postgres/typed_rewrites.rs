@@ -7,12 +7,16 @@
 
 use arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
+use datafusion::functions::encoding::expr_fn::decode;
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 use shoal_sql::postgres::{ColumnType, TypedRewrite, array_elements};
 
-use super::output_text;
+use super::{functions, output_text};
+
+/// Holds any integer.
+const WHOLE_NUMERIC: DataType = DataType::Decimal128(20, 0);
 
 #[derive(Debug)]
 pub(super) struct TypedRewritePlanner;
@@ -37,7 +41,7 @@ fn with_interval_parameter(mut sum: RawBinaryExpr, schema: &DFSchema) -> RawBina
 }
 
 fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
-    use TypedRewrite::{Comparison, Concatenated, Numeric, Output, SeriesBound, ShiftedTime, Text, TypeName};
+    use TypedRewrite::*;
     // An expression without a type is reported later.
     let type_of = |expr: &Expr| expr.get_type(schema).unwrap_or(DataType::Null);
     let as_text = |expr| output_text::function().call(vec![expr]);
@@ -55,12 +59,29 @@ fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
         }
         (Numeric, _, Expr::Cast(given)) => match type_of(&given.expr) {
             DataType::Decimal128(..) => *given.expr,
-            of if of.is_integer() => cast(*given.expr, DataType::Decimal128(20, 0)),
+            of if of.is_integer() => cast(*given.expr, WHOLE_NUMERIC),
             _ => Expr::Cast(given),
         },
         (ShiftedTime, DataType::Date32, expr) => cast(expr, DataType::Timestamp(TimeUnit::Microsecond, None)),
         (SeriesBound, of, expr) if of.is_integer() && of != DataType::Int64 => cast(expr, DataType::Int64),
-        (TypeName, of, _) => lit(ColumnType { typmod: -1, ..ColumnType::of_arrow(&of) }.to_string()),
+        (Fractional, of, expr) if of.is_integer() => cast(expr, WHOLE_NUMERIC),
+        (Sum, _, sum) if summand(&sum).is_some_and(|it| type_of(it) == DataType::Int64) => cast(sum, WHOLE_NUMERIC),
+        // The argument stays in the plan, since it may be the aggregate that makes one row of many.
+        (TypeName, of, expr) => {
+            let name = ColumnType { typmod: -1, ..ColumnType::of_arrow(&of) }.to_string();
+            functions::named("pg_format").call(vec![lit(name), expr.is_null()])
+        }
+        (Assignment, to, Expr::ScalarFunction(mut call)) => {
+            if let Some(text) = call.args.first_mut().filter(|value| type_of(value).is_string()) {
+                let read = |function| functions::named(function).call(vec![text.clone()]);
+                match to {
+                    DataType::List(_) => *text = read("pg_array_as_json"),
+                    _ if output_text::is_bytes(&to) => *text = decode(read("pg_bytes_as_hex"), lit("hex")),
+                    _ => {}
+                }
+            }
+            Expr::ScalarFunction(call)
+        }
         (Comparison, _, Expr::BinaryExpr(mut both)) => {
             let text = both.right.as_literal().and_then(|value| value.try_as_str()?);
             match (type_of(&both.left), text, text.and_then(array_elements)) {
@@ -75,5 +96,13 @@ fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
             Expr::BinaryExpr(both)
         }
         (.., expr) => expr,
+    }
+}
+
+fn summand(sum: &Expr) -> Option<&Expr> {
+    match sum {
+        Expr::AggregateFunction(call) => call.params.args.first(),
+        Expr::WindowFunction(call) => call.params.args.first(),
+        _ => None,
     }
 }

@@ -34,6 +34,10 @@ impl StatementRequest<'_> {
             self.read_as_stored(&mut rows, &stored).await?;
         }
         let is_value = |of: &DataType| of.is_temporal() || of.is_numeric();
+        // PostgreSQL's dialect spells bytes and arrays as texts.
+        let is_postgres = self.catalog.with_session(|it| it.settings.dialect) == Some(shoal_sql::SqlDialect::Postgres);
+        let is_spelled = |of: &DataType| is_postgres && (of.is_binary() || matches!(of, DataType::List(_)));
+        let mut has_spelled = false;
         let (mut targets, mut reads_values) = (vec![None; given.fields().len()], false);
         let has_zone = self.catalog.with_session(|session| session.settings.time_zone.is_some()) == Some(true);
         let mut needs_zone = false;
@@ -42,15 +46,17 @@ impl StatementRequest<'_> {
             let is_local = has_zone && at.is_some_and(|at| depends_on_zone(given.field(at).data_type(), to));
             needs_zone |= is_local;
             // A text that is also stored as a text must stay as it is written.
-            if let Some(at) =
-                at.filter(|at| is_local || given.field(*at).data_type().is_string() && (is_value(to) || to.is_string()))
-            {
+            if let Some(at) = at.filter(|at| {
+                is_local
+                    || given.field(*at).data_type().is_string() && (is_value(to) || is_spelled(to) || to.is_string())
+            }) {
                 targets[at] = Some(AssignedColumn { name: field.name().clone(), data_type: to.to_string() });
+                has_spelled |= is_spelled(to);
                 reads_values |= is_value(to);
             }
         }
         let needs_spellings = reads_values && rows.tables.iter().any(|table| table.may_have_spellings());
-        if !needs_zone && !needs_spellings {
+        if !needs_zone && !has_spelled && !needs_spellings {
             return Ok(rows);
         }
         self.prepare_like(&rows, QueryPart::AssignedRows(targets), None).await

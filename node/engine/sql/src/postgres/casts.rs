@@ -7,6 +7,7 @@ use datafusion::sql::sqlparser::ast::{
     Array, ArrayElemTypeDef, CastKind, CharacterLength, DataType, ExactNumberInfo, Expr, SelectItem, SetExpr,
     TimezoneInfo, Value,
 };
+use datafusion::sql::sqlparser::tokenizer::Span;
 use shoal_types::{Error, Result};
 
 use super::functions::expanded;
@@ -158,6 +159,10 @@ pub(super) fn read_array(expr: &mut Expr) -> Result<()> {
 
 /// Gives a literal number its type: `integer` if it fits, and `numeric` if it has a point.
 pub(super) fn type_number(expr: &mut Expr) {
+    // The queries that change rows have numbers of their own, which have no position.
+    if matches!(expr, Expr::Value(number) if number.span == Span::empty()) {
+        return;
+    }
     match crate::desugar::number_literal(expr) {
         Some(number) if number.parse::<i32>().is_ok() => *expr = cast(tree::take(expr), DataType::Int(None)),
         _ => as_decimal(expr),

@@ -9,7 +9,7 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Query, Select, SelectItem,
-    TableAlias, TableAliasColumnDef, TableFactor, Value, VisitorMut,
+    SetExpr, TableAlias, TableAliasColumnDef, TableFactor, Value, VisitorMut,
 };
 use shoal_types::{Error, Result};
 
@@ -22,6 +22,9 @@ use crate::session::SessionSettings;
 use crate::table_statement::{cast, text};
 use crate::tree;
 use crate::walk::{flow, walk};
+
+/// The most keys behind `#>`.
+const JSON_PATH_MAX: usize = 32;
 
 /// A rewrite that needs the type of an expression. DataFusion shows types to the planners of binary operators, so the
 /// expression becomes the left operand of an operator, which the engine plans.
@@ -43,12 +46,30 @@ pub enum TypedRewrite {
     SeriesBound,
     /// The argument of `pg_typeof`.
     TypeName,
+    /// A result that is `numeric` where Shoal has an integer. Dividing it must keep the fraction.
+    Fractional,
+    /// A sum, which is `numeric` for `bigint`.
+    Sum,
+    /// The conversion of a value for its column, where a text may spell bytes or an array.
+    Assignment,
 }
 
 impl TypedRewrite {
     pub fn of_operator(operator: &BinaryOperator) -> Option<Self> {
         use TypedRewrite::*;
-        let all = [Text, Concatenated, Output, Numeric, ShiftedTime, Comparison, SeriesBound, TypeName];
+        let all = [
+            Text,
+            Concatenated,
+            Output,
+            Numeric,
+            ShiftedTime,
+            Comparison,
+            SeriesBound,
+            TypeName,
+            Fractional,
+            Sum,
+            Assignment,
+        ];
         all.into_iter().find(|it| matches!(operator, BinaryOperator::Custom(_)) && it.operator() == *operator)
     }
 
@@ -79,12 +100,16 @@ impl VisitorMut for ExpressionRewriter<'_> {
 
     fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
         for item in &mut select.projection {
-            // The queries that change rows have columns of their own.
-            if let SelectItem::ExprWithAlias { expr, alias } = item
-                && !alias.value.starts_with("__shoal")
-            {
+            if let SelectItem::ExprWithAlias { expr, .. } = item {
                 casts::type_number(expr);
             }
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
+        if let SetExpr::Values(values) = query.body.as_mut() {
+            values.rows.iter_mut().flat_map(|row| &mut row.content).for_each(as_decimal);
         }
         ControlFlow::Continue(())
     }
@@ -110,6 +135,7 @@ impl VisitorMut for ExpressionRewriter<'_> {
             *expr = tree::call(function, []);
         }
         casts::show_name_in_text(expr);
+        super::time_literals::respell(expr);
         ControlFlow::Continue(())
     }
 
@@ -130,6 +156,14 @@ fn rewrite_one(expr: &mut Expr, settings: &SessionSettings) -> Result<()> {
             _ => functions::rewrite(expr, settings)?,
         },
         Expr::BinaryOp { .. } => rewrite_operator(expr)?,
+        Expr::Extract { .. } => TypedRewrite::Fractional.mark(expr),
+        Expr::Case { conditions, else_result, .. } => {
+            conditions
+                .iter_mut()
+                .map(|it| &mut it.result)
+                .chain(else_result.as_deref_mut())
+                .for_each(casts::type_number);
+        }
         Expr::AnyOp { .. } | Expr::AllOp { .. } => rewrite_quantifier(expr)?,
         Expr::Substring { expr: whole, substring_from: Some(from), substring_for: None, shorthand: false, .. } if matches!(from.as_ref(), Expr::Value(it) if matches!(it.value, Value::SingleQuotedString(_))) =>
         {
@@ -168,7 +202,7 @@ fn array_of(query: &Query) -> Expr {
 }
 
 fn rewrite_operator(expr: &mut Expr) -> Result<()> {
-    use BinaryOperator::{Eq, Minus, Modulo, Multiply, NotEq, Plus, StringConcat};
+    use BinaryOperator::{Divide, Eq, Minus, Modulo, Multiply, NotEq, Plus, StringConcat};
     let Expr::BinaryOp { left, op, right } = expr else { return Ok(()) };
     let is_interval = |side: &Expr| {
         matches!(
@@ -178,7 +212,21 @@ fn rewrite_operator(expr: &mut Expr) -> Result<()> {
     };
     match op {
         Plus | Minus if is_interval(left) || is_interval(right) => TypedRewrite::ShiftedTime.mark(expr),
-        Plus | Minus | Multiply | Modulo => [left, right].into_iter().for_each(|side| as_decimal(side)),
+        Plus | Minus | Multiply | Divide | Modulo => {
+            [left, right].into_iter().for_each(|side| casts::type_number(side))
+        }
+        BinaryOperator::HashArrow | BinaryOperator::HashLongArrow => {
+            let last = if *op == BinaryOperator::HashArrow { BinaryOperator::Arrow } else { BinaryOperator::LongArrow };
+            let key = |key: &String| key.parse::<i64>().map_or_else(|_| tree::text(key), tree::number);
+            let path = constant_text(right)
+                .and_then(super::array_elements)
+                .and_then(|path| path.into_iter().collect::<Option<Vec<_>>>());
+            if let Some([before @ .., end]) = path.as_deref().filter(|path| path.len() <= JSON_PATH_MAX) {
+                let parent =
+                    before.iter().fold(tree::take(left), |json, it| tree::binary(json, BinaryOperator::Arrow, key(it)));
+                *expr = tree::binary(parent, last, key(end));
+            }
+        }
         StringConcat => {
             [left, right].into_iter().for_each(|side| as_decimal(side));
             TypedRewrite::Concatenated.mark(expr);

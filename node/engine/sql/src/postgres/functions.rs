@@ -3,10 +3,12 @@
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
-use datafusion::sql::sqlparser::ast::{Array, DataType, Expr, Function, FunctionArguments, Ident};
+use datafusion::sql::sqlparser::ast::{Array, DataType, Expr, Function, FunctionArguments, Ident, Spanned};
 use datafusion::sql::sqlparser::parser::Parser;
+use datafusion::sql::sqlparser::tokenizer::Span;
 use shoal_types::{Error, Result};
 
+use super::casts::type_number;
 use super::{SERVER_VERSION, TypedRewrite};
 use crate::dialect::ShoalDialect;
 use crate::session::SessionSettings;
@@ -74,6 +76,8 @@ const RULES: &[(&str, &str)] = &[
     ("generate_series(a, b, s)", "unnest(generate_series(a, b, s))"),
     ("generate_subscripts(a, d)", "unnest(generate_series(1, array_length(a, d)::BIGINT))"),
     ("string_to_table(s, d)", "unnest(string_to_array(s, d))"),
+    ("array_remove(a, e)", "CASE WHEN e IS NULL THEN array_compact(a) ELSE array_remove_all(a, e) END"),
+    ("array_replace(a, e, f)", "array_replace_all(a, e, f)"),
     // Texts.
     ("parse_ident(s)", "string_to_array(pg_name_parts(s), chr(31))"),
     ("quote_literal(s)", "nullif(pg_format('%L', s), 'NULL')"),
@@ -81,6 +85,7 @@ const RULES: &[(&str, &str)] = &[
     ("pg_substring_matching(s, p)", "regexp_match(s, p)[1]"),
     // Times.
     ("transaction_timestamp()", "now()"),
+    ("date(t)", "t::DATE"),
     ("timezone(z, t)", "t AT TIME ZONE z"),
     ("to_timestamp(s)", "TIMESTAMPTZ '1970-01-01 00:00:00Z' + to_microseconds((s::DOUBLE * 1000000)::BIGINT)"),
     ("to_timestamp(s, f)", "to_timestamp(s, f)::TIMESTAMPTZ"),
@@ -152,18 +157,28 @@ pub(super) fn rewrite(expr: &mut Expr, settings: &SessionSettings) -> Result<()>
         }
         ("pg_typeof", [value]) => {
             *expr = (*value).clone();
-            super::casts::type_number(expr);
+            type_number(expr);
             TypedRewrite::TypeName.mark(expr);
         }
         ("row_number" | "rank" | "dense_rank", _) => *expr = cast(tree::take(expr), DataType::BigInt(None)),
         ("ntile" | "cardinality" | "array_position" | "array_ndims" | "length", _) => {
             *expr = cast(tree::take(expr), DataType::Int(None));
         }
+        ("date_part", _) => *expr = cast(tree::take(expr), DataType::DoublePrecision),
+        // The queries that change rows have sums of their own, which have no position.
+        ("sum", _) if call.name.span() != Span::empty() => {
+            change_arguments(call, type_number);
+            TypedRewrite::Sum.mark(expr);
+        }
+        ("round" | "trunc", _) => {
+            change_arguments(call, crate::desugar::as_decimal);
+            TypedRewrite::Fractional.mark(expr);
+        }
+        ("coalesce" | "nullif" | "greatest" | "least", _) => change_arguments(call, type_number),
+        (crate::RowAction::ASSIGN, _) => TypedRewrite::Assignment.mark(expr),
         ("every", _) => call.name = vec![Ident::new("bool_and")].into(),
         ("format" | "concat" | "concat_ws", _) => {
-            if let FunctionArguments::List(list) = &mut call.args {
-                super::expressions::values_of(&mut list.args).for_each(|value| TypedRewrite::Output.mark(value));
-            }
+            change_arguments(call, |value| TypedRewrite::Output.mark(value));
             call.name = vec![Ident::new(name.replace("format", "pg_format"))].into();
         }
         ("regexp_matches", _) => {
@@ -173,6 +188,12 @@ pub(super) fn rewrite(expr: &mut Expr, settings: &SessionSettings) -> Result<()>
         _ => {}
     }
     Ok(())
+}
+
+fn change_arguments(call: &mut Function, change: fn(&mut Expr)) {
+    if let FunctionArguments::List(list) = &mut call.args {
+        super::expressions::values_of(&mut list.args).for_each(change);
+    }
 }
 
 #[cfg(test)]

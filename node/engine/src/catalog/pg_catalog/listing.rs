@@ -33,7 +33,7 @@ impl Found {
             Self::Entry(CatalogEntry::Live(live)) if live.definition.kind == LiveKind::View => {
                 RelationKind::MaterializedView
             }
-            Self::Entry(CatalogEntry::View(..)) | Self::Files(_) => RelationKind::Foreign,
+            Self::Entry(CatalogEntry::View(..)) | Self::Files(_) => RelationKind::Files,
             Self::Entry(_) | Self::Table(_) => RelationKind::Table,
         }
     }

@@ -8,8 +8,8 @@ use super::{CatalogFacts, Column, Relation, RelationKind, oid_of};
 /// PostgreSQL counts sizes in pages.
 const PAGE_BYTES: u64 = 8192;
 
-/// The only row of `pg_am`.
-const DELTA_METHOD: u32 = 2;
+/// The only row of `pg_am`. Tools would write any other into their CREATE TABLE.
+const DEFAULT_METHOD: u32 = 2;
 
 /// The thing that a row describes.
 pub(super) enum Row<'a> {
@@ -38,7 +38,9 @@ impl CatalogFacts {
             "pg_namespace" | "schemata" => self.schemas.keys().map(|name| Row::Schema(name)).collect(),
             "pg_class" => relations(|_| true).collect(),
             "tables" => relations(|kind| kind != RelationKind::MaterializedView).collect(),
-            "pg_tables" | "pg_stat_user_tables" => relations(|kind| kind == RelationKind::Table).collect(),
+            "pg_tables" | "pg_stat_user_tables" => {
+                relations(|kind| matches!(kind, RelationKind::Table | RelationKind::Files)).collect()
+            }
             "pg_views" | "views" => relations(|kind| kind == RelationKind::View).collect(),
             "pg_matviews" => relations(|kind| kind == RelationKind::MaterializedView).collect(),
             "pg_attribute" | "columns" => columns.collect(),
@@ -91,10 +93,9 @@ fn relation_value(relation: &Relation, name: &str) -> Option<String> {
     let Relation { oid, schema, kind, details, .. } = relation;
     let (letter, words) = match kind {
         RelationKind::Table if schema == TEMPORARY_SCHEMA => ('r', "LOCAL TEMPORARY"),
-        RelationKind::Table => ('r', "BASE TABLE"),
+        RelationKind::Table | RelationKind::Files => ('r', "BASE TABLE"),
         RelationKind::View => ('v', "VIEW"),
         RelationKind::MaterializedView => ('m', "VIEW"),
-        RelationKind::Foreign => ('f', "FOREIGN"),
     };
     match name {
         "oid" | "relid" | "objoid" => text(oid),
@@ -104,7 +105,7 @@ fn relation_value(relation: &Relation, name: &str) -> Option<String> {
         "relkind" => text(letter),
         "table_type" => text(words),
         "relpersistence" => text(if schema == TEMPORARY_SCHEMA { 't' } else { 'p' }),
-        "relam" if *kind == RelationKind::Table => text(DELTA_METHOD),
+        "relam" if *kind == RelationKind::Table => text(DEFAULT_METHOD),
         "relnatts" => text(details.columns.len()),
         "relpages" => text(i32::try_from(details.bytes.div_ceil(PAGE_BYTES)).unwrap_or(i32::MAX)),
         "reltuples" => details.rows.map_or(text(-1), text),
