@@ -51,10 +51,13 @@ pub fn hash_sampled_rows(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let hash = row_hash();
     plan.transform_up_with_subqueries(|node| {
         let LogicalPlan::Projection(projection) = &node else { return Ok(Transformed::no(node)) };
-        let columns = projection.input.schema().columns();
+        // The rules since then have put their own columns behind the draw.
+        let is_draw = |expr: &Expr| matches!(expr, Expr::Alias(alias) if alias.name == DRAW);
+        let Some(count) = projection.expr.iter().position(is_draw) else { return Ok(Transformed::no(node)) };
+        let columns = projection.expr[..count].to_vec();
         let fill = |expr| match expr {
             Expr::ScalarFunction(mut call) if call.name() == hash.name() && call.args.len() == 1 => {
-                call.args.extend(columns.iter().cloned().map(Expr::Column));
+                call.args.extend(columns.iter().cloned().map(Expr::unalias));
                 Ok(Transformed::yes(Expr::ScalarFunction(call)))
             }
             other => Ok(Transformed::no(other)),

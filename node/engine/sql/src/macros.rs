@@ -17,7 +17,8 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
-    Expr, FunctionArg, FunctionArguments, ObjectName, Query, Select, SelectItem, SetExpr, TableFactor, VisitorMut,
+    AccessExpr, Expr, FunctionArg, FunctionArguments, ObjectName, ObjectNamePart, Query, Select, SelectItem, SetExpr,
+    TableFactor, VisitorMut,
 };
 use shoal_types::{Error, Result};
 
@@ -218,12 +219,29 @@ impl VisitorMut for Expander<'_, '_> {
         ControlFlow::Continue(())
     }
 
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        join_call_name(expr);
+        ControlFlow::Continue(())
+    }
+
     fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
         flow(self.expand_value(expr))
     }
 
     fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
         flow(self.expand_table(table))
+    }
+}
+
+/// Makes one name of `shop.parts` in `shop.parts(x)[1]`. The parser takes the schema for a column.
+fn join_call_name(expr: &mut Expr) {
+    if let Expr::CompoundFieldAccess { root, access_chain } = expr
+        && let (Expr::Identifier(schema), Some(AccessExpr::Dot(Expr::Function(call)))) = (&**root, access_chain.first())
+    {
+        let mut call = call.clone();
+        call.name.0.insert(0, ObjectNamePart::Identifier(schema.clone()));
+        **root = Expr::Function(call);
+        access_chain.remove(0);
     }
 }
 

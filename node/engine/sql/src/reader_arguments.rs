@@ -5,10 +5,15 @@
 //! after:   read_csv('2026/7.csv')
 //! ```
 
-use datafusion::sql::sqlparser::ast::{BinaryOperator, DataType, Expr, TableFactor, Value};
+use std::ops::ControlFlow;
+
+use datafusion::sql::parser::Statement;
+use datafusion::sql::sqlparser::ast::{BinaryOperator, DataType, Expr, TableFactor, Value, VisitorMut};
+use shoal_arrow::table_kind::TableKind;
+use shoal_types::{Error, Result};
 
 use crate::tree;
-use crate::walk::rewrite_expressions;
+use crate::walk::{any_expression, rewrite_expressions, walk};
 
 pub(crate) fn fold_arguments(table: &mut TableFactor) {
     let TableFactor::Table { args: Some(call), .. } = table else { return };
@@ -31,6 +36,28 @@ pub(crate) fn fold_arguments(table: &mut TableFactor) {
         }
         _ => {}
     });
+}
+
+/// Removes each reader whose files are still a call, so that the other tables of a query can be listed.
+pub(crate) fn forget_unknown_files(statement: &mut Statement) -> Result<()> {
+    let Statement::Statement(statement) = statement else { return Ok(()) };
+    walk(statement, &mut UnknownFiles)
+}
+
+struct UnknownFiles;
+
+impl VisitorMut for UnknownFiles {
+    type Break = Error;
+
+    fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
+        if let TableFactor::Table { name, args: Some(call), .. } = table
+            && TableKind::of_function(&name.to_string().to_ascii_lowercase()).is_some()
+            && call.args.first().is_some_and(|files| any_expression(files, |part| matches!(part, Expr::Function(_))))
+        {
+            *table = tree::derived(tree::query(tree::values(Vec::new())), None);
+        }
+        ControlFlow::Continue(())
+    }
 }
 
 fn integer(expr: &Expr) -> Option<i64> {

@@ -65,7 +65,7 @@ pub(crate) fn mark_samples(mut tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWi
             };
             match clauses.condition {
                 _ if is_of_table => insert(end, &[&[word("TABLESAMPLE"), Token::LParen], &mark, &[Token::RParen]]),
-                _ if ahead.is("WHERE") => return Err(refused("USING SAMPLE stands behind WHERE, and is taken first")),
+                _ if ahead.is("WHERE") => return Err(refused("write USING SAMPLE behind WHERE, or TABLESAMPLE here")),
                 Some(start) => {
                     insert(end, &[&[Token::RParen]]);
                     insert(start + 1, &[&mark, &[word("AND"), Token::LParen]]);

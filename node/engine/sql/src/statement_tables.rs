@@ -1,26 +1,51 @@
 //! Lists the tables that the text of a statement reads.
 
+use datafusion::sql::parser::Statement;
+
 use crate::limits;
-use crate::macros::{MacroStatement, parse_macro_statement};
+use crate::macros::{MacroExpansion, MacroStatement, parse_macro_statement};
 use crate::parameters::Parameters;
-use crate::session::bind_session_functions;
+use crate::reader_arguments::forget_unknown_files;
+use crate::session::{SessionSettings, bind_session_functions};
 use crate::statement::parse_with;
-use crate::table_refs::table_refs;
+use crate::table_refs::{TableRef, table_refs};
 use crate::table_statement::{TARGET_TABLE, TableAction, TableStatement, parse_table_statement};
+use crate::views::Views;
 
 /// Returns the names and patterns of the tables that a statement reads; none if it is invalid.
 pub fn tables_of(sql: &str) -> Vec<String> {
-    limits::with_stack_for(sql, || table_patterns(sql))
+    limits::with_stack_for(sql, || table_patterns(sql, None))
 }
 
-fn table_patterns(sql: &str) -> Vec<String> {
+/// Like [`tables_of`], with those behind variables and temporary macros, and those in the definition of a macro.
+pub fn tables_in_session(sql: &str, settings: &SessionSettings) -> Vec<String> {
+    limits::with_stack_for(sql, || match parse_macro_statement(sql, &Parameters::default()) {
+        Ok(Some(MacroStatement::Create(create))) => {
+            create.tables(&SessionSettings::default()).into_iter().flat_map(|table| table.patterns).collect()
+        }
+        _ => table_patterns(sql, Some(settings)),
+    })
+}
+
+fn table_patterns(sql: &str, settings: Option<&SessionSettings>) -> Vec<String> {
     let parameters = Parameters::unknown();
     let query = match parse_table_statement(sql, &parameters) {
         Ok(Some(statement)) => statement.reading_query(),
         _ => parse_with(sql, &parameters).ok().map(|parsed| parsed.statement),
     };
-    let found = query.and_then(|mut query| table_refs(&mut query).ok()).unwrap_or_default();
+    let found = query.map(|query| known_tables(query, settings)).unwrap_or_default();
     found.into_iter().flat_map(|table| table.patterns).filter(|pattern| pattern != TARGET_TABLE).collect()
+}
+
+/// Returns the tables of a query as far as they are known without the catalogue. Planning reports its errors.
+fn known_tables(mut query: Statement, settings: Option<&SessionSettings>) -> Vec<TableRef> {
+    if settings.is_some_and(|it| !it.macros.is_empty()) {
+        let _ = MacroExpansion::new(&Views::new(), |_| true).expand(&mut query, settings);
+    }
+    if settings.is_some() {
+        let _ = bind_session_functions(&mut query, settings, true);
+    }
+    forget_unknown_files(&mut query).and_then(|()| table_refs(&mut query)).unwrap_or_default()
 }
 
 /// Returns the folders of the tables that a statement reads or changes; none if it is invalid.
@@ -53,8 +78,7 @@ fn read_and_changed(sql: &str, parameters: &Parameters) -> [Vec<String>; 2] {
         };
         let read = query.and_then(|mut it| {
             parameters.apply_settings(&mut it).ok()?;
-            bind_session_functions(&mut it, parameters.settings(), true).ok()?;
-            table_refs(&mut it).ok()
+            Some(known_tables(it, parameters.settings()))
         });
         [read.into_iter().flatten().filter_map(|table| table.folder).collect(), changed]
     })

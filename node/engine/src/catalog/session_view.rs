@@ -6,7 +6,7 @@ use chrono::Utc;
 use shoal_delta::AsOf;
 use shoal_ports::Planning;
 use shoal_sql::{
-    OpenTransaction, Parameters, PinnedVersion, Session, TEMPORARY_SCHEMA, TableName, folders_of, tables_of,
+    OpenTransaction, Parameters, PinnedVersion, Session, TEMPORARY_SCHEMA, TableName, folders_of, tables_in_session,
 };
 use shoal_types::{Error, QuerySource, Result};
 
@@ -28,7 +28,7 @@ impl<'a> Catalog<'a> {
         bound.settings.found_in = session.temporary.keys().map(|it| (it.clone(), TEMPORARY_SCHEMA.into())).collect();
         if !bound.settings.search_path.is_empty() || !session.temporary.is_empty() {
             // The name of a data frame, or of a table that the client keeps, has the empty schema.
-            let named = tables_of(&Parameters::text_of(source).unwrap_or_default());
+            let named = tables_in_session(&Parameters::text_of(source).unwrap_or_default(), &session.settings);
             let aliases = named.into_iter().filter(|name| planning.alias_target(name).is_some());
             bound.settings.found_in.extend(aliases.map(|name| (name, String::new())));
         }

@@ -24,6 +24,8 @@ pub(crate) struct RowRules {
     pub rules: Vec<RowRule>,
     /// The value of `now()`.
     pub now_us: i64,
+    /// The zone of the writer's session, which defaults follow. The other rules mean the same for all writers.
+    pub zone: Option<String>,
 }
 
 /// A column is given by its position, and an expression as the log has it.
@@ -82,7 +84,7 @@ impl RowRules {
                     let expression = RuleExpression::stored(text, used, schema).map_err(|error| {
                         failed(error, "drop the rule with ALTER TABLE, or write with the engine that declared it")
                     })?;
-                    let evaluator = compiler.compile(&expression, used).await;
+                    let evaluator = compiler.compile(&expression, used, self.zone.as_deref()).await;
                     Some(evaluator.map_err(|error| failed(planning_error(error), "correct the expression"))?)
                 }
                 None => None,

@@ -10,13 +10,16 @@ use datafusion::common::{Result as DfResult, internal_err};
 use datafusion::datasource::empty::EmptyTable;
 use datafusion::execution::context::ExecutionProps;
 use datafusion::execution::session_state::SessionState;
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::logical_expr::{LogicalPlan, cast};
 use datafusion::optimizer::Optimizer;
 use datafusion::optimizer::simplify_expressions::SimplifyExpressions;
 use datafusion::physical_expr::PhysicalExpr;
 use shoal_arrow::error::external;
-use shoal_optimizer::{analyze, check_arithmetic, volatile};
-use shoal_sql::{ColumnsByTable, RuleExpression, RuleUse, TARGET_TABLE, bind_names, desugar, mark_decimal_literals};
+use shoal_optimizer::{analyze, check_arithmetic, compute_in_zone, depends_on_zone, volatile};
+use shoal_sql::{
+    ColumnsByTable, RowAction, RuleExpression, RuleUse, SessionSettings, TARGET_TABLE, bind_names, desugar,
+    mark_decimal_literals,
+};
 
 use crate::planner::{register, settle_types};
 use crate::session::planning_state;
@@ -41,15 +44,30 @@ impl RuleCompiler {
     }
 
     /// Each rule draws random values of its own.
-    pub(super) async fn compile(&mut self, rule: &RuleExpression, used: RuleUse<'_>) -> DfResult<RuleEvaluator> {
+    pub(super) async fn compile(
+        &mut self,
+        rule: &RuleExpression,
+        used: RuleUse<'_>,
+        zone: Option<&str>,
+    ) -> DfResult<RuleEvaluator> {
         self.seed = self.seed.wrapping_add(1);
         volatile::register(&mut self.state, self.seed);
         let mut query = rule.query(used).map_err(external)?;
+        let local = if let RuleUse::Default(column) = used { zone.map(|zone| (zone, column)) } else { None };
+        let mut settings = SessionSettings::default();
+        settings.time_zone = local.map(|(zone, _)| zone.to_owned());
+        settings.apply_zone(&mut query).map_err(external)?;
         desugar(&mut query).map_err(external)?;
         bind_names(&mut query, &self.columns, &|_| false).map_err(external)?;
         mark_decimal_literals(&mut query, &|_| false).map_err(external)?;
         let plan = analyze(self.state.statement_to_plan(query).await?)?;
-        let plan = settle_types(&self.state, plan).map_err(external)?;
+        let mut plan = settle_types(&self.state, plan).map_err(external)?;
+        if let (Some((zone, column)), LogicalPlan::Projection(only)) = (local, &mut plan) {
+            if depends_on_zone(only.schema.field(0).data_type(), column) {
+                only.expr[0] = cast(only.expr[0].clone().unalias(), column.clone());
+            }
+            plan = compute_in_zone(plan, zone, RowAction::ASSIGN)?;
+        }
         let simplifier = Optimizer::with_rules(vec![Arc::new(SimplifyExpressions::new())]);
         match check_arithmetic(simplifier.optimize(plan, &self.state, |_, _| {})?)? {
             LogicalPlan::Projection(only) if matches!(*only.input, LogicalPlan::TableScan(_)) => {

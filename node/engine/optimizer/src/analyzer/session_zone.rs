@@ -13,6 +13,7 @@ use std::sync::Arc;
 use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
+use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{
     BinaryExpr, Cast, Expr, ExprSchemable, LogicalPlan, Operator, Projection, TryCast, cast, lit,
 };
@@ -63,6 +64,12 @@ pub fn show_in_zone(plan: LogicalPlan, zone: &str) -> DfResult<LogicalPlan> {
 fn rewrite(mut expr: Expr, inputs: &DFSchema, zone: &str, assign: &str) -> DfResult<Expr> {
     let type_of = |expr: &Expr| expr.get_type(inputs).unwrap_or(DataType::Null);
     let is_moment = |of: &DataType| matches!(of, DataType::Timestamp(_, Some(_)));
+    if let Expr::ScalarFunction(call) = &mut expr
+        && counts_time(call)
+        && !call.args.iter().any(|argument| is_moment(&type_of(argument)))
+    {
+        call.args.iter_mut().for_each(|argument| keep_offset(argument, inputs));
+    }
     let result = match &expr {
         Expr::ScalarFunction(call)
             if OF_CALENDAR.contains(&call.name()) || [assign, "to_date", "to_time"].contains(&call.name()) =>
@@ -92,6 +99,11 @@ fn rewrite(mut expr: Expr, inputs: &DFSchema, zone: &str, assign: &str) -> DfRes
         (Expr::ScalarFunction(call), Some(result)) => {
             call.args.first_mut().map(|value| prepare(value, &result, inputs, zone)).transpose()?;
         }
+        (Expr::WindowFunction(call), _) if ["lag", "lead"].contains(&call.fun.name()) => {
+            if let [value, _, default] = &mut call.params.args[..] {
+                prepare(default, &type_of(value), inputs, zone)?;
+            }
+        }
         (Expr::BinaryExpr(BinaryExpr { left, op: op @ (Operator::Plus | Operator::Minus), right }), _) => {
             let (time, interval) = if is_moment(&type_of(right)) { (right, left) } else { (left, right) };
             if matches!(type_of(interval), DataType::Interval(_)) && is_moment(&type_of(time)) {
@@ -103,6 +115,28 @@ fn rewrite(mut expr: Expr, inputs: &DFSchema, zone: &str, assign: &str) -> DfRes
         _ => {}
     }
     Ok(expr)
+}
+
+/// Whether a call counts time that passes, and reads no calendar.
+fn counts_time(call: &ScalarFunction) -> bool {
+    let unit = call.args.first().and_then(|unit| unit.as_literal()?.try_as_str()?).unwrap_or_default().to_lowercase();
+    match call.name() {
+        "date_part" => unit == "epoch",
+        "date_diff" => unit.contains("sec") || unit.starts_with('h') || unit.starts_with("min"),
+        name => name.starts_with("epoch_"),
+    }
+}
+
+/// Lets a text such as `'2026-01-31T08:30:00Z'` stay the moment that it names, where it was made a local time.
+fn keep_offset(time: &mut Expr, inputs: &DFSchema) {
+    if let Expr::Cast(Cast { expr: value, field }) = time
+        && matches!(field.data_type(), DataType::Timestamp(_, None))
+        && let Expr::ScalarFunction(call) = value.as_mut()
+        && call.name() == in_zone().name()
+        && call.args.first().is_some_and(|text| text.get_type(inputs).is_ok_and(|of| of.is_string()))
+    {
+        **value = call.args.swap_remove(0);
+    }
 }
 
 fn is_seconds(of: &DataType) -> bool {

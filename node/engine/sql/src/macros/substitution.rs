@@ -17,7 +17,7 @@ use datafusion::sql::sqlparser::ast::{
 use datafusion::sql::sqlparser::tokenizer::Span;
 use shoal_types::{Error, Result};
 
-use super::{CreateMacro, add_bytes};
+use super::{CreateMacro, add_bytes, join_call_name};
 use crate::binder::normalize_access;
 use crate::desugar::{name_outputs, unit_as_text};
 use crate::reader_arguments::fold_arguments;
@@ -195,6 +195,7 @@ impl VisitorMut for Substitution<'_> {
     }
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        join_call_name(expr);
         match expr {
             Expr::Lambda(lambda) => {
                 let parameters = match &mut lambda.params {
@@ -209,6 +210,8 @@ impl VisitorMut for Substitution<'_> {
             }
             // The parser has the field in `list[1].field` as a name.
             Expr::CompoundFieldAccess { root, access_chain } => normalize_access(root, access_chain),
+// In `date_trunc(day, t)`, a parameter counts before the unit.
+Expr::Function(call) if tree::arguments(call).first().is_some_and(|first| matches!(first, Expr::Identifier(name) if self.arguments.contains_key(&name.value.to_lowercase()))) => {}
             _ => unit_as_text(expr),
         }
         ControlFlow::Continue(())

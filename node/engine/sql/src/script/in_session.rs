@@ -1,7 +1,8 @@
 //! Tells a client which statements concern its session.
 
 use super::ScriptStatement;
-use crate::session::{TransactionControl, parse_transaction_control};
+use crate::session::{Session, TransactionControl, parse_transaction_control};
+use crate::statement_tables::tables_in_session;
 use crate::words::leading_words;
 
 impl ScriptStatement {
@@ -14,6 +15,11 @@ impl ScriptStatement {
             | ["CREATE", "OR", "REPLACE", "TEMP" | "TEMPORARY", "MACRO" | "FUNCTION"] => true,
             _ => parse_transaction_control(&self.sql) != Ok(None),
         }
+    }
+
+    /// Like [`Self::tables`], with those that it reads through the session's variables and temporary macros.
+    pub fn tables_in(&self, session: &Session) -> Vec<String> {
+        tables_in_session(&self.sql, &session.settings)
     }
 
     /// Whether the statement may change its session.

@@ -160,7 +160,7 @@ impl StatementParser {
             word @ ("BEGIN" | "START" | "COMMIT" | "ROLLBACK") => {
                 return refuse(format!("{word} needs a session, and this statement stands alone"), SESSIONS);
             }
-            "USE" => return refuse("USE is not supported", "write the schema in each name: shop.orders"),
+            "USE" => return Err(crate::session::needs_session("USE").into()),
             "RESTORE" => self.restore()?,
             "UNDROP" => self.undrop()?,
             "FSCK" => self.repair()?,

@@ -42,7 +42,8 @@ pub(super) async fn apply_temporary(
     if let Some(write) = write {
         tables.write(session, write, named).await?;
     } else {
-        match after.take_copy(statement, later)? {
+        // A macro may draw random values, or read the table.
+        match after.take_copy(statement, later.filter(|_| !session.carried().has_macros()))? {
             Some(table) if tables.may_copy(session, &table.query).await? => tables.copy(session, table).await?,
             Some(table) if table.varies => {
                 let what =

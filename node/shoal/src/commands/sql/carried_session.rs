@@ -35,6 +35,14 @@ impl CarriedSession {
         !self.state().session.settings.search_path.is_empty()
     }
 
+    pub(super) fn tables_of(&self, statement: &ScriptStatement) -> Vec<String> {
+        statement.tables_in(&self.state().session)
+    }
+
+    pub(super) fn has_macros(&self) -> bool {
+        !self.state().session.settings.macros.is_empty()
+    }
+
     /// The session to send. `None` if the statement means the same without it, so that older peers answer too.
     pub(super) fn for_statement(&self, statement: &ScriptStatement) -> Option<SqlSession> {
         let session = &self.state().session;

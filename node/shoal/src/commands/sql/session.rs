@@ -109,7 +109,8 @@ impl Session {
             true => self.temporary.is_local(table),
             false => Pipes::is_pipe(table),
         };
-        (!statement.tables().iter().any(is_here) && !self.temporary.is_local_write(statement)).then_some(client)
+        (!self.carried.tables_of(statement).iter().any(is_here) && !self.temporary.is_local_write(statement))
+            .then_some(client)
     }
 
     /// The peer that the session asks, if any.
@@ -316,7 +317,7 @@ impl Session {
     }
 
     fn query(&self, statement: &ScriptStatement, is_on_mesh: bool) -> Query {
-        let mut tables = self.temporary.places(|| statement.tables(), is_on_mesh);
+        let mut tables = self.temporary.places(|| self.carried.tables_of(statement), is_on_mesh);
         if self.carried.has_schema() {
             // A name that stands for something gets no schema.
             for pipe in statement.tables().into_iter().filter(|table| Pipes::is_pipe(table)) {
