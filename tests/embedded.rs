@@ -291,3 +291,11 @@ fn on_a_terminal_statements_are_asked_for_and_remembered() {
     let history = std::fs::read_to_string(dir.path().join("state/shoal/history")).unwrap();
     assert!(history.contains("FROM 'notes.txt'") && history.contains(".quit"), "{history}");
 }
+
+#[test]
+fn macros_and_variables_reach_the_names_of_a_script() {
+    let script = "CREATE TEMP MACRO kept() AS TABLE FROM t; CREATE TABLE t AS SELECT 2 AS id; \
+                  CREATE VIEW v AS SELECT 'trips/a.csv' AS path; SET VARIABLE file = (FROM v); \
+                  SELECT km, path FROM read_csv(getvariable('file')) JOIN kept() USING (id), v";
+    check(place().path(), script, "km,path\n4.0,trips/a.csv\n");
+}

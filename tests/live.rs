@@ -116,3 +116,17 @@ fn views_stay_right_while_their_keepers_are_killed() {
     }
     assert_eq!(peer.json(&["streams", "--json"]).to_string().matches("live/").count(), 0);
 }
+
+#[test]
+fn a_view_keeps_the_schema_zone_variables_and_macros_of_its_session() {
+    let mesh = Mesh::of(1);
+    let script = "USE live; SET TimeZone = 'Asia/Tokyo'; SET VARIABLE least = 1; CREATE MACRO twice(x) AS 2 * x; \
+                  CREATE MATERIALIZED VIEW hours AS SELECT hour(to_timestamp(n)) AS h, sum(twice(n)) AS total \
+                  FROM events WHERE n > getvariable('least') GROUP BY ALL; DROP MACRO twice";
+    for statement in [SOURCE, script] {
+        mesh.peers[0].ok(&["sql", statement]);
+    }
+    append(&mesh.peers[0].gateway, 0);
+    caught_up(&mesh.peers[0], "live/hours");
+    assert_eq!(rows(&mesh.peers[0], "FROM live.hours"), ["9,18"]);
+}
