@@ -19,7 +19,8 @@ public class Orders {
         try (var db = DriverManager.getConnection(url, env.get("PGUSER"), env.get("PGPASSWORD"));
                 var statement = db.createStatement()) {
             statement.execute("CREATE SCHEMA stationery");
-            statement.execute("CREATE TABLE stationery.orders (id int NOT NULL, item text, price numeric(8, 2), day date)");
+            statement.execute(
+                    "CREATE TABLE stationery.orders (id int NOT NULL, item text, price numeric(8, 2), day date)");
 
             db.setAutoCommit(false);
             insertOrders(db);
@@ -60,7 +61,7 @@ public class Orders {
                 query.setDate(1, Date.valueOf("2026-01-" + day));
                 try (var rows = query.executeQuery()) {
                     while (rows.next()) {
-                        System.out.println(rows.getDate("day") + " " + rows.getString("item") + " " + rows.getBigDecimal(3));
+                        System.out.println(rows.getDate(1) + " " + rows.getString(2) + " " + rows.getBigDecimal(3));
                     }
                 }
             }

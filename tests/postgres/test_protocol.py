@@ -135,7 +135,7 @@ def test_parameters_get_the_types_of_what_they_meet(mesh: Server, oracle: Server
         SELECT $1, $2::smallint, CAST($3 AS date[])
         SELECT * FROM met WHERE i = $1 AND $2 < n AND d BETWEEN $3 AND $4 AND s LIKE $5 LIMIT $6 OFFSET $7
         SELECT i FROM met WHERE i IN ($1, $2) OR d = ANY($3) OR s <> ALL($4) OR $5
-        SELECT t + $1, coalesce(d, $2), lower($3), i * $4, CASE WHEN $5 THEN n ELSE $6 END FROM met
+        SELECT t + $1, coalesce(d, $2), lower($3), (i * $4)::int, CASE WHEN $5 THEN n ELSE $6 END FROM met
         SELECT count(*) FROM met WHERE i IN (SELECT i FROM met WHERE t > $1) HAVING count(*) > $2
         SELECT date_trunc($1, t), s || $2 FROM met
         SELECT i FROM met WHERE $1

@@ -57,7 +57,8 @@ proptest! {
 
     #[test]
     fn a_decimal_comes_back(digits: i128, cut in 1..38_u32, scale in 0..38_i8, is_binary: bool) {
-        let values = Decimal128Array::from(vec![digits / 10_i128.pow(cut)]).with_precision_and_scale(38, scale).unwrap();
+        let values = Decimal128Array::from(vec![digits / 10_i128.pow(cut)]);
+        let values = values.with_precision_and_scale(38, scale).unwrap();
         check_round_trip(values.clone(), is_binary, &Value::Text(values.value_as_string(0).into()));
     }
 
@@ -97,7 +98,7 @@ proptest! {
 
     #[test]
     fn each_statement_lies_at_its_offset(
-        query in "(COPY |DECLARE |FETCH |WITH |INSERT INTO |VALUES|TO STDOUT |/\\*|\\*/|--|::|[$1eé;'\"(), \n\\\\]){0,12}",
+        query in "(COPY |DECLARE |FETCH |WITH |CSV |TO STDOUT |/\\*|\\*/|--|::|[$1eé;'\"(), \n\\\\]){0,12}",
     ) {
         for sql in split(&query) {
             prop_assert!(query.chars().skip(sql.offset.unwrap()).collect::<String>().starts_with(&sql.text));

@@ -94,6 +94,9 @@ impl Connection {
 fn stand_ins(placeholders: &[Placeholder]) -> Values {
     let stand_in = |it: &Placeholder| match it.oid {
         _ if it.is_time_unit => encoded(&json!("day")),
+        oid if it.is_in_series && [PgType::INT2.oid, PgType::INT4.oid, PgType::INT8.oid].contains(&oid) => {
+            encoded(&json!(1))
+        }
         0 => encoded(&json!({"null": "unknown"})),
         oid => typed_null(ColumnType::of_oid(oid).unwrap_or(PgType::TEXT.into())),
     };

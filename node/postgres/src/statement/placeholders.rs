@@ -13,6 +13,8 @@ pub(crate) struct Placeholder {
     pub is_used: bool,
     /// Whether it is the unit of `date_trunc` or `date_part`, which do not plan with a NULL there.
     pub is_time_unit: bool,
+    /// The same for an argument of `generate_series`.
+    pub is_in_series: bool,
     /// The OID of its type; 0 if that must be inferred.
     pub oid: u32,
 }
@@ -22,10 +24,13 @@ pub(crate) fn placeholders(sql: &str, declared: &[u32]) -> Result<Vec<Placeholde
     let oids = declared.iter().map(|oid| if *oid == PgType::UNKNOWN.oid { 0 } else { *oid });
     let mut all: Vec<_> = oids.map(|oid| Placeholder { oid, ..Placeholder::default() }).collect();
     let (mut lexer, mut last_two) = (Lexer::new(sql), [""; 2]);
-    let mut series_end = 0;
+    let (mut series_end, mut series_depth) = (0, usize::MAX);
     while let Some(token) = lexer.next() {
         if token.is("generate_series") {
             series_end = end_of_integers(lexer.clone()).unwrap_or(0);
+            series_depth = series_depth.min(token.depth);
+        } else if token.depth <= series_depth && token.is(")") {
+            series_depth = usize::MAX;
         }
         let [function, before] = last_two;
         last_two = [before, token.text];
@@ -36,6 +41,7 @@ pub(crate) fn placeholders(sql: &str, declared: &[u32]) -> Result<Vec<Placeholde
         all.resize(all.len().max(number), Placeholder::default());
         let (this, mut ahead) = (&mut all[number - 1], lexer.clone());
         this.is_used = true;
+        this.is_in_series |= token.depth > series_depth;
         this.is_time_unit |=
             before == "(" && ["date_trunc", "date_part"].iter().any(|it| it.eq_ignore_ascii_case(function));
         if this.oid != 0 {
