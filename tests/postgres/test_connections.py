@@ -14,7 +14,7 @@ from harness import PATIENCE_SECONDS, Shoal, free_port, peers, wait
 from psycopg import errors
 from servers import Server
 
-ENDLESS = "SELECT max(md5(a::text)) AS most FROM generate_series(1, 100000000000) AS t (a)"
+ENDLESS = "SELECT max(a % 7) AS most FROM generate_series(1, 100000000000) AS t (a)"
 
 
 def new_key(owner: Shoal, name: str, *options: str) -> dict[str, str]:
