@@ -140,7 +140,8 @@ impl From<Error> for PgError {
             state::UNKNOWN_OUTCOME => "before you write again, look at DESCRIBE HISTORY of the table".into(),
             _ => error.hint(),
         };
-        Self { hint, is_fatal: state == state::INVALID_AUTHORIZATION, ..Self::new(state, error.to_string()) }
+        let message = format!("{}{error}", if state == state::SYNTAX_ERROR { "syntax error: " } else { "" });
+        Self { hint, is_fatal: state == state::INVALID_AUTHORIZATION, ..Self::new(state, message) }
     }
 }
 
