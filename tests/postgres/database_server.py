@@ -46,7 +46,7 @@ class Database:
         self.admin.execute(f"SET LOCAL ROLE app; {statements}")
 
     def rows(self, query: str) -> harness.Rows:
-        return self.admin.execute(query).fetchall()
+        return list(self.admin.execute(query))
 
     def sessions(self, condition: str = "true") -> list[int]:
         """The process ids of Shoal's connections."""
