@@ -64,6 +64,15 @@ fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
         },
         (ShiftedTime, DataType::Date32, expr) => cast(expr, DataType::Timestamp(TimeUnit::Microsecond, None)),
         (SeriesBound, of, expr) if of.is_integer() && of != DataType::Int64 => cast(expr, DataType::Int64),
+        (Choice, _, mut choice) => {
+            let values = choices(&mut choice);
+            if values.iter().any(|value| type_of(value).is_floating()) {
+                for value in values.into_iter().filter(|value| type_of(value).is_decimal()) {
+                    *value = cast(std::mem::take(value), DataType::Float64);
+                }
+            }
+            choice
+        }
         (Fractional, of, expr) if of.is_integer() => cast(expr, WHOLE_NUMERIC),
         (Sum, _, sum) if summand(&sum).is_some_and(|it| type_of(it) == DataType::Int64) => cast(sum, WHOLE_NUMERIC),
         // The argument stays in the plan, since it may be the aggregate that makes one row of many.
@@ -96,6 +105,19 @@ fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
             Expr::BinaryExpr(both)
         }
         (.., expr) => expr,
+    }
+}
+
+fn choices(choice: &mut Expr) -> Vec<&mut Expr> {
+    match choice {
+        Expr::Case(case) => case
+            .when_then_expr
+            .iter_mut()
+            .map(|(_, value)| value.as_mut())
+            .chain(case.else_expr.as_deref_mut())
+            .collect(),
+        Expr::ScalarFunction(call) => call.args.iter_mut().collect(),
+        _ => Vec::new(),
     }
 }
 

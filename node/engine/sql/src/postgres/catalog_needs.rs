@@ -84,6 +84,7 @@ struct NeedFinder {
     scopes: Vec<Vec<RelationUse>>,
 }
 
+#[derive(Clone)]
 struct RelationUse {
     alias: String,
     relation: &'static SystemRelation,
@@ -94,7 +95,7 @@ impl VisitorMut for NeedFinder {
     type Break = Error;
 
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
-        let uses = filtered_uses(select);
+        let uses = filtered_uses(select, self.scopes.last().map_or(&[], Vec::as_slice));
         if !uses.is_empty() && select.projection.iter().any(|item| tree::expression_of(item).is_none()) {
             self.detail = Some(Detail::Columns);
         }
@@ -141,7 +142,7 @@ impl VisitorMut for NeedFinder {
 }
 
 /// Returns the relations in FROM, each with what the conditions say about the rows that matter.
-fn filtered_uses(select: &Select) -> Vec<RelationUse> {
+fn filtered_uses(select: &Select, outer: &[RelationUse]) -> Vec<RelationUse> {
     let used = |factor| {
         let (relation, alias) = (SystemRelation::of(factor)?, alias_of(factor).filter(|it| it.columns.is_empty())?);
         Some(RelationUse { alias: normalize_name(&alias.name), relation, filter: RelationFilter::default() })
@@ -149,6 +150,10 @@ fn filtered_uses(select: &Select) -> Vec<RelationUse> {
     let mut uses: Vec<_> = factors(select).filter_map(used).collect();
     if uses.is_empty() {
         return uses;
+    }
+    // A column that none of its own tables has belongs to the query around it.
+    if uses.len() == factors(select).count() {
+        uses.extend_from_slice(outer);
     }
     // The condition of a left join restricts only its right side.
     let mut conditions: Vec<_> = select.selection.iter().map(|condition| (condition, None)).collect();

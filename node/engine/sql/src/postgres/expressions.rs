@@ -17,7 +17,7 @@ use super::casts::{self, constant_text};
 use super::functions::{self, expanded, keyword_function};
 use super::output_names::column_of;
 use super::{PgType, SystemRelation};
-use crate::desugar::{as_decimal, series};
+use crate::desugar::{as_decimal, number_literal, series};
 use crate::session::SessionSettings;
 use crate::table_statement::{cast, text};
 use crate::tree;
@@ -52,6 +52,8 @@ pub enum TypedRewrite {
     Sum,
     /// The conversion of a value for its column, where a text may spell bytes or an array.
     Assignment,
+    /// CASE, `coalesce` or the like, where a float beside a `numeric` makes all of them floats.
+    Choice,
 }
 
 impl TypedRewrite {
@@ -69,6 +71,7 @@ impl TypedRewrite {
             Fractional,
             Sum,
             Assignment,
+            Choice,
         ];
         all.into_iter().find(|it| matches!(operator, BinaryOperator::Custom(_)) && it.operator() == *operator)
     }
@@ -109,7 +112,13 @@ impl VisitorMut for ExpressionRewriter<'_> {
 
     fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
         if let SetExpr::Values(values) = query.body.as_mut() {
-            values.rows.iter_mut().flat_map(|row| &mut row.content).for_each(as_decimal);
+            let is_exact =
+                |value: &Expr| *value == text(None) || number_literal(value).is_some_and(|it| !it.contains(['e', 'E']));
+            for at in 0..values.rows.first().map_or(0, |row| row.len()) {
+                if values.rows.iter().filter_map(|row| row.get(at)).all(is_exact) {
+                    values.rows.iter_mut().filter_map(|row| row.get_mut(at)).for_each(as_decimal);
+                }
+            }
         }
         ControlFlow::Continue(())
     }
@@ -163,6 +172,7 @@ fn rewrite_one(expr: &mut Expr, settings: &SessionSettings) -> Result<()> {
                 .map(|it| &mut it.result)
                 .chain(else_result.as_deref_mut())
                 .for_each(casts::type_number);
+            TypedRewrite::Choice.mark(expr);
         }
         Expr::AnyOp { .. } | Expr::AllOp { .. } => rewrite_quantifier(expr)?,
         Expr::Substring { expr: whole, substring_from: Some(from), substring_for: None, shorthand: false, .. } if matches!(from.as_ref(), Expr::Value(it) if matches!(it.value, Value::SingleQuotedString(_))) =>

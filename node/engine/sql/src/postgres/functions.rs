@@ -174,7 +174,10 @@ pub(super) fn rewrite(expr: &mut Expr, settings: &SessionSettings) -> Result<()>
             change_arguments(call, crate::desugar::as_decimal);
             TypedRewrite::Fractional.mark(expr);
         }
-        ("coalesce" | "nullif" | "greatest" | "least", _) => change_arguments(call, type_number),
+        ("coalesce" | "nullif" | "greatest" | "least", _) => {
+            change_arguments(call, type_number);
+            TypedRewrite::Choice.mark(expr);
+        }
         (crate::RowAction::ASSIGN, _) => TypedRewrite::Assignment.mark(expr),
         ("every", _) => call.name = vec![Ident::new("bool_and")].into(),
         ("format" | "concat" | "concat_ws", _) => {
