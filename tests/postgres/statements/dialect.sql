@@ -1,0 +1,66 @@
+-- Queries that give PostgreSQL's names and texts, one on each line.
+
+-- Names
+SELECT 1, 2, 'a', 1 + 1, 1 AS Big, 1 AS "Big", 1::int8, DATE '2026-01-01', CASE WHEN true THEN 1 END, (SELECT 1 AS x)
+SELECT count(*), count(price), SUM(id), max(id)::text, trim(min(title)), EXISTS (SELECT 1) FROM museum.works
+SELECT id, id::text, (id), * FROM museum.works ORDER BY 1
+SELECT a.id, b.id, a.* FROM museum.works a JOIN museum.works b ON a.id = b.id + 1 ORDER BY a.id
+SELECT shoal.museum.works.id, museum.works.title, works.price FROM "shoal"."museum"."works" ORDER BY 1
+SELECT shoal.museum.shown.id, museum.shown.title FROM museum.shown ORDER BY museum.shown.id
+SELECT DISTINCT bought::date, id::text FROM museum.works ORDER BY bought::date, id::text
+SELECT bought::text, count(*) FROM museum.works GROUP BY bought::text HAVING count(*) > 0 ORDER BY count(*), 1
+SELECT id::text, 1 AS one, 1.5 AS more FROM museum.works WHERE id < 10 GROUP BY id, 2, 3 ORDER BY id
+SELECT current_user, session_user, user, current_database(), current_catalog, current_schema, current_schemas(true)
+
+-- Numbers
+SELECT 7 / 2, -7 / 2, 7 % 2, 0.1 + 0.2, 1.50, 3 * 1.10, 1.50::numeric, '12'::numeric, 5::numeric, 2 ^ 3
+SELECT pg_typeof(1), pg_typeof(1.5), pg_typeof(3000000000), pg_typeof(1::float), pg_typeof(1::float(10)), pg_typeof(now())
+SELECT pg_typeof(count(*)), pg_typeof(sum(id)), pg_typeof(row_number() OVER ()) FROM museum.works
+SELECT price::numeric, id::numeric, id * 1.1, price * 1.19, round(weight::numeric, 1), weight * 1.5 FROM museum.works ORDER BY id
+SELECT round(avg(price), 2), round(100.0 * count(price) / count(*), 2)::float, percentile_cont(0.5) WITHIN GROUP (ORDER BY id) FROM museum.works
+SELECT (sum(n) / 2)::float, sum(id + 1) / 2, sum(flag) / 3, sum(1) / 2 FROM (SELECT id, count(*) AS n, CASE WHEN id > 1 THEN 1 ELSE 0 END AS flag FROM museum.works GROUP BY 1) t
+SELECT id % 2, sum(id::bigint), (sum(count(*)) OVER () / 2)::float FROM museum.works GROUP BY 1 HAVING sum(id::bigint) > 1 ORDER BY id % 2, sum(id::bigint) LIMIT 1 + 1
+SELECT extract(year FROM bought), (extract(month FROM bought) / 2)::float, date_part('month', bought) / 2, (round(id) / 2)::float, weight / 2.0, coalesce(weight, 0.5) FROM museum.works ORDER BY id
+SELECT x * 3, CASE WHEN x > 2 THEN 1.10 ELSE 0.10 END * 3, round(1.005, 2) FROM (VALUES (1.10), (12.20)) t (x) ORDER BY 1
+SELECT lag(id, 2 - 1) OVER (ORDER BY id), tags[id + 0], bought::date - 1, bought + INTERVAL '1 day' * 2, INTERVAL '1 hour' / 2, bought - extract(dow FROM bought) * INTERVAL '1 day' FROM museum.works ORDER BY id
+SELECT CASE WHEN id = 3 THEN 0.0 ELSE weight * 1e-20 END, greatest(weight, price), coalesce(price, 0) = 10.5 FROM museum.works ORDER BY id
+SELECT price FROM museum.works ORDER BY price DESC
+WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < 3) SELECT * FROM r ORDER BY 1
+SELECT 1 AS n UNION ALL SELECT 3000000000 ORDER BY 1
+
+-- Texts
+SELECT $$it's$$, $x$a$$b$x$, E'a\tb\\', 'a\tb', U&'\00e9', 'abcdef'::varchar(3), 'ab'::char, 'ab'::name, '\x00ff'::bytea
+SELECT 'abc' ~ 'b', 'abc' !~* 'B', 'abc' OPERATOR(pg_catalog.~) '^a' COLLATE pg_catalog.default, 'a' < 'B' COLLATE "C"
+SELECT bought::text, weight::text, tags::text, is_shown::text, title || bought || weight, concat(is_shown, bought) FROM museum.works ORDER BY id
+SELECT 1e20::float8::text, 1.5e-7::float8::text, '-inf'::float8::text, 1.50::text, TIME '10:00:00.5'::text, TIMESTAMPTZ '2026-01-01 10:00:00.25+02'::text
+SELECT (INTERVAL '14 months 1 day 90 minutes')::text, (INTERVAL '-1 day 1.5 seconds')::text, (TIMESTAMP '2026-01-03 01:00:00' - TIMESTAMP '2026-01-01')::text
+SELECT format('%s, %I, %L, %L, %1$s%%', 1, 'A b', 'it''s', NULL), quote_ident('user'), quote_ident('a1'), quote_literal('a'), parse_ident('A."B.c"')
+SELECT substring('foobar' FROM 'o.b'), substring('foobar' FROM 'o(.)b'), substring('foobar' FROM 2 FOR 3), pg_catalog.upper('a')::pg_catalog.text
+SELECT 'A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11'::uuid, '{"a": {"b": 2}}'::jsonb -> 'a' ->> 'b', pg_size_pretty(123456789::bigint)
+SELECT id FROM museum.works WHERE is_shown = 't' AND id = '1' AND title <> 't'
+
+-- Times
+SELECT DATE '2026-01-31' + INTERVAL '1 month', DATE '2026-01-31' + 1, date_part('second', TIMESTAMP '2026-01-01 00:00:01.5')
+SELECT '2026-01-01 10:00:00'::timestamp without time zone, to_timestamp(86400.5), timezone('Europe/Berlin', TIMESTAMPTZ '2026-01-01 10:00:00Z')
+SELECT TIMESTAMP '2026-01-01 10:00+2', '2026-01-01 10:00:01.5-3'::timestamptz, INTERVAL '1:30', '2 days -00:00:01.5'::interval
+SELECT day::date FROM generate_series('2026-01-01'::date, '2026-01-03'::date, '1 day') day
+
+-- Arrays and sets
+SELECT '{a,"b c",NULL}'::text[], '{1,2}'::int[], '{}'::int[], 2 = ANY('{1,2}'), 3 <> ALL('{1,NULL}'), 1 = ANY('{}')
+SELECT array_length(tags, 1), array_lower(tags, 1), cardinality(tags), tags = '{}', tags @> '{oil}', 'oil' = ANY(tags) FROM museum.works ORDER BY id
+SELECT array_remove(ARRAY[1, 2, 1], 1), array_remove(ARRAY[1, NULL], NULL), array_replace(ARRAY[1, 1], 1, 2), '{"a": [5]}'::json #>> '{a,0}'
+SELECT ARRAY(SELECT id FROM museum.works ORDER BY id DESC), ARRAY(SELECT id FROM museum.works WHERE id < 0)
+SELECT unnest(tags), generate_subscripts(tags, 1) FROM museum.works ORDER BY 2
+SELECT generate_series(1, 2), s, * FROM generate_series(1, 2::int) s, unnest(ARRAY['a']), generate_series(5, 5) t ORDER BY 1, 2
+WITH w AS MATERIALIZED (SELECT * FROM generate_series(1, 2)) SELECT generate_series FROM w
+
+-- The catalogue
+SELECT 'Museum.Works'::regclass, 'pg_class'::regclass::oid, to_regclass('nothing'), 'int4'::regtype, 1009::regtype::text, 'museum'::regnamespace
+SELECT attrelid::regclass, attname, atttypid::regtype, col_description(attrelid, attnum) FROM pg_attribute WHERE attrelid = 'museum.works'::regclass AND attnum > 0 ORDER BY attnum
+SELECT obj_description('museum.works'::regclass, 'pg_class'), has_table_privilege('museum.works', 'insert'), has_schema_privilege('museum', 'create')
+SELECT table_name, column_name, data_type, udt_name, is_nullable, numeric_precision, numeric_scale, character_maximum_length FROM information_schema.columns WHERE table_schema = 'museum' ORDER BY 1, ordinal_position
+SELECT table_catalog, table_name, table_type FROM shoal.information_schema.tables WHERE table_schema = 'museum' ORDER BY 2
+SELECT c.relname, count(a.attnum) FROM pg_class c LEFT JOIN pg_attribute a ON a.attrelid = c.oid AND c.relname = 'shown' WHERE c.relnamespace = 'museum'::regnamespace GROUP BY 1 ORDER BY 1
+SELECT relname FROM pg_class WHERE relname = 'works' OR relname = 'shown' ORDER BY 1
+SELECT count(*), (SELECT count(*) FROM pg_policy), NOT EXISTS (SELECT 1 FROM pg_policy) FROM pg_inherits
+WITH pg_policy AS (SELECT 1 AS n) SELECT n FROM pg_policy
