@@ -83,6 +83,7 @@ impl<'a> StatementRequest<'a> {
     pub(super) async fn job(&self, query: &PreparedQuery, mut sink: Sink) -> Result<JobPlan> {
         if let Sink::Write(write) = &mut sink {
             write.rules.now_us = query.now_us;
+            write.rules.zone = self.catalog.with_session(|session| session.settings.time_zone.clone()).flatten();
             write.rules.validate(&*decode_schema(&write.files.schema).map_err(planning_error)?).await?;
             Box::pin(self.add_reads(query, write)).await?;
             if let WriteDestination::Table { transaction, .. } = &write.destination
