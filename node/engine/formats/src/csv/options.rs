@@ -32,6 +32,8 @@ pub struct CsvOptions {
     pub is_all_text: bool,
     pub pads: bool,
     pub drops: bool,
+    /// Takes first lines that look like comments or empty rows for records, and keeps a space after a separator.
+    pub is_verbatim: bool,
 }
 
 /// A reference to a column, by name or by position.

@@ -40,7 +40,7 @@ pub fn separator(name: &str, head: &[u8], is_whole: bool) -> u8 {
     let end = head.len().min(HEAD_BYTES - UTF_8_MARK.len() + mark);
     let is_whole = is_whole && end == head.len();
     let head = &head[mark..end];
-    let above = Preamble::of(head, 0, Some(b'#'));
+    let above = Preamble::of(head, 0, Some(b'#'), false);
     above.separator.unwrap_or_else(|| guess_delimiter(Format::delimiter_of_name(name), &head[above.bytes..], is_whole))
 }
 
@@ -75,7 +75,8 @@ impl SniffedHeader {
             });
         }
         let mut dialect = told.dialect(separator);
-        let above = Preamble::of(text, told.skipped_lines, dialect.comment.or(Some(b'#')));
+        let comment = dialect.comment.or((!told.is_verbatim).then_some(b'#'));
+        let above = Preamble::of(text, told.skipped_lines, comment, told.is_verbatim);
         let mut begin = above.bytes;
         if told.delimiter.is_none() && told.skipped_lines > 0 {
             // The delimiter was sniffed from lines that are skipped, so sniff it again.
@@ -94,7 +95,7 @@ impl SniffedHeader {
             }
         }
         dialect.spelling.decimal = told.decimal.unwrap_or_else(|| decimal(&records, dialect.delimiter));
-        dialect.is_spaced = is_spaced(&records, dialect.delimiter);
+        dialect.is_spaced = !told.is_verbatim && is_spaced(&records, dialect.delimiter);
         if records.is_empty() {
             dialect.skipped_bytes = begin as u64;
             return Ok(Self { dialect, names: Vec::new(), has_header: false, width: 0 });
@@ -133,7 +134,7 @@ struct Preamble {
 }
 
 impl Preamble {
-    fn of(text: &[u8], skipped_lines: usize, comment: Option<u8>) -> Self {
+    fn of(text: &[u8], skipped_lines: usize, comment: Option<u8>, is_verbatim: bool) -> Self {
         let mut above = Self { bytes: mark_bytes(text), ..Self::default() };
         for _ in 0..skipped_lines {
             above.bytes += line(&text[above.bytes..]).1;
@@ -147,7 +148,7 @@ impl Preamble {
                 above.separator = Some(*separator);
             } else if !first.is_empty() && first.first().copied() == comment {
                 above.last_comment = Some(above.bytes);
-            } else if first.iter().all(|byte| matches!(byte, b' ' | b'\t' | b',' | b';' | b'|')) {
+            } else if first.iter().all(|byte| !is_verbatim && matches!(byte, b' ' | b'\t' | b',' | b';' | b'|')) {
                 // A blank line, or an empty spreadsheet row.
                 above.last_comment = None;
             } else {

@@ -24,8 +24,16 @@ const FORMATS: &str = "say FORMAT csv, json, parquet, avro or xlsx";
 const SPELLINGS: [&str; 6] =
     ["DATEFORMAT", "DATE_FORMAT", "TIMESTAMPFORMAT", "TIMESTAMP_FORMAT", "DECIMAL_SEPARATOR", "THOUSANDS"];
 
-const FLAGS: [&str; 7] =
-    ["HEADER", "NULL_PADDING", "IGNORE_ERRORS", "AUTO_DETECT", "FILENAME", "HIVE_PARTITIONING", "UNION_BY_NAME"];
+const FLAGS: [&str; 8] = [
+    "HEADER",
+    "NULL_PADDING",
+    "IGNORE_ERRORS",
+    "AUTO_DETECT",
+    "FILENAME",
+    "HIVE_PARTITIONING",
+    "UNION_BY_NAME",
+    "VERBATIM",
+];
 
 impl StatementParser {
     /// What follows `COPY table (listed) FROM`.
@@ -53,11 +61,13 @@ impl StatementParser {
         if !["csv", "json", "parquet", "avro", "xlsx"].contains(&format.as_str()) {
             return refuse(format!("COPY does not read files of the FORMAT {format}"), FORMATS);
         }
+        // It only repeats the default. To the reader it would mean that `""` is NULL too.
+        options.retain(|(name, values)| name != "NULL" || values[..] != [""]);
         let has = |wanted: &[&str]| options.iter().any(|(name, _)| wanted.contains(&name.as_str()));
         let is_one_file = !path.ends_with('/') && !path.contains(['*', '?', '[', '{']);
         let mut arguments = vec![argument(text(Some(&path))), flag("hive_partitioning", !is_one_file)];
         if format == "csv" {
-            arguments.extend([flag("all_varchar", !has(&SPELLINGS)), flag("header", false)]);
+            arguments.extend([flag("all_varchar", !has(&SPELLINGS)), flag("verbatim", true), flag("header", false)]);
         }
         for (name, values) in &options {
             arguments.push(reader_option(name, values)?);

@@ -51,6 +51,7 @@ const CSV: &[&str] = &[
     "types (dtypes)",
     "columns",
     "all_varchar",
+    "verbatim",
     "null_padding",
     "ignore_errors",
     "encoding",
@@ -220,6 +221,7 @@ impl ReadOptions {
             "types" | "dtypes" | "column_types" => csv.types = option.types()?,
             "columns" => option.set_columns(csv)?,
             "all_varchar" => csv.is_all_text = option.truth()?,
+            "verbatim" => csv.is_verbatim = option.truth()?,
             "null_padding" => csv.pads = option.truth()?,
             "ignore_errors" => csv.drops = option.truth()?,
             // These options have no effect here: columns widen whatever the sample was.
