@@ -15,6 +15,7 @@ def cases(suite: str) -> Iterator[type]:
     for found in pkgutil.iter_modules(package.__path__, f"{package.__name__}."):
         members = vars(importlib.import_module(found.name)).values()
         classes = [it for it in members if isinstance(it, type) and it.__module__ == found.name]
+        classes = [it for it in classes if any(name.startswith("test") for name in dir(it))]
         yield from (it for it in classes if not any(it in other.__bases__ for other in classes))
 
 
