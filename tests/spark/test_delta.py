@@ -129,3 +129,18 @@ def test_a_drop_takes_only_tables_that_were_created_by_name(on_mesh: Any) -> Non
     assert (on_mesh.table("mixed.named").count(), on_mesh.table("mixed.saved").count()) == (2, 3)
     on_mesh.sql("DROP TABLE mixed.named")
     assert not on_mesh.catalog.tableExists("mixed.named")
+
+
+def test_alter_table_renames_a_table_and_changes_its_columns(on_mesh: Any) -> None:
+    on_mesh.sql("CREATE DATABASE altered")
+    days(on_mesh, ("a", 1)).write.saveAsTable("altered.old")
+    on_mesh.sql("ALTER TABLE altered.old RENAME TO new")
+    added = "f float, at timestamp COMMENT 'it\\'s', s array<struct<m: map<string, binary>>>"
+    for change in ('RENAME COLUMN n TO `a "b"`', "DROP COLUMN day", f"ADD COLUMNS ({added})"):
+        on_mesh.sql(f"ALTER TABLE altered.new {change}")
+    table = on_mesh.table("altered.new")
+    types = [('a "b"', "int"), ("f", "float"), ("at", "timestamp"), ("s", "array<struct<m:map<string,binary>>>")]
+    assert (table.dtypes, rows(table)) == (types, [(1, None, None, None)])
+    with pytest.raises(PySparkException, match="TABLE_OR_VIEW_NOT_FOUND"):
+        on_mesh.sql("ALTER TABLE altered.old DROP COLUMN n")
+    on_mesh.sql("DROP DATABASE altered CASCADE")

@@ -1,5 +1,6 @@
 //! The catalogue as Spark sees it: a database is a bucket or a top folder, and there is one catalogue.
 
+mod alter;
 mod databases;
 mod functions;
 mod listing;
@@ -68,6 +69,7 @@ impl PlanRunner {
                 self.drop_table(&name, if_exists, Dropped::Table { purges }).await?
             }
             DropView { name, if_exists } => self.drop_table(&name, if_exists, Dropped::View).await?,
+            AlterTable { name, change } => self.alter_table(&name, change, request).await?,
             TruncateTable(name) => self.truncate_table(name, request).await?,
             DropTempView { name, is_global } => return answer(self.drop_temporary_view(&name, is_global)),
 

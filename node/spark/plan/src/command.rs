@@ -109,6 +109,15 @@ pub struct CreateTable {
     pub mode: SaveMode,
 }
 
+/// What an `ALTER TABLE` does.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TableChange {
+    Rename(Vec<String>),
+    RenameColumn { from: String, to: String },
+    DropColumns { names: Vec<String>, if_exists: bool },
+    AddColumns(Vec<StructField>),
+}
+
 /// Patterns are Spark's: `*` for any text, `|` between alternatives.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CatalogOperation {
@@ -150,6 +159,10 @@ pub enum CatalogOperation {
         if_exists: bool,
         /// Whether the table is deleted at once, and cannot be undropped.
         purges: bool,
+    },
+    AlterTable {
+        name: Vec<String>,
+        change: TableChange,
     },
     TruncateTable(Vec<String>),
     DropView {

@@ -25,7 +25,9 @@ mod query;
 mod relation;
 mod walk;
 
-pub use command::{CatalogOperation, Command, CreateTable, CreateView, SaveMode, Statement, Write, WriteTarget};
+pub use command::{
+    CatalogOperation, Command, CreateTable, CreateView, SaveMode, Statement, TableChange, Write, WriteTarget,
+};
 pub use data_type::{SparkType, StructField};
 pub use error::{error_class, spark_error, unsupported};
 pub use expression::{Expression, Frame, FrameBound, PythonFunction, SortOrder, SubqueryKind, Window};

@@ -11,6 +11,7 @@
 
 #![doc(hidden)]
 
+mod alter;
 mod call;
 mod create;
 mod data_type;

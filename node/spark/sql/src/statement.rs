@@ -48,6 +48,7 @@ impl SqlParser<'_> {
 
     fn catalog_operation(&mut self, verb: &str) -> Result<CatalogOperation> {
         Ok(match verb {
+            "ALTER" if self.eat("TABLE") => self.alter_table()?,
             "DROP" => self.drop()?,
             "SHOW" => self.show()?,
             "USE" => {

@@ -215,7 +215,7 @@ impl PlanRunner {
     }
 
     /// Returns the database and the table.
-    fn stored_name(&self, name: &[String]) -> Result<(String, String)> {
+    pub(super) fn stored_name(&self, name: &[String]) -> Result<(String, String)> {
         match name {
             [] => Err(not_found(name)),
             [table] => Ok((self.session.settings().database, table.to_lowercase())),
@@ -228,7 +228,7 @@ impl PlanRunner {
         blake3::hash(format!("{database}/{table}").as_bytes()).into()
     }
 
-    fn forget_cached(&self, name: &[String]) {
+    pub(super) fn forget_cached(&self, name: &[String]) {
         let key = self.cache_key(name);
         self.session.state().persisted.remove(&key);
     }
