@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
-use shoal_types::Result;
+use shoal_types::{Error, Result};
 
+use crate::log::LogListing;
 use crate::{DataFile, DeltaLog, Snapshot};
 
 /// The memory that snapshots may take in all.
@@ -46,21 +47,45 @@ impl DeltaLog {
     ///
     /// An unchanged table costs two look-ups, and a folder of the mesh without a log one empty listing.
     pub async fn latest(&self, cache: &SnapshotCache) -> Result<Option<Arc<Snapshot>>> {
+        Ok(self.look_up(cache).await?.0)
+    }
+
+    /// Like [`DeltaLog::latest`], after a rename from or to this folder has ended. If that was interrupted, this
+    /// finishes it.
+    pub async fn latest_settled(&self, cache: &SnapshotCache) -> Result<Option<Arc<Snapshot>>> {
+        let (latest, has_log) = self.look_up(cache).await?;
+        if latest.is_some() || !has_log {
+            return Ok(latest);
+        }
+        if self.find_tombstone(&self.list_tail().await?).await?.is_some_and(|it| it.actions.renames_table()) {
+            match self.finish_drop().await {
+                // It is left to a caller that may write both folders.
+                Ok(_) | Err(Error::Forbidden { .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        self.latest(cache).await
+    }
+
+    /// Also tells whether the folder has a log.
+    async fn look_up(&self, cache: &SnapshotCache) -> Result<(Option<Arc<Snapshot>>, bool)> {
         let key = (self.folder().to_owned(), None);
         let known = cache.0.get(&key);
-        let mut latest = None;
+        let (mut latest, mut has_log) = (None, true);
         if let Some(known) = &known {
             latest = self.catch_up(known).await?;
         }
         if latest.is_none() {
-            latest = self.replay_latest().await?.map(Arc::new);
+            let listing = self.list_short_or_tail().await?;
+            has_log = listing.latest_version().is_some();
+            latest = self.replay_end(listing).await?.map(Arc::new);
         }
         match &latest {
             Some(latest) if known.is_some_and(|known| Arc::ptr_eq(&known, latest)) => {}
             Some(latest) => cache.0.insert(key, latest.clone()),
             None => drop(cache.0.remove(&key)),
         }
-        Ok(latest)
+        Ok((latest, has_log))
     }
 
     /// Applies the entries after `known`. Returns `None` if the log has to be replayed instead.
@@ -83,7 +108,11 @@ impl DeltaLog {
     }
 
     pub(crate) async fn replay_latest(&self) -> Result<Option<Snapshot>> {
-        let (mut listing, mut tries) = (self.list_short_or_tail().await?, 1);
+        self.replay_end(self.list_short_or_tail().await?).await
+    }
+
+    async fn replay_end(&self, mut listing: LogListing) -> Result<Option<Snapshot>> {
+        let mut tries = 1;
         loop {
             let Some(version) = listing.latest_version() else { return Ok(None) };
             let error = match self.replay(&listing, version).await {

@@ -206,7 +206,7 @@ impl DeltaLog {
         )
     }
 
-    fn conflict(&self, what: &str, winner: Option<&VersionEntry>) -> Error {
+    pub(crate) fn conflict(&self, what: &str, winner: Option<&VersionEntry>) -> Error {
         let winner = winner.map(|entry| match entry.actions.info.operation() {
             Some(operation) => format!(" ({operation}, version {})", entry.version),
             None => format!(" (version {})", entry.version),

@@ -16,7 +16,7 @@ use crate::transaction::json_lines;
 use crate::trash::{DropOutcome, TrashEntry};
 use crate::{DeltaLog, Isolation, Snapshot, Transaction};
 
-/// How a drop or an undrop that was under way has ended.
+/// How a drop, an undrop or a rename that was under way has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DropEnd {
     /// The name is free.
@@ -26,12 +26,12 @@ pub enum DropEnd {
 }
 
 /// The files of a dropped table that are still in its folder.
-struct Remains {
-    data: Vec<StoredFile>,
+pub(crate) struct Remains {
+    pub data: Vec<StoredFile>,
     /// Those of the log that are no entries.
-    checkpoints: Vec<StoredFile>,
+    pub checkpoints: Vec<StoredFile>,
     /// Oldest first, without the tombstone.
-    entries: Vec<StoredFile>,
+    pub entries: Vec<StoredFile>,
     /// The files of writes that had no names yet.
     unpublished: Vec<StoredFile>,
 }
@@ -56,6 +56,7 @@ impl DeltaLog {
         let (mut anchor, mut latest_ms) = (snapshot.anchor.clone(), snapshot.timestamp_ms);
         loop {
             match self.find_entry(version).await? {
+                Some(winner) if winner.actions.renames_table() => return Err(self.conflict("renamed the table", None)),
                 Some(winner) if winner.actions.drops_table() => break,
                 Some(winner) => (version, latest_ms) = (version + 1, winner.timestamp_ms()),
                 None if !self.exists(&anchor).await? => match self.after_cleanup(snapshot).await? {
@@ -107,7 +108,7 @@ impl DeltaLog {
         Ok(self.find_tombstone(&self.list().await?).await?.is_some())
     }
 
-    /// Finishes a drop or an undrop that is under way. Does nothing to any other folder, and then returns `None`.
+    /// Finishes a drop, an undrop or a rename that is under way. Returns `None` for any other folder.
     pub fn finish_drop(&self) -> BoxFuture<'_, Result<Option<DropEnd>>> {
         async move {
             let listing = self.list().await?;
@@ -132,11 +133,14 @@ impl DeltaLog {
 
     /// Returns `None` if the tombstone ceases to be the last entry meanwhile.
     async fn finish_from(&self, listing: &LogListing, tombstone: &VersionEntry) -> Result<Option<DropEnd>> {
+        if tombstone.actions.renames_table() {
+            return Box::pin(self.finish_rename(tombstone)).await.map(Some);
+        }
         let kept = self.trash_entry_of(tombstone);
         if let (Some(kept), Some(id)) = (&kept, tombstone.undrop_id()) {
             return self.finish_undrop(kept, tombstone, id).await;
         }
-        let remains = self.remains(listing, tombstone).await?;
+        let remains = self.remains(listing, tombstone, tombstone.version.saturating_sub(1)).await?;
         if let Some(kept) = &kept {
             match self.copy_to_trash(kept, tombstone, &remains).await? {
                 Some(DropOutcome::Kept { .. } | DropOutcome::Purged) => {}
@@ -144,6 +148,11 @@ impl DeltaLog {
                 None => return Ok(None),
             }
         }
+        self.delete_remains(tombstone, remains).await
+    }
+
+    /// Returns `None` if the tombstone ceases to be the last entry meanwhile.
+    pub(crate) async fn delete_remains(&self, tombstone: &VersionEntry, remains: Remains) -> Result<Option<DropEnd>> {
         let Remains { data, checkpoints, entries, unpublished } = remains;
         let remove = |file: &StoredFile| self.store.remove(file);
         let is_done = self.while_last(tombstone, &[data, unpublished].concat(), CONCURRENT_CALLS, remove).await?
@@ -154,9 +163,15 @@ impl DeltaLog {
         Ok(is_done.then_some(DropEnd::Dropped))
     }
 
-    async fn remains(&self, listing: &LogListing, tombstone: &VersionEntry) -> Result<Remains> {
+    /// `version` is the last that has the table.
+    pub(crate) async fn remains(
+        &self,
+        listing: &LogListing,
+        tombstone: &VersionEntry,
+        version: u64,
+    ) -> Result<Remains> {
         let stored = self.store.list(self.folder(), None).await?;
-        let mentioned = match self.mentioned_files(listing, tombstone.version.saturating_sub(1)).await {
+        let mentioned = match self.mentioned_files(listing, version).await {
             Ok(mentioned) => mentioned,
             // The log is partly deleted, so the data is gone already.
             Err(Error::BadData { .. }) => Default::default(),

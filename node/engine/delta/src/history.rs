@@ -38,7 +38,7 @@ pub struct HistoryEntry {
 impl DeltaLog {
     /// The table at an earlier version, or `None` if there is no table now.
     pub async fn as_of(&self, cache: &SnapshotCache, as_of: AsOf) -> Result<Option<Arc<Snapshot>>> {
-        let Some(latest) = self.latest(cache).await? else { return Ok(None) };
+        let Some(latest) = self.latest_settled(cache).await? else { return Ok(None) };
         let version = match as_of {
             AsOf::Version(version) => version,
             AsOf::TimestampMs(time) if time >= latest.timestamp_ms => latest.version,

@@ -16,6 +16,7 @@
 //! | `column_changes` | renames, drops and retypes columns |
 //! | `statistics`, `partition`, `change_data` | describe a new file |
 //! | `transaction`, `commit` | detect conflicts and commit exactly once |
+//! | `rename` | moves a table with its history |
 //! | `pending` | keeps the entries of a transaction of several statements, and joins them |
 //! | `clone` | gives a table the files of another |
 //! | `commit_search` | tells whether a transaction was committed |
@@ -55,6 +56,7 @@ mod partition;
 mod pending;
 mod progress;
 mod protocol;
+mod rename;
 mod replay;
 mod restore;
 mod rules;

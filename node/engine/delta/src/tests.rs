@@ -5,6 +5,7 @@ mod files;
 mod memory_store;
 mod outcomes;
 mod reading;
+mod rename;
 mod trash;
 mod upkeep;
 

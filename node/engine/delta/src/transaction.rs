@@ -147,7 +147,9 @@ impl Transaction {
             Isolation::ReadsTable => winner.changes_rows() && !winner.is_blind_append() && changes_read_partition(),
             Isolation::Replaces => winner.files().next().is_some(),
         };
-        if winner.drops_table() {
+        if winner.renames_table() {
+            Some("renamed the table")
+        } else if winner.drops_table() {
             Some("dropped the table")
         } else if self.read.is_none() {
             Some("created the table")

@@ -85,7 +85,10 @@ async fn table_is_gone(catalog: &Catalog<'_>, folder: &str) -> Result<Error> {
     };
     Ok(Error::not_found(
         format!("the table {name} was dropped, so the sink waits"),
-        format!("it goes on after {undrop}CREATE TABLE {sql} with the sink's columns; DROP SINK ends it"),
+        format!(
+            "it goes on after {undrop}CREATE TABLE {sql} with the sink's columns; DROP SINK ends it; \
+             a table that was renamed needs its name back"
+        ),
     ))
 }
 

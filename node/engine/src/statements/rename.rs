@@ -5,7 +5,7 @@ use shoal_sql::{Rename, TableName, with_view_name};
 use shoal_types::{Error, JobPlan, Result, is_remote_url};
 
 use super::create_table::claim_folder;
-use super::repeated::is_written;
+use super::repeated::{is_written, own_commit};
 use super::request::StatementRequest;
 use crate::catalog::{CatalogEntry, ViewDefinition};
 
@@ -14,9 +14,14 @@ pub(super) async fn plan(request: &StatementRequest<'_>, rename: &Rename) -> Res
     let target = &request.about(to);
     catalog.check_change(to)?;
     check_places(from, to)?;
+    // The look-up ends a rename that an earlier plan has begun.
+    let entry = catalog.require(from).await;
+    if let Some(answer) = own_commit(target).await? {
+        return Ok(answer);
+    }
     let taken = catalog.listed_entry(&to.folder).await?;
     let is_ours = matches!(&taken, Some(CatalogEntry::View(view, _)) if view.created_by.as_ref() == Some(&request.id));
-    let entry = match catalog.require(from).await {
+    let entry = match entry {
         Err(Error::NotFound { .. }) if rename.if_exists || is_ours => return target.summary(None),
         entry => entry?,
     };
@@ -38,8 +43,9 @@ pub(super) async fn plan(request: &StatementRequest<'_>, rename: &Rename) -> Res
             return Err(Error::invalid(format!("the table {from} is no view"), "say ALTER TABLE"));
         }
         CatalogEntry::Table(_) if is_private => catalog.rename_privately(&from.folder, &entry, &to.folder).await?,
-        CatalogEntry::Table(_) => {
-            return Err(Error::invalid("a table is renamed inside a transaction", "say BEGIN first"));
+        CatalogEntry::Table(table) => {
+            let version = table.log.rename(&table.snapshot, &catalog.log(&to.folder)?, &request.id).await?;
+            return target.summary(Some(version));
         }
         CatalogEntry::View(view, file) if is_private => {
             let entry = CatalogEntry::View(renamed_view(target, &view)?.into(), file);
@@ -50,7 +56,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, rename: &Rename) -> Res
     target.summary(None)
 }
 
-fn check_places(from: &TableName, to: &TableName) -> Result<()> {
+pub(super) fn check_places(from: &TableName, to: &TableName) -> Result<()> {
     if is_remote_url(&from.folder) || is_remote_url(&to.folder) {
         let hint = "that would copy all its bytes: say CREATE TABLE … AS FROM, and then DROP TABLE";
         return Err(Error::invalid("a table cannot be renamed from or to a URL", hint));

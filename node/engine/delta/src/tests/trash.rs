@@ -7,7 +7,7 @@ use super::*;
 const HOUR_MS: u64 = 3_600_000;
 
 /// A table of the files `b` and `c`, with `a` in its first version, and the names in its store.
-async fn table_with_history() -> (Table, Vec<String>) {
+pub(super) async fn table_with_history() -> (Table, Vec<String>) {
     let table = Table::with_files(&["a", "b"]).await;
     table.commit(&table.begin("update", Isolation::ReadsTable, &["a"]).await, &["c"]).await.unwrap();
     table.store.put("b/t/notes.txt", "not the table's");
@@ -37,7 +37,7 @@ impl Table {
         has_failed
     }
 
-    async fn assert_whole(&self, names: &[String]) {
+    pub(super) async fn assert_whole(&self, names: &[String]) {
         assert_eq!(self.paths().await, ["b", "c"]);
         let now = self.store.names();
         assert!(names.iter().all(|name| now.contains(name)), "{now:?}");
@@ -45,7 +45,7 @@ impl Table {
     }
 }
 
-async fn after_turns<T>(turns: usize, work: impl Future<Output = T>) -> T {
+pub(super) async fn after_turns<T>(turns: usize, work: impl Future<Output = T>) -> T {
     for _ in 0..turns {
         tokio::task::yield_now().await;
     }

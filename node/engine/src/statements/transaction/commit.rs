@@ -8,10 +8,11 @@ use shoal_sql::{OpenTransaction, TableName};
 use shoal_types::{Error, ErrorClass, Result, wire};
 
 use super::fate::Fate;
-use super::steps::{CommitSteps, Step, StepAction};
+use super::steps::{CommitSteps, Step, StepAction, new_name_of};
 use crate::catalog::{Catalog, CatalogEntry, CatalogTable, SCHEMA_FILE, ViewDefinition};
 use crate::statements::create_view::schema_definition;
 use crate::statements::drop::{drop_table, own_retention_ms};
+use crate::statements::rename::check_places;
 use crate::statements::repeated::uuid_of;
 use crate::statements::request::rows_in;
 use crate::statements::upkeep::{Writer, keep_table};
@@ -77,6 +78,7 @@ enum PreparedStep {
     CreateView(Bytes),
     ReplaceView(Bytes),
     DropTable(CatalogTable, u64),
+    RenameTable(CatalogTable),
     CreateSchema,
     /// Removes the file of this name.
     Remove(String),
@@ -96,6 +98,9 @@ impl<'a> Committer<'a> {
         if !untaken.is_empty() || deciding.is_empty() && !self.catalog.planning.is_repeated() {
             for step in rest.iter().filter(|step| matches!(step.action, StepAction::DropTable { .. })) {
                 self.check_unchanged(&step.folder).await?;
+            }
+            for step in rest.iter().filter(|step| matches!(step.action, StepAction::RenameTable { .. })) {
+                self.prepare(step).await?;
             }
         }
         for (step, prepared) in untaken.iter().zip(&prepared).filter(|_| deciding.len() > 1).collect::<Vec<_>>() {
@@ -132,8 +137,9 @@ impl<'a> Committer<'a> {
         Ok(match &step.action {
             StepAction::PutTable { .. } | StepAction::ChangeTable { .. } => {
                 let first = self.transaction.pins.get(folder).map_or(0, |pin| pin.version.saturating_add(1));
-                log.find_commit_from(first, &id).await?.is_some()
+                log.find_commit_from(first, &id).await?.is_some() || self.has_moved_with(folder, &id).await?
             }
+            StepAction::RenameTable { from } => self.has_moved_with(from, &id).await?,
             StepAction::PutView { .. } => {
                 ViewDefinition::read(store, folder).await?.is_some_and(|(view, _)| view.created_by == Some(id))
             }
@@ -146,6 +152,16 @@ impl<'a> Committer<'a> {
             }
             StepAction::CreateSchema | StepAction::DropSchema => false,
         })
+    }
+
+    /// Whether the transaction has moved the table of a folder, and the log has this commit.
+    async fn has_moved_with(&self, from: &str, id: &str) -> Result<bool> {
+        let Some(to) = new_name_of(&self.transaction.changes, from) else { return Ok(false) };
+        // The look-up ends a rename that was interrupted.
+        self.latest(from).await?;
+        let Some(moved) = self.latest(to).await? else { return Ok(false) };
+        let first = self.transaction.pins.get(from).map_or(0, |pin| pin.version.saturating_add(1));
+        Ok(moved.log.find_commit_from(first, id).await?.is_some())
     }
 
     async fn prepare(&self, step: &Step) -> Result<PreparedStep> {
@@ -191,6 +207,13 @@ impl<'a> Committer<'a> {
                 let content = ViewDefinition { created_by: Some(id), ..view }.to_bytes()?;
                 if *replaces { PreparedStep::ReplaceView(content) } else { PreparedStep::CreateView(content) }
             }
+            StepAction::RenameTable { from } => {
+                catalog.planning.check_write(from)?;
+                check_places(&TableName::of_folder(from), &TableName::of_folder(folder))?;
+                let read = self.transaction.pins.get(from).map(|pin| &pin.table_id);
+                let table = self.latest(from).await?.filter(|table| Some(&table.snapshot.metadata.id) == read);
+                PreparedStep::RenameTable(table.ok_or_else(|| conflict(from, "dropped or renamed the table"))?)
+            }
             StepAction::DropTable { retain_ms, .. } => {
                 let table = catalog.pinned_table(folder).await?.ok_or_else(gone)?;
                 let retain_ms =
@@ -218,6 +241,9 @@ impl<'a> Committer<'a> {
             }
             PreparedStep::ReplaceView(content) => store.replace(&ViewDefinition::file_name(folder), content).await,
             PreparedStep::DropTable(table, retain_ms) => drop_table(self.catalog, &table, &id, retain_ms).await,
+            PreparedStep::RenameTable(table) => {
+                Box::pin(table.log.rename(&table.snapshot, &self.catalog.stored_log(folder)?, &id)).await.map(drop)
+            }
             PreparedStep::CreateSchema => {
                 store.create(&format!("{folder}/{SCHEMA_FILE}"), schema_definition(&id)).await.map(drop)
             }
@@ -241,6 +267,10 @@ impl<'a> Committer<'a> {
                     return Ok(());
                 };
                 return self.catalog.stored_log(&step.folder)?.abandon_clone((&source.log, &source.snapshot)).await;
+            }
+            (StepAction::RenameTable { from }, Some(table)) if is_taken => {
+                let back = Step { folder: from.clone(), action: StepAction::RenameTable { from: step.folder.clone() } };
+                return self.take(&back, PreparedStep::RenameTable(table)).await;
             }
             (StepAction::PutView { .. }, _) if is_taken => {
                 PreparedStep::Remove(ViewDefinition::file_name(&step.folder))
@@ -276,7 +306,10 @@ impl<'a> Committer<'a> {
 
     async fn latest(&self, folder: &str) -> Result<Option<CatalogTable>> {
         let log = self.catalog.stored_log(folder)?;
-        Ok(log.latest(&self.catalog.planner.delta_snapshots).await?.map(|snapshot| CatalogTable { log, snapshot }))
+        Ok(log
+            .latest_settled(&self.catalog.planner.delta_snapshots)
+            .await?
+            .map(|snapshot| CatalogTable { log, snapshot }))
     }
 
     fn id_of(&self, step: &Step) -> String {

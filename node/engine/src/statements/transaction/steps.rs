@@ -1,6 +1,6 @@
 //! Turns what a transaction has changed into the steps of its commit. It asks no store.
 
-use shoal_sql::{NameChange, Session, StoredKind};
+use shoal_sql::{NameChange, PendingChanges, Session, StoredKind};
 
 use crate::catalog::scratch::is_in_scratch;
 
@@ -34,6 +34,10 @@ pub(super) enum StepAction {
     ChangeTable {
         last: String,
     },
+    /// Moves a table here, with its history.
+    RenameTable {
+        from: String,
+    },
     DropTable {
         table_id: String,
         retain_ms: Option<u64>,
@@ -43,6 +47,14 @@ pub(super) enum StepAction {
     },
     CreateSchema,
     DropSchema,
+}
+
+/// Returns where a stored table is moved: its new name has had no table, and its old one gets none.
+pub(super) fn new_name_of<'a>(changes: &'a PendingChanges, folder: &str) -> Option<&'a String> {
+    let is_table = |it: &Option<(StoredKind, String)>| matches!(it, Some((StoredKind::Table, _)));
+    changes.names.get(folder).filter(|old| is_table(&old.was) && !is_table(&old.now))?;
+    let takes_it = |new: &NameChange| !is_table(&new.was) && new.now.as_ref().is_some_and(|(_, home)| home == folder);
+    changes.names.iter().find(|(_, new)| takes_it(new)).map(|(name, _)| name)
 }
 
 impl CommitSteps {
@@ -58,13 +70,32 @@ impl CommitSteps {
             }
         }
         for (folder, change) in &changes.names {
-            steps.add_name(folder, change.clone());
+            let mut change = change.clone();
+            if new_name_of(changes, folder).is_some() {
+                change.was = None;
+            }
+            if let Some((_, from)) = change.now.take_if(|(_, home)| new_name_of(changes, home) == Some(folder)) {
+                steps.add_rename(changes, from, folder);
+            }
+            steps.add_name(folder, change);
         }
         for (schema, is_created) in &changes.schemas {
             let action = if *is_created { StepAction::CreateSchema } else { StepAction::DropSchema };
             steps.rest.push(Step { folder: schema.clone(), action });
         }
         steps
+    }
+
+    /// A table's pending entries are committed under its old name.
+    fn add_rename(&mut self, changes: &PendingChanges, from: String, to: &str) {
+        let rename = Step { folder: to.to_owned(), action: StepAction::RenameTable { from: from.clone() } };
+        match changes.entries.get(&from) {
+            Some(last) => {
+                self.contested.push(Step { folder: from, action: StepAction::ChangeTable { last: last.clone() } });
+                self.rest.push(rename);
+            }
+            None => self.creations.push(rename),
+        }
     }
 
     /// A table hides a view in its folder. So a name that changes its kind is never missing.
