@@ -136,7 +136,7 @@ impl<'a> Catalog<'a> {
             return Ok(entry.clone());
         }
         let log = self.stored_log(folder)?;
-        let entry = match log.latest(&self.planner.delta_snapshots).await? {
+        let entry = match log.latest_settled(&self.planner.delta_snapshots).await? {
             Some(snapshot) => Some(CatalogEntry::Table(CatalogTable { log, snapshot })),
             // Views are not read from other stores: their writers must not decide what a query here reads.
             None if is_remote_url(folder) => None,
@@ -287,8 +287,11 @@ impl<'a> Catalog<'a> {
 pub(crate) fn half_dropped(name: &TableName) -> Error {
     let sql = name.as_sql();
     Error::not_found(
-        format!("there is no table {name}: it is being dropped or undropped"),
-        format!("if that was interrupted, finish it with DROP TABLE {sql} or UNDROP TABLE {sql}"),
+        format!("there is no table {name}: it is being dropped or undropped, or renamed"),
+        format!(
+            "if that was interrupted, finish it with DROP TABLE {sql} or UNDROP TABLE {sql}; \
+             a rename is finished when a key that may write both names reads one"
+        ),
     )
 }
 

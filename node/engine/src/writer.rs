@@ -51,7 +51,7 @@ pub(crate) use self::commit::{RowCounts, change_summary};
 pub(crate) use self::encoder::FileFormat;
 pub(crate) use self::exec::{WriteExec, WriteStep};
 pub(crate) use self::folder::FolderMode;
-pub(crate) use self::read_partitions::ReadPartitions;
+pub(crate) use self::read_partitions::{PartitionCondition, ReadPartitions};
 pub(crate) use self::row_rules::{RowRule, RowRules};
 pub(crate) use self::rules_step::JudgedRows;
 use self::rules_step::RulesStep;
@@ -116,6 +116,8 @@ pub(crate) enum WriteDestination {
         keeps_other_partitions: bool,
         /// The partitions whose rows the transaction depends on, beside those that it replaces.
         read: ReadPartitions,
+        /// The partitions that all new rows must belong to.
+        confined_to: Option<PartitionCondition>,
     },
     /// Plain files. Unless it `overwrites`, a folder must be empty.
     Files { overwrites: bool },

@@ -7,12 +7,10 @@ use crate::words::leading_words;
 
 const LOAD_HINT: &str = "load a file with INSERT INTO shop.t FROM 'a.csv', or FROM read_csv('a.csv', delim => ';'); \
                                     a file of this machine goes into a mesh with: shoal append a.csv shop.t";
-const SAMPLE: &str = "for about one row in a hundred: WHERE random() < 0.01; for some rows: LIMIT 100";
+const SAMPLE: &str = "a SELECT can have USING SAMPLE 10% or USING SAMPLE 100 ROWS, before its ORDER BY";
 const FRAME: &str = "end the frame at 1 PRECEDING, or subtract the row's own value";
-const COPY: &str = "copy the rows: CREATE TABLE shop.copy AS FROM shop.orders";
 const LAYOUT: &str = "leave it out, or write PARTITIONED BY (column)";
 const UPSERT: &str = "tables have no keys: use MERGE INTO … WHEN NOT MATCHED THEN INSERT *";
-const SOME_ROWS: &str = "select the partition's columns with the others; to replace rows, DELETE them and then INSERT";
 const CHOOSE: &str = "choose the rows in a subquery: WHERE id IN (SELECT id FROM shop.t ORDER BY id LIMIT 10)";
 
 /// The verb of the statement or none for any, the clause's first words, its name, and the hint.
@@ -20,30 +18,19 @@ const CHOOSE: &str = "choose the rows in a subquery: WHERE id IN (SELECT id FROM
 const CLAUSES: &[(&str, &str, &str, &str)] = &[
     ("", "PIVOT", "PIVOT … ON", "name the values that become columns: FROM t PIVOT (sum(x) FOR kind IN ('a', 'b'))"),
     ("", "UNPIVOT", "UNPIVOT … ON", "write it behind the table: FROM t UNPIVOT (value FOR name IN (jan, feb))"),
-    ("", "USING SAMPLE", "USING SAMPLE", SAMPLE),
-    ("", "SAMPLE", "USING SAMPLE", SAMPLE),
+    ("", "USING SAMPLE", "this form of USING SAMPLE", SAMPLE),
+    ("", "SAMPLE", "this form of USING SAMPLE", SAMPLE),
     ("", "EXCLUDE CURRENT", "EXCLUDE in a frame", FRAME),
     ("", "EXCLUDE GROUP", "EXCLUDE in a frame", FRAME),
     ("", "EXCLUDE TIES", "EXCLUDE in a frame", FRAME),
     ("", "POSITIONAL JOIN", "POSITIONAL JOIN", "number the rows of both sides with row_number(), and join on that"),
-    ("DROP", "CASCADE", "CASCADE", "leave it out, and drop each table and view by a statement of its own"),
-    ("DROP", "RESTRICT", "RESTRICT", "leave it out"),
-    ("DROP", ",", "DROP of several names", "drop each by a statement of its own"),
     ("TRUNCATE", ",", "TRUNCATE of several tables", "empty each by a statement of its own"),
-    ("TRUNCATE", "CASCADE", "CASCADE", "leave it out: tables have no foreign keys"),
-    ("TRUNCATE", "RESTRICT", "RESTRICT", "leave it out: tables have no foreign keys"),
-    ("TRUNCATE", "RESTART IDENTITY", "RESTART IDENTITY", "leave it out: tables have no identity columns"),
-    ("TRUNCATE", "CONTINUE IDENTITY", "CONTINUE IDENTITY", "leave it out: tables have no identity columns"),
     ("TRUNCATE", "PARTITION", "TRUNCATE … PARTITION", "use DELETE FROM … WHERE"),
     ("OPTIMIZE", "ZORDER", "ZORDER BY", "leave it out; or store the rows in order: INSERT OVERWRITE shop.t FROM shop.t ORDER BY day"),
     ("OPTIMIZE", "WHERE", "OPTIMIZE … WHERE", "leave it out: only partitions with small files are rewritten"),
     ("OPTIMIZE", "FULL", "OPTIMIZE … FULL", "leave it out"),
     ("VACUUM", "FULL", "VACUUM … FULL", "leave it out"),
     ("VACUUM", "LITE", "VACUUM … LITE", "leave it out"),
-    ("CREATE", "CLONE", "CLONE", COPY),
-    ("CREATE", "SHALLOW CLONE", "SHALLOW CLONE", COPY),
-    ("CREATE", "DEEP CLONE", "DEEP CLONE", COPY),
-    ("CREATE", "LIKE", "CREATE TABLE … LIKE", "copy the columns: CREATE TABLE shop.copy AS FROM shop.orders LIMIT 0"),
     ("CREATE", "WITH NO DATA", "WITH NO DATA", "end the query with LIMIT 0"),
     ("CREATE", "WITH DATA", "WITH DATA", "leave it out"),
     ("CREATE", "WITH (", "WITH (…)", "properties are set by TBLPROPERTIES ('key' = 'value')"),
@@ -59,8 +46,6 @@ const CLAUSES: &[(&str, &str, &str, &str)] = &[
     ("INSERT", "OR REPLACE", "INSERT OR REPLACE", UPSERT),
     ("INSERT", "OR IGNORE", "INSERT OR IGNORE", UPSERT),
     ("INSERT", "IGNORE", "INSERT IGNORE", UPSERT),
-    ("INSERT", "PARTITION", "INSERT … PARTITION", SOME_ROWS),
-    ("INSERT", "REPLACE WHERE", "REPLACE WHERE", SOME_ROWS),
     ("DELETE", "LIMIT", "DELETE … LIMIT", CHOOSE),
     ("DELETE", "ORDER BY", "DELETE … ORDER BY", CHOOSE),
     ("UPDATE", "LIMIT", "UPDATE … LIMIT", CHOOSE),
@@ -69,14 +54,12 @@ const CLAUSES: &[(&str, &str, &str, &str)] = &[
     ("DELETE", "INNER JOIN", "DELETE … JOIN", "write DELETE FROM shop.t USING other WHERE …"),
     ("UPDATE", "JOIN", "UPDATE … JOIN", "write UPDATE shop.t SET … FROM other WHERE …"),
     ("UPDATE", "INNER JOIN", "UPDATE … JOIN", "write UPDATE shop.t SET … FROM other WHERE …"),
-    ("MERGE", "EVOLUTION", "WITH SCHEMA EVOLUTION", "add the columns first: ALTER TABLE … ADD COLUMN"),
     ("MERGE", "USING (", "USING (columns) in MERGE", "write the condition: ON t.id = s.id"),
     ("MERGE", "BY NAME", "INSERT BY NAME in MERGE", "write INSERT *, which takes the columns by name"),
     ("MERGE", "JOIN", "a join behind USING", "join in a subquery: USING (SELECT …) AS changes"),
     ("LOAD", "INFILE", "LOAD DATA", LOAD_HINT),
     ("LOAD", "LOCAL", "LOAD DATA", LOAD_HINT),
     ("LOAD", "INPATH", "LOAD DATA", LOAD_HINT),
-    ("ALTER", ", ADD", "a second ADD", "list the columns: ADD COLUMNS (a INT, b INT)"),
 ];
 
 /// Returns the name of the clause that `behind` begins with, and a hint. `before` is the statement up to there.

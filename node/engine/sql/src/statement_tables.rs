@@ -60,7 +60,11 @@ pub fn tables_read_by(sql: &str, parameters: &Parameters) -> Vec<String> {
 }
 
 fn changed_folders(statement: &TableStatement) -> Vec<String> {
-    let others = if let TableAction::DropNames(drop) = &statement.action { &drop.others[..] } else { &[] };
+    let others = match &statement.action {
+        TableAction::DropNames(drop) => &drop.others[..],
+        TableAction::CloneTable(clone) => std::slice::from_ref(&clone.source),
+        _ => &[],
+    };
     let names = others.iter().chain([&statement.name]).filter(|name| !crate::is_database_url(&name.folder));
     names.map(|name| name.folder.clone()).collect()
 }

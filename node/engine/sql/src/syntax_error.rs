@@ -103,17 +103,15 @@ mod tests {
     #[test]
     fn a_clause_of_another_dialect_is_refused_by_its_name() {
         for (sql, name) in [
-            ("TRUNCATE s.t CASCADE", "CASCADE"),
+            ("TRUNCATE s.t, s.u", "several tables"),
             ("LOAD DATA INFILE 'a.csv' INTO TABLE s.t", "LOAD DATA"),
             ("SELECT CAST(x AS STRUCT(a BIGINT))", "STRUCT(…)"),
             ("OPTIMIZE s.t ZORDER BY (a)", "ZORDER BY"),
-            ("CREATE TABLE s.t SHALLOW CLONE s.u", "CLONE"),
-            ("CREATE TABLE s.t LIKE s.u", "CREATE TABLE … LIKE"),
+            ("CREATE TABLE s.t (a INT) CLUSTER BY (a)", "CLUSTER BY"),
             ("INSERT OR REPLACE INTO s.t VALUES (1)", "INSERT OR REPLACE"),
             ("CREATE TABLE s.t (a INT) PARTITIONED BY (b INT)", "PARTITIONED BY"),
             ("SELECT * FROM a x POSITIONAL JOIN b y", "POSITIONAL JOIN"),
             ("DELETE FROM s.t LIMIT 1", "LIMIT"),
-            ("MERGE WITH SCHEMA EVOLUTION INTO s.t USING u ON true WHEN MATCHED THEN DELETE", "SCHEMA EVOLUTION"),
             ("SELECT 1 FROM t USING SAMPLE 10 (cluster)", "USING SAMPLE"),
         ] {
             let (what, hint) = told(sql);

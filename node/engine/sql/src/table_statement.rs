@@ -5,6 +5,7 @@
 
 mod alter;
 mod altered_rows;
+mod clone;
 mod columns;
 mod copy_from;
 mod declared_rules;
@@ -14,6 +15,7 @@ mod maintenance;
 mod may_write;
 mod new_values;
 mod parser;
+mod partition_clause;
 mod qualifiers;
 mod row_change;
 mod row_queries;
@@ -31,6 +33,7 @@ use shoal_types::{Error, LiveKind, Result};
 
 pub use self::alter::{AlterTable, Rename, TableChange};
 pub use self::altered_rows::ColumnSource;
+pub use self::clone::CloneTable;
 pub use self::columns::DeclaredColumns;
 pub use self::declared_rules::{DeclaredCheck, DeclaredRules};
 pub use self::live::{CreateLive, LiveBody};
@@ -38,6 +41,7 @@ pub use self::may_write::may_write;
 pub use self::new_values::AssignedColumn;
 pub(crate) use self::parser::is_for_script;
 pub use self::parser::parse_table_statement;
+pub use self::partition_clause::PartitionClause;
 pub use self::row_change::RowChange;
 pub(crate) use self::row_change::is_alias_of_target;
 pub use self::row_queries::{MatchHandling, RowAction, TARGET_TABLE};
@@ -58,6 +62,7 @@ pub struct TableStatement {
 #[derive(Debug, Clone, PartialEq)]
 pub enum TableAction {
     CreateTable(Box<CreateTable>),
+    CloneTable(CloneTable),
     CreateView(Box<CreateView>),
     CreateSchema {
         if_not_exists: bool,
@@ -176,9 +181,19 @@ pub struct CreateView {
 pub struct Insert {
     pub overwrites: bool,
     pub columns: InsertColumns,
+    pub partitions: PartitionClause,
+    /// Whether it says WITH SCHEMA EVOLUTION.
+    pub adds_columns: bool,
     /// Whether it is a COPY of CSV that does not say HEADER.
     pub may_have_header: bool,
     query: Box<Query>,
+}
+
+impl Insert {
+    /// Whether its rows are VALUES.
+    pub fn lists_values(&self) -> bool {
+        matches!(*self.query.body, ast::SetExpr::Values(_))
+    }
 }
 
 /// How the columns of an INSERT's query meet those of the table.
@@ -204,7 +219,7 @@ pub struct CopyTo {
 pub enum QueryPart {
     /// The rows that it writes, or that its view has.
     Rows,
-    /// A row of NULLs with the declared columns.
+    /// A row of NULLs with the declared columns. For a MERGE, the rows of its source.
     Columns,
     /// For each file of [`TARGET_TABLE`] in which rows match: its index, the rows that match, their matches, the rows
     /// that change, and the matches that change them.
@@ -223,6 +238,10 @@ pub enum QueryPart {
     AlteredRows(Vec<ColumnSource>, Vec<Option<AssignedColumn>>),
     /// How often each of these columns of [`TARGET_TABLE`] is NULL.
     NullCounts(Vec<String>),
+    /// For each row of [`TARGET_TABLE`], whether it is in a partition that an INSERT replaces.
+    IsReplaced,
+    /// [`Self::TouchedFiles`], of the rows that a MERGE would change if they had no match.
+    UnmatchedFiles,
 }
 
 impl TableStatement {
@@ -246,7 +265,10 @@ impl TableStatement {
                 (LiveBody::View { query, .. }, QueryPart::Rows) => Some(query.clone()),
                 _ => None,
             },
-            (TableAction::Insert(insert), QueryPart::Rows) => Some(insert.query.clone()),
+            (TableAction::Insert(insert), QueryPart::Rows) => Some(insert.partitions.complete(insert.query.clone())),
+            (TableAction::Insert(insert), QueryPart::IsReplaced) => insert.partitions.is_replaced(&self.name),
+            (TableAction::ChangeRows(change), QueryPart::Columns) => change.source_rows(),
+            (TableAction::ChangeRows(change), QueryPart::UnmatchedFiles) => change.unmatched_files(),
             (TableAction::Copy(copy), QueryPart::Rows) => Some(copy.query.clone()),
             (TableAction::Optimize, QueryPart::Rows) => Some(row_queries::all_rows()),
             (TableAction::ChangeRows(change), QueryPart::TouchedFiles) => Some(change.touched_files(true)),
@@ -259,7 +281,7 @@ impl TableStatement {
             }
             (TableAction::ChangeRows(change), QueryPart::JoinedTables) => Some(change.joined_tables()),
             (TableAction::Insert(insert), QueryPart::AssignedRows(targets)) => {
-                Some(new_values::assigned_rows(insert.query.clone(), targets))
+                Some(new_values::assigned_rows(insert.partitions.complete(insert.query.clone()), targets))
             }
             (TableAction::CreateTable(create), QueryPart::AssignedRows(targets)) => {
                 create.query.clone().map(|query| new_values::assigned_rows(query, targets))

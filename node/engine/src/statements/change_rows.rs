@@ -4,6 +4,7 @@
 //! Both jobs read the same snapshots. A statement that may choose other rows each time skips the first job, and
 //! rewrites all partitions that it reads.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arrow::array::AsArray;
@@ -18,6 +19,8 @@ use shoal_types::{Error, JobPlan, Result};
 use super::request::{ColumnMapping, StatementRequest, rows_in};
 use super::rules::target_definition;
 use super::same_choice::chooses_same_rows;
+use super::schema_evolution;
+use crate::catalog::CatalogTable;
 use crate::planner::{FileSelection, PreparedQuery, Sink};
 use crate::writer::{ReadPartitions, several_matches};
 
@@ -32,6 +35,12 @@ struct TouchedFile {
     changes: i64,
 }
 
+/// Where the rows are that a MERGE changes unless the source has them.
+struct UnmatchedRows {
+    files: BTreeSet<usize>,
+    partitions: ReadPartitions,
+}
+
 /// What becomes of the table's files.
 #[derive(Default)]
 struct FileChanges {
@@ -44,11 +53,13 @@ struct FileChanges {
 }
 
 pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> Result<JobPlan> {
-    let table = request.catalog.table(request.name).await?;
+    let stored = request.catalog.table(request.name).await?;
+    let evolved = Box::pin(schema_evolution::for_merge(request, &stored, change)).await?;
+    let table = evolved.as_ref().unwrap_or(&stored);
     let snapshot = &table.snapshot;
     snapshot.check_writable(change.removes_rows())?;
     let columns: Vec<String> = snapshot.metadata.schema()?.fields().iter().map(|field| field.name().clone()).collect();
-    let target = |only, with_row_ids| Some((&table, FileSelection { only, with_row_ids }));
+    let target = |only, with_row_ids| Some((table, FileSelection { only, with_row_ids }));
     // A wrong statement fails before any row is read, and also if no row matches.
     let definition = target_definition(&snapshot.metadata)?;
     let mut checked =
@@ -64,27 +75,30 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
         true => Some(request.prepare_like(&checked, QueryPart::TouchedFiles, target(None, true)).await?),
         false => None,
     };
+    let unmatched = Box::pin(UnmatchedRows::find(request, table, change, &checked)).await?;
     let mut files = match &search {
         Some(search) if is_repeatable(request, search).await? => {
             let touched = touched_files(request, search).await?;
             if !change.deletes_all_matches() && touched.iter().any(|file| file.changes > file.changed_rows) {
                 return Err(several_matches());
             }
-            FileChanges::of(change, &snapshot.files, &touched)?
+            FileChanges::of(change, &snapshot.files, &touched, &unmatched)?
         }
         Some(search) => {
             // The matches may be the same each time, though the values that the clauses look at are not.
             let matched = request.prepare_like(&checked, QueryPart::MatchedFiles, target(None, true)).await?;
             if change.has_source() && is_repeatable(request, &matched).await? {
-                FileChanges::of(change, &snapshot.files, &touched_files(request, &matched).await?)?
+                FileChanges::of(change, &snapshot.files, &touched_files(request, &matched).await?, &unmatched)?
             } else {
-                let rewritten = read_partitions(request, change, search).await?.files_among(&snapshot.files);
+                let read = request.read_partitions(search).await?.union(unmatched.partitions.clone());
+                let rewritten = read.files_among(&snapshot.files);
                 FileChanges { rewritten, has_several_matches: change.has_source(), ..FileChanges::default() }
             }
         }
         None => FileChanges { searched: snapshot.files.clone(), ..FileChanges::default() },
     };
     let mut transaction = request.begin(change.operation, Some(snapshot), Isolation::ReadsTable);
+    transaction.metadata = evolved.is_some().then(|| snapshot.metadata.clone());
     // A feed takes the rows of a removed file for deleted only in a version without change data.
     let records_changes =
         snapshot.metadata.has_change_data_feed() && (transaction.pending.is_some() || !files.rewritten.is_empty());
@@ -102,7 +116,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     let part = if needs_ids { QueryPart::MergedRows(columns, handling) } else { QueryPart::ChangedRows(columns) };
     let read = [files.rewritten, files.searched].concat();
     let query = request.prepare_like(&checked, part, target(Some(&read), needs_ids)).await?;
-    let partitions = read_partitions(request, change, search.as_ref().unwrap_or(&query)).await?;
+    let partitions = request.read_partitions(search.as_ref().unwrap_or(&query)).await?.union(unmatched.partitions);
     let describe = if change.assigns() { StatementRequest::table_write } else { StatementRequest::table_rewrite };
     let mut write = describe(request, &snapshot.metadata, mapping, transaction, rows_in(&files.emptied))?;
     write.files.records_changes = records_changes;
@@ -110,33 +124,54 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
 }
 
 impl FileChanges {
-    fn of(change: &RowChange, files: &[DataFile], touched: &[TouchedFile]) -> Result<Self> {
-        let mut changes = Self::default();
+    fn of(change: &RowChange, files: &[DataFile], touched: &[TouchedFile], unmatched: &UnmatchedRows) -> Result<Self> {
+        let (mut changes, mut rewritten) = (Self::default(), unmatched.files.clone());
         let needs_all_rows = change.inserts() || change.changes_unmatched_rows();
         for TouchedFile { index, rows, matches, changed_rows, .. } in touched {
             let file = files.get(*index).ok_or_else(|| Error::bug("a row is in no file of its table"))?.clone();
             if change.deletes_all_matches() && !needs_all_rows && file.live_rows == Some(rows.unsigned_abs()) {
                 changes.emptied.push(file);
-            } else if *changed_rows > 0 || change.changes_unmatched_rows() {
+            } else if *changed_rows > 0 || rewritten.contains(index) {
                 changes.has_several_matches |= matches > rows;
-                changes.rewritten.push(file);
+                rewritten.insert(*index);
             } else if change.inserts() {
                 changes.searched.push(file);
             }
         }
-        if change.changes_unmatched_rows() {
-            changes.rewritten = files.to_vec();
-        }
+        changes.rewritten = rewritten.iter().filter_map(|index| files.get(*index).cloned()).collect();
         Ok(changes)
     }
 }
 
-async fn read_partitions(
-    request: &StatementRequest<'_>,
-    change: &RowChange,
-    query: &PreparedQuery,
-) -> Result<ReadPartitions> {
-    if change.changes_unmatched_rows() { Ok(ReadPartitions::All) } else { request.read_partitions(query).await }
+impl UnmatchedRows {
+    async fn find(
+        request: &StatementRequest<'_>,
+        table: &CatalogTable,
+        change: &RowChange,
+        checked: &PreparedQuery,
+    ) -> Result<Self> {
+        if !change.changes_unmatched_rows() {
+            return Ok(Self { files: BTreeSet::new(), partitions: ReadPartitions::NONE });
+        }
+        let all = || Self { files: (0..table.snapshot.files.len()).collect(), partitions: ReadPartitions::All };
+        if !change.limits_unmatched_rows() {
+            return Ok(all());
+        }
+        let found = async {
+            let target = (table, FileSelection { only: None, with_row_ids: true });
+            let search = request.prepare_like(checked, QueryPart::UnmatchedFiles, Some(target)).await?;
+            if !is_repeatable(request, &search).await? {
+                return Ok(all());
+            }
+            let files = touched_files(request, &search).await?.iter().map(|file| file.index).collect();
+            Ok(Self { files, partitions: request.read_partitions(&search).await? })
+        };
+        match found.await {
+            // A condition may name the source, or fail on rows that it is not about.
+            Err(Error::Invalid { .. } | Error::NotFound { .. } | Error::BadData { .. }) => Ok(all()),
+            found => found,
+        }
+    }
 }
 
 /// Whether every plan of a query chooses the same rows.

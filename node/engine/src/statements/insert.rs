@@ -10,6 +10,7 @@ use shoal_types::{Error, Format, JobPlan, LiveDefinition, LiveKind, Result};
 
 use super::request::{ColumnMapping, StatementRequest, find_column, names, rows_in};
 use super::rules::target_definition;
+use super::{partition_overwrite, schema_evolution};
 use crate::catalog::CatalogEntry;
 use crate::live::{RowsWriter, columns_of, intake};
 use crate::planner::{PreparedQuery, Sink};
@@ -18,25 +19,35 @@ use crate::writer::{RowCounts, assign, change_summary};
 pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Result<JobPlan> {
     if let Some(CatalogEntry::Live(live)) = request.catalog.entry(&request.name.folder).await?
         && live.definition.kind == LiveKind::Source
-        && !insert.overwrites
+        && !(insert.overwrites || insert.adds_columns)
+        && insert.partitions.is_empty()
     {
         return Box::pin(append(request, insert, &live.definition)).await;
     }
-    let snapshot = request.catalog.table(request.name).await?.snapshot;
+    let table = request.catalog.table(request.name).await?;
+    let snapshot = &table.snapshot;
+    partition_overwrite::check_clause(request, &snapshot.metadata, &insert.partitions)?;
     snapshot.check_writable(insert.overwrites)?;
     let schema = snapshot.metadata.schema()?;
     let query = prepare_rows(request, insert, target_definition(&snapshot.metadata)?, &schema).await?;
     let given = request.schema_of(&query).await?;
-    let columns = map_columns(request, &insert.columns, &given, &schema)?;
+    let evolved = schema_evolution::for_insert(&snapshot.metadata, insert, &given)?;
+    let metadata = evolved.as_ref().unwrap_or(&snapshot.metadata);
+    let schema = metadata.schema()?;
+    let columns = map_columns(request, insert, &given, &schema)?;
     let query = request.assigned_rows(query, &given, &columns, &schema).await?;
     let isolation = if insert.overwrites { Isolation::ReadsTable } else { Isolation::BlindAppend };
-    let mut transaction = request.begin("WRITE", Some(&snapshot), isolation);
+    let mut transaction = request.begin("WRITE", Some(snapshot), isolation);
+    transaction.metadata.clone_from(&evolved);
     transaction.parameters.insert("mode".into(), if insert.overwrites { "Overwrite" } else { "Append" }.into());
     if insert.overwrites {
         transaction.removed.clone_from(&snapshot.files);
     }
     let deleted = rows_in(&transaction.removed);
-    let write = request.table_write(&snapshot.metadata, columns, transaction, deleted)?;
+    let mut write = request.table_write(metadata, columns, transaction, deleted)?;
+    if insert.overwrites && !insert.partitions.is_empty() {
+        Box::pin(partition_overwrite::narrow(request, &table, &insert.partitions, (&query, &mut write))).await?;
+    }
     request.job(&query, Sink::Write(write.into())).await
 }
 
@@ -45,7 +56,7 @@ async fn append(request: &StatementRequest<'_>, insert: &Insert, source: &LiveDe
     let schema = columns_of(source)?;
     let query = prepare_rows(request, insert, TargetDefinition::default(), &schema).await?;
     let given = request.schema_of(&query).await?;
-    let mapping = map_columns(request, &insert.columns, &given, &schema)?;
+    let mapping = map_columns(request, insert, &given, &schema)?;
     let query = request.assigned_rows(query, &given, &mapping, &schema).await?;
     let answer = request.catalog.planning.evaluate(request.job(&query, Sink::Answer).await?).await;
     let frames = answer.map_err(|error| match error {
@@ -96,16 +107,17 @@ async fn prepare_rows(
 
 fn map_columns(
     request: &StatementRequest<'_>,
-    columns: &InsertColumns,
+    Insert { columns, partitions, .. }: &Insert,
     given: &Schema,
     table: &Schema,
 ) -> Result<ColumnMapping> {
-    let names_of = |schema: &Schema| schema.fields().iter().map(|field| field.name().clone()).collect();
-    let targets: Vec<String> = match columns {
-        InsertColumns::ByPosition => names_of(table),
-        InsertColumns::ByName => names_of(given),
+    let names_of = |schema: &Schema| schema.fields().iter().map(|field| field.name().clone()).collect::<Vec<_>>();
+    let mut targets: Vec<String> = match columns {
+        InsertColumns::ByPosition => names_of(table).into_iter().filter(|name| !partitions.fixes(name)).collect(),
+        InsertColumns::ByName => names_of(given)[..given.fields().len() - partitions.fixed.len()].to_vec(),
         InsertColumns::Listed(listed) => listed.clone(),
     };
+    targets.extend_from_slice(&partitions.fixed);
     if !targets.is_empty() && targets.len() != given.fields().len() {
         return Err(Error::invalid(
             format!(

@@ -107,6 +107,7 @@ fn commits(action: &TableAction) -> bool {
         TableAction::CreateTable(_)
             | TableAction::Insert(_)
             | TableAction::ChangeRows(_)
+            | TableAction::CloneTable(_)
             | TableAction::Alter(_)
             | TableAction::Comment { .. }
             | TableAction::Optimize

@@ -152,6 +152,7 @@ impl<'a> StatementRequest<'a> {
             deleted,
             keeps_other_partitions: false,
             read: ReadPartitions::All,
+            confined_to: None,
         };
         Ok(WritePlan::new(files, destination, false))
     }

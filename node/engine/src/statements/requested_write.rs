@@ -199,7 +199,11 @@ fn kept_metadata(
 }
 
 /// Refuses partition columns whose values writers spell differently, since partitions are matched by that text.
-fn check_comparable(request: &StatementRequest<'_>, metadata: &TableMetadata, schema: &Schema) -> Result<()> {
+pub(super) fn check_comparable(
+    request: &StatementRequest<'_>,
+    metadata: &TableMetadata,
+    schema: &Schema,
+) -> Result<()> {
     for name in &metadata.partition_columns {
         let of = schema.field(request.column(schema, name)?).data_type();
         if !of.is_string() && !of.is_integer() && !matches!(of, DataType::Date32 | DataType::Boolean) {

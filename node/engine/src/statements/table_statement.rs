@@ -6,8 +6,8 @@ use shoal_types::{JobPlan, QuerySource, Result};
 use super::request::StatementRequest;
 use super::upkeep::{Writer, keep_table};
 use super::{
-    alter, change_rows, copy, create_live, create_table, create_view, drop, drop_cascade, history, insert, optimize,
-    rename, repeated, restore, show_create, transaction, undrop, vacuum,
+    alter, change_rows, clone_table, copy, create_live, create_table, create_view, drop, drop_cascade, history, insert,
+    optimize, rename, repeated, restore, show_create, transaction, undrop, vacuum,
 };
 use crate::catalog::Catalog;
 
@@ -42,6 +42,7 @@ pub(super) async fn plan(
     }
     match &statement.action {
         TableAction::CreateTable(create) => Box::pin(create_table::plan(request, create)).await,
+        TableAction::CloneTable(clone) => Box::pin(clone_table::plan(request, clone)).await,
         TableAction::CreateView(create) => Box::pin(create_view::view(request, create)).await,
         TableAction::CreateSchema { if_not_exists } => create_view::schema(request, *if_not_exists).await,
         TableAction::Insert(insert) => Box::pin(insert::plan(request, insert)).await,

@@ -66,6 +66,12 @@ async fn a_statement_that_is_planned_again_has_one_effect_and_one_answer() {
         "CREATE OR REPLACE TABLE shop.t (k INT)",
         "CREATE SCHEMA other",
         "DROP SCHEMA other",
+        "CREATE TABLE more.a CLONE shop.t VERSION AS OF 1",
+        "ALTER TABLE more.a RENAME n TO k",
+        "ALTER TABLE more.a RENAME TO b",
+        "CREATE VIEW more.v AS FROM more.b",
+        "ALTER VIEW more.v RENAME TO w",
+        "DROP SCHEMA more CASCADE",
     ];
     let mut answers = Vec::new();
     for (job, sql) in (1..).zip(statements) {

@@ -133,3 +133,39 @@ async fn an_insert_that_reads_its_table_by_any_name_is_no_blind_append() {
         assert_eq!(conflicts(&insert, "DELETE FROM shop.t WHERE p = 2").await, expected, "{source}");
     }
 }
+
+#[tokio::test]
+async fn a_change_of_some_partitions_conflicts_only_there_and_one_of_columns_everywhere() {
+    let merge = "MERGE INTO shop.t USING (SELECT 9 AS n) s ON t.n = s.n AND p = 1 \
+                 WHEN NOT MATCHED BY SOURCE AND p = 1 THEN DELETE";
+    for late in ["INSERT OVERWRITE shop.t PARTITION (p = 1) SELECT 9", merge] {
+        assert!(!conflicts(late, "DELETE FROM shop.t WHERE p = 2").await, "{late}");
+        assert!(conflicts(late, "UPDATE shop.t SET p = 1 WHERE p = 2").await, "{late}");
+    }
+    let (insert, alter) = ("INSERT INTO shop.t VALUES (3, 3)", "ALTER TABLE shop.t RENAME n TO m");
+    assert!(conflicts(alter, insert).await && conflicts(insert, alter).await);
+    assert!(conflicts(insert, "ALTER TABLE shop.t RENAME TO u").await);
+}
+
+#[tokio::test]
+async fn a_commit_that_stops_within_a_rename_is_finished_by_its_repeat() {
+    let stop_after = async |calls: usize| {
+        let (mesh, mut session) = (Mesh::new(1), shoal_sql::Session::default());
+        mesh.sql("CREATE TABLE s.a AS SELECT 1 AS n").await.unwrap();
+        let change = calls.is_multiple_of(2).then_some("ALTER TABLE s.b ADD m INT");
+        for sql in ["BEGIN", "ALTER TABLE s.a RENAME TO b"].into_iter().chain(change) {
+            mesh.sql_in(&mut session, sql).await.unwrap();
+        }
+        mesh.fail_after(calls);
+        let is_stopped = mesh.sql_in(&mut session.clone(), "COMMIT").await.is_err();
+        mesh.fail_after(1 << 30);
+        mesh.sql_in(&mut session, "COMMIT").await.unwrap();
+        assert_eq!(value(&mesh, "SELECT n FROM s.b VERSION AS OF 0").await, "1");
+        assert_eq!(mesh.sql("DESCRIBE s.b").await.unwrap().rows(), 1 + change.iter().len());
+        assert!(mesh.names().iter().all(|name| name.starts_with("s/b/")), "{calls}: {:?}", mesh.names());
+        is_stopped
+    };
+    // All at once, since each waits for the rename that it has interrupted.
+    let stopped = futures::future::join_all((0..230).step_by(7).map(|calls| Box::pin(stop_after(calls)))).await;
+    assert!(stopped.contains(&true) && stopped.last() == Some(&false));
+}

@@ -74,7 +74,10 @@ pub(super) async fn commit(
     let store = runner.io.table_store().ok_or_else(|| external(Error::bug("a task has no store for tables")))?;
     let folder = &write.files.folder;
     match &write.destination {
-        WriteDestination::Table { name, transaction, deleted, keeps_other_partitions, read } => {
+        WriteDestination::Table { name, transaction, deleted, keeps_other_partitions, read, confined_to } => {
+            if let Some(partitions) = confined_to {
+                files.iter().try_for_each(|it| partitions.require(&it.file.partition_values, context))?;
+            }
             let replaced = keeps_other_partitions.then(|| WrittenPartitions::of(&files));
             let narrowed = replaced.as_ref().map(|replaced| replaced.narrow(transaction));
             let was_read = |values: &PartitionValues| {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringArray};
+use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions, StringArray};
 use arrow::compute::{CastOptions, cast_with_options};
 use arrow::datatypes::{FieldRef, Schema};
 use bytes::Bytes;
@@ -15,9 +15,10 @@ use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext
 use datafusion::physical_expr::create_physical_expr;
 use datafusion_proto::bytes::Serializeable;
 use serde::{Deserialize, Serialize};
+use shoal_arrow::error::external;
 use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_delta::{DataFile, PartitionValues, Snapshot};
-use shoal_types::Result;
+use shoal_types::{Error, Result};
 
 use crate::session::functions;
 
@@ -42,27 +43,13 @@ impl ReadPartitions {
 
     /// The partitions that pass a condition on these columns.
     pub(crate) fn matching(columns: &Schema, condition: &Expr) -> Self {
-        match (encode_schema(columns), condition.to_bytes()) {
-            (Ok(columns), Ok(condition)) => {
-                Self::Matching(vec![PartitionCondition { columns, condition, physical_names: BTreeMap::new() }])
-            }
-            _ => Self::All,
-        }
+        PartitionCondition::new(columns, condition).map_or(Self::All, |condition| Self::Matching(vec![condition]))
     }
 
     /// Lets the conditions find their columns in a table with column mapping.
-    pub(crate) fn in_table(mut self, table: &Snapshot) -> Result<Self> {
-        let (schema, physical) = (table.metadata.schema()?, table.metadata.physical_schema(table.column_mapping()?)?);
-        let names = schema
-            .fields()
-            .iter()
-            .zip(physical.fields())
-            .map(|(it, stored)| (it.name().clone(), stored.name().clone()));
-        let names: BTreeMap<_, _> = names.filter(|(name, _)| table.metadata.partition_columns.contains(name)).collect();
-        if let Self::Matching(conditions) = &mut self {
-            conditions.iter_mut().for_each(|condition| condition.physical_names.clone_from(&names));
-        }
-        Ok(self)
+    pub(crate) fn in_table(self, table: &Snapshot) -> Result<Self> {
+        let Self::Matching(conditions) = self else { return Ok(self) };
+        conditions.into_iter().map(|it| it.in_table(table)).collect::<Result<_>>().map(Self::Matching)
     }
 
     pub(crate) fn union(self, other: Self) -> Self {
@@ -92,6 +79,45 @@ impl ReadPartitions {
 }
 
 impl PartitionCondition {
+    pub(crate) fn new(columns: &Schema, condition: &Expr) -> DfResult<Self> {
+        Ok(Self { columns: encode_schema(columns)?, condition: condition.to_bytes()?, physical_names: BTreeMap::new() })
+    }
+
+    /// Lets the condition find its columns in a table with column mapping.
+    pub(crate) fn in_table(self, table: &Snapshot) -> Result<Self> {
+        let (schema, physical) = (table.metadata.schema()?, table.metadata.physical_schema(table.column_mapping()?)?);
+        let names = schema
+            .fields()
+            .iter()
+            .zip(physical.fields())
+            .map(|(it, stored)| (it.name().clone(), stored.name().clone()));
+        Ok(Self {
+            physical_names: names.filter(|(name, _)| table.metadata.partition_columns.contains(name)).collect(),
+            ..self
+        })
+    }
+
+    /// Like [`ReadPartitions::files_among`], and fails if a partition cannot be judged.
+    pub(crate) fn files_among(&self, files: &[DataFile]) -> DfResult<Vec<DataFile>> {
+        let context = functions().task_ctx();
+        let mut judged: BTreeMap<_, _> = files.iter().map(|file| (&file.partition_values, false)).collect();
+        for (values, passes) in &mut judged {
+            *passes = self.passes(values, &context)?;
+        }
+        Ok(files.iter().filter(|file| judged[&file.partition_values]).cloned().collect())
+    }
+
+    /// Refuses new rows in a partition that does not pass.
+    pub(super) fn require(&self, values: &PartitionValues, context: &TaskContext) -> DfResult<()> {
+        if self.passes(values, context)? {
+            return Ok(());
+        }
+        let shown: Vec<_> =
+            values.iter().map(|(name, it)| format!("{name} = {}", it.as_deref().unwrap_or("NULL"))).collect();
+        let what = format!("a new row is outside the partitions that are replaced: ({})", shown.join(", "));
+        Err(external(Error::invalid(what, "nothing was changed; leave such rows out, or widen the condition")))
+    }
+
     fn passes(&self, values: &PartitionValues, context: &TaskContext) -> DfResult<bool> {
         let schema = decode_schema(&self.columns)?;
         let column = |field: &FieldRef| -> DfResult<ArrayRef> {
@@ -102,7 +128,8 @@ impl PartitionCondition {
             Ok(cast_with_options(&text, field.data_type(), &CastOptions { safe: false, ..Default::default() })?)
         };
         let columns = schema.fields().iter().map(column).collect::<DfResult<_>>()?;
-        let partition = RecordBatch::try_new(Arc::clone(&schema), columns)?;
+        let one_row = RecordBatchOptions::new().with_row_count(Some(1));
+        let partition = RecordBatch::try_new_with_options(Arc::clone(&schema), columns, &one_row)?;
         let (condition, schema) = (Expr::from_bytes_with_ctx(&self.condition, context)?, DFSchema::try_from(schema)?);
         let condition =
             create_physical_expr(&condition, &schema, &ExecutionProps::new(), &PhysicalPlanningContext::default())?;

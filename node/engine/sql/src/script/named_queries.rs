@@ -96,7 +96,13 @@ impl NamedQueries {
     pub fn take_write(&mut self, statement: &ScriptStatement) -> Result<Option<TableWrite>> {
         if !statement.names_query() {
             let write = (!self.copies.is_empty()).then(|| TableWrite::of(statement)).flatten();
-            return Ok(write.filter(|write| !write.is_path && self.copies.get(&write.name) == Some(&true)));
+            return match write.filter(|write| !write.is_path && self.copies.get(&write.name) == Some(&true)) {
+                Some(write) if write.renames_table() => Err(Error::invalid(
+                    format!("{} is a temporary table of this script, and cannot be renamed", write.name),
+                    "copy it by CREATE TEMP TABLE … AS FROM, and drop it",
+                )),
+                write => Ok(write),
+            };
         }
         match NameStatement::parse(statement)? {
             NameStatement::Declare { write, replaces, if_not_exists }

@@ -12,7 +12,7 @@ use super::{Cursor, KEEP_SPELLINGS, ScriptStatement};
 use crate::dialect::ShoalDialect;
 use crate::table_name::quoted_text;
 use crate::table_statement::is_alias_of_target;
-use crate::words::{is_word, take_words};
+use crate::words::{is_word, leading_words, take_words};
 
 /// A statement that writes a table whose name has one part.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,10 +42,16 @@ impl TableWrite {
         Self { creates: true, before: "CREATE TABLE ".into(), behind, ..self.clone() }
     }
 
+    pub(super) fn renames_table(&self) -> bool {
+        let words: Vec<_> = leading_words(&self.behind, 2).into_iter().map(|(word, _)| word).collect();
+        words == ["RENAME", "TO"] || words == ["SET", "SCHEMA"] && self.before.to_uppercase().contains("ALTER")
+    }
+
     /// Recognizes a statement that changes the rows or columns of such a table, or drops it.
     pub(super) fn of(statement: &ScriptStatement) -> Option<Self> {
         const VERBS: [&str; 8] = ["INSERT", "DELETE", "TRUNCATE", "UPDATE", "MERGE", "ALTER", "DROP", "COPY"];
-        const BEFORE_NAME: [&str; 6] = ["OVERWRITE", "INTO", "FROM", "TABLE", "VIEW", "IF EXISTS"];
+        const BEFORE_NAME: [&str; 7] =
+            ["WITH SCHEMA EVOLUTION", "OVERWRITE", "INTO", "FROM", "TABLE", "VIEW", "IF EXISTS"];
         let sql = &statement.sql;
         let tokens = Tokenizer::new(&ShoalDialect, sql).tokenize_with_location().ok()?;
         let parser = &mut Parser::new(&ShoalDialect).with_tokens_with_locations(tokens);

@@ -54,7 +54,7 @@ pub(super) fn null_counts(name: &TableName, columns: &[String]) -> Box<Query> {
     from_target(name, columns.iter().enumerate().map(|(at, of)| named(nulls(of), format!("__shoal_{at}"))).collect())
 }
 
-fn from_target(name: &TableName, items: Vec<SelectItem>) -> Box<Query> {
+pub(super) fn from_target(name: &TableName, items: Vec<SelectItem>) -> Box<Query> {
     let target = table(ObjectName::from(vec![quoted(TARGET_TABLE)]), None, Some(alias(qualifier(name))));
     select(items, vec![alone(target)], None, Vec::new())
 }

@@ -86,7 +86,14 @@ impl StatementParser {
             false => InsertColumns::Listed(values_of(listed)),
         };
         let may_have_header = format == "csv" && !is_postgres && !has(&["HEADER"]);
-        Ok(Insert { overwrites: false, columns, may_have_header, query })
+        Ok(Insert {
+            overwrites: false,
+            partitions: Default::default(),
+            adds_columns: false,
+            columns,
+            may_have_header,
+            query,
+        })
     }
 
     /// Reads the rest of a COPY.

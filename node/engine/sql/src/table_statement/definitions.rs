@@ -46,6 +46,7 @@ impl StatementParser {
         }
         let name = self.new_name(is_temporary)?;
         let action = match kind {
+            "TABLE" if let Some(clone) = self.cloned_table(if_exists)? => TableAction::CloneTable(clone),
             "TABLE" => TableAction::CreateTable(Box::new(self.table_definition(if_exists)?)),
             "VIEW" => TableAction::CreateView(Box::new(self.view_definition(if_exists)?)),
             _ => TableAction::CreateView(Box::new(self.external_table_definition(if_exists)?)),

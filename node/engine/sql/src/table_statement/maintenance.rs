@@ -5,7 +5,8 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use super::TableAction;
 use super::parser::{ParseResult, StatementParser, refuse};
 use crate::table_name::{TableName, is_bare};
-use crate::time_travel::{AS_OF_ARGUMENT, version_of};
+use crate::time_travel::{AS_OF_ARGUMENT, TableVersion, version_of};
+use crate::words::is_word;
 
 const UNITS_MS: [(&str, f64); 3] = [("MINUTE", 60_000.0), ("HOUR", 3_600_000.0), ("DAY", 86_400_000.0)];
 
@@ -40,19 +41,29 @@ impl StatementParser {
         }
     }
 
-    /// `RESTORE [TABLE] name [TO] VERSION AS OF n`. Its clause has become an argument among the tokens.
+    /// `RESTORE [TABLE] name [TO] VERSION AS OF n`.
     pub(super) fn restore(&mut self) -> ParseResult<(TableName, TableAction)> {
         let name = self.table_name()?;
         self.take("TO");
-        if !(self.inner.consume_token(&Token::LParen) && self.take(AS_OF_ARGUMENT)) {
+        let Some(version) = self.version_clause()? else {
             let hint =
                 "say TO VERSION AS OF 3, or TO TIMESTAMP AS OF '2026-01-31 12:00:00'; DESCRIBE HISTORY lists them";
             return refuse("RESTORE needs a version, as a constant", hint);
+        };
+        Ok((name, TableAction::Restore(version)))
+    }
+
+    /// `VERSION AS OF n` or its like, if that comes next. It has become an argument among the tokens.
+    pub(super) fn version_clause(&mut self) -> ParseResult<Option<TableVersion>> {
+        if !is_word(&self.inner.peek_nth_token_ref(1).token, AS_OF_ARGUMENT) {
+            return Ok(None);
         }
+        self.inner.expect_token(&Token::LParen)?;
+        self.expect(AS_OF_ARGUMENT)?;
         self.inner.expect_token(&Token::RArrow)?;
         let version = version_of(&self.inner.parse_value()?.value)?;
         self.inner.expect_token(&Token::RParen)?;
-        Ok((name, TableAction::Restore(version)))
+        Ok(Some(version))
     }
 
     /// `FSCK REPAIR TABLE name [DRY RUN]`.

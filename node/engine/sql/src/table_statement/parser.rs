@@ -13,7 +13,9 @@ use shoal_types::{Error, Result};
 use super::live::take_emit_clause;
 use super::new_values::prepare_values;
 use super::tree::{all_of, named, number, select, table, under};
-use super::{CopyTo, Dependents, DropKind, DropNames, Insert, InsertColumns, TableAction, TableStatement};
+use super::{
+    CopyTo, Dependents, DropKind, DropNames, Insert, InsertColumns, PartitionClause, TableAction, TableStatement,
+};
 use crate::database_url::{is_database_url, refuse_database_url};
 use crate::dialect::ShoalDialect;
 use crate::limits::{self, checked};
@@ -203,11 +205,13 @@ impl StatementParser {
     }
 
     fn insert(&mut self) -> ParseResult<(TableName, TableAction)> {
-        let overwrites = self.take("OVERWRITE");
+        let (adds_columns, overwrites) = (self.take("WITH SCHEMA EVOLUTION"), self.take("OVERWRITE"));
         if !self.take("INTO") && !overwrites {
             self.expect("INTO")?;
         }
         let name = self.table_name()?;
+        let mut partitions = PartitionClause::default();
+        self.partition_clause(&mut partitions)?;
         let listed =
             self.inner.maybe_parse(|parser| parser.parse_parenthesized_column_list(IsOptional::Mandatory, false))?;
         let columns = match listed {
@@ -218,6 +222,8 @@ impl StatementParser {
                 InsertColumns::ByPosition
             }
         };
+        self.partition_clause(&mut partitions)?;
+        let overwrites = overwrites || partitions.condition.is_some();
         let (columns, mut query) = match columns == InsertColumns::ByPosition && self.take("DEFAULT VALUES") {
             true => (InsertColumns::Listed(Vec::new()), select(vec![named(number(1), "row")], vec![], None, vec![])),
             false => (columns, self.query()?),
@@ -227,7 +233,8 @@ impl StatementParser {
                 prepare_values(values.rows.iter_mut().filter_map(|row| row.get_mut(at)).collect());
             }
         }
-        Ok((name, TableAction::Insert(Box::new(Insert { overwrites, may_have_header: false, columns, query }))))
+        let insert = Insert { overwrites, may_have_header: false, columns, partitions, adds_columns, query };
+        Ok((name, TableAction::Insert(Box::new(insert))))
     }
 
     fn drop(&mut self) -> ParseResult<(TableName, TableAction)> {

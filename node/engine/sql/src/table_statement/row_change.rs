@@ -20,6 +20,8 @@ use crate::words::is_word;
 pub struct RowChange {
     /// The statement's verb, for the table's history.
     pub operation: &'static str,
+    /// Whether it says WITH SCHEMA EVOLUTION.
+    pub adds_columns: bool,
     pub(super) with: Option<With>,
     /// The name by which expressions refer to the table.
     pub(super) target: Ident,
@@ -79,6 +81,21 @@ impl RowChange {
     /// Whether it gives rows new values.
     pub fn assigns(&self) -> bool {
         self.clauses.iter().any(|clause| matches!(clause.effect, ClauseEffect::Assign(_)))
+    }
+
+    /// Whether all its clauses about such rows have a condition.
+    pub fn limits_unmatched_rows(&self) -> bool {
+        self.clauses.iter().all(|clause| clause.rows != ClauseRows::OnlyInTarget || clause.condition.is_some())
+    }
+
+    /// Whether a clause gives a value to the column of this name, or has `*`.
+    pub fn assigns_column(&self, column: &str) -> bool {
+        self.clauses.iter().any(|clause| match &clause.effect {
+            ClauseEffect::Assign(NewValues::ByName(values)) => {
+                values.iter().any(|(name, _)| name.to_lowercase() == column.to_lowercase())
+            }
+            effect => *effect == ClauseEffect::Assign(NewValues::FromSource),
+        })
     }
 
     /// Whether it adds rows.
@@ -160,6 +177,7 @@ impl StatementParser {
     }
 
     pub(super) fn merge(&mut self) -> ParseResult<(TableName, TableAction)> {
+        let adds_columns = self.take("WITH SCHEMA EVOLUTION");
         let merge = checked(self.inner.parse_merge(self.inner.get_current_token().clone())?)?;
         let TableFactor::Table { name, alias, args: None, .. } = &merge.table else {
             return refuse("MERGE writes into a table", MERGE);
@@ -172,7 +190,7 @@ impl StatementParser {
         let clauses =
             merge.clauses.into_iter().map(|clause| merge_clause(clause, &target)).collect::<ParseResult<_>>()?;
         let change = self.row_change("MERGE", &target, Some((merge.source, *merge.on)), clauses);
-        Ok((name, change.with_distinct_names(&target)?))
+        Ok((name, RowChange { adds_columns, ..change }.with_distinct_names(&target)?))
     }
 
     /// The table that is changed, and the name that qualifies its columns.
@@ -196,6 +214,7 @@ impl StatementParser {
     ) -> RowChange {
         RowChange {
             operation,
+            adds_columns: false,
             with: self.with.take(),
             target: last_of(target),
             source,

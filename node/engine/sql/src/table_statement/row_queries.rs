@@ -115,6 +115,19 @@ impl RowChange {
         of_files(of(FILE), counts, derived(rows), None)
     }
 
+    /// The search of a DELETE that has the conditions of all clauses NOT MATCHED BY SOURCE.
+    pub(super) fn unmatched_files(&self) -> Option<Box<Query>> {
+        let unmatched = self.clauses.iter().filter(|clause| clause.rows == ClauseRows::OnlyInTarget);
+        let conditions = unmatched.map(|clause| Expr::Nested(Box::new(clause.condition.clone().unwrap_or_else(truth))));
+        let condition = Some(conditions.reduce(|one, other| binary(one, BinaryOperator::Or, other))?);
+        let clauses = vec![ChangeClause { rows: ClauseRows::Matched, condition, effect: ClauseEffect::Delete }];
+        Some(Self { source: None, clauses, ..self.clone() }.touched_files(true))
+    }
+
+    pub(super) fn source_rows(&self) -> Option<Box<Query>> {
+        self.source.as_ref().map(|(source, _)| under(self.with.as_ref(), all_of(source.clone(), None)))
+    }
+
     /// `SELECT 1 FROM target, using WHERE condition`, where a column that two of the tables have is ambiguous.
     pub(super) fn joined_tables(&self) -> Box<Query> {
         let from = [alone(self.target_table())].into_iter().chain(self.using.iter().cloned()).collect();

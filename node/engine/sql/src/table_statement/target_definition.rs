@@ -46,7 +46,7 @@ impl TargetDefinition {
             insert.read_header();
         }
         let SetExpr::Values(values) = insert.query.body.as_mut() else { return Ok(()) };
-        for (place, column) in self.columns.iter().enumerate() {
+        for (place, column) in self.columns.iter().filter(|it| !insert.partitions.fixes(&it.name)).enumerate() {
             let place = match &insert.columns {
                 InsertColumns::Listed(names) => names.iter().position(|name| column.is_named(name)),
                 InsertColumns::ByPosition => Some(place),

@@ -9,7 +9,7 @@ fn parse(sql: &str) -> Result<Option<TableStatement>> {
     parse_table_statement(sql, &Parameters::default())
 }
 
-const STATEMENTS: [&str; 21] = [
+const STATEMENTS: [&str; 32] = [
     "CREATE OR REPLACE TABLE s.t ( a INT NOT NULL COMMENT 'x' , b TEXT ) USING DELTA PARTITIONED BY ( b ) AS FROM u",
     "CREATE VIEW IF NOT EXISTS s.t ( a ) COMMENT 'x' AS SELECT 1",
     "CREATE EXTERNAL TABLE s.t ( a INT ) STORED AS CSV LOCATION 'x/*.csv' OPTIONS ( delim => ';' )",
@@ -31,6 +31,17 @@ const STATEMENTS: [&str; 21] = [
     "CREATE SINK s.t FROM s.u WITH ( connector = 'http' , 'a.b' = true )",
     "DROP MATERIALIZED VIEW IF EXISTS s.t CASCADE",
     "COPY ( FROM u WHERE a ) TO 'shoal://s/t/' ( FORMAT csv , HEADER , PARTITION_BY ( a , b ) )",
+    "ALTER VIEW IF EXISTS s.t RENAME TO u",
+    "ALTER TABLE s.t SET SCHEMA u",
+    "ALTER TABLE s.t RENAME a TO b , DROP COLUMN IF EXISTS c , ALTER d TYPE INT USING d + 1 , ALTER e SET NOT NULL",
+    "DROP VIEW s.t , s.u CASCADE",
+    "TRUNCATE s.t CASCADE",
+    "CREATE TABLE s.t SHALLOW CLONE s.u VERSION AS OF 3",
+    "CREATE TABLE s.t LIKE s.u",
+    "CREATE TABLE s.t ( LIKE s.u INCLUDING ALL )",
+    "INSERT OVERWRITE s.t PARTITION ( a = 1 , b ) ( c , b ) VALUES ( 1 , 2 )",
+    "INSERT WITH SCHEMA EVOLUTION INTO s.t BY NAME REPLACE WHERE a = 1 FROM u",
+    "MERGE WITH SCHEMA EVOLUTION INTO s.t USING u ON true WHEN MATCHED THEN DELETE",
 ];
 
 #[test]

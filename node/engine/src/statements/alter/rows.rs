@@ -1,15 +1,20 @@
 //! What an `ALTER TABLE` does with the rows: it writes them anew, or checks that they fit the new definition.
 
+use std::sync::Arc;
+
 use arrow::array::AsArray;
 use arrow::datatypes::{FieldRef, Int64Type};
+use datafusion::common::tree_node::TreeNode;
+use datafusion::logical_expr::LogicalPlan;
 use shoal_arrow::answer_reader::read_frames;
 use shoal_delta::{Isolation, TableMetadata};
 use shoal_sql::{AssignedColumn, ColumnSource, QueryPart};
+use shoal_tables::snapshot::ByteSource;
 use shoal_types::{Error, JobPlan, Result};
 
 use super::draft::TableDraft;
 use crate::catalog::CatalogTable;
-use crate::planner::{FileSelection, Sink};
+use crate::planner::{FileSelection, PreparedQuery, Sink};
 use crate::statements::request::{ColumnMapping, StatementRequest};
 use crate::writer::{JudgedRows, RowRule, RowRules};
 
@@ -32,6 +37,7 @@ pub(super) async fn rewrite(
     let targets = schema.fields().iter().zip(&draft.sources).map(target).collect();
     let part = QueryPart::AlteredRows(draft.sources.clone(), targets);
     let query = request.prepare(part, Some((table, FileSelection::default()))).await?;
+    check_row_by_row(request, &query).await?;
     let mut transaction = request.begin(operation, Some(&table.snapshot), Isolation::Replaces);
     transaction.removed.clone_from(&table.snapshot.files);
     transaction.metadata = Some(draft.metadata.clone());
@@ -83,6 +89,16 @@ pub(super) async fn check_defaults(table: &CatalogTable, draft: &TableDraft<'_>)
     let mut changed = RowRules::of(&draft.metadata, |at| old.contains(&new[at]))?;
     changed.rules.retain(|rule| matches!(rule, RowRule::Default(..) | RowRule::Lengths(..)));
     changed.validate(&*draft.metadata.schema()?).await
+}
+
+/// Refuses a USING that would change the number of rows.
+async fn check_row_by_row(request: &StatementRequest<'_>, query: &PreparedQuery) -> Result<()> {
+    let source = ByteSource::Planning(Arc::clone(request.catalog.planning));
+    let (_, _, plan) = Box::pin(request.catalog.planner.logical_plan(query, source, None)).await?;
+    if plan.exists(|node| Ok(matches!(node, LogicalPlan::Aggregate(_) | LogicalPlan::Unnest(_)))).unwrap_or(true) {
+        return Err(Error::invalid("USING must give one value for each row", "leave out aggregates and unnest"));
+    }
+    Ok(())
 }
 
 /// Fails if a column that becomes NOT NULL has a NULL. Returns whether any becomes so.

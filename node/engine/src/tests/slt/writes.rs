@@ -134,3 +134,18 @@ async fn macros_expand_without_mixing_up_names() {
 async fn samples_have_their_size_and_follow_their_seed() {
     run("samples.slt").await;
 }
+
+#[tokio::test]
+async fn tables_are_renamed_cloned_and_dropped_with_their_views() {
+    run("rename_drop.slt").await;
+}
+
+#[tokio::test]
+async fn columns_change_in_one_version() {
+    run("alter_columns.slt").await;
+}
+
+#[tokio::test]
+async fn an_overwrite_of_partitions_leaves_the_others() {
+    run("overwrite_partitions.slt").await;
+}
