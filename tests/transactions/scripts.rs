@@ -41,6 +41,8 @@ fn a_script_that_fails_or_is_cancelled_stops_and_leaves_its_transaction_undone()
         found["id"].as_str().map(str::to_owned)
     });
     peer.ok(&["job", "cancel", &id]);
-    assert!(error_of(&id).contains("cancelled") && error_of(&statement).contains("cancelled"));
+    assert!(error_of(&id).contains("cancelled"));
+    let state = || peer.json(&["job", "show", &statement, "--json"])["state"].clone();
+    wait("the statement to be cancelled", || (state() == "cancelled").then_some(()));
     assert_eq!(rows(peer, ROWS), json!([[1]]));
 }

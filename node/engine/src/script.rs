@@ -90,7 +90,7 @@ impl ScriptRun<'_> {
             }
             if !only_reads {
                 let what = format!("it is done, but its answer has more than {COPIED_BYTES_MAX} bytes");
-                return Err(Error::invalid(what, "find its own job with shoal jobs, and say: shoal job result ID"));
+                return Err(Error::invalid(what, "find its own job with shoal job ls, and say: shoal job result ID"));
             }
         }
         plan_source(self.planner, self.session.source(&last.sql, None)?, task_memory_bytes, self.planning).await

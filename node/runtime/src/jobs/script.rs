@@ -30,6 +30,9 @@ const ANSWER_BYTES_MAX: usize = 8 << 20;
 const TRIES: u32 = 5;
 const PAUSE: Duration = Duration::from_secs(1);
 
+/// The pause between looks at a script whose end is being recorded.
+const ENDING_PAUSE: Duration = Duration::from_millis(50);
+
 type FramesReply = oneshot::Sender<Result<Vec<Bytes>>>;
 
 pub(super) fn is_script(work: &JobWork) -> bool {
@@ -99,11 +102,24 @@ impl Jobs {
         }
         // A peer that stops must not fail the script. Its successor joins the statement.
         reply.cancellation().await;
-        let state = self.find(script.id).await.map(|it| it.summary.state);
-        if let (Some(job), Ok(JobState::Cancelled | JobState::Failed(_))) = (job, state)
+        if let Some(job) = job
+            && self.has_ended_early(script.id).await
             && let Err(error) = self.cancel_anywhere(job).await
         {
             tracing::warn!(%error, %job, "a statement goes on although its script has ended");
+        }
+    }
+
+    /// Whether a script that is no longer planned has ended, and not gone to a successor. An end shows only once it is
+    /// recorded, so this waits while the coordinator is still here.
+    async fn has_ended_early(&self, script: JobId) -> bool {
+        loop {
+            let is_here = self.coordinator_of(script).is_some() && !self.is_stopping();
+            match self.details(script).await.map(|it| it.summary.state) {
+                Some(JobState::Cancelled | JobState::Failed(_)) => return true,
+                _ if is_here => self.ports.clock.sleep(ENDING_PAUSE).await,
+                _ => return false,
+            }
         }
     }
 
