@@ -129,6 +129,11 @@ impl Mesh {
         self.objects.fail_after(calls);
     }
 
+    /// Calls that failure off, and returns whether it has come.
+    pub(super) fn end_failure(&self) -> bool {
+        self.objects.failing_call.swap(0, Ordering::SeqCst) <= self.objects.calls.load(Ordering::SeqCst)
+    }
+
     pub(super) fn names(&self) -> Vec<String> {
         self.objects.names()
     }

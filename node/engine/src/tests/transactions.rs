@@ -55,15 +55,14 @@ async fn a_commit_that_stops_at_any_call_is_finished_by_its_repeat() {
         let (mesh, _, session) = before_commit().await;
         mesh.fail_after(calls);
         let is_stopped = mesh.sql_in(&mut session.clone(), "COMMIT").await.is_err();
-        mesh.fail_after(1 << 30);
+        let has_failed = mesh.end_failure();
         if is_stopped {
             let error = mesh.sql_in(&mut session.clone(), "ROLLBACK").await.err().unwrap();
             assert!(error.to_string().contains("COMMIT has begun"), "{calls}: {error}");
         }
-        let is_clean = mesh.names().iter().all(|name| !name.contains("_shoal-pending"));
         mesh.sql_in(&mut session.clone(), "COMMIT").await.unwrap();
         check_committed_once(&mesh).await;
-        if is_clean && calls > 50 {
+        if !has_failed {
             break;
         }
     }
