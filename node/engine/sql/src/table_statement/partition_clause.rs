@@ -14,7 +14,7 @@ use super::RowAction;
 use super::altered_rows::{from_target, qualifier};
 use super::new_values::{default_mark, prepare_values};
 use super::parser::{ParseResult, StatementParser, refuse};
-use super::tree::{alias, alone, and, call, column, derived_table, named, select, text};
+use super::tree::{alias, alone, and, call, derived_table, named, select, text};
 use crate::limits::checked;
 use crate::table_name::TableName;
 
@@ -25,7 +25,8 @@ pub struct PartitionClause {
     pub fixed: Vec<String>,
     /// The columns that it only names. Their values come from the query.
     pub dynamic: Vec<String>,
-    values: Vec<Expr>,
+    /// The fixed columns as they are written, each with its value.
+    values: Vec<(Ident, Expr)>,
     pub(super) condition: Option<Expr>,
 }
 
@@ -44,19 +45,18 @@ impl PartitionClause {
         if self.values.is_empty() {
             return query;
         }
-        let values =
-            self.values.iter().zip(&self.fixed).map(|(it, name)| named(it.clone(), format!("partition {name}")));
+        let values = self.values.iter().map(|(name, it)| named(it.clone(), format!("partition {}", name.value)));
         let items = [SelectItem::Wildcard(Default::default())].into_iter().chain(values).collect();
         select(items, vec![alone(derived_table(query, alias(Ident::new("inserted"))))], None, Vec::new())
     }
 
     pub(super) fn is_replaced(&self, table: &TableName) -> Option<Box<Query>> {
-        let equality = |(name, value): (&String, &Expr)| {
-            let stored = column(&qualifier(table), name);
-            let value = call(RowAction::ASSIGN, vec![value.clone(), stored.clone(), text(Some(name))]);
+        let equality = |(name, value): &(Ident, Expr)| {
+            let stored = Expr::CompoundIdentifier(vec![qualifier(table), name.clone()]);
+            let value = call(RowAction::ASSIGN, vec![value.clone(), stored.clone(), text(Some(name.value.as_str()))]);
             Expr::IsNotDistinctFrom(Box::new(stored), Box::new(value))
         };
-        let condition = self.fixed.iter().zip(&self.values).map(equality).chain(self.condition.clone()).reduce(and)?;
+        let condition = self.values.iter().map(equality).chain(self.condition.clone()).reduce(and)?;
         Some(from_target(table, vec![named(condition, "__shoal_is_replaced")]))
     }
 }
@@ -69,13 +69,13 @@ impl StatementParser {
         } else if clause.is_empty() && self.take("PARTITION") {
             self.inner.expect_token(&Token::LParen)?;
             let parts = self.inner.parse_comma_separated(|parser| {
-                let name = parser.parse_identifier()?.value;
+                let name = parser.parse_identifier()?;
                 Ok((name, parser.consume_token(&Token::Eq).then(|| parser.parse_expr()).transpose()?))
             })?;
             self.inner.expect_token(&Token::RParen)?;
             for (name, value) in parts {
                 let Some(mut value) = checked(value)? else {
-                    clause.dynamic.push(name);
+                    clause.dynamic.push(name.value);
                     continue;
                 };
                 prepare_values(vec![&mut value]);
@@ -85,8 +85,8 @@ impl StatementParser {
                         "put a text in single quotes",
                     );
                 }
-                clause.fixed.push(name);
-                clause.values.push(value);
+                clause.fixed.push(name.value.clone());
+                clause.values.push((name, value));
             }
         }
         Ok(())
