@@ -286,3 +286,18 @@ def test_a_table_goes_into_a_mesh_and_back_as_its_files(mesh: shoal.Mesh, folder
         mesh.get(found, mesh_file)
     assert theirs() == by_id(mesh.sql("FROM shop.t").arrow())
     assert len(theirs()) == 2 * len(ODD_TEXTS) - 5
+
+
+def test_deltalake_reads_tables_that_are_renamed_altered_and_cloned() -> None:
+    write_deltalake("shop/first", pa.table({"id": [1, 2], "p": [1, 2], "a": [5, 6], "b": ["x", "y"]}), partition_by="p")
+    shoal.sql("CREATE TABLE shop.copy CLONE shop.first")
+    for statement in [
+        "ALTER TABLE shop.first RENAME TO t",
+        "ALTER TABLE shop.t RENAME p TO q, DROP b, ALTER a TYPE DOUBLE",
+        "INSERT WITH SCHEMA EVOLUTION OVERWRITE shop.t PARTITION (q = 2) SELECT 3, 7, 'z' AS c",
+        "CREATE OR REPLACE TABLE shop.t CLONE shop.copy",
+    ]:
+        shoal.sql(statement)
+        assert theirs() == ours(), statement
+    assert theirs(version=3) == [{"id": 1, "q": 1, "a": 5.0, "c": None}, {"id": 3, "q": 2, "a": 7.0, "c": "z"}]
+    assert theirs() == theirs(version=0)
