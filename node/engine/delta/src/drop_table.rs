@@ -11,7 +11,7 @@ use shoal_types::{Error, ErrorClass, Result};
 use crate::commit::now_ms;
 use crate::contents::{is_change_data, is_in_log, is_named_like_data, is_staged};
 use crate::log::{CONCURRENT_CALLS, LogAnchor, LogListing, VersionEntry};
-use crate::protocol::Protocol;
+use crate::protocol::{DROPPED, Protocol};
 use crate::transaction::json_lines;
 use crate::trash::{DropOutcome, TrashEntry};
 use crate::{DeltaLog, Isolation, Snapshot, Transaction};
@@ -67,7 +67,7 @@ impl DeltaLog {
                 },
                 None => {
                     let info = transaction.commit_info(&[], now_ms().max(latest_ms.saturating_add(1)));
-                    if self.create_tombstone(version, info).await? {
+                    if self.create_tombstone(DROPPED, version, info).await? {
                         break;
                     }
                 }
@@ -98,8 +98,8 @@ impl DeltaLog {
         }
     }
 
-    pub(crate) async fn create_tombstone(&self, version: u64, commit_info: Value) -> Result<bool> {
-        let protocol = json!({ "protocol": Protocol::tombstone().to_action() });
+    pub(crate) async fn create_tombstone(&self, feature: &str, version: u64, commit_info: Value) -> Result<bool> {
+        let protocol = json!({ "protocol": Protocol::tombstone(feature).to_action() });
         self.store.create(&self.entry_name(version), json_lines([commit_info, protocol])).await
     }
 

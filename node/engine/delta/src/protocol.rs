@@ -11,7 +11,10 @@ use crate::schema::{DEFAULT, DeltaType, GENERATION, PHYSICAL_NAME, TIMESTAMP_WIT
 use crate::settings::{APPEND_ONLY, MAPPING_MODE};
 
 /// Marks a dropped table. No engine knows this feature, so none reads or writes on.
-const DROPPED: &str = "droppedByShoal";
+pub(crate) const DROPPED: &str = "droppedByShoal";
+
+/// Marks a table that is being renamed. Releases up to 0.3 would finish a [`DROPPED`] by deleting the table.
+pub(crate) const RENAMED: &str = "renamedByShoal";
 
 const TIMESTAMP_NTZ: &str = "timestampNtz";
 
@@ -73,12 +76,12 @@ impl Protocol {
     pub(crate) const BASIC: Self =
         Self { min_reader_version: 1, min_writer_version: 2, reader_features: None, writer_features: None };
 
-    pub(crate) fn tombstone() -> Self {
-        Self::BASIC.with_feature(DROPPED)
+    pub(crate) fn tombstone(feature: &str) -> Self {
+        Self::BASIC.with_feature(feature)
     }
 
     pub(crate) fn is_tombstone(&self) -> bool {
-        self.supports(DROPPED)
+        self.supports(DROPPED) || self.supports(RENAMED)
     }
 
     /// Raises the protocol as far as the table's columns, rules and properties need.
@@ -204,7 +207,7 @@ impl Protocol {
         }
         if feature == "columnMapping" && self.reader_features.is_none() {
             self.min_reader_version = 2;
-        } else if ["columnMapping", "typeWidening", TIMESTAMP_NTZ, DROPPED].contains(&feature) {
+        } else if ["columnMapping", "typeWidening", TIMESTAMP_NTZ, DROPPED, RENAMED].contains(&feature) {
             let implied = self.supports("columnMapping").then(|| "columnMapping".to_owned());
             self.reader_features.get_or_insert_with(|| implied.into_iter().collect()).push(feature.to_owned());
             self.min_reader_version = 3;

@@ -14,6 +14,7 @@ use shoal_types::{Error, Result, is_remote_url};
 use self::marker::{RenameMarker, RenameStage};
 use crate::commit::now_ms;
 use crate::log::{LogAnchor, VersionEntry};
+use crate::protocol::RENAMED;
 use crate::transaction::json_lines;
 use crate::{DeltaLog, DropEnd, Isolation, Snapshot, Transaction};
 
@@ -67,7 +68,8 @@ impl DeltaLog {
                     let info = transaction.commit_info(&[], now_ms().max(latest_ms.saturating_add(1)));
                     let marker = RenameMarker::new(&info, version, self.folder(), to.folder());
                     let put = async {
-                        let is_put = self.create_tombstone(version, marker.tombstone(RenameStage::Frozen)).await?;
+                        let is_put =
+                            self.create_tombstone(RENAMED, version, marker.tombstone(RenameStage::Frozen)).await?;
                         // The version may have been free only because the table has gone.
                         if is_put && !self.exists(&snapshot.anchor).await? {
                             return self.retract(id, version).await.map(|()| false);
@@ -109,7 +111,7 @@ impl Rename {
     /// Nobody else puts the claim. So a tombstone alone, which any writer of the old folder can forge, moves nothing.
     async fn run(&self) -> Result<Option<Error>> {
         let claim = self.marker.tombstone(RenameStage::Claim);
-        let obstacle = obstacle_of(self.to.create_tombstone(self.next_version(), claim).await.map(drop))?;
+        let obstacle = obstacle_of(self.to.create_tombstone(RENAMED, self.next_version(), claim).await.map(drop))?;
         let obstacle = obstacle.or(self.finish().await?);
         let decision = self.own_entry(&self.from, self.next_version()).await?;
         if decision.and_then(|it| RenameMarker::of(&it)).is_some_and(|it| it.stage == RenameStage::CalledOff) {
@@ -158,7 +160,7 @@ impl Rename {
     /// Puts the second tombstone. Of all peers, the first to do so decides how the rename ends.
     async fn decide(&self, frozen: &VersionEntry, stage: RenameStage) -> Result<()> {
         if self.from.is_last(frozen).await?
-            && self.from.create_tombstone(self.next_version(), self.marker.tombstone(stage)).await?
+            && self.from.create_tombstone(RENAMED, self.next_version(), self.marker.tombstone(stage)).await?
             && !self.from.exists(&LogAnchor::of(&frozen.file)).await?
         {
             self.from.retract(self.marker.id(), self.next_version()).await?;

@@ -11,6 +11,7 @@ use shoal_types::{Error, Result};
 use crate::commit::now_ms;
 use crate::contents::is_in_log;
 use crate::log::{CONCURRENT_CALLS, VersionEntry};
+use crate::protocol::DROPPED;
 use crate::transaction::json_lines;
 use crate::trash::{DropOutcome, Fate, TrashEntry};
 use crate::{DeltaLog, DropEnd, DroppedTable, Isolation, Transaction};
@@ -46,7 +47,7 @@ impl DeltaLog {
         if let Some(info) = commit_info.as_object_mut() {
             info.insert(UNDROP_ID.into(), id.into());
         }
-        self.create_tombstone(version, json!({ "commitInfo": commit_info })).await?;
+        self.create_tombstone(DROPPED, version, json!({ "commitInfo": commit_info })).await?;
         self.finish_drop().await?;
         // Another peer may have finished it. The table is back if its log goes on after this tombstone.
         let tombstone = self.find_entry(version).await?.and_then(|entry| self.trash_entry_of(&entry));
