@@ -40,7 +40,7 @@ pub(crate) struct Fragment {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum FragmentBody {
     Stage(StageFragment),
-    SingleTask(SingleTaskFragment),
+    SingleTask(Box<SingleTaskFragment>),
 }
 
 impl Fragment {

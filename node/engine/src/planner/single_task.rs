@@ -27,8 +27,9 @@ impl Planner {
         chunks.dedup();
         let (source, derivation, tables) = (query.source.clone(), query.derivation.clone(), query.tables.clone());
         let (live, views, now_us) = (query.live.clone(), query.views.clone(), query.now_us);
-        let part =
-            FragmentBody::SingleTask(SingleTaskFragment { source, derivation, tables, live, views, now_us, sink });
+        let part = FragmentBody::SingleTask(
+            SingleTaskFragment { source, derivation, tables, live, views, now_us, sink }.into(),
+        );
         let fragment = Fragment::new(&self.version, part);
         let stage = StagePlan {
             title: "the whole query".into(),

@@ -511,7 +511,7 @@ async fn a_fragment_of_another_engine_is_for_another_peer() {
     let fragment = crate::planner::Fragment {
         answer_metadata: Default::default(),
         engine: "shoal 0.0.0".into(),
-        part: crate::planner::FragmentBody::SingleTask(crate::planner::SingleTaskFragment {
+        part: crate::planner::FragmentBody::SingleTask(Box::new(crate::planner::SingleTaskFragment {
             live: Vec::new(),
             derivation: Default::default(),
             sink: crate::planner::Sink::Answer,
@@ -519,7 +519,7 @@ async fn a_fragment_of_another_engine_is_for_another_peer() {
             views: Vec::new(),
             tables: vec![],
             now_us: 0,
-        }),
+        })),
     };
     let fragment = shoal_types::wire::encode(&fragment).unwrap();
     let task = TaskId { job: JobId::from_bytes([9; 10]), stage: StageId(0), partition: 0 };
