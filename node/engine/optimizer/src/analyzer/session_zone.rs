@@ -81,8 +81,8 @@ fn rewrite(mut expr: Expr, inputs: &DFSchema, zone: &str, assign: &str) -> DfRes
     match (&mut expr, result) {
         (Expr::Cast(Cast { expr: value, field }) | Expr::TryCast(TryCast { expr: value, field }), _) => {
             // A number counts from 1970 in UTC.
-            if !matches!(&**value, Expr::Cast(it) if is_seconds(it.field.data_type()) && type_of(&it.expr).is_integer())
-            {
+            let is_number = |cast: &Cast| is_seconds(cast.field.data_type()) && type_of(&cast.expr).is_integer();
+            if !matches!(&**value, Expr::Cast(cast) if is_number(cast)) {
                 prepare(value, field.data_type(), inputs, zone)?;
             }
         }
