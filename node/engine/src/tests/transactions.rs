@@ -43,10 +43,13 @@ async fn a_rollback_leaves_no_file_and_nothing_to_commit() {
 #[tokio::test]
 async fn a_commit_whose_answer_was_lost_survives_a_repeat_and_a_rollback() {
     let (mesh, _, session) = before_commit().await;
-    for sql in ["COMMIT", "COMMIT", "ROLLBACK"] {
-        mesh.sql_in(&mut session.clone(), sql).await.unwrap();
+    for _ in 0..2 {
+        mesh.sql_in(&mut session.clone(), "COMMIT").await.unwrap();
         check_committed_once(&mesh).await;
     }
+    let error = mesh.sql_in(&mut session.clone(), "ROLLBACK").await.err().unwrap();
+    assert!(error.to_string().contains("cannot be rolled back"), "{error}");
+    check_committed_once(&mesh).await;
 }
 
 #[tokio::test]
