@@ -317,7 +317,9 @@ impl Planning for Asker {
             .iter()
             .filter(|(name, _)| {
                 let stem = name.rsplit('/').next().unwrap().split('.').next().unwrap();
-                glob.is_match(name) || stem == table
+                let below = name.strip_prefix(&table).and_then(|rest| rest.strip_prefix('/'));
+                let is_in_folder = below.is_some_and(|path| !path.split('/').any(TableFile::is_hidden));
+                glob.is_match(name) || stem == table || is_in_folder
             })
             .map(|(name, manifest)| TableFile {
                 name: name.clone(),
