@@ -221,7 +221,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
 ];
 
 /// Packages that only these crates may use.
-const ONLY: [(&str, &[&str]); 4] = [
+const ONLY: [(&str, &[&str]); 6] = [
     ("libp2p", &["shoal-net"]),
     ("ractor", &["shoal-cluster", "shoal-runtime"]),
     (
@@ -233,11 +233,14 @@ const ONLY: [(&str, &[&str]); 4] = [
             "shoal-optimizer",
             "shoal-tables",
             "shoal-exec",
+            "shoal-database",
             "shoal-engine",
             "shoal-spark-functions",
             "shoal-spark-resolver",
         ],
     ),
+    ("pgwire", &["shoal-postgres"]),
+    ("tokio-postgres", &["shoal-database"]),
     ("redb", &["shoal-store"]),
 ];
 
