@@ -313,14 +313,18 @@ impl Planning for Asker {
     fn resolve(&self, table: String) -> BoxFuture<'static, Result<Vec<TableFile>>> {
         let objects = self.0.objects.files.lock().unwrap();
         let glob = Glob::new(&table).unwrap().compile_matcher();
+        let is_named = |name: &String| {
+            let stem = name.rsplit('/').next().unwrap().split('.').next().unwrap();
+            glob.is_match(name) || stem == table
+        };
+        let is_in_folder = |name: &String| {
+            let below = name.strip_prefix(&table).and_then(|rest| rest.strip_prefix('/'));
+            below.is_some_and(|path| !path.split('/').any(TableFile::is_hidden))
+        };
+        let is_folder = !objects.keys().any(is_named);
         let files: Vec<_> = objects
             .iter()
-            .filter(|(name, _)| {
-                let stem = name.rsplit('/').next().unwrap().split('.').next().unwrap();
-                let below = name.strip_prefix(&table).and_then(|rest| rest.strip_prefix('/'));
-                let is_in_folder = below.is_some_and(|path| !path.split('/').any(TableFile::is_hidden));
-                glob.is_match(name) || stem == table || is_in_folder
-            })
+            .filter(|(name, _)| if is_folder { is_in_folder(name) } else { is_named(name) })
             .map(|(name, manifest)| TableFile {
                 name: name.clone(),
                 source: TableSource::Object(ObjectName::new(name.as_str()).unwrap(), manifest.clone()),
