@@ -92,7 +92,7 @@ impl Replies {
             out.put_u16(columns.len() as u16);
             for (at, Column { name, pg_type }) in columns.iter().enumerate() {
                 put_text(out, name);
-                // Neither the table nor its column is told.
+                // Zeros say that the source table and column are unknown.
                 out.put_bytes(0, 6);
                 out.put_u32(pg_type.oid());
                 out.put_i16(pg_type.length());

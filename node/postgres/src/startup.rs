@@ -66,7 +66,7 @@ pub(crate) async fn negotiate(
     Ok(None)
 }
 
-/// Reads the startup message. A client of a later version than 3.0 is told to speak that.
+/// Reads the startup message. If the client asks for a later protocol, the reply offers 3.0.
 pub(crate) fn parameters(wire: &mut Wire, request: &StartupRequest) -> Result<StartupParameters> {
     let (major, minor) = (request.version >> 16, request.version & 0xffff);
     if major != 3 {

@@ -1,4 +1,4 @@
-//! The settings with which a connection begins, and those that its client is told.
+//! Applies a connection's startup settings, and reports settings to the client.
 
 use shoal_sql::{SessionSettings, SqlDialect};
 
