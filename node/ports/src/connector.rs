@@ -1,6 +1,7 @@
 //! Other systems as the input of a source and as the output of a sink.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -52,11 +53,56 @@ pub trait RecordReader: Send {
     /// Dropping the future spoils the reader.
     fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>>;
 
+    /// Like [`RecordReader::fetch`], with all else that the other system tells. A peer calls this one.
+    fn fetch_whole(&mut self) -> BoxFuture<'_, Result<Fetch>> {
+        Box::pin(async { Ok(Fetch::from(self.fetch().await?)) })
+    }
+
     /// Says that all records fetched so far are stored. A broker that keeps the position itself
     /// may now forget them.
     fn acknowledge(&mut self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async { Ok(()) })
     }
+}
+
+/// What one fetch has brought.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Fetch {
+    pub partitions: FetchedRecords,
+    /// One for each record, in their order.
+    pub envelopes: Vec<Envelope>,
+    /// What the next reader needs beside offsets, such as a topic's id. Each key begins with [`Fetch::NOTE`].
+    /// They are stored with the offsets, in the place of all earlier notes, and [`Connector::read`] gets both.
+    pub notes: Offsets,
+    /// Whether the source's rows no longer count, as after a `TRUNCATE`. They are deleted before these records.
+    pub starts_anew: bool,
+}
+
+impl Fetch {
+    pub const NOTE: char = '#';
+}
+
+impl From<FetchedRecords> for Fetch {
+    fn from(partitions: FetchedRecords) -> Self {
+        let envelopes = vec![Envelope::default(); partitions.iter().map(|it| it.records.len()).sum()];
+        Self { partitions, envelopes, ..Self::default() }
+    }
+}
+
+/// What a broker has of a record beside its payload.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Envelope {
+    /// Or the subject.
+    pub topic: Option<Arc<str>>,
+    pub partition: Option<i32>,
+    pub key: Option<Bytes>,
+    /// In µs since the epoch.
+    pub time_us: Option<i64>,
+    pub headers: Vec<(String, Option<Bytes>)>,
+    /// Whether it has no payload at all, which deletes its key.
+    pub is_tombstone: bool,
 }
 
 /// Every partition that the reader knows, also those without new records.

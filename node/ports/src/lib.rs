@@ -27,8 +27,8 @@ pub use compute::{
     TableFile, TableSource, TaskIo,
 };
 pub use connector::{
-    Connector, Direction, Endpoint, FetchedRecords, Offsets, PartitionRecords, Record, RecordReader, RowWriter,
-    TableDelivery,
+    Connector, Direction, Endpoint, Envelope, Fetch, FetchedRecords, Offsets, PartitionRecords, Record, RecordReader,
+    RowWriter, TableDelivery,
 };
 pub use disk::{Disk, DiskFile};
 pub use futures::future::BoxFuture;
@@ -39,7 +39,7 @@ pub use spawner::{Spawner, TaskHandle};
 pub use spool::{CutterMemory, Spool};
 pub use store::{RegisterPut, Store, StoreUsage, WritePriority};
 pub use streams::{
-    Intake, LiveCompute, LiveStore, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo, StepOutput,
+    Cleaning, Intake, LiveCompute, LiveStore, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo, StepOutput,
 };
 pub use table_compute::TableCompute;
 pub use table_store::{FilePage, STAGING_FOLDER, StoredFile, TRASH_FOLDER, TableStore};

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use shoal_types::{Block, Format, JobPlan, Live, LiveDefinition, LiveKind, Mark, ObjectName, Result, Run, Segment};
+use shoal_types::{
+    Block, Error, Format, JobPlan, Live, LiveDefinition, LiveKind, Mark, ObjectName, Result, Run, Segment,
+};
 
 use crate::{FrameStream, Planning};
 
@@ -34,6 +36,37 @@ pub trait LiveCompute: Send + Sync {
 
     /// Merges neighbouring runs into one, without windows that have closed or expired.
     fn merge(&self, merge: Merge, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Run>>;
+
+    /// Keeps the last change of each key: an append has one at most. `key` is a [`LiveDefinition::primary_key`].
+    fn last_changes(&self, _key: Vec<usize>, _changes: Rows) -> BoxFuture<'static, Result<Rows>> {
+        Box::pin(async { Err(no_primary_keys()) })
+    }
+
+    /// For each segment that is cleaned, its rows that are neither overwritten nor deleted in any of them,
+    /// with the hidden columns. `None` where there are none.
+    fn clean(&self, _cleaning: Cleaning, _io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Vec<Option<Block>>>> {
+        Box::pin(async { Err(no_primary_keys()) })
+    }
+}
+
+fn no_primary_keys() -> Error {
+    Error::invalid("the engine of this peer has no primary keys", "")
+}
+
+/// The oldest segments of a log of changes, which all its readers have read.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Cleaning {
+    pub name: ObjectName,
+    pub live: Arc<Live>,
+    /// How many they are.
+    pub segments: usize,
+}
+
+impl Cleaning {
+    pub fn new(name: ObjectName, live: Arc<Live>, segments: usize) -> Self {
+        Self { name, live, segments }
+    }
 }
 
 /// Rows in memory.

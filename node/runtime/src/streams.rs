@@ -10,6 +10,7 @@
 
 pub(crate) mod append;
 pub(crate) mod catalog;
+mod cleaning;
 mod compaction;
 mod gather;
 mod hints;
@@ -37,7 +38,7 @@ use shoal_objects::metadata::streams::{LiveChangeOutcome, Occupant};
 use shoal_objects::objects::Objects;
 use shoal_objects::objects::streams::UnlistedBlock;
 use shoal_ports::{Connector, LiveCompute, Rows};
-use shoal_types::{Block, Error, Format, Live, Manifest, ObjectName, Result};
+use shoal_types::{Block, Error, Format, Live, Manifest, ObjectName, Result, ViewMode};
 
 use crate::jobs::Jobs;
 use crate::streams::append::AppendAdmission;
@@ -93,7 +94,9 @@ impl Streams {
             return Err(Error::bug(format!("'{name}' has no input {at}")));
         };
         let found = self.read(&input.name).await?;
-        shoal_stream::check_input(name.as_str(), input, *read, found.as_deref())?;
+        // A recomputed view reads all that there is.
+        let all = found.as_ref().filter(|_| reader.definition.mode == Some(ViewMode::Recomputed));
+        shoal_stream::check_input(name.as_str(), input, all.map_or(*read, |found| found.log.end), found.as_deref())?;
         found.ok_or_else(|| missing(&input.name))
     }
 

@@ -17,6 +17,7 @@
 //! This crate is internal to Shoal and may change in any release.
 
 mod append;
+mod cleaning;
 mod compaction;
 mod failover;
 mod partitions;
@@ -29,6 +30,7 @@ mod tiers;
 mod tests;
 
 pub use append::{Append, REQUESTS_MAX, SEGMENTS_MAX, append_of, commit_append, remember};
+pub use cleaning::{commit_cleaning, next_cleaning};
 pub use compaction::{commit_join, commit_merge, is_crowded, next_join, next_merge};
 pub use failover::{KeeperFailover, PATIENCE};
 pub use partitions::Partitions;

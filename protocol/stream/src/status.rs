@@ -31,7 +31,8 @@ pub fn status(name: &ObjectName, live: &Live, inputs: &[Option<&Live>], now_us: 
     let rows = match definition.kind {
         LiveKind::Sink => marks.iter().map(|mark| mark.rows).sum(),
         _ if definition.is_append_only() => live.log.rows(),
-        LiveKind::Source | LiveKind::View => live.runs.iter().map(Run::rows).sum(),
+        LiveKind::Source => live.log.segments.iter().map(|segment| segment.block.rows).sum(),
+        LiveKind::View => live.runs.iter().map(Run::rows).sum(),
     };
     LiveStatus {
         name: name.clone(),

@@ -49,7 +49,7 @@ pub fn is_step_due<'a>(view: &Live, inputs: impl IntoIterator<Item = &'a Log>, w
         appends = appends.saturating_add(log.end.append.saturating_sub(read.append));
         bytes = log.after(read.append).iter().fold(bytes, |sum, it| sum.saturating_add(it.block.content.bytes));
     }
-    let is_awaited = view.definition.is_append_only();
+    let is_awaited = view.definition.is_append_only() || view.logs_changes();
     appends > 0 && (is_awaited || appends >= DUE_APPENDS || bytes >= DUE_BYTES || waited >= DUE_AFTER)
 }
 
@@ -74,7 +74,7 @@ pub fn read_until(log: &Log, after: u64, bytes_max: u64) -> Mark {
 pub fn commit_step(name: &str, view: &mut Live, before: &Live, step: &StepResult, now_us: i64) -> Result<bool> {
     // A step that moves nothing could be made twice.
     let moves = step.read != before.read || step.memo != before.memo;
-    if !moves || view.read != before.read || view.memo != before.memo {
+    if !moves || view.read != before.read || view.memo != before.memo || view.log.end != before.log.end {
         return Ok(false);
     }
     if step.replaces_runs {
@@ -94,6 +94,12 @@ pub fn commit_step(name: &str, view: &mut Live, before: &Live, step: &StepResult
         if last.is_some() || is_idle || step.watermark_us > view.log.end.watermark_us {
             extend(name, &mut view.log, last, step.watermark_us, now_us)?;
         }
+    } else if before.logs_changes() {
+        for block in &step.output {
+            extend(name, &mut view.log, Some(block.clone()), None, now_us)?;
+        }
+    } else if !view.logs_changes() {
+        view.log.segments.clear();
     }
     view.late_rows = view.late_rows.saturating_add(step.late_rows);
     (view.read, view.memo, view.error) = (step.read.clone(), step.memo.clone(), None);

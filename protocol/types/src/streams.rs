@@ -91,6 +91,11 @@ impl Live {
         }
     }
 
+    /// Whether it is a view whose rows change, and whose log has those changes. It does that only for sinks.
+    pub fn logs_changes(&self) -> bool {
+        self.definition.kind == LiveKind::View && self.definition.has_primary_key() && !self.readers.is_empty()
+    }
+
     /// Everything that it stores: segments, runs and a connector's memo.
     pub fn contents(&self) -> impl Iterator<Item = &Manifest> {
         let kept = self.runs.iter().flat_map(|run| &run.blocks);

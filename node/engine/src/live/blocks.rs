@@ -19,7 +19,7 @@ use shoal_tables::intake::{Horizon, IntakeRows, IntakeTarget};
 use shoal_types::{Error, LiveDefinition, Result, Segment};
 
 use super::columns::stored_fields;
-use super::facts::{LiveFacts, columns_of};
+use super::facts::{LiveFacts, logged_columns};
 use super::{HIDDEN_COLUMNS, WATERMARK_COLUMN};
 
 /// The type of `_at` and `_watermark`.
@@ -83,7 +83,7 @@ impl RowsWriter {
 
 /// Turns records into rows of a source.
 pub(crate) fn intake(name: &str, source: &LiveDefinition, records: &Records) -> Result<Intake> {
-    let (schema, facts) = (plain_schema(&columns_of(source)?, true), LiveFacts::of(source)?);
+    let (schema, facts) = (plain_schema(&logged_columns(source)?, true), LiveFacts::of(source)?);
     let horizon = source.watermark.as_ref().zip(facts.max_ahead_us).map(|(rule, ahead_us)| Horizon {
         column: rule.column.clone(),
         time_us: Utc::now().timestamp_micros().saturating_add(ahead_us),
@@ -153,6 +153,6 @@ pub(crate) fn concat(streams: &[Rows]) -> Result<Rows> {
     writer.finish()
 }
 
-fn failed(error: ArrowError) -> Error {
+pub(super) fn failed(error: ArrowError) -> Error {
     Error::bug(format!("the rows of a log or a run: {error}"))
 }

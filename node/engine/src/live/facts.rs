@@ -1,6 +1,8 @@
 //! What the engine fixes when a live name is created.
 
-use arrow::datatypes::{Fields, Schema, SchemaRef};
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::{decode_schema, encode_schema};
@@ -141,16 +143,32 @@ pub(crate) fn columns_of(definition: &LiveDefinition) -> Result<SchemaRef> {
     decode_schema(&definition.schema).map_err(planning_error)
 }
 
+/// The columns of its blocks, without those that tell the append. A log of changes begins with `_deleted`.
+pub(crate) fn logged_columns(definition: &LiveDefinition) -> Result<SchemaRef> {
+    let columns = columns_of(definition)?;
+    if !definition.has_primary_key() {
+        return Ok(columns);
+    }
+    let deleted = Arc::new(Field::new(LiveDefinition::DELETED_COLUMN, DataType::Boolean, true));
+    Ok(Arc::new(Schema::new([deleted].into_iter().chain(columns.fields().iter().cloned()).collect::<Fields>())))
+}
+
 pub(crate) fn set_columns(definition: &mut LiveDefinition, schema: &Schema) -> Result<()> {
-    let is_hidden = |name: &&String| HIDDEN_COLUMNS.contains(&name.to_lowercase().as_str());
     let mut names = schema.fields().iter().map(|field| field.name());
-    if let Some(name) = names.find(is_hidden).filter(|_| definition.is_append_only()) {
+    if let Some(name) = names.find(|name| is_hidden_in(definition, name)) {
         let what = format!("this {} is a log, which has a hidden column {name} of its own", definition.kind);
         return Err(Error::invalid(what, "give the column another name"));
     }
     definition.schema = encode_schema(schema).map_err(planning_error)?.into();
     definition.columns = names_and_types(schema.fields());
     Ok(())
+}
+
+/// Whether the log of a live name has such a column of its own.
+pub(super) fn is_hidden_in(definition: &LiveDefinition, column: &str) -> bool {
+    let (column, has_key) = (column.to_lowercase(), definition.has_primary_key());
+    (has_key || definition.is_append_only()) && HIDDEN_COLUMNS.contains(&column.as_str())
+        || has_key && column == LiveDefinition::DELETED_COLUMN
 }
 
 pub(super) fn names_and_types(fields: &Fields) -> Vec<(String, String)> {

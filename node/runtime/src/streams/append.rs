@@ -85,7 +85,7 @@ impl Streams {
             return Ok(AppendReceipt { append, rows, watermark_us: end.watermark_us, is_repeated: made.is_some() });
         }
         let _charge = self.objects.charge(name, false, intake.rows.bytes.len() as u64).await?;
-        self.gather(name, source.id, id, intake, permits).await
+        self.gather(name, source, id, intake, permits).await
     }
 
     async fn admit(&self, places: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit> {

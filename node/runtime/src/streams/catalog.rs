@@ -174,8 +174,15 @@ impl Streams {
             caller.check_read(name.as_str())?;
             let input = self.require(name).await?;
             check_rows(caller, &input)?;
-            super::tail::require_log(name, &input)?;
+            if input.definition.kind != LiveKind::View || !input.definition.has_primary_key() {
+                super::tail::require_log(name, &input)?;
+            }
             origins.extend(input.origins.iter().cloned().chain([name.to_string()]));
+        }
+        // A view whose rows change is among the tables of those that read it.
+        for table in definition.tables.iter().filter(|_| definition.has_primary_key()) {
+            let Some(name) = ObjectName::new(table.as_str()).ok().filter(|_| caller.may_read(table)) else { continue };
+            origins.extend(self.read(&name).await?.iter().flat_map(|view| view.origins.clone()));
         }
         origins.iter().try_for_each(|origin| caller.check_read(origin))?;
         Ok(origins.into_iter().collect())

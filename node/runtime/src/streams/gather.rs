@@ -24,25 +24,33 @@ pub(super) struct AppendQueues(Mutex<BTreeMap<(ObjectName, u64), VecDeque<Queued
 struct QueuedAppend {
     id: Option<RequestId>,
     intake: Intake,
+    primary_key: Option<Vec<usize>>,
     answer: oneshot::Sender<Result<AppendReceipt>>,
     _permits: Vec<OwnedSemaphorePermit>,
 }
 
 impl Streams {
-    /// Commits rows to the source `source_id`, with others that wait at this peer.
+    /// Commits rows to a source, with others that wait at this peer.
     pub(super) async fn gather(
         self: &Arc<Self>,
         name: &ObjectName,
-        source_id: u64,
+        source: &Live,
         id: Option<RequestId>,
         intake: Intake,
         permits: Vec<OwnedSemaphorePermit>,
     ) -> Result<AppendReceipt> {
-        let (key, (answer, answered)) = ((name.clone(), source_id), oneshot::channel());
+        let (key, (answer, answered)) = ((name.clone(), source.id), oneshot::channel());
+        let primary_key = source.definition.primary_key();
         let is_first = {
             let mut queues = lock(&self.queues.0);
             let is_first = !queues.contains_key(&key);
-            queues.entry(key.clone()).or_default().push_back(QueuedAppend { id, intake, answer, _permits: permits });
+            queues.entry(key.clone()).or_default().push_back(QueuedAppend {
+                id,
+                intake,
+                primary_key,
+                answer,
+                _permits: permits,
+            });
             is_first
         };
         if is_first {
@@ -83,7 +91,8 @@ impl Streams {
 
     /// Returns the source, and whether the group was added to it.
     async fn try_group(&self, name: &ObjectName, source_id: u64, group: &[QueuedAppend]) -> Result<(Arc<Live>, bool)> {
-        let rows = self.concat(group.iter().map(|it| it.intake.rows.clone()).collect()).await?;
+        let key = group.first().and_then(|it| it.primary_key.clone());
+        let rows = self.as_one_append(key, group.iter().map(|it| it.intake.rows.clone()).collect()).await?;
         let (block, unlisted) = self.store_rows(name, rows).await?;
         let latest_us = group.iter().filter_map(|it| it.intake.latest_us).max();
         let append = Append { block: Some(block), latest_us, ..Append::default() };

@@ -181,7 +181,8 @@ impl Duties {
         }
         match (live.definition.kind, live.definition.mode) {
             (LiveKind::Source, _) => self.end_idleness(streams, name, live, delay).await?,
-            (LiveKind::Sink, _) | (_, None | Some(ViewMode::Recomputed)) => {}
+            (LiveKind::Sink, _) | (_, None) => {}
+            (_, Some(ViewMode::Recomputed)) if !has_changes(live) => {}
             (LiveKind::View, Some(_)) => return self.maintain(streams, name, live, rank).await,
         }
         Ok(NextCheck::AtHint(PACE))
@@ -206,12 +207,15 @@ impl Duties {
         }
         self.compact(streams, name, view);
         let is_due = shoal_stream::is_step_due(view, inputs.iter().map(|input| &input.log), self.failover.waited(now));
-        if (is_due || view.definition.follows_tables)
+        if (is_due || view.definition.follows_tables || has_changes(view))
             && let Some(stepped) =
                 streams.step(name, &self.remembered.take().unwrap_or_else(|| view.clone()), inputs).await?
         {
             self.failover.moved(progress(&stepped));
-            return Ok(NextCheck::Now);
+            // Such a step runs the whole query, and takes in all that there is.
+            let is_whole = view.definition.mode == Some(ViewMode::Recomputed);
+            let took = streams.ports.clock.now().saturating_sub(now);
+            return Ok(if is_whole { NextCheck::AtHint(took.min(POLL)) } else { NextCheck::Now });
         }
         if !has_work {
             streams.report(name, view, None).await;
@@ -222,9 +226,8 @@ impl Duties {
     /// Starts to join segments and merge runs, if that is due and not under way.
     fn compact(&mut self, streams: &Arc<Streams>, name: &ObjectName, live: &Arc<Live>) {
         self.compaction.take_if(|(_, done)| done.now_or_never().is_some());
-        if self.compaction.is_some()
-            || (shoal_stream::next_join(live).is_none() && shoal_stream::next_merge(live).is_none())
-        {
+        let segments = shoal_stream::next_join(live).or_else(|| shoal_stream::next_cleaning(live, u64::MAX));
+        if self.compaction.is_some() || (segments.is_none() && shoal_stream::next_merge(live).is_none()) {
             return;
         }
         let (compacting, name, live, (running, done)) =
@@ -280,6 +283,11 @@ fn has_stopped(error: &Error, failures: u32) -> bool {
         Error::BadData { .. } | Error::OutOfMemory { .. } => failures >= FAILURES_UNTOLD,
         _ => error.class() != ErrorClass::Retry && failures > 0,
     }
+}
+
+/// Whether a view logs its changes, or has yet to drop that log. Its inputs' marks do not tell when that is due.
+fn has_changes(view: &Live) -> bool {
+    view.logs_changes() || view.definition.has_primary_key() && !view.log.segments.is_empty()
 }
 
 fn progress(view: &Live) -> u64 {

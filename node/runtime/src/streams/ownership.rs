@@ -61,7 +61,7 @@ impl Streams {
 /// The key that a live name works for. `None` if it was made without one, or does nothing in the background.
 pub(super) fn owner_of(live: &Live) -> Option<&Key> {
     let is_kept = live.definition.mode.is_some_and(|mode| mode != ViewMode::Recomputed);
-    live.creator.key().filter(|_| is_kept || live.definition.connector().is_some())
+    live.creator.key().filter(|_| is_kept || live.logs_changes() || live.definition.connector().is_some())
 }
 
 /// Whether the caller reaches all that a live name reads and writes. Its statement names those places, and its

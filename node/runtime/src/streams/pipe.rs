@@ -8,6 +8,7 @@
 //! | `spec` | reads and checks the options |
 //! | `owner` | finds the keeper that works |
 //! | `feed`, `files` | append what a broker or a folder has |
+//! | `messages` | turns a broker's records into rows |
 //! | `errors` | sets bad records aside |
 //! | `deliver` | sends rows to a broker, a web hook or a table |
 
@@ -15,6 +16,7 @@ mod deliver;
 mod errors;
 mod feed;
 mod files;
+mod messages;
 mod owner;
 mod spec;
 
@@ -171,7 +173,8 @@ impl Pipe {
         let _charge = streams.objects.charge(&name, false, bytes).await?;
         let mut unlisted = Vec::from_iter(memo);
         if !rows.is_empty() {
-            let (block, stored) = streams.store_rows(&name, streams.concat(rows).await?).await?;
+            let rows = streams.as_one_append(self.live.definition.primary_key(), rows).await?;
+            let (block, stored) = streams.store_rows(&name, rows).await?;
             append.block = Some(block);
             unlisted.push(stored);
         }

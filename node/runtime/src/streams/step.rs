@@ -10,7 +10,7 @@ use shoal_objects::gc::holds::Hold;
 use shoal_objects::objects::streams::UnlistedBlock;
 use shoal_ports::{BoxFuture, FrameStream, Planning, Rows, Step, StepInput, StepIo, StepOutput};
 use shoal_stream::StepResult;
-use shoal_types::{Block, JobPlan, Live, ObjectName, Result};
+use shoal_types::{Block, JobPlan, Live, ObjectName, Result, ViewMode};
 
 use crate::jobs::tables::Tables;
 use crate::streams::Streams;
@@ -41,9 +41,10 @@ impl Streams {
         inputs: Vec<Arc<Live>>,
     ) -> Result<Option<Arc<Live>>> {
         let workspace = StepContext::new(self, name, view, &inputs);
+        let bytes_max = if view.definition.mode == Some(ViewMode::Recomputed) { u64::MAX } else { STEP_BYTES_MAX };
         let inputs: Vec<StepInput> = (inputs.into_iter().zip(&view.read))
             .map(|(live, from)| {
-                let to = shoal_stream::read_until(&live.log, from.append, STEP_BYTES_MAX);
+                let to = shoal_stream::read_until(&live.log, from.append, bytes_max);
                 let first = live.log.after(from.append).first();
                 let border = first.filter(|_| self.has_injected(InjectedBug::ReadsByBorders)).map(|it| it.before);
                 StepInput { live, from: border.filter(|it| it.append < from.append).unwrap_or(*from), to }
@@ -92,7 +93,12 @@ impl StepContext {
     pub(super) fn new(streams: &Arc<Streams>, name: &ObjectName, view: &Live, inputs: &[Arc<Live>]) -> Arc<Self> {
         let mut blocks: Vec<_> = view.runs.iter().flat_map(|run| &run.blocks).collect();
         for (input, read) in inputs.iter().zip(&view.read) {
-            blocks.extend(input.log.after(read.append).iter().map(|segment| &segment.block));
+            // A change takes back an earlier row.
+            let is_whole = input.definition.has_primary_key() || view.definition.mode == Some(ViewMode::Recomputed);
+            blocks.extend(input.log.after(if is_whole { 0 } else { read.append }).iter().map(|it| &it.block));
+        }
+        if view.definition.has_primary_key() {
+            blocks.extend(view.log.segments.iter().map(|segment| &segment.block));
         }
         let chunks = blocks.into_iter().flat_map(|block| &block.content.chunks).map(|chunk| chunk.id).collect();
         Arc::new(Self {

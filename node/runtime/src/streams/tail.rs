@@ -119,9 +119,10 @@ impl Tail {
 /// Refuses a name whose rows are no log.
 pub(super) fn require_log(name: &ObjectName, live: &Live) -> Result<()> {
     match live.definition.kind {
-        _ if live.definition.is_append_only() => Ok(()),
+        _ if live.definition.is_append_only() || live.logs_changes() => Ok(()),
+        LiveKind::Source => Ok(()),
         LiveKind::Sink => Err(Error::invalid(format!("'{name}' is a sink, and keeps no rows"), "read what it reads")),
-        LiveKind::Source | LiveKind::View => Err(Error::invalid(
+        LiveKind::View => Err(Error::invalid(
             format!("the rows of the materialized view '{name}' change, so it cannot be read as a stream"),
             "read it with SELECT, or shoal sql --watch; a view with EMIT ON WINDOW CLOSE is a stream",
         )),

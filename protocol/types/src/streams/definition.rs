@@ -18,7 +18,8 @@ pub struct LiveDefinition {
     pub schema: Bytes,
     /// The same for people: each name with its SQL type.
     pub columns: Vec<(String, String)>,
-    /// The options after WITH that the fields below do not cover: those of a connector.
+    /// The options after WITH that the fields below do not cover: those of a connector, and the
+    /// [primary key](Self::primary_key).
     pub options: BTreeMap<String, String>,
     /// How long appends and windows are kept; `None` is for ever.
     pub retention_ms: Option<u64>,
@@ -81,6 +82,12 @@ impl LiveDefinition {
     /// The default of [`LiveDefinition::idle_ms`]: a minute.
     pub const IDLE_MS: u64 = 60_000;
 
+    /// The option that has the places of the primary key's columns, such as `0,2`.
+    pub const PRIMARY_KEY: &str = "primary_key";
+
+    /// The first column in a log of changes: whether the row of that key is gone.
+    pub const DELETED_COLUMN: &str = "_deleted";
+
     /// A definition with no columns, inputs or options.
     pub fn new(kind: LiveKind, statement: impl Into<String>) -> Self {
         Self {
@@ -103,7 +110,24 @@ impl LiveDefinition {
 
     /// Whether its rows are a log, which views, sinks and `tail` can read.
     pub fn is_append_only(&self) -> bool {
-        self.kind == LiveKind::Source || matches!(self.mode, Some(ViewMode::Appended | ViewMode::Closing))
+        self.kind == LiveKind::Source && !self.has_primary_key()
+            || matches!(self.mode, Some(ViewMode::Appended | ViewMode::Closing))
+    }
+
+    /// Whether its log is one of changes: each row takes the place of the one before it with its key.
+    /// A sink has the key of its input.
+    pub fn has_primary_key(&self) -> bool {
+        self.options.contains_key(Self::PRIMARY_KEY)
+    }
+
+    /// The places among [`Self::columns`] of those that tell its rows apart. A view of one row needs none.
+    pub fn primary_key(&self) -> Option<Vec<usize>> {
+        Some(self.options.get(Self::PRIMARY_KEY)?.split(',').filter_map(|place| place.parse().ok()).collect())
+    }
+
+    pub fn set_primary_key(&mut self, places: &[usize]) {
+        let places: Vec<String> = places.iter().map(usize::to_string).collect();
+        self.options.insert(Self::PRIMARY_KEY.to_owned(), places.join(","));
     }
 
     /// The kind of connector that feeds a source or empties a sink.

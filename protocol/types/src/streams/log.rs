@@ -7,7 +7,8 @@ use crate::Manifest;
 /// Appends, numbered from 1. One without rows only moves time on, and has no segment.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Log {
-    /// Retention has dropped the appends up to here.
+    /// Retention has dropped the appends up to here. A log of changes drops none: there this has only the
+    /// time of the last append that was cleaned.
     pub start: Mark,
     pub end: Mark,
     /// Oldest first.
@@ -50,6 +51,11 @@ impl Log {
     /// rows too, if it was joined: compare `_append`.
     pub fn after(&self, append: u64) -> &[Segment] {
         &self.segments[self.segments.partition_point(|segment| segment.end.append <= append)..]
+    }
+
+    /// Whether a log of changes may have lost a row that was the last of its key at this mark.
+    pub fn is_cleaned_past(&self, mark: Mark) -> bool {
+        mark.append > 0 && mark.at_us <= self.start.at_us
     }
 
     /// The rows that it holds.

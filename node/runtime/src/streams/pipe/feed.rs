@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use shoal_ports::{Endpoint, FetchedRecords, Intake, Offsets, PartitionRecords, Record, Records, RejectedRecord};
+use shoal_ports::{Endpoint, Envelope, Fetch, FetchedRecords, Intake, Offsets, PartitionRecords, Record};
 use shoal_stream::{Append, Partitions};
-use shoal_types::{Error, Format, Position, Result};
+use shoal_types::{Format, Position, Result};
 
 use super::errors::BadRecord;
 use super::{Pipe, PipeStop};
@@ -21,16 +21,17 @@ impl Pipe {
         let mut partitions = Partitions::new(&self.live.definition);
         let (mut committed_at, mut committed_max_us) = (self.now(), Some(i64::MIN));
         loop {
-            let fetched = reader.fetch().await?;
-            let records: Vec<_> = fetched.iter().flat_map(|it| &it.records).cloned().collect();
+            let Fetch { partitions: fetched, envelopes, notes, .. } = reader.fetch_whole().await?;
+            let records: Vec<_> = fetched.iter().flat_map(|it| &it.records).zip(&envelopes).collect();
             let intake = self.take_in(format, &records).await?;
-            self.observe(&mut partitions, &fetched, format, &intake).await?;
+            self.observe(&mut partitions, &fetched, &records, format, &intake).await?;
             let now = self.now();
             let is_caught_up = records.is_empty() && fetched.iter().all(|it| it.behind == 0);
             let idle_us = if is_caught_up { self.idle_us() } else { 0 };
             let watermark_max_us = partitions.watermark_max_us(now);
             let mut offsets = self.live.position.offsets.clone();
-            offsets.extend(fetched.iter().map(|it| (it.partition.clone(), it.next)));
+            offsets.retain(|key, _| !key.starts_with(Fetch::NOTE));
+            offsets.extend(fetched.iter().map(|it| (it.partition.clone(), it.next)).chain(notes));
             let before = &self.live.position.offsets;
             let is_due = !records.is_empty()
                 || fetched.iter().any(|it| it.lost.is_some())
@@ -49,48 +50,18 @@ impl Pipe {
         }
     }
 
-    /// Records whose rows are too long for one intake are halved, and a single one is rejected.
-    async fn take_in(&self, format: Format, records: &[Record]) -> Result<Intake> {
-        let (mut all, mut rows) = (Intake::default(), Vec::new());
-        let mut waiting = Vec::from_iter((!records.is_empty()).then_some((0, records)));
-        while let Some((first, records)) = waiting.pop() {
-            let messages = records.iter().map(|record| record.payload.clone()).collect();
-            let messages = Records::Messages { format, messages };
-            let intake = self.streams.engine()?.intake(&self.name, &self.live.definition, messages);
-            match intake.await {
-                Ok(intake) => {
-                    all.latest_us = all.latest_us.max(intake.latest_us);
-                    all.rejected
-                        .extend(intake.rejected.into_iter().map(|it| RejectedRecord { place: first + it.place, ..it }));
-                    rows.extend(Some(intake.rows).filter(|rows| rows.count > 0));
-                }
-                Err(Error::BadData { .. }) if records.len() > 1 => {
-                    let (earlier, later) = records.split_at(records.len() / 2);
-                    waiting.extend([(first + earlier.len() as u64, later), (first, earlier)]);
-                }
-                Err(Error::BadData { what, .. }) => {
-                    let record = String::from_utf8_lossy(&records[0].payload).into_owned();
-                    all.rejected.push(RejectedRecord { place: first, record, reason: what });
-                }
-                Err(error) => return Err(error),
-            }
-        }
-        if !rows.is_empty() {
-            all.rows = self.streams.concat(rows).await?;
-        }
-        Ok(all)
-    }
-
     /// Notes how far each partition is. A sample can only tell too early a time, which is safe.
     async fn observe(
         &self,
         partitions: &mut Partitions,
         fetched: &FetchedRecords,
+        mut messages: &[(&Record, &Envelope)],
         format: Format,
         all: &Intake,
     ) -> Result<()> {
         let has_several = fetched.iter().filter(|it| !it.records.is_empty()).count() > 1;
         for PartitionRecords { partition, records, behind, .. } in fetched {
+            let records = messages.split_off(..records.len()).unwrap_or_default();
             let latest_us = if records.is_empty() || all.latest_us.is_none() {
                 None
             } else if has_several {

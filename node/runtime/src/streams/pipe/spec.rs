@@ -41,6 +41,7 @@ impl PipeSpec {
         let connector = options.remove("connector").ok_or_else(|| {
             Error::invalid("a sink needs a connector", "for example: WITH (connector = 'delta', table = 'lake.events')")
         })?;
+        let primary_key = options.remove_entry(LiveDefinition::PRIMARY_KEY);
         let (connector, id) = (connector.to_ascii_lowercase(), format!("{id:016x}"));
         match (kind, connector.as_str()) {
             (LiveKind::Source, "files") => {
@@ -61,6 +62,7 @@ impl PipeSpec {
             }
             (LiveKind::Sink, _) => {
                 take_format(&mut options, &MESSAGE_FORMATS[..1])?;
+                options.extend(primary_key);
                 Ok(Self::Outlet(Endpoint { id, connector, options }))
             }
             (LiveKind::View, _) => Err(Error::invalid("a view has no connector", "create a sink FROM it")),

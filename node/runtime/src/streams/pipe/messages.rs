@@ -1,0 +1,40 @@
+//! Turns the records of a broker into rows.
+
+use shoal_ports::{Envelope, Intake, Record, Records, RejectedRecord};
+use shoal_types::{Error, Format, Result};
+
+use super::Pipe;
+
+impl Pipe {
+    /// Records whose rows are too long for one intake are halved, and a single one is rejected.
+    pub(super) async fn take_in(&self, format: Format, records: &[(&Record, &Envelope)]) -> Result<Intake> {
+        let (mut all, mut rows) = (Intake::default(), Vec::new());
+        let mut waiting = Vec::from_iter((!records.is_empty()).then_some((0, records)));
+        while let Some((first, records)) = waiting.pop() {
+            let messages = records.iter().map(|(record, _)| record.payload.clone()).collect();
+            let messages = Records::Messages { format, messages };
+            let intake = self.streams.engine()?.intake(&self.name, &self.live.definition, messages);
+            match intake.await {
+                Ok(intake) => {
+                    all.latest_us = all.latest_us.max(intake.latest_us);
+                    all.rejected
+                        .extend(intake.rejected.into_iter().map(|it| RejectedRecord { place: first + it.place, ..it }));
+                    rows.extend(Some(intake.rows).filter(|rows| rows.count > 0));
+                }
+                Err(Error::BadData { .. }) if records.len() > 1 => {
+                    let (earlier, later) = records.split_at(records.len() / 2);
+                    waiting.extend([(first + earlier.len() as u64, later), (first, earlier)]);
+                }
+                Err(Error::BadData { what, .. }) => {
+                    let record = String::from_utf8_lossy(&records[0].0.payload).into_owned();
+                    all.rejected.push(RejectedRecord { place: first, record, reason: what });
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        if !rows.is_empty() {
+            all.rows = self.streams.concat(rows).await?;
+        }
+        Ok(all)
+    }
+}
