@@ -1,4 +1,4 @@
-"""A certificate for 127.0.0.1, from an authority that only the tests' peers trust."""
+"""A certificate for 127.0.0.1 as a server or a client, from an authority that only the tests' peers trust."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import trustme
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, load_pem_private_key
 
 
 @dataclass(frozen=True)
@@ -27,5 +28,7 @@ def issue(folder: Path) -> Certificates:
     issued = authority.issue_cert("127.0.0.1")
     authority.cert_pem.write_to_path(files.authority)
     issued.cert_chain_pems[0].write_to_path(files.certificate)
-    issued.private_key_pem.write_to_path(files.key)
+    # Java reads only PKCS #8.
+    key = load_pem_private_key(issued.private_key_pem.bytes(), None)
+    files.key.write_bytes(key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
     return files

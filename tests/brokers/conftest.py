@@ -11,7 +11,7 @@ from collections.abc import Iterator
 import pytest
 from certificates import Certificates, issue
 from harness import Peer, Shoal, peers
-from kafka_mock import Kafka, kafka_cluster
+from kafka_broker import Kafka, kafka_broker
 from streams import Streams
 
 
@@ -35,7 +35,15 @@ def mesh(one_peer: Peer, request: pytest.FixtureRequest) -> Iterator[Streams]:
     streams.drop_all()
 
 
+@pytest.fixture(scope="session")
+def one_broker(tmp_path_factory: pytest.TempPathFactory, certificates: Certificates) -> Iterator[Kafka]:
+    with kafka_broker(tmp_path_factory.mktemp("kafka"), certificates) as broker:
+        yield broker
+
+
 @pytest.fixture
-def kafka() -> Iterator[Kafka]:
-    with kafka_cluster(brokers=3) as cluster:
-        yield cluster
+def kafka(one_broker: Kafka) -> Kafka:
+    """The broker that all tests share. It runs, and has no topic of an earlier test."""
+    one_broker.start()
+    one_broker.delete(*(topic for topic in one_broker.topics() if not topic.startswith("__")))
+    return one_broker

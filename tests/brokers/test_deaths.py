@@ -12,7 +12,7 @@ from pathlib import Path
 import deltalake
 import pytest
 from harness import Shoal, free_port, is_settled, peer, wait
-from kafka_mock import Kafka
+from kafka_broker import Kafka
 from streams import Streams, eventually
 
 START = datetime(2026, 1, 1, tzinfo=UTC)
@@ -28,7 +28,6 @@ class Bidders(threading.Thread):
         self.kafka, self.count, self.bad, self.done = kafka, 0, 0, threading.Event()
 
     def run(self) -> None:
-        # The mock gives one batch of a partition for each fetch, so many small ones would pile up.
         while not self.done.wait(0.4):
             partition = self.count // BATCH % PARTITIONS
             records = [bid(n) for n in range(self.count, self.count + BATCH)] + [b"bad"] * (self.count % 50 == 0)
