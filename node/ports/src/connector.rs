@@ -23,6 +23,17 @@ pub trait Connector: Send + Sync {
     fn read(&self, endpoint: &Endpoint, from: Offsets) -> BoxFuture<'static, Result<Box<dyn RecordReader>>>;
 
     fn write(&self, endpoint: &Endpoint) -> BoxFuture<'static, Result<Box<dyn RowWriter>>>;
+
+    /// Asks the other system whether a source that is about to be created can work. It changes nothing there.
+    fn verify(&self, _source: &Endpoint) -> BoxFuture<'static, Result<()>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Removes what the other system keeps for a source that has been dropped. Its reader may still be open.
+    /// An error says what is left, and how to remove it.
+    fn release(&self, _source: &Endpoint) -> BoxFuture<'static, Result<()>> {
+        Box::pin(async { Ok(()) })
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,10 +49,15 @@ pub enum Direction {
 pub struct Endpoint {
     /// The same on every peer, and another one for a name that is dropped and created again.
     pub id: String,
-    /// The kind: `kafka`, `nats`, `mqtt` or `http`.
+    /// The kind: `kafka`, `nats`, `mqtt`, `postgres` or `http`.
     pub connector: String,
     /// The options of the statement that are the connector's, with names in lower case.
     pub options: BTreeMap<String, String>,
+}
+
+impl Endpoint {
+    /// The option in which a `postgres` source gets its columns: a JSON array of `[name, SQL type, is in the key]`.
+    pub const COLUMNS: &str = "#columns";
 }
 
 /// For each partition, the offset of the next record to read.
@@ -77,6 +93,8 @@ pub struct Fetch {
     pub notes: Offsets,
     /// Whether the source's rows no longer count, as after a `TRUNCATE`. They are deleted before these records.
     pub starts_anew: bool,
+    /// Why the reader has long been waiting, as a sentence. The source shows it as its error, and keeps the reader.
+    pub obstacle: Option<String>,
 }
 
 impl Fetch {

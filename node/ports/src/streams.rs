@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use futures::stream::{self, BoxStream};
 use shoal_types::{
     Block, Error, Format, JobPlan, Live, LiveDefinition, LiveKind, Mark, ObjectName, Result, Run, Segment,
 };
@@ -40,6 +41,11 @@ pub trait LiveCompute: Send + Sync {
     /// Keeps the last change of each key: an append has one at most. `key` is a [`LiveDefinition::primary_key`].
     fn last_changes(&self, _key: Vec<usize>, _changes: Rows) -> BoxFuture<'static, Result<Rows>> {
         Box::pin(async { Err(no_primary_keys()) })
+    }
+
+    /// The changes that delete every row of a source with a primary key, some MiB at a time.
+    fn deletions(&self, _: &ObjectName, _source: Arc<Live>, _: Arc<dyn StepIo>) -> BoxStream<'static, Result<Rows>> {
+        Box::pin(stream::iter([Err(no_primary_keys())]))
     }
 
     /// For each segment that is cleaned, its rows that are neither overwritten nor deleted in any of them,
