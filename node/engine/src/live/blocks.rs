@@ -89,7 +89,8 @@ pub(crate) fn intake(name: &str, source: &LiveDefinition, records: &Records) -> 
         time_us: Utc::now().timestamp_micros().saturating_add(ahead_us),
     });
     let (mut writer, mut latest_us) = (RowsWriter::new(&schema)?, None);
-    let target = IntakeTarget { name: name.to_owned(), schema, ignores_unknown: facts.ignores_unknown, horizon };
+    let key = source.primary_key().unwrap_or_default().iter().map(|place| place + 1).collect();
+    let target = IntakeTarget { name: name.to_owned(), schema, key, ignores_unknown: facts.ignores_unknown, horizon };
     let IntakeRows { batches, rejected } = target.take_in(records)?;
     for batch in batches {
         if let Some(times) = source.watermark.as_ref().and_then(|rule| batch.column_by_name(&rule.column)) {

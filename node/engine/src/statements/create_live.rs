@@ -1,28 +1,22 @@
 //! `CREATE SOURCE`, `CREATE MATERIALIZED VIEW` and `CREATE SINK`. Each makes a definition, which the peer stores.
 
+mod source;
+
 use std::collections::BTreeMap;
 
-use arrow::datatypes::{DataType, Field, Schema};
-use shoal_arrow::type_names::sql_type_name;
-use shoal_sql::{
-    CreateLive, DeclaredColumns, IfExists, LiveBody, QueryPart, TableName, ViewBody, duration_us, quoted_text,
-};
-use shoal_tables::intake::can_take;
+use shoal_sql::{CreateLive, IfExists, LiveBody, QueryPart, TableName, ViewBody, duration_us};
 use shoal_types::{
-    Error, ErrorClass, Format, JobPlan, LiveDefinition, LiveKind, LiveRef, ObjectName, Result, WatermarkRule,
-    is_remote_url,
+    Error, ErrorClass, Format, JobPlan, LiveDefinition, LiveKind, LiveRef, ObjectName, Result, is_remote_url,
 };
 
+use self::source::errors_source;
 use super::create_table::{claim_folder, name_is_taken};
 use super::create_view::refuse_aliases;
 use super::request::StatementRequest;
 use crate::catalog::CatalogEntry;
-use crate::live::{LiveFacts, define_view, set_columns};
+use crate::live::define_view;
 
 type Options = BTreeMap<String, String>;
-
-/// The default of the option `max_ahead`: a day, which is more than a wrong time zone adds.
-const MAX_AHEAD_US: i64 = 86_400_000_000;
 
 pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateLive) -> Result<JobPlan> {
     let (name, store) = (request.name, request.catalog.live_store()?);
@@ -52,8 +46,8 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateLive) ->
     };
     let options = create.options.clone();
     match &create.body {
-        LiveBody::Source { columns, watermark } => {
-            source(request, columns, watermark.as_ref(), options, &mut definition).await?;
+        LiveBody::Source { columns, watermark, primary_key, .. } => {
+            source::define(request, columns, watermark.as_ref(), primary_key, options, &mut definition).await?;
         }
         LiveBody::View { emits_on_close, .. } => view(request, *emits_on_close, options, &mut definition).await?,
         LiveBody::Sink { input } => sink(request, input, options, &mut definition).await?,
@@ -93,63 +87,6 @@ fn check_statement(request: &StatementRequest<'_>, kind: LiveKind, if_exists: If
         return Err(Error::invalid(what, format!("say so with DROP {} first", kind.keywords())));
     }
     Ok(())
-}
-
-async fn source(
-    request: &StatementRequest<'_>,
-    columns: &DeclaredColumns,
-    watermark: Option<&WatermarkRule>,
-    mut options: Options,
-    source: &mut LiveDefinition,
-) -> Result<()> {
-    source.retention_ms = retention(&mut options)?;
-    source.idle_ms = milliseconds(&mut options, "idle")?.unwrap_or(LiveDefinition::IDLE_MS);
-    let ignores_unknown = match options.remove("unknown_fields").map(|value| value.to_lowercase()).as_deref() {
-        None | Some("refuse") => false,
-        Some("ignore") => true,
-        Some(other) => {
-            return Err(Error::invalid(format!("unknown_fields cannot be '{other}'"), "say 'refuse' or 'ignore'"));
-        }
-    };
-    let max_ahead_us = max_ahead(&mut options, watermark.is_some())?;
-    if !options.contains_key("connector") {
-        refuse_others(&options, "a source without a connector", "retention, idle, max_ahead and unknown_fields")?;
-    }
-    source.options = options;
-
-    let declared = request.schema_of(&request.prepare(QueryPart::Columns, None).await?).await?;
-    if let Some(field) = declared.fields().iter().find(|field| !can_take(field.data_type())) {
-        let what =
-            format!("the column {} is {}, which a source cannot hold", field.name(), sql_type_name(field.data_type()));
-        return Err(Error::invalid(what, "declare it as VARCHAR, and convert it in a view"));
-    }
-    let declared_as = declared.fields().iter().zip(&columns.is_nullable);
-    let mut fields: Vec<Field> = declared_as
-        .map(|(field, is_nullable)| Field::new(field.name(), field.data_type().clone(), *is_nullable))
-        .collect();
-    if let Some(rule) = watermark {
-        let time = &mut fields[request.column(&declared, &rule.column)?];
-        if !matches!(time.data_type(), DataType::Timestamp(..)) {
-            let what = format!("the watermark is for {}, which is {}", time.name(), sql_type_name(time.data_type()));
-            return Err(Error::invalid(what, "declare the column as TIMESTAMP: it takes numbers since 1970 too"));
-        }
-        // A row without a time would be in no window, and not late either.
-        time.set_nullable(false);
-        source.watermark = Some(WatermarkRule { column: time.name().clone(), delay_us: rule.delay_us });
-    }
-    set_columns(source, &Schema::new(fields))?;
-    let time_columns = source.watermark.iter().map(|rule| rule.column.clone()).collect();
-    LiveFacts { ignores_unknown, max_ahead_us, time_columns, ..LiveFacts::default() }.write_into(source)
-}
-
-/// Defines the source that takes the bad records of a connector.
-fn errors_source(name: &str, of: &LiveDefinition) -> Result<LiveDefinition> {
-    let statement = format!("CREATE SOURCE {} (origin VARCHAR, record VARCHAR, reason VARCHAR)", quoted_text(name));
-    let mut errors = LiveDefinition::new(LiveKind::Source, statement);
-    errors.retention_ms = of.retention_ms;
-    let fields = ["origin", "record", "reason"].map(|name| Field::new(name, DataType::Utf8View, true));
-    set_columns(&mut errors, &Schema::new(fields.to_vec()))?;
-    Ok(errors)
 }
 
 async fn view(
@@ -204,18 +141,6 @@ fn retention(options: &mut Options) -> Result<Option<u64>> {
     match milliseconds(options, "retention")? {
         Some(0) => Err(Error::invalid("a retention of 0 would keep nothing", "leave it out to keep rows for ever")),
         ms => Ok(ms),
-    }
-}
-
-fn max_ahead(options: &mut Options, has_watermark: bool) -> Result<Option<i64>> {
-    match options.remove("max_ahead") {
-        None => Ok(has_watermark.then_some(MAX_AHEAD_US)),
-        Some(_) if !has_watermark => Err(Error::invalid(
-            "max_ahead bounds the column of a watermark, and this source has none",
-            "add WATERMARK FOR to its columns, or leave the option out",
-        )),
-        Some(text) if text.eq_ignore_ascii_case("none") => Ok(None),
-        Some(text) => duration_us(&text, "the option max_ahead").map(Some),
     }
 }
 

@@ -8,6 +8,7 @@
 //! The parsers, and what is sniffed, are those of a query. A value is taken only if its column holds it exactly.
 //! `docs/streams-sql.md` has the rules.
 
+mod changes;
 mod columnar;
 mod csv;
 mod horizon;
@@ -57,6 +58,8 @@ const RECORD_BYTES_KEPT: usize = 16 << 10;
 pub struct IntakeTarget {
     pub name: String,
     pub schema: SchemaRef,
+    /// The places of its primary key in `schema`, which then begins with `_deleted`.
+    pub key: Vec<usize>,
     /// Whether a field that no column has is left out. Otherwise its record is bad.
     pub ignores_unknown: bool,
     pub horizon: Option<Horizon>,
@@ -226,12 +229,7 @@ impl<'a> RecordCollector<'a> {
         mut faults: RowFaults,
         origin: impl Fn(usize) -> (u64, String),
     ) -> Result<()> {
-        let schema = SchemaRef::clone(&self.target.schema);
-        for (field, column) in schema.fields().iter().zip(&columns).filter(|(field, _)| !field.is_nullable()) {
-            for row in (0..column.len()).filter(|row| column.is_null(*row)) {
-                faults.entry(row).or_insert_with(|| format!("it has no value for the column {}", field.name()));
-            }
-        }
+        let schema = changes::check_nulls(self.target, &mut columns, &mut faults).map_err(bug)?;
         if let Some(horizon) = &self.target.horizon {
             horizon.check(&schema, &columns, &mut faults).map_err(bug)?;
         }

@@ -1,17 +1,18 @@
 //! Parses CREATE SOURCE, CREATE MATERIALIZED VIEW and CREATE SINK.
 
+mod source_columns;
+
 use std::collections::BTreeMap;
 
-use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Query, Value};
+use datafusion::sql::sqlparser::ast::{Expr, Query, Value};
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use shoal_types::{LiveKind, WatermarkRule};
 
 use super::parser::{ParseResult, StatementParser, refuse};
 use super::{DeclaredColumns, IfExists};
-use crate::duration::{interval_text, interval_us};
+use crate::duration::interval_text;
 use crate::limits::checked;
 use crate::table_name::TableName;
-use crate::tree::without_parentheses;
 use crate::words::is_word;
 
 const EMIT: [&str; 4] = ["EMIT", "ON", "WINDOW", "CLOSE"];
@@ -27,9 +28,21 @@ pub struct CreateLive {
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum LiveBody {
-    Source { columns: DeclaredColumns, watermark: Option<WatermarkRule> },
-    View { query: Box<Query>, emits_on_close: bool },
-    Sink { input: TableName },
+    Source {
+        columns: DeclaredColumns,
+        watermark: Option<WatermarkRule>,
+        /// The names of its columns; empty without one.
+        primary_key: Vec<String>,
+        /// The columns with METADATA, each with what it is FROM.
+        metadata: BTreeMap<String, String>,
+    },
+    View {
+        query: Box<Query>,
+        emits_on_close: bool,
+    },
+    Sink {
+        input: TableName,
+    },
 }
 
 impl StatementParser {
@@ -57,48 +70,6 @@ impl StatementParser {
             }
         };
         Ok(CreateLive { if_exists, options, body })
-    }
-
-    /// `(name type, …, WATERMARK FOR …)`.
-    fn source_columns(&mut self) -> ParseResult<LiveBody> {
-        const USAGE: &str = "for example: CREATE SOURCE live.bids (price BIGINT, at TIMESTAMP)";
-        let (mut columns, mut watermark) = (DeclaredColumns::default(), None);
-        if !self.inner.consume_token(&Token::LParen) {
-            return refuse("a source needs a list of its columns", USAGE);
-        }
-        while self.inner.peek_token() != Token::RParen {
-            if !self.take("WATERMARK FOR") {
-                columns = self.column(columns)?;
-            } else if watermark.replace(self.watermark()?).is_some() {
-                return refuse("the source has two watermarks", "keep that of the column which its windows use");
-            }
-            if !self.inner.consume_token(&Token::Comma) {
-                break;
-            }
-        }
-        self.inner.expect_token(&Token::RParen)?;
-        if columns.is_nullable.is_empty() {
-            return refuse("a source needs at least one column", USAGE);
-        }
-        columns.refuse_rules("a source")?;
-        Ok(LiveBody::Source { columns, watermark })
-    }
-
-    /// `at AS at - INTERVAL '4 seconds'`, or `at AS at`.
-    fn watermark(&mut self) -> ParseResult<WatermarkRule> {
-        let column = self.inner.parse_identifier()?;
-        self.expect("AS")?;
-        let rule = checked(self.inner.parse_expr()?)?;
-        let (time, delay) = match without_parentheses(&rule) {
-            Expr::BinaryOp { left, op: BinaryOperator::Minus, right } => (left.as_ref(), Some(right)),
-            time => (time, None),
-        };
-        if !matches!(time, Expr::Identifier(name) if name.value.eq_ignore_ascii_case(&column.value)) {
-            let hint = format!("write: WATERMARK FOR {column} AS {column} - INTERVAL '4 seconds'");
-            return refuse(format!("a watermark is its column minus a constant delay, and not {rule}"), &hint);
-        }
-        let delay_us = delay.map_or(Ok(0), |delay| interval_us(delay, "the delay of the watermark"))?;
-        Ok(WatermarkRule { column: column.value, delay_us })
     }
 
     /// `WITH (name = 'text', other.name = 3)`, if that comes next.

@@ -20,7 +20,13 @@ const TIME: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
 
 fn target(columns: &[(&str, DataType)]) -> IntakeTarget {
     let fields: Vec<_> = columns.iter().map(|(name, of)| Field::new(*name, of.clone(), *name != "at")).collect();
-    IntakeTarget { name: "live/s".into(), schema: Arc::new(Schema::new(fields)), ignores_unknown: false, horizon: None }
+    IntakeTarget {
+        name: "live/s".into(),
+        schema: Arc::new(Schema::new(fields)),
+        key: Vec::new(),
+        ignores_unknown: false,
+        horizon: None,
+    }
 }
 
 fn bids() -> IntakeTarget {

@@ -1,0 +1,113 @@
+//! Parses the columns of a source, with its primary key and its watermark.
+
+use std::collections::BTreeMap;
+
+use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr};
+use datafusion::sql::sqlparser::parser::IsOptional;
+use datafusion::sql::sqlparser::tokenizer::Token;
+use shoal_types::WatermarkRule;
+
+use super::LiveBody;
+use crate::duration::interval_us;
+use crate::limits::checked;
+use crate::table_statement::DeclaredColumns;
+use crate::table_statement::parser::{ParseResult, StatementParser, refuse};
+use crate::tree::without_parentheses;
+
+const USAGE: &str = "for example: CREATE SOURCE live.bids (price BIGINT, at TIMESTAMP)";
+const RULES: &str = "the column of a source can have NOT NULL, PRIMARY KEY and METADATA FROM";
+
+/// What has been declared so far.
+#[derive(Default)]
+struct SourceColumns {
+    columns: DeclaredColumns,
+    primary_key: Vec<String>,
+    metadata: BTreeMap<String, String>,
+}
+
+impl StatementParser {
+    /// `(name type, …, PRIMARY KEY (…), WATERMARK FOR …)`.
+    pub(super) fn source_columns(&mut self) -> ParseResult<LiveBody> {
+        let (mut source, mut watermark) = (SourceColumns::default(), None);
+        if !self.inner.consume_token(&Token::LParen) {
+            return refuse("a source needs a list of its columns", USAGE);
+        }
+        while self.inner.peek_token() != Token::RParen {
+            if self.take("CONSTRAINT") {
+                self.inner.parse_identifier()?;
+            }
+            if self.take("PRIMARY KEY") {
+                let names = self.inner.parse_parenthesized_column_list(IsOptional::Mandatory, false)?;
+                self.source_key(&mut source, names.into_iter().map(|name| name.value).collect())?;
+            } else if !self.take("WATERMARK FOR") {
+                self.source_column(&mut source)?;
+            } else if watermark.replace(self.watermark()?).is_some() {
+                return refuse("the source has two watermarks", "keep that of the column which its windows use");
+            }
+            if !self.inner.consume_token(&Token::Comma) {
+                break;
+            }
+        }
+        self.inner.expect_token(&Token::RParen)?;
+        let SourceColumns { columns, primary_key, metadata } = source;
+        if columns.is_nullable.is_empty() {
+            return refuse("a source needs at least one column", USAGE);
+        }
+        Ok(LiveBody::Source { columns, watermark, primary_key, metadata })
+    }
+
+    fn source_column(&mut self, source: &mut SourceColumns) -> ParseResult<()> {
+        source.columns.checks.extend(self.optional_check()?);
+        source.columns.refuse_rules("a source")?;
+        let (name, at) = (self.inner.parse_identifier()?, source.columns.is_nullable.len());
+        if self.inner.peek_token() == Token::LParen {
+            return refuse(format!("{name} (…) is not supported"), RULES);
+        }
+        self.column_type(&mut source.columns, name.clone())?;
+        loop {
+            if self.take("NOT NULL") {
+                source.columns.is_nullable[at] = false;
+            } else if self.take("COMMENT") {
+                source.columns.comments[at] = Some(self.inner.parse_literal_string()?);
+            } else if self.take("PRIMARY KEY") {
+                self.source_key(source, vec![name.value.clone()])?;
+            } else if self.take("METADATA") {
+                let from = if self.take("FROM") { self.inner.parse_literal_string()? } else { name.value.clone() };
+                // Flink's word for a column that is not written back, which holds for all of them here.
+                self.take("VIRTUAL");
+                source.metadata.insert(name.value.clone(), from);
+            } else if !self.take("NULL") && !self.column_rule(&mut source.columns.rules[at])? {
+                break;
+            }
+        }
+        if let Token::Word(option) = self.inner.peek_token().token {
+            return refuse(format!("{option} is not supported, on the column {name}"), RULES);
+        }
+        source.columns.refuse_rules("a source")
+    }
+
+    fn source_key(&mut self, source: &mut SourceColumns, names: Vec<String>) -> ParseResult<()> {
+        self.take("NOT ENFORCED");
+        if !std::mem::replace(&mut source.primary_key, names).is_empty() {
+            return refuse("the source has two primary keys", "one of several columns is written PRIMARY KEY (a, b)");
+        }
+        Ok(())
+    }
+
+    /// `at AS at - INTERVAL '4 seconds'`, or `at AS at`.
+    fn watermark(&mut self) -> ParseResult<WatermarkRule> {
+        let column = self.inner.parse_identifier()?;
+        self.expect("AS")?;
+        let rule = checked(self.inner.parse_expr()?)?;
+        let (time, delay) = match without_parentheses(&rule) {
+            Expr::BinaryOp { left, op: BinaryOperator::Minus, right } => (left.as_ref(), Some(right)),
+            time => (time, None),
+        };
+        if !matches!(time, Expr::Identifier(name) if name.value.eq_ignore_ascii_case(&column.value)) {
+            let hint = format!("write: WATERMARK FOR {column} AS {column} - INTERVAL '4 seconds'");
+            return refuse(format!("a watermark is its column minus a constant delay, and not {rule}"), &hint);
+        }
+        let delay_us = delay.map_or(Ok(0), |delay| interval_us(delay, "the delay of the watermark"))?;
+        Ok(WatermarkRule { column: column.value, delay_us })
+    }
+}

@@ -1,0 +1,116 @@
+//! Makes the definition of a source from its columns and options.
+
+use arrow::datatypes::{DataType, Field, Schema};
+use shoal_arrow::type_names::sql_type_name;
+use shoal_sql::{DeclaredColumns, QueryPart, duration_us, quoted_text};
+use shoal_tables::intake::can_take;
+use shoal_types::{Error, LiveDefinition, LiveKind, Result, WatermarkRule};
+
+use super::{Options, milliseconds, refuse_others, retention};
+use crate::live::{LiveFacts, set_columns};
+use crate::statements::request::StatementRequest;
+
+/// The default of the option `max_ahead`: a day, which is more than a wrong time zone adds.
+const MAX_AHEAD_US: i64 = 86_400_000_000;
+
+pub(super) async fn define(
+    request: &StatementRequest<'_>,
+    columns: &DeclaredColumns,
+    watermark: Option<&WatermarkRule>,
+    primary_key: &[String],
+    mut options: Options,
+    source: &mut LiveDefinition,
+) -> Result<()> {
+    if options.contains_key(LiveDefinition::PRIMARY_KEY) {
+        return Err(Error::invalid("a source has no option primary_key", "write PRIMARY KEY (a, b) among its columns"));
+    }
+    source.retention_ms = retention(&mut options)?;
+    source.idle_ms = milliseconds(&mut options, "idle")?.unwrap_or(LiveDefinition::IDLE_MS);
+    let ignores_unknown = match options.remove("unknown_fields").map(|value| value.to_lowercase()).as_deref() {
+        None | Some("refuse") => false,
+        Some("ignore") => true,
+        Some(other) => {
+            return Err(Error::invalid(format!("unknown_fields cannot be '{other}'"), "say 'refuse' or 'ignore'"));
+        }
+    };
+    let max_ahead_us = max_ahead(&mut options, watermark.is_some())?;
+    if !options.contains_key("connector") {
+        refuse_others(&options, "a source without a connector", "retention, idle, max_ahead and unknown_fields")?;
+    }
+    source.options = options;
+
+    let declared = request.schema_of(&request.prepare(QueryPart::Columns, None).await?).await?;
+    if let Some(field) = declared.fields().iter().find(|field| !can_take(field.data_type())) {
+        let what =
+            format!("the column {} is {}, which a source cannot hold", field.name(), sql_type_name(field.data_type()));
+        return Err(Error::invalid(what, "declare it as VARCHAR, and convert it in a view"));
+    }
+    let declared_as = declared.fields().iter().zip(&columns.is_nullable);
+    let mut fields: Vec<Field> = declared_as
+        .map(|(field, is_nullable)| Field::new(field.name(), field.data_type().clone(), *is_nullable))
+        .collect();
+    if let Some(rule) = watermark {
+        let time = &mut fields[request.column(&declared, &rule.column)?];
+        if !matches!(time.data_type(), DataType::Timestamp(..)) {
+            let what = format!("the watermark is for {}, which is {}", time.name(), sql_type_name(time.data_type()));
+            return Err(Error::invalid(what, "declare the column as TIMESTAMP: it takes numbers since 1970 too"));
+        }
+        // A row without a time would be in no window, and not late either.
+        time.set_nullable(false);
+        source.watermark = Some(WatermarkRule { column: time.name().clone(), delay_us: rule.delay_us });
+    }
+    if !primary_key.is_empty() {
+        let places = primary_key.iter().map(|name| request.column(&declared, name)).collect::<Result<Vec<_>>>()?;
+        set_primary_key(source, &mut fields, &places)?;
+    }
+    set_columns(source, &Schema::new(fields))?;
+    let time_columns = source.watermark.iter().map(|rule| rule.column.clone()).collect();
+    LiveFacts { ignores_unknown, max_ahead_us, time_columns, ..LiveFacts::default() }.write_into(source)
+}
+
+/// Defines the source that takes the bad records of a connector.
+pub(super) fn errors_source(name: &str, of: &LiveDefinition) -> Result<LiveDefinition> {
+    let statement = format!("CREATE SOURCE {} (origin VARCHAR, record VARCHAR, reason VARCHAR)", quoted_text(name));
+    let mut errors = LiveDefinition::new(LiveKind::Source, statement);
+    errors.retention_ms = of.retention_ms;
+    let fields = ["origin", "record", "reason"].map(|name| Field::new(name, DataType::Utf8View, true));
+    set_columns(&mut errors, &Schema::new(fields.to_vec()))?;
+    Ok(errors)
+}
+
+/// Makes the source's log one of changes.
+fn set_primary_key(source: &mut LiveDefinition, fields: &mut [Field], places: &[usize]) -> Result<()> {
+    if source.watermark.is_some() {
+        let what = "a source with a primary key has no watermark: a row may change after its window has closed";
+        return Err(Error::invalid(what, "leave out one of the two; a view can group by time without a watermark"));
+    }
+    if source.retention_ms.is_some() {
+        let what = "a source with a primary key has no retention: it keeps the last row of each key";
+        return Err(Error::invalid(what, "leave the option out, and remove old rows with DELETE FROM"));
+    }
+    for (at, place) in places.iter().enumerate() {
+        let (name, of) = (fields[*place].name(), fields[*place].data_type());
+        if places[..at].contains(place) {
+            return Err(Error::invalid(format!("the primary key has the column {name} twice"), "leave one out"));
+        }
+        if of.is_floating() || of.is_nested() {
+            let what = format!("the column {name} is {}, which cannot be in a primary key", sql_type_name(of));
+            return Err(Error::invalid(what, "declare it as an integer, a DECIMAL or VARCHAR"));
+        }
+        fields[*place].set_nullable(false);
+    }
+    source.set_primary_key(places);
+    Ok(())
+}
+
+fn max_ahead(options: &mut Options, has_watermark: bool) -> Result<Option<i64>> {
+    match options.remove("max_ahead") {
+        None => Ok(has_watermark.then_some(MAX_AHEAD_US)),
+        Some(_) if !has_watermark => Err(Error::invalid(
+            "max_ahead bounds the column of a watermark, and this source has none",
+            "add WATERMARK FOR to its columns, or leave the option out",
+        )),
+        Some(text) if text.eq_ignore_ascii_case("none") => Ok(None),
+        Some(text) => duration_us(&text, "the option max_ahead").map(Some),
+    }
+}
