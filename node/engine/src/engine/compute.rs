@@ -1,0 +1,241 @@
+//! The ports for jobs and tables: plans queries, runs tasks and serves their outputs.
+
+use std::sync::Arc;
+
+use arrow::ipc::CompressionType;
+use bytes::Bytes;
+use futures::future::{BoxFuture, FutureExt};
+use shoal_exec::operators::Cancellation;
+use shoal_ports::{
+    CommitSearch, Compute, Cutter, DescriptionDetail, FrameStream, LiveCompute, Planning, RemoteStores,
+    SourceDescription, TableCompute, TableDelivery, TaskIo,
+};
+use shoal_sql::{ScriptJob, Session, may_write, tables_of};
+use shoal_tables::chunker::{CutLimits, cutter_in, ends_record};
+use shoal_types::{
+    Error, Format, JobId, JobPlan, OutputId, ProgramJob, ProgramLog, ProgramOptions, Query, QuerySource, Result,
+    TaskReport, TaskSpec,
+};
+
+use super::{Engine, version};
+use crate::front_end::SqlQuery;
+use crate::planner::{PlanIdentity, check_reading};
+use crate::script::{plan_script, planned_source};
+use crate::statements::{
+    CatalogChange, MissingTable, find_commit, is_commit, plan_delivery, plan_source, purge_expired,
+};
+use crate::task::TaskRunner;
+
+impl Compute for Engine {
+    fn version(&self) -> String {
+        version()
+    }
+
+    fn plan(&self, query: Query, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
+        self.plan_source(QuerySource::sql(&query.sql), query.task_memory_bytes, planning)
+    }
+
+    fn plan_source(
+        &self,
+        source: QuerySource,
+        task_memory_bytes: u64,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<JobPlan>> {
+        let worker = Arc::clone(&self.worker);
+        if source.front_end == ScriptJob::FRONT_END {
+            return self
+                .spawn(async move { plan_script(&worker.planner, &source, task_memory_bytes, &planning).await });
+        }
+        let is_commit = is_commit(&source);
+        let plan = async move { plan_source(&worker.planner, source, task_memory_bytes, &planning).await }.boxed();
+        if !is_commit {
+            return self.spawn(plan);
+        }
+        // A commit that has begun goes on if its job is cancelled, since it may have taken some of its steps.
+        self.spawn(async {
+            tokio::spawn(plan).await.unwrap_or_else(|it| Err(Error::unknown_outcome(it.to_string(), "")))
+        })
+    }
+
+    fn describe_source(
+        &self,
+        source: QuerySource,
+        detail: DescriptionDetail,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<SourceDescription>> {
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { worker.planner.describe_source(&source, detail, &planning).await })
+    }
+
+    fn plan_delivery(
+        &self,
+        delivery: TableDelivery,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<JobPlan>> {
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { plan_delivery(&worker.planner, delivery, MissingTable::Create, &planning).await })
+    }
+
+    fn plan_program(&self, job: Arc<ProgramJob>, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
+        self.plan_program_with(job, ProgramOptions::default(), planning)
+    }
+
+    fn plan_program_with(
+        &self,
+        job: Arc<ProgramJob>,
+        options: ProgramOptions,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<JobPlan>> {
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { worker.planner.plan_program(&job, &options, planning).await })
+    }
+
+    fn remote(&self) -> Option<Arc<dyn RemoteStores>> {
+        self.worker.planner.remote.clone()
+    }
+
+    fn live(&self) -> Option<&dyn LiveCompute> {
+        Some(self)
+    }
+
+    fn table_compute(&self) -> Option<&dyn TableCompute> {
+        Some(self)
+    }
+
+    fn is_write(&self, source: &QuerySource) -> bool {
+        match source.front_end.as_str() {
+            CatalogChange::FRONT_END => true,
+            // Each of its statements is a job, and settles its own write.
+            ScriptJob::FRONT_END => false,
+            name if SqlQuery::FRONT_ENDS.contains(&name) => may_write(source),
+            _ => self
+                .worker
+                .planner
+                .front_ends
+                .parse(source)
+                .is_ok_and(|query| query.write().is_some() || query.database_write().is_some()),
+        }
+    }
+
+    fn find_commit(
+        &self,
+        source: QuerySource,
+        since_ms: u64,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<CommitSearch>> {
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { find_commit(&worker.planner, &source, since_ms, &planning).await })
+    }
+
+    fn calls_programs(&self, source: &QuerySource) -> bool {
+        !SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str())
+            && self.worker.planner.front_ends.parse(source).is_ok_and(|query| query.calls_programs())
+    }
+
+    fn runs_programs(&self) -> bool {
+        self.worker.planner.config.programs.is_some()
+    }
+
+    fn program_logs(&self, job: JobId) -> Vec<ProgramLog> {
+        self.worker.planner.config.programs.as_ref().map_or_else(Vec::new, |programs| programs.logs(job))
+    }
+
+    fn tables(&self, sql: String) -> BoxFuture<'static, Result<Vec<String>>> {
+        self.spawn(async move { Ok(tables_of(&sql)) })
+    }
+
+    fn learn(&self, query: &Query, failure: &Error) -> bool {
+        self.learn_source(&QuerySource::sql(&query.sql), failure)
+    }
+
+    fn learn_source(&self, source: &QuerySource, failure: &Error) -> bool {
+        let Error::WrongGuess { notes, .. } = failure else { return false };
+        if let Some(plans_again) = self.worker.planner.databases.may_plan_again(notes) {
+            return plans_again;
+        }
+        if let Some(refuted) = PlanIdentity::from_notes(notes) {
+            self.worker.planner.learn_oversized_broadcast(refuted);
+            return true;
+        }
+        match Session::default()
+            .adopt(&planned_source(source))
+            .and_then(|source| self.worker.planner.corrections.learn(&source, notes))
+        {
+            Ok(()) => true,
+            Err(error) => {
+                tracing::warn!(%error, "what a task found out is not understood");
+                false
+            }
+        }
+    }
+
+    fn run(&self, task: TaskSpec, fragment: Bytes, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Result<TaskReport>> {
+        let fragment = match self.fragment(task.fragment, &fragment) {
+            Ok(fragment) => fragment,
+            Err(error) => return futures::future::ready(Err(error)).boxed(),
+        };
+        let cancellation = Cancellation::default();
+        let dropped = cancellation.cancel_on_drop();
+        let answer_metadata = fragment.answer_metadata.clone();
+        let runner = TaskRunner { worker: Arc::clone(&self.worker), task, io, cancellation, answer_metadata };
+        let running = self.spawn(async move { runner.run(&fragment.part).await });
+        async move {
+            let _dropped = dropped;
+            running.await
+        }
+        .boxed()
+    }
+
+    fn output(&self, output: OutputId, bucket: u32) -> Result<FrameStream> {
+        self.frames(output, bucket, Some(CompressionType::LZ4_FRAME))
+    }
+
+    fn output_nearby(&self, output: OutputId, bucket: u32) -> Result<FrameStream> {
+        self.frames(output, bucket, None)
+    }
+
+    fn forget(&self, job: JobId) {
+        self.worker.outputs.forget(job);
+        self.worker.build_sides.release(job);
+        self.worker.blooms.release(job);
+        self.worker.portions.release(job);
+    }
+
+    fn release(&self, job: JobId) {
+        self.worker.outputs.release(job);
+        self.worker.build_sides.release(job);
+        self.worker.blooms.release(job);
+        self.worker.portions.release(job);
+    }
+
+    fn check_reading(&self, name: &str, format: Format, options: &str) -> Result<()> {
+        check_reading(name, format, options)
+    }
+
+    fn cutter(&self, name: &str, format: Format) -> Box<dyn Cutter> {
+        cutter_in(Some(self.spool_dir()), name, format, CutLimits::default())
+    }
+
+    fn spool(&self) -> Option<Box<dyn shoal_ports::Spool>> {
+        Some(self.spool_dir().spool())
+    }
+
+    fn ends_record(&self, name: &str, format: Format, bytes: &[u8]) -> bool {
+        ends_record(name, format, bytes)
+    }
+}
+
+impl TableCompute for Engine {
+    fn plan_later_delivery(
+        &self,
+        delivery: TableDelivery,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<JobPlan>> {
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { plan_delivery(&worker.planner, delivery, MissingTable::Refuse, &planning).await })
+    }
+
+    fn purge_expired(&self, table: String, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<()>> {
+        self.spawn(async move { purge_expired(&table, &planning).await })
+    }
+}

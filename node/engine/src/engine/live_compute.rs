@@ -1,0 +1,42 @@
+//! The port for streams: runs their intake, steps and merges on the engine's threads.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use shoal_ports::{Intake, LiveCompute, Merge, Records, Rows, Step, StepIo, StepOutput};
+use shoal_types::{LiveDefinition, ObjectName, Result, Run, Segment};
+
+use super::Engine;
+use crate::live;
+
+impl LiveCompute for Engine {
+    fn intake(
+        &self,
+        name: &ObjectName,
+        source: &LiveDefinition,
+        records: Records,
+    ) -> BoxFuture<'static, Result<Intake>> {
+        let (name, source) = (name.clone(), source.clone());
+        self.spawn(async move { live::intake(name.as_str(), &source, &records) })
+    }
+
+    fn stamp(&self, segment: &Segment, content: Bytes, after: u64) -> BoxFuture<'static, Result<Rows>> {
+        let segment = segment.clone();
+        self.spawn(async move { live::stamp(&segment, &content, after) })
+    }
+
+    fn concat(&self, streams: Vec<Rows>) -> BoxFuture<'static, Result<Rows>> {
+        self.spawn(async move { live::concat(&streams) })
+    }
+
+    fn step(&self, step: Step, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Option<StepOutput>>> {
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { Box::pin(live::step(&worker, &step, io.as_ref())).await })
+    }
+
+    fn merge(&self, merge: Merge, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Run>> {
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { Box::pin(live::merge(&worker, &merge, io.as_ref())).await })
+    }
+}
