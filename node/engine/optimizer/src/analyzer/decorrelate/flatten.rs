@@ -24,7 +24,8 @@ use super::unsupported;
 
 impl Domain<'_> {
     pub(super) fn flatten(&self, node: &LogicalPlan) -> DfResult<FlatSubquery> {
-        if !self.is_used_in(node) {
+        // A limit above may need the order of rows that no outer column decides.
+        if !self.is_used_in(node) && !is_sorted(node) {
             return Ok(FlatSubquery::new(node.clone(), Correlation::Conditions(Vec::new())));
         }
         self.refuse_outer_aggregates(node)?;
@@ -144,5 +145,14 @@ impl FlatSubquery {
         };
         let order = self.order.into_iter().map(|term| Ok(SortExpr { expr: rename(term.expr)?, ..term }));
         Ok(Self { plan: self.plan, correlation, order: order.collect::<DfResult<_>>()? })
+    }
+}
+
+fn is_sorted(node: &LogicalPlan) -> bool {
+    match node {
+        LogicalPlan::Sort(it) => it.fetch.is_none(),
+        LogicalPlan::Projection(it) => is_sorted(&it.input),
+        LogicalPlan::SubqueryAlias(it) => is_sorted(&it.input),
+        _ => false,
     }
 }
