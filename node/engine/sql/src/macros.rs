@@ -17,16 +17,17 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
-    AccessExpr, Expr, FunctionArg, FunctionArguments, ObjectName, ObjectNamePart, Query, Select, SelectItem, SetExpr,
-    TableFactor, VisitorMut,
+    AccessExpr, DataType, Expr, FunctionArg, FunctionArguments, GroupByExpr, ObjectName, ObjectNamePart, OrderByKind,
+    Query, Select, SelectItem, SetExpr, TableFactor, VisitorMut,
 };
 use shoal_types::{Error, Result};
 
 pub use self::statement::{CreateMacro, MacroDefinition, MacroName, MacroStatement, parse_macro_statement};
-use crate::desugar::name_outputs;
+use crate::desugar::{name_outputs, number_literal};
 use crate::reader_arguments::fold_arguments;
 use crate::session::SessionSettings;
 use crate::table_name::{CATALOG, INFORMATION_SCHEMA, normalized_path};
+use crate::table_statement::cast;
 use crate::time_travel::version_argument;
 use crate::views::{ViewBody, Views};
 use crate::walk::{any_expression, flow, walk};
@@ -176,6 +177,17 @@ impl Expander<'_, '_> {
         Ok(())
     }
 
+    /// Expands a call that is a whole key of ORDER BY or GROUP BY. A bare number would be a position there.
+    fn expand_key(&mut self, key: &mut Expr) -> ControlFlow<Error> {
+        if matches!(tree::without_parentheses(key), Expr::Function(call) if !self.candidates(&call.name).is_empty()) {
+            flow(walk(key, self))?;
+            if number_literal(tree::without_parentheses(key)).is_some() {
+                *key = cast(tree::take(key), DataType::Varchar(None));
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
     fn expand_table(&mut self, table: &mut TableFactor) -> Result<()> {
         if self.all.calls > 0 {
             fold_arguments(table);
@@ -203,6 +215,9 @@ impl VisitorMut for Expander<'_, '_> {
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
         let named = query.with.iter().flat_map(|with| &with.cte_tables);
         self.all.named_queries.push(named.map(|it| it.alias.name.value.to_lowercase()).collect());
+        if let Some(OrderByKind::Expressions(keys)) = query.order_by.as_mut().map(|order| &mut order.kind) {
+            keys.iter_mut().try_for_each(|key| self.expand_key(&mut key.expr))?;
+        }
         ControlFlow::Continue(())
     }
 
@@ -215,6 +230,9 @@ impl VisitorMut for Expander<'_, '_> {
         let is_call = |expr: &Expr| matches!(expr, Expr::Function(call) if !self.candidates(&call.name).is_empty());
         if any_expression(&select.projection, is_call) {
             name_outputs(select);
+        }
+        if let GroupByExpr::Expressions(keys, _) = &mut select.group_by {
+            keys.iter_mut().try_for_each(|key| self.expand_key(key))?;
         }
         ControlFlow::Continue(())
     }

@@ -96,6 +96,16 @@ pub(super) fn has_names(expr: &Expr) -> bool {
     matches!(expr, Identifier(_) | CompoundIdentifier(_) | Subquery(_) | Exists { .. } | InSubquery { .. })
 }
 
+/// Whether an argument has a window or a count of the caller's rows. Planning refuses aggregates of its columns.
+fn reads_other_rows(argument: &Expr) -> bool {
+    let is_query = |it: &Expr| matches!(it, Expr::Subquery(_) | Expr::Exists { .. } | Expr::InSubquery { .. });
+    let reads_rows = |it: &Expr| match it {
+        Expr::Function(call) => call.over.is_some() || ["count", "sum"].contains(&tree::function_name(call).as_str()),
+        _ => false,
+    };
+    any_expression(argument, reads_rows) && !any_expression(argument, is_query)
+}
+
 /// The depth of the outermost query that can have tables. The query around a value has none.
 const FIRST_WITH_TABLES: usize = 2;
 
@@ -117,6 +127,10 @@ impl Substitution<'_> {
         format!("__{}_{name}", self.call)
     }
 
+    fn is_parameter(&self, expr: &Expr) -> bool {
+        matches!(expr, Expr::Identifier(name) if self.arguments.contains_key(&name.value.to_lowercase()))
+    }
+
     fn substitute(&mut self, expr: &mut Expr) -> Result<()> {
         let (first, fields) = match expr {
             Expr::Identifier(name) => (&*name, &[][..]),
@@ -131,6 +145,10 @@ impl Substitution<'_> {
             Some(value) => {
                 add_bytes(self.bytes, value.to_string().len())?;
                 match value {
+                    _ if self.depth >= FIRST_WITH_TABLES && reads_other_rows(value) => {
+                        let what = format!("the macro uses {name} in a subquery, where {value} would read other rows");
+                        return Err(Error::invalid(what, "compute it in a WITH query, and pass its column"));
+                    }
                     _ if self.depth >= FIRST_WITH_TABLES && any_expression(value, has_names) => {
                         self.passed.insert(self.own_name(&name), value.clone());
                         own
@@ -210,8 +228,8 @@ impl VisitorMut for Substitution<'_> {
             }
             // The parser has the field in `list[1].field` as a name.
             Expr::CompoundFieldAccess { root, access_chain } => normalize_access(root, access_chain),
-// In `date_trunc(day, t)`, a parameter counts before the unit.
-Expr::Function(call) if tree::arguments(call).first().is_some_and(|first| matches!(first, Expr::Identifier(name) if self.arguments.contains_key(&name.value.to_lowercase()))) => {}
+            // In `date_trunc(day, t)`, a parameter counts before the unit.
+            Expr::Function(call) if tree::arguments(call).first().is_some_and(|first| self.is_parameter(first)) => {}
             _ => unit_as_text(expr),
         }
         ControlFlow::Continue(())
