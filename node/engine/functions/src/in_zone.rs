@@ -18,7 +18,7 @@ use crate::clock::{TIMESTAMP, TimestampClock, moment, out_of_range, parse_zone, 
 use crate::intervals::INTERVAL;
 use crate::kernel::{ScalarDefinition, argument_type, value_type};
 
-/// `__in_zone(value, NULL of a type, zone)` prepares a value so that a cast to that type, which assumes UTC, gives
+/// `__in_zone(value, sample of a type, zone)` prepares a value so that a cast to that type, which assumes UTC, gives
 /// what it would in the zone. The cast stays, and reports what does not fit.
 ///
 /// | value | type | result |
@@ -77,7 +77,7 @@ pub fn add_in_zone() -> Arc<ScalarUDF> {
     ScalarDefinition { name: "__add_in_zone", takes, gives: |args| argument_type(args, 0), compute }.into_function()
 }
 
-fn add(mut utc: NaiveDateTime, interval: IntervalMonthDayNano, zone: &Tz) -> Option<NaiveDateTime> {
+pub(crate) fn add(mut utc: NaiveDateTime, interval: IntervalMonthDayNano, zone: &Tz) -> Option<NaiveDateTime> {
     if interval.months != 0 {
         let (time, months) = (local(utc, zone)?, Months::new(interval.months.unsigned_abs()));
         let moved = if interval.months < 0 { time.checked_sub_months(months) } else { time.checked_add_months(months) };
@@ -89,7 +89,7 @@ fn add(mut utc: NaiveDateTime, interval: IntervalMonthDayNano, zone: &Tz) -> Opt
     utc.checked_add_signed(TimeDelta::nanoseconds(interval.nanoseconds))
 }
 
-fn local(utc: NaiveDateTime, zone: &Tz) -> Option<NaiveDateTime> {
+pub(crate) fn local(utc: NaiveDateTime, zone: &Tz) -> Option<NaiveDateTime> {
     utc.checked_add_offset(*utc.and_utc().with_timezone(zone).fixed_offset().offset())
 }
 

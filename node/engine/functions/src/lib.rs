@@ -54,6 +54,7 @@ mod timestamp_casts;
 mod type_of;
 pub mod volatile;
 mod window_bounds;
+mod zoned_series;
 
 pub use at_time_zone::UTC;
 pub use clock::TIMESTAMP;

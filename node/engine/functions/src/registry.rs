@@ -11,7 +11,7 @@ use crate::{
     at_time_zone, avg, coalesce, date_diff, date_part, date_trunc, decimal_divide, decimal_literals, format, in_zone,
     intervals, length, min_max, normalize, only_value, patterns, percentile, range_key, regexp_extract, regexp_replace,
     row_hash, size_limit, sliding, string_split, sum, time_arithmetic, time_bucket, time_format, timestamp_casts,
-    type_of, window_bounds,
+    type_of, window_bounds, zoned_series,
 };
 
 /// Registers Shoal's functions, for both planning and execution.
@@ -31,6 +31,7 @@ pub fn register(state: &mut SessionState) {
         date_part::date_part(),
         date_trunc::date_trunc(),
         time_bucket::time_bucket(),
+        time_bucket::bucket_in_zone(),
         time_bucket::date_bin(),
         coalesce::coalesce(),
         string_split::string_split(),
@@ -66,6 +67,9 @@ pub fn register(state: &mut SessionState) {
     ];
     for function in aggregates {
         let _ = state.register_udaf(function);
+    }
+    for name in zoned_series::NAMES {
+        let _ = state.udf(name).and_then(|plain| state.register_udf(zoned_series::with_zones(plain)));
     }
     for name in sliding::STATISTICS {
         let _ = state.udaf(name).and_then(|plain| state.register_udaf(sliding::with_sliding_frames(plain)));

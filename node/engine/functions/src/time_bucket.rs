@@ -3,14 +3,16 @@
 
 use std::sync::Arc;
 
+use arrow::array::timezone::Tz;
 use arrow::array::{Array, ArrayRef, AsArray, Int64Array};
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, IntervalMonthDayNano, IntervalMonthDayNanoType, TimeUnit};
-use chrono::Months;
+use chrono::{Months, TimeZone};
 use datafusion::common::{Result as DfResult, exec_err, plan_err};
 use datafusion::logical_expr::ScalarUDF;
 
-use crate::clock::{DAY_NS, TimestampClock, month_number, out_of_range, ticks_of, timestamp_type};
+use crate::clock::{DAY_NS, TimestampClock, moment, month_number, out_of_range, parse_zone, ticks_of, timestamp_type};
+use crate::in_zone::local;
 use crate::intervals::{INTERVAL, length_ns};
 use crate::kernel::{ScalarDefinition, argument_type, is_text};
 
@@ -19,15 +21,30 @@ const DAYS_TO_2000: i64 = 10_957;
 
 /// Buckets of months start on 2000-01-01. All others start two days later, on a Monday.
 pub(crate) fn time_bucket() -> Arc<ScalarUDF> {
-    let compute = |args: &[ArrayRef], to: &DataType| {
-        bucket_all(args, to, |width| DAYS_TO_2000 + if width.months == 0 { 2 } else { 0 })
-    };
+    let compute = |args: &[ArrayRef], to: &DataType| bucket_all(args, to, first_day, None);
     ScalarDefinition { name: "time_bucket", takes, gives: |args| argument_type(args, 1), compute }.into_function()
+}
+
+/// `time_bucket(width, moment, zone)`. Days and months are local. Other widths are time that passes.
+pub(crate) fn bucket_in_zone() -> Arc<ScalarUDF> {
+    let takes = |types: &[DataType]| match types {
+        [_, _, _] => Ok([takes(&types[..2])?, vec![DataType::Utf8]].concat()),
+        _ => plan_err!("__bucket_in_zone takes an interval, a moment and a zone"),
+    };
+    let compute = |args: &[ArrayRef], to: &DataType| {
+        let zone = args[2].as_string::<i32>().iter().flatten().next().map(parse_zone).transpose()?;
+        bucket_all(&args[..2], to, first_day, zone)
+    };
+    ScalarDefinition { name: "__bucket_in_zone", takes, gives: |args| argument_type(args, 1), compute }.into_function()
+}
+
+fn first_day(width: IntervalMonthDayNano) -> i64 {
+    DAYS_TO_2000 + if width.months == 0 { 2 } else { 0 }
 }
 
 /// Buckets start on 1970-01-01.
 pub(crate) fn date_bin() -> Arc<ScalarUDF> {
-    let compute = |args: &[ArrayRef], to: &DataType| bucket_all(args, to, |_| 0);
+    let compute = |args: &[ArrayRef], to: &DataType| bucket_all(args, to, |_| 0, None);
     ScalarDefinition { name: "date_bin", takes, gives: |args| argument_type(args, 1), compute }.into_function()
 }
 
@@ -48,7 +65,12 @@ fn takes(types: &[DataType]) -> DfResult<Vec<DataType>> {
     }
 }
 
-fn bucket_all(args: &[ArrayRef], to: &DataType, origin_days: fn(IntervalMonthDayNano) -> i64) -> DfResult<ArrayRef> {
+fn bucket_all(
+    args: &[ArrayRef],
+    to: &DataType,
+    origin_days: fn(IntervalMonthDayNano) -> i64,
+    zone: Option<Tz>,
+) -> DfResult<ArrayRef> {
     let (widths, times) = (args[0].as_primitive::<IntervalMonthDayNanoType>(), ticks_of(&args[1])?);
     let origins = args.get(2).map(ticks_of).transpose()?;
     let clock = TimestampClock { zone: None, ..TimestampClock::of(to)? };
@@ -62,9 +84,24 @@ fn bucket_all(args: &[ArrayRef], to: &DataType, origin_days: fn(IntervalMonthDay
         }
         let default = origin_days(width) * (DAY_NS / clock.tick_ns);
         let origin = origins.as_ref().map_or(default, |origins| origins.value(row));
-        bucket(width, times.value(row), origin, clock).map(Some).ok_or_else(|| out_of_range("time_bucket"))
+        let start = match &zone {
+            Some(zone) => local_bucket(width, times.value(row), origin, clock, zone),
+            None => bucket(width, times.value(row), origin, clock),
+        };
+        start.map(Some).ok_or_else(|| out_of_range("time_bucket"))
     };
     Ok(cast(&(0..times.len()).map(one).collect::<DfResult<Int64Array>>()?, to)?)
+}
+
+/// `origin` is a local time.
+fn local_bucket(width: IntervalMonthDayNano, ticks: i64, origin: i64, clock: TimestampClock, zone: &Tz) -> Option<i64> {
+    let read = |ticks| Some(clock.read(ticks)?.naive_utc());
+    if width.nanoseconds != 0 {
+        return bucket(width, ticks, clock.ticks(moment(read(origin)?, zone)?)?, clock);
+    }
+    let start = read(bucket(width, clock.ticks(local(read(ticks)?, zone)?)?, origin, clock)?)?;
+    // A day whose midnight is repeated begins with the first.
+    clock.ticks(zone.from_local_datetime(&start).earliest().map(|it| it.naive_utc()).or_else(|| moment(start, zone))?)
 }
 
 fn bucket(width: IntervalMonthDayNano, ticks: i64, origin: i64, clock: TimestampClock) -> Option<i64> {

@@ -24,7 +24,7 @@ pub(crate) struct RowRules {
     pub rules: Vec<RowRule>,
     /// The value of `now()`.
     pub now_us: i64,
-    /// The zone of the writer's session, which defaults follow. The other rules mean the same for all writers.
+    /// The zone of the writer's session, which defaults and constraints follow.
     pub zone: Option<String>,
 }
 

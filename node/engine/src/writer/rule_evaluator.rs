@@ -53,17 +53,20 @@ impl RuleCompiler {
         self.seed = self.seed.wrapping_add(1);
         volatile::register(&mut self.state, self.seed);
         let mut query = rule.query(used).map_err(external)?;
-        let local = if let RuleUse::Default(column) = used { zone.map(|zone| (zone, column)) } else { None };
+        // A generated value may be a partition, and must be the same for all writers.
+        let zone = zone.filter(|_| !matches!(used, RuleUse::Generation(_)));
         let mut settings = SessionSettings::default();
-        settings.time_zone = local.map(|(zone, _)| zone.to_owned());
+        settings.time_zone = zone.map(str::to_owned);
         settings.apply_zone(&mut query).map_err(external)?;
         desugar(&mut query).map_err(external)?;
         bind_names(&mut query, &self.columns, &|_| false).map_err(external)?;
         mark_decimal_literals(&mut query, &|_| false).map_err(external)?;
         let plan = analyze(self.state.statement_to_plan(query).await?)?;
         let mut plan = settle_types(&self.state, plan).map_err(external)?;
-        if let (Some((zone, column)), LogicalPlan::Projection(only)) = (local, &mut plan) {
-            if depends_on_zone(only.schema.field(0).data_type(), column) {
+        if let (Some(zone), LogicalPlan::Projection(only)) = (zone, &mut plan) {
+            if let RuleUse::Default(column) = used
+                && depends_on_zone(only.schema.field(0).data_type(), column)
+            {
                 only.expr[0] = cast(only.expr[0].clone().unalias(), column.clone());
             }
             plan = compute_in_zone(plan, zone, RowAction::ASSIGN)?;

@@ -77,7 +77,7 @@ fn wide_types(key: &DataType) -> Option<(DataType, DataType)> {
 }
 
 /// Stacks one window for each run of calls with the same order, since the calls of a window share their sort.
-fn split_by_order(node: LogicalPlan) -> DfResult<LogicalPlan> {
+pub(super) fn split_by_order(node: LogicalPlan) -> DfResult<LogicalPlan> {
     let LogicalPlan::Window(Window { input, window_expr: calls, .. }) = node else { return Ok(node) };
     calls.chunk_by(|one, next| order(one) == order(next)).try_fold(Arc::unwrap_or_clone(input), |below, run| {
         Window::try_new(run.to_vec(), Arc::new(below)).map(LogicalPlan::Window)

@@ -13,16 +13,18 @@ use std::sync::Arc;
 use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
-use datafusion::logical_expr::expr::ScalarFunction;
+use datafusion::logical_expr::expr::{ScalarFunction, WindowFunction};
 use datafusion::logical_expr::{
-    BinaryExpr, Cast, Expr, ExprSchemable, LogicalPlan, Operator, Projection, TryCast, cast, lit,
+    BinaryExpr, Cast, Expr, ExprSchemable, LogicalPlan, Operator, Projection, TryCast, WindowFrameBound,
+    WindowFunctionDefinition, cast, lit,
 };
 use shoal_functions::{INTERVAL, add_in_zone, depends_on_zone, in_zone};
 
+use super::range_overflow::split_by_order;
 use super::rewrite_expressions::rewrite_node;
 
 /// The functions that read a moment in the zone of its type.
-const OF_CALENDAR: [&str; 13] = [
+const OF_CALENDAR: [&str; 14] = [
     "date_part",
     "date_trunc",
     "date_diff",
@@ -35,6 +37,7 @@ const OF_CALENDAR: [&str; 13] = [
     "format",
     "printf",
     "to_json",
+    "pg_text",
     "array_to_string",
 ];
 
@@ -42,7 +45,7 @@ const OF_CALENDAR: [&str; 13] = [
 pub fn compute_in_zone(plan: LogicalPlan, zone: &str, assign: &str) -> DfResult<LogicalPlan> {
     plan.transform_up_with_subqueries(|node| {
         let node = rewrite_node(node, |expr, inputs| rewrite(expr, inputs, zone, assign).map(Transformed::yes))?;
-        node.data.recompute_schema().map(Transformed::yes)
+        split_by_order(node.data)?.recompute_schema().map(Transformed::yes)
     })
     .data()
 }
@@ -104,6 +107,13 @@ fn rewrite(mut expr: Expr, inputs: &DFSchema, zone: &str, assign: &str) -> DfRes
                 prepare(default, &type_of(value), inputs, zone)?;
             }
         }
+        (Expr::WindowFunction(call), _) if has_frame_of_days(call) => {
+            if let [key] = &mut call.params.order_by[..]
+                && let DataType::Timestamp(unit, Some(_)) = type_of(&key.expr)
+            {
+                prepare(&mut key.expr, &DataType::Timestamp(unit, None), inputs, zone)?;
+            }
+        }
         (Expr::BinaryExpr(BinaryExpr { left, op: op @ (Operator::Plus | Operator::Minus), right }), _) => {
             let (time, interval) = if is_moment(&type_of(right)) { (right, left) } else { (left, right) };
             if matches!(type_of(interval), DataType::Interval(_)) && is_moment(&type_of(time)) {
@@ -115,6 +125,20 @@ fn rewrite(mut expr: Expr, inputs: &DFSchema, zone: &str, assign: &str) -> DfRes
         _ => {}
     }
     Ok(expr)
+}
+
+/// Whether a call reads a `RANGE` frame of days or months, which the local clock measures.
+fn has_frame_of_days(call: &WindowFunction) -> bool {
+    let has_days = |bound: &WindowFrameBound| match bound {
+        WindowFrameBound::Preceding(offset) | WindowFrameBound::Following(offset) => {
+            matches!(offset, ScalarValue::IntervalMonthDayNano(Some(it)) if (it.months, it.days) != (0, 0))
+        }
+        WindowFrameBound::CurrentRow => false,
+    };
+    let frame = &call.params.window_frame;
+    let reads_frame =
+        matches!(call.fun, WindowFunctionDefinition::AggregateUDF(_)) || call.fun.name().ends_with("_value");
+    reads_frame && (has_days(&frame.start_bound) || has_days(&frame.end_bound))
 }
 
 /// Whether a call counts time that passes, and reads no calendar.
@@ -147,7 +171,10 @@ fn is_seconds(of: &DataType) -> bool {
 fn prepare(value: &mut Expr, to: &DataType, inputs: &DFSchema, zone: &str) -> DfResult<bool> {
     let depends = value.get_type(inputs).is_ok_and(|from| depends_on_zone(&from, to));
     if depends {
-        *value = in_zone().call(vec![std::mem::take(value), lit(ScalarValue::try_from(to)?), lit(zone)]);
+        // DataFusion compares constants without their zones, and would compute the casts to both types as one.
+        let is_moment = matches!(to, DataType::Timestamp(_, Some(_)));
+        let sample = if is_moment { ScalarValue::new_zero(to)? } else { ScalarValue::try_from(to)? };
+        *value = in_zone().call(vec![std::mem::take(value), lit(sample), lit(zone)]);
     }
     Ok(depends)
 }
