@@ -199,6 +199,12 @@ def test_files_are_written_in_place_and_those_of_a_failed_write_are_no_rows(
     assert read_by_deltalake(s3, url, "SELECT n FROM t") == [(1,)]
 
 
+def test_a_copy_can_be_detached(mesh: Shoal, s3: Minio, folder: str) -> None:
+    job = mesh.run("sql", "--detach", f"COPY (SELECT 1 AS n) TO '{s3.url(folder)}/a.csv'").strip()
+    mesh.run("job", "result", job)
+    assert s3.get(f"{folder}/a.csv") == b"n\n1\n"
+
+
 def test_copy_writes_files_and_partitions(writer: Shoal, s3: Minio, folder: str) -> None:
     url, table = s3.url(folder), trips(0, 100)
     s3.put(f"{folder}/source.parquet", encode(table, "parquet"))

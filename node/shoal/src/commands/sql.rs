@@ -217,7 +217,8 @@ impl SqlArgs {
             return Err(Failure::usage("there is no statement", "shoal sql \"SELECT 1\""));
         };
         for statement in &statements {
-            let writes_file = statement.export()?.is_some_and(|export| !shoal_engine::is_database_url(&export.file));
+            let is_url = |file: &str| shoal_types::is_remote_url(file) || shoal_engine::is_database_url(file);
+            let writes_file = statement.export()?.is_some_and(|export| !is_url(&export.file));
             if writes_file || statement.analyzed().is_some() {
                 let what =
                     format!("the statement in line {} needs its client, so it cannot be detached", statement.line);
