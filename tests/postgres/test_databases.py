@@ -90,7 +90,7 @@ def test_values_are_read_as_the_server_has_them(pg: Database, client: Shoal) -> 
     query = "SELECT b, s, l, r::float8, f, p, n, t, y, d, tm, ts, tz, a, ta, na, c::text, ci, m, u::text, j::text "
     query += "FROM {} WHERE id < 4 ORDER BY id"
     assert client.rows(query.format(pg.table("kinds"))) == pg.rows(query.format("kinds"))
-    assert client.rows(f"SELECT d, ts FROM {pg.table('kinds')} WHERE id = 4") == [
+    assert client.rows(f"SELECT d, ts FROM {pg.table('kinds&infinity=clamp')} WHERE id = 4") == [
         (date.max, datetime.fromisoformat("0001-01-01"))
     ]
 
@@ -102,6 +102,30 @@ def test_values_are_written_back_unchanged(pg: Database, client: Shoal) -> None:
     assert pg.rows("SELECT id FROM (TABLE kinds EXCEPT TABLE same) rest") == [(4,)]
     client.sql(f"COPY (SELECT {{'a': 1}} AS s, [[1], [2, 3]] AS l, NULL AS n) TO {pg.table('nested')}")
     assert pg.rows("TABLE nested") == [({"a": 1}, [[1], [2, 3]], None)]
+
+
+def test_an_infinite_time_fails_unless_it_is_filtered_out(pg: Database, client: Shoal) -> None:
+    for name in "d", "ts", "tz":
+        assert "&infinity=clamp" in client.error(f"SELECT {name} FROM {pg.table('kinds')}")
+    assert client.rows(f"SELECT max(d) FROM {pg.table('kinds')} WHERE d <= '9999-12-31'") == [(date(2026, 2, 3),)]
+
+
+def test_an_address_is_spelled_as_the_server_shows_it(pg: Database, client: Shoal) -> None:
+    pg.run("CREATE TABLE hosts AS SELECT inet '10.0.0.1' AS one, '{::1,10.0.0.1/8}'::inet[] AS many")
+    assert client.rows(f"FROM {pg.table('hosts')} WHERE one = '10.0.0.1'") == [("10.0.0.1", ["::1", "10.0.0.1/8"])]
+
+
+@pytest.mark.parametrize("zone", ["'Europe/Berlin'", "-8"])
+def test_a_write_converts_as_the_servers_insert_does(pg: Database, client: Shoal, zone: str) -> None:
+    values = "SELECT TIMESTAMPTZ '2024-07-01' AS ts, TIMESTAMP '2024-07-01' AS tz, TIMESTAMPTZ '2024-07-01' AS d, "
+    values += "'2024-07-01' AS spelled, 200::float8 AS n"
+    pg.run(f"""DROP TABLE IF EXISTS mixed; SET LOCAL TIME ZONE {zone};
+        CREATE TABLE mixed (ts timestamp, tz timestamptz, d date, spelled timestamptz, n int, j jsonb, t text);
+        INSERT INTO mixed {values}, '[]', '2024-07-01T00:00:00'""")
+    values += ", []::INT[] AS j, TIMESTAMP '2024-07-01' AS t"
+    client.sql(f"SET TIME ZONE {zone}; COPY ({values}) TO {pg.table('mixed')}")
+    inserted, copied = pg.rows("TABLE mixed")
+    assert copied == inserted
 
 
 def test_a_value_that_does_not_fit_is_an_error_whose_remedy_works(pg: Database, client: Shoal) -> None:
@@ -127,6 +151,7 @@ def test_a_value_that_does_not_fit_is_an_error_whose_remedy_works(pg: Database, 
         ("f > 1e301 OR f = 0", [1, 4], True),
         ("p BETWEEN -1234567.89 AND -1", [1], True),
         ("NOT b OR a IS NULL", [2, 3, 4], True),
+        ("b IS NOT TRUE", [2, 3, 4], True),
         ("d > '2000-01-01' AND ts >= '2026-02-03'", [2], True),
         ("tz = '2025-12-31 19:00:00Z'", [1], True),
         ("d = '9999-12-31'", [4], False),
@@ -136,7 +161,7 @@ def test_a_value_that_does_not_fit_is_an_error_whose_remedy_works(pg: Database, 
 def test_a_filter_keeps_its_meaning_on_the_server(
     pg: Database, client: Shoal, condition: str, ids: list[int], is_pushed: bool
 ) -> None:
-    query = f"SELECT id FROM {pg.table('kinds')} WHERE {condition}"
+    query = f"SELECT id FROM {pg.table('kinds&infinity=clamp')} WHERE {condition}"
     assert [it for (it,) in client.rows(query)] == ids
     assert ("FilterExec" not in client.sql(f"EXPLAIN {query}")) == is_pushed
 
@@ -202,6 +227,7 @@ def test_what_cannot_be_done_is_refused_without_the_password(pg: Database, clien
         (f"FROM '{pg.url}?query=DELETE FROM kinds RETURNING id'", "syntax error"),
         (f"FROM '{pg.url}2?table=kinds'", "--allow-remote"),
         ("FROM " + kinds.replace("//", f"//app:{PASSWORD}@"), "holds a password"),
+        ("CREATE MACRO lake.m() AS TABLE FROM " + pg.table(f"kinds&password={PASSWORD}"), "holds a password"),
         ("COPY (SELECT 1) TO " + pg.table(f"kinds&password={PASSWORD}"), "holds a password"),
     ]:
         error = client.error(statement)
@@ -307,3 +333,23 @@ def test_spark_reads_and_writes_by_jdbc(pg: Database, tmp_path: Path, capsys: py
             assert pg.rows("TABLE frame") == [(14,)]
         finally:
             spark.stop()
+
+
+def test_the_password_of_a_spark_program_is_not_stored(pg: Database, tmp_path: Path) -> None:
+    from pyspark.sql import SparkSession
+
+    url, login = pg.url.replace("postgres:", "jdbc:postgresql:"), {"user": "app", "password": PASSWORD}
+    address = f"127.0.0.1:{harness.free_port()}"
+    with harness.peers(Shoal(tmp_path, {}), 1, "--allow-remote", pg.url, "--spark", address) as (peer,):
+        spark = SparkSession.builder.remote(f"sc://{address}").create()
+        try:
+            thirds = spark.read.jdbc(f"{url}?password={PASSWORD}&user=app", "(SELECT 2 / 3.0 AS n) AS s")
+            thirds.createTempView("thirds")
+            peer.shoal.run("secret", "rotate")
+            spark.table("thirds").write.jdbc(url, "rounded_thirds", properties=login)
+        finally:
+            spark.stop()
+    assert pg.rows("TABLE rounded_thirds") == [(Decimal("0.666666666666666667"),)]
+    files = (it.read_bytes() for it in peer.folder.rglob("*") if it.is_file())
+    has_record, has_password = zip(*((b"rounded_thirds" in it, PASSWORD.encode() in it) for it in files))
+    assert any(has_record) and not any(has_password)

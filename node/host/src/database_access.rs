@@ -1,15 +1,41 @@
 //! Lends the guard and the credentials of remote data to the engine's connections to databases.
 
+use std::sync::{Arc, Mutex, PoisonError};
+
 use futures::future::BoxFuture;
 use shoal_engine::{DatabaseAccess, DatabaseRoute};
 use shoal_remote::Dialer;
-use shoal_types::Result;
+use shoal_runtime::Peer;
+use shoal_types::{Result, SecretText, Secrets};
 
-pub(crate) struct GuardedDatabases(pub Dialer);
+pub(crate) struct GuardedDatabases {
+    dialer: Dialer,
+    secrets: Mutex<Secrets>,
+}
+
+impl GuardedDatabases {
+    pub(crate) fn new(dialer: Dialer, secrets: Secrets) -> Arc<Self> {
+        Arc::new(Self { dialer, secrets: Mutex::new(secrets) })
+    }
+
+    /// Takes each new secret of the mesh. It keeps the one before, for the jobs that are running.
+    pub(crate) async fn follow_secrets(self: Arc<Self>, peer: Peer) {
+        loop {
+            let (version, new) = peer.secrets();
+            {
+                let mut known = self.secrets.lock().unwrap_or_else(PoisonError::into_inner);
+                if known.current != new.current {
+                    *known = Secrets { previous: Some(known.current.clone()), ..new };
+                }
+            }
+            peer.secrets_after(version).await;
+        }
+    }
+}
 
 impl DatabaseAccess for GuardedDatabases {
     fn route(&self, url: String) -> BoxFuture<'static, Result<DatabaseRoute>> {
-        let dialer = self.0.clone();
+        let dialer = self.dialer.clone();
         Dialer::run(async move {
             let (mut route, login) = (DatabaseRoute::default(), dialer.login(&url).await?);
             (route.host, route.addresses) = dialer.resolve(&url).await?;
@@ -17,5 +43,9 @@ impl DatabaseAccess for GuardedDatabases {
                 ["user", "password", "sslmode", "sslrootcert"].map(|setting| login.get(setting).map(str::to_owned));
             Ok(route)
         })
+    }
+
+    fn secrets(&self) -> Vec<SecretText> {
+        self.secrets.lock().unwrap_or_else(PoisonError::into_inner).admitting().cloned().collect()
     }
 }

@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use shoal_connectors::Connectors;
 use shoal_engine::{Engine, EngineConfig, FrontEnd};
 use shoal_net::{NetConfig, Secret};
-use shoal_ports::{Compute, Disk, Inbound, LocalFiles, Ports, Programs, Store, Transport};
+use shoal_ports::{Compute, Disk, Inbound, LocalFiles, Ports, Programs, Spawner, Store, Transport};
 use shoal_programs::LocalPrograms;
 use shoal_remote::{Allowed, Remote, RemoteConfig};
 use shoal_runtime::{Peer, PeerConfig, next_incarnation, remembered_role};
@@ -166,7 +166,8 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
     let remote = Remote::new(RemoteConfig { spool_dir: parts.engine.spill_dir.clone(), ..remote })?;
     let connectors = Arc::new(Connectors::new(remote.dialer()));
     let engine = Engine::with_remote(parts.engine, id, front_ends(), Some(remote.clone()))?;
-    engine.reach_databases(Arc::new(GuardedDatabases(remote.dialer())));
+    let databases = GuardedDatabases::new(remote.dialer(), parts.network.secrets());
+    engine.reach_databases(databases.clone());
     let engine: Arc<dyn Compute> = engine;
     let rng = Arc::new(OsRng::new()?);
     let secrets = parts.network.secrets();
@@ -191,6 +192,7 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
     (config.join, config.form) = (parts.join, parts.form);
     match Peer::start(config, ports, inbound).await {
         Ok(peer) => {
+            spawner.spawn("database secrets", Box::pin(databases.follow_secrets(peer.clone())));
             peer.use_connector(connectors);
             let memory_bytes = parts.memory_bytes;
             peer.use_process_meter(move || process_usage(memory_bytes));

@@ -12,7 +12,7 @@ use futures::stream::BoxStream;
 use shoal_arrow::answer_reader::AnswerReader;
 use shoal_runtime::{DescriptionDetail, Peer, SourceDescription, Update};
 use shoal_spark_plan::{Plan, Query, RelationId, Settings, StructField, Write};
-use shoal_spark_resolver::{answer_fields, fill_values, values_query};
+use shoal_spark_resolver::{answer_fields, fill_values, source_with_sealed_passwords, values_query};
 use shoal_types::{Error, JobOptions, JobState, JobWork, QuerySource, RequestId, Result};
 
 use crate::session::{LOCAL_BYTES_MAX, Session};
@@ -48,7 +48,11 @@ impl PlanRunner {
 
     /// Starts a query. Writes with the same `request_id` are one job.
     pub(crate) async fn run(&self, query: &Query, request_id: Option<RequestId>) -> Result<JobRows> {
-        self.submit(query.to_source()?, &query.title, request_id).await
+        self.submit(self.source_of(query)?, &query.title, request_id).await
+    }
+
+    fn source_of(&self, query: &Query) -> Result<QuerySource> {
+        source_with_sealed_passwords(query, &self.peer.secrets().1.current)
     }
 
     /// Starts a job of any front end, once the queue has room.
@@ -72,7 +76,7 @@ impl PlanRunner {
 
     /// Plans a query without running it.
     pub(crate) async fn describe(&self, query: &Query, detail: DescriptionDetail) -> Result<SourceDescription> {
-        self.peer.describe_source(query.to_source()?, detail).await
+        self.peer.describe_source(self.source_of(query)?, detail).await
     }
 
     /// Checks a query, and returns its columns.

@@ -3,12 +3,17 @@
 use std::net::SocketAddr;
 
 use futures::future::BoxFuture;
-use shoal_types::Result;
+use shoal_types::{Result, SecretText};
 
 /// The guard and the named credentials of a peer.
 pub trait DatabaseAccess: Send + Sync {
     /// Returns the way to `postgres://HOST:PORT/DATABASE`, if the peer's owner allows it.
     fn route(&self, url: String) -> BoxFuture<'static, Result<DatabaseRoute>>;
+
+    /// The secrets of the mesh, which open what [`seal_password`](crate::seal_password) has made.
+    fn secrets(&self) -> Vec<SecretText> {
+        Vec::new()
+    }
 }
 
 /// The addresses of a server and the settings of its credential. It has no `Debug`, because it holds a secret.

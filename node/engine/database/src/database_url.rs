@@ -29,7 +29,9 @@ pub struct DatabaseUrl {
     /// The scale of a `numeric` that no DECIMAL fits. With `None`, every `numeric` is a DOUBLE.
     pub(crate) numeric_scale: Option<i8>,
     pub(crate) text_columns: Vec<String>,
-    /// Whether `time` and `interval` are read as text, as Spark has no such types.
+    /// Whether an infinite time is read as the first or last of the calendar.
+    pub(crate) clamps_infinity: bool,
+    /// Whether `time` and `interval` are read as text and a long `numeric` is rounded, as in Spark.
     pub(crate) has_spark_types: bool,
 }
 
@@ -40,7 +42,7 @@ pub(crate) struct Server {
     pub url: String,
     pub database: String,
     pub user: Option<String>,
-    /// Only that of a Spark program. A named credential is looked up by each peer.
+    /// Only that of a Spark program, and sealed. A named credential is looked up by each peer.
     pub password: Option<SecretText>,
     pub ssl_mode: Option<SslMode>,
 }
@@ -57,9 +59,19 @@ impl DatabaseUrl {
 
     /// Parses the URL of a Spark program, without its `jdbc:`. `parameters` win over those in it.
     pub fn of_spark(text: &str, parameters: &[(&str, String)]) -> Result<Self> {
-        let mut url = Self { has_spark_types: true, ..Self::parse_with_password(text)? };
+        let mut url = Self { has_spark_types: true, clamps_infinity: true, ..Self::parse_with_password(text)? };
         parameters.iter().try_for_each(|(name, value)| url.set(name, value.clone()))?;
         url.checked()
+    }
+
+    /// Returns a URL without its password, and that password, if it has one.
+    pub fn split_password(text: &str) -> Result<Option<(String, SecretText)>> {
+        let Some(password) = Self::parse_with_password(text)?.server.password else { return Ok(None) };
+        let (address, parameters) = text.split_once('?').unwrap_or((text, ""));
+        let mut address = Url::parse(address).map_err(malformed)?;
+        address.set_password(None).map_err(|()| malformed("it names no host"))?;
+        let others: Vec<_> = parameters.split('&').filter(|it| !it.starts_with("password=")).collect();
+        Ok(Some((format!("{address}?{}", others.join("&")), password)))
     }
 
     /// Whether the server would run the caller's own SQL under a login that is not the caller's.
@@ -81,6 +93,7 @@ impl DatabaseUrl {
             connections: CONNECTIONS_DEFAULT,
             numeric_scale: Some(SCALE_DEFAULT),
             text_columns: Vec::new(),
+            clamps_infinity: false,
             has_spark_types: false,
         };
         while !rest.is_empty() {
@@ -108,6 +121,11 @@ impl DatabaseUrl {
             "ssl" if value == "true" => _ = self.server.ssl_mode.get_or_insert(SslMode::VerifyFull),
             "ssl" if value == "false" => {}
             "text" => self.text_columns.extend(value.split(',').map(str::to_owned)),
+            "infinity" if value == "clamp" => self.clamps_infinity = true,
+            "infinity" => return Err(malformed("the only value of infinity is clamp")),
+            // With these, PostgreSQL's JDBC driver writes as Shoal always does.
+            "stringtype" if value == "unspecified" => {}
+            "reWriteBatchedInserts" => {}
             "connections" => {
                 let count = value.parse().ok().filter(|count| (1..=CONNECTIONS_MAX).contains(count));
                 self.connections = count.ok_or_else(|| malformed(format!("connections is 1 to {CONNECTIONS_MAX}")))?;
@@ -122,7 +140,7 @@ impl DatabaseUrl {
                 let is_word = self.server.password.is_none() && name.chars().all(|c| c.is_alphabetic() || c == '_');
                 return Err(Error::invalid(
                     format!("the URL of a database has no parameter {}", if is_word { name } else { "of that name" }),
-                    "it takes table or query, user, sslmode, connections, numeric and text",
+                    "it takes table or query, user, sslmode, connections, numeric, infinity and text",
                 ));
             }
         }

@@ -14,6 +14,7 @@ use crate::DatabaseAccess;
 use crate::connection::Connection;
 use crate::database_url::Server;
 use crate::read::{LOST_SNAPSHOT, Snapshot, SnapshotHolder};
+use crate::sealed_password::open_password;
 
 /// The snapshots that a peer holds at once, each on a connection, and how long a further job waits.
 const SNAPSHOTS_MAX: usize = 16;
@@ -61,7 +62,8 @@ impl Databases {
 
     pub(crate) async fn connect(&self, server: &Server) -> Result<Connection> {
         let access = self.access.get().ok_or_else(|| Error::invalid("this peer reaches no databases", ""))?;
-        Connection::open(server, &access.route(server.url.clone()).await?).await
+        let password = server.password.as_ref().map(|sealed| open_password(sealed, &access.secrets())).transpose()?;
+        Connection::open(&Server { password, ..server.clone() }, &access.route(server.url.clone()).await?).await
     }
 
     /// Returns the one holder that a plan has for a server.

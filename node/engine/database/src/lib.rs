@@ -16,10 +16,12 @@ mod database_url;
 mod databases;
 mod quoting;
 mod read;
+mod sealed_password;
 mod write;
 
 pub use access::{DatabaseAccess, DatabaseRoute};
 pub use database_url::DatabaseUrl;
 pub use databases::Databases;
 pub use read::{DatabaseScan, DatabaseScanExec, DatabaseTable};
+pub use sealed_password::seal_password;
 pub use write::{DatabaseWrite, DatabaseWriteExec, IfTableExists, PlannedWrite};

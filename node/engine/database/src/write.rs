@@ -25,6 +25,8 @@ use crate::{DatabaseTable, DatabaseUrl, Databases};
 pub struct DatabaseWrite {
     pub url: DatabaseUrl,
     pub if_exists: IfTableExists,
+    /// The zone of local times, as Arrow names it; `None` for UTC.
+    pub zone: Option<String>,
 }
 
 /// What a write does to a table that is there.
@@ -56,7 +58,7 @@ impl DatabaseWrite {
     pub const TRACEABLE_MS: u64 = 31 * 24 * 3_600_000;
 
     pub fn new(url: DatabaseUrl, if_exists: IfTableExists) -> Self {
-        Self { url, if_exists }
+        Self { url, if_exists, zone: None }
     }
 
     fn answer(&self, rows: i64) -> Result<RecordBatch> {
@@ -69,7 +71,7 @@ impl DatabaseWrite {
 impl PlannedWrite {
     /// Refuses to drop a table that the query reads, and so has locked.
     pub fn check_input(&self, input: &DatabaseTable) -> Result<()> {
-        let DatabaseWrite { url, if_exists } = &self.request;
+        let DatabaseWrite { url, if_exists, .. } = &self.request;
         let is_target = input.url.server.url == url.server.url && input.relation == self.target.to_string();
         if is_target && *if_exists == IfTableExists::Replace {
             let hint = "keep the table and replace its rows, with the option truncate";

@@ -46,7 +46,9 @@ pub(super) async fn plan(
         false => Box::pin(catalog.prepare_source(source)).await?,
     };
     let given = Box::pin(catalog.schema_of(&query)).await?;
-    let planned = Box::pin(planner.databases.plan_write(write, transaction_id(planning), &given)).await?;
+    let mut write = write.clone();
+    write.zone = write.zone.or(catalog.with_session(|session| session.settings.time_zone.clone()).flatten());
+    let planned = Box::pin(planner.databases.plan_write(&write, transaction_id(planning), &given)).await?;
     query.database_tables()?.iter().try_for_each(|input| planned.check_input(input))?;
     Ok(Box::pin(planner.plan_job(&query, task_memory_bytes, planning, Sink::Database(Arc::new(planned)))).await?.job)
 }

@@ -1,9 +1,10 @@
 //! `CREATE MACRO` and `DROP MACRO`.
 
+use shoal_database::DatabaseUrl;
 use shoal_ports::StoredFile;
 use shoal_sql::{
     CreateMacro, IfExists, MacroDefinition, MacroExpansion, MacroName, MacroStatement, Parameters, SessionSettings,
-    TEMPORARY_SCHEMA, TableName, Views, needs_session,
+    TEMPORARY_SCHEMA, TableName, Views, is_database_url, needs_session,
 };
 use shoal_types::{Error, JobPlan, Result};
 
@@ -55,6 +56,10 @@ async fn create(catalog: &Catalog<'_>, text: &str, settings: &SessionSettings, c
         return Err(Error::invalid(format!("{} is a built-in function", name.name), "give the macro another name"));
     }
     let mut trial = create.trial_query(settings)?;
+    // SHOW FUNCTIONS would show a password.
+    for url in create.tables(settings).iter().flat_map(|table| &table.patterns).filter(|it| is_database_url(it)) {
+        DatabaseUrl::parse(url)?;
+    }
     let mut definition = MacroDefinition { statement: text.trim().to_owned(), settings: settings.of_definition() };
     let exists = || match if_exists {
         IfExists::Keep => Ok(()),

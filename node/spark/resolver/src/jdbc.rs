@@ -1,17 +1,21 @@
 //! The format `jdbc`: turns its options into the URL of a PostgreSQL table.
 
+mod passwords;
+
 use datafusion::common::Result;
 use shoal_arrow::error::external;
 use shoal_engine::{DatabaseUrl, DatabaseWrite, IfTableExists};
-use shoal_spark_functions::{error, refusal};
+use shoal_spark_functions::{SparkTimeZone, error, refusal};
 use shoal_spark_plan::{Query, Read, SaveMode, WriteTarget, spark_error};
 
+pub use self::passwords::source_with_sealed_passwords;
 use crate::read::{OptionList, format_of};
 
 pub(crate) const FORMAT: &str = "jdbc";
 
 /// These say how Spark moves the rows, and not which. The engine splits and batches by itself.
-const TUNING: [&str; 6] = ["driver", "fetchsize", "batchsize", "partitioncolumn", "lowerbound", "upperbound"];
+const TUNING: [&str; 7] =
+    ["driver", "rewritebatchedinserts", "fetchsize", "batchsize", "partitioncolumn", "lowerbound", "upperbound"];
 
 pub(crate) fn read_url(read: &Read) -> Result<DatabaseUrl> {
     if read.schema.is_some() || !read.paths.is_empty() {
@@ -41,7 +45,15 @@ pub(crate) fn database_write(query: &Query) -> Result<Option<DatabaseWrite>> {
         SaveMode::Overwrite => IfTableExists::Replace,
         SaveMode::OverwritePartitions => return Err(refusal("overwriting partitions by jdbc", "")),
     };
-    Ok(Some(DatabaseWrite::new(url, if_exists)))
+    let mut write = DatabaseWrite::new(url, if_exists);
+    write.zone = match SparkTimeZone::named(&query.settings.time_zone)? {
+        SparkTimeZone::Fixed(0) => None,
+        SparkTimeZone::Fixed(east) => {
+            Some(format!("{}{:02}:{:02}", if east < 0 { '-' } else { '+' }, east.abs() / 3600, east.abs() / 60 % 60))
+        }
+        SparkTimeZone::Region(region) => Some(region.name().into()),
+    };
+    Ok(Some(write))
 }
 
 fn url_of(mut options: OptionList) -> Result<DatabaseUrl> {
@@ -55,7 +67,7 @@ fn url_of(mut options: OptionList) -> Result<DatabaseUrl> {
         (None, Some(query)) => ("query", query),
         _ => return Err(error("INVALID_OPTIONS", "Give one of the options dbtable and query.")),
     }];
-    for name in ["user", "password", "ssl", "sslmode"] {
+    for name in ["user", "password", "ssl", "sslmode", "stringtype"] {
         parameters.extend(options.text(name).map(|value| (name, value)));
     }
     parameters.extend(options.text("numpartitions").map(|count| ("connections", count)));

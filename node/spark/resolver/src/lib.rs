@@ -36,3 +36,4 @@ mod write;
 pub use answer::answer_fields;
 pub use column_values::{fill_values, values_query};
 pub use front_end::SparkFrontEnd;
+pub use jdbc::source_with_sealed_passwords;

@@ -17,6 +17,8 @@ pub(super) struct Column {
     pub is_array: bool,
     /// The oid of its type on the server.
     pub stored_type: u32,
+    /// Whether a value that does not fit becomes the nearest that does.
+    pub approximates: bool,
 }
 
 /// The types in which values travel. The server casts all others to text.
@@ -45,7 +47,12 @@ impl Column {
             Kind::Array(element) => (ValueType::of(element, column.type_modifier(), url), true),
             _ => (ValueType::of(stored, column.type_modifier(), url), false),
         };
-        Self { name, value_type, is_array, stored_type: stored.oid() }
+        let approximates = match value_type {
+            ValueType::Date | ValueType::Timestamp { .. } => url.clamps_infinity,
+            ValueType::Decimal { precision: 38, .. } => url.has_spark_types,
+            _ => false,
+        };
+        Self { name, value_type, is_array, stored_type: stored.oid(), approximates }
     }
 
     pub(super) fn field(&self) -> Field {
@@ -57,6 +64,12 @@ impl Column {
     pub(super) fn expression(&self) -> String {
         let (name, brackets) = (quote_name(&self.name), if self.is_array { "[]" } else { "" });
         match self.value_type {
+            // The cast would add `/32` to the address of a host.
+            ValueType::Text if self.stored_type == Type::INET.oid() => format!("abbrev({name})"),
+            ValueType::Text if self.stored_type == Type::INET_ARRAY.oid() => format!("{name}::text::text{brackets}"),
+            ValueType::Decimal { precision, scale } if self.approximates => {
+                format!("{name}::numeric({precision}, {scale}){brackets}")
+            }
             ValueType::Text if self.stored_type != Type::TEXT.oid() => format!("{name}::text{brackets}"),
             ValueType::Float64 if self.stored_type != Type::FLOAT8.oid() => format!("{name}::float8{brackets}"),
             _ => name,

@@ -24,7 +24,7 @@ const DAY_US: i64 = 86_400_000_000;
 /// PostgreSQL counts from 2000, and Arrow from 1970.
 const EPOCH_DAYS: i32 = 10_957;
 
-/// What `-infinity` and `infinity` become: the beginning of the year 1, and the end of 9999.
+/// What `-infinity` and `infinity` are clamped to: the beginning of the year 1, and the end of 9999.
 pub(super) const FIRST_DAY: i32 = -719_162;
 pub(super) const LAST_DAY: i32 = 2_932_896;
 pub(super) const FIRST_US: i64 = FIRST_DAY as i64 * DAY_US;
@@ -47,15 +47,18 @@ pub(super) fn decode_rows(rows: &[Bytes], columns: &[Column], table: &str) -> Re
     let values = split_rows(rows, columns.len()).ok_or_else(|| bad("a row is malformed".into(), String::new()))?;
     let decode = |(column, values): (&Column, Vec<Value<'_>>)| {
         let Column { name, value_type, is_array, .. } = column;
-        let array = if *is_array { decode_arrays(&values, *value_type) } else { decode_values(&values, *value_type) };
+        let array = if *is_array { decode_arrays(&values, column) } else { decode_values(&values, column) };
         array.ok_or_else(|| {
             let what = format!("a value of {name} does not fit {}", sql_type_name(column.field().data_type()));
             let others = match value_type {
                 ValueType::Decimal { .. } => ", &numeric=double to round it, or &numeric=20 for that scale",
+                ValueType::Date | ValueType::Timestamp { .. } if !column.approximates => {
+                    ", or &infinity=clamp to read infinity as 9999-12-31 and -infinity as 0001-01-01"
+                }
                 _ if *is_array => "; a list has one dimension",
                 _ => "",
             };
-            bad(what, format!("add &text={name} to the URL to read it as text{others}"))
+            bad(what, format!("add &text={name} to the URL, before any query, to read it as text{others}"))
         })
     };
     columns.iter().zip(values).map(decode).collect()
@@ -82,7 +85,7 @@ fn take_value<'a>(bytes: &mut &'a [u8]) -> Option<Value<'a>> {
     }
 }
 
-fn decode_arrays(arrays: &[Value<'_>], of: ValueType) -> Option<ArrayRef> {
+fn decode_arrays(arrays: &[Value<'_>], column: &Column) -> Option<ArrayRef> {
     let (mut elements, mut lengths) = (Vec::new(), Vec::with_capacity(arrays.len()));
     for array in arrays {
         // The count of dimensions, flags and a type come first, then a length and a lower bound for each dimension.
@@ -97,13 +100,15 @@ fn decode_arrays(arrays: &[Value<'_>], of: ValueType) -> Option<ArrayRef> {
         }
         lengths.push(elements.len() - before);
     }
-    let (field, offsets) = (Field::new_list_field(of.to_arrow(), true), OffsetBuffer::from_lengths(lengths));
+    let (field, offsets) =
+        (Field::new_list_field(column.value_type.to_arrow(), true), OffsetBuffer::from_lengths(lengths));
     let nulls = Some(arrays.iter().map(Option::is_some).collect());
-    Some(Arc::new(ListArray::try_new(field.into(), offsets, decode_values(&elements, of)?, nulls).ok()?))
+    Some(Arc::new(ListArray::try_new(field.into(), offsets, decode_values(&elements, column)?, nulls).ok()?))
 }
 
 /// Returns `None` if a value does not fit the type.
-fn decode_values(values: &[Value<'_>], of: ValueType) -> Option<ArrayRef> {
+fn decode_values(values: &[Value<'_>], column: &Column) -> Option<ArrayRef> {
+    let (of, clamps) = (column.value_type, column.approximates);
     let int32 = |bytes: &[u8]| bytes.try_into().ok().map(i32::from_be_bytes);
     let int64 = |bytes: &[u8]| bytes.try_into().ok().map(i64::from_be_bytes);
     match of {
@@ -119,14 +124,14 @@ fn decode_values(values: &[Value<'_>], of: ValueType) -> Option<ArrayRef> {
             numbers::<Decimal128Type>(values, of, |bytes| decode_numeric(bytes, precision, scale))
         }
         ValueType::Date => numbers::<Date32Type>(values, of, |bytes| match int32(bytes)? {
-            i32::MIN => Some(FIRST_DAY),
-            i32::MAX => Some(LAST_DAY),
+            i32::MIN => clamps.then_some(FIRST_DAY),
+            i32::MAX => clamps.then_some(LAST_DAY),
             days => days.checked_add(EPOCH_DAYS),
         }),
         ValueType::Time => numbers::<Time64MicrosecondType>(values, of, |bytes| int64(bytes).filter(|us| *us < DAY_US)),
         ValueType::Timestamp { .. } => numbers::<TimestampMicrosecondType>(values, of, |bytes| match int64(bytes)? {
-            i64::MIN => Some(FIRST_US),
-            i64::MAX => Some(LAST_US),
+            i64::MIN => clamps.then_some(FIRST_US),
+            i64::MAX => clamps.then_some(LAST_US),
             us => us.checked_add(i64::from(EPOCH_DAYS) * DAY_US),
         }),
         ValueType::Interval => numbers::<IntervalMonthDayNanoType>(values, of, |bytes| {
@@ -167,7 +172,7 @@ mod tests {
             is_array: bool,
         ) {
             let value = [4 * words.len() as i32].into_iter().chain(words).flat_map(i32::to_be_bytes);
-            let columns = [Column { name: "c".into(), value_type, is_array, stored_type: 0 }];
+            let columns = [Column { name: "c".into(), value_type, is_array, stored_type: 0, approximates: true }];
             match decode_rows(&[[0, 1].into_iter().chain(value).collect()], &columns, "t") {
                 Ok(arrays) => prop_assert!(arrays[0].len() == 1 && arrays[0].data_type() == columns[0].field().data_type()),
                 Err(error) => prop_assert!(error.to_string().contains("does not fit")),

@@ -34,6 +34,10 @@ impl DatabaseTable {
         Some(match filter {
             Expr::Column(_) => self.column(filter).filter(|it| it.value_type == ValueType::Boolean)?.expression(),
             Expr::Not(filter) => format!("(NOT {})", inner(filter)?),
+            Expr::IsTrue(filter) => format!("({}) IS TRUE", inner(filter)?),
+            Expr::IsNotTrue(filter) => format!("({}) IS NOT TRUE", inner(filter)?),
+            Expr::IsFalse(filter) => format!("({}) IS FALSE", inner(filter)?),
+            Expr::IsNotFalse(filter) => format!("({}) IS NOT FALSE", inner(filter)?),
             Expr::IsNull(value) => format!("{} IS NULL", self.column(value)?.expression()),
             Expr::IsNotNull(value) => format!("{} IS NOT NULL", self.column(value)?.expression()),
             Expr::BinaryExpr(BinaryExpr { left, op: op @ (Operator::And | Operator::Or), right }) => {
@@ -105,6 +109,7 @@ fn literal(column: &Column, value: &Expr) -> Option<String> {
     if column.value_type == ValueType::Text {
         return text_of(value).filter(|text| !text.contains('\0')).map(quote_text);
     }
+    let margin = i32::from(column.approximates);
     Some(match *value.as_literal().filter(|value| value.data_type() == column.value_type.to_arrow())? {
         ScalarValue::Boolean(Some(value)) => value.to_string(),
         ScalarValue::Int16(Some(value)) => value.to_string(),
@@ -113,10 +118,12 @@ fn literal(column: &Column, value: &Expr) -> Option<String> {
         ScalarValue::Float32(Some(value)) => format!("'{value:?}'::float4"),
         ScalarValue::Float64(Some(value)) => format!("'{value:?}'::float8"),
         ScalarValue::Decimal128(Some(value), _, scale) => format!("{value}e{}", -scale),
-        ScalarValue::Date32(Some(days)) if FIRST_DAY < days && days < LAST_DAY => {
+        ScalarValue::Date32(Some(days)) if (FIRST_DAY + margin..=LAST_DAY - margin).contains(&days) => {
             format!("'{}'", DateTime::from_timestamp(i64::from(days) * 86_400, 0)?.date_naive())
         }
-        ScalarValue::TimestampMicrosecond(Some(us), ref zone) if FIRST_US < us && us < LAST_US => {
+        ScalarValue::TimestampMicrosecond(Some(us), ref zone)
+            if (FIRST_US + i64::from(margin)..=LAST_US - i64::from(margin)).contains(&us) =>
+        {
             format!("'{}{}'", DateTime::from_timestamp_micros(us)?.naive_utc(), zone.as_deref().unwrap_or_default())
         }
         _ => return None,

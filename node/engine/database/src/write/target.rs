@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
+use tokio_postgres::types::Type;
 
 use crate::DatabaseUrl;
 use crate::connection::{Connection, Fault};
@@ -19,7 +20,8 @@ const RESOLVE_NAME: &str = "SELECT parse_ident($1), coalesce((SELECT nspname FRO
 const FIND_TABLE: &str = "SELECT 1 FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace \
     WHERE nspname = $1::name AND relname = $2::name";
 
-const LIST_COLUMNS: &str = "SELECT attname::text FROM pg_attribute \
+const LIST_COLUMNS: &str = "SELECT attname::text, coalesce(nullif(typbasetype, 0), atttypid) \
+    FROM pg_attribute JOIN pg_type t ON t.oid = atttypid \
     WHERE attrelid = $1::regclass AND attnum > 0 AND NOT attisdropped ORDER BY attnum";
 
 /// Finds the other tables that a DELETE would change by their foreign keys.
@@ -76,22 +78,28 @@ impl Target {
         connection.run(&format!("DELETE FROM {self}")).await
     }
 
-    /// Returns the table's columns for those of a query, as SQL. Capitals count only where they tell two apart.
+    /// Returns the table's columns for those of a query: as SQL, and their types. Capitals count only where they tell two apart.
     pub(super) async fn match_columns(
         &self,
         connection: &Connection,
         given: &[(String, String)],
-    ) -> Result<String, Fault> {
+    ) -> Result<(String, Vec<Type>), Fault> {
         let rows = connection.rows(LIST_COLUMNS, &[&self.to_string()]).await?;
         let own = rows.iter().map(|row| row.try_get(0)).collect::<Result<Vec<&str>, _>>()?;
         let find = |(name, _): &(String, String)| {
-            let alike = own.iter().filter(|own| own.to_lowercase() == name.to_lowercase());
-            alike.min_by_key(|own| **own != name).map(|own| quote_name(own)).ok_or_else(|| {
+            let alike = own.iter().enumerate().filter(|(_, own)| own.to_lowercase() == name.to_lowercase());
+            alike.min_by_key(|(_, own)| **own != name).map(|(at, _)| at).ok_or_else(|| {
                 let hint = format!("name the query's columns with AS; the table has: {}", own.join(", "));
                 Error::invalid(format!("the table {self} has no column {name}"), hint)
             })
         };
-        Ok(given.iter().map(find).collect::<Result<Vec<_>>>()?.join(", "))
+        let (mut names, mut types) = (Vec::new(), Vec::new());
+        for column in given {
+            let at = find(column)?;
+            names.push(quote_name(own[at]));
+            types.push(Type::from_oid(rows[at].try_get(1)?).unwrap_or(Type::UNKNOWN));
+        }
+        Ok((names.join(", "), types))
     }
 }
 

@@ -15,6 +15,7 @@ use super::receipts::Receipts;
 use super::{IfTableExists, PlannedWrite};
 use crate::Databases;
 use crate::connection::{Connection, Fault};
+use crate::quoting::quote_text;
 
 impl PlannedWrite {
     /// Makes the write unless another attempt has, and returns the statement's answer.
@@ -57,13 +58,19 @@ impl PlannedWrite {
     }
 
     async fn copy_rows(&self, connection: &Connection, mut input: BatchStream) -> Result<i64, Fault> {
-        let columns = self.target.match_columns(connection, &self.columns).await?;
+        let zone = self.request.zone.as_deref();
+        if let Some(zone) = zone {
+            // The server counts the offset in a plain text westwards.
+            let kind = if zone.starts_with(['+', '-']) { "INTERVAL" } else { "" };
+            connection.run(&format!("SET LOCAL TIME ZONE {kind} {}", quote_text(zone))).await?;
+        }
+        let (columns, types) = self.target.match_columns(connection, &self.columns).await?;
         let statement = format!("COPY {} ({columns}) FROM STDIN", self.target);
         let mut copy = pin!(connection.client.copy_in::<_, Bytes>(&statement).await?);
         while let Some(batch) = input.try_next().await.map_err(|error| execution_error(error, "the query"))? {
             let mut rows = 0..batch.num_rows();
             while !rows.is_empty() {
-                copy.send(encode_rows(&batch, &mut rows)?).await?;
+                copy.send(encode_rows(&batch, &mut rows, &types, zone)?).await?;
             }
         }
         Ok(copy.finish().await?.cast_signed())
