@@ -40,6 +40,18 @@ need_java() {
   command -v javac >/dev/null || { conda_forge jdk openjdk=17 && PATH=$PATH:$cache/jdk/bin; }
 }
 
+# Puts PostgreSQL's server on the PATH.
+need_postgres() {
+  local folder
+  # PostgreSQL does not run as root, and no other account can read root's cache.
+  if [ "$(id -u)" = 0 ] && ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null; then
+    apt-get update -qq
+    DEBIAN_FRONTEND=noninteractive apt-get install -qqy --no-install-recommends postgresql >/dev/null
+  fi
+  for folder in /usr/lib/postgresql/*/bin; do PATH=$folder:$PATH; done
+  command -v initdb >/dev/null || { conda_forge postgres/server postgresql=15 && PATH=$cache/postgres/server/bin:$PATH; }
+}
+
 # Puts cargo-nextest on the PATH, if there is none. Fails where it cannot be installed.
 need_nextest() {
   command -v cargo-nextest >/dev/null ||
