@@ -39,7 +39,8 @@ pub use spawner::{Spawner, TaskHandle};
 pub use spool::{CutterMemory, Spool};
 pub use store::{RegisterPut, Store, StoreUsage, WritePriority};
 pub use streams::{
-    Cleaning, Intake, LiveCompute, LiveStore, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo, StepOutput,
+    Cleaning, Intake, LiveCompute, LiveStore, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo,
+    StepOutput, ViewClocks,
 };
 pub use table_compute::TableCompute;
 pub use table_store::{FilePage, STAGING_FOLDER, StoredFile, TRASH_FOLDER, TableStore};

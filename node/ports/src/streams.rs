@@ -25,6 +25,23 @@ pub trait LiveCompute: Send + Sync {
         records: Records,
     ) -> BoxFuture<'static, Result<Intake>>;
 
+    /// Like [`LiveCompute::intake`] of a [`Records::File`] that lies at `path`. Folders such as `day=2026-01-31/` give
+    /// their values to the columns of their names.
+    fn intake_file(
+        &self,
+        name: &ObjectName,
+        definition: &LiveDefinition,
+        _path: &str,
+        records: Records,
+    ) -> BoxFuture<'static, Result<Intake>> {
+        self.intake(name, definition, records)
+    }
+
+    /// The times that a view goes by. Without any, its keeper waits for rows alone.
+    fn clocks(&self, _view: &LiveDefinition) -> Result<ViewClocks> {
+        Ok(ViewClocks::default())
+    }
+
     /// The rows of a segment's appends after `after`, with the hidden columns `_at`, `_append` and
     /// `_watermark` written out. `content` is that of its block.
     fn stamp(&self, segment: &Segment, content: Bytes, after: u64) -> BoxFuture<'static, Result<Rows>>;
@@ -73,6 +90,18 @@ impl Cleaning {
     pub fn new(name: ObjectName, live: Arc<Live>, segments: usize) -> Self {
         Self { name, live, segments }
     }
+}
+
+/// The times that a view goes by: the least of them is its own. Inputs are places in [`LiveDefinition::inputs`].
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ViewClocks {
+    /// The inputs whose watermark counts.
+    pub by_watermark: Vec<usize>,
+    /// The inputs whose `_at` counts.
+    pub by_arrival: Vec<usize>,
+    /// Its windows end at `offset + n * step` µs, for some `(step, offset)` of these.
+    pub window_ends: Vec<(i64, i64)>,
 }
 
 /// Rows in memory.

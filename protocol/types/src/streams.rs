@@ -33,18 +33,19 @@ pub struct Live {
     /// The greatest event time that a source has seen, in µs since the epoch.
     pub latest_us: Option<i64>,
     /// The latest requests that appended to a source, oldest first, with the numbers of their appends.
+    /// An entry that is followed by one with the same id has a digest of the rows instead.
     pub requests: Vec<(RequestId, u64)>,
     /// The views and sinks that read it. Some may have been dropped since.
     pub readers: Vec<LiveRef>,
     /// How far a view or sink has read each of [`LiveDefinition::inputs`].
     pub read: Vec<Mark>,
-    /// The state of a view: its runs, oldest first.
+    /// The state of a view: its runs, oldest first. A source lists the blocks of its older request ids here.
     pub runs: Vec<Run>,
-    /// What else the engine remembers from step to step, such as the version of a table.
+    /// What else the engine remembers from step to step, such as the version of a table. Of a source, its lag.
     pub memo: Bytes,
     /// The rows that came after their window had closed.
     pub late_rows: u64,
-    /// How far a connector is in the other system.
+    /// How far a connector is in the other system. A view has its [watermark floors](Live::watermark_floors) here.
     pub position: Position,
     /// Why its keeper makes no progress, in words.
     pub error: Option<String>,
@@ -96,6 +97,20 @@ impl Live {
         self.definition.kind == LiveKind::View && self.definition.has_primary_key() && !self.readers.is_empty()
     }
 
+    /// Where a view has gone on without an idle input: for the rows after each of these appends, the watermark of
+    /// that input counts as at least this. Oldest first.
+    pub fn watermark_floors(&self, input: usize) -> Vec<(u64, i64)> {
+        let prefix = floor_prefix(input);
+        let floor = |(key, us): (&String, &u64)| Some((key.strip_prefix(&prefix)?.parse().ok()?, us.cast_signed()));
+        self.position.offsets.iter().filter_map(floor).collect()
+    }
+
+    pub fn set_watermark_floors(&mut self, input: usize, floors: &[(u64, i64)]) {
+        let (prefix, entries) = (floor_prefix(input), &mut self.position.offsets);
+        entries.retain(|key, _| !key.starts_with(&prefix));
+        entries.extend(floors.iter().map(|(after, us)| (format!("{prefix}{after:020}"), us.cast_unsigned())));
+    }
+
     /// Everything that it stores: segments, runs and a connector's memo.
     pub fn contents(&self) -> impl Iterator<Item = &Manifest> {
         let kept = self.runs.iter().flat_map(|run| &run.blocks);
@@ -122,6 +137,10 @@ impl Live {
             reading: None,
         }
     }
+}
+
+fn floor_prefix(input: usize) -> String {
+    format!("#floor {input} ")
 }
 
 impl Run {

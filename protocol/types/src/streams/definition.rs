@@ -23,7 +23,7 @@ pub struct LiveDefinition {
     pub options: BTreeMap<String, String>,
     /// How long appends and windows are kept; `None` is for ever.
     pub retention_ms: Option<u64>,
-    /// After so long without an append a source's time moves on by itself; 0 is never.
+    /// After so long without an append a source's time moves on by itself; 0 is never. See [`Self::IDLE_UNSET`].
     pub idle_ms: u64,
     pub watermark: Option<WatermarkRule>,
     /// How a view is kept; `None` for a source or a sink.
@@ -81,6 +81,10 @@ pub struct LiveRef {
 impl LiveDefinition {
     /// The default of [`LiveDefinition::idle_ms`]: a minute.
     pub const IDLE_MS: u64 = 60_000;
+
+    /// The [`idle_ms`](Self::idle_ms) of a source without the option `idle`. It counts as idle after
+    /// [`Self::IDLE_MS`], and only rows move its watermark.
+    pub const IDLE_UNSET: u64 = u64::MAX;
 
     /// The option that has the places of the primary key's columns, such as `0,2`.
     pub const PRIMARY_KEY: &str = "primary_key";
