@@ -106,6 +106,7 @@ impl Engine {
         let columns = Arc::new(ColumnCache::new(config.column_cache_bytes));
         let budget = Arc::new(MemoryBudget::new(peer, config.working_memory_bytes, Arc::clone(&columns)));
         let planner = Planner {
+            key_indexes: crate::live::KeyIndexCache::new(config.column_cache_bytes / 2),
             config,
             footers,
             version: version(),

@@ -14,13 +14,16 @@
 //! - `keep` splits a view's query into the parts that are kept and the rest.
 //! - `define` decides at its creation how a view is kept, and `facts` holds what it has decided.
 //! - `step` and `blocks` compute what the peer stores.
+//! - `changes` has all that is about primary keys, and `key_index` finds the rows of some keys.
 
 mod blocks;
+mod changes;
 mod columns;
 mod define;
 mod facts;
 mod growth;
 mod keep;
+mod key_index;
 mod provider;
 mod rows;
 mod snapshot;
@@ -28,8 +31,10 @@ mod step;
 mod table_reach;
 
 pub(crate) use self::blocks::{RowsWriter, concat, intake, stamp};
+pub(crate) use self::changes::{clean, key_columns};
 pub(crate) use self::define::define_view;
 pub(crate) use self::facts::{LiveFacts, columns_of, set_columns};
+pub(crate) use self::key_index::{KeyIndexCache, last_changes};
 pub(crate) use self::provider::{LiveRows, expand};
 pub(crate) use self::rows::plan_rows;
 pub(crate) use self::snapshot::{LiveLookup, LiveSnapshot};

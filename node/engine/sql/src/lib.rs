@@ -105,7 +105,7 @@ pub use session::{
 pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, parse_with};
 pub use statement_tables::{folders_of, tables_in_session, tables_of, tables_read_by};
 pub use table_name::{CATALOG, INFORMATION_SCHEMA, TableName, plain_path, quoted_name, quoted_text, table_folder};
-pub use table_refs::{TableRef, table_refs};
+pub use table_refs::{TableRef, changed_appends, table_refs};
 pub use table_statement::{
     AlterTable, AssignedColumn, CloneTable, ColumnSource, CopyTo, CreateLive, CreateTable, CreateView, DeclaredCheck,
     DeclaredColumns, DeclaredRules, Dependents, DropKind, DropNames, IfExists, Insert, InsertColumns, LiveBody,

@@ -165,6 +165,9 @@ fn stored_table(name: &ObjectName, call: &TableFunctionArgs, function: &str) -> 
             ("late", [FunctionArg::Unnamed(FunctionArgExpr::Expr(view))]) if version.is_none() => {
                 (view_name(view).ok_or_else(|| one_view(view))?, function.to_owned(), "late", Vec::new())
             }
+            ("changes", [FunctionArg::Unnamed(FunctionArgExpr::Expr(log)), appends @ ..]) if version.is_none() => {
+                (view_name(log).ok_or_else(changes_usage)?, function.to_owned(), "changes", appends.to_vec())
+            }
             ("iceberg_scan" | "read_iceberg", [FunctionArg::Unnamed(FunctionArgExpr::Expr(table)), options @ ..]) => {
                 (only(table)?, function.to_owned(), "iceberg_scan", options.to_vec())
             }
@@ -189,6 +192,25 @@ fn view_name(view: &Expr) -> Option<Vec<String>> {
         (_, Some([dotted])) => Some(dotted.split('.').map(str::to_owned).collect()),
         _ => None,
     }
+}
+
+/// Reads the further arguments of `changes(name, after, until)`.
+pub fn changed_appends(arguments: &[FunctionArg]) -> Result<(u64, Option<u64>)> {
+    let number = |argument: &FunctionArg| match argument {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(number)) => crate::desugar::number_literal(number)?.parse().ok(),
+        _ => None,
+    };
+    match arguments.iter().map(number).collect::<Option<Vec<u64>>>().as_deref() {
+        Some([]) => Ok((0, None)),
+        Some([after]) => Ok((*after, None)),
+        Some([after, until]) => Ok((*after, Some(*until))),
+        _ => Err(changes_usage()),
+    }
+}
+
+fn changes_usage() -> Error {
+    let what = "changes wants the name of a source or view, and up to two numbers of appends";
+    Error::invalid(what, "for example: FROM changes(live.customers, 17) has those after append 17")
 }
 
 fn one_view(given: &Expr) -> Error {

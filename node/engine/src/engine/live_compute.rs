@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use shoal_ports::{Intake, LiveCompute, Merge, Records, Rows, Step, StepIo, StepOutput};
-use shoal_types::{LiveDefinition, ObjectName, Result, Run, Segment};
+use shoal_ports::{Cleaning, Intake, LiveCompute, Merge, Records, Rows, Step, StepIo, StepOutput};
+use shoal_types::{Block, LiveDefinition, ObjectName, Result, Run, Segment};
 
 use super::Engine;
 use crate::live;
@@ -33,6 +33,15 @@ impl LiveCompute for Engine {
     fn step(&self, step: Step, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Option<StepOutput>>> {
         let worker = Arc::clone(&self.worker);
         self.spawn(async move { Box::pin(live::step(&worker, &step, io.as_ref())).await })
+    }
+
+    fn last_changes(&self, key: Vec<usize>, changes: Rows) -> BoxFuture<'static, Result<Rows>> {
+        self.spawn(async move { live::last_changes(&key, changes) })
+    }
+
+    fn clean(&self, cleaning: Cleaning, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Vec<Option<Block>>>> {
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { Box::pin(live::clean(&worker, &cleaning, io.as_ref())).await })
     }
 
     fn merge(&self, merge: Merge, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Run>> {

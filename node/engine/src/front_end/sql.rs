@@ -226,9 +226,10 @@ fn table_request(table: TableRef, hidden: HiddenColumns) -> Result<TableRequest>
     let is_delta = function == "delta_scan";
     let iceberg =
         (function == "iceberg_scan").then(|| IcebergOptions::from_arguments(&options, version)).transpose()?;
-    let options = match iceberg {
-        Some(_) => ReadOptions::default(),
-        None => ReadOptions::from_arguments(kind, &function, &options)?,
+    let changes = (function == "changes").then(|| shoal_sql::changed_appends(&options)).transpose()?;
+    let options = match iceberg.is_some() || changes.is_some() {
+        true => ReadOptions::default(),
+        false => ReadOptions::from_arguments(kind, &function, &options)?,
     };
     Ok(TableRequest {
         reference: PathReference { path, patterns, kind, options },
@@ -238,6 +239,7 @@ fn table_request(table: TableRef, hidden: HiddenColumns) -> Result<TableRequest>
         is_delta,
         iceberg,
         is_late: function == "late",
+        changes,
         hidden,
         optional: None,
     })

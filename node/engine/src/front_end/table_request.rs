@@ -31,6 +31,8 @@ pub struct TableRequest {
     pub(crate) iceberg: Option<IcebergOptions>,
     /// Whether it asks for the late rows of a view.
     pub(crate) is_late: bool,
+    /// Present if it asks for changes: those after one append, and up to another.
+    pub(crate) changes: Option<(u64, Option<u64>)>,
     pub(crate) hidden: HiddenColumns,
     /// Present if the session lacks the table where there is none, so that the front end words the error.
     pub(crate) optional: Option<OptionalTable>,
@@ -59,8 +61,8 @@ impl TableRequest {
         let (path, options) = (vec![name.into()], ReadOptions::default());
         let folder = if patterns.len() == 1 { table_folder(&patterns) } else { None };
         let reference = PathReference { path, patterns, kind: TableKind::ByName, options };
-        let (fallback, version, is_delta, iceberg, is_late, hidden, optional) = Default::default();
-        Self { reference, fallback, folder, version, is_delta, iceberg, is_late, hidden, optional }
+        let (fallback, version, is_delta, iceberg, is_late, changes, hidden, optional) = Default::default();
+        Self { reference, fallback, folder, version, is_delta, iceberg, is_late, changes, hidden, optional }
     }
 
     /// Requests plain files of one format. The session lacks the table if `listing` selects none.
@@ -108,13 +110,18 @@ impl TableRequest {
 
     /// Whether it asks for all present rows of the table or log in this folder.
     pub(crate) fn is_latest_of(&self, folder: &str) -> bool {
-        self.folder.as_deref() == Some(folder) && self.version.is_none() && self.iceberg.is_none() && !self.is_late
+        self.folder.as_deref() == Some(folder)
+            && self.version.is_none()
+            && self.iceberg.is_none()
+            && !self.is_late
+            && self.changes.is_none()
     }
 
     /// Whether the name has a schema or is a path, as those of views do.
     pub(crate) fn may_be_view(&self) -> bool {
         !self.is_delta
             && !self.is_late
+            && self.changes.is_none()
             && self.iceberg.is_none()
             && (self.reference.path.len() > 1 || self.reference.path.concat().contains('/'))
     }

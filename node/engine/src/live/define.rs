@@ -12,8 +12,9 @@ use shoal_arrow::error::planning_error;
 use shoal_optimizer::WindowShape;
 use shoal_tables::snapshot::ByteSource;
 use shoal_tables::table::TableSnapshot;
-use shoal_types::{Error, LiveDefinition, LiveRef, ObjectName, Result, ViewMode, WatermarkRule};
+use shoal_types::{Error, LiveDefinition, LiveKind, LiveRef, ObjectName, Result, ViewMode, WatermarkRule};
 
+use super::changes::{choose_key, source_columns, traced_columns};
 use super::columns::stored_fields;
 use super::facts::{LiveFacts, SESSION_ENDS, names_and_types, set_columns};
 use super::keep::{FollowedInputs, KeptQuery, TimeRole, roles, timed_windows};
@@ -26,6 +27,7 @@ pub(crate) async fn define_view(
     catalog: &Catalog<'_>,
     query: &PreparedQuery,
     emits_on_close: bool,
+    primary_key: Option<&str>,
     view: &mut LiveDefinition,
 ) -> Result<()> {
     if !query.database_tables()?.is_empty() {
@@ -51,7 +53,11 @@ pub(crate) async fn define_view(
         None if view.inputs.is_empty() && facts.tables.is_empty() => {
             Err("it reads no source and no Delta table".into())
         }
-        None if !emits_on_close && !view.inputs.is_empty() && followed.is_row_wise(&plan) => {
+        None if !emits_on_close
+            && !view.inputs.is_empty()
+            && followed.is_row_wise(&plan)
+            && !followed.changes(&plan) =>
+        {
             pass_on_time(&plan, &followed, &mut facts);
             Ok(ViewMode::Appended)
         }
@@ -74,12 +80,22 @@ pub(crate) async fn define_view(
             "leave it out, or group by the window_end of a window over the column of a WATERMARK",
         ));
     }
+    choose_key(view, primary_key, &plan, &query.live)?;
+    if view.mode == Some(ViewMode::Recomputed) {
+        facts.touched_by = source_columns(view, &plan, &followed, &query.live);
+    } else if view.has_primary_key()
+        // Windows expire without a new row.
+        && view.retention_ms.is_none()
+        && let Ok(kept) = KeptQuery::new(plan.clone(), followed.clone(), false, &session).map_err(planning_error)?
+    {
+        facts.touched_by = traced_columns(view, &plan, &followed, |node, at| kept.run_column(node, at));
+    }
     set_columns(view, &output_schema(&plan)?)?;
     facts.write_into(view)
 }
 
 fn is_log(live: &LiveSnapshot) -> bool {
-    live.work == WantedRows::Read && live.definition.is_append_only()
+    live.work == WantedRows::Read && (live.definition.is_append_only() || live.definition.kind == LiveKind::Source)
 }
 
 /// Lists what the view reads. Only a view without live inputs follows its Delta tables.

@@ -39,6 +39,10 @@ pub(crate) struct LiveFacts {
     pub has_decimal_literals: bool,
     /// Tables that had files outside their own bucket, each with a file that stands for such a bucket.
     pub outside_files: Vec<(String, String)>,
+    /// Columns of a view's key, each with the column of its runs or of its source that tells which values of it
+    /// a step has touched.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub touched_by: Vec<(String, String)>,
     /// The settings of its author's session.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub settings: Option<SessionSettings>,

@@ -12,9 +12,27 @@ use crate::catalog::{Catalog, CatalogEntry, CatalogTable};
 /// The id and the version of each table, by its folder. As JSON it is a view's memo.
 type Versions = BTreeMap<String, (String, u64)>;
 
+/// The entry of a memo which says that the view's log has all its changes. No folder has this name.
+const LOGGED: &str = "";
+
+/// Notes in a memo that the changes are logged, with a fingerprint of what else the view has read.
+pub(super) fn with_logged(memo: &Bytes, fingerprint: &str) -> Result<Bytes> {
+    let mut versions: Versions = serde_json::from_slice(memo).unwrap_or_default();
+    versions.insert(LOGGED.to_owned(), (fingerprint.to_owned(), 0));
+    write_memo(&versions)
+}
+
+pub(super) fn logged_with(memo: &Bytes) -> Option<String> {
+    Some(serde_json::from_slice::<Versions>(memo).ok()?.remove(LOGGED)?.0)
+}
+
+fn write_memo(versions: &Versions) -> Result<Bytes> {
+    Ok(serde_json::to_vec(versions).map_err(|error| Error::bug(format!("writing a memo: {error}")))?.into())
+}
+
 /// How the followed tables have changed since a view's last step.
 #[derive(Default)]
-pub(super) struct TableGrowth {
+pub(crate) struct TableGrowth {
     /// The memo for the tables as they are now.
     pub memo: Bytes,
     /// Whether more has happened than appends, so that the view's runs no longer count.
@@ -43,8 +61,7 @@ impl Catalog<'_> {
             }
             _ => None,
         };
-        let memo = serde_json::to_vec(&now).map_err(|error| Error::bug(format!("writing a memo: {error}")))?.into();
-        Ok(TableGrowth { memo, starts_anew: added.is_none(), added })
+        Ok(TableGrowth { memo: write_memo(&now)?, starts_anew: added.is_none(), added })
     }
 
     /// `None` if the table has lost or changed anything since that version, or no longer tells.

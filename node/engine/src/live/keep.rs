@@ -19,6 +19,7 @@ mod groups;
 mod late;
 mod part;
 mod roles;
+mod signed;
 mod split;
 mod top_rows;
 
@@ -31,6 +32,7 @@ use shoal_optimizer::with_columns;
 pub(super) use self::followed::FollowedInputs;
 pub(super) use self::late::with_watermark;
 pub(super) use self::roles::{TimeRole, roles, timed_windows};
+pub(super) use self::top_rows::without_cast;
 
 use self::groups::MergeFunctions;
 use self::part::KeptPart;
@@ -80,6 +82,12 @@ impl KeptQuery {
     /// The columns of a run.
     pub(super) fn state(&self) -> DfResult<Fields> {
         Ok(stored_fields(self.new_run()?.schema().fields()))
+    }
+
+    /// The column of a run that a column of a node is, if that node is the only part.
+    pub(super) fn run_column(&self, node: &LogicalPlan, at: usize) -> Option<String> {
+        let [part] = &self.parts[..] else { return None };
+        Some(stored_name(0, &part.state_column(at).filter(|_| part.node == *node)?))
     }
 
     /// What is kept of the new rows.

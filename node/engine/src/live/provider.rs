@@ -11,9 +11,9 @@ use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Result as DfResult, internal_err};
 use datafusion::datasource::{TableType, source_as_provider};
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableScan};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableScan, lit};
 use datafusion::physical_plan::ExecutionPlan;
-use shoal_optimizer::expand_time_windows;
+use shoal_optimizer::{expand_time_windows, with_columns};
 use shoal_sql::HIDDEN_KEY;
 
 use super::columns::conform;
@@ -21,10 +21,13 @@ use super::columns::conform;
 /// The last column in the plan of a log: the watermark before a row's append, in µs since the epoch.
 pub(super) const WATERMARK: &str = "__watermark";
 
+/// The column in the plan of signed rows that has 1 for a row that has come, and -1 for one that has gone.
+pub(super) const WEIGHT: &str = "__weight";
+
 /// The table that stands for a live name until [`expand`].
 #[derive(Debug)]
 pub(crate) struct LiveRows {
-    /// It has the columns of `schema`, and that of a log also [`WATERMARK`].
+    /// It has the columns of `schema`, and that of a log also [`WATERMARK`] or [`WEIGHT`].
     pub(super) plan: LogicalPlan,
     pub(super) schema: SchemaRef,
     pub(super) hidden: Vec<String>,
@@ -46,12 +49,16 @@ impl LiveRows {
         Arc::new(Schema::new(self.schema.fields().iter().map(mark).collect::<Fields>()))
     }
 
-    /// The rows of a scan of a log, with [`WATERMARK`].
-    pub(super) fn with_watermark(scan: &TableScan) -> DfResult<LogicalPlan> {
-        match source_as_provider(&scan.source)?.downcast_ref::<Self>() {
-            Some(rows) => LogicalPlanBuilder::from(rows.plan.clone()).alias(scan.table_name.clone())?.build(),
-            None => internal_err!("{} has no watermark", scan.table_name),
+    /// The rows of a scan of a log, with [`WATERMARK`] or [`WEIGHT`].
+    pub(super) fn with_carried(scan: &TableScan, column: &str) -> DfResult<LogicalPlan> {
+        let Some(mut rows) = source_as_provider(&scan.source)?.downcast_ref::<Self>().map(|rows| rows.plan.clone())
+        else {
+            return internal_err!("{} is no log", scan.table_name);
+        };
+        if column == WEIGHT && !rows.schema().has_column_with_unqualified_name(WEIGHT) {
+            rows = with_columns(rows, vec![lit(1_i64).alias(WEIGHT)])?;
         }
+        LogicalPlanBuilder::from(rows).alias(scan.table_name.clone())?.build()
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
-use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue, TableReference};
+use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue, TableReference, internal_err};
 use datafusion::datasource::provider_as_source;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, lit};
@@ -14,13 +14,14 @@ use shoal_sql::{APPEND_COLUMN, AT_COLUMN, TableName};
 use shoal_tables::table::IpcStreamFile;
 use shoal_types::{Error, Result, ViewMode};
 
-use super::WATERMARK_COLUMN;
 use super::blocks::TIME;
-use super::columns::{all_columns, column_named, conform, filter, project, union_all};
-use super::facts::{LiveFacts, columns_of, names_and_types, stores_watermarks};
+use super::changes::ChangeLog;
+use super::columns::{all_columns, column_named, conform, filter, project, stored_fields, union_all};
+use super::facts::{LiveFacts, columns_of, logged_columns, names_and_types, stores_watermarks};
 use super::keep::{FollowedInputs, KeptQuery, with_watermark};
-use super::provider::{LiveRows, WATERMARK, expand};
+use super::provider::{LiveRows, WATERMARK, WEIGHT, expand};
 use super::snapshot::{LiveSnapshot, RECREATE, WantedRows};
+use super::{HIDDEN_COLUMNS, WATERMARK_COLUMN};
 use crate::front_end::ParsedQuery;
 use crate::planner::TableOpener;
 
@@ -40,7 +41,7 @@ pub(crate) fn plan_rows<'a>(
         }
         let rows = RowsPlanner { opener, session, snapshot, facts, columns: columns_of(&snapshot.definition)? };
         let plan = rows.plan(query).and_then(expand).map_err(planning_error)?;
-        let shown = plan.schema().fields().iter().filter(|field| field.name() != WATERMARK);
+        let shown = plan.schema().fields().iter().filter(|field| field.name() != WATERMARK && field.name() != WEIGHT);
         let schema = Arc::new(Schema::new(shown.cloned().collect::<Fields>()));
         Ok(LiveRows { plan, schema, hidden: snapshot.hidden.clone() })
     }
@@ -58,12 +59,15 @@ struct RowsPlanner<'a> {
 impl RowsPlanner<'_> {
     fn plan(&self, query: Option<(LogicalPlan, FollowedInputs)>) -> DfResult<LogicalPlan> {
         let LiveSnapshot { definition, work, ends, runs, other_runs, .. } = self.snapshot;
-        let Some((plan, followed)) = query else { return self.log(None) };
+        let Some((plan, followed)) = query else {
+            return if definition.has_primary_key() { self.changing_rows() } else { self.log(None) };
+        };
         let is_closing = match (definition.mode, work) {
             (Some(ViewMode::Appended), WantedRows::Read) => return self.log(Some(plan)),
             _ if stores_watermarks(definition) => return self.output_with_watermark(plan, &followed),
             (Some(ViewMode::Merged), _) => false,
             (Some(ViewMode::Closing), _) => true,
+            (_, WantedRows::Differences) => return self.differences(plan),
             _ => return self.output(plan),
         };
         let kept = KeptQuery::new(plan, followed, is_closing, self.session)?.map_err(|_| self.outdated())?;
@@ -83,20 +87,68 @@ impl RowsPlanner<'_> {
             WantedRows::Merge => kept.merged(&runs, &self.scan("other runs", state, other_runs)?, *ends),
             WantedRows::Late => kept.late_rows(),
             WantedRows::CountLate => project(kept.late_rows()?, vec![lit(true).alias("is_late")]),
+            WantedRows::Differences => self.differences(kept.answer(&runs, false, *ends)?),
+            WantedRows::LastChanges { .. } | WantedRows::Signed { .. } | WantedRows::Cleaned => {
+                internal_err!("a query is no log of changes")
+            }
         }
+    }
+
+    /// The rows of the segments, with their hidden columns as numbers.
+    fn segments(&self, columns: &Fields) -> DfResult<LogicalPlan> {
+        // A segment lacks none of these, the last two, or all.
+        let constants =
+            [WATERMARK_COLUMN, AT_COLUMN, APPEND_COLUMN].map(|name| Arc::new(Field::new(name, DataType::Int64, true)));
+        let rows = self.scan("log", columns.iter().cloned().chain(constants).collect(), &self.snapshot.segments)?;
+        let Some(after) = self.snapshot.after else { return Ok(rows) };
+        let is_new = column_named(&rows, APPEND_COLUMN)?.gt(lit(after.cast_signed()));
+        filter(rows, is_new)
+    }
+
+    /// The segments as a log of changes, and the columns of a change.
+    fn change_log(&self) -> DfResult<(ChangeLog<'_>, Fields)> {
+        let definition = &self.snapshot.definition;
+        let logged = stored_fields(logged_columns(definition).map_err(external)?.fields());
+        Ok((ChangeLog { session: self.session, definition, rows: self.segments(&logged)? }, logged))
+    }
+
+    fn changing_rows(&self) -> DfResult<LogicalPlan> {
+        let (mut log, logged) = self.change_log()?;
+        let mut more: Vec<&str> = self.snapshot.hidden.iter().map(String::as_str).collect();
+        let (rows, shown) = match self.snapshot.work {
+            WantedRows::LastChanges { until } => {
+                let until = until.and_then(|until| i64::try_from(until).ok()).unwrap_or(i64::MAX);
+                let is_wanted = column_named(&log.rows, APPEND_COLUMN)?.lt_eq(lit(until));
+                log.rows = filter(log.rows, is_wanted)?;
+                (log.last_changes()?, &logged[..])
+            }
+            WantedRows::Signed { since } => {
+                more.push(WEIGHT);
+                (log.signed_rows(since)?, &logged[1..])
+            }
+            WantedRows::Cleaned => {
+                more = HIDDEN_COLUMNS.to_vec();
+                (log.present_rows()?, &logged[..])
+            }
+            _ => (log.present_rows()?, &logged[1..]),
+        };
+        let type_of = |name: &str| match name {
+            AT_COLUMN | WATERMARK_COLUMN => TIME,
+            _ if self.snapshot.work == WantedRows::Cleaned => DataType::UInt64,
+            _ => DataType::Int64,
+        };
+        let more = more.into_iter().map(|name| Arc::new(Field::new(name, type_of(name), true)));
+        conform(rows, &shown.iter().cloned().chain(more).collect())
+    }
+
+    fn differences(&self, answer: LogicalPlan) -> DfResult<LogicalPlan> {
+        let (log, logged) = self.change_log()?;
+        log.changes_to(self.output(answer)?, &logged)
     }
 
     /// The rows of the segments, and behind them those that a view has yet to commit.
     fn log(&self, tail: Option<LogicalPlan>) -> DfResult<LogicalPlan> {
-        let LiveSnapshot { segments, after, hidden, .. } = self.snapshot;
-        // A segment lacks none of these, the last two, or all.
-        let constants =
-            [WATERMARK_COLUMN, AT_COLUMN, APPEND_COLUMN].map(|name| Arc::new(Field::new(name, DataType::Int64, true)));
-        let mut rows = self.scan("log", self.columns.fields().iter().cloned().chain(constants).collect(), segments)?;
-        if let Some(after) = after {
-            let is_new = column_named(&rows, APPEND_COLUMN)?.gt(lit(after.cast_signed()));
-            rows = filter(rows, is_new)?;
-        }
+        let (rows, hidden) = (self.segments(self.columns.fields())?, &self.snapshot.hidden);
         let own = all_columns(&rows).into_iter().zip(self.columns.fields());
         let mut exprs: Vec<Expr> = own.map(|(column, field)| column.alias(field.name())).collect();
         for name in hidden {
@@ -113,8 +165,9 @@ impl RowsPlanner<'_> {
 
     /// DataFusion takes scans of one name and schema for equal, so the name tells the files too.
     fn scan(&self, what: &str, fields: Fields, files: &[IpcStreamFile]) -> DfResult<LogicalPlan> {
-        let first = files.first().map_or("", |file| &file.snapshot.key[..8]);
-        let name = TableReference::bare(format!("{} {what} {first}+{}", self.snapshot.name, files.len()));
+        let all: String = files.iter().map(|file| format!("{}{:?}", file.snapshot.key, file.constants)).collect();
+        let all = blake3::hash(all.as_bytes()).to_hex();
+        let name = TableReference::bare(format!("{} {what} {}+{}", self.snapshot.name, &all[..8], files.len()));
         let table = self.opener.streams(Arc::new(Schema::new(fields)), files);
         LogicalPlanBuilder::scan(name, provider_as_source(table), None)?.build()
     }

@@ -50,6 +50,18 @@ pub(crate) enum WantedRows {
     Merge,
     Late,
     CountLate,
+    /// Of a log of changes: the last one of each key, up to an append.
+    LastChanges {
+        until: Option<u64>,
+    },
+    /// Its rows that have gone and come since an append.
+    Signed {
+        since: u64,
+    },
+    /// Its present rows, as a joined segment has them.
+    Cleaned,
+    /// The changes that a view's log lacks.
+    Differences,
 }
 
 /// What the query of a view reads. Of the inputs that it follows, those are the new rows.
@@ -89,7 +101,7 @@ impl LiveSnapshot {
     }
 
     /// Reads the committed rows of the appends that `wanted` asks for.
-    fn of_log(request: &TableRequest, name: &str, live: &Live, wanted: HiddenColumns) -> Self {
+    pub(super) fn of_log(request: &TableRequest, name: &str, live: &Live, wanted: HiddenColumns) -> Self {
         let is_wanted = |segment: &&Segment| wanted.up_to.is_none_or(|last| segment.before.append < last);
         let segments: Vec<&Segment> = live.log.after(wanted.after).iter().take_while(is_wanted).collect();
         let file = |segment: &&Segment| {
@@ -143,6 +155,9 @@ impl Catalog<'_> {
         let folder = self.folder_of(request).filter(|_| !request.is_delta && request.iceberg.is_none());
         let name = folder.unwrap_or_default();
         let live = self.live(&name).await?;
+        if request.changes.is_some() {
+            return LiveSnapshot::of_changes(request, &name, live.as_deref()).map(Some);
+        }
         if request.is_late && live.as_ref().is_none_or(|live| live.definition.mode != Some(ViewMode::Closing)) {
             let what = format!("{} is no view with EMIT ON WINDOW CLOSE", request.reference.patterns.concat());
             return Err(Error::invalid(what, "only such a view has late rows: all others count every row"));
@@ -152,7 +167,9 @@ impl Catalog<'_> {
             let what = format!("{} is a sink, which has no rows", TableName::of_folder(&name));
             return Err(Error::invalid(what, format!("see how far it has come with: shoal stat {name}")));
         }
-        self.read_live(request, &name, live, request.hidden, lookup).await.map(Some)
+        // Any later append may overwrite a row.
+        let up_to = request.hidden.up_to.filter(|_| !live.definition.has_primary_key());
+        self.read_live(request, &name, live, HiddenColumns { up_to, ..request.hidden }, lookup).await.map(Some)
     }
 
     fn read_live<'a>(
@@ -224,6 +241,9 @@ impl Catalog<'_> {
             if let Some((name, input)) = at.and_then(|at| Some((view.inputs[at].name.as_str(), new.inputs.get(at)?))) {
                 let wanted = HiddenColumns { after: input.from.append, up_to: None, ..request.hidden };
                 let log = match new.with_tails {
+                    _ if input.live.definition.has_primary_key() && view.mode != Some(ViewMode::Recomputed) => {
+                        Box::pin(self.signed_rows(request, name, input)).await?
+                    }
                     true => self.read_live(request, name, Arc::clone(&input.live), wanted, lookup).await?,
                     false => LiveSnapshot::of_log(
                         request,
@@ -268,10 +288,20 @@ impl Catalog<'_> {
                 trimmed = trimmed.or((live.log.start.append > from.append).then(|| input.name.to_string()));
                 inputs.push(StepInput { from: *from, to: live.log.end, live });
             }
-            let Some(input) = trimmed else { return Ok((view, inputs)) };
+            // A view that has not moved meanwhile has only ever read the cleaned log.
+            let is_cleaned =
+                |it: &StepInput| it.live.definition.has_primary_key() && it.live.log.is_cleaned_past(it.from);
+            if trimmed.is_none() && !inputs.iter().any(is_cleaned) {
+                return Ok((view, inputs));
+            }
             let newer = store.find(name).await?.filter(|newer| newer.id == view.id && newer.read != view.read);
-            view =
-                newer.ok_or_else(|| broken(format!("retention has dropped rows of '{input}' that it has not read")))?;
+            view = match (newer, trimmed) {
+                (Some(newer), _) => newer,
+                (None, None) => return Ok((view, inputs)),
+                (None, Some(input)) => {
+                    return Err(broken(format!("retention has dropped rows of '{input}' that it has not read")));
+                }
+            };
         }
     }
 }

@@ -6,9 +6,11 @@ use arrow::array::RecordBatch;
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use shoal_arrow::answer_reader::AnswerReader;
 use shoal_ports::{Merge, Planning, Step, StepInput, StepIo, StepOutput};
+use shoal_sql::HiddenColumns;
 use shoal_types::{Block, Error, Live, Mark, Query, QuerySource, Result, Run, ViewMode};
 
 use super::blocks::RowsWriter;
+use super::changes::step_with_changes;
 use super::facts::{LiveFacts, WindowEnds};
 use super::growth::TableGrowth;
 use super::snapshot::{LiveLookup, LiveSnapshot, NewRows, WantedRows, expired, run_files};
@@ -26,13 +28,21 @@ const BLOCK_BYTES: usize = 12 << 20;
 /// A step is a query of one table, which stands for the rows of its work.
 const TABLE: &str = "step";
 const QUERY: &str = "SELECT * FROM step";
+const QUERY_IN_ORDER: &str = "SELECT * FROM step ORDER BY _append";
 
 pub(crate) async fn step(worker: &WorkerContext, step: &Step, io: &dyn StepIo) -> Result<Option<StepOutput>> {
     let Step { name, view, inputs } = step;
-    let Some(mode) = view.definition.mode.filter(|mode| *mode != ViewMode::Recomputed) else { return Ok(None) };
+    let Some(mode) = view.definition.mode else { return Ok(None) };
+    if mode == ViewMode::Recomputed && !view.logs_changes() {
+        // Its last sink has gone, and its log goes too.
+        return Ok((!view.memo.is_empty()).then(StepOutput::default));
+    }
     let stepper = Stepper::new(worker, io, name.as_str(), view)?;
     let (facts, catalog) = (&stepper.facts, Catalog::new(&worker.planner, &stepper.planning));
     let growth = catalog.growth(facts, &view.memo).await?;
+    if view.logs_changes() {
+        return Box::pin(step_with_changes(&stepper, &catalog, inputs, growth)).await;
+    }
     if growth.memo == view.memo && inputs.iter().all(|input| input.from == input.to) {
         return Ok(None);
     }
@@ -86,24 +96,24 @@ pub(crate) async fn merge(worker: &WorkerContext, merge: &Merge, io: &dyn StepIo
 }
 
 /// Runs the queries of one step or merge.
-struct Stepper<'a> {
+pub(crate) struct Stepper<'a> {
     worker: &'a WorkerContext,
     io: &'a dyn StepIo,
     planning: Arc<dyn Planning>,
-    name: &'a str,
-    view: &'a Live,
-    facts: LiveFacts,
+    pub name: &'a str,
+    pub view: &'a Live,
+    pub facts: LiveFacts,
     /// What is learned about the types of the view's tables is learned of this text.
     statement: QuerySource,
 }
 
 impl<'a> Stepper<'a> {
-    fn new(worker: &'a WorkerContext, io: &'a dyn StepIo, name: &'a str, view: &'a Live) -> Result<Self> {
+    pub(super) fn new(worker: &'a WorkerContext, io: &'a dyn StepIo, name: &'a str, view: &'a Live) -> Result<Self> {
         let (facts, statement) = (LiveFacts::of(&view.definition)?, QuerySource::sql(&view.definition.statement));
         Ok(Self { worker, io, planning: io.planning(), name, view, facts, statement })
     }
 
-    async fn snapshot(
+    pub(super) async fn snapshot(
         &self,
         catalog: &Catalog<'_>,
         inputs: &[StepInput],
@@ -116,9 +126,18 @@ impl<'a> Stepper<'a> {
         Ok(LiveSnapshot { query: Some(query), ..LiveSnapshot::new(reference, self.name, self.view, WantedRows::Keep) })
     }
 
+    /// All of the name's own log.
+    pub(super) fn own_log(&self) -> LiveSnapshot {
+        LiveSnapshot::of_log(&TableRequest::new(TABLE, Vec::new()), self.name, self.view, HiddenColumns::default())
+    }
+
     /// Stores the rows of some work, in as many blocks as they need.
-    async fn store(&self, snapshot: &LiveSnapshot, work: WantedRows) -> Result<Vec<Block>> {
-        let (mut batches, mut blocks, mut open) = (Box::pin(self.run(snapshot, work)).await?, Vec::new(), None);
+    pub(super) async fn store(&self, snapshot: &LiveSnapshot, work: WantedRows) -> Result<Vec<Block>> {
+        self.store_batches(Box::pin(self.run(snapshot, work)).await?).await
+    }
+
+    pub(super) async fn store_batches(&self, mut batches: BoxStream<'_, Result<RecordBatch>>) -> Result<Vec<Block>> {
+        let (mut blocks, mut open) = (Vec::new(), None);
         while let Some(batch) = batches.try_next().await.map_err(|error| self.learn(error))? {
             if batch.num_rows() == 0 {
                 continue;
@@ -144,8 +163,13 @@ impl<'a> Stepper<'a> {
         Ok(rows)
     }
 
-    async fn run(&self, snapshot: &LiveSnapshot, work: WantedRows) -> Result<BoxStream<'static, Result<RecordBatch>>> {
-        let (source, derivation) = (QuerySource::sql(QUERY), QueryDerivation::default());
+    pub(super) async fn run(
+        &self,
+        snapshot: &LiveSnapshot,
+        work: WantedRows,
+    ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
+        let text = if work == WantedRows::Cleaned { QUERY_IN_ORDER } else { QUERY };
+        let (source, derivation) = (QuerySource::sql(text), QueryDerivation::default());
         let (parsed, _) = SqlQuery::derive(&source, &derivation)?;
         let live = vec![LiveSnapshot { work, ..snapshot.clone() }];
         let query =

@@ -18,6 +18,7 @@ impl Catalog<'_> {
         if request.reference.kind != TableKind::ByName
             || request.is_delta
             || request.is_late
+            || request.changes.is_some()
             || request.iceberg.is_some()
         {
             let what = format!("'{url}' is in a database, and has neither files nor versions");

@@ -27,6 +27,7 @@ pub(crate) struct Planner {
     pub relation_details: crate::catalog::DetailsCache,
     pub upkeep_times: crate::statements::UpkeepTimes,
     pub iceberg_scans: shoal_iceberg::ScanCache,
+    pub key_indexes: crate::live::KeyIndexCache,
     pub sessions: SessionPool,
     /// The stores outside the mesh, if the engine reaches any.
     pub remote: Option<Arc<dyn shoal_ports::RemoteStores>>,

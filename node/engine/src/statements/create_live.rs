@@ -96,7 +96,8 @@ async fn view(
     view: &mut LiveDefinition,
 ) -> Result<()> {
     view.retention_ms = retention(&mut options)?;
-    refuse_others(&options, "a materialized view", "retention")?;
+    let primary_key = options.remove(LiveDefinition::PRIMARY_KEY);
+    refuse_others(&options, "a materialized view", "retention and primary_key")?;
     let query = request.prepare(QueryPart::Rows, None).await?;
     refuse_aliases(request, &query)?;
     if query.live.iter().any(|live| live.reads(&request.name.folder)) {
@@ -105,7 +106,7 @@ async fn view(
     if query.derivation.views.values().any(|body| matches!(body, ViewBody::Rows { .. })) {
         return Err(Error::invalid("a materialized view cannot read information_schema", "use CREATE VIEW"));
     }
-    Box::pin(define_view(request.catalog, &query, emits_on_close, view)).await
+    Box::pin(define_view(request.catalog, &query, emits_on_close, primary_key.as_deref(), view)).await
 }
 
 async fn sink(
@@ -117,12 +118,16 @@ async fn sink(
     let entry = request.catalog.require(input).await?;
     let live = match &entry {
         CatalogEntry::Live(live) if live.definition.is_append_only() => live,
+        CatalogEntry::Live(live) if live.definition.kind != LiveKind::Sink && live.definition.has_primary_key() => live,
+        CatalogEntry::Live(live) if live.definition.kind == LiveKind::View => {
+            return Err(Error::invalid(
+                format!("a sink cannot read the materialized view {input}: its rows change, and have no known key"),
+                "name the columns that tell its rows apart: CREATE OR REPLACE MATERIALIZED VIEW … WITH (primary_key = 'a, b') AS …",
+            ));
+        }
         _ => {
             let what = format!("a sink cannot read the {} {input}: its rows are not only appended", entry.kind());
-            return Err(Error::invalid(
-                what,
-                "name a source, a view of single rows, or a view with EMIT ON WINDOW CLOSE",
-            ));
+            return Err(Error::invalid(what, "name a source or a materialized view"));
         }
     };
     if !options.contains_key("connector") {
@@ -134,6 +139,13 @@ async fn sink(
     sink.inputs = vec![LiveRef { name: ObjectName::new(input.folder.as_str())?, id: live.id }];
     (sink.schema, sink.columns) = (live.definition.schema.clone(), live.definition.columns.clone());
     sink.options = options;
+    if sink.has_primary_key() {
+        let hint = "it has the key of what it reads: create the view WITH (primary_key = '…')";
+        return Err(Error::invalid("a sink has no option primary_key", hint));
+    }
+    if let Some(key) = live.definition.primary_key() {
+        sink.set_primary_key(&key);
+    }
     Ok(())
 }
 

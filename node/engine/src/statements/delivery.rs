@@ -1,4 +1,4 @@
-//! Adds a sink's appends to a Delta table, exactly once.
+//! Adds a sink's appends to a Delta table, or merges them into it, exactly once.
 //!
 //! Each commit records the last append in a `txn` action, and conflicts with every other commit of
 //! the sink. So the table says where to go on, whatever the sink's register says.
@@ -9,19 +9,41 @@ use serde_json::json;
 use shoal_delta::StreamProgress;
 use shoal_ports::{Planning, TableDelivery};
 use shoal_sql::{Parameters, TableAction, TableName, TableStatement, parse_table_statement};
-use shoal_types::{Error, JobPlan, Query, QuerySource, Result};
+use shoal_types::{Error, JobPlan, LiveDefinition, Query, QuerySource, Result};
 use uuid::Uuid;
 
 use super::request::StatementRequest;
 use super::upkeep::{Writer, keep_table};
-use super::{create_table, insert, lossless};
+use super::{change_rows, create_table, insert, lossless};
 use crate::catalog::{Catalog, CatalogEntry};
-use crate::live::columns_of;
+use crate::live::{columns_of, key_columns};
 use crate::planner::Planner;
 use crate::writer::{RowCounts, change_summary};
 
 const CREATE: &str = "CREATE TABLE $table AS SELECT * FROM $input WHERE _append > $after AND _append <= $until";
 const INSERT: &str = "INSERT INTO $table BY NAME SELECT * FROM $input WHERE _append > $after AND _append <= $until";
+
+/// The same for an input whose rows change.
+fn statement_for_changes(input: &LiveDefinition, has_table: bool) -> String {
+    let changes = "changes($input, $after, $until)";
+    if !has_table {
+        return format!("CREATE TABLE $table AS SELECT * EXCLUDE (_deleted) FROM {changes} WHERE NOT _deleted");
+    }
+    let quoted = |name: &String| format!("\"{}\"", name.replace('"', "\"\""));
+    let each = |form: fn(String) -> String| {
+        input.columns.iter().map(|(name, _)| form(quoted(name))).collect::<Vec<_>>().join(", ")
+    };
+    let key: Vec<String> =
+        key_columns(input).iter().map(quoted).map(|it| format!("(t.{it} IS NOT DISTINCT FROM c.{it})")).collect();
+    format!(
+        "MERGE INTO $table t USING {changes} c ON {} WHEN MATCHED AND c._deleted THEN DELETE \
+         WHEN MATCHED THEN UPDATE SET {} WHEN NOT MATCHED AND NOT c._deleted THEN INSERT ({}) VALUES ({})",
+        if key.is_empty() { "true".to_owned() } else { key.join(" AND ") },
+        each(|it| format!("{it} = c.{it}")),
+        each(|it| it),
+        each(|it| format!("c.{it}")),
+    )
+}
 
 /// What a delivery does if its table does not exist.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -56,9 +78,13 @@ pub(crate) async fn plan_delivery(
     if stored.is_none() && if_missing == MissingTable::Refuse && catalog.entry(&delivery.table).await?.is_none() {
         return Err(table_is_gone(&catalog, &delivery.table).await?);
     }
+    let mut for_changes = None;
     if let Some(CatalogEntry::Live(input)) = catalog.entry(&delivery.input).await? {
         lossless::check_columns(columns_of(&input.definition)?.as_ref(), stored.as_deref())?;
+        let changing = Some(&input.definition).filter(|input| input.has_primary_key());
+        for_changes = changing.map(|input| statement_for_changes(input, stored.is_some()));
     }
+    let text = for_changes.as_deref().unwrap_or(text);
     let (source, statement) = bind(text, &delivery)?;
     let request = &StatementRequest {
         catalog: &catalog,
@@ -72,6 +98,7 @@ pub(crate) async fn plan_delivery(
     match &statement.action {
         TableAction::CreateTable(create) => Box::pin(create_table::plan(request, create)).await,
         TableAction::Insert(insert) => Box::pin(insert::plan(request, insert)).await,
+        TableAction::ChangeRows(change) => Box::pin(change_rows::plan(request, change)).await,
         _ => Err(Error::bug("a sink's statement writes no rows")),
     }
 }

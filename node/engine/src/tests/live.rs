@@ -1,6 +1,7 @@
 //! Sources and materialized views.
 
 mod random_batches;
+mod random_changes;
 
 use std::sync::Arc;
 
@@ -119,6 +120,7 @@ async fn a_view_follows_a_delta_table_and_starts_anew_after_a_delete() {
 async fn what_cannot_be_kept_says_so_and_what_would_be_wrong_is_refused() {
     let mesh = with_source().await;
     rows(&mesh, "CREATE MATERIALIZED VIEW live.middle AS SELECT median(k) AS m FROM live.s").await;
+    rows(&mesh, "CREATE MATERIALIZED VIEW live.counts AS SELECT count(*) AS n FROM live.s GROUP BY k").await;
     assert_eq!(mesh.live("live/middle").definition.mode, Some(ViewMode::Recomputed));
     let plan = rows(&mesh, "EXPLAIN FROM live.middle").await.join("\n");
     assert!(plan.contains("runs whole at each read, because its aggregate"), "{plan}");
@@ -149,7 +151,7 @@ async fn what_cannot_be_kept_says_so_and_what_would_be_wrong_is_refused() {
         ("CREATE SOURCE live.v (k INT, WATERMARK FOR k AS k)".into(), "which is INTEGER"),
         ("CREATE SOURCE live.s (k INT)".into(), "exists already"),
         ("CREATE TABLE live.s (k INT)".into(), "the source live.s exists"),
-        ("CREATE SINK live.v FROM live.middle WITH (connector = 'http')".into(), "not only appended"),
+        ("CREATE SINK live.v FROM live.counts WITH (connector = 'http')".into(), "no known key"),
         ("DELETE FROM live.s".into(), "is no table"),
         ("DROP TABLE live.s".into(), "is no table"),
         ("DROP SINK live.v".into(), "there is no sink"),

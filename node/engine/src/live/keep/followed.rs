@@ -20,6 +20,8 @@ struct FollowedInput {
     table: TableReference,
     /// Its columns whose values are known not to go far back.
     times: Vec<(String, InputClock)>,
+    /// Whether its rows may be taken back.
+    changes: bool,
 }
 
 impl FollowedInputs {
@@ -31,15 +33,20 @@ impl FollowedInputs {
     ) -> Result<Self> {
         let grown = requests.iter().filter(|request| facts.tables.first().is_some_and(|it| request.is_latest_of(it)));
         let mut inputs: Vec<_> = grown
-            .map(|request| FollowedInput { table: request.reference.table_reference(), times: Vec::new() })
+            .map(|request| FollowedInput {
+                table: request.reference.table_reference(),
+                times: Vec::new(),
+                changes: false,
+            })
             .collect();
         for log in live {
             let Some(input) = view.inputs.iter().position(|input| input.name.as_str() == log.name) else { continue };
             let events = LiveFacts::of(&log.definition)?.time_columns.into_iter().map(|name| (name, false));
-            let arrival = (log.definition.kind == LiveKind::Source).then(|| (AT_COLUMN.to_owned(), true));
+            let changes = log.definition.has_primary_key();
+            let arrival = (log.definition.kind == LiveKind::Source && !changes).then(|| (AT_COLUMN.to_owned(), true));
             let times =
                 events.chain(arrival).map(|(name, is_arrival)| (name, InputClock { input, is_arrival })).collect();
-            inputs.push(FollowedInput { table: log.reference.table_reference(), times });
+            inputs.push(FollowedInput { table: log.reference.table_reference(), times, changes });
         }
         Ok(Self(inputs))
     }
@@ -51,11 +58,17 @@ impl FollowedInputs {
 
     /// Whether a plan reads a followed input, be it in a subquery.
     pub(super) fn grows(&self, plan: &LogicalPlan) -> bool {
-        let stop_at_input = |node: &LogicalPlan| match node {
-            LogicalPlan::TableScan(scan) if self.input(scan).is_some() => Ok(TreeNodeRecursion::Stop),
-            _ => Ok(TreeNodeRecursion::Continue),
-        };
-        !matches!(plan.apply_with_subqueries(stop_at_input), Ok(TreeNodeRecursion::Continue))
+        has_scan(plan, |scan| self.input(scan).is_some())
+    }
+
+    /// Whether it reads one whose rows may be taken back.
+    pub(crate) fn changes(&self, plan: &LogicalPlan) -> bool {
+        has_scan(plan, |scan| self.input(scan).is_some_and(|input| input.changes))
+    }
+
+    /// Whether it reads a table that is not followed.
+    pub(super) fn reads_others(&self, plan: &LogicalPlan) -> bool {
+        has_scan(plan, |scan| self.input(scan).is_none())
     }
 
     pub(super) fn has_growing_subquery(&self, node: &LogicalPlan) -> bool {
@@ -68,7 +81,7 @@ impl FollowedInputs {
     }
 
     /// Whether a node's own expressions depend on nothing but the row at hand and tables that do not grow.
-    pub(super) fn stands_alone(&self, node: &LogicalPlan) -> bool {
+    pub(crate) fn stands_alone(&self, node: &LogicalPlan) -> bool {
         !node.contains_outer_reference() && !self.has_growing_subquery(node)
     }
 
@@ -109,4 +122,12 @@ impl FollowedInputs {
 pub(super) fn marks_sessions(node: &LogicalPlan) -> bool {
     matches!(node, LogicalPlan::Projection(projection)
         if TimeWindow::of(projection).is_some_and(|window| matches!(window.shape, WindowShape::Session { .. })))
+}
+
+fn has_scan(plan: &LogicalPlan, is_wanted: impl Fn(&TableScan) -> bool) -> bool {
+    let stop_there = |node: &LogicalPlan| match node {
+        LogicalPlan::TableScan(scan) if is_wanted(scan) => Ok(TreeNodeRecursion::Stop),
+        _ => Ok(TreeNodeRecursion::Continue),
+    };
+    !matches!(plan.apply_with_subqueries(stop_there), Ok(TreeNodeRecursion::Continue))
 }

@@ -26,18 +26,30 @@ use crate::live::columns::union_by_name;
 const SELF_MERGING: [&str; 8] = ["sum", "min", "max", "bool_and", "bool_or", "bit_and", "bit_or", "bit_xor"];
 
 /// The aggregates that can have DISTINCT. All of them skip NULL.
-const OF_DISTINCT: [&str; 5] = ["count", "sum", "avg", "min", "max"];
+pub(super) const OF_DISTINCT: [&str; 5] = ["count", "sum", "avg", "min", "max"];
 
 /// The session's functions that merging calls.
 pub(super) struct MergeFunctions {
-    sum: Arc<AggregateUDF>,
+    pub sum: Arc<AggregateUDF>,
     count: Arc<AggregateUDF>,
-    quotient: Arc<ScalarUDF>,
+    pub quotient: Arc<ScalarUDF>,
+    pub abs: Arc<ScalarUDF>,
+    pub floor: Arc<ScalarUDF>,
+    pub log2: Arc<ScalarUDF>,
+    pub power: Arc<ScalarUDF>,
 }
 
 impl MergeFunctions {
     pub(super) fn of(session: &SessionState) -> DfResult<Self> {
-        Ok(Self { sum: session.udaf("sum")?, count: session.udaf("count")?, quotient: session.udf("quotient")? })
+        Ok(Self {
+            sum: session.udaf("sum")?,
+            count: session.udaf("count")?,
+            quotient: session.udf("quotient")?,
+            abs: session.udf("abs")?,
+            floor: session.udf("floor")?,
+            log2: session.udf("log2")?,
+            power: session.udf("power")?,
+        })
     }
 }
 
@@ -103,6 +115,10 @@ impl KeptGroups {
         let keys = || (0..self.shown).map(key_name);
         let groups = aggregate(state, keys(), self.merges().chain(named(&self.finals, final_name)))?;
         Ok((groups, keys().map(ident).chain(self.results.iter().cloned()).collect()))
+    }
+
+    pub(super) fn key_count(&self) -> usize {
+        self.shown
     }
 
     fn merges(&self) -> impl Iterator<Item = Expr> {
@@ -201,7 +217,7 @@ impl KeptGroups {
     }
 }
 
-fn aggregate(
+pub(super) fn aggregate(
     rows: LogicalPlan,
     keys: impl Iterator<Item = String>,
     calls: impl Iterator<Item = Expr>,
@@ -210,7 +226,10 @@ fn aggregate(
 }
 
 /// DataFusion's own names would not tell `sum(x)` from `sum(CAST(x …))`.
-fn named<'e>(exprs: impl IntoIterator<Item = &'e Expr>, name: fn(usize) -> String) -> impl Iterator<Item = Expr> {
+pub(super) fn named<'e>(
+    exprs: impl IntoIterator<Item = &'e Expr>,
+    name: fn(usize) -> String,
+) -> impl Iterator<Item = Expr> {
     exprs.into_iter().enumerate().map(move |(at, expr)| expr.clone().alias(name(at)))
 }
 
@@ -218,14 +237,14 @@ pub(super) fn key_name(at: usize) -> String {
     format!("__key_{at}")
 }
 
-fn partial_name(at: usize) -> String {
+pub(super) fn partial_name(at: usize) -> String {
     format!("__partial_{at}")
 }
 
-fn distinct_name(at: usize) -> String {
+pub(super) fn distinct_name(at: usize) -> String {
     format!("__distinct_{at}")
 }
 
-fn final_name(at: usize) -> String {
+pub(super) fn final_name(at: usize) -> String {
     format!("__final_{at}")
 }

@@ -69,20 +69,25 @@ fn microseconds(time: Expr) -> Expr {
 
 /// Adds [`WATERMARK`] to the columns of a row-wise plan.
 pub(crate) fn with_watermark(plan: LogicalPlan, followed: &FollowedInputs) -> DfResult<LogicalPlan> {
+    with_carried(plan, followed, WATERMARK)
+}
+
+/// Carries a column that only the plans of logs have up through a row-wise plan.
+pub(super) fn with_carried(plan: LogicalPlan, followed: &FollowedInputs, column: &str) -> DfResult<LogicalPlan> {
     let beside = |input: &LogicalPlan, mut exprs: Vec<Expr>| {
-        let input = with_watermark(input.clone(), followed)?;
-        exprs.push(column_named(&input, WATERMARK)?);
+        let input = with_carried(input.clone(), followed, column)?;
+        exprs.push(column_named(&input, column)?);
         Projection::try_new(exprs, Arc::new(input)).map(LogicalPlan::Projection)
     };
     match plan {
-        LogicalPlan::TableScan(scan) => LiveRows::with_watermark(&scan),
+        LogicalPlan::TableScan(scan) => LiveRows::with_carried(&scan, column),
         LogicalPlan::Projection(projection) => beside(&projection.input, projection.expr),
         LogicalPlan::Union(union) => {
             union_all(union.inputs.iter().map(|input| beside(input, all_columns(input))).collect::<DfResult<_>>()?)
         }
         other => {
             let carry = |input: LogicalPlan| match followed.grows(&input) {
-                true => with_watermark(input, followed).map(Transformed::yes),
+                true => with_carried(input, followed, column).map(Transformed::yes),
                 false => Ok(Transformed::no(input)),
             };
             other.map_children(carry)?.data.recompute_schema()

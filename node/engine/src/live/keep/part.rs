@@ -8,10 +8,13 @@ use shoal_optimizer::{TimeWindow, join_intervals, without_alias};
 
 use super::followed::{FollowedInputs, marks_sessions};
 use super::groups::{KeptGroups, MergeFunctions, key_name};
+use super::late::with_carried;
 use super::roles::{TimeRole, roles, roles_of};
+use super::signed::SignedGroups;
 use super::top_rows::TopRows;
 use crate::live::columns::{all_columns, column_at, conform, filter, place_of, project_as, rename, stored_fields};
 use crate::live::facts::WindowEnds;
+use crate::live::provider::WEIGHT;
 
 #[derive(PartialEq)]
 pub(super) struct KeptPart {
@@ -31,6 +34,8 @@ pub(super) struct KeptPart {
 #[derive(PartialEq)]
 enum PartKind {
     Groups(KeptGroups),
+    /// The groups of rows that change.
+    Signed(SignedGroups),
     /// The state is the rows themselves, or the first of them.
     Rows(Option<TopRows>),
 }
@@ -107,6 +112,16 @@ impl KeptPart {
         if !can_be_kept || !followed.stands_alone(node) {
             return Ok(None);
         }
+        if followed.changes(rows) {
+            let can_take_back = !is_closing && of_rows.is_none() && !followed.reads_others(node);
+            let Some(groups) = SignedGroups::new(keys, calls, rows, functions).filter(|_| can_take_back) else {
+                return Ok(None);
+            };
+            let rows = with_carried(rows.clone(), followed, WEIGHT)?;
+            let (fields, kind) =
+                (stored_fields(groups.keep(rows.clone())?.schema().fields()), PartKind::Signed(groups));
+            return Ok(Some(Self { node: node.clone(), rows, fields, kind, end: None, sessions: None }));
+        }
         let shown = keys.len();
         let sessions = of_rows.map(|sessions| sessions.among(&mut keys, rows));
         let roles = roles_of(&keys, rows, followed);
@@ -142,10 +157,21 @@ impl KeptPart {
         self.sessions.is_some()
     }
 
+    /// The column of the state that a column of [`KeptPart::node`] is, unchanged.
+    pub(super) fn state_column(&self, at: usize) -> Option<String> {
+        let keys = match &self.kind {
+            PartKind::Groups(groups) => groups.key_count(),
+            PartKind::Signed(groups) => groups.key_count(),
+            PartKind::Rows(_) => self.fields.len(),
+        };
+        (at < keys && self.sessions.is_none()).then(|| key_name(at))
+    }
+
     /// Computes the state of some of [`KeptPart::rows`].
     pub(super) fn keep(&self, rows: LogicalPlan) -> DfResult<LogicalPlan> {
         match &self.kind {
             PartKind::Groups(groups) => groups.keep(rows),
+            PartKind::Signed(groups) => groups.keep(rows),
             PartKind::Rows(Some(top)) => as_state(top.choose(rows)?),
             PartKind::Rows(None) => as_state(rows),
         }
@@ -155,6 +181,7 @@ impl KeptPart {
     pub(super) fn merge(&self, state: LogicalPlan) -> DfResult<LogicalPlan> {
         match &self.kind {
             PartKind::Groups(groups) => conform(groups.merge(state)?, &self.fields),
+            PartKind::Signed(groups) => conform(groups.merge(state)?, &self.fields),
             PartKind::Rows(_) => self.keep(self.finish(state)?),
         }
     }
@@ -163,6 +190,7 @@ impl KeptPart {
     pub(super) fn finish(&self, state: LogicalPlan) -> DfResult<LogicalPlan> {
         let (plan, exprs) = match &self.kind {
             PartKind::Groups(groups) => groups.finish(state)?,
+            PartKind::Signed(groups) => groups.finish(state)?,
             PartKind::Rows(_) => {
                 let columns = all_columns(&state);
                 (state, columns)

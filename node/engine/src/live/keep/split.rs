@@ -9,6 +9,7 @@ use super::followed::{FollowedInputs, marks_sessions};
 use super::groups::{KeptGroups, MergeFunctions};
 use super::part::{KeptPart, SessionColumns};
 use super::roles::{keeps_windows_apart, timed_window};
+use super::signed::SignedGroups;
 use super::top_rows::TopRows;
 
 /// Gives the plan that stands in the place of a part.
@@ -52,6 +53,10 @@ impl SplitPass<'_> {
         if let Some(part) = KeptPart::of_groups(&node, followed, functions, *is_closing)? {
             return (self.replace)(part);
         }
+        if followed.changes(&node) && (*is_closing || followed.is_row_wise(&node)) {
+            self.obstacle = Some(above.unwrap_or("it passes on rows that change").to_owned());
+            return Ok(node);
+        }
         if followed.is_row_wise(&node) || *is_closing && SessionColumns::of(&node, followed).is_some() {
             let part = KeptPart::of_rows(node, top.cloned(), followed, *is_closing)?;
             self.obstacle = match is_closing {
@@ -83,8 +88,21 @@ fn why_no_part(node: &LogicalPlan, followed: &FollowedInputs, functions: &MergeF
     let why = match node {
         LogicalPlan::Subquery(_) => "a subquery in it reads rows that grow",
         _ if !followed.stands_alone(node) => "a subquery in it reads rows that grow",
+        LogicalPlan::Aggregate(_) | LogicalPlan::Distinct(_)
+            if followed.changes(node) && followed.reads_others(node) =>
+        {
+            "it groups rows that change after joining them with a table. Group them first, and join the groups"
+        }
+        LogicalPlan::Window(_) | LogicalPlan::Sort(_) | LogicalPlan::Limit(_) if followed.changes(node) => {
+            "it ranks or orders single rows that change"
+        }
         LogicalPlan::Aggregate(aggregate) => {
-            let is_unknown = |call: &&Expr| !KeptGroups::can_merge(call, &aggregate.input, functions);
+            let is_unknown = |call: &&Expr| match followed.changes(node) {
+                true => {
+                    SignedGroups::new(Vec::new(), std::slice::from_ref(*call), &aggregate.input, functions).is_none()
+                }
+                false => !KeptGroups::can_merge(call, &aggregate.input, functions),
+            };
             match aggregate.aggr_expr.iter().find(is_unknown).map(without_alias) {
                 Some(Expr::AggregateFunction(call)) => {
                     return format!("its aggregate {} cannot be merged from parts", call.func.name());

@@ -97,7 +97,7 @@ fn marks_window(plan: &LogicalPlan) -> bool {
     matches!(plan, LogicalPlan::Projection(projection) if shoal_optimizer::TimeWindow::of(projection).is_some())
 }
 
-fn without_cast(expr: &Expr) -> &Expr {
+pub(crate) fn without_cast(expr: &Expr) -> &Expr {
     match without_alias(expr) {
         Expr::Cast(cast) if cast.field.data_type().is_numeric() => without_cast(&cast.expr),
         other => other,

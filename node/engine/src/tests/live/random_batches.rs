@@ -79,22 +79,22 @@ const CLOSING: [Case; 7] = [
 ];
 
 /// A seeded generator: SplitMix64.
-struct Dice(u64);
+pub(super) struct Dice(pub u64);
 
 impl Dice {
-    fn below(&mut self, end: usize) -> usize {
+    pub(super) fn below(&mut self, end: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
         ((mixed ^ (mixed >> 27)) >> 8) as usize % end
     }
 
     /// A number from -10 to 10, or now and then NULL.
-    fn value(&mut self) -> Option<i64> {
+    pub(super) fn value(&mut self) -> Option<i64> {
         (self.below(6) > 0).then(|| self.below(21) as i64 - 10)
     }
 
     /// Two or more neighbours among `count`.
-    fn neighbours(&mut self, count: usize) -> Option<std::ops::Range<usize>> {
+    pub(super) fn neighbours(&mut self, count: usize) -> Option<std::ops::Range<usize>> {
         let start = self.below(count.checked_sub(1).filter(|starts| *starts > 0)?);
         Some(start..start + 2 + self.below(count - start - 1))
     }

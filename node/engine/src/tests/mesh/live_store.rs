@@ -7,10 +7,11 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt, ready};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_ports::{
-    FrameStream, Intake, LiveCompute, LiveStore, Merge, Planning, Records, Rows, Step, StepInput, StepIo, StepOutput,
+    Cleaning, FrameStream, Intake, LiveCompute, LiveStore, Merge, Planning, Records, Rows, Step, StepInput, StepIo,
+    StepOutput,
 };
-use shoal_stream::{Append, StepResult, commit_append, commit_join, commit_merge, commit_step};
-use shoal_types::{Block, Format, JobPlan, Live, LiveDefinition, LiveKind, Mark, ObjectName, Query, Result};
+use shoal_stream::{Append, StepResult, commit_append, commit_cleaning, commit_join, commit_merge, commit_step};
+use shoal_types::{Block, Format, JobPlan, Live, LiveDefinition, LiveKind, LiveRef, Mark, ObjectName, Query, Result};
 
 use super::{Asker, CUTS, Mesh};
 
@@ -26,6 +27,10 @@ impl LiveStore for LiveNames {
 
     fn create(&self, name: &str, definition: LiveDefinition) -> BoxFuture<'static, Result<bool>> {
         let (live, mut names) = (Live::new(self.0.odd(), definition), self.0.live.lock().unwrap());
+        for input in &live.definition.inputs {
+            let reader = LiveRef { name: ObjectName::new(name).unwrap(), id: live.id };
+            Arc::make_mut(names.get_mut(input.name.as_str()).unwrap()).readers.push(reader);
+        }
         ready(Ok(!names.contains_key(name) && names.insert(name.into(), live.into()).is_none())).boxed()
     }
 
@@ -62,7 +67,19 @@ impl Mesh {
     pub(in crate::tests) async fn append(&self, name: &str, lines: String) {
         let records = Records::Pushed { format: Format::Json, bytes: lines.into() };
         let intake = self.engines[0].intake(&ObjectName::new(name).unwrap(), &self.live(name).definition, records);
-        self.commit(name, intake.await.unwrap());
+        let mut intake = intake.await.unwrap();
+        if let Some(key) = self.live(name).definition.primary_key() {
+            intake.rows = self.engines[0].last_changes(key, intake.rows).await.unwrap();
+        }
+        self.commit(name, intake);
+    }
+
+    /// Cleans all of a log of changes.
+    pub(in crate::tests) async fn clean(self: &Arc<Self>, name: &str) {
+        let live = self.live(name);
+        let cleaning = Cleaning::new(ObjectName::new(name).unwrap(), Arc::clone(&live), live.log.segments.len());
+        let blocks = self.engines[0].clean(cleaning, Arc::new(LiveNames(Arc::clone(self)))).await.unwrap();
+        assert_eq!(self.change(name, |now| commit_cleaning(now, &live, &blocks)), !blocks.is_empty());
     }
 
     /// Lets a view take in all that waits.

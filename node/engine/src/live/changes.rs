@@ -1,0 +1,25 @@
+//! Rows that change. `docs/design/changes.md` has the design.
+//!
+//! ```text
+//! the log          _append  _deleted  id  city        a read     id  city       after append 1   id  city   weight
+//!                        1     false   7  Oslo                    7  Lima                         7  Oslo       -1
+//!                        1     false   8  Rome                                                    8  Rome       -1
+//!                        2     false   7  Lima                                                    7  Lima       +1
+//!                        3      true   8
+//! ```
+//!
+//! - `log` plans these from the rows of a log, and `snapshot` fixes which rows that takes.
+//! - `view_key` finds the key of a view, and `step` logs how its rows have changed.
+//! - `clean` drops the rows that are overwritten.
+
+mod clean;
+mod log;
+mod snapshot;
+mod step;
+mod view_key;
+
+pub(crate) use self::clean::clean;
+pub(super) use self::log::ChangeLog;
+pub(crate) use self::log::key_columns;
+pub(super) use self::step::step_with_changes;
+pub(super) use self::view_key::{choose_key, source_columns, traced_columns};
