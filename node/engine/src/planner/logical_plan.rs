@@ -55,9 +55,7 @@ impl Planner {
             let (mut state, store, mut texts, has_unseen) = self
                 .open_session(&query.tables, (&query.live, &query.views), source.clone(), memory, query.now_us, &unseen)
                 .await?;
-            if let Some((_, seed)) = task {
-                volatile::register(&mut state, seed);
-            }
+            volatile::register(&mut state, task.map_or_else(|| planning_seed(query, &source), |(_, seed)| seed));
             match Box::pin(texts.plan(query.parsed.as_ref(), &state)).await {
                 Ok(plan) => return check_is_query(&plan).map(|()| (state, store, plan)),
                 Err(error) if failure.is_none() => {
@@ -208,6 +206,16 @@ impl TableOpener<'_> {
     fn provider(&self, table: OpenTable) -> MeshTable {
         MeshTable::new(table, Arc::clone(self.store), self.planner.config.scan_bytes_target, self.whole)
     }
+}
+
+/// Returns the seed of the values that are drawn while a query is planned, as those of VALUES are.
+fn planning_seed(query: &PreparedQuery, source: &ByteSource) -> u64 {
+    let job = if let ByteSource::Planning(planning) = source { planning.job() } else { None };
+    job.map_or(query.now_us.cast_unsigned(), |job| {
+        let mut seed = [0; 8];
+        blake3::Hasher::new().update(job.as_bytes()).finalize_xof().fill(&mut seed);
+        u64::from_le_bytes(seed)
+    })
 }
 
 /// Refuses a plan that would change something, or that has no columns.
