@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arrow::array::AsArray;
-use arrow::datatypes::{FieldRef, Int64Type};
+use arrow::datatypes::{FieldRef, Int64Type, Schema};
 use datafusion::common::tree_node::TreeNode;
 use datafusion::logical_expr::LogicalPlan;
 use shoal_arrow::answer_reader::read_frames;
@@ -34,8 +34,9 @@ pub(super) async fn rewrite(
         let is_kept = matches!(source, ColumnSource::Stored(name) if has_type(name));
         (!is_kept && !to.is_nested()).then(|| AssignedColumn { name: field.name().clone(), data_type: to.to_string() })
     };
-    let targets = schema.fields().iter().zip(&draft.sources).map(target).collect();
-    let part = QueryPart::AlteredRows(draft.sources.clone(), targets);
+    let sources = without_stale_values(&draft, &old)?;
+    let targets = schema.fields().iter().zip(&sources).map(target).collect();
+    let part = QueryPart::AlteredRows(sources, targets);
     let query = request.prepare(part, Some((table, FileSelection::default()))).await?;
     check_row_by_row(request, &query).await?;
     let mut transaction = request.begin(operation, Some(&table.snapshot), Isolation::Replaces);
@@ -50,6 +51,27 @@ pub(super) async fn rewrite(
         write.rules.rules.splice(..0, first_values.filter_map(|(at, text)| Some(RowRule::Default(at, text?))));
     }
     request.job(&query, Sink::Write(write.into())).await
+}
+
+/// Leaves a generated column to the writer if it, or a column that it is computed from, gets other values.
+fn without_stale_values(draft: &TableDraft<'_>, old: &Schema) -> Result<Vec<ColumnSource>> {
+    let (schema, mut sources) = (draft.metadata.schema()?, draft.sources.clone());
+    let is_converted = |at: usize| match &draft.sources[at] {
+        ColumnSource::Stored(name) => {
+            old.field_with_name(name).is_ok_and(|stored| stored.data_type() != schema.field(at).data_type())
+        }
+        ColumnSource::Using(_) => true,
+        ColumnSource::Added => false,
+    };
+    for rule in RowRules::of(&draft.metadata, |_| true)?.rules {
+        if let RowRule::Generation(at, _) = rule
+            && matches!(sources[at], ColumnSource::Stored(_))
+            && (0..sources.len()).any(|used| is_converted(used) && rule.uses(used, &schema))
+        {
+            sources[at] = ColumnSource::Added;
+        }
+    }
+    Ok(sources)
 }
 
 /// Plans the job that judges all rows by the new constraints, and commits these. Any concurrent write conflicts with it.
