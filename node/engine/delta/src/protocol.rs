@@ -196,6 +196,10 @@ impl Protocol {
     /// Adds a feature: by the least version that implies it, or else by listing all features.
     fn with_feature(mut self, feature: &str) -> Self {
         if self.supports(feature) {
+            // The writers' version may imply it, though that of the readers does not.
+            if feature == "columnMapping" {
+                self.min_reader_version = self.min_reader_version.max(2);
+            }
             return self;
         }
         match LEGACY_FEATURES.iter().find(|(_, legacy)| *legacy == feature) {
