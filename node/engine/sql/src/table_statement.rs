@@ -186,6 +186,10 @@ pub struct Insert {
     pub adds_columns: bool,
     /// Whether it is a COPY of CSV that does not say HEADER.
     pub may_have_header: bool,
+    /// The format of the files, if it is a COPY.
+    pub copied_format: Option<String>,
+    /// Whether it is a COPY that leaves out the rows that do not fit.
+    pub ignores_errors: bool,
     query: Box<Query>,
 }
 

@@ -61,7 +61,11 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     let columns: Vec<String> = snapshot.metadata.schema()?.fields().iter().map(|field| field.name().clone()).collect();
     let target = |only, with_row_ids| Some((table, FileSelection { only, with_row_ids }));
     // A wrong statement fails before any row is read, and also if no row matches.
-    let definition = target_definition(&snapshot.metadata)?;
+    let mut definition = target_definition(&snapshot.metadata)?;
+    if change.has_star() {
+        let source = request.schema_of(&request.prepare(QueryPart::Columns, None).await?).await?;
+        definition.source_columns = source.fields().iter().map(|field| field.name().clone()).collect();
+    }
     let mut checked =
         request.prepare_for(definition, QueryPart::ChangedRows(columns.clone()), target(Some(&[]), false)).await?;
     if change.has_using() {

@@ -1,5 +1,7 @@
 //! `INSERT INTO`, `INSERT OVERWRITE` and `COPY … FROM`.
 
+mod copied_files;
+
 use arrow::array::{RecordBatch, new_null_array};
 use arrow::datatypes::{FieldRef, Schema};
 use shoal_arrow::answer_reader::read_frames;
@@ -29,12 +31,14 @@ pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Res
     partition_overwrite::check_clause(request, &snapshot.metadata, &insert.partitions)?;
     snapshot.check_writable(insert.overwrites)?;
     let schema = snapshot.metadata.schema()?;
-    let query = prepare_rows(request, insert, target_definition(&snapshot.metadata)?, &schema).await?;
+    let definition = target_definition(&snapshot.metadata)?;
+    let mut query = prepare_rows(request, insert, definition.clone(), &schema).await?;
     let given = request.schema_of(&query).await?;
     let evolved = schema_evolution::for_insert(&snapshot.metadata, insert, &given)?;
     let metadata = evolved.as_ref().unwrap_or(&snapshot.metadata);
     let schema = metadata.schema()?;
-    let columns = map_columns(request, insert, &given, &schema)?;
+    let columns = map_columns(request, insert, &given, &schema, &definition)?;
+    copied_files::fit_reader(request, insert, (&mut query, &given), (&schema, &columns))?;
     let query = request.assigned_rows(query, &given, &columns, &schema).await?;
     let isolation = if insert.overwrites { Isolation::ReadsTable } else { Isolation::BlindAppend };
     let mut transaction = request.begin("WRITE", Some(snapshot), isolation);
@@ -54,9 +58,10 @@ pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Res
 /// Appends the rows to a source. They pass through the planner, so they must be few.
 async fn append(request: &StatementRequest<'_>, insert: &Insert, source: &LiveDefinition) -> Result<JobPlan> {
     let schema = columns_of(source)?;
-    let query = prepare_rows(request, insert, TargetDefinition::default(), &schema).await?;
+    let mut query = prepare_rows(request, insert, TargetDefinition::default(), &schema).await?;
     let given = request.schema_of(&query).await?;
-    let mapping = map_columns(request, insert, &given, &schema)?;
+    let mapping = map_columns(request, insert, &given, &schema, &TargetDefinition::default())?;
+    copied_files::fit_reader(request, insert, (&mut query, &given), (&schema, &mapping))?;
     let query = request.assigned_rows(query, &given, &mapping, &schema).await?;
     let answer = request.catalog.planning.evaluate(request.job(&query, Sink::Answer).await?).await;
     let frames = answer.map_err(|error| match error {
@@ -107,9 +112,10 @@ async fn prepare_rows(
 
 fn map_columns(
     request: &StatementRequest<'_>,
-    Insert { columns, partitions, .. }: &Insert,
+    insert @ Insert { columns, partitions, .. }: &Insert,
     given: &Schema,
     table: &Schema,
+    definition: &TargetDefinition,
 ) -> Result<ColumnMapping> {
     let names_of = |schema: &Schema| schema.fields().iter().map(|field| field.name().clone()).collect::<Vec<_>>();
     let mut targets: Vec<String> = match columns {
@@ -118,6 +124,16 @@ fn map_columns(
         InsertColumns::Listed(listed) => listed.clone(),
     };
     targets.extend_from_slice(&partitions.fixed);
+    if *columns == InsertColumns::ByPosition {
+        let is_generated = |name: &String| definition.columns.iter().any(|it| it.is_generated && it.name == *name);
+        let is_given = |name: &String| !is_generated(name) || partitions.fixes(name);
+        if targets.iter().filter(|name| is_given(name)).count() == given.fields().len() {
+            targets.retain(is_given);
+        }
+        if copied_files::meet_by_name(request, insert, given, &targets) {
+            targets = names_of(given);
+        }
+    }
     if !targets.is_empty() && targets.len() != given.fields().len() {
         return Err(Error::invalid(
             format!(

@@ -72,6 +72,7 @@ impl StatementParser {
         for (name, values) in &options {
             arguments.push(reader_option(name, values)?);
         }
+        let ignores_errors = arguments.contains(&flag("ignore_errors", true));
         let files = table(ObjectName::from(vec![Ident::new(format!("read_{format}"))]), Some(arguments), None);
         // The keys of JSON have no order.
         let query = if format == "json" && !listed.is_empty() {
@@ -92,6 +93,8 @@ impl StatementParser {
             adds_columns: false,
             columns,
             may_have_header,
+            copied_format: Some(format),
+            ignores_errors,
             query,
         })
     }

@@ -233,7 +233,16 @@ impl StatementParser {
                 prepare_values(values.rows.iter_mut().filter_map(|row| row.get_mut(at)).collect());
             }
         }
-        let insert = Insert { overwrites, may_have_header: false, columns, partitions, adds_columns, query };
+        let insert = Insert {
+            overwrites,
+            may_have_header: false,
+            copied_format: None,
+            ignores_errors: false,
+            columns,
+            partitions,
+            adds_columns,
+            query,
+        };
         Ok((name, TableAction::Insert(Box::new(insert))))
     }
 

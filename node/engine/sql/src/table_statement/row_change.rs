@@ -98,6 +98,11 @@ impl RowChange {
         })
     }
 
+    /// Whether a clause has `*`.
+    pub fn has_star(&self) -> bool {
+        self.clauses.iter().any(|clause| clause.effect == ClauseEffect::Assign(NewValues::FromSource))
+    }
+
     /// Whether it adds rows.
     pub fn inserts(&self) -> bool {
         self.has(ClauseRows::OnlyInSource)

@@ -1,13 +1,13 @@
 //! Completes a statement by what its table declares: the word DEFAULT, and the columns that a MERGE leaves out.
 
 use arrow::datatypes::{DataType, Schema};
-use datafusion::sql::sqlparser::ast::{Expr, SetExpr};
+use datafusion::sql::sqlparser::ast::{Expr, Ident, SetExpr};
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
 
 use super::new_values::{default_mark, prepare_values};
 use super::row_change::{ClauseEffect, ClauseRows, NewValues};
-use super::tree::text;
+use super::tree::column;
 use super::{Insert, InsertColumns, RowChange, TableAction, TableStatement};
 use crate::rule::{RuleExpression, RuleUse};
 
@@ -19,6 +19,8 @@ pub struct TargetDefinition {
     pub needs_old_values: bool,
     /// Whether the file of a COPY begins with the names of these columns.
     pub has_header: bool,
+    /// The columns of the source of a MERGE that has `*`.
+    pub source_columns: Vec<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,7 +48,11 @@ impl TargetDefinition {
             insert.read_header();
         }
         let SetExpr::Values(values) = insert.query.body.as_mut() else { return Ok(()) };
-        for (place, column) in self.columns.iter().filter(|it| !insert.partitions.fixes(&it.name)).enumerate() {
+        let mut columns: Vec<_> = self.columns.iter().filter(|it| !insert.partitions.fixes(&it.name)).collect();
+        if values.rows.first().is_some_and(|row| row.len() < columns.len()) {
+            columns.retain(|column| !column.is_generated);
+        }
+        for (place, column) in columns.into_iter().enumerate() {
             let place = match &insert.columns {
                 InsertColumns::Listed(names) => names.iter().position(|name| column.is_named(name)),
                 InsertColumns::ByPosition => Some(place),
@@ -59,8 +65,12 @@ impl TargetDefinition {
 
     fn complete_change(&self, change: &mut RowChange) -> Result<()> {
         change.shows_old_values = self.needs_old_values;
+        let (source, may_lack) = (change.source_name(), change.adds_columns);
         for clause in &mut change.clauses {
             let ClauseEffect::Assign(values) = &mut clause.effect else { continue };
+            if *values == NewValues::FromSource && !self.columns.is_empty() {
+                *values = NewValues::ByName(self.values_of_star(&source, may_lack));
+            }
             for (place, column) in self.columns.iter().enumerate() {
                 match values {
                     NewValues::ByPosition(values) => column.fill(values.get_mut(place).into_iter().collect())?,
@@ -78,17 +88,21 @@ impl TargetDefinition {
                 }
             }
         }
-        // The writer computes a generated column where it is NULL.
-        let (source, generates) = (change.source_name(), self.columns.iter().any(|column| column.is_generated));
-        for clause in change.clauses.iter_mut().filter(|_| generates) {
-            if let ClauseEffect::Assign(values @ NewValues::FromSource) = &mut clause.effect {
-                let value = |it: &TargetColumn| {
-                    if it.is_generated { text(None) } else { super::tree::column(&source, &it.name) }
-                };
-                *values = NewValues::ByPosition(self.columns.iter().map(value).collect());
-            }
-        }
         Ok(())
+    }
+
+    /// Gives each column that is not generated the source's column of its name, in any capitals.
+    fn values_of_star(&self, source: &Ident, may_lack: bool) -> Vec<(String, Expr)> {
+        let value = |it: &TargetColumn| {
+            let alike: Vec<_> = self.source_columns.iter().filter(|name| it.is_named(name)).collect();
+            let name = match alike[..] {
+                [] if may_lack => return None,
+                [only] => only,
+                _ => &it.name,
+            };
+            Some((it.name.clone(), column(source, name)))
+        };
+        self.columns.iter().filter(|it| !it.is_generated).filter_map(value).collect()
     }
 }
 
