@@ -1,10 +1,11 @@
-//! Finds the views that name a table. Nothing records that, so the definitions of all schemas' views are read.
+//! Finds the views and sinks that name a table. Nothing records that, so the definitions in all schemas are read.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_sql::{Parameters, tables_read_by};
-use shoal_types::{Error, Result, is_remote_url};
+use shoal_types::{Error, Live, Result, is_remote_url};
 
 use super::{Catalog, ViewDefinition};
 
@@ -12,14 +13,17 @@ use super::{Catalog, ViewDefinition};
 const PROBES_AT_ONCE: usize = 64;
 
 impl Catalog<'_> {
-    /// Returns the folders of the other views that read one of `folders`, directly or through others. Each comes
-    /// after a name that it reads. It costs one look-up for each name that the caller can see, and reads no log.
+    /// Returns the folders of the other views and sinks that use one of `folders`, also through others. Each comes
+    /// after a name that it uses. It costs one look-up for each name that the caller can see, and reads no log.
     pub(crate) async fn dependent_views(&self, folders: &[String]) -> Result<Vec<String>> {
         let parents = folders.iter().filter(|it| !is_remote_url(it)).filter_map(|it| it.rsplit_once('/'));
         let mut schemas: BTreeSet<String> = parents.map(|(parent, _)| parent.to_owned()).collect();
+        let mut streams = Vec::new();
         // Only a temporary view can read a temporary name.
         if folders.iter().any(|folder| self.temporary_name(folder).is_none()) {
             schemas.extend(self.folders("").await?);
+            streams = self.streams().await?;
+            streams.retain(|(name, _)| !folders.contains(name));
         }
         let mut probes = Vec::new();
         for schema in schemas {
@@ -31,9 +35,30 @@ impl Catalog<'_> {
         let (mut found, mut next) = (folders.to_vec(), 0);
         while let Some(read) = found.get(next).cloned() {
             found.extend(views.extract_if(.., |(_, view)| view.reads(&read)).map(|(folder, _)| folder));
+            found.extend(streams.extract_if(.., |(_, live)| uses(live, &read)).map(|(name, _)| name));
             next += 1;
         }
         Ok(found.split_off(folders.len()))
+    }
+
+    /// Returns a materialized view that reads the table in a folder, or a sink that writes it.
+    pub(crate) async fn stream_using(&self, folder: &str) -> Result<Option<(String, Arc<Live>)>> {
+        Ok(self.streams().await?.into_iter().find(|(_, live)| uses(live, folder)))
+    }
+
+    /// Returns the live names of the schemas that the caller can read.
+    async fn streams(&self) -> Result<Vec<(String, Arc<Live>)>> {
+        let mut streams = Vec::new();
+        if self.planning.live_store().is_none() {
+            return Ok(streams);
+        }
+        for schema in self.folders("").await? {
+            for name in unless_unreadable(self.live_names(&schema).await)? {
+                let name = format!("{schema}/{name}");
+                streams.extend(unless_unreadable(self.live(&name).await)?.map(|live| (name, live)));
+            }
+        }
+        Ok(streams)
     }
 
     async fn view_in(&self, folder: String) -> Result<Option<(String, ViewDefinition)>> {
@@ -54,6 +79,17 @@ impl ViewDefinition {
                 read.is_ok_and(|read| read.iter().any(|it| it == folder))
             })
     }
+}
+
+/// Whether a live name reads or writes another name.
+fn uses(Live { definition, .. }: &Live, folder: &str) -> bool {
+    let is_it = |table: &String| match table.contains('/') {
+        true => table.trim_start_matches("shoal://").trim_end_matches('/') == folder,
+        false => table.replacen('.', "/", 1) == folder,
+    };
+    let writes_table = definition.connector().is_some_and(|name| name.eq_ignore_ascii_case("delta"));
+    definition.tables.iter().chain(definition.options.get("table").filter(|_| writes_table)).any(is_it)
+        || definition.inputs.iter().any(|input| input.name.as_str() == folder)
 }
 
 fn unless_unreadable<T: Default>(found: Result<T>) -> Result<T> {

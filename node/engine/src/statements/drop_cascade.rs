@@ -27,7 +27,10 @@ pub(super) async fn plan(request: &StatementRequest<'_>, statement: &DropNames) 
     named.extend(implied.iter().map(|(name, _)| name.folder.clone()));
     if dependents != Dependents::Keep {
         for folder in catalog.dependent_views(&named).await? {
-            let Some(view @ CatalogEntry::View(..)) = catalog.listed_entry(&folder).await? else { continue };
+            let Some(view @ (CatalogEntry::View(..) | CatalogEntry::Live(_))) = catalog.listed_entry(&folder).await?
+            else {
+                continue;
+            };
             let name = TableName::of_folder(&folder);
             if dependents == Dependents::Restrict {
                 let what = format!("the {} {name} depends on what would be dropped", view.kind());
@@ -36,6 +39,11 @@ pub(super) async fn plan(request: &StatementRequest<'_>, statement: &DropNames) 
             catalog.check_change(&name)?;
             implied.push((name, view));
         }
+    }
+    let live = implied.iter().find(|(_, entry)| matches!(entry, CatalogEntry::Live(_)));
+    if let Some((name, entry)) = live.filter(|_| catalog.is_in_transaction()) {
+        let what = format!("the {} {name} cannot be dropped inside a transaction", entry.kind());
+        return Err(Error::invalid(what, "run the statement after COMMIT"));
     }
     // Readers go before what they read, so a statement that is repeated finds all that are left.
     for (name, entry) in implied.iter().rev() {
@@ -89,10 +97,6 @@ async fn contents(request: &StatementRequest<'_>, statement: &DropNames) -> Resu
             return Err(drop::schema_in_use(schema, &name, &entry));
         }
         let name = TableName::of_folder(&format!("{}/{name}", schema.folder));
-        if matches!(entry, CatalogEntry::Live(_)) && catalog.is_in_transaction() {
-            let what = format!("the {} {name} cannot be dropped inside a transaction", entry.kind());
-            return Err(Error::invalid(what, "run the statement after COMMIT"));
-        }
         catalog.check_change(&name).map(|()| (name, entry))
     };
     entries.into_iter().map(checked).collect()

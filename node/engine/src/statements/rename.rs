@@ -7,7 +7,7 @@ use shoal_types::{Error, JobPlan, Result, is_remote_url};
 use super::create_table::claim_folder;
 use super::repeated::{is_written, own_commit};
 use super::request::StatementRequest;
-use crate::catalog::{CatalogEntry, ViewDefinition};
+use crate::catalog::{Catalog, CatalogEntry, ViewDefinition};
 
 pub(super) async fn plan(request: &StatementRequest<'_>, rename: &Rename) -> Result<JobPlan> {
     let (catalog, from, to) = (request.catalog, request.name, &rename.to);
@@ -44,6 +44,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, rename: &Rename) -> Res
         }
         CatalogEntry::Table(_) if is_private => catalog.rename_privately(&from.folder, &entry, &to.folder).await?,
         CatalogEntry::Table(table) => {
+            check_unused(catalog, from).await?;
             let version = table.log.rename(&table.snapshot, &catalog.log(&to.folder)?, &request.id).await?;
             return target.summary(Some(version));
         }
@@ -54,6 +55,20 @@ pub(super) async fn plan(request: &StatementRequest<'_>, rename: &Rename) -> Res
         CatalogEntry::View(view, file) => move_view(target, &view, &file).await?,
     }
     target.summary(None)
+}
+
+/// Refuses to take a table away from a materialized view or a sink, which would stop unnoticed.
+pub(super) async fn check_unused(catalog: &Catalog<'_>, table: &TableName) -> Result<()> {
+    let Some((folder, live)) = Box::pin(catalog.stream_using(&table.folder)).await? else { return Ok(()) };
+    let (name, entry) = (TableName::of_folder(&folder), CatalogEntry::Live(live));
+    Err(Error::invalid(
+        format!("{table} cannot be renamed: the {} {name} needs it under this name", entry.kind()),
+        format!(
+            "say DROP {} {} first, or give the name another table in the same transaction",
+            entry.keywords(),
+            name.as_sql()
+        ),
+    ))
 }
 
 pub(super) fn check_places(from: &TableName, to: &TableName) -> Result<()> {

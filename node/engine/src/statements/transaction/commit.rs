@@ -12,7 +12,7 @@ use super::steps::{CommitSteps, Step, StepAction, new_name_of};
 use crate::catalog::{Catalog, CatalogEntry, CatalogTable, SCHEMA_FILE, ViewDefinition};
 use crate::statements::create_view::schema_definition;
 use crate::statements::drop::{drop_table, own_retention_ms};
-use crate::statements::rename::check_places;
+use crate::statements::rename::{check_places, check_unused};
 use crate::statements::repeated::uuid_of;
 use crate::statements::request::rows_in;
 use crate::statements::upkeep::{Writer, keep_table};
@@ -210,6 +210,7 @@ impl<'a> Committer<'a> {
             StepAction::RenameTable { from } => {
                 catalog.planning.check_write(from)?;
                 check_places(&TableName::of_folder(from), &TableName::of_folder(folder))?;
+                check_unused(catalog, &TableName::of_folder(from)).await?;
                 let read = self.transaction.pins.get(from).map(|pin| &pin.table_id);
                 let table = self.latest(from).await?.filter(|table| Some(&table.snapshot.metadata.id) == read);
                 PreparedStep::RenameTable(table.ok_or_else(|| conflict(from, "dropped or renamed the table"))?)
