@@ -16,7 +16,7 @@ use crate::commit::now_ms;
 use crate::log::{LogAnchor, VersionEntry};
 use crate::protocol::RENAMED;
 use crate::transaction::json_lines;
-use crate::{DeltaLog, DropEnd, Isolation, Snapshot, Transaction};
+use crate::{DeltaLog, DropEnd, Isolation, PreparedCommit, Snapshot, Transaction};
 
 /// How long others leave a rename to the statement that began it.
 const GRACE_MS: u64 = if cfg!(test) { 0 } else { 3_000 };
@@ -39,10 +39,22 @@ impl DeltaLog {
     /// After an [unknown outcome](Error::unknown_outcome) or an error that is retried, [`DeltaLog::finish_drop`] of
     /// either folder ends the rename. After any other the table has its old name.
     pub async fn rename(&self, snapshot: &Snapshot, to: &Self, id: &str) -> Result<u64> {
+        self.rename_with(snapshot, to, id, None).await
+    }
+
+    /// Like [`DeltaLog::rename`]. The same version commits `changes` of the snapshot, so both happen or neither.
+    pub async fn rename_with(
+        &self,
+        snapshot: &Snapshot,
+        to: &Self,
+        id: &str,
+        changes: Option<&PreparedCommit>,
+    ) -> Result<u64> {
         if to.list().await?.latest_version().is_some() {
             return Err(conflict(to, "took the name"));
         }
-        let rename = Rename { from: self.clone(), to: to.clone(), marker: self.freeze(snapshot, to, id).await? };
+        let rename =
+            Rename { from: self.clone(), to: to.clone(), marker: self.freeze(snapshot, to, id, changes).await? };
         match rename.run().await.map_err(Error::after_write)? {
             Some(obstacle) => Err(obstacle),
             None => Ok(rename.marker.version),
@@ -50,13 +62,24 @@ impl DeltaLog {
     }
 
     /// Commits the first tombstone.
-    async fn freeze(&self, snapshot: &Snapshot, to: &Self, id: &str) -> Result<RenameMarker> {
+    async fn freeze(
+        &self,
+        snapshot: &Snapshot,
+        to: &Self,
+        id: &str,
+        changes: Option<&PreparedCommit>,
+    ) -> Result<RenameMarker> {
         let mut transaction = Transaction::new(id.to_owned(), "RENAME TABLE", Some(snapshot), Isolation::Replaces);
         transaction.parameters.extend([("from", self), ("to", to)].map(|(key, log)| (key.into(), log.folder().into())));
         let (mut version, mut latest_ms) = (transaction.first_version(), snapshot.timestamp_ms);
+        let metrics = Vec::from_iter(changes.iter().flat_map(|it| &it.metrics).map(|(key, count)| (&**key, *count)));
+        let changes = changes.map(|it| &it.transaction);
         loop {
             match self.find_entry(version).await? {
                 Some(winner) if !winner.actions.drops_table() => {
+                    if let Some(what) = changes.and_then(|it| it.conflict_with(self, &winner.actions, &|_| true)) {
+                        return Err(self.conflict(what, Some(&winner)));
+                    }
                     (version, latest_ms) = (version + 1, winner.timestamp_ms())
                 }
                 Some(winner) => match RenameMarker::of(&winner).filter(|marker| marker.id() == id) {
@@ -65,8 +88,14 @@ impl DeltaLog {
                 },
                 None if !self.exists(&snapshot.anchor).await? => break,
                 None => {
-                    let info = transaction.commit_info(&[], now_ms().max(latest_ms.saturating_add(1)));
-                    let marker = RenameMarker::new(&info, version, self.folder(), to.folder());
+                    let timestamp_ms = now_ms().max(latest_ms.saturating_add(1));
+                    let info = transaction.commit_info(&metrics, timestamp_ms);
+                    let mut marker = RenameMarker::new(&info, version, self.folder(), to.folder());
+                    if let Some(changes) = changes {
+                        // The first line is its `commitInfo`.
+                        let entry = changes.entry(&[], &[], timestamp_ms)?;
+                        marker.changes = String::from_utf8_lossy(&entry).split_inclusive('\n').skip(1).collect();
+                    }
                     let put = async {
                         let is_put =
                             self.create_tombstone(RENAMED, version, marker.tombstone(RenameStage::Frozen)).await?;

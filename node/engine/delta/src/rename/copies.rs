@@ -6,6 +6,7 @@ use shoal_ports::StoredFile;
 use shoal_types::{Error, Result};
 
 use super::{Rename, conflict};
+use crate::actions::Actions;
 use crate::drop_table::Remains;
 use crate::log::{CONCURRENT_CALLS, VersionEntry};
 use crate::transaction::json_lines;
@@ -20,7 +21,11 @@ impl Rename {
         }
         // The entry of the rename is put only beside the claim alone. So it shows that the log is no other table's.
         if to.list().await?.entries().map(|(version, _)| version).eq([self.next_version()]) {
-            let entry = json_lines([marker.done(), json!({ "protocol": table.protocol.to_action() })]);
+            let changes = marker.changes.as_bytes();
+            let keeps_protocol =
+                Actions::parse(changes).map_err(|error| from.damaged(error.to_string()))?.protocol.is_none();
+            let protocol = keeps_protocol.then(|| json!({ "protocol": table.protocol.to_action() }));
+            let entry = [&json_lines([marker.done()].into_iter().chain(protocol)), changes].concat().into();
             to.store.create(&to.entry_name(marker.version), entry).await?;
         }
         if self.own_entry(to, marker.version).await?.is_none() {

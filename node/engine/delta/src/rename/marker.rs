@@ -17,6 +17,9 @@ pub(super) struct RenameMarker {
     /// The path of each folder from the other. The next statement may have another working directory.
     from: String,
     to: String,
+    /// The actions that take effect with the rename, as JSON lines.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub changes: String,
     /// The rest of the `commitInfo`.
     #[serde(skip)]
     info: Value,
@@ -44,7 +47,14 @@ impl Actions {
 impl RenameMarker {
     pub(super) fn new(commit_info: &Value, version: u64, from: &str, to: &str) -> Self {
         let (from, to) = (path_between(to, from), path_between(from, to));
-        Self { stage: RenameStage::Frozen, version, from, to, info: commit_info["commitInfo"].clone() }
+        Self {
+            stage: RenameStage::Frozen,
+            version,
+            from,
+            to,
+            changes: String::new(),
+            info: commit_info["commitInfo"].clone(),
+        }
     }
 
     pub(super) fn of(entry: &VersionEntry) -> Option<Self> {

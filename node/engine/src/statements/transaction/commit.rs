@@ -78,7 +78,7 @@ enum PreparedStep {
     CreateView(Bytes),
     ReplaceView(Bytes),
     DropTable(CatalogTable, u64),
-    RenameTable(CatalogTable),
+    RenameTable(CatalogTable, Option<Box<PreparedCommit>>),
     CreateSchema,
     /// Removes the file of this name.
     Remove(String),
@@ -98,9 +98,6 @@ impl<'a> Committer<'a> {
         if !untaken.is_empty() || deciding.is_empty() && !self.catalog.planning.is_repeated() {
             for step in rest.iter().filter(|step| matches!(step.action, StepAction::DropTable { .. })) {
                 self.check_unchanged(&step.folder).await?;
-            }
-            for step in rest.iter().filter(|step| matches!(step.action, StepAction::RenameTable { .. })) {
-                self.prepare(step).await?;
             }
         }
         for (step, prepared) in untaken.iter().zip(&prepared).filter(|_| deciding.len() > 1).collect::<Vec<_>>() {
@@ -137,7 +134,7 @@ impl<'a> Committer<'a> {
         Ok(match &step.action {
             StepAction::PutTable { .. } | StepAction::ChangeTable { .. } => {
                 let first = self.transaction.pins.get(folder).map_or(0, |pin| pin.version.saturating_add(1));
-                log.find_commit_from(first, &id).await?.is_some() || self.has_moved_with(folder, &id).await?
+                log.find_commit_from(first, &id).await?.is_some()
             }
             StepAction::RenameTable { from } => self.has_moved_with(from, &id).await?,
             StepAction::PutView { .. } => {
@@ -195,12 +192,7 @@ impl<'a> Committer<'a> {
             }
             StepAction::ChangeTable { last } => {
                 let base = catalog.pinned_table(folder).await?.ok_or_else(gone)?;
-                let mut commit = base.log.join_pending(&base.snapshot, last, &id).await?;
-                if commit.transaction.isolation == Isolation::BlindAppend && self.transaction.searched.contains(folder)
-                {
-                    commit.transaction.isolation = Isolation::ReadsTable;
-                }
-                PreparedStep::Commit(Box::new(commit))
+                PreparedStep::Commit(self.join_pending(&base, last, step).await?)
             }
             StepAction::PutView { home, replaces } => {
                 let (view, _) = ViewDefinition::read(catalog.store()?, home).await?.ok_or_else(gone)?;
@@ -213,7 +205,14 @@ impl<'a> Committer<'a> {
                 check_unused(catalog, &TableName::of_folder(from)).await?;
                 let read = self.transaction.pins.get(from).map(|pin| &pin.table_id);
                 let table = self.latest(from).await?.filter(|table| Some(&table.snapshot.metadata.id) == read);
-                PreparedStep::RenameTable(table.ok_or_else(|| conflict(from, "dropped or renamed the table"))?)
+                let table = table.ok_or_else(|| conflict(from, "dropped or renamed the table"))?;
+                let Some(last) = self.transaction.changes.entries.get(from) else {
+                    return Ok(PreparedStep::RenameTable(table, None));
+                };
+                let base = catalog.pinned_table(from).await?.ok_or_else(gone)?;
+                let changes = self.join_pending(&base, last, step).await?;
+                base.log.check_conflicts(&changes.transaction).await?;
+                PreparedStep::RenameTable(base, Some(changes))
             }
             StepAction::DropTable { retain_ms, .. } => {
                 let table = catalog.pinned_table(folder).await?.ok_or_else(gone)?;
@@ -225,6 +224,16 @@ impl<'a> Committer<'a> {
             StepAction::CreateSchema => PreparedStep::CreateSchema,
             StepAction::DropSchema => PreparedStep::Remove(format!("{folder}/{SCHEMA_FILE}")),
         })
+    }
+
+    async fn join_pending(&self, base: &CatalogTable, last: &str, step: &Step) -> Result<Box<PreparedCommit>> {
+        let mut commit = base.log.join_pending(&base.snapshot, last, &self.id_of(step)).await?;
+        let has_searched =
+            [base.log.folder(), &step.folder].iter().any(|name| self.transaction.searched.contains(*name));
+        if commit.transaction.isolation == Isolation::BlindAppend && has_searched {
+            commit.transaction.isolation = Isolation::ReadsTable;
+        }
+        Ok(Box::new(commit))
     }
 
     async fn take(&self, step: &Step, prepared: PreparedStep) -> Result<()> {
@@ -242,8 +251,9 @@ impl<'a> Committer<'a> {
             }
             PreparedStep::ReplaceView(content) => store.replace(&ViewDefinition::file_name(folder), content).await,
             PreparedStep::DropTable(table, retain_ms) => drop_table(self.catalog, &table, &id, retain_ms).await,
-            PreparedStep::RenameTable(table) => {
-                Box::pin(table.log.rename(&table.snapshot, &self.catalog.stored_log(folder)?, &id)).await.map(drop)
+            PreparedStep::RenameTable(table, changes) => {
+                let to = self.catalog.stored_log(folder)?;
+                Box::pin(table.log.rename_with(&table.snapshot, &to, &id, changes.as_deref())).await.map(drop)
             }
             PreparedStep::CreateSchema => {
                 store.create(&format!("{folder}/{SCHEMA_FILE}"), schema_definition(&id)).await.map(drop)
@@ -271,7 +281,7 @@ impl<'a> Committer<'a> {
             }
             (StepAction::RenameTable { from }, Some(table)) if is_taken => {
                 let back = Step { folder: from.clone(), action: StepAction::RenameTable { from: step.folder.clone() } };
-                return self.take(&back, PreparedStep::RenameTable(table)).await;
+                return self.take(&back, PreparedStep::RenameTable(table, None)).await;
             }
             (StepAction::PutView { .. }, _) if is_taken => {
                 PreparedStep::Remove(ViewDefinition::file_name(&step.folder))

@@ -86,16 +86,10 @@ impl CommitSteps {
         steps
     }
 
-    /// A table's pending entries are committed under its old name.
+    /// A table's pending entries are committed by its rename, which then cannot be undone.
     fn add_rename(&mut self, changes: &PendingChanges, from: String, to: &str) {
-        let rename = Step { folder: to.to_owned(), action: StepAction::RenameTable { from: from.clone() } };
-        match changes.entries.get(&from) {
-            Some(last) => {
-                self.contested.push(Step { folder: from, action: StepAction::ChangeTable { last: last.clone() } });
-                self.rest.push(rename);
-            }
-            None => self.creations.push(rename),
-        }
+        let list = if changes.entries.contains_key(&from) { &mut self.contested } else { &mut self.creations };
+        list.push(Step { folder: to.to_owned(), action: StepAction::RenameTable { from } });
     }
 
     /// A table hides a view in its folder. So a name that changes its kind is never missing.
