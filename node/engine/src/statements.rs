@@ -71,6 +71,7 @@ pub(crate) async fn plan_source(
     task_memory_bytes: u64,
     planning: &Arc<dyn Planning>,
 ) -> Result<JobPlan> {
+    Box::pin(transaction::finish_commits(planner, planning, task_memory_bytes)).await;
     if source.front_end == Session::FRONT_END {
         return Box::pin(in_session::plan(planner, &source, task_memory_bytes, planning)).await;
     }

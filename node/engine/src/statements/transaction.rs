@@ -2,6 +2,7 @@
 
 mod commit;
 mod fate;
+mod journal;
 mod steps;
 
 use std::collections::BTreeSet;
@@ -13,6 +14,7 @@ use shoal_sql::{
 use shoal_types::{Error, QuerySource, Result};
 
 use self::fate::Fate;
+pub(super) use self::journal::finish_commits;
 use self::steps::CommitSteps;
 use crate::catalog::Catalog;
 use crate::catalog::scratch::{

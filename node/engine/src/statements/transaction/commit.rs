@@ -8,6 +8,7 @@ use shoal_sql::{OpenTransaction, TableName};
 use shoal_types::{Error, ErrorClass, Result, wire};
 
 use super::fate::Fate;
+use super::journal;
 use super::steps::{CommitSteps, Step, StepAction, new_name_of};
 use crate::catalog::{Catalog, CatalogEntry, CatalogTable, SCHEMA_FILE, ViewDefinition};
 use crate::statements::create_view::schema_definition;
@@ -28,8 +29,9 @@ pub(super) async fn commit(
     let deciding: Vec<&Step> = steps.creations.iter().chain(&steps.contested).collect();
     deciding.iter().copied().chain(&steps.rest).try_for_each(|step| catalog.planning.check_write(&step.folder))?;
     Fate::Commit.decide(catalog, transaction).await?;
+    journal::open(catalog, transaction, steps).await?;
     if let Err(error) = committer.decide(&deciding, &steps.rest).await {
-        if error.class() != ErrorClass::User || error.is_in_doubt() {
+        if !is_refusal(&error) {
             return Err(error);
         }
         // Another attempt may have committed, and deleted what this one was about to read.
@@ -38,10 +40,12 @@ pub(super) async fn commit(
                 committer.undo(step).await.map_err(Error::after_write)?;
             }
             Fate::give_up(catalog, transaction).await?;
+            journal::close(catalog, transaction).await?;
             return Err(error);
         }
     }
     committer.finish(&steps.rest).await.map_err(Error::after_write)?;
+    journal::close(catalog, transaction).await.map_err(Error::after_write)?;
     for Step { folder, .. } in &steps.contested {
         let (outside, name) = (Catalog::new(catalog.planner, catalog.planning), TableName::of_folder(folder));
         if let Err(error) = Box::pin(keep_table(&outside, &name, Writer::Statement, task_memory_bytes)).await {
@@ -49,6 +53,11 @@ pub(super) async fn commit(
         }
     }
     Ok(())
+}
+
+/// Whether another attempt would fail in the same way.
+pub(super) fn is_refusal(error: &Error) -> bool {
+    error.class() == ErrorClass::User && !error.is_in_doubt()
 }
 
 /// Refuses to roll back what is committed. The fate cannot tell that: it goes with the transaction's folder.
