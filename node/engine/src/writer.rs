@@ -91,6 +91,8 @@ pub(crate) struct FileLayout {
     pub rows_max: Option<NonZeroU64>,
     /// Whether changed rows also go into the files of a change data feed.
     pub records_changes: bool,
+    /// For each column of a table, the length up to which its texts get spaces.
+    pub padded_lengths: Vec<Option<u32>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -29,6 +29,11 @@ impl ColumnRules {
         length_of(&self.sized_type.as_ref()?.to_ascii_lowercase())
     }
 
+    /// The `n` of a `CHAR(n)`, up to which its values are stored with spaces.
+    pub fn padded_length(&self) -> Option<u32> {
+        self.length().filter(|_| self.sized_type.as_ref().is_some_and(|name| name.starts_with(['c', 'C'])))
+    }
+
     fn of(field: &DeltaField) -> Self {
         let text = |key| field.text(key).map(str::to_owned);
         Self { default: text(DEFAULT), generation: text(GENERATION), sized_type: text(SIZED_TYPE) }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use arrow::datatypes::{Field, Schema};
 use futures::future::try_join_all;
 use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::encode_schema;
@@ -93,7 +94,7 @@ pub(crate) async fn delta_table_snapshot(
     let delta = DeltaTable {
         table_id: (selection.with_row_ids || selection.only.is_none_or(|only| !only.is_empty()))
             .then(|| snapshot.metadata.id.clone()),
-        schema: encode_schema(&schema).map_err(planning_error)?,
+        schema: encode_schema(&mark_padded(&schema, snapshot)?).map_err(planning_error)?,
         physical_schema: physical_schema.transpose().map_err(planning_error)?,
         partition_columns,
         files,
@@ -187,4 +188,15 @@ fn parent(name: &str) -> &str {
 
 fn last_part(name: &str) -> &str {
     name.rsplit_once('/').map_or(name, |(_, last)| last)
+}
+
+/// Marks the columns of the type `CHAR(n)`.
+fn mark_padded(schema: &Schema, table: &shoal_delta::Snapshot) -> Result<Schema> {
+    let mut fields: Vec<_> = schema.fields().iter().map(|field| Field::clone(field)).collect();
+    for (field, rules) in fields.iter_mut().zip(table.metadata.column_rules()?) {
+        if rules.padded_length().is_some() && field.data_type().is_string() {
+            field.metadata_mut().insert(DeltaTable::PADDED.to_owned(), String::new());
+        }
+    }
+    Ok(Schema::new(fields))
 }

@@ -61,6 +61,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, copy: &CopyTo) -> Resul
         rows_max: None,
         physical_schema: None,
         records_changes: false,
+        padded_lengths: Vec::new(),
     };
     let write = WritePlan::new(files, WriteDestination::Files { overwrites }, is_one_file);
     request.job(&query, Sink::Write(write.into())).await

@@ -4,7 +4,7 @@ use arrow::array::{ArrayRef, RecordBatch};
 use arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::{decode_schema, encode_schema};
-use shoal_delta::{DataFile, Isolation, Snapshot, StreamProgress, TableMetadata, Transaction};
+use shoal_delta::{ColumnRules, DataFile, Isolation, Snapshot, StreamProgress, TableMetadata, Transaction};
 use shoal_sql::{QueryPart, TableName, TargetDefinition};
 use shoal_types::{Error, JobPlan, QuerySource, Result};
 
@@ -145,6 +145,7 @@ impl<'a> StatementRequest<'a> {
             names: FileNames::Unique(transaction.id.replace('-', "")),
             rows_max: None,
             records_changes: false,
+            padded_lengths: metadata.column_rules()?.iter().map(ColumnRules::padded_length).collect(),
         };
         let destination = WriteDestination::Table {
             name: self.name.shown.clone(),

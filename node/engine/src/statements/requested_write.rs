@@ -91,6 +91,7 @@ async fn plan_files(
         rows_max: write.file_rows_max,
         physical_schema: None,
         records_changes: false,
+        padded_lengths: Vec::new(),
     };
     let write = WritePlan::new(files, WriteDestination::Folder(mode), write.is_gathered);
     request.job(query, Sink::Write(write.into())).await

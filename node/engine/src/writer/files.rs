@@ -30,6 +30,7 @@ use super::change_data::{changed_rows, with_change_type};
 use super::commit::RowCounts;
 use super::encoder::FileEncoder;
 use super::physical_names::with_physical_names;
+use super::text_length::pad;
 use super::{FileLayout, FileNames, in_place};
 
 /// A file is closed once it has this many bytes.
@@ -81,10 +82,11 @@ pub(super) async fn write_partition(
             let changed = changed_rows(&rows, &actions_of(&rows, layout.action)?)?;
             if changed.num_rows() > 0 {
                 let sources: Vec<_> = (0..changed.num_columns()).map(Some).collect();
-                changes.write(&conform(&changed, &sources, &changes.schema)?).await?;
+                changes.write(&pad(conform(&changed, &sources, &changes.schema)?, &layout.padded_lengths)?).await?;
             }
         }
         let rows = conform(&written_rows(rows, layout.action, &mut counts)?, &layout.sources, &files.schema)?;
+        let rows = pad(rows, &layout.padded_lengths)?;
         if has_few {
             few_bytes += rows.get_array_memory_size();
             has_few = few_bytes < FEW_ROWS_BYTES.min(HANDED_OVER_BYTES_MAX / partitions.max(1));

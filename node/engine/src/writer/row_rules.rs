@@ -16,7 +16,7 @@ use shoal_types::{Error, Result};
 
 use super::assign::assign;
 use super::rule_evaluator::{RuleCompiler, RuleEvaluator};
-use super::text_length::fit_lengths;
+use super::text_length::{fit_lengths, without_padding};
 
 /// The rules that one write obeys, in the order in which they apply.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -39,6 +39,8 @@ pub(crate) enum RowRule {
         name: String,
         condition: String,
     },
+    /// Cuts the trailing spaces of a `CHAR(n)` off, for the rules that follow.
+    Trim(usize),
 }
 
 pub(super) struct CompiledRules(Vec<(RowRule, Option<RuleEvaluator>)>);
@@ -49,8 +51,10 @@ impl RowRules {
         let (mut rules, mut generated) = (Vec::new(), Vec::new());
         for (at, (column, lengths)) in table.column_rules()?.into_iter().zip(table.text_lengths()?).enumerate() {
             let rules = if column.generation.is_some() { &mut generated } else { &mut rules };
+            let trim = column.padded_length().map(|_| RowRule::Trim(at));
             rules.extend(column.default.filter(|_| !is_given(at)).map(|text| RowRule::Default(at, text)));
             rules.extend(column.generation.map(|text| RowRule::Generation(at, text)));
+            rules.extend(trim);
             rules.extend(lengths.iter().any(Option::is_some).then_some(RowRule::Lengths(at, lengths)));
         }
         let invariants = table.invariants()?.into_iter().map(|(field, text)| (format!("on {field}"), text));
@@ -109,7 +113,7 @@ impl RowRule {
             Self::Default(at, text) => Some((text, RuleUse::Default(schema.field(*at).data_type()))),
             Self::Generation(at, text) => Some((text, RuleUse::Generation(schema.field(*at).data_type()))),
             Self::Check { condition, .. } => Some((condition, RuleUse::Check)),
-            Self::Lengths(..) => None,
+            Self::Lengths(..) | Self::Trim(_) => None,
         }
     }
 
@@ -121,7 +125,7 @@ impl RowRule {
             Self::Check { name, condition } => {
                 format!("the CHECK constraint {name} ({})", shown_check(condition, schema))
             }
-            Self::Lengths(at, _) => format!("the length of {}", name(at)),
+            Self::Lengths(at, _) | Self::Trim(at) => format!("the length of {}", name(at)),
         }
     }
 
@@ -154,6 +158,7 @@ impl CompiledRules {
                 (RowRule::Lengths(at, lengths), _) => {
                     (*at, fit_lengths(rows.column(*at), lengths, schema.field(*at).name()).map_err(external)?)
                 }
+                (RowRule::Trim(at), _) => (*at, without_padding(rows.column(*at))),
                 (RowRule::Check { .. }, Some(holds)) => {
                     let remedy = "correct such rows, or do without the constraint";
                     rule.require(cast(&holds, &DataType::Boolean)?.as_boolean(), &rows, remedy)?;

@@ -2,11 +2,36 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, StringArray};
+use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringArray};
 use arrow::datatypes::DataType;
+use datafusion::common::Result as DfResult;
 use shoal_types::{Error, Result};
 
 use super::assign::used_items;
+
+/// A longer `CHAR(n)` is not padded, which bounds how much a batch grows.
+const PADDED_LENGTH_MAX: u32 = 255;
+
+/// Fills the texts of each column that has a length up with spaces, as Spark stores a `CHAR(n)`.
+pub(super) fn pad(rows: RecordBatch, lengths: &[Option<u32>]) -> DfResult<RecordBatch> {
+    if lengths.iter().all(Option::is_none) {
+        return Ok(rows);
+    }
+    let (schema, mut columns, _) = rows.into_parts();
+    for (values, length) in columns.iter_mut().zip(lengths) {
+        if let (Some(texts), Some(length @ ..=PADDED_LENGTH_MAX)) = (values.as_string_opt::<i32>(), *length) {
+            let padded = texts.iter().map(|text| Some(format!("{:1$}", text?, length as usize)));
+            *values = Arc::new(padded.collect::<StringArray>());
+        }
+    }
+    Ok(RecordBatch::try_new(schema, columns)?)
+}
+
+/// Returns the values of a `CHAR(n)` as queries will read them.
+pub(super) fn without_padding(values: &ArrayRef) -> ArrayRef {
+    let Some(texts) = values.as_string_opt::<i32>() else { return Arc::clone(values) };
+    Arc::new(texts.iter().map(|text| Some(text?.trim_end_matches(' '))).collect::<StringArray>())
+}
 
 /// Returns the values of a column, whose type has texts of these `lengths`. As SQL asks, spaces beyond the length of
 /// a plain text are cut off.

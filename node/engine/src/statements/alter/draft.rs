@@ -150,10 +150,12 @@ impl<'a> TableDraft<'a> {
 
     fn set_length(&mut self, at: usize, sized_type: Option<String>) -> Result<()> {
         let mut columns = self.metadata.column_rules()?;
-        let old = columns[at].length();
+        let (old, padded) = (columns[at].length(), columns[at].padded_length());
         columns[at].sized_type = sized_type;
         // Values may lose spaces at their ends.
-        if columns[at].length().is_some_and(|new| old.is_none_or(|old| new < old)) {
+        if columns[at].padded_length() != padded
+            || columns[at].length().is_some_and(|new| old.is_none_or(|old| new < old))
+        {
             (self.rewrites, self.may_break_rules) = (true, true);
         }
         self.metadata = self.metadata.clone().with_column_rules(columns)?;

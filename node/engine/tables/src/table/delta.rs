@@ -65,6 +65,11 @@ pub struct DeltaTable {
     pub with_row_ids: bool,
 }
 
+impl DeltaTable {
+    /// The metadata key of a field whose texts are read without trailing spaces.
+    pub const PADDED: &str = "shoal.padded";
+}
+
 /// What the log says about one data file.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct DeltaFile {
@@ -144,6 +149,8 @@ pub(super) fn open(table: &TableSnapshot, delta: &DeltaTable, footers: &Arc<File
     };
     let fallbacks = delta.files.iter().map(|file| file.fallbacks.iter().filter_map(fallback).collect()).collect();
     let computed = ComputedColumns::default().with_uuids(uuids::in_arrow(&logical).into_iter());
+    let padded = logical.fields().iter().filter(|field| field.metadata().contains_key(DeltaTable::PADDED));
+    let computed = computed.with_padded(padded.map(|field| field.name().clone()));
     let open = OpenDelta {
         sources,
         stored,

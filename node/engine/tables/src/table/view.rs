@@ -14,6 +14,7 @@ use datafusion::catalog::view::ViewTable;
 use datafusion::common::{Result as DfResult, TableReference};
 use datafusion::datasource::provider_as_source;
 use datafusion::functions::core::expr_fn::coalesce;
+use datafusion::functions::string::expr_fn::rtrim;
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder, cast, ident};
 
 use super::supertype::supertype;
@@ -23,6 +24,8 @@ use super::uuids::uuid_text;
 #[derive(Debug, Default)]
 pub struct ComputedColumns {
     uuids: HashSet<String>,
+    /// The texts whose trailing spaces do not count.
+    padded: HashSet<String>,
     /// Groups of names that differ only in capitals and are one column.
     namesakes: Vec<Vec<String>>,
     /// Those of the names that the query writes. A group without any goes by its first.
@@ -51,6 +54,12 @@ impl ComputedColumns {
         self
     }
 
+    /// Adds the columns of the type `CHAR(n)`.
+    pub(super) fn with_padded(mut self, columns: impl Iterator<Item = String>) -> Self {
+        self.padded = columns.collect();
+        self
+    }
+
     pub(crate) fn hide(&mut self, column: String) {
         self.hidden = Some(column);
     }
@@ -76,6 +85,7 @@ impl ComputedColumns {
         let value = |field: &FieldRef| match convert(field.name()) {
             Some(converted) => converted,
             None if self.uuids.contains(field.name()) => uuid_text().call(vec![ident(field.name())]),
+            None if self.padded.contains(field.name()) => rtrim(vec![ident(field.name())]),
             None => ident(field.name()),
         };
         let mut columns = Vec::with_capacity(schema.fields().len());
