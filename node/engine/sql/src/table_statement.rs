@@ -17,6 +17,7 @@ mod new_values;
 mod parser;
 mod partition_clause;
 mod qualifiers;
+mod replaced_rows;
 mod row_change;
 mod row_queries;
 mod target_definition;
@@ -246,6 +247,9 @@ pub enum QueryPart {
     IsReplaced,
     /// [`Self::TouchedFiles`], of the rows that a MERGE would change if they had no match.
     UnmatchedFiles,
+    /// The rows of [`TARGET_TABLE`] and the [`Self::AssignedRows`] that replace some; then a [`RowAction`]. Each column
+    /// of the table has the position of its new value.
+    ReplacedRows(Vec<(String, Option<usize>)>, Vec<Option<AssignedColumn>>),
 }
 
 impl TableStatement {
@@ -271,6 +275,10 @@ impl TableStatement {
             },
             (TableAction::Insert(insert), QueryPart::Rows) => Some(insert.partitions.complete(insert.query.clone())),
             (TableAction::Insert(insert), QueryPart::IsReplaced) => insert.partitions.is_replaced(&self.name),
+            (TableAction::Insert(insert), QueryPart::TouchedFiles) => Some(insert.touched_files(&self.name)),
+            (TableAction::Insert(insert), QueryPart::ReplacedRows(columns, targets)) => {
+                insert.replaced_rows(&self.name, columns, targets)
+            }
             (TableAction::ChangeRows(change), QueryPart::Columns) => change.source_rows(),
             (TableAction::ChangeRows(change), QueryPart::UnmatchedFiles) => change.unmatched_files(),
             (TableAction::Copy(copy), QueryPart::Rows) => Some(copy.query.clone()),

@@ -25,9 +25,9 @@ use crate::planner::{FileSelection, PreparedQuery, Sink};
 use crate::writer::{ReadPartitions, several_matches};
 
 /// A file of the table in which rows match.
-struct TouchedFile {
-    index: usize,
-    rows: i64,
+pub(super) struct TouchedFile {
+    pub index: usize,
+    pub rows: i64,
     /// More than `rows` if some match several rows of the source.
     matches: i64,
     /// The same two, of the matches that a clause updates or deletes.
@@ -197,7 +197,7 @@ fn without_own_columns(error: Error) -> Error {
 }
 
 /// Runs the job that searches the table, and returns its files in their order.
-async fn touched_files(request: &StatementRequest<'_>, search: &PreparedQuery) -> Result<Vec<TouchedFile>> {
+pub(super) async fn touched_files(request: &StatementRequest<'_>, search: &PreparedQuery) -> Result<Vec<TouchedFile>> {
     let job = request.job(search, Sink::Answer).await?;
     let (_, batches) = read_frames(request.catalog.planning.evaluate(job).await?)?;
     let mut touched = Vec::new();

@@ -39,7 +39,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Res
     let schema = metadata.schema()?;
     let columns = map_columns(request, insert, &given, &schema, &definition)?;
     copied_files::fit_reader(request, insert, (&mut query, &given), (&schema, &columns))?;
-    let query = request.assigned_rows(query, &given, &columns, &schema).await?;
+    let mut query = request.assigned_rows(query, &given, &columns, &schema).await?;
     let isolation = if insert.overwrites { Isolation::ReadsTable } else { Isolation::BlindAppend };
     let mut transaction = request.begin("WRITE", Some(snapshot), isolation);
     transaction.metadata.clone_from(&evolved);
@@ -50,7 +50,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Res
     let deleted = rows_in(&transaction.removed);
     let mut write = request.table_write(metadata, columns, transaction, deleted)?;
     if insert.overwrites && !insert.partitions.is_empty() {
-        Box::pin(partition_overwrite::narrow(request, &table, &insert.partitions, (&query, &mut write))).await?;
+        Box::pin(partition_overwrite::narrow(request, &table, &insert.partitions, (&mut query, &mut write))).await?;
     }
     request.job(&query, Sink::Write(write.into())).await
 }

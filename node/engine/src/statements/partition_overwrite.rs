@@ -1,4 +1,4 @@
-//! `INSERT OVERWRITE … PARTITION` and `REPLACE WHERE`: an overwrite of some partitions, which reads none of their rows.
+//! `INSERT OVERWRITE … PARTITION` and `REPLACE WHERE`: an overwrite of some partitions or rows.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,11 +14,12 @@ use shoal_sql::{PartitionClause, QueryPart};
 use shoal_tables::snapshot::ByteSource;
 use shoal_types::{Error, Result};
 
+use super::change_rows::touched_files;
 use super::request::{StatementRequest, rows_in};
 use super::requested_write::check_comparable;
 use crate::catalog::CatalogTable;
 use crate::planner::{FileSelection, PreparedQuery};
-use crate::writer::{PartitionCondition, ReadPartitions, WriteDestination, WritePlan};
+use crate::writer::{PartitionCondition, ReadPartitions, RowRule, WriteDestination, WritePlan};
 
 const OTHER_ROWS: &str = "replace other rows in one commit by BEGIN; DELETE …; INSERT …; COMMIT";
 
@@ -31,12 +32,12 @@ pub(super) fn check_clause(
     clause.fixed.iter().chain(&clause.dynamic).try_for_each(|name| check_column(request, table, name))
 }
 
-/// Narrows the overwrite of a whole table, by these rows, to the partitions of a clause.
+/// Narrows the overwrite of a whole table, by these rows, to what a clause names.
 pub(super) async fn narrow(
     request: &StatementRequest<'_>,
     table: &CatalogTable,
     clause: &PartitionClause,
-    (rows, write): (&PreparedQuery, &mut WritePlan),
+    (rows, write): (&mut PreparedQuery, &mut WritePlan),
 ) -> Result<()> {
     let WriteDestination::Table { transaction, deleted, keeps_other_partitions, read, confined_to, .. } =
         &mut write.destination
@@ -50,19 +51,62 @@ pub(super) async fn narrow(
     }
     let no_files = FileSelection { only: Some(&[]), with_row_ids: false };
     let query = request.prepare_like(rows, QueryPart::IsReplaced, Some((table, no_files))).await?;
-    let condition = condition_of(request, &table.snapshot, &query).await?;
+    let (condition, is_on_partitions) = condition_of(request, &table.snapshot, &query).await?;
+    if !is_on_partitions {
+        write.rules.rules.push(RowRule::Replaces(condition));
+        return Box::pin(replace_rows(request, table, rows, write)).await;
+    }
     transaction.removed = condition.files_among(&table.snapshot.files).map_err(planning_error)?;
     *deleted = rows_in(&transaction.removed);
     (*read, *confined_to) = (ReadPartitions::Matching(vec![condition.clone()]), Some(condition));
     Ok(())
 }
 
-/// Takes the condition out of the plan of `SELECT condition FROM table`.
+/// Makes the write rewrite the files in which rows pass the condition, as a DELETE does, beside its new rows.
+async fn replace_rows(
+    request: &StatementRequest<'_>,
+    table: &CatalogTable,
+    rows: &mut PreparedQuery,
+    write: &mut WritePlan,
+) -> Result<()> {
+    let WritePlan { files, destination: WriteDestination::Table { transaction, deleted, read, .. }, .. } = write else {
+        return Err(Error::bug("an INSERT writes no table"));
+    };
+    let mut snapshot = Snapshot::clone(&table.snapshot);
+    snapshot.metadata = transaction.metadata.clone().unwrap_or(snapshot.metadata);
+    let table = &CatalogTable { log: table.log.clone(), snapshot: snapshot.into() };
+    let all = FileSelection { only: None, with_row_ids: true };
+    let search = request.prepare_like(rows, QueryPart::TouchedFiles, Some((table, all))).await?;
+    files.records_changes = table.snapshot.metadata.has_change_data_feed();
+    let (mut rewritten, mut emptied) = (Vec::new(), Vec::new());
+    for touched in touched_files(request, &search).await? {
+        let file = table.snapshot.files.get(touched.index).ok_or_else(|| Error::bug("a row is in no file"))?;
+        match file.live_rows == Some(touched.rows.unsigned_abs()) && !files.records_changes {
+            true => emptied.push(file.clone()),
+            false => rewritten.push(file.clone()),
+        }
+    }
+    (*deleted, *read) = (rows_in(&emptied), request.read_partitions(&search).await?);
+    transaction.removed = [&rewritten[..], &emptied].concat();
+
+    let targets = match &rows.derivation.part {
+        Some(QueryPart::AssignedRows(targets)) => targets.clone(),
+        _ => vec![None; request.schema_of(rows).await?.fields().len()],
+    };
+    let (schema, width) = (table.snapshot.metadata.schema()?, files.sources.len());
+    let columns = schema.fields().iter().map(|field| field.name().clone()).zip(files.sources.clone()).collect();
+    (files.sources, files.action) = ((0..width).map(Some).collect(), Some(width));
+    let old = FileSelection { only: Some(&rewritten), with_row_ids: false };
+    *rows = request.prepare_like(rows, QueryPart::ReplacedRows(columns, targets), Some((table, old))).await?;
+    Ok(())
+}
+
+/// Takes the condition out of the plan of `SELECT condition FROM table`, and tells whether partitions decide it.
 async fn condition_of(
     request: &StatementRequest<'_>,
     table: &Snapshot,
     query: &PreparedQuery,
-) -> Result<PartitionCondition> {
+) -> Result<(PartitionCondition, bool)> {
     if *request.schema_of(query).await?.field(0).data_type() != DataType::Boolean {
         return Err(Error::invalid("REPLACE WHERE needs a condition", "for example: REPLACE WHERE day = '2026-03-01'"));
     }
@@ -70,15 +114,14 @@ async fn condition_of(
     let (state, _, plan) = Box::pin(request.catalog.planner.logical_plan(query, source, None)).await?;
     let found = state.optimize(&plan).and_then(|plan| over_scan(&plan)).map_err(planning_error)?;
     let Some((condition, scanned)) = found else {
-        return Err(Error::invalid(
-            "only their columns and constants can tell which partitions are replaced",
-            OTHER_ROWS,
-        ));
+        return Err(Error::invalid("only their columns and constants can tell which rows are replaced", OTHER_ROWS));
     };
     let used: BTreeSet<String> = condition.column_refs().iter().map(|column| column.name.clone()).collect();
-    used.iter().try_for_each(|name| check_column(request, &table.metadata, name))?;
+    let is_on_partitions = used.iter().all(|name| check_column(request, &table.metadata, name).is_ok());
     let fields: Vec<_> = scanned.fields().iter().filter(|field| used.contains(field.name())).cloned().collect();
-    PartitionCondition::new(&Schema::new(fields), &unnormalize_col(condition)).map_err(planning_error)?.in_table(table)
+    let condition =
+        PartitionCondition::new(&Schema::new(fields), &unnormalize_col(condition)).map_err(planning_error)?;
+    Ok((condition.in_table(table)?, is_on_partitions))
 }
 
 /// Returns a plan's first column in terms of the columns of its scan, if it depends on nothing else.
@@ -110,6 +153,9 @@ fn replace_columns(expr: Expr, by: impl Fn(&Column) -> DfResult<Expr>) -> DfResu
 fn check_column(request: &StatementRequest<'_>, table: &TableMetadata, name: &str) -> Result<()> {
     match table.partition_columns.iter().any(|column| column.to_lowercase() == name.to_lowercase()) {
         true => Ok(()),
-        false => Err(Error::invalid(format!("{} is not partitioned by {name}", request.name), OTHER_ROWS)),
+        false => Err(Error::invalid(
+            format!("{} is not partitioned by {name}", request.name),
+            "say INSERT INTO … REPLACE WHERE",
+        )),
     }
 }

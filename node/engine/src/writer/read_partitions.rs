@@ -20,6 +20,8 @@ use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_delta::{DataFile, PartitionValues, Snapshot};
 use shoal_types::{Error, Result};
 
+use super::files::conform;
+use super::row_rules::all_nullable;
 use crate::session::functions;
 
 /// The partitions that pass one of some conditions. They need not exist yet.
@@ -130,10 +132,26 @@ impl PartitionCondition {
         let columns = schema.fields().iter().map(column).collect::<DfResult<_>>()?;
         let one_row = RecordBatchOptions::new().with_row_count(Some(1));
         let partition = RecordBatch::try_new_with_options(Arc::clone(&schema), columns, &one_row)?;
-        let (condition, schema) = (Expr::from_bytes_with_ctx(&self.condition, context)?, DFSchema::try_from(schema)?);
+        let passes = self.evaluate(&partition, context)?;
+        Ok(passes.as_boolean_opt().is_none_or(|passes| passes.is_valid(0) && passes.value(0)))
+    }
+
+    /// Judges whole rows of the table. For these the condition may name any column.
+    pub(super) fn judge_rows(&self, rows: &RecordBatch) -> DfResult<ArrayRef> {
+        let schema = all_nullable(&*decode_schema(&self.columns)?);
+        let sources: Vec<_> = schema.fields().iter().map(|field| rows.schema().index_of(field.name()).ok()).collect();
+        self.evaluate(&conform(rows, &sources, &schema)?, &functions().task_ctx())
+    }
+
+    pub(super) fn names(&self, column: &str) -> bool {
+        decode_schema(&self.columns).is_ok_and(|schema| schema.index_of(column).is_ok())
+    }
+
+    fn evaluate(&self, rows: &RecordBatch, context: &TaskContext) -> DfResult<ArrayRef> {
+        let (condition, schema) =
+            (Expr::from_bytes_with_ctx(&self.condition, context)?, DFSchema::try_from(rows.schema())?);
         let condition =
             create_physical_expr(&condition, &schema, &ExecutionProps::new(), &PhysicalPlanningContext::default())?;
-        let passes = condition.evaluate(&partition)?.into_array(1)?;
-        Ok(passes.as_boolean_opt().is_none_or(|passes| passes.is_valid(0) && passes.value(0)))
+        condition.evaluate(rows)?.into_array(rows.num_rows())
     }
 }

@@ -14,6 +14,7 @@ use shoal_delta::TableMetadata;
 use shoal_sql::{RuleExpression, RuleUse, rule_names_column, shown_check, shown_rule};
 use shoal_types::{Error, Result};
 
+use super::PartitionCondition;
 use super::assign::assign;
 use super::rule_evaluator::{RuleCompiler, RuleEvaluator};
 use super::text_length::{fit_lengths, without_padding};
@@ -41,6 +42,8 @@ pub(crate) enum RowRule {
     },
     /// Cuts the trailing spaces of a `CHAR(n)` off, for the rules that follow.
     Trim(usize),
+    /// The condition of a `REPLACE WHERE`, which new rows must pass.
+    Replaces(PartitionCondition),
 }
 
 pub(super) struct CompiledRules(Vec<(RowRule, Option<RuleEvaluator>)>);
@@ -103,6 +106,7 @@ impl RowRule {
     /// Whether the rule sets or reads a column.
     pub(crate) fn uses(&self, column: usize, schema: &Schema) -> bool {
         matches!(self, Self::Default(at, _) | Self::Generation(at, _) | Self::Lengths(at, _) if *at == column)
+            || matches!(self, Self::Replaces(condition) if condition.names(schema.field(column).name()))
             || self
                 .expression(schema)
                 .is_some_and(|(text, _)| rule_names_column(text, schema.field(column).name(), schema))
@@ -113,7 +117,7 @@ impl RowRule {
             Self::Default(at, text) => Some((text, RuleUse::Default(schema.field(*at).data_type()))),
             Self::Generation(at, text) => Some((text, RuleUse::Generation(schema.field(*at).data_type()))),
             Self::Check { condition, .. } => Some((condition, RuleUse::Check)),
-            Self::Lengths(..) | Self::Trim(_) => None,
+            Self::Lengths(..) | Self::Trim(_) | Self::Replaces(_) => None,
         }
     }
 
@@ -125,6 +129,7 @@ impl RowRule {
             Self::Check { name, condition } => {
                 format!("the CHECK constraint {name} ({})", shown_check(condition, schema))
             }
+            Self::Replaces(_) => "the condition of REPLACE WHERE".into(),
             Self::Lengths(at, _) | Self::Trim(at) => format!("the length of {}", name(at)),
         }
     }
@@ -162,6 +167,11 @@ impl CompiledRules {
                 (RowRule::Check { .. }, Some(holds)) => {
                     let remedy = "correct such rows, or do without the constraint";
                     rule.require(cast(&holds, &DataType::Boolean)?.as_boolean(), &rows, remedy)?;
+                    continue;
+                }
+                (RowRule::Replaces(condition), _) => {
+                    let holds = cast(&condition.judge_rows(&rows)?, &DataType::Boolean)?;
+                    rule.require(holds.as_boolean(), &rows, "leave such rows out, or widen the condition")?;
                     continue;
                 }
                 (_, None) => return Err(external(Error::bug("a rule was not compiled"))),

@@ -32,11 +32,16 @@ pub(super) fn assigned_rows(query: Box<Query>, targets: &[Option<AssignedColumn>
             let typed = call("arrow_cast", vec![text(None), text(Some(data_type))]);
             value = call(RowAction::ASSIGN, vec![value, typed, text(Some(name))]);
         }
-        named(value, format!("__shoal_final_{at}"))
+        named(value, assigned_name(at))
     };
     let columns = (0..targets.len()).map(|at| TableAliasColumnDef { name: quoted(name(at)), data_type: None });
     let rows = derived_table(query, TableAlias { columns: columns.collect(), ..alias(given.clone()) });
     select(targets.iter().enumerate().map(item).collect(), vec![alone(rows)], None, Vec::new())
+}
+
+/// The name of a column of [`assigned_rows`].
+pub(super) fn assigned_name(at: usize) -> String {
+    format!("__shoal_final_{at}")
 }
 
 /// Prepares the values of one column. DEFAULT becomes a [`default_mark`].
