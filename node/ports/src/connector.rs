@@ -153,6 +153,17 @@ pub trait RowWriter: Send {
     /// `rows` is an Arrow IPC stream of whole appends in the order of the log, with the hidden
     /// columns. A row's id is made of the endpoint's id, its append and its place in that.
     fn deliver(&mut self, rows: Bytes) -> BoxFuture<'_, Result<()>>;
+
+    /// After an error: how many rows the other system has not confirmed, if this writer can go on.
+    /// The caller then keeps it and delivers the same rows again, of which it sends only those.
+    fn unconfirmed_rows(&self) -> Option<usize> {
+        None
+    }
+
+    /// Whether the other system refuses all writers of this sink that were opened before this one.
+    fn fences(&self) -> bool {
+        false
+    }
 }
 
 /// Appends of a live name that are to be added to a Delta table. See [`Compute::plan_delivery`](crate::Compute::plan_delivery).

@@ -1,7 +1,7 @@
 //! Runs the connector of a source or sink. See docs/design/connectors.md.
 //!
 //! Each keeper has a pipe. The first in rank whose owner allows the connector works, and the others
-//! stand by. A pipe remembers nothing across a failure: it starts again from the register.
+//! stand by. After a failure a pipe starts again from the register, unless its writer can go on.
 //!
 //! | module | job |
 //! |---|---|
@@ -105,9 +105,12 @@ impl Pipe {
             if let PipeStop::Failed(error) = stop {
                 self.fail(&error).await;
             }
-            let pause = (RETRY_PAUSE_MIN * (1 << self.failures.saturating_sub(1).min(8))).min(RETRY_PAUSE_MAX);
-            streams.ports.clock.sleep(pause).await;
+            streams.ports.clock.sleep(self.retry_pause()).await;
         }
+    }
+
+    fn retry_pause(&self) -> Duration {
+        (RETRY_PAUSE_MIN * (1 << self.failures.saturating_sub(1).min(8))).min(RETRY_PAUSE_MAX)
     }
 
     /// Works for as long as nothing stops it.

@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{TryStreamExt, future};
-use shoal_ports::{Endpoint, TableDelivery};
+use shoal_ports::{Endpoint, RowWriter, TableDelivery};
 use shoal_types::{Error, Live, Mark, ObjectName, Result};
 
-use super::{Pipe, PipeStop};
+use super::{Pipe, PipeStop, is_in_place};
 
 /// One commit to a table takes about so many bytes of the log.
 const COMMIT_BYTES_MAX: u64 = 256 << 20;
@@ -19,16 +19,62 @@ const COMMIT_BYTES_MAX: u64 = 256 << 20;
 /// The memo of a sink whose table has existed. Such a sink never creates it.
 const HAS_HAD_TABLE: &[u8] = b"table";
 
+/// The note in a sink's position that counts the writers which have fenced the others.
+const WRITERS: &str = "#writers";
+
 impl Pipe {
     pub(super) async fn deliver(&mut self, endpoint: &Endpoint) -> Result<(), PipeStop> {
         let mut writer = self.streams.connector()?.write(endpoint).await?;
+        if writer.fences() {
+            // A fenced pipe must not move the mark either, past rows that this one overwrites with older ones.
+            let claim = |sink: &mut Live| {
+                *sink.position.offsets.entry(WRITERS.to_owned()).or_default() += 1;
+                Ok(())
+            };
+            self.commit(&[], claim).await?;
+        }
         loop {
             let input = self.wait_for_appends().await?;
             let Some(next) = self.streams.rows_after(&input, self.input()?.1.append).await? else { continue };
             if next.rows.count > 0 {
-                writer.deliver(next.rows.bytes).await?;
+                self.write_rows(writer.as_mut(), next.rows.bytes).await?;
             }
-            self.advance(next.end).await?;
+            // A new attempt would deliver these rows again.
+            while let Err(stop) = self.advance(next.end).await {
+                let PipeStop::Failed(error) = stop else { return Err(stop) };
+                self.wait_to_go_on(error).await?;
+            }
+        }
+    }
+
+    /// Keeps a writer that fails for as long as it knows which rows are confirmed.
+    async fn write_rows(&mut self, writer: &mut dyn RowWriter, rows: Bytes) -> Result<(), PipeStop> {
+        let mut before = 0;
+        while let Err(error) = writer.deliver(rows.clone()).await {
+            let Some(unconfirmed) = writer.unconfirmed_rows() else { return Err(error.into()) };
+            if unconfirmed < before {
+                self.failures = 0;
+            }
+            before = unconfirmed;
+            self.wait_to_go_on(error).await?;
+        }
+        Ok(())
+    }
+
+    /// Counts a failure, and pauses until the sink is seen to be where it was, with a valid owner.
+    async fn wait_to_go_on(&mut self, mut error: Error) -> Result<(), PipeStop> {
+        loop {
+            self.fail(&error).await;
+            self.streams.ports.clock.sleep(self.retry_pause()).await;
+            let checked = match self.read().await {
+                Ok(found) => {
+                    self.live = found.filter(|found| is_in_place(found, &self.live)).ok_or(PipeStop::Overtaken)?;
+                    self.streams.check_owner(&self.live).await
+                }
+                Err(error) => Err(error),
+            };
+            let Err(next) = checked else { return Ok(()) };
+            error = next;
         }
     }
 

@@ -92,6 +92,12 @@ impl Streams {
                     let hint = format!("its columns are: {}", names.join(", "));
                     return Err(Error::invalid(format!("the sink has no column '{key}' to be its key"), hint));
                 }
+                if let Some((key, places)) = endpoint.options.get("key").zip(definition.primary_key())
+                    && !matches!(places[..], [place] if names.get(place) == Some(&key.as_str()))
+                {
+                    let what = format!("the sink's rows change, and '{key}' is not their primary key");
+                    return Err(Error::invalid(what, "leave out the option 'key': the primary key is then the key"));
+                }
             }
         }
         self.require_willing_keeper(name, definition).await
