@@ -56,7 +56,7 @@ fn known_settings(service: Service) -> &'static [&'static str] {
         ],
         Service::Google => &["service_account_key", "token", "endpoint", "anonymous", "user_project"],
         Service::Web => &["token", "user", "password"],
-        Service::Broker => &["user", "password", "mechanism", "token"],
+        Service::Broker => &["user", "password", "mechanism", "token", "sslcert", "sslkey", "sslrootcert"],
         Service::Database => &["user", "password", "sslmode", "sslrootcert"],
         Service::Hdfs => &[],
     }

@@ -42,7 +42,7 @@ const PUBLIC: [&str; 14] = [
 ];
 
 /// Each setting that is useless without another.
-const NEEDS: [(&str, &str); 10] = [
+const NEEDS: [(&str, &str); 12] = [
     ("access_key_id", "secret_access_key"),
     ("secret_access_key", "access_key_id"),
     ("session_token", "access_key_id"),
@@ -53,6 +53,8 @@ const NEEDS: [(&str, &str); 10] = [
     ("client_secret", "client_id"),
     ("client_secret", "tenant_id"),
     ("password", "user"),
+    ("sslcert", "sslkey"),
+    ("sslkey", "sslcert"),
 ];
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
@@ -204,7 +206,11 @@ impl Settings {
                     matches!(value.as_str(), "disable" | "prefer" | "require" | "verify-ca" | "verify-full"),
                     "disable, prefer, require, verify-ca or verify-full",
                 ),
-                "sslrootcert" => {
+                "sslkey" => (
+                    value.contains("PRIVATE KEY-----") && !value.contains("ENCRYPTED"),
+                    "the content of a PEM file without a passphrase: give @FILE",
+                ),
+                "sslcert" | "sslrootcert" => {
                     (value.contains("-----BEGIN CERTIFICATE-----"), "the content of a PEM file: give @FILE")
                 }
                 "duration_seconds" => (value.parse::<u32>().is_ok(), "a number"),

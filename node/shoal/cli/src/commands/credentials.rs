@@ -56,6 +56,7 @@ enum CredentialsCommand {
   kafka://  user, password, mechanism (PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512)
   nats://   token, or user and password
   mqtt://   user and password
+            all three also sslcert, sslkey, sslrootcert (@FILE)
   postgres://  user, password, sslmode, sslrootcert (@FILE)
 
 Other users of this machine can see a command line. Give secrets by --from-env, --stdin or @FILE.
