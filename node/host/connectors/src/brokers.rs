@@ -1,22 +1,29 @@
 //! The addresses of brokers, and connections to them that have passed the guard.
 
+mod tls;
+
 use std::fmt::Display;
-use std::sync::{Arc, OnceLock};
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::{FutureExt, select_ok};
 use shoal_remote::{Dialer, Login};
 use shoal_types::{Error, Result};
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::pki_types::ServerName;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use tokio_util::either::Either;
 
 use crate::options::Options;
 
 pub(crate) const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// The head start of each address of a name before the next (RFC 8305).
+const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(250);
 
 /// A broker that does not answer a request within this is given up.
 pub(crate) const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
@@ -81,16 +88,14 @@ pub(crate) struct Broker {
 impl Broker {
     pub(crate) async fn dial(&self) -> Result<Socket> {
         let (host, addresses) = self.dialer.resolve(&self.url).await?;
-        let socket = self.within(CONNECT_TIME_MAX, TcpStream::connect(addresses.as_slice())).await?;
+        let socket = self.within(CONNECT_TIME_MAX, connect_first(addresses)).await?;
         socket.set_nodelay(true).map_err(|error| self.away(error))?;
-        if !self.uses_tls {
-            return Ok(Either::Left(socket));
-        }
+        let Some(config) = self.tls_config()? else { return Ok(Either::Left(socket)) };
         let name = ServerName::try_from(host).map_err(|error| self.away(error))?;
-        let secured = timeout(CONNECT_TIME_MAX, TlsConnector::from(tls_config()).connect(name, socket)).await;
+        let secured = timeout(CONNECT_TIME_MAX, TlsConnector::from(Arc::new(config)).connect(name, socket)).await;
         let secured = secured.map_err(|_| self.away("no answer to the TLS handshake"))?.map_err(|error| {
             let hint =
-                "check that the port speaks TLS; a peer trusts the system's authorities, or those in SSL_CERT_FILE";
+                "check that the port speaks TLS; name a private authority by 'sslrootcert' in a credential, or by SSL_CERT_FILE";
             self.error(format_args!("fails the TLS handshake: {error}"), hint)
         })?;
         Ok(Either::Right(Box::new(secured)))
@@ -109,7 +114,7 @@ impl Broker {
     }
 
     pub(crate) fn away(&self, why: impl Display) -> Error {
-        let hint = "check that it is up, that every peer reaches it, and whether it wants TLS or a login";
+        let hint = "check that it is up, that every peer reaches it, and whether it wants TLS, a login or a client certificate";
         self.error(format_args!("cannot be reached: {why}"), hint)
     }
 
@@ -123,13 +128,13 @@ impl Broker {
     }
 }
 
-/// Trusts the system's authorities, or those that `SSL_CERT_FILE` and `SSL_CERT_DIR` name.
-fn tls_config() -> Arc<ClientConfig> {
-    static CONFIG: OnceLock<Arc<ClientConfig>> = OnceLock::new();
-    let config = CONFIG.get_or_init(|| {
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        Arc::new(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth())
-    });
-    config.clone()
+/// The first connection that any of the addresses takes. One that is silent hides no other.
+async fn connect_first(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
+    if addresses.is_empty() {
+        return Err(io::Error::other("its name has no address"));
+    }
+    let attempt = |(place, address): (u32, SocketAddr)| {
+        sleep(NEXT_ADDRESS_AFTER * place).then(move |()| TcpStream::connect(address)).boxed()
+    };
+    Ok(select_ok((0..).zip(addresses).map(attempt)).await?.0)
 }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
-use shoal_ports::{Connector, Direction, Endpoint, FetchedRecords, Offsets, RecordReader, RowWriter};
+use shoal_ports::{Connector, Direction, Endpoint, Fetch, FetchedRecords, Offsets, RecordReader, RowWriter};
 use shoal_remote::Dialer;
 use shoal_types::{Error, Result};
 
@@ -81,7 +81,7 @@ fn configure(endpoint: &Endpoint, direction: Direction) -> Result<Box<dyn Config
 }
 
 /// A reader or writer that works on the threads for other systems, so that decoding delays no
-/// heartbeat of the peer. It is `None` after an error.
+/// heartbeat of the peer. It is `None` after a call that was cancelled.
 struct OnRemoteThreads<T>(Option<T>);
 
 impl<T: Send + 'static> OnRemoteThreads<T> {
@@ -89,20 +89,24 @@ impl<T: Send + 'static> OnRemoteThreads<T> {
         &mut self,
         work: impl for<'a> FnOnce(&'a mut T) -> BoxFuture<'a, Result<R>> + Send + 'static,
     ) -> Result<R> {
-        let mut inner = self.0.take().ok_or_else(|| Error::bug("a connector was used after it failed"))?;
+        let mut inner = self.0.take().ok_or_else(|| Error::bug("a connector was used after it was cancelled"))?;
         let done = Dialer::run(async move {
-            let outcome = work(&mut inner).await?;
+            let outcome = work(&mut inner).await;
             Ok((inner, outcome))
         });
         let (inner, outcome) = done.await?;
         self.0 = Some(inner);
-        Ok(outcome)
+        outcome
     }
 }
 
 impl RecordReader for OnRemoteThreads<Box<dyn RecordReader>> {
     fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>> {
         self.run(|reader| reader.fetch()).boxed()
+    }
+
+    fn fetch_whole(&mut self) -> BoxFuture<'_, Result<Fetch>> {
+        self.run(|reader| reader.fetch_whole()).boxed()
     }
 
     fn acknowledge(&mut self) -> BoxFuture<'_, Result<()>> {
@@ -113,5 +117,13 @@ impl RecordReader for OnRemoteThreads<Box<dyn RecordReader>> {
 impl RowWriter for OnRemoteThreads<Box<dyn RowWriter>> {
     fn deliver(&mut self, rows: Bytes) -> BoxFuture<'_, Result<()>> {
         self.run(move |writer| writer.deliver(rows)).boxed()
+    }
+
+    fn unconfirmed_rows(&self) -> Option<usize> {
+        self.0.as_ref()?.unconfirmed_rows()
+    }
+
+    fn fences(&self) -> bool {
+        self.0.as_ref().is_some_and(|writer| writer.fences())
     }
 }

@@ -4,16 +4,20 @@
 //! |---|---|
 //! | `connection`, `sasl` | requests to one broker, and the login |
 //! | `cluster` | which broker leads which partition |
-//! | `reader`, `batches`, `compression` | fetch, and keep the records of committed transactions |
-//! | `writer` | produce |
+//! | `reader`, `cursor`, `fetch` | fetch, from a place that is checked against topic ids and leader epochs |
+//! | `batches`, `compression` | keep the records of committed transactions |
+//! | `writer`, `outbox`, `producer` | produce, idempotently |
 //!
-//! The client handles no failure itself. A leader that has moved is an error like any other, and
-//! the next reader or writer asks for the leaders anew.
+//! A leader that has moved is an error like any other, and the next attempt asks for the leaders anew.
 
 mod batches;
 mod cluster;
 mod compression;
 mod connection;
+mod cursor;
+mod fetch;
+mod outbox;
+mod producer;
 mod reader;
 mod sasl;
 #[cfg(test)]
@@ -29,7 +33,8 @@ use shoal_types::Result;
 use self::cluster::Cluster;
 use crate::brokers::Brokers;
 use crate::configured::ConfiguredConnector;
-use crate::options::{Options, wrong_value};
+use crate::options::{Options, Start, wrong_value};
+use crate::rows::RowLayout;
 
 const COMPRESSIONS: [(&str, Compression); 5] = [
     ("lz4", Compression::Lz4),
@@ -42,28 +47,38 @@ const COMPRESSIONS: [(&str, Compression); 5] = [
 struct Kafka {
     id: String,
     brokers: Brokers,
-    topic: String,
-    starts_at_latest: bool,
-    key: Option<String>,
+    /// A sink has one.
+    topics: Vec<String>,
+    start: Start,
+    layout: RowLayout,
+    is_transactional: bool,
     compression: Compression,
 }
 
 pub(crate) fn configure(options: &Options<'_>, direction: Direction) -> Result<Box<dyn ConfiguredConnector>> {
+    let layout = RowLayout { has_tombstones: true, ..RowLayout::from_options(options) };
+    let has_changes = layout.primary_key.is_some();
     options.allow_only(match direction {
         Direction::In => &["brokers", "topic", "tls", "start"],
+        Direction::Out if has_changes => &["brokers", "topic", "tls", "key", "compression", "transactional"],
         Direction::Out => &["brokers", "topic", "tls", "key", "compression"],
     })?;
     let brokers = Brokers::from_options(options, "k1:9092,k2:9092")?;
-    let topic = options.require("topic", "orders")?;
-    if topic.len() > 249 || !topic.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c)) {
-        return Err(wrong_value("topic", topic, "one name of up to 249 letters, digits, '.', '_' and '-'"));
+    let topics = options.list("topic", "orders")?;
+    let is_name = |it: &str| it.len() <= 249 && it.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+    if let Some(topic) = topics.iter().find(|it| !is_name(it)) {
+        return Err(wrong_value("topic", topic, "a name of up to 249 letters, digits, '.', '_' and '-'"));
+    }
+    if direction == Direction::Out && topics.len() > 1 {
+        return Err(wrong_value("topic", &topics.join(", "), "one name for a sink"));
     }
     Ok(Box::new(Kafka {
         id: options.id(),
         brokers,
-        topic: topic.to_owned(),
-        starts_at_latest: options.starts_at_latest()?,
-        key: options.get("key").map(str::to_owned),
+        topics,
+        start: options.start()?,
+        layout,
+        is_transactional: has_changes && options.choose("transactional", &[("true", true), ("false", false)])?,
         compression: options.choose("compression", &COMPRESSIONS)?,
     }))
 }
@@ -75,19 +90,13 @@ impl ConfiguredConnector for Kafka {
 
     fn read(self: Box<Self>, dialer: Dialer, from: Offsets) -> BoxFuture<'static, Result<Box<dyn RecordReader>>> {
         async move {
-            let cluster = Cluster::connect(&dialer, &self.brokers, &self.topic, Direction::In).await?;
-            Ok(Box::new(reader::KafkaReader::open(cluster, from, self.starts_at_latest).await?)
-                as Box<dyn RecordReader>)
+            let cluster = Cluster::connect(&dialer, &self.brokers, &self.topics, Direction::In).await?;
+            Ok(Box::new(reader::KafkaReader::open(cluster, from, self.start).await?) as Box<dyn RecordReader>)
         }
         .boxed()
     }
 
     fn write(self: Box<Self>, dialer: Dialer) -> BoxFuture<'static, Result<Box<dyn RowWriter>>> {
-        async move {
-            let cluster = Cluster::connect(&dialer, &self.brokers, &self.topic, Direction::Out).await?;
-            let Self { id, key, compression, .. } = *self;
-            Ok(Box::new(writer::KafkaWriter { cluster, id, key, compression }) as Box<dyn RowWriter>)
-        }
-        .boxed()
+        async move { Ok(Box::new(writer::KafkaWriter::open(*self, dialer).await?) as Box<dyn RowWriter>) }.boxed()
     }
 }

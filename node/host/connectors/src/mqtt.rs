@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use futures::future::{BoxFuture, FutureExt};
 use rumqttc::{
-    AckMode, AsyncClient, BrokerSessionResumePolicy, ConnectionError, Event, EventLoop, ManualAck, MqttOptions, Packet,
-    Publish, QoS, SubscribeReasonCode, valid_filter,
+    AckMode, AsyncClient, BrokerSessionResumePolicy, ConnAck, ConnectionError, Event, EventLoop, ManualAck,
+    MqttOptions, Packet, Publish, QoS, RetainForwardRule, SubscribeFilter, SubscribeReasonCode, valid_filter,
 };
-use shoal_ports::{Direction, FetchedRecords, Offsets, PartitionRecords, Record, RecordReader};
+use shoal_ports::{Direction, Envelope, Fetch, FetchedRecords, Offsets, PartitionRecords, Record, RecordReader};
 use shoal_remote::Dialer;
 use shoal_types::{Error, Result};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -31,17 +31,20 @@ const SESSION_SECONDS: u32 = 7 * 24 * 3600;
 struct Mqtt {
     id: String,
     brokers: Brokers,
+    /// The option as it is written, which names the position.
     topic: String,
+    filters: Vec<String>,
 }
 
 pub(crate) fn configure(options: &Options<'_>, _: Direction) -> Result<Box<dyn ConfiguredConnector>> {
     options.allow_only(&["brokers", "topic", "tls"])?;
     let brokers = Brokers::from_options(options, "m1:1883")?;
     let topic = options.require("topic", "sensors/#")?;
-    if !valid_filter(topic) || topic.len() > 1024 || topic.contains(char::is_control) {
+    let filters = if topic.contains(',') { options.list("topic", "")? } else { vec![topic.to_owned()] };
+    if !filters.iter().all(|filter| valid_filter(filter)) || topic.len() > 1024 || topic.contains(char::is_control) {
         return Err(wrong_value("topic", topic, "a topic or a filter, such as 'sensors/+/heat' or 'sensors/#'"));
     }
-    Ok(Box::new(Mqtt { id: options.id(), brokers, topic: topic.to_owned() }))
+    Ok(Box::new(Mqtt { id: options.id(), brokers, topic: topic.to_owned(), filters }))
 }
 
 impl ConfiguredConnector for Mqtt {
@@ -61,23 +64,29 @@ impl ConfiguredConnector for Mqtt {
 
 impl Mqtt {
     async fn open(&self, broker: Broker, next: Option<u64>) -> Result<MqttReader> {
-        let (client, mut events, is_resumed) = self.connect(&broker, next.is_none(), SESSION_SECONDS).await?;
-        let mut early = Vec::new();
-        if !is_resumed && let Err(error) = self.subscribe(&broker, &client, &mut events, &mut early).await {
-            // The next reader would resume a session without a subscription, and hear nothing.
+        // A source's id is new, so it needs no clean start. Mosquitto would not save a session that began with one.
+        let (client, mut events, session) = self.connect(&broker, false, SESSION_SECONDS).await?;
+        let subscribed = self.subscribe(&broker, &client, &mut events).await;
+        if subscribed.is_err() && !session.session_present {
+            // The next reader would resume this session, and not tell that the one before is lost.
             let _ = self.connect(&broker, true, 0).await;
-            return Err(error);
         }
-        let lost = (next.is_some() && !is_resumed)
-            .then(|| "the broker has forgotten the session, and the messages that it kept for it".to_owned());
+        let (first, mut losses) = (subscribed?, Vec::new());
+        if next.is_some() && !session.session_present {
+            losses.push("the broker has forgotten the session, and the messages that it kept for it".to_owned());
+        }
+        if next.is_none() || !session.session_present {
+            losses.extend(shortfall(&session, &first));
+        }
+        let lost = (!losses.is_empty()).then(|| losses.join("; "));
+        let early = if let Packet::Publish(message) = first { Some(message) } else { None };
         let (sender, messages) = mpsc::channel(UNACKNOWLEDGED_MAX.into());
         let _receiving = AbortOnDropHandle::new(tokio::spawn(receive(broker.clone(), events, early, sender)));
         let (topic, next) = (self.topic.clone(), next.unwrap_or(0));
         Ok(MqttReader { broker, topic, client, messages, unacknowledged: Vec::new(), next, lost, _receiving })
     }
 
-    /// Also returns whether the broker still had the session.
-    async fn connect(&self, broker: &Broker, is_new: bool, seconds: u32) -> Result<(AsyncClient, EventLoop, bool)> {
+    async fn connect(&self, broker: &Broker, is_new: bool, seconds: u32) -> Result<(AsyncClient, EventLoop, ConnAck)> {
         // The library dials nothing itself, so the address here is only a name.
         let mut options = MqttOptions::new(format!("shoal-{}", self.id), ("broker", 1883));
         let dialled = broker.clone();
@@ -102,40 +111,54 @@ impl Mqtt {
         let (client, mut events) = built.map_err(|error| broker.away(error))?;
         loop {
             if let Packet::ConnAck(answer) = next_packet(broker, &mut events).await? {
-                return Ok((client, events, answer.session_present));
+                return Ok((client, events, answer));
             }
         }
     }
 
-    /// A broker may send messages before it confirms the subscription. They go to `early`.
-    async fn subscribe(
-        &self,
-        broker: &Broker,
-        client: &AsyncClient,
-        events: &mut EventLoop,
-        early: &mut Vec<Publish>,
-    ) -> Result<()> {
-        client.try_subscribe(&self.topic, QoS::AtLeastOnce).map_err(|error| broker.away(error))?;
-        while early.len() <= UNACKNOWLEDGED_MAX.into() {
-            let packet = timeout(ANSWER_TIME_MAX, next_packet(broker, events)).await;
-            match packet.map_err(|_| broker.away("no answer to the subscription"))?? {
-                Packet::Publish(message) => early.push(message),
-                Packet::SubAck(answer) => {
-                    return match answer.return_codes.as_slice() {
-                        [SubscribeReasonCode::Success(_)] => Ok(()),
-                        codes => Err(broker.refuses_login(format_args!("{codes:?} for '{}'", self.topic))),
-                    };
+    /// Returns the confirmation, or a message that comes before it. A resumed session subscribes too:
+    /// the peer that began it may have died before it did.
+    async fn subscribe(&self, broker: &Broker, client: &AsyncClient, events: &mut EventLoop) -> Result<Packet> {
+        let filters = self.filters.iter().map(|filter| SubscribeFilter {
+            retain_forward_rule: RetainForwardRule::OnNewSubscribe,
+            ..SubscribeFilter::new(filter, QoS::AtLeastOnce)
+        });
+        client.try_subscribe_many(filters).map_err(|error| broker.away(error))?;
+        let answer = async {
+            loop {
+                if let packet @ (Packet::Publish(_) | Packet::SubAck(_)) = next_packet(broker, events).await? {
+                    return Ok(packet);
                 }
-                _ => {}
             }
-        }
-        Err(broker.away("no answer to the subscription"))
+        };
+        timeout(ANSWER_TIME_MAX, answer).await.map_err(|_| broker.away("no answer to the subscription"))?
     }
 }
 
+/// What a broker that grants less than it was asked for can lose, as a sentence.
+fn shortfall(session: &ConnAck, subscribed: &Packet) -> Option<String> {
+    let (granted, at_most_once) = (session.properties.as_ref(), SubscribeReasonCode::Success(QoS::AtMostOnce));
+    if granted.is_some_and(|it| it.max_qos == Some(0))
+        || matches!(subscribed, Packet::SubAck(answer) if answer.return_codes.contains(&at_most_once))
+    {
+        return Some("the broker grants only QoS 0: messages are lost while no peer is connected".to_owned());
+    }
+    let seconds = granted?.session_expiry_interval.filter(|seconds| *seconds < SESSION_SECONDS)?;
+    Some(format!("the broker keeps the session for only {seconds} s: messages are lost if no peer connects for longer"))
+}
+
+/// A subscription that is refused is an error.
 async fn next_packet(broker: &Broker, events: &mut EventLoop) -> Result<Packet> {
     loop {
         match events.poll().await {
+            Ok(Event::Incoming(Packet::SubAck(answer)))
+                if !answer.return_codes.iter().all(|code| matches!(code, SubscribeReasonCode::Success(_))) =>
+            {
+                let words = answer.properties.and_then(|it| it.reason_string).unwrap_or_default();
+                return Err(
+                    broker.refuses_login(format_args!("{:?} for the subscription {words}", answer.return_codes))
+                );
+            }
             Ok(Event::Incoming(packet)) => return Ok(packet),
             Ok(_) => {}
             Err(error @ ConnectionError::ConnectionRefused(_)) => return Err(broker.refuses_login(error)),
@@ -151,11 +174,15 @@ async fn next_packet(broker: &Broker, events: &mut EventLoop) -> Result<Packet> 
 type QueuedMessage = (Publish, OwnedSemaphorePermit);
 
 /// Keeps the connection alive while rows are stored. It stops reading while a whole fetch waits.
-async fn receive(broker: Broker, mut events: EventLoop, early: Vec<Publish>, to: mpsc::Sender<Result<QueuedMessage>>) {
+async fn receive(
+    broker: Broker,
+    mut events: EventLoop,
+    mut early: Option<Publish>,
+    to: mpsc::Sender<Result<QueuedMessage>>,
+) {
     let memory = Arc::new(Semaphore::new(FETCH_BYTES));
-    let mut early = early.into_iter();
     loop {
-        let message = match early.next() {
+        let message = match early.take() {
             Some(message) => message,
             None => match next_packet(&broker, &mut events).await {
                 Ok(Packet::Publish(message)) => message,
@@ -188,13 +215,17 @@ struct MqttReader {
 
 impl RecordReader for MqttReader {
     fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>> {
+        async { Ok(self.fetch_whole().await?.partitions) }.boxed()
+    }
+
+    fn fetch_whole(&mut self) -> BoxFuture<'_, Result<Fetch>> {
         async move {
             let mut waiting = Vec::new();
             let received = timeout(FETCH_WAIT, self.messages.recv_many(&mut waiting, UNACKNOWLEDGED_MAX.into())).await;
             if matches!(received, Ok(0)) {
                 return Err(self.broker.away("the connection has ended"));
             }
-            let mut records = Vec::new();
+            let (mut records, mut fetch) = (Vec::new(), Fetch::default());
             for message in waiting {
                 // An error comes last. Messages before it are kept, since those of QoS 0 never come again.
                 let (message, _share) = match message {
@@ -202,11 +233,18 @@ impl RecordReader for MqttReader {
                     message => message?,
                 };
                 self.unacknowledged.extend(self.client.prepare_ack(&message));
+                let mut envelope = Envelope::default();
+                envelope.topic = Some(String::from_utf8_lossy(&message.topic).into());
+                let properties = message.properties.into_iter().flat_map(|it| it.user_properties);
+                envelope.headers = properties.map(|(name, value)| (name, Some(value.into()))).collect();
+                fetch.envelopes.push(envelope);
                 records.push(Record { offset: self.next, payload: message.payload });
                 self.next += 1;
             }
             let (partition, behind) = (self.topic.clone(), self.messages.len() as u64);
-            Ok(vec![PartitionRecords { partition, records, next: self.next, behind, lost: self.lost.take() }])
+            fetch.partitions =
+                vec![PartitionRecords { partition, records, next: self.next, behind, lost: self.lost.take() }];
+            Ok(fetch)
         }
         .boxed()
     }

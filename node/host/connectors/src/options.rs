@@ -1,10 +1,25 @@
 //! The options of a statement, as one connector reads them.
 
+use arrow::compute::kernels::cast_utils::string_to_timestamp_nanos;
 use shoal_ports::Endpoint;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, LiveDefinition, Result};
 
 /// Parts of the names by which other systems take secrets in a statement.
 const SECRET_WORDS: [&str; 6] = ["password", "secret", "token", "user", "sasl", "auth"];
+
+/// The topics or subjects of one source.
+const LIST_MAX: usize = 100;
+
+/// Where a source without a position begins.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Start {
+    Earliest,
+    Latest,
+    /// At the first record that is not older than this time since the epoch.
+    Time {
+        ns: u64,
+    },
+}
 
 pub(crate) struct Options<'a> {
     endpoint: &'a Endpoint,
@@ -26,7 +41,8 @@ impl<'a> Options<'a> {
 
     /// Refuses every option but these. The error quotes no value.
     pub(crate) fn allow_only(&self, known: &[&str]) -> Result<()> {
-        let Some(name) = self.endpoint.options.keys().find(|name| !known.contains(&name.as_str())) else {
+        let mut names = self.endpoint.options.keys().filter(|name| *name != LiveDefinition::PRIMARY_KEY);
+        let Some(name) = names.find(|name| !known.contains(&name.as_str())) else {
             return Ok(());
         };
         let hint = if SECRET_WORDS.iter().any(|word| name.contains(word)) {
@@ -58,9 +74,25 @@ impl<'a> Options<'a> {
         })
     }
 
-    /// Whether a source without a position begins behind what the broker has.
-    pub(crate) fn starts_at_latest(&self) -> Result<bool> {
-        self.choose("start", &[("earliest", false), ("latest", true)])
+    /// The names in an option that has commas between them, each once.
+    pub(crate) fn list(&self, name: &str, example: &str) -> Result<Vec<String>> {
+        let text = self.require(name, example)?;
+        let mut names: Vec<String> = text.split(',').map(|it| it.trim().to_owned()).collect();
+        names.sort();
+        names.dedup();
+        if names.len() > LIST_MAX || names.iter().any(String::is_empty) {
+            return Err(wrong_value(name, text, &format!("up to {LIST_MAX} names, with commas between them")));
+        }
+        Ok(names)
+    }
+
+    pub(crate) fn start(&self) -> Result<Start> {
+        self.choose("start", &[("earliest", Start::Earliest), ("latest", Start::Latest)]).or_else(|_| {
+            let text = self.get("start").unwrap_or_default();
+            let wanted = "earliest, latest, or a time such as '2026-03-01 12:00:00+01:00'";
+            let ns = string_to_timestamp_nanos(text.trim()).map_err(|_| wrong_value("start", text, wanted))?;
+            Ok(Start::Time { ns: ns.try_into().unwrap_or(0) })
+        })
     }
 }
 

@@ -9,8 +9,8 @@ use bytes::Bytes;
 use futures::StreamExt;
 use object_store::client::{HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody, HttpService};
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
-use reqwest::header::RETRY_AFTER;
-use reqwest::{Certificate, Client, redirect};
+use reqwest::header::{HeaderMap, RETRY_AFTER};
+use reqwest::{Certificate, Client, StatusCode, redirect};
 use shoal_types::{Error, RemoteStats};
 use tokio::net::lookup_host;
 use url::Url;
@@ -34,6 +34,10 @@ const UPLOAD_RATE_MIN: u64 = 32 << 10;
 /// The longest answer that is read into memory: a page of a listing, or that of a service.
 const BUFFERED_BYTES_MAX: usize = 256 << 20;
 
+/// What is read of a web hook's answer, and how long its body is waited for.
+const HOOK_ANSWER_BYTES: usize = 64 << 10;
+const HOOK_BODY_TIME_MAX: Duration = Duration::from_millis(500);
+
 /// The CA bundles whose clients are kept. Beyond it all are dropped, and made again as needed.
 const BUNDLES_MAX: usize = 16;
 
@@ -53,6 +57,13 @@ pub(crate) struct Clients {
     authorities: Vec<Certificate>,
     downloads: OnceLock<Result<Client, Fault>>,
     uploads: OnceLock<Result<Client, Fault>>,
+}
+
+impl Clients {
+    /// The read timeout also runs while a body is sent, so it is long, and each request has a limit of its own.
+    fn for_uploads(&self) -> &Result<Client, Fault> {
+        self.uploads.get_or_init(|| client(SILENCE_MAX * 120, &self.authorities))
+    }
 }
 
 #[derive(Debug)]
@@ -121,19 +132,11 @@ impl Http {
         request: HttpRequest,
         reading: BodyMode,
     ) -> Result<HttpResponse, Fault> {
-        let url = Url::parse(&request.uri().to_string()).map_err(|error| Fault::Other(error.to_string()))?;
+        let url = self.permitted_url(&request).await?;
         let host = url.host_str().unwrap_or_default();
-        check_host(host)?;
-        // A proxy resolves the name itself, so the client's resolver never sees it.
-        if self.has_proxy
-            && let Ok(answer) = lookup_host((host, 0)).await
-        {
-            check_addresses(host, answer)?;
-        }
         let client = match request.body().content_length() {
             0 => clients.downloads.get_or_init(|| client(SILENCE_MAX, &clients.authorities)),
-            // The read timeout also runs while a body is sent, so `attempt` limits that by its length.
-            _ => clients.uploads.get_or_init(|| client(SILENCE_MAX * 120, &clients.authorities)),
+            _ => clients.for_uploads(),
         };
         let client = client.clone()?;
         let mut backoff = Backoff::new(self.retry_pause);
@@ -158,6 +161,39 @@ impl Http {
             }
             tracing::debug!(host, failures = backoff.failures(), "repeats a request to a remote store");
         }
+    }
+
+    /// One attempt, whose time the caller limits. Returns the answer with the start of its body.
+    pub(crate) async fn send_once(&self, request: HttpRequest) -> Result<(StatusCode, HeaderMap, Vec<u8>), Fault> {
+        let url = self.permitted_url(&request).await?;
+        let client = self.usual.for_uploads().clone()?;
+        self.requests.fetch_add(1, Ordering::Relaxed);
+        let response = HttpService::call(&client, request).await.map_err(|error| {
+            let unreachable = |why| Fault::Unreachable(format!("no answer from {}: {why}", url.authority()));
+            Fault::within(&error).unwrap_or_else(unreachable)
+        })?;
+        let (head, body) = response.into_parts();
+        let (mut pieces, mut bytes) = (body.bytes_stream(), Vec::new());
+        let until = tokio::time::Instant::now() + HOOK_BODY_TIME_MAX;
+        while bytes.len() < HOOK_ANSWER_BYTES
+            && let Ok(Some(Ok(piece))) = tokio::time::timeout_at(until, pieces.next()).await
+        {
+            bytes.extend_from_slice(&piece);
+        }
+        Ok((head.status, head.headers, bytes))
+    }
+
+    async fn permitted_url(&self, request: &HttpRequest) -> Result<Url, Fault> {
+        let url = Url::parse(&request.uri().to_string()).map_err(|error| Fault::Other(error.to_string()))?;
+        let host = url.host_str().unwrap_or_default();
+        check_host(host)?;
+        // A proxy resolves the name itself, so the client's resolver never sees it.
+        if self.has_proxy
+            && let Ok(answer) = lookup_host((host, 0)).await
+        {
+            check_addresses(host, answer)?;
+        }
+        Ok(url)
     }
 
     async fn attempt(&self, client: &Client, request: HttpRequest, reading: BodyMode) -> Result<Attempt, HttpError> {

@@ -29,6 +29,7 @@ mod remote;
 mod stores;
 mod threads;
 mod web;
+mod web_hook;
 
 use std::sync::Arc;
 
@@ -40,6 +41,7 @@ pub use credentials::{CredentialFile, check_credential, settings_from_environmen
 pub use dialer::{Dialer, Login};
 pub use guard::Allowed;
 pub use remote::Remote;
+pub use web_hook::{Post, PostFailure};
 
 /// The stores as the user of this process reaches them: anywhere, with the user's credentials.
 pub fn for_user() -> Result<Arc<dyn RemoteStores>> {

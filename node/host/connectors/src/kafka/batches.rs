@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 use std::io;
 
 use bytes::{Buf, Bytes};
-use kafka_protocol::records::{BatchDecodeInfo, RecordBatchDecoder};
-use shoal_ports::Record;
+use kafka_protocol::records::{BatchDecodeInfo, RecordBatchDecoder, TimestampType};
+use shoal_ports::{Envelope, Record};
 
 use super::compression::decompress;
 
@@ -18,7 +18,11 @@ use super::compression::decompress;
 const PREFIX_BYTES: usize = 12;
 const MAGIC_AT: usize = 16;
 const LAST_OFFSET_DELTA_AT: usize = 23;
+const MAX_TIMESTAMP_AT: usize = 35;
 const HEADER_BYTES: usize = 61;
+
+/// The records and headers that one fetch takes of one batch. Each needs far more memory than its bytes.
+const ITEMS_MAX: usize = 1 << 17;
 
 /// A transaction that was aborted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,15 +34,19 @@ pub(super) struct AbortedTransaction {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct CommittedRecords {
     pub(super) records: Vec<Record>,
-    /// The offset behind the last batch that was read.
+    /// One for each record, without topic and partition.
+    pub(super) envelopes: Vec<Envelope>,
+    /// Where to read on.
     pub(super) next: u64,
+    /// The leader epoch of the last batch that was read.
+    pub(super) epoch: Option<i32>,
     /// What could not be read, as a sentence. It is skipped, so that it stops nothing.
     pub(super) lost: Option<String>,
 }
 
 /// Reads from offset `from`, until the records take `budget` bytes. A last batch may be cut short.
 ///
-/// Tombstones, which have no value, are no records.
+/// A tombstone is a record with an empty payload.
 pub(super) fn read(
     mut bytes: Bytes,
     from: u64,
@@ -61,17 +69,21 @@ pub(super) fn read(
             aborting.remove(&header.producer_id);
         }
         let is_hidden = header.control || header.transactional && aborting.contains(&header.producer_id);
-        if !is_hidden && last >= committed.next {
-            match records(&batch, &header, budget) {
-                // A fetch starts with the whole batch that holds its offset.
-                Ok(records) => committed.records.extend(records.into_iter().filter(|it| it.offset >= committed.next)),
+        if last < committed.next {
+            continue;
+        }
+        committed.epoch = Some(header.partition_leader_epoch);
+        if !is_hidden {
+            match add_records(&batch, &header, last, &mut committed, budget) {
+                Ok(true) => {}
+                Ok(false) => break,
                 Err(why) => {
-                    committed.lost = Some(format!("offsets {} to {last} cannot be read: {why}", header.min_offset));
+                    committed.lost = Some(format!("offsets {} to {last} cannot be read: {why}", committed.next));
                 }
             }
         }
         // Compaction may have removed a batch's last records, or all. Its header still spans them.
-        committed.next = committed.next.max(last + 1);
+        committed.next = last + 1;
     }
     Ok(committed)
 }
@@ -92,22 +104,55 @@ fn header(batch: &Bytes) -> io::Result<(BatchDecodeInfo, u64)> {
     Ok((header, last.and_then(|last| u64::try_from(last).ok()).ok_or_else(malformed)?))
 }
 
-fn records(batch: &Bytes, header: &BatchDecodeInfo, budget: &mut usize) -> io::Result<Vec<Record>> {
-    let mut records = Vec::new();
+/// Returns whether it has come to the end of the batch.
+fn add_records(
+    batch: &Bytes,
+    header: &BatchDecodeInfo,
+    last: u64,
+    to: &mut CommittedRecords,
+    budget: &mut usize,
+) -> io::Result<bool> {
     if header.record_count == 0 {
-        return Ok(records);
+        return Ok(true);
     }
-    let mut plain = decompress(batch.slice(HEADER_BYTES..), header.compression)?;
-    *budget = budget.saturating_sub(plain.len() + header.record_count as usize * size_of::<Record>());
+    let (mut plain, mut items) = (decompress(batch.slice(HEADER_BYTES..), header.compression)?, 0);
+    *budget = budget.saturating_sub(plain.len());
     for _ in 0..header.record_count {
+        if items >= ITEMS_MAX {
+            return Ok(false);
+        }
         let mut record = sized(&mut plain)?.ok_or_else(malformed)?;
-        let (_attributes, _timestamp_delta) = (record.try_get_u8()?, varint(&mut record)?);
-        let offset = header.min_offset.checked_add(varint(&mut record)?);
-        let offset = offset.and_then(|offset| u64::try_from(offset).ok()).ok_or_else(malformed)?;
-        let (_key, value) = (sized(&mut record)?, sized(&mut record)?);
-        records.extend(value.map(|payload| Record { offset, payload }));
+        let (_attributes, time_delta) = (record.try_get_u8()?, varint(&mut record)?);
+        let offset = header.min_offset.checked_add(varint(&mut record)?).and_then(|it| u64::try_from(it).ok());
+        let offset = offset.filter(|offset| *offset <= last).ok_or_else(malformed)?;
+        // A fetch starts with the whole batch that holds its offset.
+        if offset < to.next {
+            continue;
+        }
+        let time_ms = match header.timestamp_type {
+            TimestampType::Creation => header.min_timestamp.saturating_add(time_delta),
+            TimestampType::LogAppend => (&batch[MAX_TIMESTAMP_AT..]).get_i64(),
+        };
+        let (key, value, mut envelope) = (sized(&mut record)?, sized(&mut record)?, Envelope::default());
+        (envelope.key, envelope.is_tombstone, envelope.headers) = (key, value.is_none(), headers(&mut record)?);
+        envelope.time_us = time_ms.checked_mul(1000).filter(|_| time_ms >= 0);
+        items += 1 + envelope.headers.len();
+        *budget = budget.saturating_sub(size_of::<(Record, Envelope)>() + size_of_val(envelope.headers.as_slice()));
+        to.records.push(Record { offset, payload: value.unwrap_or_default() });
+        to.envelopes.push(envelope);
+        to.next = offset + 1;
     }
-    Ok(records)
+    Ok(true)
+}
+
+fn headers(record: &mut Bytes) -> io::Result<Vec<(String, Option<Bytes>)>> {
+    let count = usize::try_from(varint(record)?).ok().filter(|count| *count <= ITEMS_MAX).ok_or_else(malformed)?;
+    let mut headers = Vec::with_capacity(count);
+    for _ in 0..count {
+        let name = sized(record)?.ok_or_else(malformed)?;
+        headers.push((String::from_utf8_lossy(&name).into_owned(), sized(record)?));
+    }
+    Ok(headers)
 }
 
 /// Bytes behind their length; `None` for the length -1.

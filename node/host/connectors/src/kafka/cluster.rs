@@ -1,10 +1,12 @@
-//! The leaders of a topic's partitions, and idle connections to them.
+//! The leaders of the partitions of some topics, and idle connections to them.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use kafka_protocol::messages::fetch_request::FetchTopic;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::messages::{MetadataRequest, TopicName};
+use kafka_protocol::messages::{MetadataRequest, MetadataResponse, TopicName};
 use shoal_ports::Direction;
 use shoal_remote::Dialer;
 use shoal_types::{Error, Result};
@@ -19,21 +21,48 @@ const METADATA_AGE_MAX: Duration = Duration::from_secs(10);
 const PARTITIONS_MAX: usize = 2048;
 
 pub(super) struct Cluster {
-    pub(super) topic: TopicName,
-    /// The URL of each partition's leader, by the partition's number.
-    pub(super) leaders: Vec<String>,
+    pub(super) topics: Vec<Arc<Topic>>,
     /// The broker from the statement. Its credential also goes to the brokers that it names.
-    bootstrap: Connection,
+    pub(super) bootstrap: Connection,
     direction: Direction,
     asked_at: Instant,
     idle: BTreeMap<String, Connection>,
 }
 
+#[derive(Default)]
+pub(super) struct Topic {
+    pub(super) name: TopicName,
+    /// Tells it from an earlier topic of its name. 0 before Kafka 2.8.
+    pub(super) id: u128,
+    /// Its name and id, as a fetch has them.
+    pub(super) in_fetch: FetchTopic,
+    /// By the partition's number.
+    pub(super) leaders: Vec<Leader>,
+}
+
+pub(super) struct Leader {
+    pub(super) url: String,
+    /// Rises with each election. -1 before Kafka 2.1.
+    pub(super) epoch: i32,
+}
+
+impl Topic {
+    pub(super) fn about(&self, partition: usize) -> String {
+        format!("partition {partition} of the topic '{}'", self.name.0)
+    }
+}
+
 impl Cluster {
-    pub(super) async fn connect(dialer: &Dialer, brokers: &Brokers, topic: &str, direction: Direction) -> Result<Self> {
+    pub(super) async fn connect(
+        dialer: &Dialer,
+        brokers: &Brokers,
+        topics: &[String],
+        direction: Direction,
+    ) -> Result<Self> {
         let bootstrap = brokers.connect_any(dialer, Connection::open).await?;
-        let (topic, asked_at) = (TopicName(topic.to_owned().into()), Instant::now());
-        let mut cluster = Self { topic, leaders: Vec::new(), bootstrap, direction, asked_at, idle: BTreeMap::new() };
+        let unknown = |name: &String| Arc::new(Topic { name: TopicName(name.clone().into()), ..Topic::default() });
+        let topics = topics.iter().map(unknown).collect();
+        let mut cluster = Self { topics, bootstrap, direction, asked_at: Instant::now(), idle: BTreeMap::new() };
         cluster.ask_for_leaders().await?;
         Ok(cluster)
     }
@@ -43,7 +72,7 @@ impl Cluster {
         if self.asked_at.elapsed() < METADATA_AGE_MAX { Ok(()) } else { self.ask_for_leaders().await }
     }
 
-    /// The connection to a leader. Give it back with [`Cluster::keep`].
+    /// The connection to a broker. Give it back with [`Cluster::keep`].
     pub(super) fn take(&mut self, url: &str) -> impl Future<Output = Result<Connection>> + Send + use<> {
         let idle = self.idle.remove(url);
         let broker = Broker { url: url.to_owned(), ..self.bootstrap.broker.clone() };
@@ -59,36 +88,54 @@ impl Cluster {
         self.idle.insert(connection.broker.url.clone(), connection);
     }
 
-    async fn ask_for_leaders(&mut self) -> Result<()> {
-        let request = MetadataRequest::default()
-            .with_topics(Some(vec![MetadataRequestTopic::default().with_name(Some(self.topic.clone()))]))
-            .with_allow_auto_topic_creation(self.direction == Direction::Out);
-        let answer = self.bootstrap.ask(&request, 4..=8).await?;
-        let (bootstrap, about) = (&self.bootstrap, format!("the topic '{}'", self.topic.0));
-        let lacks = |what: &str| bootstrap.broker.error(format_args!("knows no {what} of {about}"), "");
-        let topic = answer.topics.first().ok_or_else(|| lacks("partitions"))?;
-        bootstrap.check(topic.error_code, &about)?;
-        if topic.partitions.len() > PARTITIONS_MAX {
-            return Err(Error::invalid(format!("{about} has more than {PARTITIONS_MAX} partitions"), ""));
+    /// The URL of an advertised broker, if this peer may dial it.
+    pub(super) fn url_of(&self, host: &str, port: i32) -> Result<String> {
+        let is_ipv6 = host.contains(':') && !host.starts_with('[');
+        let url = if is_ipv6 { format!("kafka://[{host}]:{port}") } else { format!("kafka://{host}:{port}") };
+        let broker = &self.bootstrap.broker;
+        match broker.dialer.check(&url) {
+            Ok(()) => Ok(url),
+            Err(error) => Err(broker.error(format_args!("advertises another address, and {error}"), &error.hint())),
         }
-        let by_number: BTreeMap<_, _> = topic.partitions.iter().map(|it| (it.partition_index, it.leader_id)).collect();
-        let leader = |number: usize| {
-            let id = by_number.get(&(number as i32));
-            let broker = answer.brokers.iter().find(|broker| Some(&broker.node_id) == id);
-            let broker = broker.ok_or_else(|| lacks(&format!("leader for partition {number}")))?;
-            let url = match broker.host.as_str() {
-                host if host.contains(':') && !host.starts_with('[') => format!("kafka://[{host}]:{}", broker.port),
-                host => format!("kafka://{host}:{}", broker.port),
-            };
-            bootstrap.broker.dialer.check(&url).map_err(|error| {
-                bootstrap.broker.error(format_args!("advertises another address, and {error}"), &error.hint())
-            })?;
-            Ok(url)
-        };
-        // A broker that lags may know fewer partitions than before, and there are never none.
-        let count = topic.partitions.len().max(self.leaders.len()).max(1);
-        self.leaders = (0..count).map(leader).collect::<Result<_>>()?;
+    }
+
+    /// Fails if a topic has been created anew since the last call.
+    pub(super) async fn ask_for_leaders(&mut self) -> Result<()> {
+        let names = self.topics.iter().map(|it| MetadataRequestTopic::default().with_name(Some(it.name.clone())));
+        let request = MetadataRequest::default()
+            .with_topics(Some(names.collect()))
+            .with_allow_auto_topic_creation(self.direction == Direction::Out);
+        let answer = self.bootstrap.ask(&request, 4..=10).await?;
+        if answer.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>() > PARTITIONS_MAX {
+            let what = format!("the option 'topic' names more than {PARTITIONS_MAX} partitions");
+            return Err(Error::invalid(what, "use fewer or smaller topics"));
+        }
+        self.topics = self.topics.iter().map(|known| self.renew(known, &answer)).collect::<Result<_>>()?;
         self.asked_at = Instant::now();
         Ok(())
+    }
+
+    fn renew(&self, known: &Topic, answer: &MetadataResponse) -> Result<Arc<Topic>> {
+        let (bootstrap, about) = (&self.bootstrap, format!("the topic '{}'", known.name.0));
+        let lacks = |what: &str| bootstrap.broker.error(format_args!("knows no {what} of {about}"), "");
+        let topic = answer.topics.iter().find(|it| it.name.as_ref() == Some(&known.name));
+        let topic = topic.ok_or_else(|| lacks("partitions"))?;
+        bootstrap.check(topic.error_code, &about)?;
+        if known.id != 0 && known.id != topic.topic_id.as_u128() {
+            return Err(bootstrap.broker.error(format_args!("has created {about} anew"), ""));
+        }
+        let by_number: BTreeMap<_, _> = topic.partitions.iter().map(|it| (it.partition_index, it)).collect();
+        let leader = |number: usize| {
+            let found = by_number.get(&(number as i32)).and_then(|partition| {
+                Some((answer.brokers.iter().find(|it| it.node_id == partition.leader_id)?, partition.leader_epoch))
+            });
+            let (broker, epoch) = found.ok_or_else(|| lacks(&format!("leader for partition {number}")))?;
+            Ok(Leader { url: self.url_of(&broker.host, broker.port)?, epoch })
+        };
+        // A broker that lags may know fewer partitions than before, and there are never none.
+        let count = topic.partitions.len().max(known.leaders.len()).max(1);
+        let leaders = (0..count).map(leader).collect::<Result<_>>()?;
+        let in_fetch = FetchTopic::default().with_topic(known.name.clone()).with_topic_id(topic.topic_id);
+        Ok(Arc::new(Topic { name: known.name.clone(), id: topic.topic_id.as_u128(), in_fetch, leaders }))
     }
 }

@@ -20,7 +20,7 @@ const ANSWER_BYTES_MAX: u32 = 100 << 20;
 /// The library pairs requests with their answers only if a broker's side is compiled too.
 pub(super) trait Request: Encodable + HeaderVersion + Sync {
     const KEY: ApiKey;
-    type Response: Decodable + HeaderVersion;
+    type Response: Decodable + HeaderVersion + Send;
 }
 
 macro_rules! request {
@@ -32,10 +32,15 @@ macro_rules! request {
     };
 }
 
+request!(AddPartitionsToTxn, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse);
 request!(ApiVersions, ApiVersionsRequest, ApiVersionsResponse);
+request!(EndTxn, EndTxnRequest, EndTxnResponse);
 request!(Fetch, FetchRequest, FetchResponse);
+request!(FindCoordinator, FindCoordinatorRequest, FindCoordinatorResponse);
+request!(InitProducerId, InitProducerIdRequest, InitProducerIdResponse);
 request!(ListOffsets, ListOffsetsRequest, ListOffsetsResponse);
 request!(Metadata, MetadataRequest, MetadataResponse);
+request!(OffsetForLeaderEpoch, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse);
 request!(Produce, ProduceRequest, ProduceResponse);
 request!(SaslAuthenticate, SaslAuthenticateRequest, SaslAuthenticateResponse);
 request!(SaslHandshake, SaslHandshakeRequest, SaslHandshakeResponse);
@@ -70,19 +75,45 @@ impl Connection {
         self.exchange(request, version).await
     }
 
+    /// Whether the broker has a request in this version, or in a later one.
+    pub(super) fn speaks(&self, request: ApiKey, version: i16) -> bool {
+        self.versions.get(&(request as i16)).is_some_and(|theirs| *theirs.end() >= version)
+    }
+
     /// Turns the error code in an answer about something into an error.
     pub(super) fn check(&self, code: i16, about: &str) -> Result<()> {
+        self.check_with(code, None, about)
+    }
+
+    /// Like [`Connection::check`], with the broker's own words.
+    pub(super) fn check_with(&self, code: i16, words: Option<&str>, about: &str) -> Result<()> {
+        ResponseError::try_from_code(code).map_or(Ok(()), |error| Err(self.explain(error, words, about)))
+    }
+
+    pub(super) fn explain(&self, error: ResponseError, words: Option<&str>, about: &str) -> Error {
         use ResponseError as E;
-        let Some(error) = E::try_from_code(code) else { return Ok(()) };
+        let words = words.filter(|it| !it.is_empty()).map(|it| format!(": {}", it.trim_end_matches('.')));
+        let what = format!("{error} for {about}{}", words.unwrap_or_default());
         let hint = match error {
             E::TopicAuthorizationFailed | E::ClusterAuthorizationFailed | E::SaslAuthenticationFailed => {
-                return Err(self.broker.refuses_login(format_args!("{error} for {about}")));
+                return self.broker.refuses_login(what);
             }
-            E::UnknownTopicOrPartition => "create the topic, or check its name",
+            E::UnknownTopicOrPartition | E::UnknownTopicId => "create the topic, or check its name",
             E::MessageTooLarge | E::RecordListTooLarge => "raise max.message.bytes of the topic",
+            E::NotEnoughReplicas | E::NotEnoughReplicasAfterAppend | E::ConcurrentTransactions => {
+                "check that each partition has as many replicas in sync as min.insync.replicas asks for"
+            }
+            E::InvalidRecord => "a compacted topic needs a sink with a key that is never NULL",
+            E::TransactionalIdAuthorizationFailed => {
+                "allow the transactional ids that begin with 'shoal-', or create the sink with transactional = false"
+            }
+            E::CoordinatorNotAvailable => {
+                "fewer than three brokers need a lower transaction.state.log.replication.factor; \
+                 or create the sink with transactional = false"
+            }
             _ => "",
         };
-        Err(self.broker.error(format_args!("answers {error} for {about}"), hint))
+        self.broker.error(format_args!("answers {what}"), hint)
     }
 
     async fn exchange<R: Request>(&mut self, request: &R, version: i16) -> Result<R::Response> {

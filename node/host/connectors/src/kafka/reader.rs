@@ -1,225 +1,194 @@
-//! Fetches from the leaders of a topic, with at most one request under way to each.
+//! Fetches from the leaders of some topics, with at most one request under way to each.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures::future::{BoxFuture, FutureExt};
-use kafka_protocol::ResponseError;
-use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use kafka_protocol::messages::fetch_response::PartitionData;
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::{BrokerId, FetchRequest, ListOffsetsRequest, TopicName};
-use shoal_ports::{FetchedRecords, Offsets, PartitionRecords, RecordReader};
+use shoal_ports::{Fetch, FetchedRecords, Offsets, PartitionRecords, RecordReader};
 use shoal_types::{Error, Result};
 use tokio::task::JoinSet;
 
-use super::batches::{self, AbortedTransaction};
-use super::cluster::Cluster;
+use super::cluster::{Cluster, Topic};
 use super::connection::Connection;
-use crate::brokers::{FETCH_BYTES, FETCH_WAIT};
-
-const READ_COMMITTED: i8 = 1;
-
-/// The timestamps that stand for the ends of a partition.
-const EARLIEST: i64 = -2;
-const LATEST: i64 = -1;
-
-/// The least that is asked of one partition.
-const PARTITION_BYTES_MIN: usize = 64 << 10;
-
-/// Reading one answer stops when its records take this many bytes. The rest is fetched again.
-const PLAIN_BYTES_MAX: usize = 2 * FETCH_BYTES;
+use super::cursor::Cursor;
+use super::fetch::{PartitionFetch, fetch_from, is_by_id};
+use crate::options::Start;
 
 /// A partition whose leader is silent for this long may have records, and so does not count as idle.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 
+/// The notes: a topic's id, how many of the stored offsets belong to that id, and a partition's leader epoch.
+const ID: &str = "id";
+const PARTITIONS: &str = "partitions";
+const EPOCH: &str = "epoch";
+
 pub(super) struct KafkaReader {
     cluster: Cluster,
-    /// By the partition's number.
+    /// The offsets and notes with which it was opened.
+    from: Offsets,
     partitions: Vec<Partition>,
     /// A leader that waits for records does not hold up one that has some.
-    fetches: JoinSet<Result<FetchAnswer>>,
+    fetches: JoinSet<Result<(Connection, Vec<PartitionFetch>)>>,
     /// The leaders that a request is under way to.
     asked: BTreeSet<String>,
     rounds: usize,
 }
 
 struct Partition {
-    next: u64,
-    behind: u64,
+    /// Its number, behind `TOPIC/` if there are several topics.
+    name: String,
+    /// The place of its topic in the cluster.
+    topic: usize,
+    /// What the next fetch tells of it.
+    state: PartitionFetch,
     /// Since when a request for it is under way.
     asked_at: Option<Instant>,
-}
-
-struct FetchAnswer {
-    connection: Connection,
-    partitions: Vec<(usize, PartitionRecords)>,
+    /// The last round in which it has moved.
+    served_in: usize,
 }
 
 impl KafkaReader {
-    pub(super) async fn open(cluster: Cluster, from: Offsets, starts_at_latest: bool) -> Result<Self> {
-        let (partitions, fetches, asked) = Default::default();
-        let mut reader = Self { cluster, partitions, fetches, asked, rounds: 0 };
+    pub(super) async fn open(cluster: Cluster, from: Offsets, start: Start) -> Result<Self> {
         // A partition that is added later is read from its start, whatever the option says.
-        reader.add_partitions(&from, if from.is_empty() && starts_at_latest { LATEST } else { EARLIEST }).await?;
+        let start = if from.is_empty() { start } else { Start::Earliest };
+        let (partitions, fetches, asked) = Default::default();
+        let mut reader = Self { cluster, from, partitions, fetches, asked, rounds: 0 };
+        reader.add_partitions(start).await?;
         Ok(reader)
     }
 
-    async fn add_partitions(&mut self, from: &Offsets, start: i64) -> Result<()> {
-        for number in self.partitions.len()..self.cluster.leaders.len() {
-            let next = match from.get(&number.to_string()) {
-                Some(next) => *next,
-                None => {
-                    let leader = self.cluster.leaders[number].clone();
-                    let mut connection = self.cluster.take(&leader).await?;
-                    let offset = offset_at(&mut connection, &self.cluster.topic, number, start).await?;
+    async fn add_partitions(&mut self, start: Start) -> Result<()> {
+        let has_several = self.cluster.topics.len() > 1;
+        for (place, topic) in self.cluster.topics.clone().into_iter().enumerate() {
+            for number in self.partitions.iter().filter(|it| it.topic == place).count()..topic.leaders.len() {
+                let name = if has_several { format!("{}/{number}", topic.name.0) } else { number.to_string() };
+                let is_counted = self.noted(PARTITIONS, &topic.name).is_none_or(|count| count > number as u64);
+                let stored = self.from.get(&name).copied().filter(|_| is_counted);
+                let cursor = Cursor::new(topic.clone(), number, stored.unwrap_or(0), self.noted(EPOCH, &name));
+                let mut state = PartitionFetch::new(self.partitions.len(), cursor);
+                if stored.is_none() || self.is_created_anew(&topic) {
+                    let mut connection = self.cluster.take(&state.cursor.leader().url).await?;
+                    state.cursor.seek(&mut connection, start).await?;
                     self.cluster.keep(connection);
-                    offset
+                    state.lost = stored.map(|next| {
+                        format!(
+                            "the topic was deleted and created anew: the old one was read up to offset {next}, \
+                             and the new one is read from offset {}",
+                            state.cursor.next
+                        )
+                    });
                 }
-            };
-            self.partitions.push(Partition { next, behind: 1, asked_at: None });
+                self.partitions.push(Partition { name, topic: place, state, asked_at: None, served_in: 0 });
+            }
         }
         Ok(())
     }
 
-    async fn fetch_some(&mut self) -> Result<FetchedRecords> {
+    async fn fetch_some(&mut self) -> Result<Fetch> {
         self.cluster.refresh().await?;
-        self.add_partitions(&Offsets::new(), EARLIEST).await?;
-        self.ask_idle_leaders();
-        let mut fetched: FetchedRecords = (self.partitions.iter().enumerate())
-            .map(|(number, partition)| {
-                let is_silent = partition.asked_at.is_some_and(|since| since.elapsed() > SILENCE_MAX);
-                unchanged(number, partition.next, partition.behind.max(is_silent.into()))
-            })
-            .collect();
-        let mut done = self.fetches.join_next().await;
-        while let Some(answer) = done {
-            let FetchAnswer { connection, partitions } =
-                answer.map_err(|_| Error::bug("a fetch from Kafka panicked"))??;
-            self.asked.remove(&connection.broker.url);
-            self.cluster.keep(connection);
-            for (number, found) in partitions {
-                self.partitions[number] = Partition { next: found.next, behind: found.behind, asked_at: None };
-                fetched[number] = found;
-            }
-            done = self.fetches.try_join_next();
+        self.add_partitions(Start::Earliest).await?;
+        if self.partitions.iter().all(|it| it.state.lost.is_none()) {
+            self.ask_idle_leaders();
+            self.take_answers().await?;
         }
-        Ok(fetched)
+        let mut fetch = Fetch::default();
+        fetch.notes = self.notes();
+        for Partition { name, state, asked_at, .. } in &mut self.partitions {
+            let is_silent = asked_at.is_some_and(|since| since.elapsed() > SILENCE_MAX);
+            fetch.envelopes.extend(std::mem::take(&mut state.envelopes));
+            fetch.partitions.push(PartitionRecords {
+                partition: name.clone(),
+                records: std::mem::take(&mut state.records),
+                next: state.cursor.next,
+                behind: state.behind.max(is_silent.into()),
+                lost: state.lost.take(),
+            });
+        }
+        Ok(fetch)
     }
 
     fn ask_idle_leaders(&mut self) {
-        let mut wanted = BTreeMap::<String, Vec<(usize, u64)>>::new();
-        for (number, (partition, leader)) in self.partitions.iter_mut().zip(&self.cluster.leaders).enumerate() {
-            if partition.asked_at.is_none() && !self.asked.contains(leader) {
+        let mut wanted = BTreeMap::<String, Vec<PartitionFetch>>::new();
+        for (place, partition) in self.partitions.iter_mut().enumerate() {
+            let mut cursor = partition.state.cursor.clone();
+            cursor.topic = self.cluster.topics[partition.topic].clone();
+            let leader = cursor.leader().url.clone();
+            if partition.asked_at.is_none() && !self.asked.contains(&leader) {
                 partition.asked_at = Some(Instant::now());
-                wanted.entry(leader.clone()).or_default().push((number, partition.next));
+                wanted.entry(leader).or_default().push(PartitionFetch::new(place, cursor));
             }
         }
         self.rounds = self.rounds.wrapping_add(1);
-        for (leader, mut offsets) in wanted {
-            // Rotates the partitions, because a broker fills its response in request order.
-            let first = self.rounds % offsets.len();
-            offsets.rotate_left(first);
-            let (connection, topic) = (self.cluster.take(&leader), self.cluster.topic.clone());
-            self.fetches.spawn(async move { fetch_from(connection.await?, topic, offsets).await });
+        for (leader, mut partitions) in wanted {
+            // A broker fills its answer in the order of the request, so those that have waited longest go first.
+            partitions.sort_by_key(|it| self.partitions[it.place].served_in);
+            let connection = self.cluster.take(&leader);
+            self.fetches.spawn(async move {
+                let mut connection = connection.await?;
+                fetch_from(&mut connection, &mut partitions).await?;
+                Ok((connection, partitions))
+            });
             self.asked.insert(leader);
         }
+    }
+
+    /// Waits for one answer, and takes all that have come.
+    async fn take_answers(&mut self) -> Result<()> {
+        let (mut done, mut may_be_of_new_topic) = (self.fetches.join_next().await, false);
+        while let Some(answer) = done {
+            let (connection, partitions) = answer.map_err(|_| Error::bug("a fetch from Kafka panicked"))??;
+            let is_by_name = !is_by_id(&connection, &partitions);
+            self.asked.remove(&connection.broker.url);
+            self.cluster.keep(connection);
+            for state in partitions {
+                let partition = &mut self.partitions[state.place];
+                if state.cursor.next != partition.state.cursor.next {
+                    may_be_of_new_topic |= is_by_name && state.cursor.topic.id != 0;
+                    partition.served_in = self.rounds;
+                }
+                (partition.state, partition.asked_at) = (state, None);
+            }
+            done = self.fetches.try_join_next();
+        }
+        if may_be_of_new_topic { self.cluster.ask_for_leaders().await } else { Ok(()) }
+    }
+
+    fn notes(&self) -> Offsets {
+        let epoch = |it: &Partition| Some((note(EPOCH, &it.name), it.state.cursor.note()?));
+        let mut notes: Offsets = self.partitions.iter().filter_map(epoch).collect();
+        for (place, topic) in self.cluster.topics.iter().enumerate() {
+            let Some(id) = short_id(topic) else { continue };
+            let before = self.noted(PARTITIONS, &topic.name).filter(|_| !self.is_created_anew(topic));
+            let count = self.partitions.iter().filter(|it| it.topic == place).count() as u64;
+            notes.insert(note(ID, &topic.name), id);
+            notes.insert(note(PARTITIONS, &topic.name), count.max(before.unwrap_or(0)));
+        }
+        notes
+    }
+
+    fn noted(&self, kind: &str, of: &str) -> Option<u64> {
+        self.from.get(&note(kind, of)).copied()
+    }
+
+    fn is_created_anew(&self, topic: &Topic) -> bool {
+        self.noted(ID, &topic.name).zip(short_id(topic)).is_some_and(|(before, now)| before != now)
     }
 }
 
 impl RecordReader for KafkaReader {
     fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>> {
+        async { Ok(self.fetch_some().await?.partitions) }.boxed()
+    }
+
+    fn fetch_whole(&mut self) -> BoxFuture<'_, Result<Fetch>> {
         self.fetch_some().boxed()
     }
 }
 
-fn unchanged(number: usize, next: u64, behind: u64) -> PartitionRecords {
-    PartitionRecords { partition: number.to_string(), next, behind, ..PartitionRecords::default() }
+fn note(kind: &str, of: &str) -> String {
+    format!("{}{kind} {of}", Fetch::NOTE)
 }
 
-fn about(topic: &TopicName, number: usize) -> String {
-    format!("partition {number} of the topic '{}'", topic.0)
-}
-
-async fn fetch_from(mut connection: Connection, topic: TopicName, offsets: Vec<(usize, u64)>) -> Result<FetchAnswer> {
-    let share = (FETCH_BYTES / offsets.len()).max(PARTITION_BYTES_MIN) as i32;
-    let wanted = offsets.iter().map(|(number, next)| {
-        let partition = FetchPartition::default().with_partition(*number as i32);
-        partition.with_fetch_offset(next.cast_signed()).with_partition_max_bytes(share)
-    });
-    let request = FetchRequest::default()
-        .with_max_wait_ms(FETCH_WAIT.as_millis() as i32)
-        .with_min_bytes(1)
-        .with_max_bytes(FETCH_BYTES as i32)
-        .with_isolation_level(READ_COMMITTED)
-        .with_topics(vec![FetchTopic::default().with_topic(topic.clone()).with_partitions(wanted.collect())]);
-    let answer = connection.ask(&request, 4..=11).await?;
-    connection.check(answer.error_code, "a fetch")?;
-    let sent = answer.responses.into_iter().flat_map(|topic| topic.partitions);
-    let mut sent: BTreeMap<_, _> = sent.map(|data| (data.partition_index, data)).collect();
-    let (mut partitions, mut budget) = (Vec::new(), PLAIN_BYTES_MAX);
-    for (number, next) in offsets {
-        let found = match sent.remove(&(number as i32)) {
-            // A broker that throttles sends nothing.
-            None => unchanged(number, next, 1),
-            Some(data) if data.error_code == ResponseError::OffsetOutOfRange.code() => {
-                start_again(&mut connection, &topic, number, next).await?
-            }
-            Some(data) => {
-                connection.check(data.error_code, &about(&topic, number))?;
-                committed(data, number, next, &mut budget).map_err(|why| {
-                    connection.broker.error(format_args!("sends {} wrongly: {why}", about(&topic, number)), "")
-                })?
-            }
-        };
-        partitions.push((number, found));
-    }
-    Ok(FetchAnswer { connection, partitions })
-}
-
-fn committed(data: PartitionData, number: usize, from: u64, budget: &mut usize) -> std::io::Result<PartitionRecords> {
-    let aborted = data.aborted_transactions.iter().flatten();
-    let aborted =
-        aborted.map(|it| AbortedTransaction { first_offset: it.first_offset, producer: it.producer_id.0 }).collect();
-    let batches::CommittedRecords { records, next, lost } =
-        batches::read(data.records.unwrap_or_default(), from, aborted, budget)?;
-    // Records of an open transaction count too: they may yet be committed.
-    let behind = u64::try_from(data.high_watermark).unwrap_or(0).saturating_sub(next);
-    Ok(PartitionRecords { records, lost, ..unchanged(number, next, behind) })
-}
-
-/// Goes to the start of a partition that does not have the offset `next`, and says what that means.
-async fn start_again(
-    connection: &mut Connection,
-    topic: &TopicName,
-    number: usize,
-    next: u64,
-) -> Result<PartitionRecords> {
-    let earliest = offset_at(connection, topic, number, EARLIEST).await?;
-    let lost = if next < earliest {
-        format!("the broker has deleted offsets {next} to {} before they were read", earliest - 1)
-    } else {
-        let latest = offset_at(connection, topic, number, LATEST).await?;
-        if next <= latest {
-            return Ok(unchanged(number, next, 1));
-        }
-        format!(
-            "the partition ends at offset {latest} and was read up to {next}: it was truncated or created anew, \
-             and is read again from offset {earliest}"
-        )
-    };
-    Ok(PartitionRecords { lost: Some(lost), ..unchanged(number, earliest, 1) })
-}
-
-async fn offset_at(connection: &mut Connection, topic: &TopicName, number: usize, timestamp: i64) -> Result<u64> {
-    let partition = ListOffsetsPartition::default().with_partition_index(number as i32).with_timestamp(timestamp);
-    let request = ListOffsetsRequest::default()
-        .with_replica_id(BrokerId(-1))
-        .with_isolation_level(READ_COMMITTED)
-        .with_topics(vec![ListOffsetsTopic::default().with_name(topic.clone()).with_partitions(vec![partition])]);
-    let answer = connection.ask(&request, 2..=3).await?;
-    let found = answer.topics.first().and_then(|topic| topic.partitions.first());
-    connection.check(found.map_or(0, |found| found.error_code), &about(topic, number))?;
-    let offset = found.and_then(|found| u64::try_from(found.offset).ok());
-    offset.ok_or_else(|| connection.broker.error(format_args!("tells no offset of {}", about(topic, number)), ""))
+fn short_id(topic: &Topic) -> Option<u64> {
+    (topic.id != 0).then_some((topic.id ^ (topic.id >> 63)) as u64)
 }

@@ -49,7 +49,7 @@ pub(super) async fn authenticate(connection: &mut Connection) -> Result<()> {
 async fn say(connection: &mut Connection, message: String) -> Result<String> {
     let request = SaslAuthenticateRequest::default().with_auth_bytes(Bytes::from(message));
     let answer = connection.ask(&request, 0..=1).await?;
-    connection.check(answer.error_code, "the login")?;
+    connection.check_with(answer.error_code, answer.error_message.as_deref(), "the login")?;
     Ok(String::from_utf8_lossy(&answer.auth_bytes).into_owned())
 }
 

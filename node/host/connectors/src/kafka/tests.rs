@@ -1,4 +1,4 @@
-//! What no broker on loopback does: transactions, compaction and SCRAM.
+//! Record batches of every shape, and the known answers of SCRAM and of the partitioner.
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::records::{Compression, Record, RecordBatchEncoder, RecordEncodeOptions, TimestampType};
@@ -46,12 +46,15 @@ fn log(batches: &[&[Record]], compression: Compression) -> Bytes {
     bytes.freeze()
 }
 
-/// The offsets of the records that are shown, and where to read on.
+/// The offsets of the records that have a value, and where to read on.
 fn read(log: &Bytes, from: u64, aborted: &[(i64, i64)], mut budget: usize) -> (Vec<u64>, u64) {
     let aborted =
         aborted.iter().map(|&(producer, first_offset)| AbortedTransaction { producer, first_offset }).collect();
-    let CommittedRecords { records, next, lost } = batches::read(log.clone(), from, aborted, &mut budget).unwrap();
-    assert_eq!(lost, None);
+    let CommittedRecords { mut records, envelopes, next, lost, .. } =
+        batches::read(log.clone(), from, aborted, &mut budget).unwrap();
+    assert_eq!((lost, envelopes.len()), (None, records.len()));
+    let mut envelopes = envelopes.iter();
+    records.retain(|_| !envelopes.next().unwrap().is_tombstone);
     assert!(records.iter().all(|record| record.payload == record.offset.to_string()));
     (records.iter().map(|record| record.offset).collect(), next)
 }

@@ -1,92 +1,117 @@
-//! Produces rows as JSON, each with its id in a header.
+//! Produces rows as JSON, with one batch of a partition under way at a time.
+//!
+//! It outlasts a failure: it connects anew, and goes on with what is not confirmed.
 
-use std::collections::BTreeMap;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::collections::{BTreeMap, VecDeque};
 
-use bytes::{Bytes, BytesMut};
-use futures::future::{BoxFuture, FutureExt, try_join_all};
+use bytes::Bytes;
+use futures::future::{BoxFuture, FutureExt, join_all};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::ProduceRequest;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::{ProduceRequest, TopicName};
-use kafka_protocol::protocol::StrBytes;
-use kafka_protocol::records::{
-    Compression, NO_PARTITION_LEADER_EPOCH, NO_PRODUCER_EPOCH, NO_PRODUCER_ID, NO_SEQUENCE, Record, RecordBatchEncoder,
-    RecordEncodeOptions, TimestampType,
-};
-use shoal_ports::RowWriter;
+use shoal_ports::{Direction, RowWriter};
+use shoal_remote::Dialer;
 use shoal_types::{Error, Result};
 
-use super::cluster::Cluster;
+use super::Kafka;
+use super::cluster::{Cluster, Topic};
 use super::connection::Connection;
+use super::outbox::Outbox;
+use super::producer::{Producer, ends_producer};
 use crate::brokers::ANSWER_TIME_MAX;
-use crate::rows::{self, Row};
-
-const ID_HEADER: &str = "shoal-id";
-
-/// The longest batch before compression. Brokers take 1 MiB by default.
-const BATCH_BYTES_MAX: usize = 900 << 10;
 
 /// Every replica that is in sync must have a batch.
 const ACKS_ALL: i16 = -1;
 
+/// A request takes no further batch once it is so long.
+const REQUEST_BYTES: usize = 1 << 20;
+
 pub(super) struct KafkaWriter {
-    pub(super) cluster: Cluster,
-    pub(super) id: String,
-    pub(super) key: Option<String>,
-    pub(super) compression: Compression,
+    sink: Kafka,
+    dialer: Dialer,
+    cluster: Cluster,
+    producer: Producer,
+    /// By the partition's number.
+    outboxes: BTreeMap<usize, Outbox>,
+    /// Whether the outboxes hold the rest of a delivery that has failed.
+    is_interrupted: bool,
+    /// Whether what was confirmed is gone with its topic.
+    has_lost_topic: bool,
 }
 
+/// A batch that a leader has refused: the error code, and what the user is told.
+type Refusal = (i16, Error);
+
 impl KafkaWriter {
+    pub(super) async fn open(sink: Kafka, dialer: Dialer) -> Result<Self> {
+        let mut cluster = Cluster::connect(&dialer, &sink.brokers, &sink.topics, Direction::Out).await?;
+        let producer =
+            Producer::register(&mut cluster, sink.is_transactional.then(|| format!("shoal-{}", sink.id))).await?;
+        let outboxes = BTreeMap::new();
+        Ok(Self { sink, dialer, cluster, producer, outboxes, is_interrupted: false, has_lost_topic: false })
+    }
+
     async fn produce(&mut self, stream: Bytes) -> Result<()> {
-        self.cluster.refresh().await?;
-        let mut by_partition = BTreeMap::<usize, Vec<Row>>::new();
-        for row in rows::decode(&stream, self.key.as_deref())? {
-            let hash = row.key.as_ref().map_or(row.append as usize, |key| (murmur2(key) & 0x7fff_ffff) as usize);
-            by_partition.entry(hash % self.cluster.leaders.len()).or_default().push(row);
-        }
-        let mut by_leader = BTreeMap::<String, Vec<(usize, Bytes)>>::new();
-        for (number, rows) in &by_partition {
-            let batches = by_leader.entry(self.cluster.leaders[*number].clone()).or_default();
-            for rows in rows::cut(rows, BATCH_BYTES_MAX) {
-                batches.push((*number, self.encode(rows)?));
+        if self.is_interrupted {
+            self.reconnect().await?;
+        } else {
+            self.cluster.refresh().await?;
+            for row in self.sink.layout.decode(&stream)? {
+                let hash = row.key.as_ref().map_or(row.append as usize, |key| (murmur2(key) & 0x7fff_ffff) as usize);
+                self.outboxes.entry(hash % self.cluster.topics[0].leaders.len()).or_default().rows.push_back(row);
             }
+            self.is_interrupted = true;
         }
-        let mut sends = Vec::new();
-        for (leader, batches) in by_leader {
-            let (connection, topic) = (self.cluster.take(&leader), self.cluster.topic.clone());
-            sends.push(async move { send_all(connection.await?, topic, batches).await });
-        }
-        for connection in try_join_all(sends).await? {
-            self.cluster.keep(connection);
-        }
+        let waiting = self.outboxes.iter().filter(|(_, it)| !it.rows.is_empty()).map(|(number, _)| *number as i32);
+        self.producer.begin(&mut self.cluster, waiting.collect()).await?;
+        let sent = self.send_to_leaders().await;
+        // Also after a failure: a transaction that stayed open would hold up consumers, and then be aborted.
+        sent.and(self.producer.commit(&mut self.cluster).await)?;
+        self.is_interrupted = false;
         Ok(())
     }
 
-    fn encode(&self, rows: &[Row]) -> Result<Bytes> {
-        let timestamp = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64;
-        let records: Vec<Record> = (0..)
-            .zip(rows)
-            .map(|(at, row): (i32, _)| Record {
-                transactional: false,
-                control: false,
-                delete_horizon: false,
-                partition_leader_epoch: NO_PARTITION_LEADER_EPOCH,
-                producer_id: NO_PRODUCER_ID,
-                producer_epoch: NO_PRODUCER_EPOCH,
-                timestamp_type: TimestampType::Creation,
-                offset: at.into(),
-                // The encoder keeps records in one batch only if their sequences rise with their offsets.
-                sequence: NO_SEQUENCE + at,
-                timestamp,
-                key: row.key.clone(),
-                value: Some(row.json.clone()),
-                headers: [(StrBytes::from(ID_HEADER), Some(Bytes::from(row.id(&self.id))))].into(),
-            })
-            .collect();
-        let mut batch = BytesMut::new();
-        let options = RecordEncodeOptions { version: 2, compression: self.compression };
-        RecordBatchEncoder::encode(&mut batch, &records, &options)
-            .map_err(|error| Error::bug(format!("encoding records for Kafka: {error}")))?;
-        Ok(batch.freeze())
+    async fn reconnect(&mut self) -> Result<()> {
+        let cluster = Cluster::connect(&self.dialer, &self.sink.brokers, &self.sink.topics, Direction::Out).await?;
+        let (before, now) = (&self.cluster.topics[0], &cluster.topics[0]);
+        if now.id != before.id || now.leaders.len() < before.leaders.len() {
+            self.has_lost_topic = true;
+            return Err(cluster
+                .bootstrap
+                .broker
+                .error(format_args!("has created the topic '{}' anew", now.name.0), ""));
+        }
+        self.cluster = cluster;
+        if self.producer.is_expired && self.producer.transactional_id.is_none() {
+            self.producer = Producer::register(&mut self.cluster, None).await?;
+            self.outboxes.values_mut().for_each(|outbox| outbox.sequence = 0);
+        }
+        self.producer.commit(&mut self.cluster).await
+    }
+
+    /// A leader or a partition that fails stops no other.
+    async fn send_to_leaders(&mut self) -> Result<()> {
+        let topic = self.cluster.topics[0].clone();
+        let mut by_leader = BTreeMap::<&str, VecDeque<(usize, &mut Outbox)>>::new();
+        for (number, outbox) in &mut self.outboxes {
+            if !outbox.rows.is_empty() {
+                by_leader.entry(&topic.leaders[*number].url).or_default().push_back((*number, outbox));
+            }
+        }
+        let mut sends = Vec::new();
+        for (leader, outboxes) in by_leader {
+            let (connection, sink, producer, topic) = (self.cluster.take(leader), &self.sink, &self.producer, &topic);
+            sends.push(async move { send_all(connection.await?, sink, producer, topic, outboxes).await });
+        }
+        let mut outcome = Ok(());
+        for sent in join_all(sends).await {
+            outcome = outcome.and(sent.and_then(|(connection, refusals)| {
+                self.cluster.keep(connection);
+                self.producer.is_expired |= refusals.iter().any(|(code, _)| ends_producer(*code));
+                refusals.into_iter().next().map_or(Ok(()), |(_, error)| Err(error))
+            }));
+        }
+        outcome
     }
 }
 
@@ -94,38 +119,66 @@ impl RowWriter for KafkaWriter {
     fn deliver(&mut self, rows: Bytes) -> BoxFuture<'_, Result<()>> {
         self.produce(rows).boxed()
     }
+
+    fn unconfirmed_rows(&self) -> Option<usize> {
+        let is_fenced = self.producer.is_expired && self.producer.transactional_id.is_some();
+        let can_go_on = self.is_interrupted && !is_fenced && !self.has_lost_topic;
+        can_go_on.then(|| self.outboxes.values().map(|outbox| outbox.rows.len()).sum())
+    }
+
+    fn fences(&self) -> bool {
+        self.producer.transactional_id.is_some()
+    }
 }
 
-/// Sends the batches of each partition in their order. A request holds one of each at most.
+/// Empties each outbox, up to its first batch that is refused.
 async fn send_all(
     mut connection: Connection,
-    topic: TopicName,
-    mut batches: Vec<(usize, Bytes)>,
-) -> Result<Connection> {
-    while !batches.is_empty() {
-        let mut last = None;
-        let (now, later): (Vec<_>, Vec<_>) =
-            batches.into_iter().partition(|(number, _)| last.replace(*number) != Some(*number));
-        batches = later;
-        let data: Vec<_> = (now.into_iter())
-            .map(|(number, batch)| PartitionProduceData::default().with_index(number as i32).with_records(Some(batch)))
-            .collect();
-        let sent = data.len();
+    sink: &Kafka,
+    producer: &Producer,
+    topic: &Topic,
+    mut waiting: VecDeque<(usize, &mut Outbox)>,
+) -> Result<(Connection, Vec<Refusal>)> {
+    use ResponseError as E;
+    let mut refusals = Vec::new();
+    while !waiting.is_empty() {
+        let (mut sent, mut data, mut bytes) = (Vec::new(), Vec::new(), 0);
+        while bytes < REQUEST_BYTES
+            && let Some((number, outbox)) = waiting.pop_front()
+        {
+            let batch = outbox.encode_batch(sink, producer)?;
+            bytes += batch.len();
+            data.push(PartitionProduceData::default().with_index(number as i32).with_records(Some(batch)));
+            sent.push((number, outbox));
+        }
         let request = ProduceRequest::default()
-            .with_transactional_id(None)
+            .with_transactional_id(producer.transactional_id.clone())
             .with_acks(ACKS_ALL)
             .with_timeout_ms(ANSWER_TIME_MAX.as_millis() as i32 / 2)
-            .with_topic_data(vec![TopicProduceData::default().with_name(topic.clone()).with_partition_data(data)]);
-        let answer = connection.ask(&request, 3..=7).await?;
-        let outcomes = answer.responses.first().map_or(&[][..], |topic| topic.partition_responses.as_slice());
-        for outcome in outcomes {
-            connection.check(outcome.error_code, &format!("partition {} of the topic '{}'", outcome.index, topic.0))?;
-        }
-        if outcomes.len() != sent {
-            return Err(connection.broker.error("does not confirm every batch", ""));
+            .with_topic_data(vec![TopicProduceData::default().with_name(topic.name.clone()).with_partition_data(data)]);
+        let answer = connection.ask(&request, 3..=8).await?;
+        for (number, outbox) in sent {
+            let mut outcomes = answer.responses.iter().flat_map(|topic| &topic.partition_responses);
+            let outcome = outcomes.find(|it| it.index == number as i32);
+            let outcome = outcome.ok_or_else(|| connection.broker.error("does not confirm every batch", ""))?;
+            match E::try_from_code(outcome.error_code) {
+                None | Some(E::DuplicateSequenceNumber) => outbox.confirm_batch(),
+                Some(E::MessageTooLarge | E::RecordListTooLarge) if outbox.split_batch() => {}
+                Some(error) => {
+                    let of_record =
+                        outcome.record_errors.first().and_then(|it| it.batch_index_error_message.as_deref());
+                    let about = format!("{}, at {}", topic.about(number), outbox.rows[0].about());
+                    let words = of_record.or(outcome.error_message.as_deref());
+                    refusals.push((outcome.error_code, connection.explain(error, words, &about)));
+                    continue;
+                }
+            }
+            if !outbox.rows.is_empty() {
+                waiting.push_back((number, outbox));
+            }
         }
     }
-    Ok(connection)
+    Ok((connection, refusals))
 }
 
 /// The hash by which Java's clients choose the partition of a key.
