@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ssl
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -16,10 +15,9 @@ class Certificates:
     certificate: Path
     key: Path
 
-    def for_server(self) -> ssl.SSLContext:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(self.certificate, self.key)
-        return context
+    def for_client(self) -> list[str]:
+        """The settings of a credential."""
+        return [f"sslcert=@{self.certificate}", f"sslkey=@{self.key}"]
 
 
 def issue(folder: Path) -> Certificates:

@@ -12,6 +12,7 @@ import pytest
 from certificates import Certificates, issue
 from harness import Peer, Shoal, peers
 from kafka_broker import Kafka, kafka_broker
+from kafka_relay import Relay, kafka_relay
 from streams import Streams
 
 
@@ -47,3 +48,9 @@ def kafka(one_broker: Kafka) -> Kafka:
     one_broker.start()
     one_broker.delete(*(topic for topic in one_broker.topics() if not topic.startswith("__")))
     return one_broker
+
+
+@pytest.fixture
+def relay(kafka: Kafka) -> Iterator[Relay]:
+    with kafka_relay(kafka) as started:
+        yield started

@@ -1,4 +1,4 @@
-"""The mock cluster of librdkafka, which listens on loopback. Its Python package has no bindings for it."""
+"""The mock cluster of librdkafka, for what takes several brokers. Its Python package has no bindings for it."""
 
 from __future__ import annotations
 
@@ -9,18 +9,15 @@ from pathlib import Path
 from typing import Any
 
 import confluent_kafka
-from streams import eventually
+from kafka_broker import CLIENT
 
 LIBRARY = ctypes.CDLL(str(next(Path(confluent_kafka.__file__).parent.parent.glob("confluent_kafka.libs/librdkafka*"))))
 LIBRARY.rd_kafka_new.restype = LIBRARY.rd_kafka_mock_cluster_new.restype = ctypes.c_void_p
 LIBRARY.rd_kafka_conf_new.restype = ctypes.c_void_p
 LIBRARY.rd_kafka_mock_cluster_bootstraps.restype = ctypes.c_char_p
 
-#: Clients keep quiet, and send no metrics.
-QUIET = {"log_level": 0, "enable.metrics.push": False}
 
-
-class Kafka:
+class MockCluster:
     def __init__(self, cluster: ctypes.c_void_p) -> None:
         self.cluster = cluster
         #: By the broker's id, less one.
@@ -35,9 +32,6 @@ class Kafka:
         encoded = [arg.encode() if isinstance(arg, str) else arg for arg in args]
         assert getattr(LIBRARY, f"rd_kafka_mock_{function}")(self.cluster, *encoded) == 0
 
-    def advertise(self, broker: int, port: int) -> None:
-        LIBRARY.rd_kafka_mock_broker_set_host_port(self.cluster, broker, b"127.0.0.1", port)
-
     def create(self, topic: str, partitions: int) -> None:
         """Creates a topic whose partitions have their leaders by turns."""
         self.control("topic_create", topic, partitions, len(self.addresses))
@@ -47,7 +41,7 @@ class Kafka:
     def produce(self, topic: str, partition: int, values: list[bytes], compression: str = "none") -> None:
         if compression not in self.producers:
             settings = {"bootstrap.servers": ",".join(self.addresses), "compression.type": compression}
-            self.producers[compression] = confluent_kafka.Producer(QUIET | settings)
+            self.producers[compression] = confluent_kafka.Producer(CLIENT | settings)
         failures: list[Any] = []
         for value in values:
             self.producers[compression].produce(
@@ -55,28 +49,13 @@ class Kafka:
             )
         assert self.producers[compression].flush(60) == 0 and not any(failures)
 
-    def consume(self, topic: str, partitions: int, count: int) -> list[Any]:
-        """Waits for so many messages, from the start of a topic."""
-        settings = {"bootstrap.servers": ",".join(self.addresses), "group.id": "tests", "enable.auto.commit": False}
-        consumer = confluent_kafka.Consumer(QUIET | settings | {"check.crcs": True})
-        consumer.assign([confluent_kafka.TopicPartition(topic, it, 0) for it in range(partitions)])
-        messages: list[Any] = []
-
-        def poll() -> int:
-            messages.extend(consumer.consume(10_000, 0.2))
-            return len(messages)
-
-        eventually(poll, count)
-        consumer.close()
-        return messages
-
 
 @contextmanager
-def kafka_cluster(brokers: int) -> Iterator[Kafka]:
+def mock_cluster(brokers: int) -> Iterator[MockCluster]:
     settings = ctypes.c_void_p(LIBRARY.rd_kafka_conf_new())
     LIBRARY.rd_kafka_conf_set(settings, b"log_level", b"0", None, ctypes.c_size_t(0))
     client = ctypes.c_void_p(LIBRARY.rd_kafka_new(0, settings, None, ctypes.c_size_t(0)))
-    kafka = Kafka(ctypes.c_void_p(LIBRARY.rd_kafka_mock_cluster_new(client, brokers)))
+    kafka = MockCluster(ctypes.c_void_p(LIBRARY.rd_kafka_mock_cluster_new(client, brokers)))
     try:
         yield kafka
     finally:

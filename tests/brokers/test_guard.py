@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from harness import Shoal, free_port, is_settled, peer, peers, wait
 from harness.hook import web_hook
-from kafka_mock import Kafka
+from kafka_broker import Kafka
 from streams import Streams, numbers
 
 
@@ -20,10 +20,13 @@ def test_wrong_options_are_refused_by_name(mesh: Streams, kafka: Kafka) -> None:
         (source, f"{topic}, password = 'hunter2'", "shoal credentials add"),
         (source, f"{topic}, start = 'first'", "earliest, latest"),
         (source, f"{topic}, format = 'avro'", "json, csv"),
-        (source, f"connector = 'kafka', brokers = '{kafka.addresses[0]}'", "needs the option 'topic'"),
-        (source, f"connector = 'kafka', brokers = 'me:hunter2@{kafka.addresses[0]}', topic = 't'", "a secret"),
+        (source, f"connector = 'kafka', brokers = '{kafka.address}'", "needs the option 'topic'"),
+        (source, f"connector = 'kafka', brokers = 'me:hunter2@{kafka.address}', topic = 't'", "a secret"),
         (source, "connector = 'files', path = '@/in/*.csv'", "pattern"),
         (sink, f"{topic}, key = 'm'", "no column 'm'"),
+        (source, kafka.options("a,,b"), "commas between them"),
+        (sink, kafka.options("a, b"), "one name for a sink"),
+        (sink, f"{topic}, transactional = true", "no option 'transactional'"),
         (sink, "connector = 'mqtt'", "kafka, nats, http, delta"),
         (sink, "connector = 'delta', table = '@/d', interval = 'often'", "5 seconds"),
     ]:
@@ -34,7 +37,8 @@ def test_wrong_options_are_refused_by_name(mesh: Streams, kafka: Kafka) -> None:
 
 def test_only_allowed_addresses_are_dialled(tmp_path: Path, kafka: Kafka) -> None:
     kafka.create("t", 2)
-    first, second, third = kafka.addresses
+    # The first advertises the second.
+    first, second, third = f"127.0.0.1:{kafka.ports['relayed']}", kafka.address_of("relayed"), kafka.address
     with (
         web_hook() as allowed,
         web_hook() as other,

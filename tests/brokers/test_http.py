@@ -33,3 +33,39 @@ def test_a_redirect_is_followed_without_the_token_of_the_first_server(mesh: Stre
         mesh.append("@/t", [{"n": 1}, {"n": 2}])
         eventually(lambda: [body for _, _, body in second.requests], [b'{"n":1}', b'{"n":2}'])
         assert [it.requests[0][1]["Authorization"] for it in (first, second)] == ["Bearer open-sesame", None]
+
+
+def test_only_what_is_refused_is_repeated_and_the_hook_is_quoted(mesh: Streams) -> None:
+    with web_hook() as hook:
+        hook.statuses, hook.complaint = [413, 200, *[422] * 1000], b'{"detail": "n must be even"}'
+        mesh.create("SOURCE", "@/t", "(n BIGINT)")
+        mesh.append("@/t", [{"n": 2}, {"n": 4}, {"n": 5}])
+        mesh.create("SINK", "@/out", f"FROM '@/t' WITH (connector = 'http', url = '{hook.url}/hook')")
+        mesh.fails_with("@/out", "n must be even")
+        hook.statuses = []
+        eventually(lambda: mesh.state("@/out")["behind_rows"], 0)
+        whole, half, *rest = [[row["n"] for row in json.loads(body)] for _, _, body in hook.requests]
+        assert (whole, half, rest) == ([2, 4, 5], [2, 4], [[5]] * len(rest))
+        assert len({headers["Idempotency-Key"] for _, headers, _ in hook.requests}) == 3
+
+
+def test_a_hook_that_asks_for_a_pause_or_is_slow_is_told(mesh: Streams) -> None:
+    with web_hook() as busy, web_hook() as slow:
+        busy.statuses, busy.headers, slow.delay_seconds = [429], {"Retry-After": "500"}, 3
+        mesh.create("SOURCE", "@/t", "(n BIGINT)")
+        mesh.append("@/t", [{"n": 1}])
+        mesh.create("SINK", "@/busy", f"FROM '@/t' WITH (connector = 'http', url = '{busy.url}')")
+        mesh.create("SINK", "@/slow", f"FROM '@/t' WITH (connector = 'http', url = '{slow.url}', timeout = '1 s')")
+        mesh.fails_with("@/busy", "429")
+        mesh.fails_with("@/slow", "no answer in 1 s")
+        assert len(busy.requests) == 1
+
+
+def test_changes_say_whether_they_delete(mesh: Streams) -> None:
+    with web_hook() as hook:
+        mesh.create("SOURCE", "@/t", "(n BIGINT PRIMARY KEY, f DOUBLE)")
+        mesh.create("SINK", "@/out", f"FROM '@/t' WITH (connector = 'http', url = '{hook.url}', body = 'object')")
+        changes = [{"_deleted": False, "n": 1, "f": "NaN"}, {"_deleted": True, "n": 1, "f": None}]
+        for change in changes:
+            mesh.append("@/t", [change])
+        eventually(lambda: [json.loads(body) for _, _, body in hook.requests], changes)

@@ -1,27 +1,35 @@
-"""Kafka as a source and as a sink. Aborted transactions are in the tests of the crate: the mock lists none."""
+"""Kafka as a source."""
 
 from __future__ import annotations
 
-import ctypes
 import json
-from typing import Any
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
-from certificates import Certificates
-from confluent_kafka import murmur2
-from kafka_door import PASSWORD, USER, door
-from kafka_mock import Kafka, kafka_cluster
+from certificates import Certificates, issue
+from confluent_kafka import Producer, TopicPartition
+from confluent_kafka.admin import NewPartitions
+from kafka_broker import PASSWORD, USER, Kafka
+from kafka_mock import MockCluster, mock_cluster
+from kafka_relay import Relay
 from streams import Streams, eventually, numbers
 
 
-def test_every_compression_is_read_past_bad_records_and_a_moving_leader(mesh: Streams, kafka: Kafka) -> None:
+@pytest.fixture
+def cluster() -> Iterator[MockCluster]:
+    with mock_cluster(brokers=3) as started:
+        yield started
+
+
+def test_every_compression_is_read_past_bad_records(mesh: Streams, kafka: Kafka) -> None:
     kafka.create("t", 5)
     for partition, compression in enumerate(["none", "gzip", "snappy", "lz4", "zstd"]):
         kafka.produce("t", partition, numbers(range(partition * 100, partition * 100 + 100)), compression)
     kafka.produce("t", 2, [b"no json", b'{"n": "seven"}', b'{\n  "n": 500\n}'])
     mesh.create("SOURCE", "@/t", f"(n BIGINT) WITH ({kafka.options('t')})")
     mesh.holds("@/t", range(501))
-    kafka.control("partition_set_leader", "t", 0, 3)
     kafka.produce("t", 0, numbers([501]))
     mesh.holds("@/t", range(502))
     errors = mesh.rows("SELECT origin, record, reason FROM '@/t.errors' ORDER BY origin")
@@ -33,22 +41,108 @@ def test_every_compression_is_read_past_bad_records_and_a_moving_leader(mesh: St
     assert mesh.state("@/t")["position"] == {"0": 101, "1": 100, "2": 103, "3": 100, "4": 100}
 
 
-def test_a_broker_that_is_away_is_named_and_what_it_forgot_is_told(mesh: Streams, kafka: Kafka) -> None:
-    kafka.create("t", 1)
-    kafka.produce("t", 0, numbers(range(3)))
-    # The source knows only a broker that leads nothing, so the producer can go on without it.
-    mesh.create(
-        "SOURCE", "@/t", f"(n BIGINT) WITH (connector = 'kafka', brokers = '{kafka.addresses[2]}', topic = 't')"
-    )
+def test_a_leader_that_moves_is_followed(mesh: Streams, cluster: MockCluster) -> None:
+    cluster.create("t", 2)
+    cluster.produce("t", 0, numbers(range(3)))
+    mesh.create("SOURCE", "@/t", f"(n BIGINT) WITH ({cluster.options('t')})")
     mesh.holds("@/t", range(3))
-    kafka.control("broker_set_down", 3)
-    kafka.control("partition_set_leader", "t", 0, 2)
-    mesh.fails_with("@/t", f"kafka://{kafka.addresses[2]} cannot be reached")
-    eventually(lambda: kafka.addresses[2] in mesh.run("status"), True)
-    kafka.produce("t", 0, numbers(range(3, 7)))
-    kafka.produce("t", 0, numbers(range(7, 9)))
-    kafka.control("partition_delete_records", "t", 0, ctypes.c_int64(7))
-    kafka.control("broker_set_up", 3)
+    cluster.control("partition_set_leader", "t", 0, 3)
+    cluster.produce("t", 0, numbers([3]))
+    mesh.holds("@/t", range(4))
+    assert mesh.rows("FROM '@/t.errors'") == []
+
+
+def test_aborted_records_and_tombstones_are_no_rows(mesh: Streams, kafka: Kafka) -> None:
+    kafka.create("t")
+    producer = Producer(kafka.client | {"transactional.id": "tests"})
+    producer.init_transactions()
+    for n, value in enumerate(numbers(range(4))):
+        producer.begin_transaction()
+        producer.produce("t", value)
+        producer.flush()
+        (producer.abort_transaction if n % 2 else producer.commit_transaction)()
+    kafka.produce("t", 0, [None, *numbers([4])], key=b"k")
+    mesh.create("SOURCE", "@/t", f"(n BIGINT) WITH ({kafka.options('t')})")
+    mesh.holds("@/t", [0, 2, 4])
+    assert mesh.rows("FROM '@/t.errors'") == []
+
+
+def test_a_batch_of_more_records_than_a_fetch_takes_arrives_once(mesh: Streams, kafka: Kafka) -> None:
+    kafka.create("t")
+    producer = Producer(kafka.client | {"linger.ms": 60_000})
+    producer.list_topics("t")
+    for value in numbers(range(2000)):
+        producer.produce("t", value, headers=[("h", None)] * 100)
+    producer.flush()
+    mesh.create("SOURCE", "@/t", f"(n BIGINT) WITH ({kafka.options('t')})")
+    mesh.holds("@/t", range(2000))
+
+
+def test_several_topics_start_at_a_time(mesh: Streams, kafka: Kafka) -> None:
+    noon_ms = 1_735_732_800_000
+    kafka.create("a", 2)
+    kafka.create("b")
+    for n, (topic, partition, ms) in enumerate([("a", 0, -1), ("a", 0, 0), ("a", 1, -5), ("b", 0, 7)]):
+        kafka.produce(topic, partition, numbers([n]), timestamp=noon_ms + ms)
+    mesh.create("SOURCE", "@/t", f"(n BIGINT) WITH ({kafka.options('b, a')}, start = '2025-01-01 13:00:00+01:00')")
+    mesh.holds("@/t", [1, 3])
+    kafka.produce("a", 1, numbers([4]))
+    mesh.holds("@/t", [1, 3, 4])
+    assert mesh.state("@/t")["position"] == {"a/0": 2, "a/1": 2, "b/0": 1}
+
+
+def test_a_topic_that_is_created_anew_is_read_from_its_start(mesh: Streams, kafka: Kafka, relay: Relay) -> None:
+    kafka.create("t", 2)
+    kafka.produce("t", 0, [*numbers([0]), b"old"])
+    kafka.produce("t", 1, numbers([1]))
+    mesh.create("SOURCE", "@/t", f"(n BIGINT) WITH ({kafka.options('t', 'relayed')})")
+    mesh.holds("@/t", range(2))
+    with relay.cut():
+        kafka.delete("t")
+        kafka.create("t")
+        kafka.produce("t", 0, [b"new", *numbers(range(2, 7))])
+    mesh.holds("@/t", range(7))
+    # The offset of the old topic's second partition does not count for the new one's.
+    with relay.cut():
+        kafka.admin.create_partitions([NewPartitions("t", 2)])["t"].result()
+        eventually(lambda: kafka.topics()["t"], 2)
+        kafka.producers.clear()
+        kafka.produce("t", 1, numbers([7, 8]))
+    mesh.holds("@/t", range(9))
+    told = mesh.rows("SELECT coalesce(record, split_part(reason, ':', 1)) FROM '@/t.errors' ORDER BY _append")
+    assert told == [("old",), ("the topic was deleted and created anew",), ("new",)]
+
+
+def test_a_log_that_lost_its_end_is_read_from_there(mesh: Streams, kafka: Kafka, relay: Relay, tmp_path: Path) -> None:
+    kafka.create("t", 2)
+    kafka.produce("t", 0, numbers(range(3)))
+    segment = kafka.folder / "data" / "t-0" / f"{0:020}.log"
+    shutil.copy(segment, tmp_path / "segment")
+    kafka.produce("t", 0, numbers(range(3, 5)))
+    kafka.produce("t", 1, numbers([5]))
+    mesh.create("SOURCE", "@/t", f"(n BIGINT) WITH ({kafka.options('t', 'relayed')})")
+    mesh.holds("@/t", range(6))
+    with relay.cut():
+        kafka.stop()
+        shutil.copy(tmp_path / "segment", segment)
+        kafka.start()
+        kafka.produce("t", 0, numbers(range(6, 12)))
+    mesh.holds("@/t", range(12))
+    [(origin, reason)] = mesh.rows("SELECT origin, reason FROM '@/t.errors'")
+    assert origin == "partition 0" and "has lost offsets 3 to 4" in reason
+
+
+def test_a_broker_that_is_away_is_named_and_what_it_forgot_is_told(mesh: Streams, kafka: Kafka, relay: Relay) -> None:
+    kafka.create("t")
+    kafka.produce("t", 0, numbers(range(3)))
+    mesh.create("SOURCE", "@/t", f"(n BIGINT) WITH ({kafka.options('t', 'relayed')})")
+    mesh.holds("@/t", range(3))
+    with relay.cut():
+        mesh.fails_with("@/t", f"kafka://{kafka.address_of('relayed')} cannot be reached")
+        eventually(lambda: kafka.address_of("relayed") in mesh.run("status"), True)
+        kafka.produce("t", 0, numbers(range(3, 9)))
+        [deleted] = kafka.admin.delete_records([TopicPartition("t", 0, 7)]).values()
+        deleted.result()
     mesh.holds("@/t", [0, 1, 2, 7, 8])
     mesh.shows(
         "SELECT origin, reason FROM '@/t.errors'",
@@ -66,53 +160,43 @@ def test_a_source_starts_at_the_latest_offset_and_reads_csv(mesh: Streams, kafka
     mesh.shows("SELECT n, word FROM '@/t' ORDER BY n", [(2, "a, b"), (3, "c")])
 
 
-def test_a_lagging_partition_holds_the_watermark_back(mesh: Streams, kafka: Kafka) -> None:
+def test_a_lagging_partition_holds_the_watermark_back(mesh: Streams, cluster: MockCluster) -> None:
     def events(minutes: range) -> list[bytes]:
         return [json.dumps({"at": f"2026-01-01T10:{minute:02}:30"}).encode() for minute in minutes]
 
-    kafka.create("t", 2)
-    kafka.produce("t", 0, events(range(31)))
+    cluster.create("t", 2)
+    cluster.produce("t", 0, events(range(31)))
     for minute in range(0, 30, 10):
-        kafka.produce("t", 1, events(range(minute, minute + 10)))
-    kafka.produce("t", 1, events(range(30, 31)))
-    kafka.control("broker_set_rtt", 2, 300)
-    mesh.create("SOURCE", "@/t", f"(at TIMESTAMP, WATERMARK FOR at AS at) WITH ({kafka.options('t')})")
+        cluster.produce("t", 1, events(range(minute, minute + 10)))
+    cluster.produce("t", 1, events(range(30, 31)))
+    cluster.control("broker_set_rtt", 2, 300)
+    mesh.create("SOURCE", "@/t", f"(at TIMESTAMP, WATERMARK FOR at AS at) WITH ({cluster.options('t')})")
     windows = "FROM TUMBLE('@/t', at, INTERVAL '10 minutes') GROUP BY window_end EMIT ON WINDOW CLOSE"
     mesh.create("MATERIALIZED VIEW", "@/v", f"AS SELECT window_end, count(*) AS events {windows}")
     mesh.shows("SELECT events FROM '@/v'", [(20,)] * 3)
     assert mesh.state("@/v")["late_rows"] == 0
 
 
-def test_a_sink_partitions_by_key_as_other_clients_do(mesh: Streams, kafka: Kafka) -> None:
-    kafka.create("out", 4)
-    mesh.create("SOURCE", "@/t", "(n BIGINT, word VARCHAR)")
-    rows: list[dict[str, Any]] = [{"n": n, "word": f"word-{n % 17}" if n else None} for n in range(200)]
-    mesh.append("@/t", rows[:150])
-    mesh.create("SINK", "@/out", f"FROM '@/t' WITH ({kafka.options('out')}, key = 'word')")
-    mesh.append("@/t", rows[150:])
-    messages = kafka.consume("out", 4, 200)
-    assert sorted((json.loads(it.value()) for it in messages), key=lambda row: row["n"]) == rows
-    assert len({dict(it.headers())["shoal-id"] for it in messages}) == 200
-    for message in messages:
-        word = json.loads(message.value())["word"]
-        assert message.key() == (word and word.encode())
-        assert word is None or message.partition() == murmur2(message.key(), 4)
+@pytest.mark.parametrize("mechanism", ["PLAIN", pytest.param("SCRAM-SHA-256", marks=pytest.mark.slow), "SCRAM-SHA-512"])
+def test_login_over_tls_by(mechanism: str, mesh: Streams, kafka: Kafka) -> None:
+    kafka.create("t")
+    kafka.produce("t", 0, numbers(range(3)))
+    add = ["credentials", "add", "--replace", "orders", f"kafka://{kafka.address_of('login')}", f"user={USER}"]
+    mesh.run(*add, f"mechanism={mechanism}", "password=not-this-one")
+    mesh.create("SOURCE", "@/t", f"(n BIGINT) WITH ({kafka.options('t', 'login')})")
+    error = mesh.fails_with("@/t", "refuses access")
+    assert "'orders'" in error and "Authentication failed" in error and "not-this-one" not in error + mesh.peer.log()
+    mesh.run(*add, f"mechanism={mechanism}", f"password={PASSWORD}")
+    mesh.holds("@/t", range(3))
 
 
-@pytest.mark.parametrize("mechanism", [pytest.param("PLAIN", marks=pytest.mark.slow), "SCRAM-SHA-512"])
-def test_login_over_tls_by(mechanism: str, mesh: Streams, certificates: Certificates) -> None:
-    with (
-        kafka_cluster(brokers=1) as kafka,
-        door(int(kafka.addresses[0].split(":")[1]), certificates.for_server()) as port,
-    ):
-        kafka.create("t", 1)
-        kafka.produce("t", 0, numbers(range(3)))
-        kafka.advertise(1, port)
-        add = ["credentials", "add", mesh.bucket, f"kafka://127.0.0.1:{port}", f"user={USER}", f"mechanism={mechanism}"]
-        mesh.run(*add, "password=not-this-one")
-        options = f"connector = 'kafka', brokers = '127.0.0.1:{port}', topic = 't', tls = true"
-        mesh.create("SOURCE", "@/t", f"(n BIGINT) WITH ({options})")
-        error = mesh.fails_with("@/t", "refuses access")
-        assert mesh.bucket in error and "not-this-one" not in error + mesh.peer.log()
-        mesh.run(*add, f"password={PASSWORD}", "--replace")
-        mesh.holds("@/t", range(3))
+def test_a_client_certificate_is_shown(mesh: Streams, kafka: Kafka, certificates: Certificates, tmp_path: Path) -> None:
+    kafka.create("t")
+    kafka.produce("t", 0, numbers(range(3)))
+    mesh.create("SOURCE", "@/t", f"(n BIGINT) WITH ({kafka.options('t', 'certified')})")
+    mesh.fails_with("@/t", "client certificate")
+    add = [mesh.bucket, f"kafka://{kafka.address_of('certified')}", "--replace", *certificates.for_client()]
+    mesh.peer.shoal.run("credentials", "add", *add, f"sslrootcert=@{issue(tmp_path).authority}")
+    mesh.fails_with("@/t", "fails the TLS handshake")
+    mesh.peer.shoal.run("credentials", "add", *add, f"sslrootcert=@{certificates.authority}")
+    mesh.holds("@/t", range(3))

@@ -60,6 +60,36 @@ def test_messages_of_a_filter_are_read_and_a_lost_session_is_told(mesh: Streams,
         mesh.holds("@/t", range(102))
 
 
+def test_a_session_outlasts_a_restart_of_the_broker_and_ends_with_its_source(mesh: Streams, tmp_path: Path) -> None:
+    server, elsewhere = Mosquitto(tmp_path), Mosquitto(tmp_path)
+    settings, saved = ["allow_anonymous true", "persistence true", "autosave_interval 1"], tmp_path / "mosquitto.db"
+    with server.up(*settings):
+        multiple([("heat/roof", *numbers([0]), 0, True)], hostname="127.0.0.1", port=server.port)
+        options = f"connector = 'mqtt', brokers = '127.0.0.1:{server.port}', topic = 'heat/+, wind'"
+        mesh.create("SOURCE", "@/t", f"(n BIGINT) WITH ({options})")
+        mesh.holds("@/t", [0])
+        eventually(lambda: saved.exists() and b"wind" in saved.read_bytes(), True)
+    with elsewhere.up(*settings):
+        elsewhere.publish("wind", numbers([1]))
+        eventually(lambda: numbers([1])[0] in saved.read_bytes(), True)
+    with server.up(*settings):
+        mesh.holds("@/t", range(2))
+        server.publish("heat/roof", numbers([2]))
+        mesh.holds("@/t", range(3))
+        assert mesh.rows("FROM '@/t.errors'") == [] and b"shoal-" in saved.read_bytes()
+        mesh.drop_all()
+        eventually(lambda: b"shoal-" in saved.read_bytes(), False)
+
+
+def test_a_broker_that_grants_no_acknowledgements_is_told(mesh: Streams, tmp_path: Path) -> None:
+    server = Mosquitto(tmp_path)
+    with server.up("allow_anonymous true", "max_qos 0"):
+        server.subscribe(mesh)
+        server.publish("heat/roof", numbers([1]), qos=0)
+        mesh.holds("@/t", [1])
+        assert mesh.rows("SELECT reason LIKE '%only QoS 0%' FROM '@/t.errors'") == [(True,)]
+
+
 @pytest.mark.slow
 def test_the_broker_keeps_what_comes_while_the_peer_is_dead(tmp_path: Path) -> None:
     server, owner = Mosquitto(tmp_path), Shoal(tmp_path, {})

@@ -18,6 +18,9 @@ class Hook:
     requests: list[tuple[str, Message, bytes]] = field(default_factory=list)
     #: The statuses of the next answers. After them comes 204.
     statuses: list[int] = field(default_factory=list)
+    #: The body and further headers of each answer that is an error.
+    complaint: bytes = b""
+    headers: dict[str, str] = field(default_factory=dict)
     #: Where the path `/moved` redirects to.
     moved_to: str = "/hook"
     #: How long each answer takes.
@@ -32,10 +35,13 @@ def web_hook() -> Iterator[Hook]:
         def do_POST(self) -> None:
             hook.requests.append((self.path, self.headers, self.rfile.read(int(self.headers["Content-Length"]))))
             time.sleep(hook.delay_seconds)
-            self.send_response(307 if self.path == "/moved" else hook.statuses.pop(0) if hook.statuses else 204)
-            self.send_header("Location", hook.moved_to)
-            self.send_header("Content-Length", "0")
+            status = 307 if self.path == "/moved" else hook.statuses.pop(0) if hook.statuses else 204
+            body, headers = (hook.complaint, hook.headers) if status >= 400 else (b"", {})
+            self.send_response(status)
+            for header in (headers | {"Location": hook.moved_to, "Content-Length": str(len(body))}).items():
+                self.send_header(*header)
             self.end_headers()
+            self.wfile.write(body)
 
         def log_message(self, *_: object) -> None:
             pass
