@@ -91,6 +91,16 @@ def test_several_topics_start_at_a_time(mesh: Streams, kafka: Kafka) -> None:
     assert mesh.state("@/t")["position"] == {"a/0": 2, "a/1": 2, "b/0": 1}
 
 
+def test_a_record_has_the_time_that_its_topic_chooses(mesh: Streams, kafka: Kafka) -> None:
+    for topic in "CreateTime", "LogAppendTime":
+        kafka.create(topic, 1, {"message.timestamp.type": topic})
+        kafka.produce(topic, 0, numbers([1]), timestamp=1234)
+    columns = "n BIGINT, topic TEXT METADATA, at TIMESTAMP METADATA FROM 'timestamp'"
+    mesh.create("SOURCE", "@/t", f"({columns}) WITH ({kafka.options('CreateTime, LogAppendTime')})")
+    expected = [("CreateTime", 1234), ("LogAppendTime", kafka.messages("LogAppendTime")[0].timestamp()[1])]
+    mesh.shows("SELECT topic, epoch_ms(at) FROM '@/t' ORDER BY topic", expected)
+
+
 def test_a_topic_that_is_created_anew_is_read_from_its_start(mesh: Streams, kafka: Kafka, relay: Relay) -> None:
     kafka.create("t", 2)
     kafka.produce("t", 0, [*numbers([0]), b"old"])

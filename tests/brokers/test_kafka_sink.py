@@ -116,6 +116,23 @@ def test_a_second_writer_of_changes_is_fenced(mesh: Streams, kafka: Kafka) -> No
     assert b"new" in kafka.messages("out", "read_uncommitted")[-1].value()
 
 
+@pytest.mark.slow
+def test_a_broker_that_is_killed_gets_each_row_once(mesh: Streams, kafka: Kafka) -> None:
+    sinks = {"appends": PLAIN, "changes": KEYED}
+    for name, columns in sinks.items():
+        kafka.create(name, 3)
+        mesh.create("SOURCE", f"@/{name}", columns)
+        mesh.create("SINK", f"@/{name}-out", f"FROM '@/{name}' WITH ({kafka.options(name)}, key = 'n')")
+    for start in range(0, 60_000, 10_000):
+        for name in sinks:
+            mesh.append(f"@/{name}", [{"n": n} for n in range(start, start + 10_000)])
+        if start == 30_000:
+            kafka.stop(kill=True)
+    kafka.start()
+    for name in sinks:
+        assert sorted(int(it.key()) for it in kafka.consume(name, 60_000)) == list(range(60_000))
+
+
 VALUES = {
     "BOOLEAN": ["true"],
     "BIGINT": ["-9223372036854775807", "9007199254740993"],

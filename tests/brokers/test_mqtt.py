@@ -81,6 +81,17 @@ def test_a_session_outlasts_a_restart_of_the_broker_and_ends_with_its_source(mes
         eventually(lambda: b"shoal-" in saved.read_bytes(), False)
 
 
+def test_topic_and_user_properties_are_columns(mesh: Streams, tmp_path: Path) -> None:
+    server = Mosquitto(tmp_path)
+    with server.up():
+        publish = f"mosquitto_pub -h 127.0.0.1 -p {server.port} -r -q 1 -t heat/roof -D publish user-property unit K"
+        subprocess.run([*publish.split(), "-m", '{"n": 1}'], check=True)
+        columns = "n BIGINT, topic TEXT METADATA, unit TEXT METADATA FROM 'headers.unit'"
+        options = f"connector = 'mqtt', brokers = '127.0.0.1:{server.port}', topic = 'heat/+'"
+        mesh.create("SOURCE", "@/t", f"({columns}) WITH ({options})")
+        mesh.shows("FROM '@/t'", [(1, "heat/roof", "K")])
+
+
 def test_a_broker_that_grants_no_acknowledgements_is_told(mesh: Streams, tmp_path: Path) -> None:
     server = Mosquitto(tmp_path)
     with server.up("allow_anonymous true", "max_qos 0"):

@@ -96,6 +96,17 @@ def test_several_subjects_start_at_a_time_under_a_limit_on_pulls(mesh: Streams, 
         assert mesh.rows("FROM '@/t.errors'") == []
 
 
+def test_subject_time_and_headers_are_columns(mesh: Streams, tmp_path: Path) -> None:
+    server = Nats(tmp_path)
+    with server.up():
+        server.call(lambda it: it.add_stream(name="IN", subjects=["in.>"]))
+        before = datetime.now(UTC).replace(tzinfo=None)
+        server.call(lambda it: it.publish("in.a", *numbers([1]), headers={"unit": "K"}))
+        columns = "topic TEXT METADATA, unit TEXT METADATA FROM 'headers.unit', at TIMESTAMP METADATA FROM 'timestamp'"
+        mesh.create("SOURCE", "@/t", f"(n BIGINT, {columns}) WITH ({server.options()}, stream = 'IN')")
+        mesh.shows(f"SELECT topic, unit, at BETWEEN '{before}' AND now() FROM '@/t'", [("in.a", "K", True)])
+
+
 def test_a_stream_that_is_created_anew_is_read_from_its_start(mesh: Streams, tmp_path: Path) -> None:
     server, elsewhere = Nats(tmp_path), Nats(tmp_path)
     with server.up():
