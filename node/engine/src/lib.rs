@@ -74,7 +74,9 @@ pub use planner::{lines_above_rows, pipe_through};
 pub use session::{PlainSession, plain_query, plain_session};
 pub use shoal_arrow::answer_reader::{AnswerReader, read_frames};
 pub use shoal_arrow::fingerprint::fingerprint;
-pub use shoal_database::{DatabaseAccess, DatabaseRoute, DatabaseUrl, DatabaseWrite, IfTableExists, seal_password};
+pub use shoal_database::{
+    DatabaseAccess, DatabaseRoute, DatabaseUrl, DatabaseWrite, IfTableExists, PostgresSources, seal_password,
+};
 pub use shoal_exec::programs::{Pipe, PipeMode};
 pub use shoal_sql::{
     Copied, Export, NamedQueries, NamingOutcome, ScriptStatement, TableCopy, TableVersion, TableWrite, is_database_url,

@@ -19,13 +19,13 @@ use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Client, Config, NoTls, Row};
 
 use self::message_limit::MessageLimit;
-pub(crate) use self::tls::SslMode;
+pub(crate) use self::tls::{Socket, SslMode};
 use crate::DatabaseRoute;
 use crate::database_url::Server;
 
 /// The time for one address to take a connection, and for all of a login.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(10);
-const LOGIN_TIMEOUT: Duration = Duration::from_secs(40);
+pub(crate) const LOGIN_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// How long a server that is full or starting is asked again, and the pause between two tries.
 const BUSY_WAIT: Duration = Duration::from_secs(60);
@@ -84,14 +84,7 @@ impl Connection {
 
     async fn log_in(server: &Server, route: &DatabaseRoute) -> Result<Self, Fault> {
         let config = login_config(server, route)?;
-        let weakest = route.ssl_mode.as_deref().map(SslMode::parse).transpose()?;
-        let weakest = weakest.or(route.root_certificates.as_ref().map(|_| SslMode::VerifyFull));
-        let mode = server.ssl_mode.max(weakest).unwrap_or(SslMode::Prefer);
-        let socket = dial(&route.addresses).await.map_err(|error| unreachable(server, error))?;
-        let socket = tls::negotiate(socket, mode, route).await.map_err(|error| {
-            let hint = "check host, port and sslmode; a credential takes a private authority as sslrootcert=@FILE";
-            Error::invalid(format!("cannot agree on TLS with '{}': {error}", server.url), hint)
-        })?;
+        let socket = open_socket(server, route).await?;
         let refusal = Arc::default();
         let (client, traffic) = config.connect_raw(MessageLimit::new(socket, Arc::clone(&refusal)), NoTls).await?;
         let (open, dropped) = oneshot::channel();
@@ -161,7 +154,7 @@ impl From<Error> for Fault {
 }
 
 /// A credential's password goes only with its own user.
-fn login_config(server: &Server, route: &DatabaseRoute) -> Result<Config> {
+pub(crate) fn login_config(server: &Server, route: &DatabaseRoute) -> Result<Config> {
     let Some(user) = server.user.as_ref().or(route.user.as_ref()) else {
         return Err(Error::invalid(format!("there is no credential for '{}'", server.url), server.credential_hint()));
     };
@@ -172,6 +165,18 @@ fn login_config(server: &Server, route: &DatabaseRoute) -> Result<Config> {
         config.password(password);
     }
     Ok(config)
+}
+
+/// Dials the server, and agrees on TLS.
+pub(crate) async fn open_socket(server: &Server, route: &DatabaseRoute) -> Result<Box<dyn Socket>> {
+    let weakest = route.ssl_mode.as_deref().map(SslMode::parse).transpose()?;
+    let weakest = weakest.or(route.root_certificates.as_ref().map(|_| SslMode::VerifyFull));
+    let mode = server.ssl_mode.max(weakest).unwrap_or(SslMode::Prefer);
+    let socket = dial(&route.addresses).await.map_err(|error| unreachable(server, error))?;
+    tls::negotiate(socket, mode, route).await.map_err(|error| {
+        let hint = "check host, port and sslmode; a credential takes a private authority as sslrootcert=@FILE";
+        Error::invalid(format!("cannot agree on TLS with '{}': {error}", server.url), hint)
+    })
 }
 
 async fn dial(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
@@ -197,7 +202,6 @@ fn unreachable(server: &Server, why: impl Display) -> Error {
 }
 
 fn message_of(error: &tokio_postgres::Error) -> String {
-    const CHARS_MAX: usize = 600;
     let message = match (error.as_db_error(), std::error::Error::source(error)) {
         (Some(it), _) => {
             Vec::from_iter([Some(it.message()), it.where_(), it.detail()].into_iter().flatten()).join("; ")
@@ -205,5 +209,11 @@ fn message_of(error: &tokio_postgres::Error) -> String {
         (None, Some(cause)) => format!("{error}: {cause}"),
         (None, None) => error.to_string(),
     };
+    printable(&message)
+}
+
+/// A server's words as one line of bounded length.
+pub(crate) fn printable(message: &str) -> String {
+    const CHARS_MAX: usize = 600;
     message.chars().map(|c| if c.is_control() { ' ' } else { c }).take(CHARS_MAX).collect()
 }

@@ -3,6 +3,7 @@
 //! ```text
 //! read:   DatabaseUrl ─▶ held snapshot ─▶ DatabaseTable ─▶ DatabaseScanExec ─▶ binary COPY of page ranges
 //! write:  DatabaseWrite ─▶ PlannedWrite ─▶ DatabaseWriteExec ─▶ one transaction: rows and receipt
+//! follow: PostgresSources ─▶ a snapshot, then a replication slot ─▶ the records of a source
 //! ```
 //!
 //! [`Databases`] is a peer's state. It reaches servers only through a [`DatabaseAccess`], which has the guard and the
@@ -16,6 +17,7 @@ mod database_url;
 mod databases;
 mod quoting;
 mod read;
+mod replication;
 mod sealed_password;
 mod write;
 
@@ -23,5 +25,6 @@ pub use access::{DatabaseAccess, DatabaseRoute};
 pub use database_url::DatabaseUrl;
 pub use databases::Databases;
 pub use read::{DatabaseScan, DatabaseScanExec, DatabaseTable};
+pub use replication::PostgresSources;
 pub use sealed_password::seal_password;
 pub use write::{DatabaseWrite, DatabaseWriteExec, IfTableExists, PlannedWrite};

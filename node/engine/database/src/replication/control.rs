@@ -1,0 +1,193 @@
+//! The ordinary connection of a source. It reads the catalogue, and manages the publication and the slot.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use shoal_types::{Error, Result};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::spec::SourceSpec;
+use super::table::{CatalogTable, DESCRIBE, SourceTable};
+use super::wire::Wire;
+use crate::DatabaseAccess;
+use crate::connection::{Connection, Fault};
+
+/// How long another session has to end by itself, and how often the server is asked meanwhile.
+const PATIENCE: Duration = Duration::from_secs(3);
+const POLL: Duration = Duration::from_millis(25);
+
+/// A server that does not answer a query of its catalogue within this is given up.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Fixes how values are printed and in which order a table is scanned, whatever the defaults of the user are.
+const SETTINGS: &str = "SELECT set_config(name, value, false) FROM (VALUES ('DateStyle', 'ISO'), ('TimeZone', 'UTC'), \
+    ('IntervalStyle', 'postgres'), ('extra_float_digits', '3'), ('bytea_output', 'hex'), ('row_security', 'off'), \
+    ('synchronize_seqscans', 'off'), ('max_parallel_workers_per_gather', '0'), ('jit', 'off'), \
+    ('statement_timeout', '0'), ('transaction_timeout', '0'), ('idle_in_transaction_session_timeout', '0'), \
+    ('idle_session_timeout', '0'), ('lock_timeout', '10s'), ('wal_sender_timeout', '60s'), \
+    ('tcp_keepalives_idle', '15'), ('default_transaction_isolation', 'read committed')) AS wanted (name, value) \
+    WHERE current_setting(name, true) IS NOT NULL";
+
+const READERS: &str = "FROM pg_stat_activity WHERE application_name = $1 AND usename = session_user";
+
+pub(super) struct Control {
+    pub spec: SourceSpec,
+    pub connection: Connection,
+    access: Arc<dyn DatabaseAccess>,
+}
+
+#[derive(Deserialize)]
+pub(super) struct SlotState {
+    /// `None` if there is no slot, or the server has removed a part of the log that it needs.
+    pub confirmed_lsn: Option<u64>,
+    /// The end of the server's log.
+    pub end_lsn: u64,
+}
+
+impl Control {
+    pub(super) async fn open(spec: SourceSpec, access: Arc<dyn DatabaseAccess>) -> Result<Self> {
+        let connection = Connection::open(&spec.server, &access.route(spec.server.url.clone()).await?).await?;
+        let control = Self { spec, connection, access };
+        if control.holds("current_setting('server_version_num')::int < 140000 OR pg_is_in_recovery()", &[]).await? {
+            let what = format!("'{}' is a standby, or older than PostgreSQL 14", control.spec.server.url);
+            return Err(Error::invalid(what, "a source follows a primary server of version 14 or later"));
+        }
+        control.run(SETTINGS).await.map(|()| control)
+    }
+
+    pub(super) async fn open_wire(&self) -> Result<Wire> {
+        let SourceSpec { server, slot, .. } = &self.spec;
+        let mut wire = Wire::open(server, &self.access.route(server.url.clone()).await?, slot).await?;
+        wire.run(SETTINGS).await.map(|_| wire)
+    }
+
+    /// Refuses a source that could not start.
+    pub(super) async fn verify(&self) -> Result<()> {
+        self.check_wal_level().await?;
+        SourceTable::new(self.read_catalog().await?, &self.spec)?;
+        let is_full = "current_setting('max_replication_slots')::int < (SELECT count(*) + 2 FROM pg_replication_slots)";
+        if self.holds(is_full, &[]).await? {
+            let what = format!("'{}' has fewer than two free replication slots", self.spec.server.url);
+            return Err(Error::invalid(what, "raise max_replication_slots, and restart the server"));
+        }
+        self.open_wire().await.map(drop)
+    }
+
+    pub(super) async fn check_wal_level(&self) -> Result<()> {
+        if self.holds("current_setting('wal_level') = 'logical'", &[]).await? {
+            return Ok(());
+        }
+        let what = format!("'{}' does not log enough for logical replication", self.spec.server.url);
+        Err(Error::invalid(what, "run ALTER SYSTEM SET wal_level = logical, and restart the server"))
+    }
+
+    /// Becomes the source's only reader. A peer that hangs would keep the slot, or a snapshot with its locks.
+    pub(super) async fn take_over(&self) -> Result<()> {
+        if !self.wait_until(&format!("NOT EXISTS (SELECT {READERS})"), &self.spec.slot).await? {
+            self.end_readers().await?;
+        }
+        self.run(&format!("SET application_name = {}", self.spec.slot)).await
+    }
+
+    pub(super) async fn release(&self) -> Result<()> {
+        self.end_readers().await?;
+        self.drop_slot().await?;
+        self.drop_publication().await
+    }
+
+    /// Describes the table, and publishes it if need be.
+    pub(super) async fn published_table(&self) -> Result<SourceTable> {
+        let catalog = self.read_catalog().await?;
+        if catalog.publication.is_some() && !catalog.is_safe_to_publish() {
+            self.drop_publication().await?;
+        }
+        let table = SourceTable::new(catalog, &self.spec)?;
+        if table.is_published() {
+            return Ok(table);
+        }
+        self.drop_publication().await?;
+        self.run(&format!("CREATE PUBLICATION {} FOR TABLE ONLY {}", self.spec.slot, table.catalog.name)).await?;
+        SourceTable::new(self.read_catalog().await?, &self.spec)
+    }
+
+    pub(super) async fn slot_state(&self) -> Result<SlotState> {
+        let query = "SELECT json_build_object('end_lsn', pg_current_wal_flush_lsn() - '0/0', 'confirmed_lsn', \
+            (SELECT confirmed_flush_lsn - '0/0' FROM pg_replication_slots \
+            WHERE slot_name = $1 AND database = current_database() AND wal_status <> 'lost'))::text";
+        self.ask(query, &[&self.spec.slot]).await?.ok_or_else(|| Error::bug("a query without FROM has no row"))
+    }
+
+    /// Waits for all transactions that have written and are still open.
+    pub(super) async fn create_slot(&self) -> Result<()> {
+        self.drop_slot().await?;
+        let create = format!("pg_create_logical_replication_slot('{}', 'pgoutput')", self.spec.slot);
+        self.run(&format!("SET LOCAL lock_timeout = 0; SELECT {create}")).await
+    }
+
+    /// The server takes a moment to notice that a connection is closed.
+    pub(super) async fn wait_for_free_slot(&self) -> Result<()> {
+        let is_free = "NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1 AND active)";
+        self.wait_until(is_free, &self.spec.slot).await.map(drop)
+    }
+
+    /// Whether a condition with one parameter comes true within a few seconds.
+    pub(super) async fn wait_until(&self, condition: &str, value: &str) -> Result<bool> {
+        let deadline = Instant::now() + PATIENCE;
+        while !self.holds(condition, &[value]).await? {
+            if Instant::now() >= deadline {
+                return Ok(false);
+            }
+            sleep(POLL).await;
+        }
+        Ok(true)
+    }
+
+    pub(super) fn explain(&self, fault: impl Into<Fault>) -> Error {
+        self.connection.explain(fault.into())
+    }
+
+    async fn read_catalog(&self) -> Result<CatalogTable> {
+        let SourceSpec { server, table, publication, .. } = &self.spec;
+        self.ask(DESCRIBE, &[table, publication]).await?.ok_or_else(|| {
+            let hint = "spell it as PostgreSQL does, such as sales.\"Orders\"; if it is gone for good, drop its source";
+            Error::invalid(format!("'{}' has no table {table}", server.url), hint)
+        })
+    }
+
+    async fn end_readers(&self) -> Result<()> {
+        let end = format!("(SELECT count(pg_terminate_backend(pid, 5000)) {READERS}) > 0");
+        self.holds(&end, &[&self.spec.slot]).await.map(drop)
+    }
+
+    async fn drop_slot(&self) -> Result<()> {
+        self.wait_for_free_slot().await?;
+        let slots = format!("pg_replication_slots WHERE slot_name = '{}'", self.spec.slot);
+        self.run(&format!("SELECT pg_drop_replication_slot(slot_name) FROM {slots}")).await
+    }
+
+    async fn drop_publication(&self) -> Result<()> {
+        if !self.spec.owns_publication() {
+            return Ok(());
+        }
+        self.run(&format!("DROP PUBLICATION IF EXISTS {}", self.spec.slot)).await
+    }
+
+    async fn holds(&self, condition: &str, values: &[&str]) -> Result<bool> {
+        Ok(self.ask(&format!("SELECT ({condition})::text"), values).await? == Some(true))
+    }
+
+    /// Runs a query whose one value is JSON.
+    async fn ask<T: DeserializeOwned>(&self, query: &str, values: &[&str]) -> Result<Option<T>> {
+        let failed = |what: String| Error::invalid(format!("'{}' {what}", self.spec.server.url), "");
+        let rows = timeout(ANSWER_TIMEOUT, self.connection.rows(query, values)).await;
+        let rows = rows.map_err(|_| failed("does not answer".into()))?.map_err(|fault| self.explain(fault))?;
+        let json = rows.first().map(|row| row.try_get(0)).transpose().map_err(|error| self.explain(error))?;
+        json.map(serde_json::from_str).transpose().map_err(|error| failed(format!("has another catalogue: {error}")))
+    }
+
+    async fn run(&self, statements: &str) -> Result<()> {
+        self.connection.run(statements).await.map_err(|fault| self.explain(fault))
+    }
+}

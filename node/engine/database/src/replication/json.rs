@@ -1,0 +1,133 @@
+//! Writes PostgreSQL's texts of values as the JSON that a source takes. Numbers stay texts, and so stay exact.
+
+use bytes::Bytes;
+
+use super::spec::DeclaredColumn;
+use super::table::CatalogColumn;
+
+/// How the values of one column are written.
+pub(super) struct JsonField {
+    name: String,
+    is_list: bool,
+    /// `char(n)` loses its padding, as in a query.
+    is_padded: bool,
+}
+
+/// A change as a JSON object that is still open.
+pub(super) struct JsonRow(Vec<u8>);
+
+impl JsonField {
+    /// `None` if the declared type is of another kind than the stored one.
+    pub(super) fn new(declared: &DeclaredColumn, stored: &CatalogColumn) -> Option<Self> {
+        let is_list = stored.is_array && declared.sql_type.ends_with("[]");
+        let element = if is_list { declared.sql_type.trim_end_matches("[]") } else { &declared.sql_type };
+        let word = if element.ends_with("[]") { "LIST" } else { element.split([' ', '(']).next()? };
+        let output = if stored.is_array == is_list { stored.output.as_str() } else { "array_out" };
+        let kinds: &[&str] = match output {
+            "int2out" | "int4out" | "int8out" | "oidout" | "numeric_out" | "float4out" | "float8out" => {
+                &["TINYINT", "SMALLINT", "INTEGER", "BIGINT", "DECIMAL", "FLOAT", "DOUBLE"]
+            }
+            "boolout" => &["BOOLEAN"],
+            "byteaout" => &["BYTEA"],
+            "date_out" => &["DATE", "TIMESTAMP"],
+            "time_out" => &["TIME"],
+            "timestamp_out" | "timestamptz_out" => &["TIMESTAMP"],
+            "json_out" | "jsonb_out" => &["LIST", "STRUCT", "MAP"],
+            _ => &[],
+        };
+        let fits = word == "VARCHAR" || kinds.contains(&word);
+        fits.then(|| Self { name: declared.name.clone(), is_list, is_padded: output == "bpcharout" })
+    }
+
+    fn write_text(&self, json: &mut Vec<u8>, text: &str) {
+        write_string(json, if self.is_padded { text.trim_end_matches(' ') } else { text });
+    }
+
+    /// Rewrites `[0:1]={"a b",NULL}` as `["a b",null]`.
+    fn write_list(&self, json: &mut Vec<u8>, text: &str) {
+        let mut chars = text.chars().skip_while(|c| *c != '{').peekable();
+        while let Some(first) = chars.next() {
+            match first {
+                '{' => json.push(b'['),
+                '}' => json.push(b']'),
+                ',' => json.push(b','),
+                '"' => {
+                    let mut element = String::new();
+                    while let Some(c) = chars.next().filter(|c| *c != '"') {
+                        element.extend(if c == '\\' { chars.next() } else { Some(c) });
+                    }
+                    self.write_text(json, &element);
+                }
+                _ => {
+                    let mut element = String::from(first);
+                    element.extend(std::iter::from_fn(|| chars.next_if(|c| !matches!(c, ',' | '}'))));
+                    if element == "NULL" { json.extend(b"null") } else { self.write_text(json, &element) }
+                }
+            }
+        }
+    }
+}
+
+impl JsonRow {
+    pub(super) fn upsert() -> Self {
+        Self(br#"{"_deleted":false"#.to_vec())
+    }
+
+    pub(super) fn deletion() -> Self {
+        Self(br#"{"_deleted":true"#.to_vec())
+    }
+
+    pub(super) fn push(&mut self, field: &JsonField, text: Option<&str>) {
+        self.0.push(b',');
+        write_string(&mut self.0, &field.name);
+        self.0.push(b':');
+        match text {
+            None => self.0.extend(b"null"),
+            Some(text) if field.is_list => field.write_list(&mut self.0, text),
+            Some(text) => field.write_text(&mut self.0, text),
+        }
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(super) fn finish(mut self) -> Bytes {
+        self.0.push(b'}');
+        self.0.into_boxed_slice().into()
+    }
+}
+
+fn write_string(json: &mut Vec<u8>, text: &str) {
+    // Writing a string to memory cannot fail.
+    _ = serde_json::to_writer(json, text);
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn print(element: &Option<String>) -> String {
+        match element.as_deref() {
+            None => "NULL".into(),
+            Some(text) if !matches!(text, "" | "NULL") && text.chars().all(char::is_alphabetic) => text.into(),
+            Some(text) => format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"")),
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn an_array_keeps_its_elements(list in vec(proptest::option::of(r#"NULL|[aé{},"\\ \n]{0,4}"#), 0..5)) {
+            let (mut row, field) = (JsonRow::upsert(), JsonField { name: "a".into(), is_list: true, is_padded: false });
+            row.push(&field, Some(&format!("{{{}}}", Vec::from_iter(list.iter().map(print)).join(","))));
+            prop_assert_eq!(serde_json::from_slice::<Value>(&row.finish())?, json!({"_deleted": false, "a": list}));
+        }
+    }
+}

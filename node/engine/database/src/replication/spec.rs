@@ -1,0 +1,66 @@
+//! The options and the columns of a source.
+
+use serde::Deserialize;
+use shoal_ports::Endpoint;
+use shoal_types::{Error, Result};
+
+use crate::DatabaseUrl;
+use crate::database_url::Server;
+
+const OPTIONS: [&str; 4] = ["url", "table", "publication", Endpoint::COLUMNS];
+const EXAMPLE: &str = "for example: url = 'postgres://db.example.org/shop', table = 'sales.orders'";
+
+pub(super) struct SourceSpec {
+    pub server: Server,
+    /// As PostgreSQL's SQL spells it.
+    pub table: String,
+    /// Also the `application_name` of its reader's connections. It needs no quotes.
+    pub slot: String,
+    pub publication: String,
+    pub columns: Vec<DeclaredColumn>,
+}
+
+#[derive(Deserialize)]
+pub(super) struct DeclaredColumn {
+    pub name: String,
+    pub sql_type: String,
+    pub is_key: bool,
+}
+
+impl SourceSpec {
+    pub(super) fn of(source: &Endpoint) -> Result<Self> {
+        if let Some(name) = source.options.keys().find(|name| !OPTIONS.contains(&name.as_str())) {
+            let hint = "it has: url, table, publication; store the login with: shoal credentials add";
+            return Err(Error::invalid(format!("the connector 'postgres' has no option '{name}'"), hint));
+        }
+        let require = |name: &str| {
+            let value = source.options.get(name).filter(|value| !value.is_empty()).cloned();
+            value.ok_or_else(|| Error::invalid(format!("the connector 'postgres' needs the option '{name}'"), EXAMPLE))
+        };
+        let (server, slot) = (parse_server(&require("url")?)?, slot_name(source));
+        let publication = source.options.get("publication").unwrap_or(&slot).clone();
+        let columns = serde_json::from_str(source.options.get(Endpoint::COLUMNS).map_or("[]", String::as_str));
+        let columns = columns.map_err(|error| Error::invalid(format!("the source has no columns: {error}"), ""))?;
+        Ok(Self { server, table: require("table")?, slot, publication, columns })
+    }
+
+    /// Whether Shoal creates and drops the publication.
+    pub(super) fn owns_publication(&self) -> bool {
+        self.publication == self.slot
+    }
+}
+
+pub(super) fn slot_name(source: &Endpoint) -> String {
+    format!("shoal_{}", source.id.replace(|c: char| !c.is_ascii_alphanumeric(), "_"))
+}
+
+fn parse_server(url: &str) -> Result<Server> {
+    let (address, parameters) = url.split_once('?').unwrap_or((url, ""));
+    let is_of_login = |it: &str| ["user=", "password=", "sslmode="].iter().any(|name| it.starts_with(name));
+    let has_scheme = address.starts_with("postgres://") || address.starts_with("postgresql://");
+    if !has_scheme || !parameters.split_terminator('&').all(is_of_login) {
+        let what = "the option 'url' begins with postgres://, and has no parameters but user and sslmode";
+        return Err(Error::invalid(what, EXAMPLE));
+    }
+    Ok(DatabaseUrl::parse(&format!("{address}?table=…&{parameters}"))?.server)
+}

@@ -1,0 +1,63 @@
+-- Describes the table $1 and its place in the publication $2, as the JSON of a `CatalogTable`.
+WITH RECURSIVE tree (oid, attached) AS (
+    SELECT to_regclass($1)::oid, ''
+    UNION ALL
+    SELECT inhrelid, attached || ' ' || i.xmin FROM pg_inherits i JOIN tree ON inhparent = tree.oid
+), relations AS (
+    SELECT c.*, attached, nspname, format('%I.%I', nspname, relname) AS name
+    FROM tree JOIN pg_class c USING (oid) JOIN pg_namespace n ON n.oid = relnamespace
+), published AS MATERIALIZED (
+    -- Row filters and lists of columns came with version 15.
+    SELECT schemaname AS nspname, tablename AS relname, to_jsonb(p) AS entry
+    FROM pg_publication_tables p WHERE pubname = $2
+), leaves AS (
+    SELECT r.oid::int8, name, attached, relfilenode::int8 AS file, relpages AS pages,
+        greatest(reltuples::int8, pg_stat_get_live_tuples(r.oid)) AS rows,
+        relkind = 'r' AND relpersistence = 'p' AS is_logged,
+        ARRAY(
+            SELECT attname FROM pg_attribute
+            WHERE attrelid = r.oid AND attnum > 0 AND (relreplident = 'f' OR EXISTS (
+                SELECT FROM pg_index
+                WHERE indrelid = r.oid AND indisvalid AND indimmediate AND attnum = ANY (indkey[:indnkeyatts - 1])
+                    AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END
+            ))
+        ) AS identity,
+        entry IS NOT NULL AND entry ->> 'rowfilter' IS NULL AS is_published,
+        entry -> 'attnames' AS published_columns
+    FROM relations r LEFT JOIN published USING (nspname, relname) WHERE relkind <> 'p'
+), columns AS (
+    SELECT attname AS name, attnum AS number, a.xmin::text AS version, format_type(atttypid, atttypmod) AS sql_type,
+        attnotnull AS is_required, attgenerated <> '' AS is_generated, e.oid IS NOT NULL AS is_array,
+        coalesce(e.typoutput, t.typoutput)::text AS output,
+        ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid IN (b.oid, e.oid) ORDER BY oid)::text AS labels
+    FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid
+        JOIN pg_type b ON b.oid = coalesce(nullif(t.typbasetype, 0), t.oid)
+        LEFT JOIN pg_type e ON e.oid = b.typelem AND e.typarray = b.oid AND e.typdelim = ','
+    WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped
+), keys AS (
+    SELECT indisprimary AS is_primary, ARRAY(
+        SELECT name FROM columns WHERE number = ANY (indkey[:indnkeyatts - 1])
+    ) AS columns
+    FROM pg_index
+    WHERE indrelid = to_regclass($1) AND indisunique AND indisvalid AND indimmediate
+        AND indpred IS NULL AND indexprs IS NULL
+)
+SELECT json_build_object(
+    'oid', r.oid::int8,
+    'name', name,
+    'is_partitioned', relkind = 'p',
+    'may_publish', pg_has_role(relowner, 'USAGE') AND has_database_privilege(current_database(), 'CREATE'),
+    'unreadable', (SELECT min(name) FROM relations WHERE NOT has_table_privilege(oid, 'SELECT')),
+    'hides_rows', EXISTS (SELECT FROM tree WHERE row_security_active(oid)),
+    'server_version', current_setting('server_version_num')::int,
+    'publication', (
+        SELECT p.xmin::text || ARRAY(
+            SELECT oid FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = r.oid
+        )::text
+        FROM pg_publication p WHERE pubname = $2 AND pubinsert AND pubupdate AND pubdelete AND pubtruncate
+    ),
+    'leaves', ARRAY(SELECT to_json(it) FROM leaves it ORDER BY oid),
+    'columns', ARRAY(SELECT to_json(it) FROM columns it ORDER BY number),
+    'keys', ARRAY(SELECT to_json(it) FROM keys it ORDER BY is_primary DESC)
+)::text
+FROM relations r WHERE attached = ''
