@@ -27,6 +27,10 @@ SELECT CASE WHEN id = 3 THEN 0.0 ELSE weight * 1e-20 END, greatest(weight, price
 SELECT price FROM museum.works ORDER BY price DESC
 WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < 3) SELECT * FROM r ORDER BY 1
 SELECT 1 AS n UNION ALL SELECT 3000000000 ORDER BY 1
+SELECT round(2.01 / 2, 2), (2.01 / 2)::numeric(5, 2), trunc(0.58 / 2, 2), round(100.0 * id / 4, 1)::text, round(price, 4), round(id, 2), trunc(price, 1) FROM museum.works ORDER BY id
+SELECT weight::numeric, weight::numeric::text, weight::real::numeric || '', round((weight / 3)::numeric, 12), concat(1.50) FROM museum.works ORDER BY id
+SELECT round(avg(id), 2), percentile_cont(0.125) WITHIN GROUP (ORDER BY price), mode() WITHIN GROUP (ORDER BY id % 2), sum(bought::date - DATE '2026-01-01') / 5 FROM museum.works
+SELECT CASE WHEN id > 1 THEN id ELSE '10' END, id + '1', price * '1.5', coalesce(is_shown, 'f'), price ISNULL, (title, price) IS NULL, (title, price) IS NOT NULL FROM museum.works ORDER BY 1
 
 -- Texts
 SELECT $$it's$$, $x$a$$b$x$, E'a\tb\\', 'a\tb', U&'\00e9', 'abcdef'::varchar(3), 'ab'::char, 'ab'::name, '\x00ff'::bytea
@@ -38,12 +42,23 @@ SELECT format('%s, %I, %L, %L, %1$s%%', 1, 'A b', 'it''s', NULL), quote_ident('u
 SELECT substring('foobar' FROM 'o.b'), substring('foobar' FROM 'o(.)b'), substring('foobar' FROM 2 FOR 3), pg_catalog.upper('a')::pg_catalog.text
 SELECT 'A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11'::uuid, '{"a": {"b": 2}}'::jsonb -> 'a' ->> 'b', pg_size_pretty(123456789::bigint)
 SELECT id FROM museum.works WHERE is_shown = 't' AND id = '1' AND title <> 't'
+SELECT E'a\nb' ~ 'a.b', regexp_replace(E'a\nb', 'a.*', ''), 'a b' ~ '\yb', 'a b' ~ '\bb', regexp_replace('ab b', '\mb', '_'), regexp_match('b', '(a)?(b)'), regexp_match('c', '(a)?(b)'), regexp_substr('abb', 'b+')
+SELECT title LIKE ANY (ARRAY['D%', 'x']), title NOT ILIKE ALL ('{d%,x}'), trim(BOTH FROM title), encode(title::bytea, 'base64'), encode(repeat(title, 30)::bytea, 'base64') FROM museum.works ORDER BY id
+SELECT string_agg(DISTINCT x, ','), array_agg(DISTINCT x), string_agg(DISTINCT length(x)::text, '') FROM (VALUES ('cc'), ('a'), (NULL), ('b'), ('a')) t (x)
+SELECT j#>>'{a,1}', j #>> ARRAY['a', '0']::text[], jsonb_extract_path_text(j, 'a', '0'), jsonb_typeof(j), jsonb_typeof(j -> 'b'), jsonb_array_length(j -> 'a'), jsonb_object_keys(j) FROM (SELECT '{"a": [5, 6], "b": -1}'::jsonb AS j) t
 
 -- Times
 SELECT DATE '2026-01-31' + INTERVAL '1 month', DATE '2026-01-31' + 1, date_part('second', TIMESTAMP '2026-01-01 00:00:01.5')
 SELECT '2026-01-01 10:00:00'::timestamp without time zone, to_timestamp(86400.5), timezone('Europe/Berlin', TIMESTAMPTZ '2026-01-01 10:00:00Z')
 SELECT TIMESTAMP '2026-01-01 10:00+2', '2026-01-01 10:00:01.5-3'::timestamptz, INTERVAL '1:30', '2 days -00:00:01.5'::interval
 SELECT day::date FROM generate_series('2026-01-01'::date, '2026-01-03'::date, '1 day') day
+SELECT * FROM generate_series(DATE '2026-01-31', DATE '2026-04-01', INTERVAL '1 month')
+SELECT generate_series(min(bought::date), min(bought::date) + 1, '12 hours') FROM museum.works
+SELECT t::date, t::timestamp, t::timestamptz FROM (VALUES ('2026-01-01 23:00:00-05'), ('2026-1-2'), ('1/2/2026 12:05 AM'), ('2026/01/02 3:04 Asia/Tokyo'), ('epoch')) v (t)
+SELECT t::interval, '90'::interval FROM (VALUES ('90'), ('1 month - 1 day'), ('2h30m'), ('P1M2DT3M'), ('1 day 2:00 ago'), ('3 4:05:06'), ('1:02.5')) v (t)
+SELECT bought > '2026-01-02 04:00+02', bought BETWEEN '2026-01-02 04:00+02' AND '2027-01-01', bought IN ('2026-02-01 00:00-03'), bought + '1 day', bought - '2026-01-01' > '30:00:00', bought::date - '2026-01-01' FROM museum.works ORDER BY id
+SELECT (bought AT TIME ZONE 'asia/tokyo')::date, timezone('PST', bought)::text, bought::date AT TIME ZONE '+02:00', '2026-07-01 10:00' AT TIME ZONE 'CET', bought AT TIME ZONE 'utc' AT TIME ZONE '-3' FROM museum.works ORDER BY id
+SELECT bought::timestamp(0), date_trunc('month', bought::date), date_trunc('day', bought, 'America/Denver'), age(bought, '2000-02-29 12:00:00'), age(DATE '2025-03-31', bought), make_interval(1, days => id, mins => 5) FROM museum.works ORDER BY id
 
 -- Arrays and sets
 SELECT '{a,"b c",NULL}'::text[], '{1,2}'::int[], '{}'::int[], 2 = ANY('{1,2}'), 3 <> ALL('{1,NULL}'), 1 = ANY('{}')
@@ -53,8 +68,10 @@ SELECT ARRAY(SELECT id FROM museum.works ORDER BY id DESC), ARRAY(SELECT id FROM
 SELECT unnest(tags), generate_subscripts(tags, 1) FROM museum.works ORDER BY 2
 SELECT generate_series(1, 2), s, * FROM generate_series(1, 2::int) s, unnest(ARRAY['a']), generate_series(5, 5) t ORDER BY 1, 2
 WITH w AS MATERIALIZED (SELECT * FROM generate_series(1, 2)) SELECT generate_series FROM w
+SELECT tags && '{oil,x}', tags@>'{oil}' FROM museum.works ORDER BY id
 
 -- The catalogue
+SELECT character_set_name FROM information_schema.character_sets
 SELECT 'Museum.Works'::regclass, 'pg_class'::regclass::oid, to_regclass('nothing'), 'int4'::regtype, 1009::regtype::text, 'museum'::regnamespace
 SELECT attrelid::regclass, attname, atttypid::regtype, col_description(attrelid, attnum) FROM pg_attribute WHERE attrelid = 'museum.works'::regclass AND attnum > 0 ORDER BY attnum
 SELECT obj_description('museum.works'::regclass, 'pg_class'), has_table_privilege('museum.works', 'insert'), has_schema_privilege('museum', 'create')

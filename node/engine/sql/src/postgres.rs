@@ -6,6 +6,7 @@
 //!
 //! What depends on types is only marked here, and the engine plans it. The engine also has the catalogue's rows.
 
+mod aggregates;
 mod casts;
 mod catalog_needs;
 mod empty_relations;
@@ -13,6 +14,7 @@ mod expressions;
 mod functions;
 mod lookups;
 mod output_names;
+mod patterns;
 mod relations;
 mod tables;
 mod texts;
@@ -20,6 +22,7 @@ mod time_literals;
 mod tokens;
 mod types;
 
+use arrow::datatypes::DataType;
 use datafusion::sql::sqlparser::ast::Statement;
 use shoal_types::Result;
 
@@ -28,6 +31,7 @@ pub use self::expressions::TypedRewrite;
 pub use self::lookups::{Lookup, bind_lookups};
 pub use self::relations::{PG_CATALOG, SystemColumn, SystemRelation};
 pub use self::texts::{RESERVED_WORDS, array_elements, parse_ident, query_of_view, quote_ident};
+pub use self::time_literals::respelled_time;
 pub(crate) use self::tokens::normalize_tokens;
 pub use self::tokens::refuse_missing_statement;
 pub use self::types::{ColumnType, PgType, TYPE_KEY, TYPES};
@@ -36,6 +40,9 @@ use crate::session::SessionSettings;
 
 /// The release of PostgreSQL whose catalogue a peer shows.
 pub const SERVER_VERSION: &str = "15.0";
+
+/// The type of `numeric` without a precision. Its values are written without the zeros that fill their scale.
+pub const BARE_NUMERIC: DataType = DataType::Decimal128(38, 10);
 
 /// Rewrites a query so that it has PostgreSQL's meaning in Shoal's dialect.
 pub(crate) fn rewrite(statement: &mut Statement, settings: &SessionSettings) -> Result<()> {

@@ -8,11 +8,16 @@ use arrow::datatypes::DataType;
 use datafusion::common::{Result as DfResult, exec_datafusion_err, exec_err};
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
 use shoal_arrow::error::external;
-use shoal_sql::postgres::{ColumnType, Lookup, array_elements, parse_ident, quote_ident};
+use shoal_sql::postgres::{ColumnType, Lookup, array_elements, parse_ident, quote_ident, respelled_time};
 use shoal_sql::{CATALOG, quoted_text};
 use shoal_types::Error;
 
-const NAMES: [&str; 10] = [
+use super::TIME_TEXT;
+use super::numerics::{DIGITS, digits};
+
+const NAMES: [&str; 12] = [
+    DIGITS,
+    TIME_TEXT,
     Lookup::FUNCTION,
     "format_type",
     "pg_array_as_json",
@@ -67,6 +72,11 @@ impl ScalarUDFImpl for TextFunction {
                 (_, [None, ..]) | (Lookup::FUNCTION, [_, None, _]) => None,
                 (Lookup::FUNCTION, [Some(lookup), Some(key), Some(json)]) => {
                     look_up(lookup, key, answers.get_or_insert_with(|| serde_json::from_str(json).unwrap_or_default()))?
+                }
+                (DIGITS, [Some(float)]) => digits(float),
+                (TIME_TEXT, [Some(text), Some(oid)]) => {
+                    let to = oid.parse().ok().and_then(ColumnType::of_oid);
+                    Some(to.and_then(|to| respelled_time(text, to.base)).unwrap_or_else(|| (*text).to_owned()))
                 }
                 ("format_type", [Some(oid), typmod]) => Some(format_type(oid, *typmod)),
                 ("pg_array_as_json", [Some(text)]) => Some(

@@ -6,17 +6,20 @@
 //! ```
 
 use arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
-use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
+use datafusion::common::{DFSchema, Result as DfResult};
 use datafusion::functions::encoding::expr_fn::decode;
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
 use datafusion::sql::sqlparser::ast::BinaryOperator;
-use shoal_sql::postgres::{ColumnType, TypedRewrite, array_elements};
+use shoal_optimizer::UTC;
+use shoal_sql::postgres::{BARE_NUMERIC, ColumnType, TypedRewrite};
 
+use super::numerics::{WHOLE_NUMERIC, cast_to_numeric, rounded};
+use super::text_input::{respell_time, type_literals, type_operand};
 use super::{functions, output_text};
 
-/// Holds any integer.
-const WHOLE_NUMERIC: DataType = DataType::Decimal128(20, 0);
+/// Tells the type of an expression, or that of NULL if it has none.
+pub(super) type TypeOf<'a> = &'a dyn Fn(&Expr) -> DataType;
 
 #[derive(Debug)]
 pub(super) struct TypedRewritePlanner;
@@ -51,7 +54,7 @@ fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
         (Concatenated, _, Expr::BinaryExpr(mut both)) => {
             for side in [&mut both.left, &mut both.right] {
                 let of = type_of(side);
-                if of.is_floating() || of.is_temporal() {
+                if of.is_floating() || of.is_temporal() || of == BARE_NUMERIC {
                     **side = as_text(std::mem::take(side.as_mut()));
                 }
             }
@@ -60,11 +63,35 @@ fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
         (Numeric, _, Expr::Cast(given)) => match type_of(&given.expr) {
             DataType::Decimal128(..) => *given.expr,
             of if of.is_integer() => cast(*given.expr, WHOLE_NUMERIC),
-            _ => Expr::Cast(given),
+            _ => cast_to_numeric(*given.expr, BARE_NUMERIC, &type_of),
         },
+        (Cast, to, Expr::Cast(given)) if to.is_decimal() => cast_to_numeric(*given.expr, to, &type_of),
+        (Cast, to, mut conversion) if to.is_temporal() => {
+            let value = match &mut conversion {
+                Expr::Cast(given) => Some(given.expr.as_mut()),
+                Expr::ScalarFunction(call) => call.args.first_mut(),
+                _ => None,
+            };
+            value.into_iter().filter(|it| type_of(it).is_string()).for_each(|text| respell_time(text, &to));
+            conversion
+        }
+        (Rounded, _, Expr::ScalarFunction(call)) => rounded(call, &type_of),
+        (Float, of, expr) if of.is_decimal() => cast(expr, DataType::Float64),
+        (Arithmetic, _, Expr::BinaryExpr(mut both)) => {
+            type_operand(&mut both, &type_of);
+            let counts_days = [&both.right, &both.left].iter().all(|side| type_of(side) == DataType::Date32);
+            if counts_days { cast(Expr::BinaryExpr(both), DataType::Int32) } else { Expr::BinaryExpr(both) }
+        }
+        (Moment | SeriesBound, DataType::Date32, day) => {
+            cast(day, DataType::Timestamp(TimeUnit::Microsecond, Some(UTC.into())))
+        }
+        (Moment, DataType::Timestamp(unit, Some(zone)), moment) if ![UTC, "UTC"].contains(&&*zone) => {
+            cast(moment, DataType::Timestamp(unit, Some(UTC.into())))
+        }
         (ShiftedTime, DataType::Date32, expr) => cast(expr, DataType::Timestamp(TimeUnit::Microsecond, None)),
         (SeriesBound, of, expr) if of.is_integer() && of != DataType::Int64 => cast(expr, DataType::Int64),
         (Choice, _, mut choice) => {
+            type_literals(choices(&mut choice), &type_of);
             let values = choices(&mut choice);
             if values.iter().any(|value| type_of(value).is_floating()) {
                 for value in values.into_iter().filter(|value| type_of(value).is_decimal()) {
@@ -86,25 +113,37 @@ fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
                 match to {
                     DataType::List(_) => *text = read("pg_array_as_json"),
                     _ if output_text::is_bytes(&to) => *text = decode(read("pg_bytes_as_hex"), lit("hex")),
+                    _ if to.is_temporal() => respell_time(text, &to),
                     _ => {}
                 }
+            } else if let Some(time) = call.args.first_mut().filter(|_| to.is_string())
+                && matches!(type_of(time), DataType::Timestamp(..))
+            {
+                *time = as_text(std::mem::take(time));
             }
             Expr::ScalarFunction(call)
         }
-        (Comparison, _, Expr::BinaryExpr(mut both)) => {
-            let text = both.right.as_literal().and_then(|value| value.try_as_str()?);
-            match (type_of(&both.left), text, text.and_then(array_elements)) {
-                (DataType::Boolean, Some(text), _) => *both.right = cast(lit(text), DataType::Boolean),
-                (list @ DataType::List(_), _, Some(elements)) => {
-                    let elements: Vec<_> = elements.into_iter().map(ScalarValue::Utf8).collect();
-                    *both.right =
-                        cast(lit(ScalarValue::List(ScalarValue::new_list_nullable(&elements, &DataType::Utf8))), list);
-                }
-                _ => {}
+        (Comparison, _, mut comparison) => {
+            // The planner of times has cast the text beside an interval already.
+            if let Expr::BinaryExpr(both) = &mut comparison
+                && let Expr::Cast(text) = both.right.as_mut()
+                && let (Expr::Literal(..), to @ DataType::Interval(_)) = (text.expr.as_ref(), text.field.data_type())
+            {
+                respell_time(&mut text.expr, to);
             }
-            Expr::BinaryExpr(both)
+            type_literals(compared(&mut comparison), &type_of);
+            comparison
         }
         (.., expr) => expr,
+    }
+}
+
+fn compared(comparison: &mut Expr) -> Vec<&mut Expr> {
+    match comparison {
+        Expr::BinaryExpr(both) => vec![&mut both.left, &mut both.right],
+        Expr::Between(range) => vec![&mut range.expr, &mut range.low, &mut range.high],
+        Expr::InList(within) => within.list.iter_mut().chain([within.expr.as_mut()]).collect(),
+        _ => Vec::new(),
     }
 }
 

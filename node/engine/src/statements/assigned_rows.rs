@@ -34,9 +34,10 @@ impl StatementRequest<'_> {
             self.read_as_stored(&mut rows, &stored).await?;
         }
         let is_value = |of: &DataType| of.is_temporal() || of.is_numeric();
-        // PostgreSQL's dialect spells bytes and arrays as texts.
+        // PostgreSQL's dialect spells bytes, arrays and times in its own way.
         let is_postgres = self.catalog.with_session(|it| it.settings.dialect) == Some(shoal_sql::SqlDialect::Postgres);
-        let is_spelled = |of: &DataType| is_postgres && (of.is_binary() || matches!(of, DataType::List(_)));
+        let is_spelled =
+            |of: &DataType| is_postgres && (of.is_binary() || of.is_temporal() || matches!(of, DataType::List(_)));
         let mut has_spelled = false;
         let (mut targets, mut reads_values) = (vec![None; given.fields().len()], false);
         let has_zone = self.catalog.with_session(|session| session.settings.time_zone.is_some()) == Some(true);
@@ -45,13 +46,17 @@ impl StatementRequest<'_> {
             let to = field.data_type();
             let is_local = has_zone && at.is_some_and(|at| depends_on_zone(given.field(at).data_type(), to));
             needs_zone |= is_local;
+            let is_printed = is_postgres
+                && to.is_string()
+                && at.is_some_and(|at| matches!(given.field(at).data_type(), DataType::Timestamp(..)));
             // A text that is also stored as a text must stay as it is written.
             if let Some(at) = at.filter(|at| {
                 is_local
+                    || is_printed
                     || given.field(*at).data_type().is_string() && (is_value(to) || is_spelled(to) || to.is_string())
             }) {
                 targets[at] = Some(AssignedColumn { name: field.name().clone(), data_type: to.to_string() });
-                has_spelled |= is_spelled(to);
+                has_spelled |= is_spelled(to) || is_printed;
                 reads_values |= is_value(to);
             }
         }

@@ -30,6 +30,11 @@ pub(super) fn constant_text(expr: &Expr) -> Option<&str> {
     Some(text)
 }
 
+pub(super) fn literal_text(expr: &mut Expr) -> Option<&mut String> {
+    let Expr::Value(constant) = expr else { return None };
+    if let Value::SingleQuotedString(text) = &mut constant.value { Some(text) } else { None }
+}
+
 /// Returns the type in which values are planned, for the types that have no modifier.
 pub(super) fn planned_type(of: ColumnType) -> Option<DataType> {
     let base = match of.base.name {
@@ -97,6 +102,12 @@ pub(super) fn rewrite(expr: &mut Expr) -> Result<()> {
     if let DataType::Time(Some(6), zone @ (TimezoneInfo::None | TimezoneInfo::WithoutTimeZone)) = data_type {
         *data_type = DataType::Time(None, *zone);
     }
+    if let DataType::Timestamp(digits @ Some(0 | 3), _) = data_type {
+        let rule = if digits.take() == Some(0) { "pg_round_to_second" } else { "pg_round_to_millisecond" };
+        rewrite(expr)?;
+        *expr = expanded(rule, &[expr])?;
+        return Ok(());
+    }
     let Some(to) = type_of(data_type) else { return Ok(()) };
     let (length, is_bare) = (length_of(data_type), !data_type.to_string().contains('('));
     if let Some(planned) = planned_type(to) {
@@ -124,6 +135,7 @@ pub(super) fn rewrite(expr: &mut Expr) -> Result<()> {
             as_decimal(value);
             TypedRewrite::Numeric.mark(expr);
         }
+        ("numeric" | "date" | "timestamp" | "timestamptz" | "interval", None) => TypedRewrite::Cast.mark(expr),
         (_, Some(Value::Number(digits, _))) if to.base.category == 'S' && !digits.contains(['e', 'E']) => {
             **value = tree::text(digits);
         }

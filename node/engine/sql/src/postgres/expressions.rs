@@ -9,14 +9,15 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Query, Select, SelectItem,
-    SetExpr, TableAlias, TableAliasColumnDef, TableFactor, Value, VisitorMut,
+    SetExpr, TableAlias, TableAliasColumnDef, TableFactor, TimezoneInfo, Value, VisitorMut,
 };
 use shoal_types::{Error, Result};
 
-use super::casts::{self, constant_text};
+use super::casts::{self, constant_text, literal_text};
 use super::functions::{self, expanded, keyword_function};
 use super::output_names::column_of;
-use super::{PgType, SystemRelation};
+use super::time_literals::{respell_zone, respelled_time};
+use super::{PgType, SystemRelation, aggregates, patterns};
 use crate::desugar::{as_decimal, number_literal, series};
 use crate::session::SessionSettings;
 use crate::table_statement::{cast, text};
@@ -40,9 +41,9 @@ pub enum TypedRewrite {
     Numeric,
     /// The sum of a time and an interval, which is never a date.
     ShiftedTime,
-    /// A comparison with a text that may stand for a boolean or an array.
+    /// A comparison with a text that may stand for a boolean, an array or a time.
     Comparison,
-    /// An argument of `generate_series`, which takes only the widest integers.
+    /// An argument of `generate_series`, which takes only the widest integers, and dates as moments.
     SeriesBound,
     /// The argument of `pg_typeof`.
     TypeName,
@@ -54,6 +55,16 @@ pub enum TypedRewrite {
     Assignment,
     /// CASE, `coalesce` or the like, where a float beside a `numeric` makes all of them floats.
     Choice,
+    /// A cast that may be of a text to a time, or of a float to a `numeric`.
+    Cast,
+    /// `round` or `trunc`, which give a `numeric` with the places that they name.
+    Rounded,
+    /// Arithmetic with a text, or a difference, which is an `integer` for dates.
+    Arithmetic,
+    /// A time that has no zone of its own if it is a moment. A date becomes a moment.
+    Moment,
+    /// An argument for which a `numeric` becomes a float.
+    Float,
 }
 
 impl TypedRewrite {
@@ -72,6 +83,11 @@ impl TypedRewrite {
             Sum,
             Assignment,
             Choice,
+            Cast,
+            Rounded,
+            Arithmetic,
+            Moment,
+            Float,
         ];
         all.into_iter().find(|it| matches!(operator, BinaryOperator::Custom(_)) && it.operator() == *operator)
     }
@@ -96,6 +112,17 @@ pub(super) fn values_of(arguments: &mut [FunctionArg]) -> impl Iterator<Item = &
     })
 }
 
+pub(super) fn type_series(arguments: &mut [FunctionArg]) {
+    for (at, value) in values_of(arguments).enumerate() {
+        if at == 2 && literal_text(value).is_some() {
+            *value = cast(tree::take(value), DataType::Interval { fields: None, precision: None });
+            super::time_literals::respell(value);
+        } else {
+            TypedRewrite::SeriesBound.mark(value);
+        }
+    }
+}
+
 struct ExpressionRewriter<'a>(&'a SessionSettings);
 
 impl VisitorMut for ExpressionRewriter<'_> {
@@ -107,7 +134,7 @@ impl VisitorMut for ExpressionRewriter<'_> {
                 casts::type_number(expr);
             }
         }
-        ControlFlow::Continue(())
+        flow(aggregates::check_counted_rows(select))
     }
 
     fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
@@ -127,14 +154,7 @@ impl VisitorMut for ExpressionRewriter<'_> {
         if let TableFactor::Table { name, args: Some(call), .. } = factor
             && series(name).is_some()
         {
-            for (at, value) in values_of(&mut call.args).enumerate() {
-                match value {
-                    Expr::Value(step) if at == 2 && matches!(step.value, Value::SingleQuotedString(_)) => {
-                        *value = cast(tree::take(value), DataType::Interval { fields: None, precision: None });
-                    }
-                    _ => TypedRewrite::SeriesBound.mark(value),
-                }
-            }
+            type_series(&mut call.args);
         }
         ControlFlow::Continue(())
     }
@@ -143,6 +163,7 @@ impl VisitorMut for ExpressionRewriter<'_> {
         if let Some(function) = keyword_function(expr) {
             *expr = tree::call(function, []);
         }
+        flow(refuse_json_operator(expr).and_then(|()| functions::expand_shorthand(expr)))?;
         casts::show_name_in_text(expr);
         super::time_literals::respell(expr);
         ControlFlow::Continue(())
@@ -177,11 +198,60 @@ fn rewrite_one(expr: &mut Expr, settings: &SessionSettings) -> Result<()> {
         Expr::AnyOp { .. } | Expr::AllOp { .. } => rewrite_quantifier(expr)?,
         Expr::Substring { expr: whole, substring_from: Some(from), substring_for: None, shorthand: false, .. } if matches!(from.as_ref(), Expr::Value(it) if matches!(it.value, Value::SingleQuotedString(_))) =>
         {
+            patterns::respell(from, "");
             *expr = expanded("pg_substring_matching", &[whole, from])?;
         }
+        Expr::Like { .. } | Expr::ILike { .. } => patterns::expand_like(expr)?,
+        Expr::Between { low, high, .. } if may_need_type(low) || may_need_type(high) => {
+            TypedRewrite::Comparison.mark(expr)
+        }
+        Expr::InList { list, .. } if list.iter().any(spells_time) => TypedRewrite::Comparison.mark(expr),
+        Expr::AtTimeZone { timestamp, time_zone } => {
+            respell_zone(time_zone)?;
+            if literal_text(timestamp).is_some() {
+                **timestamp = cast(tree::take(timestamp), DataType::Timestamp(None, TimezoneInfo::Tz));
+                super::time_literals::respell(timestamp);
+            }
+            TypedRewrite::Moment.mark(timestamp);
+            TypedRewrite::Moment.mark(expr);
+        }
+        Expr::IsNull(_) | Expr::IsNotNull(_) => test_each_field(expr),
         _ => {}
     }
     Ok(())
+}
+
+/// A row is NULL if all of its fields are, and NOT NULL if none is.
+fn test_each_field(expr: &mut Expr) {
+    let test = if matches!(expr, Expr::IsNull(_)) { Expr::IsNull } else { Expr::IsNotNull };
+    if let Expr::IsNull(row) | Expr::IsNotNull(row) = expr
+        && let Expr::Tuple(fields) = row.as_mut()
+    {
+        *expr = tree::nested(tree::all(std::mem::take(fields).into_iter().map(Box::new).map(test)));
+    }
+}
+
+/// JSON is a text here, so `||` would not merge it.
+fn refuse_json_operator(expr: &Expr) -> Result<()> {
+    let is_json = |side| matches!(tree::without_parentheses(side), Expr::Cast { data_type: DataType::JSONB, .. });
+    match expr {
+        Expr::BinaryOp { left, op: BinaryOperator::StringConcat, right } if is_json(left) || is_json(right) => {
+            Err(Error::invalid("|| of jsonb is not supported", "build the object with to_json({'a': x, 'b': y})"))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Whether a text that is compared may stand for a value which DataFusion would not read, or read otherwise.
+fn may_need_type(operand: &Expr) -> bool {
+    let is_boolean = |text: &str| ["t", "f", "true", "false"].contains(&text.to_lowercase().as_str());
+    spells_time(operand) || constant_text(operand).is_some_and(|text| text.starts_with('{') || is_boolean(text))
+}
+
+fn spells_time(operand: &Expr) -> bool {
+    let Some(text) = constant_text(operand).filter(|_| matches!(operand, Expr::Value(_))) else { return false };
+    respelled_time(text, PgType::TIMESTAMP).is_some()
+        || text.contains(':') && respelled_time(text, PgType::INTERVAL).is_some()
 }
 
 /// Recognises the parts of a time that have a fraction. Returns the time, and the microseconds of the unit.
@@ -212,7 +282,7 @@ fn array_of(query: &Query) -> Expr {
 }
 
 fn rewrite_operator(expr: &mut Expr) -> Result<()> {
-    use BinaryOperator::{Divide, Eq, Minus, Modulo, Multiply, NotEq, Plus, StringConcat};
+    use BinaryOperator::{Divide, Eq, Gt, GtEq, Lt, LtEq, Minus, Modulo, Multiply, NotEq, Plus, StringConcat};
     let Expr::BinaryOp { left, op, right } = expr else { return Ok(()) };
     let is_interval = |side: &Expr| {
         matches!(
@@ -223,34 +293,41 @@ fn rewrite_operator(expr: &mut Expr) -> Result<()> {
     match op {
         Plus | Minus if is_interval(left) || is_interval(right) => TypedRewrite::ShiftedTime.mark(expr),
         Plus | Minus | Multiply | Divide | Modulo => {
-            [left, right].into_iter().for_each(|side| casts::type_number(side))
+            let has_text = literal_text(left).or(literal_text(right)).is_some();
+            let may_have_dates = *op == Minus && number_literal(left).or(number_literal(right)).is_none();
+            [left, right].into_iter().for_each(|side| casts::type_number(side));
+            if has_text || may_have_dates {
+                TypedRewrite::Arithmetic.mark(expr);
+            }
         }
         BinaryOperator::HashArrow | BinaryOperator::HashLongArrow => {
             let last = if *op == BinaryOperator::HashArrow { BinaryOperator::Arrow } else { BinaryOperator::LongArrow };
-            let key = |key: &String| key.parse::<i64>().map_or_else(|_| tree::text(key), tree::number);
-            let path = constant_text(right)
-                .and_then(super::array_elements)
-                .and_then(|path| path.into_iter().collect::<Option<Vec<_>>>());
-            if let Some([before @ .., end]) = path.as_deref().filter(|path| path.len() <= JSON_PATH_MAX) {
-                let parent =
-                    before.iter().fold(tree::take(left), |json, it| tree::binary(json, BinaryOperator::Arrow, key(it)));
-                *expr = tree::binary(parent, last, key(end));
+            casts::read_array(right)?;
+            if let Expr::Array(path) = casts::without_casts(right)
+                && let [before @ .., end] = &path.elem[..]
+                && before.len() < JSON_PATH_MAX
+            {
+                let step = |json, key: &Expr| tree::binary(json, BinaryOperator::Arrow, key.clone());
+                *expr = tree::binary(before.iter().fold(tree::take(left), step), last, end.clone());
             }
         }
         StringConcat => {
             [left, right].into_iter().for_each(|side| as_decimal(side));
             TypedRewrite::Concatenated.mark(expr);
         }
-        Eq | NotEq => match constant_text(right) {
-            Some("0") if is_function_of_type(left) => **right = tree::text("-"),
-            Some(text)
-                if text.starts_with('{') || ["t", "f", "true", "false"].contains(&text.to_lowercase().as_str()) =>
-            {
-                TypedRewrite::Comparison.mark(expr);
-            }
-            _ => {}
-        },
-        BinaryOperator::AtArrow | BinaryOperator::ArrowAt | BinaryOperator::PGOverlap => casts::read_array(right)?,
+        Eq | NotEq if constant_text(right) == Some("0") && is_function_of_type(left) => **right = tree::text("-"),
+        Eq | NotEq | Lt | LtEq | Gt | GtEq if may_need_type(left) || may_need_type(right) => {
+            TypedRewrite::Comparison.mark(expr)
+        }
+        BinaryOperator::AtArrow | BinaryOperator::ArrowAt => casts::read_array(right)?,
+        BinaryOperator::PGOverlap => {
+            casts::read_array(right)?;
+            *expr = tree::call("array_has_any", [tree::take(left), tree::take(right)]);
+        }
+        BinaryOperator::PGRegexMatch
+        | BinaryOperator::PGRegexIMatch
+        | BinaryOperator::PGRegexNotMatch
+        | BinaryOperator::PGRegexNotIMatch => patterns::respell(right, ""),
         _ => {}
     }
     Ok(())

@@ -3,13 +3,15 @@
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
-use datafusion::sql::sqlparser::ast::{Array, DataType, Expr, Function, FunctionArguments, Ident, Spanned};
+use datafusion::sql::sqlparser::ast::{
+    Array, BinaryOperator, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Spanned,
+};
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Span;
 use shoal_types::{Error, Result};
 
-use super::casts::type_number;
-use super::{SERVER_VERSION, TypedRewrite};
+use super::casts::{constant_text, type_number};
+use super::{SERVER_VERSION, TypedRewrite, aggregates, patterns};
 use crate::dialect::ShoalDialect;
 use crate::session::SessionSettings;
 use crate::table_statement::cast;
@@ -83,7 +85,26 @@ const RULES: &[(&str, &str)] = &[
     ("quote_literal(s)", "nullif(pg_format('%L', s), 'NULL')"),
     ("quote_nullable(s)", "pg_format('%L', s)"),
     ("pg_substring_matching(s, p)", "regexp_match(s, p)[1]"),
+    ("pg_regexp_group(s, p, n, f)", "regexp_extract_all(s, p, n, f)[1]"),
+    ("pg_unless_null(a, b)", "CASE WHEN a IS NOT NULL THEN b END"),
+    ("regexp_substr(s, p)", "regexp_extract_all(s, p)[1]"),
+    ("pg_base64(b)", "regexp_replace(encode(b, 'base64pad'), '.{75}[^=]', '\\&\n', 'g')"),
+    // JSON.
+    ("to_jsonb(v)", "to_json(v)"),
+    ("json_array_length(j), jsonb_array_length(j)", "json_array_length(j)::INT"),
+    ("json_object_keys(j), jsonb_object_keys(j)", "unnest(json_keys(j))"),
+    (
+        "json_typeof(j), jsonb_typeof(j)",
+        "CASE translate(left(json_extract(j, '$'), 1), 'f-123456789', 't0000000000') WHEN '{' THEN 'object' \
+         WHEN '[' THEN 'array' WHEN '\"' THEN 'string' WHEN 't' THEN 'boolean' WHEN 'n' THEN 'null' \
+         WHEN '0' THEN 'number' END",
+    ),
     // Times.
+    ("age(a, b)", "pg_age(a::TIMESTAMP(6), b::TIMESTAMP(6))"),
+    ("age(t)", "pg_age(current_date::TIMESTAMP(6), t::TIMESTAMP(6))"),
+    ("date_trunc(u, t, z)", "date_trunc(u, t::TIMESTAMPTZ AT TIME ZONE z) AT TIME ZONE z"),
+    ("pg_round_to_second(t)", "date_trunc('second', t + INTERVAL '500 milliseconds')"),
+    ("pg_round_to_millisecond(t)", "date_trunc('millisecond', t + INTERVAL '500 microseconds')"),
     ("transaction_timestamp()", "now()"),
     ("date(t)", "t::DATE"),
     ("timezone(z, t)", "t AT TIME ZONE z"),
@@ -140,8 +161,32 @@ pub(super) fn expanded(name: &str, arguments: &[&Expr]) -> Result<Expr> {
     limits::check_expressions(count_expressions(&meaning)).map(|()| meaning)
 }
 
+/// Expands the calls that stand for other syntax of PostgreSQL, which is then rewritten in turn.
+pub(super) fn expand_shorthand(expr: &mut Expr) -> Result<()> {
+    let Expr::Function(call @ Function { over: None, filter: None, .. }) = expr else { return Ok(()) };
+    let (name, arguments) = (call.name.to_string(), tree::arguments(call));
+    *expr = match (name.replace("jsonb", "json").as_str(), &arguments[..]) {
+        ("date", [_]) | ("timezone", [_, _]) => expanded(&name, &arguments)?,
+        // The zone is copied before it is rewritten, so it must not hold further calls.
+        ("date_trunc", [_, _, zone]) if count_expressions(*zone) == 1 => expanded(&name, &arguments)?,
+        ("json_extract_path" | "json_extract_path_text", [json, keys @ ..]) => {
+            let operator =
+                if name.ends_with("text") { BinaryOperator::HashLongArrow } else { BinaryOperator::HashArrow };
+            let path = Array { elem: keys.iter().copied().cloned().collect(), named: true };
+            tree::binary((*json).clone(), operator, Expr::Array(path))
+        }
+        _ => return Ok(()),
+    };
+    Ok(())
+}
+
 pub(super) fn rewrite(expr: &mut Expr, settings: &SessionSettings) -> Result<()> {
     let Expr::Function(call) = expr else { return Ok(()) };
+    aggregates::rewrite(call);
+    patterns::respell_argument(call);
+    if let ("generate_series", FunctionArguments::List(list)) = (tree::function_name(call).as_str(), &mut call.args) {
+        super::expressions::type_series(&mut list.args);
+    }
     let (name, arguments) = (tree::function_name(call), tree::arguments(call));
     let is_plain = call.over.is_none() && call.filter.is_none() && call.within_group.is_empty();
     match (name.as_str(), &arguments[..]) {
@@ -172,15 +217,30 @@ pub(super) fn rewrite(expr: &mut Expr, settings: &SessionSettings) -> Result<()>
         }
         ("round" | "trunc", _) => {
             change_arguments(call, crate::desugar::as_decimal);
-            TypedRewrite::Fractional.mark(expr);
+            TypedRewrite::Rounded.mark(expr);
         }
         ("coalesce" | "nullif" | "greatest" | "least", _) => {
             change_arguments(call, type_number);
             TypedRewrite::Choice.mark(expr);
         }
         (crate::RowAction::ASSIGN, _) => TypedRewrite::Assignment.mark(expr),
+        ("date_trunc", [unit, time]) => {
+            let mut time = (*time).clone();
+            TypedRewrite::Moment.mark(&mut time);
+            *expr = tree::call("date_trunc", [(*unit).clone(), time]);
+        }
+        ("make_interval", _) => *expr = interval_of(call)?,
+        ("encode", [bytes, format]) if constant_text(format) == Some("base64") => {
+            *expr = expanded("pg_base64", &[bytes])?
+        }
+        ("regexp_match", [text, pattern, flags @ ..]) => {
+            if let Some(groups) = patterns::with_all_groups(text, pattern, flags.first().copied())? {
+                *expr = groups;
+            }
+        }
         ("every", _) => call.name = vec![Ident::new("bool_and")].into(),
         ("format" | "concat" | "concat_ws", _) => {
+            change_arguments(call, crate::desugar::as_decimal);
             change_arguments(call, |value| TypedRewrite::Output.mark(value));
             call.name = vec![Ident::new(name.replace("format", "pg_format"))].into();
         }
@@ -191,6 +251,30 @@ pub(super) fn rewrite(expr: &mut Expr, settings: &SessionSettings) -> Result<()>
         _ => {}
     }
     Ok(())
+}
+
+/// `make_interval(days => n, mins => 5)` is `to_days(n) + to_minutes(5)`.
+fn interval_of(call: &Function) -> Result<Expr> {
+    const UNITS: [&str; 7] = ["years", "months", "weeks", "days", "hours", "mins", "secs"];
+    let part = |(at, argument): (usize, &FunctionArg)| {
+        let (unit, count) = match argument {
+            FunctionArg::Unnamed(FunctionArgExpr::Expr(count)) => (UNITS.get(at)?, count),
+            FunctionArg::Named { name, arg: FunctionArgExpr::Expr(count), .. } => {
+                (UNITS.iter().find(|unit| **unit == name.value)?, count)
+            }
+            _ => return None,
+        };
+        Some(tree::call(&format!("to_{unit}").replace("mins", "minutes").replace("secs", "seconds"), [count.clone()]))
+    };
+    let parts = match &call.args {
+        FunctionArguments::List(list) => list.args.iter().enumerate().map(part).collect(),
+        _ => None,
+    };
+    let sum =
+        parts.and_then(|parts| tree::balanced(parts, |left, right| tree::binary(left, BinaryOperator::Plus, right)));
+    sum.ok_or_else(|| {
+        Error::invalid(format!("make_interval takes {}", UNITS.join(", ")), "write make_interval(days => 3)")
+    })
 }
 
 fn change_arguments(call: &mut Function, change: fn(&mut Expr)) {

@@ -24,13 +24,15 @@ use crate::unsupported::alias_of;
 use crate::walk::{flow, walk};
 
 /// The functions that are a table of one column in FROM, and are planned in a select list.
-const SELECTED_FUNCTIONS: [&str; 9] = [
+const SELECTED_FUNCTIONS: [&str; 11] = [
     "current_database",
     "current_schema",
     "current_schemas",
     "current_setting",
     "generate_series",
     "generate_subscripts",
+    "json_object_keys",
+    "jsonb_object_keys",
     "string_to_array",
     "string_to_table",
     "version",

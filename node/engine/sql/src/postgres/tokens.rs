@@ -27,7 +27,33 @@ pub(crate) fn normalize_tokens(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithS
             _ => {}
         }
     }
-    without(without(tokens, schema_of_builtin), words_without_effect)
+    without(without(with_operators(tokens), schema_of_builtin), words_without_effect)
+}
+
+/// Finds the operators that were taken for names: in `x ISNULL`, `json#>>path` and `list@>items`.
+fn with_operators(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    let mut out: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
+    for mut next in tokens {
+        let mut before = out.iter().rev().map(|it| &it.token).filter(|it| !matches!(it, Token::Whitespace(_)));
+        if is_word(&next.token, "ISNULL") && before.next().is_some_and(|it| !is_word(it, "AS") && *it != Token::Period)
+        {
+            out.push(TokenWithSpan::new(Token::make_keyword("IS"), next.span));
+            next.token = Token::make_keyword("NULL");
+        } else if let Some(Token::Word(name)) = out.last_mut().map(|it| &mut it.token) {
+            let operator = match (name.quote_style, name.value.chars().last(), &next.token) {
+                (None, Some('#'), Token::Gt) => Some(Token::HashArrow),
+                (None, Some('#'), Token::ShiftRight) => Some(Token::HashLongArrow),
+                (None, Some('@'), Token::Gt) => Some(Token::AtArrow),
+                _ => None,
+            };
+            if let Some(operator) = operator {
+                name.value.pop();
+                next.token = operator;
+            }
+        }
+        out.push(next);
+    }
+    out
 }
 
 /// Removes tokens. `find` sees those from each place on, and returns the offsets to remove.
@@ -63,6 +89,8 @@ fn words_without_effect(tokens: &[&Token]) -> &'static [usize] {
         [_, Token::Word(name), ..] if begin(&["COLLATE"]) && COLLATIONS.contains(&name.value.as_str()) => &[0, 1],
         [_, _, Token::LParen, ..] if begin(&["AS", "MATERIALIZED"]) => &[1],
         [_, _, _, Token::LParen, ..] if begin(&["AS", "NOT", "MATERIALIZED"]) => &[1, 2],
+        [_, _, _, _, ..] if begin(&["ON", "COMMIT", "PRESERVE", "ROWS"]) => &[0, 1, 2, 3],
+        [Token::LParen, side, from, ..] if is_word(side, "BOTH") && is_word(from, "FROM") => &[1, 2],
         [_, _, ..] if begin(&["CREATE", "UNLOGGED"]) => &[1],
         _ => &[],
     }

@@ -170,6 +170,9 @@ impl<'a> Operands<'a> {
         if let (RowAction::ASSIGN, [value, column, _]) = (name, &mut call.args[..]) {
             return self.cast(value, &self.data_type(column), false);
         }
+        if let (crate::postgres::TIME_TEXT, [operand, _]) = (name, &mut call.args[..]) {
+            return self.cast(operand, &DataType::Date32, false);
+        }
         if let ("timestamp_cast", [operand, is_try, ..]) = (name, &mut call.args[..]) {
             return self.cast(operand, &DataType::Date32, *is_try == lit(true));
         }
