@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import random
 from collections import Counter
 from collections.abc import Callable
 from decimal import Decimal
@@ -92,6 +93,59 @@ def test_texts_are_stored_as_the_bytes_and_arrays_that_they_spell(compare: Compa
     compare(lambda server: server.psql(script))
 
 
+@pytest.mark.parametrize("zone", ["UTC", "Asia/Tokyo"])
+def test_times_are_stored_and_printed_the_same(compare: Compare, zone: str) -> None:
+    late = "2026-01-01 23:00:00-05"
+    script = f"""
+        SET TimeZone = '{zone}';
+        CREATE TEMP TABLE timed (n numeric, d date, t timestamp, z timestamptz, s text) ON COMMIT PRESERVE ROWS;
+        INSERT INTO timed VALUES (1.5, '{late}', '{late}', '{late}', NULL);
+        INSERT INTO timed (n, s) SELECT 100, z FROM timed;
+        UPDATE timed SET t = '{late}' WHERE n = 100;
+        COPY timed FROM STDIN;\n0\t{late}\t{late}\t1/2/2026 3:04\tx\n\\.
+        SELECT *, z::text, date_trunc('month', d), (t AT TIME ZONE 'America/Denver')::text FROM timed ORDER BY n;
+    """
+    compare(lambda server: server.psql(script))
+
+
+def test_generated_times_are_read_the_same(compare: Compare) -> None:
+    pick = random.Random(1).choice
+
+    def time() -> str:
+        day = pick(["{0}-{1}-{2}", "{0}/{1:02}/{2:02}", "{1}/{2}/{0}"])
+        clock = f" {pick(range(1, 13))}:07{pick(['', ':08', ':08.25'])}{pick(['', ' am', ' PM'])}"
+        zone = pick(["", " +2", " -0330", " +05:45", " UTC", " Asia/Tokyo"])
+        return day.format(pick(range(1960, 2030)), pick(range(1, 13)), pick(range(1, 29))) + pick(["", clock + zone])
+
+    def span() -> str:
+        parts = [f"{pick(['', '-', '+ '])}{pick(range(60))}{unit}" for unit in [" years", " mons", "d"]]
+        return " ".join(parts[pick(range(3)) :]) + pick(["", " 5", " -1:02", " 1:02:03.5", " 2h3m ago"])
+
+    rows = ", ".join(f"('{time()}', '{time()}', '{span()}')" for _ in range(200))
+    values = "a, b, c, a::date, a::timestamptz, age(a::timestamp, b::timestamp), c::interval"
+    compare(lambda server: answer(server, f"SELECT {values} FROM (VALUES {rows}) t (a, b, c) ORDER BY 1, 2"))
+
+
+def test_a_file_keeps_its_own_order_of_day_and_month(mesh: Server) -> None:
+    (mesh.home / "days.csv").write_text("day\n01/02/2026\n15/02/2026\n")
+    mesh.run("put", "days.csv", "calendar/")
+    script = """
+        CREATE TEMP TABLE days (day date);
+        INSERT INTO days SELECT * FROM 'calendar/days.csv';
+        SELECT min(day::date), (SELECT min(day) FROM days) FROM 'calendar/days.csv';
+    """
+    assert mesh.psql(script, "-Atq") == "2026-02-01|2026-02-01\n"
+
+
+def test_what_has_less_effect_than_in_postgres_gives_a_warning(db: Any) -> None:
+    warnings: list[str] = []
+    db.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
+    db.execute("CREATE TEMP TABLE tuned (a numeric); ALTER TABLE tuned ADD b numeric(5)")
+    db.execute('CREATE INDEX IF NOT EXISTS "on" ON pg_temp.tuned USING btree (a); ANALYZE tuned')
+    for words, warning in zip(["10 places", "no index", "nothing to analyze"], warnings, strict=True):
+        assert words in warning
+
+
 def test_sqlalchemy_reflects_the_same(compare: Compare) -> None:
     def ask(server: Server) -> object:
         engine = sqlalchemy.create_engine(server.url.replace("://", "+psycopg://"), poolclass=sqlalchemy.NullPool)
@@ -163,6 +217,9 @@ def test_a_view_keeps_its_dialect(mesh: Server, db: Any) -> None:
     ("statement", "words"),
     [
         ("CREATE UNIQUE INDEX i ON t (a)", "an index is not supported"),
+        ("CREATE INDEX ON nothing (a)", "there is no table"),
+        ("SELECT count(b.*) FROM pg_am a LEFT JOIN pg_am b ON false", "over an outer join"),
+        ("SELECT '{}'::jsonb || '{}'", "of jsonb is not supported"),
         ("GRANT SELECT ON t TO ada", "GRANT is not supported"),
         ("SELECT 'nothing'::regclass", "there is no table nothing"),
         ("SELECT * FROM pg_catalog.pg_nothing", "there is no table"),

@@ -99,6 +99,9 @@ def test_a_key_has_its_rights_until_it_is_removed(mesh: Server, db: Any) -> None
             mesh.connect(**key | wrong)
     with mesh.connect(**key) as ada, mesh.connect(**key) as second:
         assert ada.execute("SELECT a, current_user FROM lobby.t").fetchall() == [(1, "ada")]
+        listed = "SELECT table_schema FROM information_schema.columns WHERE table_name = 't'"
+        assert {("lobby",), ("vault",)} <= set(db.execute(listed))
+        assert ada.execute(listed).fetchall() == [("lobby",)]
         for refused in [
             "SELECT * FROM vault.t",
             "DELETE FROM lobby.t",

@@ -56,6 +56,15 @@ def test_tags_and_errors(mesh: Server, oracle: Server) -> None:
         SELECT nothing(1)
         SELECT * FROM nothing
         SELECT 'x'::int
+        SELECT 'x'::date
+        SELECT 'x'::timestamp
+        SELECT 'x'::interval
+        SELECT 1::nothing
+        SELECT lower(1, 2)
+        SELECT sqrt(-1)
+        SELECT 'a' ~ '('
+        SELECT now() AT TIME ZONE 'nowhere'
+        SELECT (SELECT a FROM u)
         SELECT 'open
         SELEC 1
         SHOW nothing

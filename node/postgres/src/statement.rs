@@ -4,6 +4,7 @@ mod command;
 mod cursor;
 mod insert_values;
 mod placeholders;
+mod tuning;
 
 use std::ops::Range;
 
@@ -13,6 +14,7 @@ pub(crate) use self::command::Command;
 pub(crate) use self::cursor::{Declare, Fetch};
 pub(crate) use self::insert_values::InsertValues;
 pub(crate) use self::placeholders::{Placeholder, placeholders};
+use self::tuning::Tuning;
 use crate::backends::Signal;
 use crate::copy::{CopyIn, CopyOut, parse_copy};
 use crate::error::{PgError, Result, state};
@@ -85,6 +87,7 @@ pub(crate) enum StatementKind {
     DiscardAll,
     /// Pools send it to reset a connection. Nobody listens, since `LISTEN` is refused.
     Unlisten,
+    Tuning(Tuning),
     CopyIn(CopyIn),
     CopyOut(CopyOut),
     /// `SELECT pg_cancel_backend(pid)` and its like, with the query that gives the process ids.
@@ -113,6 +116,7 @@ impl StatementKind {
             "UNLISTEN" => Some(Self::Unlisten),
             "LISTEN" | "NOTIFY" => return Err(PgError::unsupported(verb, "follow a source with: shoal tail")),
             "PREPARE" | "EXECUTE" => return Err(PgError::unsupported(verb, "let the driver prepare the statement")),
+            "ANALYZE" | "CREATE" => Tuning::of(sql).map(Self::Tuning),
             "COPY" => parse_copy(sql, lexer)?,
             "SELECT" => signal(sql, lexer),
             _ => None,

@@ -46,7 +46,11 @@ impl Connection {
             _ if has_run => return Err(PgError::new(state::WRONG_STATE, "the portal has run already")),
             StatementKind::Command(command) => {
                 self.begin_implicitly(is_last).await?;
-                command.tag(&self.command(&statement.sql, &portal.values).await?)
+                let answer = self.command(&statement.sql, &portal.values).await?;
+                if let Some(warning) = command.warning(&statement.sql.text) {
+                    self.wire.replies.warning(state::WARNING, warning);
+                }
+                command.tag(&answer)
             }
             StatementKind::Transaction(control) => self.control(control, &statement.sql, is_last).await?.into(),
             StatementKind::Declare(declare) => self.declare(declare, &portal.values, is_last).await?,
@@ -69,6 +73,13 @@ impl Connection {
                 self.command(&statement.sql, &portal.values).await?;
                 (self.statements, self.portals) = Default::default();
                 "DISCARD ALL".into()
+            }
+            StatementKind::Tuning(tuning) => {
+                if let Some(check) = &tuning.check {
+                    self.columns_of(check, &Vec::new()).await?;
+                }
+                self.wire.replies.warning(state::WARNING, tuning.warning);
+                tuning.tag.into()
             }
             StatementKind::Unlisten => "UNLISTEN".into(),
             StatementKind::CopyIn(copy) => {

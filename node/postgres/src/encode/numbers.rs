@@ -20,6 +20,11 @@ pub(super) fn float<T: Copy + Display + LowerExp + Into<f64>>(value: T, plain_ma
     print(out, format_args!("{value}"));
 }
 
+/// Shortens a number that has a point.
+pub(super) fn without_zeros(number: &str) -> &str {
+    number.trim_end_matches('0').trim_end_matches('.')
+}
+
 /// Writes a number such as `-12.50`: the count of its digits in base 10,000, the weight of the first, sign and scale,
 /// and then the digits.
 pub(super) fn binary_numeric(text: &str, out: &mut Vec<u8>) {

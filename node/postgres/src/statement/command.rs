@@ -57,6 +57,18 @@ impl Command {
         if self.counts.is_empty() { self.name.clone() } else { format!("{} {count}", self.name) }
     }
 
+    /// Tells of a column that keeps fewer digits than it would in PostgreSQL.
+    pub(crate) fn warning(&self, sql: &str) -> Option<&'static str> {
+        let mut lexer = Lexer::new(sql);
+        while ["CREATE TABLE", "ALTER TABLE"].contains(&self.name.as_str()) {
+            lexer.find(|token| token.is_any(&["NUMERIC", "DECIMAL"]))?;
+            if !lexer.eat("(") {
+                return Some("numeric without a precision is rounded to 10 places; for more, write numeric(38, 18)");
+            }
+        }
+        None
+    }
+
     /// Whether no transaction can hold it.
     pub(crate) fn stands_alone(&self) -> bool {
         let ends = ["VACUUM", "OPTIMIZE", "FSCK", "UNDROP", "SOURCE", "SINK", "MATERIALIZED VIEW"];
