@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
-use futures::TryStreamExt;
 use shoal_arrow::answer_reader::AnswerReader;
-use shoal_runtime::{Answer, Peer, Update};
+use shoal_runtime::{Answer, Peer};
 use shoal_sql::Session;
-use shoal_types::{Error, JobId, JobOptions, JobState, JobWork, Query, QuerySource, RequestId, Result};
+use shoal_types::{Error, JobId, JobOptions, JobWork, Query, QuerySource, RequestId, Result};
 
 /// How much of a statement the job's title has.
 const TITLE_CHARS_MAX: usize = 2_000;
@@ -54,24 +53,12 @@ impl Job {
 
     /// Returns the next batch, or `None` when the job is done. Nothing is lost if the future is dropped.
     pub(crate) async fn next(&mut self) -> Result<Option<RecordBatch>> {
-        while let Some(update) = self.answer.updates.try_next().await.map_err(|error| in_doubt(error, self.is_write))? {
-            match update {
-                Update::Event(..) => {}
-                Update::Frame(frame) => {
-                    if let Some(batch) = self.reader.push(frame)?.filter(|batch| batch.num_rows() > 0) {
-                        return Ok(Some(batch));
-                    }
-                }
-                Update::Summary(job) => {
-                    return match job.state {
-                        JobState::Failed(error) => Err(error),
-                        JobState::Cancelled => Err(Error::Cancelled),
-                        JobState::Planning | JobState::Running | JobState::Done => Ok(None),
-                    };
-                }
+        while let Some(frame) = self.answer.next_frame(|error| in_doubt(error, self.is_write)).await? {
+            if let Some(batch) = self.reader.push(frame)?.filter(|batch| batch.num_rows() > 0) {
+                return Ok(Some(batch));
             }
         }
-        Err(Error::bug("an answer ended before it was whole"))
+        Ok(None)
     }
 
     /// Reads the rest of a short answer.

@@ -7,13 +7,11 @@ use std::time::Duration;
 use arrow::array::RecordBatch;
 use arrow::datatypes::Schema;
 use arrow::ipc::reader::StreamReader;
-use futures::TryStreamExt;
-use futures::stream::BoxStream;
 use shoal_arrow::answer_reader::AnswerReader;
-use shoal_runtime::{DescriptionDetail, Peer, SourceDescription, Update};
+use shoal_runtime::{Answer, DescriptionDetail, Peer, SourceDescription};
 use shoal_spark_plan::{Plan, Query, RelationId, Settings, StructField, Write};
 use shoal_spark_resolver::{answer_fields, fill_values, source_with_sealed_passwords, values_query};
-use shoal_types::{Error, JobOptions, JobState, JobWork, QuerySource, RequestId, Result};
+use shoal_types::{Error, JobOptions, JobWork, QuerySource, RequestId, Result};
 
 use crate::session::{LOCAL_BYTES_MAX, Session};
 use crate::title::title;
@@ -26,7 +24,7 @@ pub(crate) struct PlanRunner {
 
 /// The answer of a job, as it comes. Dropping it cancels the job.
 pub(crate) struct JobRows {
-    updates: BoxStream<'static, Result<Update>>,
+    answer: Answer,
     reader: AnswerReader,
     read_bytes: usize,
 }
@@ -69,7 +67,7 @@ impl PlanRunner {
                 Err(Error::Busy { retry_after_ms, .. }) => {
                     tokio::time::sleep(Duration::from_millis(retry_after_ms)).await
                 }
-                answer => return Ok(JobRows { updates: answer?.updates, reader: AnswerReader::new(), read_bytes: 0 }),
+                answer => return Ok(JobRows { answer: answer?, reader: AnswerReader::new(), read_bytes: 0 }),
             }
         }
     }
@@ -107,25 +105,13 @@ fn without_request_id(error: Error) -> Error {
 impl JobRows {
     /// Returns the next batch, or `None` once the job is done. Do not call it after that.
     pub(crate) async fn next(&mut self) -> Result<Option<RecordBatch>> {
-        while let Some(update) = self.updates.try_next().await.map_err(without_request_id)? {
-            match update {
-                Update::Event(..) => {}
-                Update::Frame(frame) => {
-                    self.read_bytes += frame.len();
-                    if let Some(batch) = self.reader.push(frame)? {
-                        return Ok(Some(batch));
-                    }
-                }
-                Update::Summary(job) => {
-                    return match job.state {
-                        JobState::Failed(error) => Err(error),
-                        JobState::Cancelled => Err(Error::Cancelled),
-                        JobState::Planning | JobState::Running | JobState::Done => Ok(None),
-                    };
-                }
+        while let Some(frame) = self.answer.next_frame(without_request_id).await? {
+            self.read_bytes += frame.len();
+            if let Some(batch) = self.reader.push(frame)? {
+                return Ok(Some(batch));
             }
         }
-        Err(Error::bug("an answer ended before it was whole"))
+        Ok(None)
     }
 
     /// Returns the columns of an answer of the front end for Spark, once [`JobRows::next`] has returned.

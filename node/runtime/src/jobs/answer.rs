@@ -7,7 +7,7 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
 use shoal_ports::FrameStream;
-use shoal_types::{Caller, InputPin, JobEvent, JobId, JobSummary, Result};
+use shoal_types::{Caller, Error, InputPin, JobEvent, JobId, JobState, JobSummary, Result};
 
 use crate::jobs::Jobs;
 
@@ -30,6 +30,26 @@ pub enum Update {
 pub struct Answer {
     pub job: JobId,
     pub updates: BoxStream<'static, Result<Update>>,
+}
+
+impl Answer {
+    /// Returns the next frame, `None` when the job is done, or the job's error. Nothing is lost if the future is dropped.
+    ///
+    /// `when_cut_off` rewords an error that ends the updates before the job's outcome is known.
+    pub async fn next_frame(&mut self, when_cut_off: impl Fn(Error) -> Error + Copy) -> Result<Option<Bytes>> {
+        while let Some(update) = self.updates.try_next().await.map_err(when_cut_off)? {
+            return match update {
+                Update::Event(..) => continue,
+                Update::Frame(frame) => Ok(Some(frame)),
+                Update::Summary(job) => match job.state {
+                    JobState::Failed(error) => Err(error),
+                    JobState::Cancelled => Err(Error::Cancelled),
+                    JobState::Planning | JobState::Running | JobState::Done => Ok(None),
+                },
+            };
+        }
+        Err(Error::bug("an answer ended before it was whole"))
+    }
 }
 
 /// Whether the frames of an answer are compressed. All of its holders send the same bytes for each encoding.
