@@ -76,6 +76,7 @@ pub struct RunningPeer {
     pub addresses: Vec<String>,
     transport: Arc<dyn Transport>,
     spawner: Arc<TokioSpawner>,
+    store: Arc<dyn Store>,
 }
 
 impl RunningPeer {
@@ -100,6 +101,11 @@ impl RunningPeer {
         self.transport.close().await;
         if tokio::time::timeout(TASKS_END_TIME_MAX, self.spawner.stop()).await.is_err() {
             tracing::warn!("some tasks did not end in time");
+        }
+        // This leaves a log of registers that the release before can read.
+        let store = self.store;
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || store.register_checkpoint()).await {
+            tracing::warn!(%error, "could not checkpoint the register log");
         }
     }
 }
@@ -177,7 +183,7 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
     let spawner = Arc::new(spawner);
     let ports = Ports {
         transport: transport.clone(),
-        store: parts.store,
+        store: parts.store.clone(),
         compute: engine,
         clock: Arc::new(clock),
         rng,
@@ -198,7 +204,7 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
             peer.use_process_meter(move || process_usage(memory_bytes));
             peer.limit_remote_cache(shares.remote_files);
             peer.limit_upload_memory(shares.uploads);
-            Ok(RunningPeer { peer, addresses, transport, spawner })
+            Ok(RunningPeer { peer, addresses, transport, spawner, store: parts.store })
         }
         Err(error) => {
             transport.close().await;

@@ -43,6 +43,7 @@ pub(super) struct Journal {
 
 struct LogWriter {
     log: Log,
+    has_patches: bool,
     /// The file of the log that is not written.
     spare: Box<dyn DiskFile>,
 }
@@ -101,7 +102,7 @@ impl Journal {
             health,
             salt,
             log_bytes,
-            writer: Mutex::new(LogWriter { log, spare }),
+            writer: Mutex::new(LogWriter { log, has_patches: false, spare }),
             fresh: RwLock::default(),
             checkpointer: Mutex::new(()),
             is_due: AtomicBool::new(false),
@@ -117,12 +118,13 @@ impl Journal {
     }
 
     fn write_if_room(&self, rows: Rows) -> Result<()> {
-        let record = log::record(&rows)?;
         if lock(&self.writer).log.bytes() >= self.log_bytes.saturating_mul(BEHIND_MAX) {
             self.checkpoint()?;
         }
         let mut writer = lock(&self.writer);
         self.database.trustworthy()?;
+        let (record, has_patch) = log::record(&rows, &self.fresh.read().unwrap_or_else(PoisonError::into_inner).rows)?;
+        writer.has_patches |= has_patch;
         // Notes are few and short, and a peer cannot start without some of them.
         if rows.keys().any(|(table, _)| *table != Table::Notes) {
             self.health.room_for_registers(record.len() as u64, WritePriority::Removal, 0)?;
@@ -145,9 +147,12 @@ impl Journal {
     }
 
     /// Moves the rows of a log that is long enough to the database. Writes continue meanwhile.
+    ///
+    /// A log with patches counts at any length: 0.3.0 cannot read it, so a peer that stops leaves none.
     pub(super) fn checkpoint(&self) -> Result<()> {
         let _one = lock(&self.checkpointer);
-        self.checkpoint_if_at_least(self.log_bytes)
+        let has_patches = lock(&self.writer).has_patches;
+        self.checkpoint_if_at_least(if has_patches { 0 } else { self.log_bytes })
     }
 
     /// Empties the logs and shortens the database, if rows have gone since that was last done.
@@ -195,6 +200,7 @@ impl Journal {
         spare.sync().map_err(|error| self.database.sync_failed(&error))?;
         let writer = &mut *writer;
         writer.log.rotate_to(&mut writer.spare, &self.salt);
+        writer.has_patches = false;
         let rows = std::mem::take(&mut fresh.rows);
         fresh.checkpointing = Some((generation, Arc::new(rows)));
         self.is_due.store(false, Ordering::Relaxed);

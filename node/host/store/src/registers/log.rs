@@ -20,6 +20,7 @@ use shoal_types::wire;
 
 use super::database::Table;
 use super::group_commit::Rows;
+use super::patch;
 
 const MAGIC: &[u8; 8] = b"SHOALLOG";
 const FORMAT: u32 = 1;
@@ -40,6 +41,9 @@ const SEQUENCE_AHEAD: u32 = 1 << 20;
 /// records, one in the other, somebody has put there on purpose, and must not
 /// keep a peer from starting.
 const HASHED_TIMES: u64 = 64;
+
+/// In the place of a table's number: the value is a patch of the register's last one in this log.
+const PATCHED: u8 = 128;
 
 type Key = [u8; 32];
 
@@ -119,11 +123,17 @@ fn key_of(generation: u64, salt: &Key) -> Key {
     *blake3::keyed_hash(salt, &generation.to_le_bytes()).as_bytes()
 }
 
-/// The rows as a record.
-pub(super) fn record(rows: &Rows) -> shoal_types::Result<bytes::Bytes> {
-    let rows: Vec<Row> =
-        rows.iter().map(|((table, key), value)| Row(table.number(), key.clone(), value.clone())).collect();
-    wire::encode(&rows)
+/// The rows as a record of a log that has the `earlier` ones, and whether it has a patch.
+pub(super) fn record(rows: &Rows, earlier: &Rows) -> shoal_types::Result<(bytes::Bytes, bool)> {
+    let mut record = Vec::with_capacity(rows.len());
+    for (place @ (table, key), value) in rows {
+        let old = earlier.get(place).and_then(Option::as_ref).filter(|_| *table == Table::Registers);
+        record.push(match old.zip(value.as_ref()).and_then(|(old, new)| patch::encode(old, new)) {
+            Some(patch) => Row(PATCHED, key.clone(), Some(patch)),
+            None => Row(table.number(), key.clone(), value.clone()),
+        });
+    }
+    Ok((wire::encode(&record)?, record.iter().any(|row| row.0 == PATCHED)))
 }
 
 /// The log in a file, if there is one later than generation `checkpointed`. An end that was torn off was never
@@ -146,6 +156,12 @@ pub(super) fn read(file: &dyn DiskFile, checkpointed: u64) -> io::Result<Option<
     while let Some(record) = read_record(file, &key, at, len, sequence)? {
         let decoded: Vec<Row> = wire::decode(&record).map_err(invalid)?;
         for Row(table, key, value) in decoded {
+            if table == PATCHED {
+                let row = rows.entry((Table::Registers, key)).or_default();
+                let new = row.as_ref().zip(value).and_then(|(old, patch)| patch::apply(old, &patch));
+                *row = Some(new.ok_or_else(|| invalid("a patch that does not fit its register"))?);
+                continue;
+            }
             let table = Table::of_number(table).ok_or_else(|| invalid(format!("a row of table {table}")))?;
             rows.insert((table, key), value);
         }

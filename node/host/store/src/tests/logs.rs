@@ -311,3 +311,24 @@ fn what_is_forgotten_is_gone_with_a_horizon_that_only_rises() {
     assert_eq!(store.register_get(&key("b/promised")).unwrap(), None);
     assert_eq!(store.register_get(&decided).unwrap(), Some(layout));
 }
+
+#[test]
+fn a_long_value_that_changes_little_is_logged_as_patches_across_checkpoints_and_restarts() {
+    let dir = tempfile::tempdir().unwrap();
+    let grown = |n: u64| RegisterEntry {
+        value: Some((n..2_000 + 2 * n).flat_map(u64::to_le_bytes).collect()),
+        ..entry("b/1", n)
+    };
+    let mut store = open_with(dir.path(), 1 << 20).unwrap();
+    for n in 1..=60 {
+        store.register_put(&[grown(n).into()]).unwrap();
+        if n % 25 == 0 {
+            store.register_checkpoint().unwrap();
+        } else if n % 20 == 0 {
+            drop(store);
+            store = open_with(dir.path(), 1 << 20).unwrap();
+        }
+        assert_eq!(store.register_get(&key("b/1")).unwrap(), Some(grown(n)));
+    }
+    assert!(std::fs::metadata(dir.path().join(LOG)).unwrap().len() < 40_000);
+}
