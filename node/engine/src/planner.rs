@@ -50,6 +50,7 @@ mod session_pool;
 mod single_task;
 mod sink;
 mod skip_remote_partitions;
+mod small_streams;
 mod stage_draft;
 mod state;
 mod stored_options;
@@ -92,6 +93,7 @@ use self::fallback::Fallback;
 use self::partition_counts::shuffle_partitions;
 use self::physical_rules::finish_physical_plan;
 use self::reuse_stages::ReusedStages;
+use self::stage_draft::StageDraft;
 use crate::session::set_broadcast_by_estimate;
 
 /// Workers take no longer fragment.
@@ -188,6 +190,11 @@ impl Planner {
         let logical = Box::pin(top_k_threshold::with_threshold(&context, logical)).await?;
         let plan = context.physical_plan(logical).await?;
         let plan = Box::pin(range_sort::with_ranged_windows(&context, plan, task_memory_bytes)).await?;
+        if matches!(sink, Sink::Answer)
+            && let Some(Ok(planned)) = small_streams::single_stage(query, &plan).map(|it| context.encode_job(vec![it]))
+        {
+            return Ok(PlannedJob { is_time_independent, ..planned });
+        }
         let by_ranges = match matches!(sink, Sink::Answer) {
             true => Box::pin(range_sort::plan_range_sort(&context, &plan, task_memory_bytes)).await?,
             false => None,
@@ -220,6 +227,10 @@ impl PlanningContext<'_> {
         if may_balance {
             balancing::balance_stages(&mut drafts, self.planner.config.shuffle_bytes_target);
         }
+        self.encode_job(drafts)
+    }
+
+    fn encode_job(&self, drafts: Vec<StageDraft>) -> Result<PlannedJob, Fallback> {
         let last = drafts.len() - 1;
         let (mut distinct, mut displays) = (ReusedStages::default(), Vec::with_capacity(drafts.len()));
         for (at, draft) in drafts.into_iter().enumerate() {

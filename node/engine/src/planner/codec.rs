@@ -24,7 +24,7 @@ use shoal_arrow::error::external;
 use shoal_arrow::schema_codec::{decode_error, decode_schema, encode_schema};
 use shoal_database::{DatabaseScan, DatabaseScanExec, DatabaseWriteExec, PlannedWrite};
 use shoal_exec::exchange::{ExchangeReadExec, GatherOrder, TaskInputs};
-use shoal_exec::operators::{ClearEquivalencesExec, GroupTop, GroupTopExec, RollupExec};
+use shoal_exec::operators::{ClearEquivalencesExec, GroupTop, GroupTopExec, OrderedCoalesceExec, RollupExec};
 use shoal_exec::programs::{ArgumentList, ArgumentsExec, Pipe, PipeExec, ProgramExec, ProgramRunner, ProgramWork};
 use shoal_optimizer::{ExplicitWindowFunction, FilteredAggregate, fail_on_overflow, volatile};
 use shoal_tables::delta_scan::{DeltaScan, DeltaScanExec};
@@ -158,6 +158,7 @@ enum EncodedNode {
     GroupTop { groups: Vec<Vec<u8>>, order: EncodedOrdering, ranks: u32, is_dense: bool },
     DatabaseScan(Arc<DatabaseScan>),
     DatabaseWrite(Arc<PlannedWrite>),
+    OrderedCoalesce { fetch: Option<usize> },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -187,6 +188,8 @@ impl PhysicalExtensionCodec for ShoalCodec {
             EncodedNode::Scan { scan: RecordScan::clone(&scan.scan), table: encode_schema(&scan.table)? }
         } else if let Some(exec) = node.downcast_ref::<DeltaScanExec>() {
             EncodedNode::DeltaScan(DeltaScan::clone(&exec.scan))
+        } else if let Some(coalesce) = node.downcast_ref::<OrderedCoalesceExec>() {
+            EncodedNode::OrderedCoalesce { fetch: coalesce.fetch }
         } else if let Some(read) = node.downcast_ref::<ExchangeReadExec>() {
             EncodedNode::Read(self.encode_read(read, proto)?)
         } else if node.downcast_ref::<ClearEquivalencesExec>().is_some() {
@@ -239,6 +242,10 @@ impl PhysicalExtensionCodec for ShoalCodec {
             EncodedNode::ClearEquivalences => match inputs {
                 [input] => Ok(Arc::new(ClearEquivalencesExec::new(Arc::clone(input)))),
                 _ => internal_err!("ClearEquivalencesExec has one input"),
+            },
+            EncodedNode::OrderedCoalesce { fetch } => match inputs {
+                [input] => Ok(Arc::new(OrderedCoalesceExec::new(Arc::clone(input), fetch))),
+                _ => internal_err!("OrderedCoalesceExec has one input"),
             },
             EncodedNode::Rollup => match inputs.first().and_then(RollupExec::over) {
                 Some(rollup) => Ok(Arc::new(rollup)),

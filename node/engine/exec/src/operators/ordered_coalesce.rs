@@ -22,7 +22,7 @@ use shoal_arrow::single_input_plan_methods;
 #[derive(Debug)]
 pub struct OrderedCoalesceExec {
     input: Arc<dyn ExecutionPlan>,
-    fetch: Option<usize>,
+    pub fetch: Option<usize>,
     properties: Arc<PlanProperties>,
 }
 
