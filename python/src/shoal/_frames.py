@@ -12,7 +12,7 @@ from typing import Any, Callable
 import pyarrow as pa
 
 from ._error import Error
-from ._worker.tables import as_table
+from ._worker.tables import as_table, is_instance
 
 
 def is_frame(value: Any) -> bool:
@@ -20,10 +20,8 @@ def is_frame(value: Any) -> bool:
     pyarrow, or an answer of Shoal. Imports none of them."""
     if isinstance(value, (pa.Table, pa.RecordBatch)):
         return True
-    for module, names in (("pandas", ("DataFrame",)), ("polars", ("DataFrame", "LazyFrame"))):
-        loaded = sys.modules.get(module)
-        if loaded is not None and isinstance(value, tuple(getattr(loaded, name) for name in names)):
-            return True
+    if is_instance(value, "pandas", "DataFrame") or is_instance(value, "polars", "DataFrame", "LazyFrame"):
+        return True
     return hasattr(value, "_is_shoal_answer")
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import http.client
 import json
+import math
 import os
 import struct
 import time
@@ -14,6 +15,7 @@ from dataclasses import dataclass, field
 from datetime import date, datetime
 from datetime import time as time_of_day
 from decimal import Decimal
+from enum import Enum
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
@@ -24,6 +26,7 @@ from ._files import existing_file
 from ._frames import is_frame, to_arrow
 from ._http import Gateway, PeerLost, plain_path
 from ._listing import _Listed
+from ._worker.tables import is_instance
 
 if TYPE_CHECKING:
     from ._mesh import Mesh
@@ -59,7 +62,7 @@ class Stream(_Listed):
     #: ``source``, ``view`` or ``sink``.
     kind: str
     rows: int
-    #: The rows of its inputs that wait, and about how long the oldest of them has waited.
+    #: The rows, records or files that wait for it, and about how long the oldest of them has waited.
     behind_rows: int
     lag_seconds: float
     late_rows: int
@@ -68,12 +71,23 @@ class Stream(_Listed):
     #: All that the peer says of it.
     details: dict[str, Any] = field(repr=False, compare=False)
 
-    _names = ("name", "kind", "rows", "behind", "lag", "late", "error")
-    _right_aligned = (False, False, True, True, True, True, False)
+    _names = ("name", "kind", "rows", "behind", "lag", "late", "aside", "error")
+    _right_aligned = (False, False, True, True, True, True, True, False)
+
+    @property
+    def set_aside(self) -> int:
+        """The records that its connector has set aside in ``NAME.errors``."""
+        return int(self.details.get("set_aside", 0))
+
+    @property
+    def waits_for(self) -> str | None:
+        """The input that holds it up, and how."""
+        return self.details.get("waits_for")
 
     def _cells(self) -> list[str]:
         figures = [f"{self.rows:,}", f"{self.behind_rows:,}", f"{self.lag_seconds:.1f} s", f"{self.late_rows:,}"]
-        return [self.name, self.kind, *figures, self.error or ""]
+        why = self.error or (f"waits for {self.waits_for}" if self.waits_for else "")
+        return [self.name, self.kind, *figures, f"{self.set_aside:,}", why]
 
 
 def stream_of(view: dict[str, Any]) -> Stream:
@@ -205,7 +219,7 @@ def _encode(rows: Any) -> tuple[bytes, str | None]:
         path = existing_file(rows)
         with open(path, "rb") as file:
             return file.read(APPEND_BYTES_MAX + 1), _FORMATS.get(os.path.splitext(path)[1].lower())
-    if is_frame(rows):
+    if is_frame(rows) or (hasattr(rows, "__arrow_c_stream__") and not is_instance(rows, "pandas", "Series")):
         table, sink = to_arrow(rows), pa.BufferOutputStream()
         with pa.ipc.new_stream(sink, table.schema) as writer:
             writer.write_table(table)
@@ -220,17 +234,41 @@ def _json_line(number: int, row: Any) -> bytes:
     if not isinstance(row, Mapping):
         raise Error(f"row {number} is a {type(row).__name__}", "a row is a dict of column names and values")
     try:
-        return json.dumps(dict(row), default=_json_value, allow_nan=False).encode() + b"\n"
-    except (TypeError, ValueError) as error:
+        return json.dumps(_json_value(row)).encode() + b"\n"
+    except (TypeError, ValueError, RecursionError) as error:
         raise Error(f"row {number} cannot be written as JSON: {error}", "append a frame instead") from error
 
 
 def _json_value(value: Any) -> Any:
+    """A value as a source reads it from JSON. As in a frame of pandas, NaN, NaT and NA are missing values."""
+    if value is None or isinstance(value, (str, int)):
+        return value
+    if isinstance(value, float):
+        return value if math.isfinite(value) else None if math.isnan(value) else json.dumps(value)
+    if isinstance(value, Mapping):
+        return {_json_value(key): _json_value(item) for key, item in value.items()}
+    if isinstance(value, (list, tuple, set, frozenset)):
+        return [_json_value(item) for item in value]
+    kind = type(value).__name__
+    if kind in ("NAType", "NaTType"):
+        return None
     if isinstance(value, (datetime, date, time_of_day)):
         return value.isoformat()
-    if isinstance(value, (Decimal, uuid.UUID)):
+    if isinstance(value, Decimal):
+        return None if value.is_nan() else format(value, "f")
+    if isinstance(value, uuid.UUID):
         return str(value)
-    # The numbers and arrays of NumPy.
-    if hasattr(value, "tolist"):
-        return value.tolist()
-    raise TypeError(f"it has a {type(value).__name__}")
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        return "\\x" + value.hex()
+    if isinstance(value, Enum):
+        return _json_value(value.value)
+    if isinstance(value, pa.Scalar):
+        return _json_value(value.as_py())
+    # NumPy gives a time with nanoseconds as a bare number.
+    if kind == "datetime64" and isinstance(value.tolist(), int):
+        return str(value)
+    if kind == "ndarray" and value.ndim and value.dtype.kind in "mM":
+        return _json_value(list(value))
+    if hasattr(value, "tolist") and kind != "timedelta64":
+        return _json_value(value.tolist())
+    raise TypeError(f"it has a {kind}")

@@ -9,10 +9,13 @@ from typing import Any
 import pyarrow as pa
 
 
+def is_instance(value: Any, module: str, *classes: str) -> bool:
+    """Whether a value is of one of a module's classes. It imports nothing, and another thread may be importing it."""
+    return any(isinstance(value, getattr(sys.modules.get(module), name, ())) for name in classes)
+
+
 def as_table(value: Any) -> pa.Table | None:
     """A frame, a dict of columns or a list of rows as a table; ``None`` for what is none of them."""
-    pandas = sys.modules.get("pandas")
-    polars = sys.modules.get("polars")
     if isinstance(value, pa.Table):
         table = value
     elif isinstance(value, pa.RecordBatch):
@@ -22,9 +25,9 @@ def as_table(value: Any) -> pa.Table | None:
     elif isinstance(value, list) and all(isinstance(row, dict) for row in value):
         names = dict.fromkeys(name for row in value for name in row)
         table = pa.table({name: _column_of([row.get(name) for row in value]) for name in names})
-    elif pandas is not None and isinstance(value, (pandas.DataFrame, pandas.Series)):
+    elif is_instance(value, "pandas", "DataFrame", "Series"):
         table = _of_pandas(value)
-    elif polars is not None and isinstance(value, (polars.DataFrame, polars.LazyFrame, polars.Series)):
+    elif is_instance(value, "polars", "DataFrame", "LazyFrame", "Series"):
         table = _of_polars(value)
     elif hasattr(value, "__arrow_c_stream__"):
         table = pa.RecordBatchReader.from_stream(value).read_all()
