@@ -50,3 +50,26 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, instance: b }
             exp_annotations: { summary: "10% of the requests to b fail." }
+
+  - name: a stream alerts once, although every peer reports it
+    interval: 1m
+    input_series:
+      - series: shoal_stream_failing{instance="a", name="live/s"}
+        values: 1x40
+      - series: shoal_stream_failing{instance="b", name="live/s"}
+        values: 1x40
+      - series: shoal_stream_set_aside_total{instance="a", name="live/s"}
+        values: 0x5 3x35
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: ShoalStreamFails
+        exp_alerts:
+          - exp_labels: { severity: critical, name: live/s }
+            exp_annotations: { summary: "live/s stands still: shoal stat says why." }
+      - eval_time: 10m
+        alertname: ShoalRecordsSetAside
+        exp_alerts:
+          - exp_labels: { severity: warning, name: live/s }
+            exp_annotations: { summary: "Bad records were set aside in live/s.errors." }
+      - eval_time: 30m
+        alertname: ShoalRecordsSetAside

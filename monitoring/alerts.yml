@@ -73,6 +73,32 @@ groups:
         annotations:
           summary: "{{ $value }} tasks wait for a slot of {{ $labels.instance }}."
 
+      - alert: ShoalStreamFails
+        expr: max by (name) (shoal_stream_failing) == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.name }} stands still: shoal stat says why."
+
+      - alert: ShoalStreamLags
+        expr: max by (name) (shoal_stream_lag_seconds) > 600
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.name }} is {{ $value | humanizeDuration }} behind."
+
+      - alert: ShoalRecordsSetAside
+        expr: max by (name) (increase(shoal_stream_set_aside_total[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Bad records were set aside in {{ $labels.name }}.errors."
+
+      - alert: ShoalRowsLate
+        expr: max by (name) (increase(shoal_stream_late_rows_total[15m])) > 0
+        labels: { severity: info }
+        annotations:
+          summary: "{{ $labels.name }} has left out rows that came after their window had closed."
+
       - alert: ShoalVersionsDiffer
         expr: count(count by (version) (shoal_build_info)) > 1
         for: 1d

@@ -100,6 +100,7 @@ impl Bug {
             InjectedBug::StepsFromMemory => case(scenario!("keepers"), WRONG_VIEW, 1, 24),
             InjectedBug::WatermarkFromClock => case(scenario!("keepers"), &["watermarks-follow-rows"], 1, 12),
             InjectedBug::ReadsByBorders => case(scenario!("keepers"), WRONG_VIEW, 1, 24),
+            InjectedBug::ForgetsOldAppends => case(scenario!("busy-source"), &["events-once"], 1, 12),
             InjectedBug::TrustsOldLease => case(scenario!("guests-go"), &["durable"], 1, 12),
         }
     }

@@ -39,12 +39,13 @@ export async function draw() {
 
 function row({ name }) {
   const link = el("a", { href: `#streams/${encodeURIComponent(name)}` }, name);
-  const classes = ["", "number", "number wide", "number", "number wide", "wide"];
+  const classes = ["", "number", "number wide", "number", "number wide", "number wide", "wide"];
   return el("tr", {}, el("td", { class: "most" }, link), classes.map((kind) => el("td", { class: kind })));
 }
 
-function update(row, { kind, rows, behind_rows, lag_ms, late_rows, error }) {
-  const cells = [kind, count(rows), count(behind_rows), span(lag_ms / 1000), count(late_rows), error ?? ""];
+function update(row, { kind, rows, behind_rows, lag_ms, late_rows, set_aside, waits_for, error }) {
+  const why = error ?? (waits_for ? `waits for ${waits_for}` : "");
+  const cells = [kind, count(rows), count(behind_rows), span(lag_ms / 1000), count(late_rows), count(set_aside), why];
   cells.forEach((cell, at) => say(row.children[at + 1], cell));
 }
 
@@ -58,7 +59,7 @@ function queryOf({ name, kind, mode, appends }) {
 async function drawStream(stream) {
   const panel = document.getElementById("stream");
   // A view changes with its inputs, before its keeper has got there.
-  const version = JSON.stringify([stream.name, stream.appends, stream.modified_ms, stream.behind_rows, stream.error]);
+  const version = JSON.stringify([stream.name, stream.appends, stream.modified_ms, stream.behind_rows, stream.error, stream.waits_for]);
   if (!panel.hidden && panel.dataset.version === version) return;
   const sql = stream.kind !== "sink" && queryOf(stream);
   const request = { method: "POST", headers: { accept: "application/json" }, body: JSON.stringify({ sql }) };
@@ -71,6 +72,10 @@ async function drawStream(stream) {
       sql && el("a", { class: "button", href: `#sql/${encodeURIComponent(sql)}` }, "Query")),
     el("pre", {}, stream.statement),
     stream.error && el("p", { class: "notice bad" }, stream.error),
+    stream.waits_for && el("p", { class: "notice" }, `It waits for ${stream.waits_for}.`),
+    stream.set_aside_reason && el("p", { class: "notice" },
+      el("a", { href: `#streams/${encodeURIComponent(`${stream.name}.errors`)}` }, `${plural(stream.set_aside, "record")} set aside`),
+      `. The last: ${stream.set_aside_reason}`),
     rows);
   panel.hidden = false;
   panel.dataset.version = version;

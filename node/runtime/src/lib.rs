@@ -67,6 +67,7 @@ pub use shoal_objects::objects::unpublished::UnpublishedObject;
 pub use shoal_objects::repair::scrub::on_demand::ScrubUpdate;
 pub use shoal_ports::{DescriptionDetail, SourceDescription};
 pub use streams::append::APPEND_BYTES_MAX;
+pub use streams::status::LiveReport;
 pub use streams::tail::LogRows;
 pub use streams::watch::LiveVersion;
 

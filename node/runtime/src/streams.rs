@@ -19,11 +19,13 @@ mod ownership;
 mod pipe;
 mod registry;
 mod rename;
+mod requests;
 mod retention;
-mod status;
+pub(crate) mod status;
 mod step;
 mod store;
 pub(crate) mod tail;
+mod view_time;
 pub(crate) mod watch;
 
 use std::ops::Deref;
@@ -44,6 +46,7 @@ use crate::jobs::Jobs;
 use crate::streams::append::AppendAdmission;
 use crate::streams::gather::AppendQueues;
 use crate::streams::registry::KeeperRegistry;
+use crate::streams::requests::RequestFilters;
 
 /// The longest error that a register keeps, in characters.
 const ERROR_CHARS_MAX: usize = 1_000;
@@ -57,6 +60,7 @@ pub(crate) struct Streams {
     jobs: Arc<Jobs>,
     admission: AppendAdmission,
     queues: AppendQueues,
+    request_filters: RequestFilters,
     registry: KeeperRegistry,
     connector: OnceLock<Arc<dyn Connector>>,
 }
@@ -71,6 +75,7 @@ impl Streams {
             jobs: jobs.clone(),
             admission: AppendAdmission::default(),
             queues: AppendQueues::default(),
+            request_filters: RequestFilters::default(),
             registry: KeeperRegistry::default(),
             connector: OnceLock::new(),
         });

@@ -1,13 +1,9 @@
 //! Rows and time enter a log.
 
-use shoal_types::{Block, Error, Live, Log, Mark, RequestId, Result, Segment};
+use shoal_types::{Block, Error, Live, LiveDefinition, Log, Mark, Result, Segment};
 
 /// The most segments of a log. Joined ones have 32–64 MiB, and take 200 bytes of the register.
 pub const SEGMENTS_MAX: usize = 1_000;
-
-/// The request ids that a source remembers, at 20 bytes each. A request that is repeated after as
-/// many others counts as a new one.
-pub const REQUESTS_MAX: usize = 1_024;
 
 /// What one append brings to a source.
 #[derive(Debug, Clone, Default)]
@@ -18,7 +14,7 @@ pub struct Append {
     /// Event times move the watermark no further than this: a connector's slowest partition.
     /// With `i64::MIN` they do not move it at all.
     pub watermark_max_us: Option<i64>,
-    /// The time for which the source was idle. The watermark moves on by as much.
+    /// The time for which the source was idle. If it has the option `idle`, the watermark moves on by as much.
     pub idle_us: i64,
 }
 
@@ -35,13 +31,19 @@ pub fn commit_append(name: &str, source: &mut Live, append: &Append, now_us: i64
     extend(name, &mut source.log, append.block.clone(), watermark_us, now_us)
 }
 
+/// Adds an append that moves only `_at`. Returns `false` if that has reached `due_us` already.
+pub fn commit_tick(source: &mut Live, due_us: i64, now_us: i64) -> bool {
+    source.log.end.at_us < due_us && extend("", &mut source.log, None, None, now_us).is_ok()
+}
+
 /// The watermark follows from the log alone, and so is the same whoever reads it and when.
 fn watermark_after(source: &Live, append: &Append) -> Option<i64> {
     let delay_us = source.definition.watermark.as_ref()?.delay_us;
     let limit = append.watermark_max_us.unwrap_or(i64::MAX);
     let by_rows =
         source.latest_us.filter(|_| limit > i64::MIN).map(|latest| latest.saturating_sub(delay_us).min(limit));
-    source.log.end.watermark_us.map(|before| before.saturating_add(append.idle_us)).max(by_rows)
+    let idle_us = if source.definition.idle_ms == LiveDefinition::IDLE_UNSET { 0 } else { append.idle_us };
+    source.log.end.watermark_us.map(|before| before.saturating_add(idle_us)).max(by_rows)
 }
 
 /// Gives a log its next append.
@@ -68,17 +70,4 @@ pub(crate) fn extend(
     };
     log.segments.extend(block.map(|block| Segment { before, end: log.end, is_joined: false, block }));
     Ok(())
-}
-
-/// The number of the append that has a request's rows, if the source remembers it.
-pub fn append_of(source: &Live, request: RequestId) -> Option<u64> {
-    source.requests.iter().rfind(|(id, _)| *id == request).map(|(_, append)| *append)
-}
-
-/// Notes that the last append has the rows of these requests.
-pub fn remember(source: &mut Live, requests: impl IntoIterator<Item = RequestId>) {
-    let append = source.log.end.append;
-    source.requests.extend(requests.into_iter().map(|id| (id, append)));
-    let forgotten = source.requests.len().saturating_sub(REQUESTS_MAX);
-    source.requests.drain(..forgotten);
 }

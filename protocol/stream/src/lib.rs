@@ -6,6 +6,9 @@
 //!
 //! ```text
 //! append      rows and time enter a source
+//! requests    a repeated request adds nothing
+//! idleness    time goes on while no rows come
+//! feed_state  how far a connector is behind, and what it has set aside
 //! partitions  the slowest partition of a broker holds the watermark
 //! step        new appends enter a view
 //! compaction  segments are joined, runs are merged
@@ -20,7 +23,10 @@ mod append;
 mod cleaning;
 mod compaction;
 mod failover;
+mod feed_state;
+mod idleness;
 mod partitions;
+mod requests;
 mod retention;
 mod status;
 mod step;
@@ -29,11 +35,17 @@ mod tiers;
 #[cfg(test)]
 mod tests;
 
-pub use append::{Append, REQUESTS_MAX, SEGMENTS_MAX, append_of, commit_append, remember};
+pub use append::{Append, SEGMENTS_MAX, commit_append, commit_tick};
 pub use cleaning::{commit_cleaning, next_cleaning};
 pub use compaction::{commit_join, commit_merge, is_crowded, next_join, next_merge};
 pub use failover::{KeeperFailover, PATIENCE};
+pub use feed_state::FeedState;
+pub use idleness::{QuietInput, idle_after, is_quiet_since, next_tick_us, wait_for};
 pub use partitions::Partitions;
+pub use requests::{
+    Archiving, MadeRequest, REMEMBERED_MS, REMEMBERED_REQUESTS, REQUESTS_MAX, RequestDigest, has_many_requests,
+    has_requests_since, next_archiving, recent_request, remember, request_archive,
+};
 pub use retention::{expire, expired_until, has_expired};
 pub use status::status;
 pub use step::{StepResult, check_input, commit_step, is_step_due, read_until};

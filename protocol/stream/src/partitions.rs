@@ -25,6 +25,12 @@ struct Partition {
     active_at: Duration,
 }
 
+impl Partition {
+    fn holds(&self, idle: Duration, now: Duration) -> bool {
+        self.is_active || now.saturating_sub(self.active_at) < idle
+    }
+}
+
 impl Partitions {
     pub fn new(source: &LiveDefinition) -> Self {
         let idle = match source.idle_ms {
@@ -34,8 +40,12 @@ impl Partitions {
         Self { delay_us: source.watermark.as_ref().map(|rule| rule.delay_us), idle, seen: BTreeMap::new() }
     }
 
-    /// Notes one fetch. A partition `is_active` if it has brought records, or the broker has more.
+    /// Notes one fetch. A partition `is_active` if it has brought rows, or the broker has more.
     pub fn observe(&mut self, partition: &str, latest_us: Option<i64>, is_active: bool, now: Duration) {
+        // After a pause of all, the first rows of a batch must not pass those on their way to other partitions.
+        if is_active && !self.seen.values().any(|it| it.holds(self.idle, now)) {
+            self.seen.values_mut().for_each(|it| it.active_at = now);
+        }
         let new = Partition { latest_us, is_active, active_at: now };
         let seen = self.seen.entry(partition.to_owned()).or_insert(new);
         seen.latest_us = seen.latest_us.max(latest_us);
@@ -48,7 +58,7 @@ impl Partitions {
     /// The value for [`Append::watermark_max_us`](crate::Append::watermark_max_us).
     pub fn watermark_max_us(&self, now: Duration) -> Option<i64> {
         let delay_us = self.delay_us.filter(|_| self.seen.len() > 1)?;
-        let holding = self.seen.values().filter(|it| it.is_active || now.saturating_sub(it.active_at) < self.idle);
+        let holding = self.seen.values().filter(|it| it.holds(self.idle, now));
         holding.map(|it| it.latest_us.map_or(i64::MIN, |latest| latest.saturating_sub(delay_us))).min()
     }
 }
@@ -76,5 +86,12 @@ mod tests {
         assert_eq!(fetch(509, None, false), Some(95));
         assert_eq!(fetch(510, None, false), Some(895));
         assert_eq!(fetch(511, Some(300), true), Some(295));
+
+        let at = Duration::from_secs;
+        partitions.observe("fast", None, false, at(512));
+        partitions.observe("slow", None, false, at(512));
+        partitions.observe("fast", Some(2_000), true, at(600));
+        assert_eq!(partitions.watermark_max_us(at(609)), Some(295), "a pause of all makes none idle");
+        assert_eq!(partitions.watermark_max_us(at(610)), Some(1_995));
     }
 }

@@ -2,12 +2,15 @@
 
 use shoal_types::{InputStatus, Live, LiveKind, LiveStatus, ObjectName, Run, ViewMode};
 
+use crate::FeedState;
 use crate::step::check_input;
 
 /// The state of a name whose inputs are these now, without its keeper.
 pub fn status(name: &ObjectName, live: &Live, inputs: &[Option<&Live>], now_us: i64) -> LiveStatus {
     let definition = &live.definition;
-    let (mut listed, mut marks, mut lag_us, mut error) = (Vec::new(), Vec::new(), 0, live.error.clone());
+    let (mut listed, mut marks, feed) = (Vec::new(), Vec::new(), FeedState::of(live));
+    let mut lag_us = feed.behind_since_us.map_or(0, |since_us| now_us.saturating_sub(since_us).max(0));
+    let mut error = live.error.clone().or_else(|| feed.error(name.as_str()));
     for ((input, read), found) in definition.inputs.iter().zip(&live.read).zip(inputs) {
         let log = found.filter(|found| found.id == input.id).map(|found| &found.log);
         let end = log.map_or(*read, |log| log.end);
@@ -50,7 +53,7 @@ pub fn status(name: &ObjectName, live: &Live, inputs: &[Option<&Live>], now_us: 
         runs: live.runs.len() as u64,
         watermark_us: marks.iter().map(|mark| mark.watermark_us).min().unwrap_or(live.log.end.watermark_us),
         late_rows: live.late_rows,
-        behind_rows: listed.iter().map(|input| input.behind_rows).sum(),
+        behind_rows: listed.iter().map(|input| input.behind_rows).fold(feed.behind, u64::saturating_add),
         inputs: listed,
         lag_ms: lag_us.unsigned_abs() / 1_000,
         readers: live.readers.iter().map(|reader| reader.name.clone()).collect(),

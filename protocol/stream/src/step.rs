@@ -6,6 +6,7 @@ use bytes::Bytes;
 use shoal_types::{Block, Error, Live, LiveRef, Log, Mark, Result, Run};
 
 use crate::append::extend;
+use crate::idleness::note_floor;
 
 /// A view that is only read waits until so many appends, so many bytes or so much time have
 /// gathered. Its readers make up for the rest, and each step costs a write.
@@ -18,6 +19,8 @@ const DUE_AFTER: Duration = Duration::from_secs(1);
 pub struct StepResult {
     /// How far it has read each input.
     pub read: Vec<Mark>,
+    /// The idle inputs whose watermark it raises, each with its last append that had rows.
+    pub raised: Vec<(usize, u64)>,
     pub run: Run,
     pub replaces_runs: bool,
     pub output: Vec<Block>,
@@ -100,6 +103,9 @@ pub fn commit_step(name: &str, view: &mut Live, before: &Live, step: &StepResult
         }
     } else if !view.logs_changes() {
         view.log.segments.clear();
+    }
+    for (input, last_rows_append) in &step.raised {
+        note_floor(view, *input, step.read[*input], *last_rows_append);
     }
     view.late_rows = view.late_rows.saturating_add(step.late_rows);
     (view.read, view.memo, view.error) = (step.read.clone(), step.memo.clone(), None);

@@ -62,17 +62,61 @@ fn a_watermark_follows_the_latest_event_and_idle_time_and_never_goes_back() {
 }
 
 #[test]
-fn a_source_remembers_the_latest_requests_and_refuses_rows_when_it_is_full() {
-    let (mut source, id) = (source(), |n: usize| RequestId::from_bytes((n as u128).to_le_bytes()));
-    for n in 0..SEGMENTS_MAX {
-        push(&mut source, 40 << 20, 0);
-        remember(&mut source, [id(2 * n), id(2 * n + 1)]);
+fn without_the_option_idle_only_rows_move_the_watermark() {
+    let mut source = source();
+    source.definition.idle_ms = LiveDefinition::IDLE_UNSET;
+    let rows = Append { block: Some(block(1, 1)), latest_us: Some(100), ..Append::default() };
+    commit_append("a/in", &mut source, &rows, 0).unwrap();
+    commit_append("a/in", &mut source, &Append { idle_us: 60 * SECOND, ..Append::default() }, 60 * SECOND).unwrap();
+    assert_eq!((source.log.end.watermark_us, wait_for(&source)), (Some(96), Some(Duration::from_secs(60))));
+    push(&mut source, 1, 3_600 * SECOND);
+    assert_eq!(wait_for(&source), Some(Duration::from_secs(7_200)));
+}
+
+#[test]
+fn a_source_remembers_requests_by_time_and_by_number_in_a_short_value() {
+    let (id, digest) = (|n: u64| RequestId::from_bytes(u128::from(n).to_le_bytes()), RequestDigest::new(1, 2));
+    for (pause_ms, remembered) in [(1, 80_000..80_001), (60_000, REMEMBERED_REQUESTS..70_000)] {
+        let mut source = source();
+        for append in 1..=4_000 {
+            let seen = source.clone();
+            source.log.end.append = append;
+            (20 * (append - 1)..20 * append).for_each(|n| remember(&mut source, id(n), digest));
+            if let Some(archiving) = next_archiving(&seen, 0) {
+                let joined: Vec<_> = archiving.joined.iter().filter_map(|it| it.content.inline.clone()).collect();
+                let (count, bytes) = archiving.encode(&joined);
+                let mut new = block(count, 0);
+                new.content.inline = Some(bytes);
+                assert!(archiving.commit(&mut source, new.clone(), append * pause_ms));
+                assert!(!archiving.commit(&mut source, new, 0), "a second keeper is too late");
+            }
+            assert!(has_requests_since(&source, &seen) && source.requests.len() < 1_000);
+            assert!(request_archive(&source).len() < 20 && next_merge(&source).is_none());
+        }
+        assert!(!has_requests_since(&source, &self::source()));
+        let blocks = request_archive(&source).iter().filter_map(|it| it.content.inline.as_deref());
+        let recent = (79_000..80_000).filter_map(|n| recent_request(&source, id(n)));
+        let all: Vec<_> = blocks.flat_map(MadeRequest::decode).chain(recent).collect();
+        let expected =
+            (80_000 - all.len() as u64..80_000).map(|n| MadeRequest { id: id(n), append: n / 20 + 1, digest });
+        assert!(remembered.contains(&(all.len() as u64)) && expected.eq(all));
     }
-    let oldest = 2 * SEGMENTS_MAX - REQUESTS_MAX;
-    assert_eq!(
-        (append_of(&source, id(oldest - 1)), append_of(&source, id(oldest))),
-        (None, Some(oldest as u64 / 2 + 1))
+}
+
+#[test]
+fn a_request_that_was_stored_without_a_digest_matches_any_rows() {
+    let (mut source, id) = (source(), RequestId::from_bytes([1; 16]));
+    source.requests.push((id, 7));
+    remember(&mut source, RequestId::from_bytes([2; 16]), RequestDigest::new(1, 2));
+    assert!(
+        recent_request(&source, id).is_some_and(|it| it.append == 7 && it.digest.matches(RequestDigest::new(3, 4)))
     );
+}
+
+#[test]
+fn a_source_refuses_rows_when_it_is_full() {
+    let mut source = source();
+    (0..SEGMENTS_MAX).for_each(|_| push(&mut source, 40 << 20, 0));
     let more = Append { block: Some(block(1, 1)), ..Append::default() };
     assert!(commit_append("a/in", &mut source, &more, 0).unwrap_err().hint().contains("retention"));
     assert_eq!(next_join(&source), None);

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures::TryStreamExt;
 use futures::future::{join, join_all, join3};
 use shoal_runtime::{LogRows, Peer};
-use shoal_types::{ObjectName, RequestId, Result, wire};
+use shoal_types::{AppendReceipt, ObjectName, RequestId, Result, wire};
 
 use super::asking::pieces;
 use crate::compute::{Event, LiveRow};
@@ -27,6 +27,9 @@ const PAUSE_MAX: Duration = Duration::from_millis(800);
 /// The most events of a usual push, and the events of the rare one that needs a chunk.
 const PUSH_EVENTS_MAX: u64 = 6;
 const LARGE_PUSH_EVENTS: u64 = 280;
+
+/// A push is repeated behind fewer others than a source remembers.
+const REPEATED_BEHIND_MAX: u64 = 40_000;
 
 /// The longest pause between two messages to the broker. It keeps those of some six seconds.
 const MESSAGE_PAUSE_MAX: Duration = Duration::from_millis(200);
@@ -64,9 +67,10 @@ impl World {
         }
     }
 
-    /// Each push is sent under its id until it is acknowledged.
+    /// Each push is sent under its id until it is acknowledged. The first is sent once more behind all others.
     async fn push(&self, origin: u32, end: Duration) {
         let (mut random, mut next) = (self.random(&[611, u64::from(origin)]), 0);
+        let mut first = None;
         while self.now() < end {
             self.sleep(random.time_below(PAUSE_MAX)).await;
             let count = if random.below(40) == 0 { LARGE_PUSH_EVENTS } else { 1 + random.below(PUSH_EVENTS_MAX) };
@@ -74,16 +78,27 @@ impl World {
             let events: Vec<Event> = numbers.clone().map(|number| self.event(origin, number, &mut random)).collect();
             let bytes = wire::encode(&events).unwrap_or_default();
             let id = RequestId::from_bytes(((u128::from(origin) << 64) | u128::from(next)).to_le_bytes());
-            let pushed = self.insist("a push", &mut random, |peer| {
-                let body = pieces(&bytes, 1_000);
-                async move { peer.append_rows(ObjectName::new(PUSHED)?, None, Some(id), body).await }
-            });
-            let Some((host, receipt)) = pushed.await else { break };
+            let Some((host, receipt)) = self.send_push(id, &bytes, &mut random).await else { break };
+            first.get_or_insert((id, bytes, numbers.clone()));
             self.tell(Some(host), format!("events {numbers:?} of pusher {origin} are append {}", receipt.append));
             next = numbers.end;
             self.state().ledger.streams.receipts.push(Receipt { origin, numbers, append: receipt.append });
         }
+        if let Some((id, bytes, numbers)) = first
+            && (self.state().ledger.streams.receipts.len() as u64) < REPEATED_BEHIND_MAX
+            && let Some((_, receipt)) = self.send_push(id, &bytes, &mut random).await
+        {
+            self.state().ledger.streams.receipts.push(Receipt { origin, numbers, append: receipt.append });
+        }
         self.state().ledger.streams.clients -= 1;
+    }
+
+    async fn send_push(&self, id: RequestId, bytes: &Bytes, random: &mut Random) -> Option<(HostId, AppendReceipt)> {
+        let pushed = self.insist("a push", random, |peer| {
+            let body = pieces(bytes, 1_000);
+            async move { peer.append_rows(ObjectName::new(PUSHED)?, None, Some(id), body).await }
+        });
+        pushed.await
     }
 
     /// Fills the broker, also while that is away for its readers.

@@ -32,7 +32,7 @@ pub(crate) async fn list(
     _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
 ) -> Result<Json<Vec<OwnedStreamView>>, ErrorReply> {
-    Ok(Json(peer.live_statuses_with_owners().await?.into_iter().map(OwnedStreamView::from).collect()))
+    Ok(Json(peer.live_reports().await?.into_iter().map(OwnedStreamView::from).collect()))
 }
 
 /// `GET /v1/streams/NAME`.
@@ -41,7 +41,7 @@ pub(crate) async fn show(
     AsCaller(peer): AsCaller,
     Path(name): Path<String>,
 ) -> Result<Json<OwnedStreamView>, ErrorReply> {
-    Ok(Json(peer.live_status_with_owner(ObjectName::new(name)?).await?.into()))
+    Ok(Json(peer.live_report(ObjectName::new(name)?).await?.into()))
 }
 
 /// `POST /v1/sql/watch`: a line at once, and another whenever something that the query reads may have changed.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use shoal_runtime::LiveReport;
 use shoal_types::{InputStatus, KeyName, LiveKind, LiveStatus, ViewMode};
 
 /// The state of a source, a materialized view or a sink.
@@ -28,7 +29,8 @@ pub struct StreamView {
     pub watermark_us: Option<i64>,
     pub late_rows: u64,
     pub inputs: Vec<InputStatus>,
-    /// The rows of its inputs that wait, and about how long the oldest of them has waited.
+    /// The rows of its inputs, or the records or files of its connector, that wait,
+    /// and about how long the oldest of them has waited.
     pub behind_rows: u64,
     pub lag_ms: u64,
     pub readers: Vec<String>,
@@ -41,7 +43,7 @@ pub struct StreamView {
     pub modified_ms: u64,
 }
 
-/// A [`StreamView`] with its owner.
+/// A [`StreamView`] with its owner, and with what may hold it up.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct OwnedStreamView {
@@ -50,11 +52,32 @@ pub struct OwnedStreamView {
     /// The name of the key that it works for, and stops with.
     #[serde(default)]
     pub owner: Option<String>,
+    /// The records that a connector has set aside, and why the last one was.
+    #[serde(default)]
+    pub set_aside: u64,
+    #[serde(default)]
+    pub set_aside_reason: Option<String>,
+    /// The input that holds it up, and how.
+    #[serde(default)]
+    pub waits_for: Option<String>,
+}
+
+impl From<LiveReport> for OwnedStreamView {
+    fn from(report: LiveReport) -> Self {
+        let LiveReport { status, owner, set_aside, set_aside_reason, waits_for, .. } = report;
+        Self { set_aside, set_aside_reason, waits_for, ..(status, owner).into() }
+    }
 }
 
 impl From<(LiveStatus, Option<KeyName>)> for OwnedStreamView {
     fn from((status, owner): (LiveStatus, Option<KeyName>)) -> Self {
-        Self { stream: status.into(), owner: owner.map(|name| name.to_string()) }
+        Self {
+            stream: status.into(),
+            owner: owner.map(|name| name.to_string()),
+            set_aside: 0,
+            set_aside_reason: None,
+            waits_for: None,
+        }
     }
 }
 

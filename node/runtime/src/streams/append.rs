@@ -8,10 +8,12 @@ use futures::stream::BoxStream;
 use shoal_cluster::common::ServiceFuture;
 use shoal_objects::objects::held_bytes::HeldBytes;
 use shoal_ports::{Intake, Records};
+use shoal_stream::RequestDigest;
 use shoal_types::{AppendReceipt, Error, Format, Live, LiveKind, ObjectName, RequestId, Result};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::streams::Streams;
+use crate::streams::requests::{AppendRequest, short_hash};
 
 /// The longest body of one append to a source.
 pub const APPEND_BYTES_MAX: usize = 64 << 20;
@@ -38,7 +40,7 @@ impl Streams {
     pub(crate) fn push<'a>(
         self: &'a Arc<Self>,
         name: &'a ObjectName,
-        source: &'a Live,
+        source: &'a Arc<Live>,
         format: Option<Format>,
         id: Option<RequestId>,
         mut body: BoxStream<'static, Result<Bytes>>,
@@ -61,31 +63,50 @@ impl Streams {
             let work_bytes = DECODED_TIMES * bytes.length();
             let (bytes, room) = bytes.load(work_bytes).await?;
             permits.extend(room);
+            let body_hash = id.map(|_| short_hash(&bytes));
             let records = Records::Pushed { format: format.unwrap_or(Format::Bytes), bytes };
             let intake = self.engine()?.intake(name, &source.definition, records).await?;
-            self.append(name, source, id, intake, permits).await
+            let digest = body_hash.map(|hash| RequestDigest::new(hash, short_hash(&intake.rows.bytes)));
+            let request = id.zip(digest).map(|(id, digest)| AppendRequest { id, digest });
+            self.append_once(name, source, request, intake, permits).await
         })
+    }
+
+    /// Appends the rows of a statement. Planned again, it may give others, as with `now()`, so they are not compared.
+    pub(super) async fn append(
+        self: &Arc<Self>,
+        name: &ObjectName,
+        source: &Arc<Live>,
+        id: Option<RequestId>,
+        intake: Intake,
+        permits: Vec<OwnedSemaphorePermit>,
+    ) -> Result<AppendReceipt> {
+        let request = id.map(|id| AppendRequest { id, digest: RequestDigest::default() });
+        self.append_once(name, source, request, intake, permits).await
     }
 
     /// Appends rows that the engine has made. The `permits` last until they are committed, even if
     /// the caller goes.
-    pub(super) async fn append(
+    async fn append_once(
         self: &Arc<Self>,
         name: &ObjectName,
-        source: &Live,
-        id: Option<RequestId>,
+        source: &Arc<Live>,
+        request: Option<AppendRequest>,
         intake: Intake,
         permits: Vec<OwnedSemaphorePermit>,
     ) -> Result<AppendReceipt> {
         require_source(name, source)?;
         let (rows, end) = (intake.rows.count, source.log.end);
-        let made = id.and_then(|id| shoal_stream::append_of(source, id));
-        if made.is_some() || rows == 0 {
-            let append = made.unwrap_or(end.append);
-            return Ok(AppendReceipt { append, rows, watermark_us: end.watermark_us, is_repeated: made.is_some() });
+        if let Some(request) = request
+            && let Some(made) = self.find_requests(source, &[request.id]).await?.pop()
+        {
+            return request.repeat(made, name, source, rows);
+        }
+        if rows == 0 {
+            return Ok(AppendReceipt { append: end.append, rows, watermark_us: end.watermark_us, is_repeated: false });
         }
         let _charge = self.objects.charge(name, false, intake.rows.bytes.len() as u64).await?;
-        self.gather(name, source, id, intake, permits).await
+        self.gather(name, source, request, intake, permits).await
     }
 
     async fn admit(&self, places: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit> {

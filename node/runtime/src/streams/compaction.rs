@@ -13,6 +13,7 @@ impl Streams {
     /// Compacts until nothing is due, or another peer was faster.
     pub(super) async fn compact(self: &Arc<Self>, name: &ObjectName, mut live: Arc<Live>) -> Result<()> {
         loop {
+            live = self.archive_requests(name, &live).await?.unwrap_or(live);
             live = self.clean(name, &live).await?.unwrap_or(live);
             let joined = self.join(name, &live).await?;
             let merged = self.merge(name, joined.as_ref().unwrap_or(&live)).await?;

@@ -8,11 +8,12 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::lock;
 use shoal_objects::metadata::streams::{LiveChangeOutcome, Occupant};
 use shoal_ports::{Intake, Rows};
-use shoal_stream::{Append, append_of};
-use shoal_types::{AppendReceipt, Error, Live, ObjectName, RequestId, Result};
+use shoal_stream::{Append, recent_request};
+use shoal_types::{AppendReceipt, Error, Live, Mark, ObjectName, RequestId, Result};
 use tokio::sync::OwnedSemaphorePermit;
 
 use crate::streams::Streams;
+use crate::streams::requests::AppendRequest;
 
 /// Requests are gathered up to so many bytes of rows.
 const GATHERED_BYTES_MAX: usize = 8 << 20;
@@ -22,9 +23,10 @@ const GATHERED_BYTES_MAX: usize = 8 << 20;
 pub(super) struct AppendQueues(Mutex<BTreeMap<(ObjectName, u64), VecDeque<QueuedAppend>>>);
 
 struct QueuedAppend {
-    id: Option<RequestId>,
+    request: Option<AppendRequest>,
     intake: Intake,
-    primary_key: Option<Vec<usize>>,
+    /// The source when it was last seen not to have this request.
+    seen: Arc<Live>,
     answer: oneshot::Sender<Result<AppendReceipt>>,
     _permits: Vec<OwnedSemaphorePermit>,
 }
@@ -34,20 +36,19 @@ impl Streams {
     pub(super) async fn gather(
         self: &Arc<Self>,
         name: &ObjectName,
-        source: &Live,
-        id: Option<RequestId>,
+        source: &Arc<Live>,
+        request: Option<AppendRequest>,
         intake: Intake,
         permits: Vec<OwnedSemaphorePermit>,
     ) -> Result<AppendReceipt> {
         let (key, (answer, answered)) = ((name.clone(), source.id), oneshot::channel());
-        let primary_key = source.definition.primary_key();
         let is_first = {
             let mut queues = lock(&self.queues.0);
             let is_first = !queues.contains_key(&key);
             queues.entry(key.clone()).or_default().push_back(QueuedAppend {
-                id,
+                request,
                 intake,
-                primary_key,
+                seen: source.clone(),
                 answer,
                 _permits: permits,
             });
@@ -67,21 +68,30 @@ impl Streams {
 
     async fn commit_group(self: &Arc<Self>, name: &ObjectName, source_id: u64, mut group: Vec<QueuedAppend>) {
         while !group.is_empty() {
-            let (source, is_written) = match self.try_group(name, source_id, &group).await {
+            let tried = async {
+                let (source, is_written) = self.try_group(name, source_id, &group).await?;
+                let ids = if is_written { Vec::new() } else { ids_of(&group) };
+                Ok::<_, Error>((self.find_requests(&source, &ids).await?, source, is_written))
+            };
+            let (made, source, is_written) = match tried.await {
                 Ok(tried) => tried,
                 Err(error) => return group.into_iter().for_each(|it| _ = it.answer.send(Err(error.clone()))),
             };
-            let end = source.log.end;
-            // If one of them was made before, nothing was written, and the others go again.
+            let Mark { append, watermark_us, .. } = source.log.end;
+            // If one of them may have been made before, nothing was written, and the others go again.
             for waiting in std::mem::take(&mut group) {
-                let made = if is_written { Some(end.append) } else { waiting.id.and_then(|id| append_of(&source, id)) };
-                let Some(append) = made else {
-                    group.push(waiting);
-                    continue;
+                let rows = waiting.intake.rows.count;
+                let repeated = waiting.request.and_then(|it| Some((it, made.iter().find(|made| made.id == it.id)?)));
+                let answer = match repeated {
+                    Some((request, made)) => request.repeat(*made, name, &source, rows),
+                    None if is_written => Ok(AppendReceipt { append, rows, watermark_us, is_repeated: false }),
+                    None => {
+                        group.push(QueuedAppend { seen: source.clone(), ..waiting });
+                        continue;
+                    }
                 };
-                let (rows, watermark_us) = (waiting.intake.rows.count, end.watermark_us);
                 // Its client may have gone.
-                let _ = waiting.answer.send(Ok(AppendReceipt { append, rows, watermark_us, is_repeated: !is_written }));
+                let _ = waiting.answer.send(answer);
             }
             if is_written {
                 self.appended(name, &source).await;
@@ -91,19 +101,20 @@ impl Streams {
 
     /// Returns the source, and whether the group was added to it.
     async fn try_group(&self, name: &ObjectName, source_id: u64, group: &[QueuedAppend]) -> Result<(Arc<Live>, bool)> {
-        let key = group.first().and_then(|it| it.primary_key.clone());
+        let key = group.first().and_then(|it| it.seen.definition.primary_key());
         let rows = self.as_one_append(key, group.iter().map(|it| it.intake.rows.clone()).collect()).await?;
         let (block, unlisted) = self.store_rows(name, rows).await?;
         let latest_us = group.iter().filter_map(|it| it.intake.latest_us).max();
         let append = Append { block: Some(block), latest_us, ..Append::default() };
-        let ids: Vec<RequestId> = group.iter().filter_map(|it| it.id).collect();
         let mut add = |found: &mut Occupant| match found {
             Occupant::Live(source) if source.id == source_id && source.moving_to.is_none() => {
-                if ids.iter().any(|id| append_of(source, *id).is_some()) {
+                if !group.iter().all(|it| it.is_new_to(source)) {
                     return Ok(false);
                 }
                 self.add_append(name, source, &append)?;
-                shoal_stream::remember(source, ids.iter().copied());
+                for request in group.iter().filter_map(|it| it.request) {
+                    shoal_stream::remember(source, request.id, request.digest);
+                }
                 Ok(true)
             }
             _ => Err(gone(name)),
@@ -129,12 +140,30 @@ impl Streams {
         {
             tracing::info!(%error, %name, "segments could not be joined");
         }
+        if shoal_stream::has_many_requests(live)
+            && let Err(error) = self.archive_requests(name, live).await
+        {
+            tracing::info!(%error, %name, "request ids could not be archived");
+        }
     }
 
     /// One or more streams as one.
     pub(super) async fn concat(&self, mut streams: Vec<Rows>) -> Result<Rows> {
         if streams.len() == 1 { Ok(streams.swap_remove(0)) } else { self.engine()?.concat(streams).await }
     }
+}
+
+impl QueuedAppend {
+    /// Whether the register alone shows that this request has not been made.
+    fn is_new_to(&self, source: &Live) -> bool {
+        self.request.is_none_or(|it| {
+            shoal_stream::has_requests_since(source, &self.seen) && recent_request(source, it.id).is_none()
+        })
+    }
+}
+
+fn ids_of(group: &[QueuedAppend]) -> Vec<RequestId> {
+    group.iter().filter_map(|it| Some(it.request?.id)).collect()
 }
 
 impl AppendQueues {
@@ -148,7 +177,7 @@ impl AppendQueues {
         let (mut bytes, mut ids) = (0, BTreeSet::new());
         let fitting = queue.iter().take_while(|waiting| {
             bytes += waiting.intake.rows.bytes.len();
-            bytes <= GATHERED_BYTES_MAX && waiting.id.is_none_or(|id| ids.insert(id))
+            bytes <= GATHERED_BYTES_MAX && waiting.request.is_none_or(|it| ids.insert(it.id))
         });
         let count = fitting.count().max(1);
         Some(queue.drain(..count).collect())

@@ -12,13 +12,14 @@ use futures::future::select;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::lock;
 use shoal_objects::metadata::conditional_write::PutCondition;
-use shoal_stream::{Append, KeeperFailover, PATIENCE};
-use shoal_types::{Error, ErrorClass, Etag, Live, LiveKind, ObjectName, Result, ViewMode};
+use shoal_stream::{Append, KeeperFailover, PATIENCE, is_quiet_since};
+use shoal_types::{Error, ErrorClass, Etag, Live, LiveKind, Mark, ObjectName, Result, ViewMode};
 
 use crate::streams::Streams;
 use crate::streams::hints::POLL;
 use crate::streams::registry::{KeeperHandle, TaskGuard, marker_of};
 use crate::streams::retention::Retention;
+use crate::streams::view_time::ViewTime;
 
 /// The least time between two looks, unless output is awaited: hints come with every append.
 const PACE: Duration = Duration::from_millis(50);
@@ -49,7 +50,8 @@ struct Duties {
     id: u64,
     failover: KeeperFailover,
     /// The last append, and when it was first seen.
-    quiet: Option<(u64, Duration)>,
+    quiet: Option<(Mark, Duration)>,
+    time: ViewTime,
     /// When a move was first seen.
     moving_since: Option<Duration>,
     retention: Retention,
@@ -207,9 +209,10 @@ impl Duties {
         }
         self.compact(streams, name, view);
         let is_due = shoal_stream::is_step_due(view, inputs.iter().map(|input| &input.log), self.failover.waited(now));
-        if (is_due || view.definition.follows_tables || has_changes(view))
+        let floors = self.time.advance(streams, view, &inputs).await?;
+        if (is_due || !floors.is_empty() || view.definition.follows_tables || has_changes(view))
             && let Some(stepped) =
-                streams.step(name, &self.remembered.take().unwrap_or_else(|| view.clone()), inputs).await?
+                streams.step(name, &self.remembered.take().unwrap_or_else(|| view.clone()), inputs, &floors).await?
         {
             self.failover.moved(progress(&stepped));
             // Such a step runs the whole query, and takes in all that there is.
@@ -227,7 +230,9 @@ impl Duties {
     fn compact(&mut self, streams: &Arc<Streams>, name: &ObjectName, live: &Arc<Live>) {
         self.compaction.take_if(|(_, done)| done.now_or_never().is_some());
         let segments = shoal_stream::next_join(live).or_else(|| shoal_stream::next_cleaning(live, u64::MAX));
-        if self.compaction.is_some() || (segments.is_none() && shoal_stream::next_merge(live).is_none()) {
+        let is_due =
+            segments.is_some() || shoal_stream::next_merge(live).is_some() || streams.next_archiving(live).is_some();
+        if self.compaction.is_some() || !is_due {
             return;
         }
         let (compacting, name, live, (running, done)) =
@@ -251,24 +256,21 @@ impl Duties {
         source: &Live,
         delay: Duration,
     ) -> Result<()> {
-        let (definition, last, now) = (&source.definition, source.log.end.append, streams.ports.clock.now());
-        let since = self.quiet.filter(|(append, _)| *append == last).map_or(now, |(_, since)| since);
+        let (definition, last, now) = (&source.definition, source.log.end, streams.ports.clock.now());
+        let since = self.quiet.filter(|(mark, _)| is_quiet_since(source, *mark)).map_or(now, |(_, since)| since);
         self.quiet = Some((last, since));
         let is_awaited = !source.readers.is_empty() && source.log.end.rows > 0 && definition.connector().is_none();
         let idle = now.saturating_sub(since);
-        if !is_awaited
-            || definition.idle_ms == 0
-            || idle.saturating_sub(delay) < Duration::from_millis(definition.idle_ms)
-        {
+        if !is_awaited || shoal_stream::idle_after(definition).is_none_or(|after| idle.saturating_sub(delay) < after) {
             return Ok(());
         }
         let append = Append { idle_us: i64::try_from(idle.as_micros()).unwrap_or(i64::MAX), ..Append::default() };
         let added = streams.update(name, source.id, &[], |found| {
-            let is_idle = found.log.end.append == last;
+            let is_idle = is_quiet_since(found, last);
             streams.add_append(name, found, &append).map(|()| is_idle)
         });
         if let Some(source) = added.await? {
-            self.quiet = Some((source.log.end.append, now));
+            self.quiet = Some((source.log.end, now));
             streams.announce(name, &source);
         }
         Ok(())

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
+use shoal_ports::Fetch;
+use shoal_stream::FeedState;
 use shoal_types::{Caller, KeyName, Live, LiveKind, LiveStatus, ObjectName, Result};
 
 use crate::streams::Streams;
@@ -12,20 +14,34 @@ use crate::streams::ownership::{HIDDEN_STATEMENT, owner_of, sees_definition, sho
 /// Names that are read at the same time.
 const READ_AT_ONCE: usize = 16;
 
+/// Watermarks of a view's inputs that are closer than this count as abreast.
+const TOLD_SKEW_SECONDS: u64 = 10;
+
 type Values = BTreeMap<ObjectName, Arc<Live>>;
 
-/// The state of a live name, and the name of the key that it works for.
-pub(crate) type OwnedStatus = (LiveStatus, Option<KeyName>);
+/// The state of a live name, with all that tells why it may stand still.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LiveReport {
+    pub status: LiveStatus,
+    /// The key that it works for.
+    pub owner: Option<KeyName>,
+    /// The records that a connector has set aside since the source was created, and why the last one was.
+    pub set_aside: u64,
+    pub set_aside_reason: Option<String>,
+    /// The input that holds it up, and how, in words.
+    pub waits_for: Option<String>,
+}
 
 impl Streams {
-    pub(crate) async fn status_of(&self, caller: &Caller, name: &ObjectName) -> Result<OwnedStatus> {
+    pub(crate) async fn status_of(&self, caller: &Caller, name: &ObjectName) -> Result<LiveReport> {
         let live = self.require(name).await?;
         let inputs = self.read_all(inputs_for(caller, &live)).await?;
         Ok(self.describe(caller, name, &live, &inputs))
     }
 
     /// Of all names in the caller's buckets, in order. Costs a listing, and two reads of each name at most.
-    pub(crate) async fn statuses(&self, caller: &Caller) -> Result<Vec<OwnedStatus>> {
+    pub(crate) async fn statuses(&self, caller: &Caller) -> Result<Vec<LiveReport>> {
         let mut names = self.marked().await?;
         names.retain(|name| caller.may_read(name.as_str()));
         let all = self.read_all(names).await?;
@@ -43,13 +59,17 @@ impl Streams {
         Ok(names.iter().cloned().zip(values).filter_map(|(name, live)| Some((name, live?))).collect())
     }
 
-    fn describe(&self, caller: &Caller, name: &ObjectName, live: &Live, inputs: &Values) -> OwnedStatus {
+    fn describe(&self, caller: &Caller, name: &ObjectName, live: &Live, inputs: &Values) -> LiveReport {
         let inputs: Vec<_> =
             live.definition.inputs.iter().map(|input| inputs.get(&input.name).map(Arc::as_ref)).collect();
         let mut status = shoal_stream::status(name, live, &inputs, self.wall_us());
         status.keeper = self.keepers(name).first().copied();
         status.readers.retain(|reader| caller.may_read(reader.as_str()));
+        status.position.retain(|key, _| !key.starts_with(Fetch::NOTE));
+        let FeedState { set_aside, reason: mut set_aside_reason, .. } = FeedState::of(live);
+        let mut waits_for = self.waits_for(live, &inputs);
         if !sees_definition(caller, live) {
+            (set_aside_reason, waits_for) = (None, None);
             status.inputs.retain(|input| caller.may_read(input.name.as_str()));
             (status.statement, status.why_recomputed) = (HIDDEN_STATEMENT.into(), None);
             // An input that was not read counts as dropped, so only the recorded error tells anything.
@@ -60,7 +80,23 @@ impl Streams {
                 (status.columns, status.watermark_us) = (Vec::new(), None);
             }
         }
-        (status, owner_of(live).map(|key| key.name.clone()))
+        let owner = owner_of(live).map(|key| key.name.clone());
+        LiveReport { status, owner, set_aside, set_aside_reason, waits_for }
+    }
+
+    /// Names an input that fails, or whose watermark keeps windows open that the other inputs have passed.
+    fn waits_for(&self, live: &Live, inputs: &[Option<&Live>]) -> Option<String> {
+        let name = |at: usize| &live.definition.inputs[at].name;
+        let fails = |input: &Live| input.error.is_some() || FeedState::of(input).error("").is_some();
+        if let Some(at) = inputs.iter().position(|input| input.is_some_and(fails)) {
+            return Some(format!("'{}', which has an error", name(at)));
+        }
+        let clocks = self.engine().ok()?.clocks(&live.definition).ok().filter(|_| live.definition.is_append_only())?;
+        let watermarks = clocks.by_watermark.iter().filter_map(|at| Some((live.read.get(*at)?.watermark_us, *at)));
+        let ((least_us, at), greatest_us) = (watermarks.clone().min()?, watermarks.max()?.0?);
+        let Some(least_us) = least_us else { return Some(format!("'{}', which has had no rows", name(at))) };
+        let seconds = greatest_us.abs_diff(least_us) / 1_000_000;
+        (seconds >= TOLD_SKEW_SECONDS).then(|| format!("'{}', whose watermark is {seconds} s behind", name(at)))
     }
 }
 

@@ -10,10 +10,11 @@ use shoal_objects::gc::holds::Hold;
 use shoal_objects::objects::streams::UnlistedBlock;
 use shoal_ports::{BoxFuture, FrameStream, Planning, Rows, Step, StepInput, StepIo, StepOutput};
 use shoal_stream::StepResult;
-use shoal_types::{Block, JobPlan, Live, ObjectName, Result, ViewMode};
+use shoal_types::{Block, JobPlan, Live, Log, ObjectName, Result, ViewMode};
 
 use crate::jobs::tables::Tables;
 use crate::streams::Streams;
+use crate::streams::view_time::WatermarkFloors;
 
 /// A step takes about so many bytes of each input, so that a view that catches up commits often.
 const STEP_BYTES_MAX: u64 = 32 << 20;
@@ -39,12 +40,16 @@ impl Streams {
         name: &ObjectName,
         view: &Arc<Live>,
         inputs: Vec<Arc<Live>>,
+        floors: &WatermarkFloors,
     ) -> Result<Option<Arc<Live>>> {
         let workspace = StepContext::new(self, name, view, &inputs);
         let bytes_max = if view.definition.mode == Some(ViewMode::Recomputed) { u64::MAX } else { STEP_BYTES_MAX };
-        let inputs: Vec<StepInput> = (inputs.into_iter().zip(&view.read))
-            .map(|(live, from)| {
-                let to = shoal_stream::read_until(&live.log, from.append, bytes_max);
+        let last_rows = |log: &Log| log.segments.last().map_or(log.start, |segment| segment.end).append;
+        let raised = floors.keys().map(|at| (*at, last_rows(&inputs[*at].log))).collect();
+        let inputs: Vec<StepInput> = (inputs.into_iter().zip(&view.read).enumerate())
+            .map(|(at, (live, from))| {
+                let mut to = shoal_stream::read_until(&live.log, from.append, bytes_max);
+                to.watermark_us = to.watermark_us.max(from.watermark_us).max(floors.get(&at).copied());
                 let first = live.log.after(from.append).first();
                 let border = first.filter(|_| self.has_injected(InjectedBug::ReadsByBorders)).map(|it| it.before);
                 StepInput { live, from: border.filter(|it| it.append < from.append).unwrap_or(*from), to }
@@ -54,7 +59,7 @@ impl Streams {
         let step = Step { name: name.clone(), view: view.clone(), inputs };
         let Some(stepped) = self.engine()?.step(step, workspace.clone()).await? else { return Ok(None) };
         let StepOutput { run, replaces_runs, output, watermark_us, late_rows, memo } = stepped;
-        let result = StepResult { read, run, replaces_runs, output, watermark_us, late_rows, memo };
+        let result = StepResult { read, raised, run, replaces_runs, output, watermark_us, late_rows, memo };
         let committed = self.commit_step(name, view, &result, &workspace.take_stored()).await?;
         if let Some(view) = &committed {
             self.appended(name, view).await;

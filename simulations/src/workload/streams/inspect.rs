@@ -90,7 +90,8 @@ fn inspection(values: &Values, chunks: &Chunks) -> Result<Inspection> {
         for segment in &live.log.segments {
             inspected.log.extend(stamped(segment, &content(&segment.block), 0)?);
         }
-        for block in live.runs.iter().flat_map(|run| &run.blocks) {
+        // The run of a source has request ids.
+        for block in live.runs.iter().filter(|_| live.definition.mode.is_some()).flat_map(|run| &run.blocks) {
             inspected.kept.extend(LiveRow::decode(&content(block))?);
         }
         inspection.insert(*name, inspected);

@@ -128,6 +128,8 @@ planted! {
     ReadsByBorders = "reads-by-borders",
     /// A guest trusts its lease however long it has slept, and lists chunks that were collected.
     TrustsOldLease = "trusts-old-lease",
+    /// A source looks for a repeated request among its latest ones alone.
+    ForgetsOldAppends = "forgets-old-appends",
 }
 
 impl fmt::Display for InjectedBug {

@@ -15,6 +15,7 @@ use shoal_types::{
 
 use super::Peer;
 use crate::streams::catalog::check_rows;
+use crate::streams::status::LiveReport;
 use crate::streams::tail::LogRows;
 use crate::streams::watch::LiveVersion;
 
@@ -43,7 +44,8 @@ impl Peer {
     ///
     /// # Errors
     /// [`Error::NotFound`] before the body is read, if this is no live name; [`Error::BadData`] with
-    /// the line of a bad record; [`Error::Invalid`] beyond [`APPEND_BYTES_MAX`](crate::APPEND_BYTES_MAX).
+    /// the line of a bad record; [`Error::Invalid`] beyond [`APPEND_BYTES_MAX`](crate::APPEND_BYTES_MAX),
+    /// or for other rows under a used `id`.
     pub async fn append_rows(
         &self,
         name: ObjectName,
@@ -93,6 +95,11 @@ impl Peer {
     /// Like [`Peer::live_status`], with the key that it works for. It has none if it was created without one, or does
     /// nothing in the background.
     pub async fn live_status_with_owner(&self, name: ObjectName) -> Result<(LiveStatus, Option<KeyName>)> {
+        self.live_report(name).await.map(|report| (report.status, report.owner))
+    }
+
+    /// Like [`Peer::live_status`], with all else that is known of it.
+    pub async fn live_report(&self, name: ObjectName) -> Result<LiveReport> {
         self.check_read(name.as_str())?;
         self.services.streams.status_of(&self.caller, &name).await
     }
@@ -104,6 +111,11 @@ impl Peer {
 
     /// Like [`Peer::live_statuses`], each as in [`Peer::live_status_with_owner`].
     pub async fn live_statuses_with_owners(&self) -> Result<Vec<(LiveStatus, Option<KeyName>)>> {
+        Ok(self.live_reports().await?.into_iter().map(|report| (report.status, report.owner)).collect())
+    }
+
+    /// Like [`Peer::live_statuses`], each as in [`Peer::live_report`].
+    pub async fn live_reports(&self) -> Result<Vec<LiveReport>> {
         self.services.streams.statuses(&self.caller).await
     }
 

@@ -1,6 +1,6 @@
 use clap::Args;
 use shoal_gateway::Client;
-use shoal_gateway::view::{OwnedStreamView, StreamView};
+use shoal_gateway::view::OwnedStreamView;
 use shoal_types::{LiveKind, ObjectName, ViewMode};
 
 use crate::failure::Failure;
@@ -31,7 +31,8 @@ impl StreamsArgs {
             eprintln!("there are none; begin with: shoal sql \"CREATE SOURCE live.bids (price BIGINT)\"");
             return Ok(());
         }
-        let row = |stream: &StreamView| {
+        let row = |owned: &OwnedStreamView| {
+            let (stream, waiting) = (&owned.stream, owned.waits_for.as_ref().map(|input| format!("waits for {input}")));
             vec![
                 stream.name.clone(),
                 stream.kind.as_str().to_owned(),
@@ -39,11 +40,12 @@ impl StreamsArgs {
                 units::count(stream.behind_rows),
                 units::duration(stream.lag_ms),
                 units::count(stream.late_rows),
-                stream.error.clone().unwrap_or_default(),
+                units::count(owned.set_aside),
+                stream.error.clone().or(waiting).unwrap_or_default(),
             ]
         };
-        let rows: Vec<_> = streams.iter().map(|owned| row(&owned.stream)).collect();
-        stdout::table(&["NAME", "KIND", "ROWS", "BEHIND", "LAG", "LATE", "ERROR"], &rows)
+        let rows: Vec<_> = streams.iter().map(row).collect();
+        stdout::table(&["NAME", "KIND", "ROWS", "BEHIND", "LAG", "LATE", "ASIDE", "ERROR"], &rows)
     }
 }
 
@@ -56,7 +58,12 @@ pub(super) async fn find_dotted(word: &str, target: &Target) -> Option<(Client, 
 
 /// The lines of `shoal stat`. Those without a value are not shown.
 pub(super) async fn describe(client: &Client, owned: OwnedStreamView) -> Result<Vec<(&'static str, String)>, Failure> {
-    let OwnedStreamView { stream, owner, .. } = owned;
+    let is_fed = owned.stream.kind == LiveKind::Source && owned.stream.connector.is_some();
+    let behind = if is_fed { units::count(owned.stream.behind_rows) } else { String::new() };
+    let OwnedStreamView { stream, owner, set_aside, set_aside_reason, waits_for, .. } = owned;
+    let aside = set_aside_reason.map(|reason| {
+        format!("{} in '{}.errors'; the last: {reason}", units::counted(set_aside, "record", "records"), stream.name)
+    });
     let members = client.status().await?.members;
     let keeper = members.into_iter().find(|member| Some(&member.id) == stream.keeper.as_ref());
     let columns: Vec<_> = stream.columns.iter().map(|(name, kind)| format!("{name} {kind}")).collect();
@@ -76,8 +83,8 @@ pub(super) async fn describe(client: &Client, owned: OwnedStreamView) -> Result<
         let behind = units::counted(input.behind_rows, "row", "rows");
         lines.push(("reads", format!("{} up to append {}, {behind} behind", input.name, input.read)));
     }
-    if stream.kind != LiveKind::Source {
-        lines.push(("lag", units::duration(stream.lag_ms)));
+    if stream.kind != LiveKind::Source || is_fed {
+        lines.extend([("behind", behind), ("lag", units::duration(stream.lag_ms))]);
     }
     if stream.mode == Some(ViewMode::Closing) {
         lines.push(("late", units::counted(stream.late_rows, "row", "rows")));
@@ -86,6 +93,8 @@ pub(super) async fn describe(client: &Client, owned: OwnedStreamView) -> Result<
     let position: Vec<_> = stream.position.iter().map(|(place, offset)| format!("{place}={offset}")).collect();
     lines.extend([
         ("watermark", watermark.map(|time| time.to_string()).unwrap_or_default()),
+        ("waits for", waits_for.unwrap_or_default()),
+        ("set aside", aside.unwrap_or_default()),
         ("position", position.join(" ")),
         ("readers", stream.readers.join(", ")),
         ("owner", owner.map(|name| format!("the key '{name}'")).unwrap_or_default()),
