@@ -20,9 +20,11 @@ use shoal_arrow::error::planning_error;
 use shoal_arrow::table_kind::TableKind;
 use shoal_types::{Error, Result, shown_url};
 
+use crate::desugar::number_literal;
 use crate::table_name::{normalized_path, plain_path, table_folder};
 use crate::table_statement;
 use crate::time_travel::{TableVersion, version_argument};
+use crate::tree::without_parentheses;
 use crate::walk::walk;
 
 /// A table as a statement names it.
@@ -197,7 +199,9 @@ fn view_name(view: &Expr) -> Option<Vec<String>> {
 /// Reads the further arguments of `changes(name, after, until)`.
 pub fn changed_appends(arguments: &[FunctionArg]) -> Result<(u64, Option<u64>)> {
     let number = |argument: &FunctionArg| match argument {
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(number)) => crate::desugar::number_literal(number)?.parse().ok(),
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(number)) => {
+            number_literal(without_parentheses(number))?.parse().ok()
+        }
         _ => None,
     };
     match arguments.iter().map(number).collect::<Option<Vec<u64>>>().as_deref() {
