@@ -31,3 +31,46 @@ pub fn commit_cleaning(live: &mut Live, before: &Live, blocks: &[Option<Block>])
     live.log.start.at_us = live.log.start.at_us.max(last.end.at_us);
     true
 }
+
+#[cfg(test)]
+mod tests {
+    use shoal_types::{LiveDefinition, LiveKind, LiveRef, ObjectName};
+
+    use super::*;
+    use crate::append::extend;
+    use crate::commit_join;
+
+    /// Five appends of 600 changes each.
+    fn source() -> Live {
+        let mut live = Live::new(1, LiveDefinition::new(LiveKind::Source, ""));
+        live.definition.set_primary_key(&[0]);
+        for at_us in 1..=5 {
+            extend("live/c", &mut live.log, Some(block(600)), None, at_us).unwrap();
+        }
+        live
+    }
+
+    fn block(rows: u64) -> Block {
+        Block { rows, content: Live::new(1, LiveDefinition::new(LiveKind::Source, "")).stand_in() }
+    }
+
+    #[test]
+    fn only_what_all_have_read_is_cleaned_and_not_twice() {
+        let mut live = source();
+        assert_eq!([1, 3, 5].map(|read| next_cleaning(&live, read).map(<[_]>::len)), [None, Some(3), Some(4)]);
+        assert!(commit_cleaning(&mut live, &source(), &[None, None, Some(block(600)), Some(block(600))]));
+        assert_eq!(next_cleaning(&live, 5), None);
+    }
+
+    #[test]
+    fn a_new_reader_stops_a_cleaning_and_a_join_shortens_it() {
+        let (mut live, before, blocks) = (source(), source(), [Some(block(7)), None, None, None]);
+        live.readers.push(LiveRef { name: ObjectName::new("live/v").unwrap(), id: 2 });
+        assert!(!commit_cleaning(&mut live, &before, &blocks));
+        live.readers.clear();
+        assert!(commit_join(&mut live, &before.log.segments[1..3], &block(1_200)));
+        assert!(commit_cleaning(&mut live, &before, &blocks));
+        assert_eq!(live.log.segments.iter().map(|it| it.block.rows).collect::<Vec<_>>(), [7, 1_200, 600, 600]);
+        assert!(live.log.is_cleaned_past(before.log.segments[3].end) && !live.log.is_cleaned_past(live.log.end));
+    }
+}

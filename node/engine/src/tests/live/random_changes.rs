@@ -18,12 +18,12 @@ const CASES: [(ViewMode, &[usize], bool, &str); 9] = [
         Merged,
         &[1],
         true,
-        "SELECT max(x), k, count(DISTINCT x) FILTER (id > 3) FROM live.c GROUP BY k HAVING count(*) > 1",
+        "SELECT max(x), k, count(DISTINCT x) FILTER (WHERE id > 3) FROM live.c GROUP BY k HAVING count(*) > 1",
     ),
     (Merged, &[], false, "SELECT count(*), min(k), avg(x::DECIMAL(9, 2)) FROM live.c"),
-    (Merged, &[0], true, "SELECT DISTINCT x FROM (SELECT x FROM live.c UNION ALL SELECT id FROM live.log)"),
+    (Merged, &[0], true, "SELECT DISTINCT x FROM (SELECT x FROM live.c UNION ALL SELECT id FROM live.seen)"),
     (Merged, &[0], false, "SELECT k, count(*) AS n FROM live.c GROUP BY k ORDER BY n DESC, k LIMIT 2"),
-    (Merged, &[0], true, "FROM live.log QUALIFY row_number() OVER (PARTITION BY id ORDER BY round DESC) = 1"),
+    (Merged, &[0], true, "FROM live.seen QUALIFY row_number() OVER (PARTITION BY id ORDER BY round DESC) = 1"),
     (Recomputed, &[1], true, "SELECT [x] AS list, id FROM live.c WHERE x > 0"),
     (Recomputed, &[0], false, "SELECT a.id, b.k FROM live.c a LEFT JOIN live.c b ON a.x = b.id"),
     (Recomputed, &[0], false, "SELECT k, upper(k) FROM live.v0"),
@@ -40,7 +40,7 @@ async fn with_view(query: &str) -> Arc<Mesh> {
 async fn views_and_their_logs_follow_inserts_updates_and_deletes() {
     let (mesh, mut dice, mut table) = (Mesh::new(1), Dice(1), BTreeMap::new());
     rows(&mesh, "CREATE SOURCE live.c (id BIGINT PRIMARY KEY, k VARCHAR, x BIGINT)").await;
-    rows(&mesh, "CREATE SOURCE live.log (id BIGINT, round BIGINT)").await;
+    rows(&mesh, "CREATE SOURCE live.seen (id BIGINT, round BIGINT)").await;
     for (at, (mode, key, is_narrowed, query)) in CASES.into_iter().enumerate() {
         rows(&mesh, &format!("CREATE MATERIALIZED VIEW live.v{at} AS {query}")).await;
         let view = &mesh.live(&format!("live/v{at}")).definition;
@@ -55,7 +55,7 @@ async fn views_and_their_logs_follow_inserts_updates_and_deletes() {
                 .to_string()
         };
         mesh.append("live/c", (0..6).map(change).collect()).await;
-        mesh.append("live/log", json!({ "id": dice.below(3), "round": round }).to_string()).await;
+        mesh.append("live/seen", json!({ "id": dice.below(3), "round": round }).to_string()).await;
         if let Some(segments) = dice.neighbours(mesh.live("live/c").log.segments.len()).filter(|_| round % 3 == 0) {
             mesh.join_segments("live/c", segments).await;
         }

@@ -1,0 +1,50 @@
+"""Rows that change, from a source through views to tables."""
+
+from __future__ import annotations
+
+from streams import Streams, eventually
+
+
+def feed_table(mesh: Streams, name: str) -> str:
+    options = f"connector = 'delta', table = '@/{name}_table', interval = '100 ms'"
+    mesh.create("SINK", f"@/{name}_out", f"FROM '@/{name}' WITH ({options})")
+    eventually(lambda: f"{name}_table" in mesh.run("ls", "@/"), True)
+    return f"FROM '@/{name}_table' ORDER BY ALL"
+
+
+def test_tables_follow_a_source_and_its_views(mesh: Streams) -> None:
+    mesh.create("SOURCE", "@/c", '(id BIGINT PRIMARY KEY, "Order" VARCHAR)')
+    mesh.create("MATERIALIZED VIEW", "@/cities", """AS SELECT "Order", count(*) AS n FROM '@/c' GROUP BY 1""")
+    mesh.create("MATERIALIZED VIEW", "@/middle", "AS SELECT median(id) AS id FROM '@/c'")
+    mesh.run("sql", "INSERT INTO '@/c' VALUES (1, 'Oslo'), (2, 'Oslo'), (3, NULL)")
+    rows, cities, middle = (feed_table(mesh, name) for name in ["c", "cities", "middle"])
+    mesh.shows(cities, [("Oslo", 2), (None, 1)])
+    mesh.run("sql", "INSERT INTO '@/c' VALUES (2, NULL), (4, 'Lima'); DELETE FROM '@/c' WHERE id = 1")
+    mesh.shows(rows, [(2, None), (3, None), (4, "Lima")])
+    mesh.shows(cities, [("Lima", 1), (None, 2)])
+    mesh.shows(middle, [(3,)])
+
+
+def test_overwritten_rows_go_and_a_later_view_has_the_rest(mesh: Streams) -> None:
+    mesh.create("SOURCE", "@/c", "(id BIGINT PRIMARY KEY, n BIGINT)")
+    query = "AS SELECT count(*) AS rows, sum(n) AS total FROM '@/c'"
+    mesh.create("MATERIALIZED VIEW", "@/early", query)
+    for n in range(12):
+        mesh.append("@/c", [{"id": key, "n": n, "_deleted": key == n} for key in range(n, 400)])
+    eventually(lambda: mesh.state("@/c")["rows"] < 1_800, True)
+    mesh.create("MATERIALIZED VIEW", "@/later", query)
+    eventually(lambda: mesh.state("@/later")["behind_rows"], 0)
+    mesh.append("@/c", [{"id": 20, "n": 0}])
+    assert mesh.rows("FROM '@/early'") == mesh.rows("FROM '@/later'") == [(388, 387 * 11)]
+
+
+def test_two_rows_with_one_key_stop_the_sink_until_one_goes(mesh: Streams) -> None:
+    mesh.create("SOURCE", "@/c", "(id BIGINT PRIMARY KEY, mail VARCHAR)")
+    mesh.create("MATERIALIZED VIEW", "@/v", "WITH (primary_key = 'mail') AS SELECT mail, id FROM '@/c'")
+    table = feed_table(mesh, "v")
+    mesh.run("sql", "INSERT INTO '@/c' VALUES (1, 'a'), (2, 'a')")
+    mesh.fails_with("@/v", "several rows with the key mail = a")
+    mesh.run("sql", "INSERT INTO '@/c' VALUES (1, 'b')")
+    mesh.shows(table, [("a", 2), ("b", 1)])
+    mesh.run("sql", "DROP {} '{}'".format(*mesh.created.pop()))
+    eventually(lambda: mesh.state("@/v")["segments"], 0)
