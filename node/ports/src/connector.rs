@@ -121,6 +121,29 @@ pub struct Envelope {
     pub headers: Vec<(String, Option<Bytes>)>,
     /// Whether it has no payload at all, which deletes its key.
     pub is_tombstone: bool,
+    /// What the source's schema registry has under the id with which the key begins.
+    pub key_schema: Option<Arc<WriterSchema>>,
+    /// The same for the payload.
+    pub value_schema: Option<Arc<WriterSchema>>,
+}
+
+/// A schema from a registry.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct WriterSchema {
+    /// `AVRO`, `JSON` or `PROTOBUF`.
+    pub language: String,
+    pub text: String,
+    /// The schemas that it refers to, each after those that it refers to itself.
+    pub references: Vec<String>,
+}
+
+impl WriterSchema {
+    /// Splits what begins with a zero and a schema's id, as Confluent's serializers write it.
+    pub fn split_id(framed: &[u8]) -> Option<(u32, &[u8])> {
+        let (id, rest) = framed.strip_prefix(&[0])?.split_first_chunk()?;
+        Some((u32::from_be_bytes(*id), rest))
+    }
 }
 
 /// Every partition that the reader knows, also those without new records.

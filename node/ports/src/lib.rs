@@ -28,7 +28,7 @@ pub use compute::{
 };
 pub use connector::{
     Connector, Direction, Endpoint, Envelope, Fetch, FetchedRecords, Offsets, PartitionRecords, Record, RecordReader,
-    RowWriter, TableDelivery,
+    RowWriter, TableDelivery, WriterSchema,
 };
 pub use disk::{Disk, DiskFile};
 pub use futures::future::BoxFuture;

@@ -9,7 +9,7 @@ use shoal_types::{
     Block, Error, Format, JobPlan, Live, LiveDefinition, LiveKind, Mark, ObjectName, Result, Run, Segment,
 };
 
-use crate::{FrameStream, Planning};
+use crate::{Envelope, FrameStream, Planning, Record};
 
 /// The engine's part in streams. It computes rows, and the peer commits them.
 pub trait LiveCompute: Send + Sync {
@@ -40,6 +40,23 @@ pub trait LiveCompute: Send + Sync {
     /// The times that a view goes by. Without any, its keeper waits for rows alone.
     fn clocks(&self, _view: &LiveDefinition) -> Result<ViewClocks> {
         Ok(ViewClocks::default())
+    }
+
+    /// Like [`LiveCompute::intake`] for [`Records::Messages`], with their keys, times and schemas.
+    fn intake_whole(
+        &self,
+        name: &ObjectName,
+        definition: &LiveDefinition,
+        format: Format,
+        records: Vec<(Record, Envelope)>,
+    ) -> BoxFuture<'static, Result<Intake>> {
+        let messages = records.into_iter().map(|(record, _)| record.payload).collect();
+        self.intake(name, definition, Records::Messages { format, messages })
+    }
+
+    /// Gives stamped rows the columns of a definition. A source may have got more of them, before or since.
+    fn with_columns(&self, _of: &LiveDefinition, rows: Rows) -> BoxFuture<'static, Result<Rows>> {
+        Box::pin(async { Ok(rows) })
     }
 
     /// The rows of a segment's appends after `after`, with the hidden columns `_at`, `_append` and
@@ -143,6 +160,12 @@ pub struct RejectedRecord {
     pub reason: String,
 }
 
+impl RejectedRecord {
+    /// The reason of a record that empties its table. A peer obeys it where it knows which records came before.
+    pub const TRUNCATES: &str = "it is a TRUNCATE, which has no order with the records of other partitions, so the \
+         rows stay: remove them with DELETE FROM, or create the source again from a new snapshot";
+}
+
 /// One step of a view.
 #[derive(Debug, Clone)]
 pub struct Step {
@@ -214,6 +237,13 @@ pub trait LiveStore: Send + Sync {
     /// # Errors
     /// [`Error::Invalid`](shoal_types::Error::Invalid) if anything else has the name.
     fn create(&self, name: &str, definition: LiveDefinition) -> BoxFuture<'static, Result<bool>>;
+
+    /// Gives a source the columns and the engine's facts of `wider`, and adds its statement to the source's.
+    /// Returns `false` if the source no longer has the columns of `seen`.
+    fn add_columns(&self, name: &str, _seen: Arc<Live>, _wider: LiveDefinition) -> BoxFuture<'static, Result<bool>> {
+        let refusal = Error::invalid(format!("this peer cannot add columns to '{name}'"), "");
+        Box::pin(async { Err(refusal) })
+    }
 
     /// Appends rows to a source, once however often the statement is planned. Returns the append's number.
     fn append(&self, name: &str, rows: Intake) -> BoxFuture<'static, Result<u64>>;
