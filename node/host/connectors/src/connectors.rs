@@ -8,6 +8,7 @@ use shoal_types::{Error, Result};
 
 use crate::configured::ConfiguredConnector;
 use crate::options::Options;
+use crate::registry::SchemaRegistry;
 
 /// All connectors of this build. It starts nothing until it is used.
 pub struct Connectors {
@@ -40,13 +41,18 @@ impl Connector for Connectors {
     }
 
     fn check_allowed(&self, endpoint: &Endpoint, direction: Direction) -> Result<()> {
-        configure(endpoint, direction)?.urls().iter().try_for_each(|url| self.dialer.check(url))
+        let registry = SchemaRegistry::of(endpoint)?.map(|registry| registry.url);
+        configure(endpoint, direction)?.urls().iter().chain(&registry).try_for_each(|url| self.dialer.check(url))
     }
 
     fn read(&self, endpoint: &Endpoint, from: Offsets) -> BoxFuture<'static, Result<Box<dyn RecordReader>>> {
         let (configured, dialer) = (configure(endpoint, Direction::In), self.dialer.clone());
+        let registry = SchemaRegistry::of(endpoint);
         Dialer::run(async move {
-            let reader = configured?.read(dialer, from).await?;
+            let mut reader = configured?.read(dialer.clone(), from).await?;
+            if let Some(registry) = registry? {
+                reader = registry.reader(reader, dialer);
+            }
             Ok(Box::new(OnRemoteThreads(Some(reader))) as Box<dyn RecordReader>)
         })
     }
@@ -74,7 +80,8 @@ fn configure(endpoint: &Endpoint, direction: Direction) -> Result<Box<dyn Config
         let hint = format!("build it with the feature '{kind}'");
         return Err(Error::invalid(format!("this build has no connector '{kind}'"), hint));
     };
-    let options = Options::new(endpoint);
+    let own = if direction == Direction::In { SchemaRegistry::remove_from(endpoint)? } else { endpoint.clone() };
+    let options = Options::new(&own);
     let configured = configure(&options, direction)?;
     configured.urls().iter().try_for_each(|url| Dialer::check_form(url))?;
     Ok(configured)

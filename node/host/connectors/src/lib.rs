@@ -9,6 +9,7 @@
 //! | `configured` | what each kind implements |
 //! | `options` | reads the options of a statement, and refuses unknown ones |
 //! | `brokers` | dials brokers through the guard, with or without TLS |
+//! | `registry` | fetches the schemas of records |
 //! | `rows` | turns the rows for a sink into JSON, each with its id |
 //! | `kafka`, `nats`, `mqtt`, `http` | one kind each |
 //!
@@ -32,6 +33,7 @@ mod mqtt;
 #[cfg(feature = "nats")]
 mod nats;
 mod options;
+mod registry;
 mod rows;
 
 pub use connectors::Connectors;

@@ -20,6 +20,7 @@ mod config;
 mod context;
 mod credentials;
 mod dialer;
+mod dialer_get;
 mod fault;
 mod guard;
 mod http;
