@@ -178,7 +178,8 @@ impl<'a> Catalog<'a> {
             CatalogEntry::Table(table) => Ok(table),
             live @ CatalogEntry::Live(_) => Err(Error::invalid(
                 format!("the {} {name} is no table, and has no such statement", live.kind()),
-                "a source only grows, by INSERT INTO or shoal append, and its views follow by themselves",
+                "a source has INSERT INTO and ALTER SOURCE, and with a PRIMARY KEY also UPDATE and DELETE; \
+                 its views follow by themselves",
             )),
             view @ CatalogEntry::View(..) => Err(Error::invalid(
                 format!("the {} {name} has no rows or versions of its own", view.kind()),

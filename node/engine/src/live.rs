@@ -16,6 +16,7 @@
 //! - `step` and `blocks` compute what the peer stores.
 //! - `changes` has all that is about primary keys, and `key_index` finds the rows of some keys.
 
+mod added_columns;
 mod blocks;
 mod changes;
 mod columns;
@@ -30,7 +31,8 @@ mod snapshot;
 mod step;
 mod table_reach;
 
-pub(crate) use self::blocks::{RowsWriter, concat, intake, stamp};
+pub(crate) use self::added_columns::delivered_columns;
+pub(crate) use self::blocks::{RowsWriter, concat, intake, intake_whole, stamp, with_columns};
 pub(crate) use self::changes::{clean, key_columns};
 pub(crate) use self::define::define_view;
 pub(crate) use self::facts::{LiveFacts, columns_of, set_columns};

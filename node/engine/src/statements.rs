@@ -4,6 +4,7 @@ mod alter;
 mod assigned_rows;
 mod catalog_change;
 mod change_rows;
+mod change_source;
 mod clone_table;
 mod copy;
 mod create_live;

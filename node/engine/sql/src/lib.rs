@@ -107,10 +107,10 @@ pub use statement_tables::{folders_of, tables_in_session, tables_of, tables_read
 pub use table_name::{CATALOG, INFORMATION_SCHEMA, TableName, plain_path, quoted_name, quoted_text, table_folder};
 pub use table_refs::{TableRef, changed_appends, table_refs};
 pub use table_statement::{
-    AlterTable, AssignedColumn, CloneTable, ColumnSource, CopyTo, CreateLive, CreateTable, CreateView, DeclaredCheck,
-    DeclaredColumns, DeclaredRules, Dependents, DropKind, DropNames, IfExists, Insert, InsertColumns, LiveBody,
-    MatchHandling, PartitionClause, QueryPart, Rename, RowAction, RowChange, TARGET_TABLE, TableAction, TableChange,
-    TableStatement, TargetColumn, TargetDefinition, may_write, parse_table_statement,
+    AlterSource, AlterTable, AssignedColumn, CloneTable, ColumnSource, CopyTo, CreateLive, CreateTable, CreateView,
+    DeclaredCheck, DeclaredColumns, DeclaredRules, Dependents, DropKind, DropNames, IfExists, Insert, InsertColumns,
+    LiveBody, MatchHandling, PartitionClause, QueryPart, Rename, RowAction, RowChange, TARGET_TABLE, TableAction,
+    TableChange, TableStatement, TargetColumn, TargetDefinition, may_write, parse_table_statement,
 };
 pub use time_travel::TableVersion;
 pub use views::{ViewBody, Views, inline_views};

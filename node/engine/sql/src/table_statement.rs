@@ -37,7 +37,7 @@ pub use self::altered_rows::ColumnSource;
 pub use self::clone::CloneTable;
 pub use self::columns::DeclaredColumns;
 pub use self::declared_rules::{DeclaredCheck, DeclaredRules};
-pub use self::live::{CreateLive, LiveBody};
+pub use self::live::{AlterSource, CreateLive, LiveBody};
 pub use self::may_write::may_write;
 pub use self::new_values::AssignedColumn;
 pub(crate) use self::parser::is_for_script;
@@ -112,6 +112,7 @@ pub enum TableAction {
     Copy(Box<CopyTo>),
     /// CREATE SOURCE, MATERIALIZED VIEW and SINK.
     CreateLive(Box<CreateLive>),
+    AlterSource(Box<AlterSource>),
     DropLive {
         kind: LiveKind,
         if_exists: bool,
@@ -247,6 +248,8 @@ pub enum QueryPart {
     IsReplaced,
     /// [`Self::TouchedFiles`], of the rows that a MERGE would change if they had no match.
     UnmatchedFiles,
+    /// These columns of the rows that a DELETE or UPDATE finds in a source, with their new values.
+    SourceChanges(Vec<String>),
     /// The rows of [`TARGET_TABLE`] and the [`Self::AssignedRows`] that replace some; then a [`RowAction`]. Each column
     /// of the table has the position of its new value.
     ReplacedRows(Vec<(String, Option<usize>)>, Vec<Option<AssignedColumn>>),
@@ -266,6 +269,10 @@ impl TableStatement {
             }
             (TableAction::Alter(_), QueryPart::NullCounts(columns)) => {
                 Some(altered_rows::null_counts(&self.name, columns))
+            }
+            (TableAction::AlterSource(alter), QueryPart::Columns) => Some(alter.columns.query()),
+            (TableAction::ChangeRows(change), QueryPart::SourceChanges(columns)) => {
+                Some(change.source_changes(&self.name.folder, columns)?)
             }
             (TableAction::CreateView(view), QueryPart::Rows) => Some(view.query.clone()),
             (TableAction::CreateLive(create), _) => match (&create.body, part) {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use shoal_ports::{Cleaning, Intake, LiveCompute, Merge, Records, Rows, Step, StepIo, StepOutput};
-use shoal_types::{Block, LiveDefinition, ObjectName, Result, Run, Segment};
+use shoal_ports::{Cleaning, Envelope, Intake, LiveCompute, Merge, Record, Records, Rows, Step, StepIo, StepOutput};
+use shoal_types::{Block, Format, LiveDefinition, ObjectName, Result, Run, Segment};
 
 use super::Engine;
 use crate::live;
@@ -19,6 +19,22 @@ impl LiveCompute for Engine {
     ) -> BoxFuture<'static, Result<Intake>> {
         let (name, source) = (name.clone(), source.clone());
         self.spawn(async move { live::intake(name.as_str(), &source, &records) })
+    }
+
+    fn intake_whole(
+        &self,
+        name: &ObjectName,
+        source: &LiveDefinition,
+        format: Format,
+        records: Vec<(Record, Envelope)>,
+    ) -> BoxFuture<'static, Result<Intake>> {
+        let (name, source) = (name.clone(), source.clone());
+        self.spawn(async move { live::intake_whole(name.as_str(), &source, format, &records) })
+    }
+
+    fn with_columns(&self, of: &LiveDefinition, rows: Rows) -> BoxFuture<'static, Result<Rows>> {
+        let of = of.clone();
+        self.spawn(async move { live::with_columns(&of, rows) })
     }
 
     fn stamp(&self, segment: &Segment, content: Bytes, after: u64) -> BoxFuture<'static, Result<Rows>> {

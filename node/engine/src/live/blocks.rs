@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, AsArray, RecordBatch, TimestampMicrosecondArray, UInt64Array};
+use arrow::array::{ArrayRef, AsArray, RecordBatch, TimestampMicrosecondArray, UInt64Array, new_null_array};
 use arrow::compute::kernels::cmp::gt;
 use arrow::compute::{cast, concat_batches, filter_record_batch, max};
 use arrow::datatypes::{DataType, Field, Int64Type, Schema, SchemaRef, TimeUnit};
@@ -13,10 +13,10 @@ use arrow::ipc::writer::{IpcWriteOptions, StreamWriter};
 use chrono::Utc;
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_exec::operators::{plain_batches, plain_schema};
-use shoal_ports::{Intake, Records, Rows};
+use shoal_ports::{Envelope, Intake, Record, Records, Rows};
 use shoal_sql::APPEND_COLUMN;
 use shoal_tables::intake::{Horizon, IntakeRows, IntakeTarget};
-use shoal_types::{Error, LiveDefinition, Result, Segment};
+use shoal_types::{Error, Format, LiveDefinition, Result, Segment};
 
 use super::columns::stored_fields;
 use super::facts::{LiveFacts, logged_columns};
@@ -83,6 +83,24 @@ impl RowsWriter {
 
 /// Turns records into rows of a source.
 pub(crate) fn intake(name: &str, source: &LiveDefinition, records: &Records) -> Result<Intake> {
+    take_in(name, source, |target| target.take_in(records))
+}
+
+/// The same for the messages of a broker.
+pub(crate) fn intake_whole(
+    name: &str,
+    source: &LiveDefinition,
+    format: Format,
+    messages: &[(Record, Envelope)],
+) -> Result<Intake> {
+    take_in(name, source, |target| target.take_messages(format, messages))
+}
+
+fn take_in(
+    name: &str,
+    source: &LiveDefinition,
+    read: impl FnOnce(&IntakeTarget) -> Result<IntakeRows>,
+) -> Result<Intake> {
     let (schema, facts) = (plain_schema(&logged_columns(source)?, true), LiveFacts::of(source)?);
     let horizon = source.watermark.as_ref().zip(facts.max_ahead_us).map(|(rule, ahead_us)| Horizon {
         column: rule.column.clone(),
@@ -90,8 +108,15 @@ pub(crate) fn intake(name: &str, source: &LiveDefinition, records: &Records) -> 
     });
     let (mut writer, mut latest_us) = (RowsWriter::new(&schema)?, None);
     let key = source.primary_key().unwrap_or_default().iter().map(|place| place + 1).collect();
-    let target = IntakeTarget { name: name.to_owned(), schema, key, ignores_unknown: facts.ignores_unknown, horizon };
-    let IntakeRows { batches, rejected } = target.take_in(records)?;
+    let target = IntakeTarget {
+        name: name.to_owned(),
+        schema,
+        key,
+        ignores_unknown: facts.ignores_unknown,
+        horizon,
+        rules: facts.records,
+    };
+    let IntakeRows { batches, rejected } = read(&target)?;
     for batch in batches {
         if let Some(times) = source.watermark.as_ref().and_then(|rule| batch.column_by_name(&rule.column)) {
             latest_us = latest_us.max(latest(times).map_err(failed)?);
@@ -143,13 +168,37 @@ pub(crate) fn stamp(segment: &Segment, content: &[u8], after: u64) -> Result<Row
     writer.finish()
 }
 
-/// Joins streams that have the same columns.
+/// Joins streams that have the same columns, but for those that their source has got between them.
 pub(crate) fn concat(streams: &[Rows]) -> Result<Rows> {
     let readers = streams.iter().map(|stream| StreamReader::try_new(&stream.bytes[..], None));
     let readers = readers.collect::<Result<Vec<_>, _>>().map_err(failed)?;
-    let mut writer = RowsWriter::new(&readers.first().ok_or_else(|| Error::bug("no streams to join"))?.schema())?;
+    let widest = readers.iter().rev().map(StreamReader::schema).max_by_key(|schema| schema.fields().len());
+    write_as(widest.ok_or_else(|| Error::bug("no streams to join"))?.as_ref(), readers)
+}
+
+/// Gives stamped rows the columns of a definition, which are more or fewer if their source has got some.
+pub(crate) fn with_columns(of: &LiveDefinition, rows: Rows) -> Result<Rows> {
+    let reader = StreamReader::try_new(&rows.bytes[..], None).map_err(failed)?;
+    let (given, wanted) = (reader.schema(), logged_columns(of)?);
+    let (own, hidden) = given.fields().split_at(given.fields().len().saturating_sub(HIDDEN_COLUMNS.len()));
+    if own.len() == wanted.fields().len() {
+        return Ok(rows.clone());
+    }
+    write_as(&Schema::new([&wanted.fields()[..], hidden].concat()), vec![reader])
+}
+
+fn write_as(schema: &Schema, readers: Vec<StreamReader<&[u8]>>) -> Result<Rows> {
+    let mut writer = RowsWriter::new(schema)?;
     for batch in readers.into_iter().flatten() {
-        writer.push(batch.map_err(failed)?)?;
+        let mut batch = batch.map_err(failed)?;
+        if batch.num_columns() != schema.fields().len() {
+            let columns = schema.fields().iter().map(|field| match batch.column_by_name(field.name()) {
+                Some(column) => (field.name(), Arc::clone(column)),
+                None => (field.name(), new_null_array(field.data_type(), batch.num_rows())),
+            });
+            batch = RecordBatch::try_from_iter(columns).map_err(failed)?;
+        }
+        writer.push(batch)?;
     }
     writer.finish()
 }

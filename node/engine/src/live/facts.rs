@@ -8,6 +8,7 @@ use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_sql::{Session, SessionSettings, ViewBody};
+use shoal_tables::intake::RecordRules;
 use shoal_types::{Error, LiveDefinition, Mark, QuerySource, Result, ViewMode};
 
 use super::HIDDEN_COLUMNS;
@@ -19,6 +20,9 @@ use crate::front_end::{QueryDerivation, SqlQuery};
 pub(crate) struct LiveFacts {
     /// Whether a source leaves out the fields that none of its columns has.
     pub ignores_unknown: bool,
+    pub records: RecordRules,
+    /// How many columns each source of a view had.
+    pub input_widths: Vec<(String, usize)>,
     /// How far the column of a source's watermark may be ahead of the clock; `None` is without a bound.
     pub max_ahead_us: Option<i64>,
     /// The columns that the watermark of its log is about.

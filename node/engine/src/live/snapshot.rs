@@ -269,6 +269,7 @@ impl Catalog<'_> {
                 query.tables.push(table);
             }
         }
+        facts.hide_added_columns(&mut query.live)?;
         Ok(query)
     }
 

@@ -1,5 +1,7 @@
 //! `CREATE SOURCE`, `CREATE MATERIALIZED VIEW` and `CREATE SINK`. Each makes a definition, which the peer stores.
 
+mod add_columns;
+mod records;
 mod source;
 
 use std::collections::BTreeMap;
@@ -9,6 +11,7 @@ use shoal_types::{
     Error, ErrorClass, Format, JobPlan, LiveDefinition, LiveKind, LiveRef, ObjectName, Result, is_remote_url,
 };
 
+pub(super) use self::add_columns::add_columns;
 use self::source::errors_source;
 use super::create_table::{claim_folder, name_is_taken};
 use super::create_view::refuse_aliases;
@@ -46,8 +49,9 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateLive) ->
     };
     let options = create.options.clone();
     match &create.body {
-        LiveBody::Source { columns, watermark, primary_key, .. } => {
-            source::define(request, columns, watermark.as_ref(), primary_key, options, &mut definition).await?;
+        LiveBody::Source { columns, watermark, primary_key, metadata } => {
+            source::define(request, columns, watermark.as_ref(), primary_key, metadata, options, &mut definition)
+                .await?;
         }
         LiveBody::View { emits_on_close, .. } => view(request, *emits_on_close, options, &mut definition).await?,
         LiveBody::Sink { input } => sink(request, input, options, &mut definition).await?,

@@ -16,7 +16,7 @@ use super::request::StatementRequest;
 use super::upkeep::{Writer, keep_table};
 use super::{change_rows, create_table, insert, lossless};
 use crate::catalog::{Catalog, CatalogEntry};
-use crate::live::{columns_of, key_columns};
+use crate::live::{columns_of, delivered_columns, key_columns};
 use crate::planner::Planner;
 use crate::writer::{RowCounts, change_summary};
 
@@ -78,13 +78,18 @@ pub(crate) async fn plan_delivery(
     if stored.is_none() && if_missing == MissingTable::Refuse && catalog.entry(&delivery.table).await?.is_none() {
         return Err(table_is_gone(&catalog, &delivery.table).await?);
     }
-    let mut for_changes = None;
+    let mut text = text.to_owned();
     if let Some(CatalogEntry::Live(input)) = catalog.entry(&delivery.input).await? {
-        lossless::check_columns(columns_of(&input.definition)?.as_ref(), stored.as_deref())?;
-        let changing = Some(&input.definition).filter(|input| input.has_primary_key());
-        for_changes = changing.map(|input| statement_for_changes(input, stored.is_some()));
+        let delivered = delivered_columns(&input.definition, stored.as_deref())?;
+        lossless::check_columns(columns_of(&delivered)?.as_ref(), stored.as_deref())?;
+        if delivered.has_primary_key() {
+            text = statement_for_changes(&delivered, stored.is_some());
+        } else if delivered.columns != input.definition.columns {
+            let names = delivered.columns.iter().map(|(name, _)| format!("\"{}\"", name.replace('"', "\"\"")));
+            text = text.replacen('*', &names.collect::<Vec<_>>().join(", "), 1);
+        }
     }
-    let text = for_changes.as_deref().unwrap_or(text);
+    let text = text.as_str();
     let (source, statement) = bind(text, &delivery)?;
     let request = &StatementRequest {
         catalog: &catalog,

@@ -6,8 +6,8 @@ use shoal_types::{JobPlan, QuerySource, Result};
 use super::request::StatementRequest;
 use super::upkeep::{Writer, keep_table};
 use super::{
-    alter, change_rows, clone_table, copy, create_live, create_table, create_view, drop, drop_cascade, history, insert,
-    optimize, rename, repeated, restore, show_create, transaction, undrop, vacuum,
+    alter, change_rows, change_source, clone_table, copy, create_live, create_table, create_view, drop, drop_cascade,
+    history, insert, optimize, rename, repeated, restore, show_create, transaction, undrop, vacuum,
 };
 use crate::catalog::Catalog;
 
@@ -46,7 +46,11 @@ pub(super) async fn plan(
         TableAction::CreateView(create) => Box::pin(create_view::view(request, create)).await,
         TableAction::CreateSchema { if_not_exists } => create_view::schema(request, *if_not_exists).await,
         TableAction::Insert(insert) => Box::pin(insert::plan(request, insert)).await,
-        TableAction::ChangeRows(change) => Box::pin(change_rows::plan(request, change)).await,
+        TableAction::ChangeRows(change) => match Box::pin(change_source::plan(request, change)).await? {
+            Some(job) => Ok(job),
+            None => Box::pin(change_rows::plan(request, change)).await,
+        },
+        TableAction::AlterSource(alter) => Box::pin(create_live::add_columns(request, alter)).await,
         TableAction::Alter(alter) => Box::pin(alter::plan(request, alter)).await,
         TableAction::Rename(rename) => Box::pin(rename::plan(request, rename)).await,
         TableAction::DropNames(drop) => Box::pin(drop_cascade::plan(request, drop)).await,

@@ -1,44 +1,59 @@
 //! Turns records that are sent to a source into rows of its columns.
 //!
 //! ```text
+//! Avro, Debezium
+//!  ▼
 //! JSON, CSV ──────▶ a text for each column ─▶ values ─┐
 //! Arrow, Parquet ─▶ columns by name ────────▶ casts ──┴─▶ batches, and the bad records with their reasons
 //! ```
 //!
 //! The parsers, and what is sniffed, are those of a query. A value is taken only if its column holds it exactly.
-//! `docs/streams-sql.md` has the rules.
+//! `docs/streams-sql.md` and `docs/records.md` have the rules.
 
+mod avro;
 mod changes;
 mod columnar;
+mod connect;
 mod csv;
+mod debezium;
+mod decoder;
+mod envelope;
 mod horizon;
 mod json;
+mod logical;
 mod members;
+mod messages;
 mod nested;
+mod rules;
 mod spellings;
 #[cfg(test)]
 mod tests;
+mod untyped;
 mod values;
-
-use std::io::Read;
 
 use arrow::array::{Array, ArrayRef, BooleanArray, RecordBatch};
 use arrow::compute::filter;
 use arrow::datatypes::{FieldRef, SchemaRef};
 use arrow::error::ArrowError;
 use bytes::Bytes;
+use futures::executor::block_on_stream;
+use futures::stream::{self, StreamExt};
 use shoal_arrow::allowance;
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_formats::detection::{append_by_query, container_of_head, format_of_head};
 use shoal_formats::encoding::Encoding;
-use shoal_ports::{Records, RejectedRecord};
+use shoal_ports::{Envelope, Record, Records, RejectedRecord};
 use shoal_types::{Error, Format, Result};
 
+use self::envelope::EnvelopeValues;
+use self::rules::ValueRules;
 use self::spellings::FileSpellings;
 use self::values::{RowFaults, ValueText};
+use crate::scan::Compression;
 
 pub use self::horizon::Horizon;
 pub use self::nested::parse_json_texts;
+pub use self::rules::{ByteSpelling, KeyFormat, MessageContent, MetadataItem, RecordRules};
 pub use self::values::can_take;
 
 /// The rows of one call take at most this many bytes, and so do its records when they are unpacked.
@@ -63,6 +78,7 @@ pub struct IntakeTarget {
     /// Whether a field that no column has is left out. Otherwise its record is bad.
     pub ignores_unknown: bool,
     pub horizon: Option<Horizon>,
+    pub rules: RecordRules,
 }
 
 /// The good records as rows, and the bad ones in their order.
@@ -93,14 +109,8 @@ impl IntakeTarget {
                 (taken, _) => Ok(taken),
             },
             Records::Messages { format, messages } => {
-                let mut rows = RecordCollector::new(self, usize::MAX);
-                for (message, place) in messages.iter().zip(0..) {
-                    match format {
-                        Format::Csv => csv::read_message(&mut rows, message, place)?,
-                        _ => json::read(&mut rows, message, Some(place))?,
-                    }
-                }
-                rows.finish()
+                let bare = |(payload, offset)| (Record { offset, payload }, Envelope::default());
+                self.take_messages(*format, &messages.iter().cloned().zip(0..).map(bare).collect::<Vec<_>>())
             }
         }
     }
@@ -133,19 +143,27 @@ impl IntakeTarget {
     }
 
     fn unpacked(&self, bytes: &Bytes) -> Result<Bytes> {
-        if format_of_head(bytes) != Format::Gzip {
-            return Ok(bytes.clone());
-        }
+        let Some(compression) = Compression::of_magic(bytes) else { return Ok(bytes.clone()) };
         let mut plain = Vec::new();
-        let read = flate2::read::MultiGzDecoder::new(&bytes[..]).take(bytes_max() + 1).read_to_end(&mut plain);
-        read.map_err(|error| self.bad(format!("it is no whole gzip file: {error}"), RESEND))?;
-        if plain.len() as u64 > bytes_max() { Err(self.too_large()) } else { Ok(plain.into()) }
+        // Bytes in memory are never waited for.
+        for piece in block_on_stream(compression.unpacked(stream::iter([Ok(bytes.clone())]).boxed(), &self.name)) {
+            let kind = || format!("{compression:?}").to_lowercase();
+            plain.extend_from_slice(&piece.map_err(|_| self.bad(format!("it is no whole {} file", kind()), RESEND))?);
+            if plain.len() as u64 > bytes_max() {
+                return Err(self.too_large());
+            }
+        }
+        Ok(plain.into())
+    }
+
+    fn value_rules(&self) -> ValueRules {
+        ValueRules { ignores_unknown: self.ignores_unknown, binary: self.rules.binary }
     }
 
     fn wrong_format(&self, format: &str) -> Error {
         let command = append_by_query("FROM '…'", &self.name);
         let hint =
-            format!("send JSON lines, CSV, Arrow or Parquet, plain or with gzip; or let a query read it: {command}");
+            format!("send JSON lines, CSV, Arrow or Parquet, plain or compressed; or let a query read it: {command}");
         self.bad(format!("it is {format}, which a source does not take"), &hint)
     }
 
@@ -175,6 +193,8 @@ struct RecordCollector<'a> {
     origins: Vec<(u64, &'a [u8])>,
     /// `None` for messages, whose values must not depend on their neighbours.
     spellings: Option<FileSpellings>,
+    /// That of the message that is being read.
+    envelope: EnvelopeValues,
     taken: IntakeRows,
     bytes: usize,
     rejected_max: usize,
@@ -188,6 +208,7 @@ impl<'a> RecordCollector<'a> {
             texts,
             origins: Vec::new(),
             spellings: None,
+            envelope: EnvelopeValues::default(),
             taken: IntakeRows::default(),
             bytes: 0,
             rejected_max,
@@ -200,7 +221,7 @@ impl<'a> RecordCollector<'a> {
 
     /// Adds a record: a text for each column, or what is wrong with it.
     fn push(&mut self, place: u64, record: &'a [u8], row: Result<Vec<ValueText<'a>>, String>) -> Result<()> {
-        match row {
+        match row.and_then(|row| self.envelope.complete(row, &self.target.key)) {
             Ok(row) => {
                 self.texts.iter_mut().zip(row).for_each(|(column, text)| column.push(text));
                 self.origins.push((place, record));
@@ -216,7 +237,7 @@ impl<'a> RecordCollector<'a> {
             if let Some(spellings) = &mut self.spellings {
                 spellings.standardize(texts, field, &mut faults);
             }
-            values::parse_column(&std::mem::take(texts), field, target.ignores_unknown, &mut faults)
+            values::parse_column(&std::mem::take(texts), field, target.value_rules(), &mut faults)
         };
         let columns = target.schema.fields().iter().zip(&mut self.texts).map(column).collect::<Result<_, _>>();
         self.accept(columns.map_err(bug)?, faults, |row| (origins[row].0, kept_text(origins[row].1)))
@@ -260,7 +281,11 @@ impl<'a> RecordCollector<'a> {
     }
 }
 
+/// Returns the start of a record. What is no text is written as `\x` and hex digits.
 fn kept_text(record: &[u8]) -> String {
+    if record.starts_with(&[0]) || std::str::from_utf8(record).is_err() {
+        return logical::bytes_text(&record[..record.len().min(RECORD_BYTES_KEPT / 2 - 1)]);
+    }
     String::from_utf8_lossy(record[..record.len().min(RECORD_BYTES_KEPT)].trim_ascii()).into_owned()
 }
 

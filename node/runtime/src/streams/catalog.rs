@@ -1,5 +1,7 @@
 //! Creates and drops live names.
 
+mod add_columns;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -73,7 +73,7 @@ struct Pipe {
 
 /// Why an attempt has ended.
 enum PipeStop {
-    /// Another peer has moved the position, or the name is gone.
+    /// Another peer has moved the position, the source has got columns, or the name is gone.
     Overtaken,
     Failed(Error),
 }
@@ -229,7 +229,7 @@ impl Pipe {
 }
 
 fn is_in_place(found: &Live, seen: &Live) -> bool {
-    found.position == seen.position && found.read == seen.read
+    found.position == seen.position && found.read == seen.read && found.definition.schema == seen.definition.schema
 }
 
 impl Streams {

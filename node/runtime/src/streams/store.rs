@@ -72,6 +72,11 @@ impl LiveStore for StatementStore {
         async move { this.streams.create(&this.job.caller, &name?, id, definition).await }.boxed()
     }
 
+    fn add_columns(&self, name: &str, seen: Arc<Live>, wider: LiveDefinition) -> BoxFuture<'static, Result<bool>> {
+        let (this, name) = (self.clone(), ObjectName::new(name));
+        async move { this.streams.add_columns(&this.job.caller, &name?, &seen, &wider).await }.boxed()
+    }
+
     fn append(&self, name: &str, rows: Intake) -> BoxFuture<'static, Result<u64>> {
         let id = RequestId::from_bytes(self.derive(name, self.appends.fetch_add(1, Relaxed)));
         let (this, name) = (self.clone(), ObjectName::new(name));

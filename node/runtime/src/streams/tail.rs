@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use shoal_ports::Rows;
-use shoal_types::{Error, Live, LiveKind, Mark, ObjectName, Result};
+use shoal_types::{Error, Live, LiveDefinition, LiveKind, Mark, ObjectName, Result};
 
 use crate::streams::Streams;
 use crate::streams::keeper::STOPPED;
@@ -68,7 +68,15 @@ impl Streams {
         let after = after.unwrap_or(live.log.start.append);
         require_kept(&name, &live, after)?;
         let last = if follows { u64::MAX } else { live.log.end.append };
-        let tail = Tail { streams: self.clone(), name, id: live.id, after, last, read: Some(live) };
+        let tail = Tail {
+            streams: self.clone(),
+            name,
+            id: live.id,
+            definition: live.definition.clone(),
+            after,
+            last,
+            read: Some(live),
+        };
         Ok(stream::try_unfold(tail, Tail::next).boxed())
     }
 }
@@ -77,6 +85,8 @@ struct Tail {
     streams: Arc<Streams>,
     name: ObjectName,
     id: u64,
+    /// All its rows have these columns, though a source may get more.
+    definition: LiveDefinition,
     after: u64,
     last: u64,
     /// A value that has just been read.
@@ -106,7 +116,8 @@ impl Tail {
             self.after = next.end.append;
             self.read = (self.after >= self.last).then_some(live);
             if next.rows.count > 0 {
-                return Ok(Some((next, self)));
+                let rows = self.streams.engine()?.with_columns(&self.definition, next.rows).await?;
+                return Ok(Some((LogRows { rows, end: next.end }, self)));
             }
         }
         if let Some(live) = self.read.take().filter(|live| live.log.end.append <= self.after) {

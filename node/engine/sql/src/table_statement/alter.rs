@@ -52,6 +52,12 @@ pub struct Rename {
 
 impl StatementParser {
     pub(super) fn alter(&mut self) -> ParseResult<(TableName, TableAction)> {
+        if self.take("SOURCE") {
+            return self.alter_source();
+        }
+        if self.take("SINK") {
+            return refuse("ALTER SINK is not supported", "drop it and create it again, which delivers all rows anew");
+        }
         let needs_view = self.take("VIEW");
         if !needs_view && !self.take("TABLE") {
             return refuse(format!("ALTER {} is not supported", self.inner.peek_token()), "use CREATE OR REPLACE");

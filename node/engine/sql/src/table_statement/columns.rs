@@ -70,6 +70,9 @@ impl StatementParser {
         if self.inner.peek_nth_token_ref(2).token == Token::Period && self.take("LIKE") {
             return refuse("LIKE cannot stand beside other columns", "add those afterwards, by ALTER TABLE");
         }
+        if self.take("WATERMARK FOR") {
+            return refuse("a table has no watermark", "a stream is made by CREATE SOURCE, with the same columns");
+        }
         if let Some(check) = self.optional_check()? {
             columns.checks.push(check);
             return Ok(columns);

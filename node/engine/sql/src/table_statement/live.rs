@@ -8,6 +8,7 @@ use datafusion::sql::sqlparser::ast::{Expr, Query, Value};
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use shoal_types::{LiveKind, WatermarkRule};
 
+pub use self::source_columns::AlterSource;
 use super::parser::{ParseResult, StatementParser, refuse};
 use super::{DeclaredColumns, IfExists};
 use crate::duration::interval_text;
@@ -69,6 +70,13 @@ impl StatementParser {
                 (LiveBody::View { query, emits_on_close: self.emits_on_close }, options)
             }
         };
+        if self.take("FORMAT") || self.take("ENVELOPE") {
+            let hint = "say format = 'json', 'avro' or 'debezium' within WITH (…); a PRIMARY KEY makes upserts";
+            return refuse("FORMAT, ENCODE and ENVELOPE are not supported", hint);
+        }
+        if self.take("INCLUDE") {
+            return refuse("INCLUDE is not supported", "declare a column such as: k VARCHAR METADATA FROM 'key'");
+        }
         Ok(CreateLive { if_exists, options, body })
     }
 

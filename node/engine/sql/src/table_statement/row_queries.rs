@@ -163,6 +163,19 @@ impl RowChange {
         Ok(under(self.with.as_ref(), rows))
     }
 
+    /// `SELECT t.a, __shoal_assign(b + 1, t.b, 'b') FROM 'live/source' t WHERE condition`.
+    pub(super) fn source_changes(&self, source: &str, columns: &[String]) -> Result<Box<Query>> {
+        let [clause] = &self.clauses[..] else { return Err(Error::bug("a change of a source has several clauses")) };
+        let mut values: Vec<Expr> = columns.iter().map(|name| column(&self.target, name)).collect();
+        for (at, value) in self.new_values(clause, columns)? {
+            values[at] = call(RowAction::ASSIGN, vec![value, values[at].clone(), text(Some(&columns[at]))]);
+        }
+        let rows =
+            table(ObjectName::from(vec![Ident::with_quote('\'', source)]), None, Some(alias(self.target.clone())));
+        let projection = values.into_iter().enumerate().map(|(at, value)| named(value, output_name(at))).collect();
+        Ok(under(self.with.as_ref(), select(projection, vec![alone(rows)], self.condition_of(clause), Vec::new())))
+    }
+
     /// With USING, the condition holds for a row if it does for some rows of those tables.
     fn condition_of(&self, clause: &ChangeClause) -> Option<Expr> {
         if self.using.is_empty() {

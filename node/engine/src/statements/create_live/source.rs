@@ -1,11 +1,14 @@
 //! Makes the definition of a source from its columns and options.
 
+use std::collections::BTreeMap;
+
 use arrow::datatypes::{DataType, Field, Schema};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_sql::{DeclaredColumns, QueryPart, duration_us, quoted_text};
-use shoal_tables::intake::can_take;
+use shoal_tables::intake::{MessageContent, can_take};
 use shoal_types::{Error, LiveDefinition, LiveKind, Result, WatermarkRule};
 
+use super::records::{add_metadata, choose, take_rules};
 use super::{Options, milliseconds, refuse_others, retention};
 use crate::live::{LiveFacts, set_columns};
 use crate::statements::request::StatementRequest;
@@ -18,6 +21,7 @@ pub(super) async fn define(
     columns: &DeclaredColumns,
     watermark: Option<&WatermarkRule>,
     primary_key: &[String],
+    metadata: &BTreeMap<String, String>,
     mut options: Options,
     source: &mut LiveDefinition,
 ) -> Result<()> {
@@ -26,29 +30,22 @@ pub(super) async fn define(
     }
     source.retention_ms = retention(&mut options)?;
     source.idle_ms = milliseconds(&mut options, "idle")?.unwrap_or(LiveDefinition::IDLE_MS);
-    let ignores_unknown = match options.remove("unknown_fields").map(|value| value.to_lowercase()).as_deref() {
-        None | Some("refuse") => false,
-        Some("ignore") => true,
-        Some(other) => {
-            return Err(Error::invalid(format!("unknown_fields cannot be '{other}'"), "say 'refuse' or 'ignore'"));
-        }
-    };
+    let mut records = take_rules(&mut options, !primary_key.is_empty())?;
+    // Schemas and tables get fields without asking their readers.
+    let ignores_unknown = choose(&mut options, "unknown_fields", &[("refuse", false), ("ignore", true)])?
+        .unwrap_or(records.content != MessageContent::Text);
     let max_ahead_us = max_ahead(&mut options, watermark.is_some())?;
     if !options.contains_key("connector") {
-        refuse_others(&options, "a source without a connector", "retention, idle, max_ahead and unknown_fields")?;
+        refuse_others(
+            &options,
+            "a source without a connector",
+            "retention, idle, max_ahead, binary and unknown_fields",
+        )?;
     }
     source.options = options;
 
-    let declared = request.schema_of(&request.prepare(QueryPart::Columns, None).await?).await?;
-    if let Some(field) = declared.fields().iter().find(|field| !can_take(field.data_type())) {
-        let what =
-            format!("the column {} is {}, which a source cannot hold", field.name(), sql_type_name(field.data_type()));
-        return Err(Error::invalid(what, "declare it as VARCHAR, and convert it in a view"));
-    }
-    let declared_as = declared.fields().iter().zip(&columns.is_nullable);
-    let mut fields: Vec<Field> = declared_as
-        .map(|(field, is_nullable)| Field::new(field.name(), field.data_type().clone(), *is_nullable))
-        .collect();
+    let mut fields = declared_fields(request, columns).await?;
+    let declared = Schema::new(fields.clone());
     if let Some(rule) = watermark {
         let time = &mut fields[request.column(&declared, &rule.column)?];
         if !matches!(time.data_type(), DataType::Timestamp(..)) {
@@ -63,9 +60,23 @@ pub(super) async fn define(
         let places = primary_key.iter().map(|name| request.column(&declared, name)).collect::<Result<Vec<_>>>()?;
         set_primary_key(source, &mut fields, &places)?;
     }
+    add_metadata(source, &mut records, &fields, metadata)?;
     set_columns(source, &Schema::new(fields))?;
     let time_columns = source.watermark.iter().map(|rule| rule.column.clone()).collect();
-    LiveFacts { ignores_unknown, max_ahead_us, time_columns, ..LiveFacts::default() }.write_into(source)
+    LiveFacts { ignores_unknown, records, max_ahead_us, time_columns, ..LiveFacts::default() }.write_into(source)
+}
+
+pub(super) async fn declared_fields(request: &StatementRequest<'_>, columns: &DeclaredColumns) -> Result<Vec<Field>> {
+    let declared = request.schema_of(&request.prepare(QueryPart::Columns, None).await?).await?;
+    if let Some(field) = declared.fields().iter().find(|field| !can_take(field.data_type())) {
+        let what =
+            format!("the column {} is {}, which a source cannot hold", field.name(), sql_type_name(field.data_type()));
+        return Err(Error::invalid(what, "declare it as VARCHAR, and convert it in a view"));
+    }
+    let declared_as = declared.fields().iter().zip(&columns.is_nullable);
+    Ok(declared_as
+        .map(|(field, is_nullable)| Field::new(field.name(), field.data_type().clone(), *is_nullable))
+        .collect())
 }
 
 /// Defines the source that takes the bad records of a connector.

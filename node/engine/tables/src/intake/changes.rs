@@ -1,4 +1,4 @@
-//! Checks NOT NULL, where a delete has only its key.
+//! The deletes of a source with a primary key. They have only their key, whatever is NOT NULL.
 
 use std::sync::Arc;
 
@@ -8,7 +8,12 @@ use arrow::datatypes::{Field, Fields, Schema, SchemaRef};
 use arrow::error::ArrowError;
 
 use super::IntakeTarget;
-use super::values::RowFaults;
+use super::values::{RowFaults, ValueText};
+
+/// Returns a delete whose key is yet to be filled in.
+pub(super) fn delete(target: &IntakeTarget) -> Vec<ValueText<'static>> {
+    (0..target.schema.fields().len()).map(|at| (at == 0).then(|| "true".into())).collect()
+}
 
 /// Adds a fault for each row that lacks a value. With a primary key, it makes `_deleted` true or false, and the other
 /// values of a delete NULL. Returns the schema that the good rows fit.

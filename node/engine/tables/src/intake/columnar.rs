@@ -16,6 +16,7 @@ use shoal_arrow::batches::BATCH_ROWS;
 use shoal_types::{Error, Result};
 
 use super::members::ColumnFinder;
+use super::rules::ValueRules;
 use super::values::{self, RowFaults, TOO_LARGE, ValueText, misfit, tick_ns, ticks};
 use super::{RESEND, RecordCollector, bytes_max, kept_text, nested};
 use crate::scan::{arrow_batches, implied_bytes};
@@ -53,6 +54,7 @@ fn read_batches(
     let unreadable =
         |error: ArrowError| -> Error { target.bad(format!("it cannot be read as {format}: {error}"), RESEND) };
     let (names, mut before) = (ColumnFinder::new(target.schema.fields(), target.ignores_unknown), 0);
+    let rules = target.value_rules();
     for whole in batches {
         let whole = whole.map_err(unreadable)?;
         if whole.columns().iter().map(|column| implied_bytes(column)).fold(0, u64::saturating_add) > bytes_max() {
@@ -65,9 +67,9 @@ fn read_batches(
             let (batch, mut faults) = (whole.slice(start, BATCH_ROWS.min(whole.num_rows() - start)), RowFaults::new());
             let column = |(field, place): (&FieldRef, &Option<usize>)| match place {
                 Some(at) if uuids.contains(batch.schema_ref().field(*at).name()) && !is_binary(field.data_type()) => {
-                    convert(&uuids::texts(batch.column(*at))?, field, target.ignores_unknown, &mut faults)
+                    convert(&uuids::texts(batch.column(*at))?, field, rules, &mut faults)
                 }
-                Some(at) => convert(batch.column(*at), field, target.ignores_unknown, &mut faults),
+                Some(at) => convert(batch.column(*at), field, rules, &mut faults),
                 None => Ok(new_null_array(field.data_type(), batch.num_rows())),
             };
             let columns = target.schema.fields().iter().zip(&places).map(column).collect::<Result<_, _>>();
@@ -81,13 +83,8 @@ fn read_batches(
     Ok(())
 }
 
-fn convert(
-    given: &ArrayRef,
-    field: &Field,
-    ignores_unknown: bool,
-    faults: &mut RowFaults,
-) -> Result<ArrayRef, ArrowError> {
-    if let Some(values) = convert_parts(given, field, ignores_unknown, faults)? {
+fn convert(given: &ArrayRef, field: &Field, rules: ValueRules, faults: &mut RowFaults) -> Result<ArrayRef, ArrowError> {
+    if let Some(values) = convert_parts(given, field, rules, faults)? {
         return Ok(values);
     }
     let mut fault = |row: usize, why: &str| {
@@ -103,7 +100,7 @@ fn convert(
         }
         (from, to) if from == to => Ok(Arc::clone(given)),
         (DataType::Null, to) => Ok(new_null_array(to, given.len())),
-        (DataType::Dictionary(_, plain), _) => convert(&cast(given, plain)?, field, ignores_unknown, faults),
+        (DataType::Dictionary(_, plain), _) => convert(&cast(given, plain)?, field, rules, faults),
         (from, to) if from.is_string() && to.is_string() || is_binary(from) && is_binary(to) => cast(given, to),
         (from, to) if from.is_integer() && to.is_integer() || from.is_numeric() && *to == DataType::Float64 => {
             let values = cast(given, to)?;
@@ -115,7 +112,7 @@ fn convert(
         _ => {
             let texts = texts_of(given)?;
             let texts: Vec<ValueText<'_>> = texts.iter().map(|text| text.map(Into::into)).collect();
-            values::parse_column(&texts, field, ignores_unknown, faults)
+            values::parse_column(&texts, field, rules, faults)
         }
     }
 }
@@ -126,7 +123,7 @@ fn convert(
 fn convert_parts(
     given: &ArrayRef,
     field: &Field,
-    ignores_unknown: bool,
+    rules: ValueRules,
     faults: &mut RowFaults,
 ) -> Result<Option<ArrayRef>, ArrowError> {
     let to = field.data_type();
@@ -143,7 +140,7 @@ fn convert_parts(
         }
         (DataType::Struct(its), DataType::Struct(parts)) => {
             let names = its.iter().map(|field| field.name().as_str());
-            let Ok(places) = ColumnFinder::new(parts, ignores_unknown).places(names) else { return Ok(None) };
+            let Ok(places) = ColumnFinder::new(parts, rules.ignores_unknown).places(names) else { return Ok(None) };
             let source = |place: Option<usize>| place.map(|at| Arc::clone(given.as_struct().column(at)));
             (OffsetBuffer::from_lengths(vec![1; given.len()]), places.into_iter().map(source).collect())
         }
@@ -154,7 +151,7 @@ fn convert_parts(
     for (part, source) in nested::parts_of(to)?.iter().zip(sources) {
         let column = nested::part_column(field, part);
         columns.push(match source {
-            Some(source) => convert(&source.slice(first, length), &column, ignores_unknown, &mut inner)?,
+            Some(source) => convert(&source.slice(first, length), &column, rules, &mut inner)?,
             None => new_null_array(part.data_type(), length),
         });
     }

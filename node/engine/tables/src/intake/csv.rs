@@ -19,20 +19,28 @@ pub(super) fn read_file<'a>(rows: &mut RecordCollector<'a>, text: &'a [u8]) -> R
         target.bad(format!("line {line}: {why}"), "CSV begins with a line that names its columns")
     })?;
     rows.spellings = Some(FileSpellings::new(head.dialect.evident_decimal()));
-    let layout = RecordLayout { dialect: head.dialect, width: head.names.len(), places };
+    let layout = RecordLayout { dialect: head.dialect, width: head.names.len(), width_min: head.names.len(), places };
     layout.read(rows, records, |lines| 1 + lines, count_lines(above))
 }
 
-/// Reads records that have a field for each column, in their order.
+/// Reads records that have a field for each column, in their order. Those of added columns may be missing.
 pub(super) fn read_message<'a>(rows: &mut RecordCollector<'a>, text: &'a [u8], place: u64) -> Result<()> {
-    let width = rows.target.schema.fields().len();
-    let layout = RecordLayout { dialect: CsvDialect::new(b','), width, places: (0..width).map(Some).collect() };
+    let (target, mut places, mut width, mut width_min) = (rows.target, Vec::new(), 0, 0);
+    let fields = target.schema.fields();
+    for (at, field) in fields.iter().enumerate() {
+        let is_written = (at > 0 || target.key.is_empty()) && !target.rules.metadata.contains_key(field.name());
+        places.push(is_written.then_some(width));
+        width += usize::from(is_written);
+        width_min += usize::from(is_written && at + target.rules.added_columns < fields.len());
+    }
+    let layout = RecordLayout { dialect: CsvDialect::new(b','), width, width_min, places };
     layout.read(rows, text, |_| place, 0)
 }
 
 struct RecordLayout {
     dialect: CsvDialect,
     width: usize,
+    width_min: usize,
     /// For each column of the source, its field in a record.
     places: Vec<Option<usize>>,
 }
@@ -61,13 +69,14 @@ impl RecordLayout {
             }
             let (place, record) = (place(lines + count_lines(&text[..start])), &text[start..end]);
             (lines, text) = (lines + count_lines(&text[..end]), &text[end..]);
-            let row = match (!parser.is_empty()).then(|| parser.fit(0, self.width, false)) {
+            let width = if parser.is_empty() { self.width } else { parser.width(0).clamp(self.width_min, self.width) };
+            let row = match (!parser.is_empty()).then(|| parser.fit(0, width, false)) {
                 None => Err("a quote in it never closes".into()),
                 Some(RecordFit::Blank) => continue,
                 Some(RecordFit::Ragged) => Err(format!("it has {} fields instead of {}", parser.width(0), self.width)),
                 Some(RecordFit::Row) => parser.texts().map_err(|_| "it is not UTF-8".into()).map(|texts| {
                     let value = |(at, column): (&Option<usize>, &FieldRef)| {
-                        let (at, of) = ((*at)?, column.data_type());
+                        let (at, of) = (at.filter(|at| *at < width)?, column.data_type());
                         let value = self.dialect.value(at, texts.field(0, at));
                         let takes_empty = of.is_string() || matches!(of, DataType::Binary | DataType::BinaryView);
                         (!value.is_empty() || takes_empty && texts.is_empty_text(0, at))

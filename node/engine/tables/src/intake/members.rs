@@ -4,10 +4,11 @@ use std::cell::OnceCell;
 use std::collections::HashMap;
 
 use arrow::datatypes::Fields;
-use shoal_types::Result;
+use shoal_types::{LiveDefinition, Result};
 
 use super::values::ValueText;
 use crate::csv::shorten_value;
+use crate::json::JsonParser;
 
 /// Returns the content of a string, the JSON of any other value, and `None` for `null`.
 pub(super) fn text_of(json: &str) -> Result<ValueText<'_>, String> {
@@ -21,7 +22,27 @@ pub(super) fn text_of(json: &str) -> Result<ValueText<'_>, String> {
     }
 }
 
-/// Finds the column of a field by its name, whatever its capitals.
+pub(super) fn owned_text(json: &str) -> Result<ValueText<'static>, String> {
+    Ok(text_of(json)?.map(|text| text.into_owned().into()))
+}
+
+/// Returns the members as written, if the text is one JSON object.
+pub(super) fn members_of(json: &str) -> Option<Vec<(&str, &str)>> {
+    let mut parser = JsonParser::with_valid(json.as_bytes(), json);
+    parser.raw_members().ok().filter(|_| json[parser.at()..].trim_ascii().is_empty())
+}
+
+/// Returns the items as written, if the text is one JSON array.
+pub(super) fn items_of(json: &str) -> Option<Vec<&str>> {
+    let mut parser = JsonParser::with_valid(json.as_bytes(), json);
+    parser.raw_items().ok().filter(|_| json[parser.at()..].trim_ascii().is_empty())
+}
+
+pub(super) fn member<'a>(members: &[(&str, &'a str)], name: &str) -> Option<&'a str> {
+    members.iter().find(|(its, _)| its.trim_matches('"') == name).map(|(_, json)| *json)
+}
+
+/// Finds the column of a field by its name, whatever its capitals. Of several fields, the one spelt as it is wins.
 pub(super) struct ColumnFinder<'f> {
     columns: &'f Fields,
     by_lowercase: OnceCell<HashMap<String, usize>>,
@@ -35,20 +56,32 @@ impl<'f> ColumnFinder<'f> {
 
     /// Returns, for each column, the place of its field among `names`.
     pub(super) fn places<'n>(&self, names: impl Iterator<Item = &'n str>) -> Result<Vec<Option<usize>>, String> {
-        let (mut places, mut unknown) = (vec![None; self.columns.len()], None);
+        let (mut places, mut unknown, mut alike) = (vec![None; self.columns.len()], None, Vec::new());
+        let twice = |name: &str| Err(format!("it has the field '{name}' twice"));
         for (at, name) in names.enumerate() {
             match self.column(name, at) {
-                Some(column) if places[column].is_some() => return Err(format!("it has the field '{name}' twice")),
+                Some(column) if self.columns[column].name() != name => alike.push((column, at, name)),
+                Some(column) if places[column].is_some() => return twice(name),
                 Some(column) => places[column] = Some(at),
                 None => unknown = unknown.or(Some(name)),
+            }
+        }
+        unknown = unknown.or(alike.iter().find(|(column, ..)| places[*column].is_some()).map(|(.., name)| *name));
+        alike.retain(|(column, ..)| places[*column].is_none());
+        for (column, at, name) in alike {
+            if places[column].replace(at).is_some() {
+                return twice(name);
             }
         }
         match unknown.filter(|_| !self.ignores_unknown || places.iter().all(Option::is_none)) {
             None => Ok(places),
             Some(name) => {
                 let known: Vec<&str> = self.columns.iter().map(|column| column.name().as_str()).collect();
-                let remedy =
-                    if self.ignores_unknown { "" } else { "; a source WITH (unknown_fields = 'ignore') leaves it out" };
+                let remedy = if self.ignores_unknown {
+                    ""
+                } else {
+                    "; ALTER SOURCE adds a column, and a source WITH (unknown_fields = 'ignore') leaves it out"
+                };
                 Err(format!("its field '{}' is none of {}{remedy}", shorten_value(name), known.join(", ")))
             }
         }
@@ -56,9 +89,14 @@ impl<'f> ColumnFinder<'f> {
 
     /// Returns the text of each column, given the members of a JSON object as written.
     pub(super) fn spread<'a>(&self, members: &[(&'a str, &'a str)]) -> Result<Vec<ValueText<'a>>, String> {
+        self.raw_values(members)?.into_iter().map(|json| json.map_or(Ok(None), text_of)).collect()
+    }
+
+    /// Like [`Self::spread`], but returns the JSON of each column.
+    pub(super) fn raw_values<'a>(&self, members: &[(&'a str, &'a str)]) -> Result<Vec<Option<&'a str>>, String> {
         let names = members.iter().map(|(name, _)| text_of(name)).collect::<Result<Vec<_>, _>>()?;
         let places = self.places(names.iter().map(|name| name.as_deref().unwrap_or_default()))?;
-        places.into_iter().map(|place| place.map_or(Ok(None), |at| text_of(members[at].1))).collect()
+        Ok(places.into_iter().map(|place| place.map(|at| members[at].1)).collect())
     }
 
     /// Most records have their fields in the order of the columns.
@@ -68,6 +106,8 @@ impl<'f> ColumnFinder<'f> {
         }
         let all = || self.columns.iter().enumerate().map(|(at, column)| (column.name().to_lowercase(), at)).collect();
         let known = self.by_lowercase.get_or_init(all);
-        known.get(name).or_else(|| known.get(&name.to_lowercase())).copied()
+        // So Debezium marks a delete when it flattens its events.
+        let mark = || known.get(LiveDefinition::DELETED_COLUMN).filter(|_| name == "__deleted");
+        known.get(name).or_else(|| known.get(&name.to_lowercase())).or_else(mark).copied()
     }
 }

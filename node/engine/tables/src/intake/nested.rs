@@ -8,9 +8,9 @@ use arrow::compute::cast;
 use arrow::datatypes::{DataType, Field, FieldRef, Fields};
 use arrow::error::ArrowError;
 
-use super::members::{ColumnFinder, text_of};
+use super::members::{ColumnFinder, items_of, members_of, text_of};
+use super::rules::ValueRules;
 use super::values::{self, RowFaults, ValueText, misfit};
-use crate::json::JsonParser;
 
 /// Reads texts of JSON as lists, structs or maps, as a source does.
 ///
@@ -19,7 +19,7 @@ use crate::json::JsonParser;
 pub fn parse_json_texts(texts: &dyn Array, to: &DataType) -> Result<ArrayRef, ArrowError> {
     let (texts, mut faults) = (cast(texts, &DataType::Utf8View)?, RowFaults::new());
     let texts: Vec<ValueText<'_>> = texts.as_string_view().iter().map(|text| text.map(Into::into)).collect();
-    let values = parse_column(&texts, &Field::new("", to.clone(), true), false, &mut faults);
+    let values = parse_column(&texts, &Field::new("", to.clone(), true), ValueRules::default(), &mut faults);
     faults.into_values().next().map_or(values, |why| Err(ArrowError::CastError(why)))
 }
 
@@ -27,12 +27,12 @@ pub fn parse_json_texts(texts: &dyn Array, to: &DataType) -> Result<ArrayRef, Ar
 pub(super) fn parse_column(
     texts: &[ValueText<'_>],
     field: &Field,
-    ignores_unknown: bool,
+    rules: ValueRules,
     faults: &mut RowFaults,
 ) -> Result<ArrayRef, ArrowError> {
     let to = field.data_type();
     let parts = parts_of(to)?;
-    let names = ColumnFinder::new(&parts, ignores_unknown);
+    let names = ColumnFinder::new(&parts, rules.ignores_unknown);
     // `owners` has the row of the column for each row of the parts.
     let (mut columns, mut owners) = (vec![Vec::new(); parts.len()], Vec::new());
     let (mut lengths, mut is_valid) = (Vec::new(), Vec::new());
@@ -54,7 +54,7 @@ pub(super) fn parse_column(
     }
     let mut inner = RowFaults::new();
     let convert = |(part, texts): (&FieldRef, &Vec<ValueText<'_>>)| {
-        values::parse_column(texts, &part_column(field, part), ignores_unknown, &mut inner)
+        values::parse_column(texts, &part_column(field, part), rules, &mut inner)
     };
     let columns = parts.iter().zip(&columns).map(convert).collect::<Result<Vec<_>, _>>()?;
     for (at, why) in inner {
@@ -101,13 +101,11 @@ pub(super) fn assemble(
 
 /// Returns a row for each item of a list and each entry of a map, and one row for a struct.
 fn split<'a>(json: &'a str, of: &DataType, names: &ColumnFinder<'_>) -> Result<Vec<Vec<ValueText<'a>>>, String> {
-    let mut parser = JsonParser::with_valid(json.as_bytes(), json);
-    let is_all = |parser: &JsonParser<'_>| json[parser.at()..].trim_ascii().is_empty();
     if let DataType::List(_) = of {
-        let items = parser.raw_items().ok().filter(|_| is_all(&parser)).ok_or("it is no JSON array")?;
+        let items = items_of(json).ok_or("it is no JSON array")?;
         return items.into_iter().map(|item| Ok(vec![text_of(item)?])).collect();
     }
-    let members = parser.raw_members().ok().filter(|_| is_all(&parser)).ok_or("it is no JSON object")?;
+    let members = members_of(json).ok_or("it is no JSON object")?;
     match of {
         DataType::Struct(_) => Ok(vec![names.spread(&members)?]),
         _ => members.into_iter().map(|(key, value)| Ok(vec![text_of(key)?, text_of(value)?])).collect(),

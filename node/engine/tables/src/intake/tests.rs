@@ -26,6 +26,7 @@ fn target(columns: &[(&str, DataType)]) -> IntakeTarget {
         key: Vec::new(),
         ignores_unknown: false,
         horizon: None,
+        rules: RecordRules::default(),
     }
 }
 
@@ -76,7 +77,9 @@ fn a_value_is_taken_exactly_or_refused_with_its_reason() {
         (DataType::Date32, "\"2026-01-31T10:00:00\"", Err("2026-01-31")),
         (TIME, "\"2026-01-31 12:00:00+02:00\"", Ok("2026-01-31T10:00:00")),
         (TIME, "\"1969-12-31T23:59:59.5\"", Ok("1969-12-31T23:59:59.500")),
-        (TIME, "\"2026-01-31T10:00:00.000000001Z\"", Err("TIMESTAMP(9)")),
+        (TIME, "\"2026-01-31T10:00:00.000000001Z\"", Ok("2026-01-31T10:00:00")),
+        (TIME, "\"1969-12-31T23:59:59.9999999+00:00\"", Ok("1969-12-31T23:59:59.999999")),
+        (DataType::Timestamp(TimeUnit::Millisecond, None), "\"2026-01-31T10:00:00.0001Z\"", Err("more digits")),
         (TIME, "1769853600", Ok("2026-01-31T10:00:00")),
         (TIME, "1769853600.2499999", Ok("2026-01-31T10:00:00.250")),
         (TIME, "1769853600250", Ok("2026-01-31T10:00:00.250")),

@@ -5,16 +5,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::array::{
-    Array, ArrayRef, BooleanArray, Date32Array, Decimal128Array, Float64Array, Int64Array, StringArray,
+    Array, ArrayRef, BinaryArray, BooleanArray, Date32Array, Decimal128Array, Float32Array, Float64Array, Int64Array,
+    StringArray,
 };
 use arrow::compute::cast;
 use arrow::compute::kernels::cast_utils::string_to_datetime;
 use arrow::datatypes::{DataType, Field, TimeUnit};
 use arrow::error::ArrowError;
 use chrono::Utc;
+use data_encoding::{BASE64, HEXLOWER_PERMISSIVE};
 use shoal_arrow::type_names::sql_type_name;
 
 use super::nested;
+use super::rules::{ByteSpelling, ValueRules};
 use crate::csv::values::date;
 use crate::csv::{ValueFormats, shorten_value};
 
@@ -25,7 +28,7 @@ const SECONDS: std::ops::Range<i128> = -62_135_596_800..253_402_300_800;
 
 /// The years 1980 to 2099. Only within so few does the size of a number tell its unit, and set it apart from a date
 /// without separators.
-const COUNTED_SECONDS: std::ops::Range<i128> = 315_532_800..4_102_444_800;
+pub(super) const COUNTED_SECONDS: std::ops::Range<i128> = 315_532_800..4_102_444_800;
 
 /// Numbers below this are seconds, as examples and tests write them. `202601` is not among them.
 const SMALL_SECONDS: u128 = 100_000;
@@ -60,19 +63,23 @@ pub fn can_take(of: &DataType) -> bool {
 pub(super) fn parse_column(
     texts: &[ValueText<'_>],
     field: &Field,
-    ignores_unknown: bool,
+    rules: ValueRules,
     faults: &mut RowFaults,
 ) -> Result<ArrayRef, ArrowError> {
     let to = field.data_type();
     let mut column = TextColumn { texts, field, faults };
     let parsed: ArrayRef = match to {
         DataType::List(_) | DataType::Struct(_) | DataType::Map(..) => {
-            return nested::parse_column(texts, field, ignores_unknown, column.faults);
+            return nested::parse_column(texts, field, rules, column.faults);
         }
         DataType::Boolean => Arc::new(BooleanArray::from(column.each(truth_value))),
-        DataType::Float32 | DataType::Float64 => {
-            let max = if *to == DataType::Float32 { f32::MAX.into() } else { f64::MAX };
-            Arc::new(Float64Array::from(column.each(|text| float(text, max))))
+        DataType::Float32 => Arc::new(Float32Array::from(column.each(float::<f32>))),
+        DataType::Float64 => Arc::new(Float64Array::from(column.each(float::<f64>))),
+        DataType::Binary | DataType::BinaryView => {
+            let value = |(row, text): (usize, Option<&str>)| {
+                bytes(text?, rules.binary).map_err(|why| column.fault(row, why)).ok()
+            };
+            Arc::new(texts.iter().map(Option::as_deref).enumerate().map(value).collect::<BinaryArray>())
         }
         DataType::Int64 => Arc::new(Int64Array::from(column.each(|text| match text.parse() {
             Ok(plain) => Ok(plain),
@@ -148,10 +155,22 @@ fn day(text: &str) -> Result<i32, Misfit> {
     date(text, &ValueFormats::default()).ok_or("write it as 2026-01-31")
 }
 
-fn float(text: &str, max: f64) -> Result<f64, Misfit> {
-    let value: f64 = text.parse().map_err(|_| "")?;
+fn bytes(text: &str, spelling: ByteSpelling) -> Result<Vec<u8>, Misfit> {
+    let hex = |digits: &str| HEXLOWER_PERMISSIVE.decode(digits.as_bytes()).ok();
+    match (text.strip_prefix("\\x").and_then(hex), spelling) {
+        (Some(bytes), _) => Ok(bytes),
+        (_, ByteSpelling::Text) => Ok(text.into()),
+        (_, ByteSpelling::Hex) => hex(text).ok_or("write hex digits, or give the source binary = 'base64' or 'text'"),
+        (_, ByteSpelling::Base64) => {
+            BASE64.decode(text.as_bytes()).map_err(|_| "write base64, or give the source binary = 'hex' or 'text'")
+        }
+    }
+}
+
+fn float<F: std::str::FromStr + Into<f64> + Copy>(text: &str) -> Result<F, Misfit> {
+    let value: F = text.parse().map_err(|_| "")?;
     // `Infinity` may be written, but no digits may become it.
-    if value.abs() > max && text.contains(|c: char| c.is_ascii_digit()) { Err(TOO_LARGE) } else { Ok(value) }
+    if value.into().is_infinite() && text.contains(|c: char| c.is_ascii_digit()) { Err(TOO_LARGE) } else { Ok(value) }
 }
 
 fn decimal(text: &str, digits: u8, scale: i8) -> Result<i128, Misfit> {
@@ -182,6 +201,10 @@ fn scaled(text: &str, scale: i64) -> Result<(i128, bool), Misfit> {
 
 /// Parses ISO 8601, or a number since 1970 whose size tells its unit.
 fn timestamp(text: &str, unit: TimeUnit) -> Result<i64, Misfit> {
+    // Go, Java and .NET write what their clocks give: seven or nine digits of a second.
+    let ticks = |ns: i128, unit: TimeUnit| {
+        ticks(if unit == TimeUnit::Microsecond { ns - ns.rem_euclid(1_000) } else { ns }, unit)
+    };
     let Ok((whole, is_whole)) = scaled(text, 0) else {
         let time = string_to_datetime(&Utc, text).map_err(|_| "write it as 2026-01-31T13:45:00Z, or as a number")?;
         return ticks(i128::from(time.timestamp()) * SECOND_NS + i128::from(time.timestamp_subsec_nanos()), unit);

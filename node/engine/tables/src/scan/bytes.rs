@@ -77,7 +77,11 @@ impl Compression {
     }
 
     /// The content of all members, frames or streams in the file `name`.
-    fn unpacked(self, packed: BoxStream<'static, DfResult<Bytes>>, name: &str) -> BoxStream<'static, DfResult<Bytes>> {
+    pub(crate) fn unpacked(
+        self,
+        packed: BoxStream<'static, DfResult<Bytes>>,
+        name: &str,
+    ) -> BoxStream<'static, DfResult<Bytes>> {
         if self == Self::None {
             return packed;
         }

@@ -37,7 +37,8 @@ impl Pipe {
             let input = self.wait_for_appends().await?;
             let Some(next) = self.streams.rows_after(&input, self.input()?.1.append).await? else { continue };
             if next.rows.count > 0 {
-                self.write_rows(writer.as_mut(), next.rows.bytes).await?;
+                let rows = self.streams.engine()?.with_columns(&self.live.definition, next.rows).await?;
+                self.write_rows(writer.as_mut(), rows.bytes).await?;
             }
             // A new attempt would deliver these rows again.
             while let Err(stop) = self.advance(next.end).await {

@@ -1,6 +1,6 @@
 //! Turns the records of a broker into rows.
 
-use shoal_ports::{Envelope, Intake, Record, Records, RejectedRecord};
+use shoal_ports::{Envelope, Intake, Record, RejectedRecord};
 use shoal_types::{Error, Format, Result};
 
 use super::Pipe;
@@ -11,9 +11,9 @@ impl Pipe {
         let (mut all, mut rows) = (Intake::default(), Vec::new());
         let mut waiting = Vec::from_iter((!records.is_empty()).then_some((0, records)));
         while let Some((first, records)) = waiting.pop() {
-            let messages = records.iter().map(|(record, _)| record.payload.clone()).collect();
-            let messages = Records::Messages { format, messages };
-            let intake = self.streams.engine()?.intake(&self.name, &self.live.definition, messages);
+            let messages =
+                records.iter().map(|(record, envelope)| (Record::clone(record), Envelope::clone(envelope))).collect();
+            let intake = self.streams.engine()?.intake_whole(&self.name, &self.live.definition, format, messages);
             match intake.await {
                 Ok(intake) => {
                     all.latest_us = all.latest_us.max(intake.latest_us);

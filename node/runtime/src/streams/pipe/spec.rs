@@ -19,7 +19,9 @@ const REMOTE_LISTING_INTERVAL: Duration = Duration::from_secs(10);
 /// The least time between two commits to a table by default. Each adds a file.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 
-const MESSAGE_FORMATS: [(&str, Format); 2] = [("json", Format::Json), ("csv", Format::Csv)];
+/// The engine knows the last two from the definition, and decodes them as JSON.
+const MESSAGE_FORMATS: [(&str, Format); 4] =
+    [("json", Format::Json), ("csv", Format::Csv), ("avro", Format::Json), ("debezium", Format::Json)];
 const FILE_FORMATS: [(&str, Format); 4] =
     [("json", Format::Json), ("csv", Format::Csv), ("parquet", Format::Parquet), ("arrow", Format::Arrow)];
 

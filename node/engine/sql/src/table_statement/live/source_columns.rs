@@ -1,4 +1,4 @@
-//! Parses the columns of a source, with its primary key and its watermark.
+//! Parses the columns of a source, with its primary key and its watermark, and ALTER SOURCE.
 
 use std::collections::BTreeMap;
 
@@ -10,12 +10,25 @@ use shoal_types::WatermarkRule;
 use super::LiveBody;
 use crate::duration::interval_us;
 use crate::limits::checked;
-use crate::table_statement::DeclaredColumns;
+use crate::table_name::TableName;
 use crate::table_statement::parser::{ParseResult, StatementParser, refuse};
+use crate::table_statement::{DeclaredColumns, TableAction};
 use crate::tree::without_parentheses;
 
 const USAGE: &str = "for example: CREATE SOURCE live.bids (price BIGINT, at TIMESTAMP)";
 const RULES: &str = "the column of a source can have NOT NULL, PRIMARY KEY and METADATA FROM";
+const COMPUTED: &str = "compute it in a view; a TIMESTAMP takes numbers since 1970, and _at is the time of arrival";
+
+/// ALTER SOURCE … ADD COLUMN.
+#[derive(Debug, Clone, PartialEq)]
+pub struct AlterSource {
+    pub if_exists: bool,
+    pub columns: DeclaredColumns,
+    /// For each, whether it says IF NOT EXISTS.
+    pub may_exist: Vec<bool>,
+    /// The columns with METADATA, each with what it is FROM.
+    pub metadata: BTreeMap<String, String>,
+}
 
 /// What has been declared so far.
 #[derive(Default)]
@@ -56,6 +69,26 @@ impl StatementParser {
         Ok(LiveBody::Source { columns, watermark, primary_key, metadata })
     }
 
+    pub(in crate::table_statement) fn alter_source(&mut self) -> ParseResult<(TableName, TableAction)> {
+        const ANEW: &str =
+            "rename or convert columns in a view; shoal mv renames a source; for all else create another";
+        let (if_exists, name) = (self.take("IF EXISTS"), self.next_name()?);
+        let (mut source, mut may_exist) = (SourceColumns::default(), Vec::new());
+        while may_exist.is_empty() || self.inner.consume_token(&Token::Comma) {
+            if !self.take("ADD") || ["PRIMARY KEY", "CONSTRAINT", "WATERMARK FOR"].iter().any(|it| self.take(it)) {
+                return refuse("ALTER SOURCE can only ADD COLUMN", ANEW);
+            }
+            self.take("COLUMN");
+            may_exist.push(self.take("IF NOT EXISTS"));
+            self.source_column(&mut source)?;
+        }
+        let SourceColumns { columns, primary_key, metadata } = source;
+        if !primary_key.is_empty() || columns.is_nullable.contains(&false) {
+            return refuse("an added column is NULL in the rows before it", "leave out NOT NULL and PRIMARY KEY");
+        }
+        Ok((name, TableAction::AlterSource(Box::new(AlterSource { if_exists, columns, may_exist, metadata }))))
+    }
+
     fn source_column(&mut self, source: &mut SourceColumns) -> ParseResult<()> {
         source.columns.checks.extend(self.optional_check()?);
         source.columns.refuse_rules("a source")?;
@@ -63,9 +96,15 @@ impl StatementParser {
         if self.inner.peek_token() == Token::LParen {
             return refuse(format!("{name} (…) is not supported"), RULES);
         }
+        let computed = || refuse(format!("a source cannot compute its column {name}"), COMPUTED);
+        if self.take("AS") {
+            return computed();
+        }
         self.column_type(&mut source.columns, name.clone())?;
         loop {
-            if self.take("NOT NULL") {
+            if self.take("AS") {
+                return computed();
+            } else if self.take("NOT NULL") {
                 source.columns.is_nullable[at] = false;
             } else if self.take("COMMENT") {
                 source.columns.comments[at] = Some(self.inner.parse_literal_string()?);

@@ -1,0 +1,66 @@
+//! `ALTER SOURCE … ADD COLUMN`. It rewrites no row: a segment that lacks a column has NULL there.
+
+use arrow::datatypes::{Field, Schema};
+use shoal_sql::AlterSource;
+use shoal_types::{Error, JobPlan, LiveDefinition, LiveKind, Result};
+
+use super::records::add_metadata;
+use super::source::declared_fields;
+use crate::catalog::CatalogEntry;
+use crate::live::{LiveFacts, columns_of, set_columns};
+use crate::statements::request::{StatementRequest, find_column};
+
+pub(in crate::statements) async fn add_columns(request: &StatementRequest<'_>, alter: &AlterSource) -> Result<JobPlan> {
+    let (name, store) = (request.name, request.catalog.live_store()?);
+    if alter.if_exists && request.catalog.entry(&name.folder).await?.is_none() {
+        return request.summary(None);
+    }
+    let mut source = match request.catalog.require(name).await? {
+        CatalogEntry::Live(live) if live.definition.kind == LiveKind::Source => live,
+        other => {
+            let hint = "a table has ALTER TABLE, and a view CREATE OR REPLACE";
+            return Err(Error::invalid(format!("the {} {name} is no source", other.kind()), hint));
+        }
+    };
+    let declared = declared_fields(request, &alter.columns).await?;
+    while let Some(wider) = widen(request, alter, &declared, &source.definition)? {
+        if store.add_columns(&name.folder, source, wider).await? {
+            break;
+        }
+        // Another statement has added columns meanwhile.
+        let found = store.find(&name.folder).await?.filter(|found| found.definition.kind == LiveKind::Source);
+        source = found.ok_or_else(|| Error::not_found(format!("the source {name} was dropped"), ""))?;
+    }
+    request.summary(None)
+}
+
+/// Returns `None` if there is nothing to add.
+fn widen(
+    request: &StatementRequest<'_>,
+    alter: &AlterSource,
+    declared: &[Field],
+    source: &LiveDefinition,
+) -> Result<Option<LiveDefinition>> {
+    let statement = request.text.trim().trim_end_matches(';');
+    let (columns, mut added) = (columns_of(source)?, Vec::new());
+    let is_own = request.is_repeated() && source.statement.contains(statement);
+    for (field, may_exist) in declared.iter().zip(&alter.may_exist) {
+        if find_column(&columns, field.name()).is_none() {
+            added.push(field.clone());
+        } else if !may_exist && !is_own {
+            let what = format!("{} has a column {} already", request.name, field.name());
+            return Err(Error::invalid(what, "choose another name, or say ADD COLUMN IF NOT EXISTS"));
+        }
+    }
+    if added.is_empty() {
+        return Ok(None);
+    }
+    let (mut wider, mut facts) =
+        (LiveDefinition { statement: statement.into(), ..source.clone() }, LiveFacts::of(source)?);
+    add_metadata(&mut wider, &mut facts.records, &added, &alter.metadata)?;
+    facts.records.added_columns += added.len();
+    let fields: Vec<Field> = columns.fields().iter().map(|field| Field::clone(field)).chain(added).collect();
+    set_columns(&mut wider, &Schema::new(fields))?;
+    facts.write_into(&mut wider)?;
+    Ok(Some(wider))
+}

@@ -1,0 +1,43 @@
+//! Gives a source more columns. Nothing else in a definition ever changes.
+
+use std::sync::Arc;
+
+use shoal_types::{Caller, Error, Live, LiveDefinition, ObjectName, Result, wire};
+
+use super::DEFINITION_BYTES_MAX;
+use crate::keys::audit;
+use crate::streams::Streams;
+
+impl Streams {
+    /// See [`LiveStore::add_columns`](shoal_ports::LiveStore::add_columns).
+    pub(in crate::streams) async fn add_columns(
+        self: &Arc<Self>,
+        caller: &Caller,
+        name: &ObjectName,
+        seen: &Live,
+        wider: &LiveDefinition,
+    ) -> Result<bool> {
+        audit::check_write(caller, "add columns to a source", name.as_str())?;
+        self.require_one_version()?;
+        // A column shows more of what the connector reads, so it takes the rights to read that.
+        self.check_connector(caller, name, wider).await?;
+        let widen = |found: &mut Live| -> Result<bool> {
+            if found.definition.schema != seen.definition.schema {
+                return Ok(found.definition.schema == wider.schema);
+            }
+            let earlier = found.definition.statement.trim_end_matches(';');
+            let gap = if earlier.lines().last().is_some_and(|line| line.contains("--")) { "\n" } else { "" };
+            found.definition =
+                LiveDefinition { statement: format!("{earlier}{gap};\n{}", wider.statement), ..wider.clone() };
+            if wire::encode(&found.definition)?.len() > DEFINITION_BYTES_MAX {
+                let what =
+                    format!("the definition of '{name}' would have more than {} KiB", DEFINITION_BYTES_MAX >> 10);
+                return Err(Error::invalid(what, "add fewer columns"));
+            }
+            Ok(true)
+        };
+        let written = self.update(name, seen.id, &[], widen).await?;
+        self.announce_to_all(name);
+        Ok(written.is_some())
+    }
+}
