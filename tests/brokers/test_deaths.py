@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import signal
 import threading
 from collections import Counter
 from contextlib import ExitStack
@@ -11,7 +12,7 @@ from pathlib import Path
 
 import deltalake
 import pytest
-from harness import Shoal, free_port, is_settled, peer, wait
+from harness import Shoal, free_port, is_settled, peer, peers, wait
 from kafka_broker import Kafka
 from streams import Streams, eventually
 
@@ -99,3 +100,32 @@ def test_a_view_and_its_table_stay_right_while_peers_are_killed(deaths: int, tmp
         mesh.run("get", "-r", "lake/sums/", str(tmp_path / "sums"))
         rows = deltalake.DeltaTable(tmp_path / "sums").to_pyarrow_dataset().to_table().to_pylist()
         assert sorted(tuple(row.values()) for row in rows) == expected
+
+
+@pytest.mark.slow
+def test_a_peer_that_thaws_leaves_no_old_value_last(tmp_path: Path, kafka: Kafka) -> None:
+    # Small batches make a delivery long, so that the peer freezes in the middle of one.
+    kafka.create("out", 1, {"max.message.bytes": "300"})
+    with peers(Shoal(tmp_path, {}), 3, "--allow-remote", "kafka://") as started:
+        mesh, keys = Streams(started[0], "live"), range(5000)
+        mesh.create("SOURCE", "@/t", "(n BIGINT PRIMARY KEY, version INT)")
+        mesh.create("SINK", "@/out", f"FROM '@/t' WITH ({kafka.options('out')}, compression = 'none')")
+        members = sorted(json.loads(mesh.run("status", "--json"))["members"], key=lambda it: it["name"])
+        victim = [it["id"] for it in members].index(mesh.state("@/out")["keeper"])
+        mesh, frozen = Streams(started[victim - 1], "live"), started[victim].process
+
+        def versions() -> Counter[int]:
+            last = {it.key(): json.loads(it.value())["version"] for it in kafka.messages("out", "read_uncommitted")}
+            return Counter(last.values())
+
+        mesh.append("@/t", [{"n": n, "version": 1} for n in keys])
+        wait("a first batch", lambda: (kafka.folder / "data" / "out-0" / f"{0:020}.log").stat().st_size)
+        frozen.send_signal(signal.SIGSTOP)
+        try:
+            mesh.append("@/t", [{"n": n, "version": 2} for n in keys])
+            eventually(versions, {2: len(keys)})
+        finally:
+            frozen.send_signal(signal.SIGCONT)
+        wait("one mesh", lambda: all(is_settled(it, 3) for it in started))
+        mesh.append("@/t", [{"n": 0, "version": 3}])
+        eventually(versions, {2: len(keys) - 1, 3: 1})

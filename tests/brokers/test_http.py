@@ -65,6 +65,7 @@ def test_changes_say_whether_they_delete(mesh: Streams) -> None:
     with web_hook() as hook:
         mesh.create("SOURCE", "@/t", "(n BIGINT PRIMARY KEY, f DOUBLE)")
         mesh.create("SINK", "@/out", f"FROM '@/t' WITH (connector = 'http', url = '{hook.url}', body = 'object')")
+        changes: list[dict[str, object]]
         changes = [{"_deleted": False, "n": 1, "f": "NaN"}, {"_deleted": True, "n": 1, "f": None}]
         for change in changes:
             mesh.append("@/t", [change])

@@ -148,11 +148,9 @@ VALUES = {
     "TIMESTAMP": ["'1969-12-31 23:59:59.000001'", "'9999-12-31 00:00:00'"],
     "TIMESTAMP(9)": ["'2026-01-01 00:00:00.123456789'"],
     "TIMESTAMPTZ": ["'2026-01-01 00:00:00.5+02:00'"],
-    "INTERVAL": ["'14 months 3 days 4.000005 seconds'", "'0 seconds'", "'-1 day -0.5 seconds'"],
     "DOUBLE[]": ["[]", "['NaN'::DOUBLE, NULL, 1]"],
     "STRUCT(a DOUBLE, b BLOB)": ["{'a': 'NaN'::DOUBLE, 'b': unhex('ff')}"],
     "MAP(VARCHAR, DOUBLE)": ["MAP {'a': 'NaN'::DOUBLE, 'b': NULL}"],
-    "MAP(INT, DATE)": ["MAP {1: DATE '2026-01-01'}"],
 }
 
 
@@ -168,3 +166,12 @@ def test_a_source_reads_every_type_as_a_sink_wrote_it(mesh: Streams, kafka: Kafk
     eventually(lambda: mesh.state("@/back")["position"], {"0": 4})
     assert mesh.rows("SELECT reason FROM '@/back.errors'") == []
     assert repr(mesh.rows("FROM '@/back' ORDER BY n")) == repr(mesh.rows("FROM '@/t' ORDER BY n"))
+
+
+def test_types_that_only_a_view_holds_are_texts(mesh: Streams, kafka: Kafka) -> None:
+    kafka.create("out")
+    mesh.create("SOURCE", "@/t", "(n INT, word VARCHAR)")
+    mesh.append("@/t", [{"n": 1, "word": "3 days"}])
+    mesh.create("MATERIALIZED VIEW", "@/v", "AS SELECT map([n], [word]) AS m, word::INTERVAL AS i FROM '@/t'")
+    mesh.create("SINK", "@/out", f"FROM '@/v' WITH ({kafka.options('out')})")
+    assert json.loads(kafka.consume("out", 1)[0].value()) == {"m": {"1": "3 days"}, "i": "3 days"}
