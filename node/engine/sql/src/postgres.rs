@@ -48,6 +48,7 @@ pub const BARE_NUMERIC: DataType = DataType::Decimal128(38, 10);
 pub(crate) fn rewrite(statement: &mut Statement, settings: &SessionSettings) -> Result<()> {
     let Statement::Query(query) = statement else { return Ok(()) };
     let reads_catalog = tables::rewrite(query, settings)?;
+    crate::walk::rewrite_expressions(query, casts::drop_cast_of_path);
     output_names::name_outputs(query)?;
     if reads_catalog {
         empty_relations::fold(query)?;

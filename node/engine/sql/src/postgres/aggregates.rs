@@ -1,32 +1,25 @@
 //! Rewrites the calls of aggregates that mean something else in PostgreSQL.
 //!
 //! ```text
-//! before:  array_agg(DISTINCT x),             mode() WITHIN GROUP (ORDER BY x)
-//! after:   array_agg(DISTINCT x ORDER BY x),  mode(x)
+//! before:  array_agg(DISTINCT x),              mode() WITHIN GROUP (ORDER BY x)
+//! after:   array_sort(array_agg(DISTINCT x)),  mode(x)
 //! ```
 
 use datafusion::sql::sqlparser::ast::{
-    DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentClause, FunctionArguments,
-    JoinOperator, OrderByExpr, OrderByOptions, Select,
+    DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, JoinOperator, OrderByOptions,
+    Select,
 };
 use shoal_types::{Error, Result};
 
 use super::TypedRewrite;
+use super::functions::expanded;
 use crate::tree;
 use crate::walk::any_own_expression;
 
 pub(super) fn rewrite(call: &mut Function) {
     let name = tree::function_name(call);
     let FunctionArguments::List(list) = &mut call.args else { return };
-    let is_distinct = list.duplicate_treatment == Some(DuplicateTreatment::Distinct);
     match (name.as_str(), &tree::unnamed(&list.args)[..], &mut call.within_group[..]) {
-        // PostgreSQL finds distinct values by sorting, and queries rely on that order.
-        ("array_agg" | "string_agg", [value, ..], [])
-            if is_distinct && list.clauses.is_empty() && call.over.is_none() =>
-        {
-            let key = OrderByExpr { expr: (*value).clone(), options: OrderByOptions::default(), with_fill: None };
-            list.clauses.push(FunctionArgumentClause::OrderBy(vec![key]));
-        }
         ("percentile_cont", _, [key]) => TypedRewrite::Float.mark(&mut key.expr),
         ("mode", [], [key]) if key.options == OrderByOptions::default() => {
             let value = tree::take(&mut key.expr);
@@ -35,6 +28,25 @@ pub(super) fn rewrite(call: &mut Function) {
         }
         _ => {}
     }
+}
+
+/// Whether a call gathers distinct values, and names no order.
+pub(super) fn is_distinct(call: &Function) -> bool {
+    matches!(&call.args, FunctionArguments::List(list)
+        if list.duplicate_treatment == Some(DuplicateTreatment::Distinct) && list.clauses.is_empty())
+}
+
+/// PostgreSQL finds distinct values by sorting, and queries rely on that order. The list is sorted afterwards,
+/// because DataFusion refuses two such aggregates with different orders.
+pub(super) fn sorted(call: &Function) -> Result<Expr> {
+    let mut values = Function { name: vec![tree::quoted("array_agg")].into(), ..call.clone() };
+    let (FunctionArguments::List(list), &[text, separator]) = (&mut values.args, &tree::arguments(call)[..]) else {
+        return expanded("pg_sorted", &[&Expr::Function(call.clone())]);
+    };
+    list.args.truncate(1);
+    let conditions = call.filter.as_deref().cloned().into_iter().chain([Expr::IsNotNull(Box::new(text.clone()))]);
+    values.filter = Some(Box::new(tree::all(conditions)));
+    Ok(tree::call("array_to_string", [expanded("pg_sorted", &[&Expr::Function(values)])?, separator.clone()]))
 }
 
 /// Refuses `count(t.*)` over an outer join. DataFusion would count the rows without a match too.

@@ -4,8 +4,8 @@
 //! `regproc` is always its name.
 
 use datafusion::sql::sqlparser::ast::{
-    Array, ArrayElemTypeDef, CastKind, CharacterLength, DataType, ExactNumberInfo, Expr, SelectItem, SetExpr,
-    TimezoneInfo, Value,
+    Array, ArrayElemTypeDef, BinaryOperator, CastKind, CharacterLength, DataType, ExactNumberInfo, Expr, SelectItem,
+    SetExpr, TimezoneInfo, Value,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 use shoal_types::{Error, Result};
@@ -56,6 +56,15 @@ fn type_of(data_type: &DataType) -> Option<ColumnType> {
     match data_type {
         DataType::Float(ExactNumberInfo::Precision(..=24)) => Some(PgType::FLOAT4.into()),
         _ => ColumnType::named(&data_type.to_string()),
+    }
+}
+
+/// In `json #>> path::text[]` the cast belongs to the path, and the parser has put it around the whole.
+pub(super) fn drop_cast_of_path(expr: &mut Expr) {
+    if let Expr::Cast { kind: CastKind::DoubleColon, expr: value, data_type: DataType::Array(_), .. } = expr
+        && matches!(**value, Expr::BinaryOp { op: BinaryOperator::HashArrow | BinaryOperator::HashLongArrow, .. })
+    {
+        *expr = tree::take(value);
     }
 }
 

@@ -80,6 +80,7 @@ const RULES: &[(&str, &str)] = &[
     ("string_to_table(s, d)", "unnest(string_to_array(s, d))"),
     ("array_remove(a, e)", "CASE WHEN e IS NULL THEN array_compact(a) ELSE array_remove_all(a, e) END"),
     ("array_replace(a, e, f)", "array_replace_all(a, e, f)"),
+    ("pg_sorted(a)", "array_sort(a, 'ASC', 'NULLS LAST')"),
     // Texts.
     ("parse_ident(s)", "string_to_array(pg_name_parts(s), chr(31))"),
     ("quote_literal(s)", "nullif(pg_format('%L', s), 'NULL')"),
@@ -228,6 +229,9 @@ pub(super) fn rewrite(expr: &mut Expr, settings: &SessionSettings) -> Result<()>
             let mut time = (*time).clone();
             TypedRewrite::Moment.mark(&mut time);
             *expr = tree::call("date_trunc", [(*unit).clone(), time]);
+        }
+        ("array_agg", [_]) | ("string_agg", [_, _]) if aggregates::is_distinct(call) => {
+            *expr = aggregates::sorted(call)?
         }
         ("make_interval", _) => *expr = interval_of(call)?,
         ("encode", [bytes, format]) if constant_text(format) == Some("base64") => {
