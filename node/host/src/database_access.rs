@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::future::BoxFuture;
-use shoal_engine::{DatabaseAccess, DatabaseRoute};
+use shoal_engine::{DatabaseAccess, DatabaseRoute, PostgresSources};
 use shoal_remote::Dialer;
 use shoal_runtime::Peer;
 use shoal_types::{Result, SecretText, Secrets};
@@ -16,6 +16,11 @@ pub(crate) struct GuardedDatabases {
 impl GuardedDatabases {
     pub(crate) fn new(dialer: Dialer, secrets: Secrets) -> Arc<Self> {
         Arc::new(Self { dialer, secrets: Mutex::new(secrets) })
+    }
+
+    pub(crate) fn connector(self: &Arc<Self>) -> Arc<PostgresSources> {
+        let dialer = self.dialer.clone();
+        Arc::new(PostgresSources::new(self.clone(), move |url| dialer.check(url)))
     }
 
     /// Takes each new secret of the mesh. It keeps the one before, for the jobs that are running.

@@ -170,9 +170,9 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
     let configured = PeerInfo { id, incarnation, ..parts.info };
     let mut info = remembered_role(&*parts.store, configured, &parts.role)?;
     let remote = Remote::new(RemoteConfig { spool_dir: parts.engine.spill_dir.clone(), ..remote })?;
-    let connectors = Arc::new(Connectors::new(remote.dialer()));
     let engine = Engine::with_remote(parts.engine, id, front_ends(), Some(remote.clone()))?;
     let databases = GuardedDatabases::new(remote.dialer(), parts.network.secrets());
+    let connectors = Arc::new(Connectors::new(remote.dialer(), databases.connector()));
     engine.reach_databases(databases.clone());
     let engine: Arc<dyn Compute> = engine;
     let rng = Arc::new(OsRng::new()?);

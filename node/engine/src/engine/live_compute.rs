@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, FutureExt};
+use futures::stream::{BoxStream, StreamExt};
 use shoal_ports::{Cleaning, Envelope, Intake, LiveCompute, Merge, Record, Records, Rows, Step, StepIo, StepOutput};
-use shoal_types::{Block, Format, LiveDefinition, ObjectName, Result, Run, Segment};
+use shoal_types::{Block, Format, Live, LiveDefinition, ObjectName, Result, Run, Segment};
 
 use super::Engine;
 use crate::live;
@@ -53,6 +54,13 @@ impl LiveCompute for Engine {
 
     fn last_changes(&self, key: Vec<usize>, changes: Rows) -> BoxFuture<'static, Result<Rows>> {
         self.spawn(async move { live::last_changes(&key, changes) })
+    }
+
+    fn deletions(&self, name: &ObjectName, source: Arc<Live>, io: Arc<dyn StepIo>) -> BoxStream<'static, Result<Rows>> {
+        let (worker, name, (to, appends)) =
+            (Arc::clone(&self.worker), name.clone(), futures::channel::mpsc::channel(0));
+        let sent = self.spawn(async move { live::send_deletions(&worker, name.as_str(), &source, &*io, to).await });
+        appends.map(Ok).chain(sent.into_stream().filter_map(|sent| async { sent.err().map(Err) })).boxed()
     }
 
     fn clean(&self, cleaning: Cleaning, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Vec<Option<Block>>>> {

@@ -10,15 +10,17 @@
 //!
 //! - `log` plans these from the rows of a log, and `snapshot` fixes which rows that takes.
 //! - `view_key` finds the key of a view, and `step` logs how its rows have changed.
-//! - `clean` drops the rows that are overwritten.
+//! - `clean` drops the rows that are overwritten, and `deletions` deletes all.
 
 mod clean;
+mod deletions;
 mod log;
 mod snapshot;
 mod step;
 mod view_key;
 
 pub(crate) use self::clean::clean;
+pub(crate) use self::deletions::send_deletions;
 pub(super) use self::log::ChangeLog;
 pub(crate) use self::log::key_columns;
 pub(super) use self::step::step_with_changes;

@@ -14,6 +14,11 @@ pub(crate) trait ConfiguredConnector: Send {
         ready(Err(Error::bug("a sink's connector was asked to read"))).boxed()
     }
 
+    /// See [`Connector::release`](shoal_ports::Connector::release).
+    fn release(self: Box<Self>, _: Dialer) -> BoxFuture<'static, Result<()>> {
+        ready(Ok(())).boxed()
+    }
+
     fn write(self: Box<Self>, _: Dialer) -> BoxFuture<'static, Result<Box<dyn RowWriter>>> {
         ready(Err(Error::bug("a source's connector was asked to write"))).boxed()
     }

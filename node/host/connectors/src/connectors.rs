@@ -1,5 +1,7 @@
 //! [`Connectors`] implements the [`Connector`] port.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use shoal_ports::{Connector, Direction, Endpoint, Fetch, FetchedRecords, Offsets, RecordReader, RowWriter};
@@ -13,6 +15,7 @@ use crate::registry::SchemaRegistry;
 /// All connectors of this build. It starts nothing until it is used.
 pub struct Connectors {
     dialer: Dialer,
+    postgres: Arc<dyn Connector>,
 }
 
 type Configure = fn(&Options<'_>, Direction) -> Result<Box<dyn ConfiguredConnector>>;
@@ -30,22 +33,37 @@ const KINDS: &[(&str, Configure)] = &[
 ];
 
 impl Connectors {
-    pub fn new(dialer: Dialer) -> Self {
-        Self { dialer }
+    /// `postgres` serves the sources of that kind. It shares its client with queries, and so is not in this crate.
+    pub fn new(dialer: Dialer, postgres: Arc<dyn Connector>) -> Self {
+        Self { dialer, postgres }
+    }
+
+    fn postgres_for(&self, endpoint: &Endpoint, direction: Direction) -> Option<&dyn Connector> {
+        (endpoint.connector == "postgres" && direction == Direction::In).then_some(&*self.postgres)
     }
 }
 
 impl Connector for Connectors {
     fn check(&self, endpoint: &Endpoint, direction: Direction) -> Result<()> {
+        if let Some(postgres) = self.postgres_for(endpoint, direction) {
+            return postgres.check(endpoint, direction);
+        }
         configure(endpoint, direction).map(drop)
     }
 
     fn check_allowed(&self, endpoint: &Endpoint, direction: Direction) -> Result<()> {
+        if let Some(postgres) = self.postgres_for(endpoint, direction) {
+            return postgres.check_allowed(endpoint, direction);
+        }
         let registry = SchemaRegistry::of(endpoint)?.map(|registry| registry.url);
         configure(endpoint, direction)?.urls().iter().chain(&registry).try_for_each(|url| self.dialer.check(url))
     }
 
     fn read(&self, endpoint: &Endpoint, from: Offsets) -> BoxFuture<'static, Result<Box<dyn RecordReader>>> {
+        if let Some(postgres) = self.postgres_for(endpoint, Direction::In) {
+            let reader = postgres.read(endpoint, from);
+            return Dialer::run(async { Ok(Box::new(OnRemoteThreads(Some(reader.await?))) as Box<dyn RecordReader>) });
+        }
         let (configured, dialer) = (configure(endpoint, Direction::In), self.dialer.clone());
         let registry = SchemaRegistry::of(endpoint);
         Dialer::run(async move {
@@ -55,6 +73,22 @@ impl Connector for Connectors {
             }
             Ok(Box::new(OnRemoteThreads(Some(reader))) as Box<dyn RecordReader>)
         })
+    }
+
+    fn verify(&self, source: &Endpoint) -> BoxFuture<'static, Result<()>> {
+        match self.postgres_for(source, Direction::In) {
+            Some(postgres) => Dialer::run(postgres.verify(source)),
+            None => async { Ok(()) }.boxed(),
+        }
+    }
+
+    fn release(&self, source: &Endpoint) -> BoxFuture<'static, Result<()>> {
+        match (self.postgres_for(source, Direction::In), configure(source, Direction::In)) {
+            (Some(postgres), _) => Dialer::run(postgres.release(source)),
+            (None, Ok(configured)) => Dialer::run(configured.release(self.dialer.clone())),
+            // A source that this build cannot run can still be dropped.
+            (None, Err(_)) => async { Ok(()) }.boxed(),
+        }
     }
 
     fn write(&self, endpoint: &Endpoint) -> BoxFuture<'static, Result<Box<dyn RowWriter>>> {
@@ -69,7 +103,9 @@ impl Connector for Connectors {
 fn configure(endpoint: &Endpoint, direction: Direction) -> Result<Box<dyn ConfiguredConnector>> {
     let kind = endpoint.connector.as_str();
     let (is_known, hint) = match direction {
-        Direction::In => (["kafka", "nats", "mqtt"].contains(&kind), "sources have: kafka, nats, mqtt, files"),
+        Direction::In => {
+            (["kafka", "nats", "mqtt"].contains(&kind), "sources have: kafka, nats, mqtt, files, postgres")
+        }
         Direction::Out => (["kafka", "nats", "http"].contains(&kind), "sinks have: kafka, nats, http, delta"),
     };
     if !is_known {

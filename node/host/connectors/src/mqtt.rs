@@ -18,7 +18,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::brokers::{ANSWER_TIME_MAX, Broker, Brokers, FETCH_BYTES, FETCH_WAIT};
+use crate::brokers::{ANSWER_TIME_MAX, Broker, Brokers, CONNECT_TIME_MAX, FETCH_BYTES, FETCH_WAIT};
 use crate::configured::ConfiguredConnector;
 use crate::options::{Options, wrong_value};
 
@@ -57,6 +57,17 @@ impl ConfiguredConnector for Mqtt {
             let next = from.get(&self.topic).copied();
             let reader = self.brokers.connect_any(&dialer, |broker| self.open(broker, next)).await?;
             Ok(Box::new(reader) as Box<dyn RecordReader>)
+        }
+        .boxed()
+    }
+
+    /// A broker that cannot be reached ends the session by itself in a week, so that is no error.
+    fn release(self: Box<Self>, dialer: Dialer) -> BoxFuture<'static, Result<()>> {
+        async move {
+            let mqtt = &*self;
+            let end = |broker: Broker| async move { mqtt.connect(&broker, true, 0).await.map(drop) };
+            let _ = timeout(CONNECT_TIME_MAX, mqtt.brokers.connect_any(&dialer, end)).await;
+            Ok(())
         }
         .boxed()
     }

@@ -40,6 +40,7 @@ impl Streams {
                 return Ok(is_ours);
             }
             self.check_connector(caller, name, &live.definition).await?;
+            self.verify_source(&live).await?;
             live.origins = self.origins_of(caller, &live.definition).await?;
             let reader = LiveRef { name: name.clone(), id };
             live.read = self.enter_reader(&reader, &live.definition.inputs).await?;
@@ -95,6 +96,7 @@ impl Streams {
             for (name, live) in doomed {
                 was_there = self.erase(&name, &live, request).await?;
             }
+            let released = if was_there { self.release_source(name, &live).await } else { Ok(()) };
             if live.definition.kind == LiveKind::Source
                 && live.definition.connector().is_some()
                 && let Ok(errors) = ObjectName::new(format!("{name}.errors"))
@@ -103,7 +105,7 @@ impl Streams {
             {
                 self.erase(&errors, &found, None).await?;
             }
-            Ok(was_there)
+            released.map(|()| was_there)
         })
     }
 

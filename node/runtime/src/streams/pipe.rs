@@ -9,6 +9,8 @@
 //! | `owner` | finds the keeper that works |
 //! | `feed`, `files` | append what a broker or a folder has |
 //! | `messages` | turns a broker's records into rows |
+//! | `replica` | serves a source that mirrors a database's table |
+//! | `lifecycle` | tells the other system of `CREATE` and `DROP` |
 //! | `errors` | sets bad records aside |
 //! | `deliver` | sends rows to a broker, a web hook or a table |
 
@@ -16,8 +18,10 @@ mod deliver;
 mod errors;
 mod feed;
 mod files;
+mod lifecycle;
 mod messages;
 mod owner;
+mod replica;
 mod spec;
 
 use std::sync::Arc;

@@ -17,11 +17,16 @@ const SAMPLED_MESSAGES: usize = 8;
 
 impl Pipe {
     pub(super) async fn feed(&mut self, endpoint: &Endpoint, format: Format) -> Result<(), PipeStop> {
-        let mut reader = self.streams.connector()?.read(endpoint, self.live.position.offsets.clone()).await?;
+        let mut reader = self.open_reader(endpoint).await?;
         let mut partitions = Partitions::new(&self.live.definition);
         let (mut committed_at, mut committed_max_us) = (self.now(), Some(i64::MIN));
         loop {
-            let Fetch { partitions: fetched, envelopes, notes, .. } = reader.fetch_whole().await?;
+            let Fetch { partitions: fetched, envelopes, notes, starts_anew, obstacle, .. } =
+                reader.fetch_whole().await?;
+            if let Some(obstacle) = obstacle {
+                self.show_obstacle(obstacle).await?;
+                continue;
+            }
             let records: Vec<_> = fetched.iter().flat_map(|it| &it.records).zip(&envelopes).collect();
             let intake = self.take_in(format, &records).await?;
             self.observe(&mut partitions, &fetched, &records, format, &intake).await?;
@@ -34,6 +39,7 @@ impl Pipe {
             offsets.extend(fetched.iter().map(|it| (it.partition.clone(), it.next)).chain(notes));
             let before = &self.live.position.offsets;
             let is_due = !records.is_empty()
+                || starts_anew
                 || fetched.iter().any(|it| it.lost.is_some())
                 || idle_us > 0
                 || (watermark_max_us != committed_max_us && self.live.latest_us.is_some())
@@ -42,7 +48,8 @@ impl Pipe {
             if is_due {
                 self.set_aside_fetched(&fetched, &intake, &offsets).await?;
                 let append = Append { watermark_max_us, idle_us, ..Append::default() };
-                self.append(vec![intake], append, Position { offsets, memo: None }, None).await?;
+                let deletions = if starts_anew { self.delete_all().await? } else { Intake::default() };
+                self.append(vec![deletions, intake], append, Position { offsets, memo: None }, None).await?;
                 (committed_at, committed_max_us) = (now, watermark_max_us);
                 reader.acknowledge().await?;
             }

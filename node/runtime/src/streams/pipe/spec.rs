@@ -53,6 +53,9 @@ impl PipeSpec {
                 let format = take_format(&mut options, &FILE_FORMATS)?;
                 Ok(Self::Files { folder, format, interval: interval(&options, usual)? })
             }
+            (LiveKind::Source, super::replica::POSTGRES) => {
+                Ok(Self::Broker { endpoint: Endpoint { id, connector, options }, format: Format::Json })
+            }
             (LiveKind::Source, _) => {
                 let format = take_format(&mut options, &MESSAGE_FORMATS)?.unwrap_or(Format::Json);
                 Ok(Self::Broker { endpoint: Endpoint { id, connector, options }, format })

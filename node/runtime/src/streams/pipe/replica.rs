@@ -1,0 +1,61 @@
+//! What a pipe does for a source that mirrors the table of a database.
+
+use futures::TryStreamExt;
+use shoal_ports::{Endpoint, Intake, RecordReader};
+use shoal_stream::Append;
+use shoal_types::{Error, LiveDefinition};
+
+use super::{Pipe, PipeStop, is_in_place};
+use crate::streams::step::StepContext;
+
+/// The connector that reads a table, and so has columns and no format.
+pub(super) const POSTGRES: &str = "postgres";
+
+/// Adds [`Endpoint::COLUMNS`] if the connector takes them.
+pub(super) fn with_columns(mut endpoint: Endpoint, source: &LiveDefinition) -> Endpoint {
+    if endpoint.connector == POSTGRES {
+        let (key, columns) = (source.primary_key().unwrap_or_default(), source.columns.iter().enumerate());
+        let columns = columns.map(|(at, (name, sql_type))| serde_json::json!([name, sql_type, key.contains(&at)]));
+        endpoint.options.insert(Endpoint::COLUMNS.into(), serde_json::Value::from_iter(columns).to_string());
+    }
+    endpoint
+}
+
+impl Pipe {
+    pub(super) async fn open_reader(&self, endpoint: &Endpoint) -> Result<Box<dyn RecordReader>, PipeStop> {
+        let endpoint = with_columns(endpoint.clone(), &self.live.definition);
+        let reader = self.streams.connector()?.read(&endpoint, self.live.position.offsets.clone()).await?;
+        // The first fetch may create a slot. A `DROP` after this look finds the reader's connection, and ends it.
+        if endpoint.connector == POSTGRES && !self.read().await?.is_some_and(|found| is_in_place(&found, &self.live)) {
+            return Err(PipeStop::Overtaken);
+        }
+        Ok(reader)
+    }
+
+    /// Deletes all rows of the source. The last deletions are returned, to be one append with the rows that follow.
+    ///
+    /// The position stays, so a pipe that takes over in between deletes the rest.
+    pub(super) async fn delete_all(&mut self) -> Result<Intake, PipeStop> {
+        let mut last = Intake::default();
+        if self.live.log.end.rows == 0 {
+            return Ok(last);
+        }
+        let workspace = StepContext::new(&self.streams, &self.name, &self.live, &[]);
+        let mut deletions = self.streams.engine()?.deletions(&self.name, self.live.clone(), workspace);
+        while let Some(rows) = deletions.try_next().await? {
+            let earlier = std::mem::replace(&mut last, Intake { rows, ..Intake::default() });
+            if earlier.rows.count > 0 {
+                self.append(vec![earlier], Append::default(), self.live.position.clone(), None).await?;
+            }
+        }
+        Ok(last)
+    }
+
+    /// Shows why the reader waits, as the source's error.
+    pub(super) async fn show_obstacle(&mut self, obstacle: String) -> Result<(), PipeStop> {
+        self.live = self.read().await?.filter(|found| is_in_place(found, &self.live)).ok_or(PipeStop::Overtaken)?;
+        self.streams.check_owner(&self.live).await?;
+        self.streams.report(&self.name, &self.live, Some(&Error::invalid(obstacle, ""))).await;
+        Ok(())
+    }
+}
