@@ -1,7 +1,9 @@
 //! Measures streams with the Nexmark auction: events a second, latency, and the cost of a death.
 
 mod events;
+mod flink;
 mod latency;
+mod step_cost;
 mod throughput;
 
 use std::path::PathBuf;
@@ -14,15 +16,18 @@ use shoal_cli::stdout;
 use shoal_host::cores;
 
 use self::latency::Latencies;
+use self::step_cost::StepCost;
 use self::throughput::{QUERIES, Throughput};
 use crate::bench_mesh::start_mesh;
 use crate::options::OutputOptions;
 
-/// Events a second by query, beside Spark; the time from a push to a query and to a sink; a keeper's death.
+/// Events a second by query, beside Spark and Flink; the time from a push to a query and to a sink; a keeper's death.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal bench nexmark
   shoal bench nexmark --python v/bin/python      beside Spark: v/bin/pip install pyspark, and Java 17
+  shoal bench nexmark --flink                    beside Flink: needs Maven, and Java 17
+  shoal bench nexmark --keys 10000,1000000       also the cost of 100 changed rows
   shoal bench nexmark --events 10000000 --queries 0,5,17 --pushes 0 --json")]
 pub(super) struct NexmarkArgs {
     /// Events for each query.
@@ -41,6 +46,14 @@ pub(super) struct NexmarkArgs {
     #[arg(long, value_name = "PATH")]
     python: Option<PathBuf>,
 
+    /// Compare with Flink 2.3, which Maven fetches.
+    #[arg(long)]
+    flink: bool,
+
+    /// Also time pushes of 100 changed rows through a view with so many keys, on one peer.
+    #[arg(long, value_delimiter = ',', value_name = "N,…", value_parser = clap::value_parser!(u32).range(100..=10_000_000))]
+    keys: Vec<u32>,
+
     /// Single rows whose latency is measured; 0 leaves that and the death out.
     #[arg(long, default_value_t = 200)]
     pushes: u32,
@@ -56,6 +69,7 @@ struct Report {
     events: u32,
     queries: Vec<Throughput>,
     latencies: Option<Latencies>,
+    steps: Vec<StepCost>,
 }
 
 impl NexmarkArgs {
@@ -69,7 +83,11 @@ impl NexmarkArgs {
             0 => None,
             pushes => Some(on_new_mesh(3, async |mesh| latency::measure(mesh, pushes).await).await?),
         };
-        let report = Report { peers: self.peers, cores: cores(), events: self.events, queries, latencies };
+        let mut steps = Vec::new();
+        for keys in &self.keys {
+            steps.push(on_new_mesh(1, async |mesh| step_cost::measure(mesh, *keys).await).await?);
+        }
+        let report = Report { peers: self.peers, cores: cores(), events: self.events, queries, latencies, steps };
         self.output.print(&report, Report::print)
     }
 }
@@ -80,15 +98,30 @@ impl Report {
             "Nexmark, {} events, {} peers, {} cores; thousands of events a second and core",
             self.events, self.peers, self.cores
         );
-        let cells = |query: &Throughput| -> Vec<String> {
-            let rates = [Some(query.events_per_core_second), query.spark_events_per_core_second];
-            let rates = rates.into_iter().flatten().map(|rate| format!("{:.0}", rate / 1e3));
-            let ratio = query.ratio.map(|ratio| format!("{ratio:.1}"));
-            std::iter::once(format!("q{}", query.query)).chain(rates).chain(ratio).collect()
+        let mut headings = vec!["QUERY"];
+        let mut rows: Vec<_> = self.queries.iter().map(|query| vec![format!("q{}", query.query)]).collect();
+        let mut add_column = |heading, digits: usize, figure: fn(&Throughput) -> Option<f64>| {
+            if self.queries.iter().any(|query| figure(query).is_some()) {
+                headings.push(heading);
+                for (row, query) in rows.iter_mut().zip(&self.queries) {
+                    row.push(figure(query).map_or("-".into(), |figure| format!("{figure:.digits$}")));
+                }
+            }
         };
-        let rows: Vec<_> = self.queries.iter().map(cells).collect();
-        stdout::table(&["QUERY", "SHOAL", "SPARK", "RATIO"][..rows.first().map_or(0, Vec::len)], &rows)?;
-        self.latencies.as_ref().map_or(Ok(()), Latencies::print)
+        add_column("SHOAL", 0, |query| Some(query.events_per_core_second / 1e3));
+        add_column("SPARK", 0, |query| Some(query.spark_events_per_core_second? / 1e3));
+        add_column("RATIO", 1, |query| query.ratio);
+        add_column("FLINK", 0, |query| Some(query.flink_events_per_core_second? / 1e3));
+        add_column("FLINK_RATIO", 2, |query| query.flink_ratio);
+        stdout::table(&headings, &rows)?;
+        if headings.contains(&"FLINK") {
+            eprintln!(
+                "Shoal takes the events over HTTP, and syncs them and its results. Flink has them in memory as Avro,\n\
+                 and stores nothing. Its time is the better of two runs, from the first event on. No start-up counts."
+            );
+        }
+        self.latencies.as_ref().map_or(Ok(()), Latencies::print)?;
+        if self.steps.is_empty() { Ok(()) } else { step_cost::print(&self.steps) }
     }
 }
 

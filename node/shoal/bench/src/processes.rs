@@ -1,4 +1,4 @@
-//! Reads the peers' memory use and I/O from `/proc`.
+//! Reads the peers' memory use, processor time and I/O from `/proc`.
 
 use std::fs;
 
@@ -7,6 +7,17 @@ use shoal_cli::local_mesh::LocalMesh;
 /// The bytes that the living peers' writes have dirtied. `None` unless the system reports it for all of them.
 pub(super) fn written_bytes(mesh: &LocalMesh) -> Option<u64> {
     pids(mesh).map(|pid| value(&fs::read_to_string(format!("/proc/{pid}/io")).ok()?, "write_bytes:")).sum()
+}
+
+/// The processor time of the living peers. `None` unless the system reports it for all of them.
+pub(super) fn cpu_seconds(mesh: &LocalMesh) -> Option<f64> {
+    let of = |pid| -> Option<f64> {
+        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+        // The times of the user and of the system, in hundredths of a second.
+        let ticks = stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(2);
+        ticks.map(|ticks| Some(ticks.parse::<f64>().ok()? / 100.0)).sum()
+    };
+    pids(mesh).map(of).sum()
 }
 
 /// The resident bytes of each peer.

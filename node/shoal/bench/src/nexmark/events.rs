@@ -18,6 +18,8 @@ const EVENTS_PER_PUSH: usize = 50_000;
 /// The time of the first event, in ms since the epoch: the beginning of 2026.
 const BEGINNING_MS: u64 = 1_767_225_600_000;
 
+pub(super) const SOURCE_NAMES: [&str; 3] = ["person", "auction", "bid"];
+
 /// The events of one kind that are sent together.
 pub(super) struct Push {
     /// `person`, `auction` or `bid`.

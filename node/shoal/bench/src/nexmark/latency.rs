@@ -18,7 +18,7 @@ use crate::latency::{Latency, time_query};
 const LONG_LOG_FACTOR: u32 = 10;
 
 /// The pause before each timed push, in which the work of the one before ends.
-const PAUSE: Duration = Duration::from_millis(50);
+pub(super) const PAUSE: Duration = Duration::from_millis(50);
 
 /// How long a row may take to reach the sink, or a view to move again.
 const WAIT_MAX: Duration = Duration::from_secs(60);
@@ -147,15 +147,17 @@ impl Producer {
 
 /// Starts an HTTP server on loopback. Returns its URL, and the times at which requests arrive.
 async fn serve_sink() -> Result<(String, mpsc::Receiver<Instant>), Failure> {
+    let (sender, arrivals) = mpsc::channel(16);
+    // A full queue holds only repeated deliveries.
+    Ok((serve_hook(move |_| _ = sender.try_send(Instant::now())).await?, arrivals))
+}
+
+/// Starts an HTTP server on loopback that hands each body to `take`. Returns its URL.
+pub(super) async fn serve_hook(take: impl Fn(bytes::Bytes) + Clone + Send + Sync + 'static) -> Result<String, Failure> {
     let failure = |error: std::io::Error| Failure::request(format!("cannot start the sink's server: {error}"), "");
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.map_err(failure)?;
     let url = format!("http://{}/", listener.local_addr().map_err(failure)?);
-    let (sender, arrivals) = mpsc::channel(16);
-    let take = move |_rows: bytes::Bytes| {
-        // A full queue holds only repeated deliveries.
-        let _ = sender.try_send(Instant::now());
-        std::future::ready(())
-    };
-    tokio::spawn(axum::serve(listener, axum::Router::new().route("/", post(take))).into_future());
-    Ok((url, arrivals))
+    let routes = axum::Router::new().route("/", post(move |rows| async move { take(rows) }));
+    tokio::spawn(axum::serve(listener, routes.layer(axum::extract::DefaultBodyLimit::disable())).into_future());
+    Ok(url)
 }

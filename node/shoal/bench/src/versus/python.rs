@@ -45,14 +45,18 @@ impl PythonEngine {
         python: &Path,
         args: &[impl AsRef<OsStr>],
     ) -> Result<Self, Failure> {
-        let mut process = Command::new(python)
-            .args(["-c", program, name])
-            .args(args)
+        Self::of_command(Command::new(python).args(["-c", program, name]).args(args), name)
+    }
+
+    /// Starts such a program in any language.
+    pub(crate) fn of_command(command: &mut Command, name: &'static str) -> Result<Self, Failure> {
+        let program = command.as_std().get_program().to_owned();
+        let mut process = command
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .kill_on_drop(true)
             .spawn()
-            .map_err(|error| Failure::usage(format!("cannot start '{}': {error}", python.display()), HINT))?;
+            .map_err(|error| Failure::usage(format!("cannot start '{}': {error}", program.display()), HINT))?;
         let (Some(queries), Some(answers)) = (process.stdin.take(), process.stdout.take()) else {
             return Err(Failure::request("a process without pipes", ""));
         };
