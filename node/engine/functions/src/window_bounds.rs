@@ -1,4 +1,4 @@
-//! Computes the bounds of time windows. Windows are aligned to 1970-01-01 UTC, and their bounds are in µs.
+//! Computes the bounds of time windows. Windows are aligned to 1970-01-01 UTC plus an offset. Bounds are in µs.
 
 use std::sync::Arc;
 
@@ -26,19 +26,16 @@ pub(crate) fn functions() -> [Arc<ScalarUDF>; 6] {
     [window_start(), window_end(), marker(SESSION_START), marker(SESSION_END), window_starts(), later_by()]
 }
 
-/// `(time, slide, size)`: the start of the last window that holds the time.
+/// `(time, slide, size[, offset])`: the start of the last window that holds the time.
 pub fn window_start() -> Arc<ScalarUDF> {
-    let compute = |args: &[ArrayRef], to: &DataType| {
-        let slide = length(args, 1)?;
-        map_times(args, to, |us| us.checked_sub(us.rem_euclid(slide)))
-    };
+    let compute = |args: &[ArrayRef], to: &DataType| map_times(args, to, last_start(args)?);
     ScalarDefinition { name: WINDOW_START, takes, gives, compute }.into_function()
 }
 
 fn window_end() -> Arc<ScalarUDF> {
     let compute = |args: &[ArrayRef], to: &DataType| {
-        let (slide, size) = (length(args, 1)?, length(args, 2)?);
-        map_times(args, to, |us| us.checked_sub(us.rem_euclid(slide))?.checked_add(size))
+        let (start, size) = (last_start(args)?, length(args, 2)?);
+        map_times(args, to, |us| start(us)?.checked_add(size))
     };
     ScalarDefinition { name: WINDOW_END, takes, gives, compute }.into_function()
 }
@@ -52,7 +49,7 @@ pub fn later_by() -> Arc<ScalarUDF> {
     ScalarDefinition { name: "__later_by", takes, gives, compute }.into_function()
 }
 
-/// `(time, slide, size)`: the starts of all windows that hold the time, as a list.
+/// `(time, slide, size[, offset])`: the starts of all windows that hold the time, as a list.
 pub fn window_starts() -> Arc<ScalarUDF> {
     let compute = |args: &[ArrayRef], to: &DataType| {
         let (slide, size) = (length(args, 1)?, length(args, 2)?);
@@ -60,13 +57,13 @@ pub fn window_starts() -> Arc<ScalarUDF> {
         if (size - 1) / slide >= WINDOWS_MAX {
             return exec_err!("a row is in more than {WINDOWS_MAX} windows");
         }
-        let times = microseconds(&args[0])?;
+        let (times, last_start) = (microseconds(&args[0])?, last_start(args)?);
         let (mut starts, mut counts) = (Vec::new(), Vec::with_capacity(times.len()));
         for time in &times {
             let before = starts.len();
             if let Some(time) = time {
                 let earliest = time.checked_sub(size).ok_or_else(out_of_range)?;
-                let mut start = time.checked_sub(time.rem_euclid(slide));
+                let mut start = last_start(time);
                 while let Some(found) = start.filter(|start| *start > earliest) {
                     starts.push(found);
                     start = found.checked_sub(slide);
@@ -81,6 +78,12 @@ pub fn window_starts() -> Arc<ScalarUDF> {
     };
     let gives = |args: &ReturnFieldArgs| DataType::List(Arc::new(Field::new_list_field(gives(args), true)));
     ScalarDefinition { name: "__window_starts", takes, gives, compute }.into_function()
+}
+
+/// Returns the function from a time to the start of its last window.
+fn last_start(args: &[ArrayRef]) -> DfResult<impl Fn(i64) -> Option<i64>> {
+    let (slide, offset) = (length(args, 1)?, if args.len() > 3 { constant(args, 3)?.unwrap_or(0) } else { 0 });
+    Ok(move |us: i64| us.checked_sub(us.checked_sub(offset)?.rem_euclid(slide)))
 }
 
 /// A time, and then anything.

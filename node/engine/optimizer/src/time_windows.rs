@@ -31,6 +31,8 @@ pub enum WindowShape {
     Hop {
         slide_us: i64,
         size_us: i64,
+        /// A window starts so long after the epoch.
+        offset_us: i64,
     },
     Session {
         gap_us: i64,
@@ -64,7 +66,10 @@ impl<'a> TimeWindow<'a> {
             _ => None,
         };
         let (shape, keys) = match call.name() {
-            WINDOW_START => (WindowShape::Hop { slide_us: length(1)?, size_us: length(2)? }, &[][..]),
+            WINDOW_START => (
+                WindowShape::Hop { slide_us: length(1)?, size_us: length(2)?, offset_us: length(3).unwrap_or(0) },
+                &[][..],
+            ),
             _ => (WindowShape::Session { gap_us: length(1)? }, call.args.get(2..)?),
         };
         Some(Self { shape, time: call.args.first()?, keys, start, end })
@@ -73,8 +78,9 @@ impl<'a> TimeWindow<'a> {
     /// The end of a row's earliest window. For a session it is the row's time: a session may end there.
     pub fn earliest_end(&self) -> Expr {
         match self.shape {
-            WindowShape::Hop { slide_us, size_us } => {
-                let missed = window_start().call(vec![later(self.time, -size_us), lit(slide_us), lit(size_us)]);
+            WindowShape::Hop { slide_us, size_us, offset_us } => {
+                let missed =
+                    window_start().call(vec![later(self.time, -size_us), lit(slide_us), lit(size_us), lit(offset_us)]);
                 later(&missed, slide_us.saturating_add(size_us))
             }
             WindowShape::Session { .. } => later(self.time, 0),
@@ -84,9 +90,9 @@ impl<'a> TimeWindow<'a> {
     /// Returns the input with [`START`], and the expression for the end; `None` for `TUMBLE`.
     fn bounded_rows(&self, input: &LogicalPlan) -> DfResult<Option<(LogicalPlan, Expr)>> {
         Ok(match self.shape {
-            WindowShape::Hop { slide_us, size_us } if slide_us == size_us => None,
-            WindowShape::Hop { slide_us, size_us } => {
-                let starts = window_starts().call(vec![self.time.clone(), lit(slide_us), lit(size_us)]);
+            WindowShape::Hop { slide_us, size_us, .. } if slide_us == size_us => None,
+            WindowShape::Hop { slide_us, size_us, offset_us } => {
+                let starts = window_starts().call(vec![self.time.clone(), lit(slide_us), lit(size_us), lit(offset_us)]);
                 let lists = with_columns(input.clone(), vec![starts.alias(START)])?;
                 let rows = LogicalPlanBuilder::from(lists).unnest_column(Column::from_name(START))?.build()?;
                 Some((rows, later(&ident(START), size_us)))

@@ -13,14 +13,18 @@ const LENGTH_US_MAX: i64 = 36_525 * DAY_US;
 
 /// Reads a text such as `4 seconds` or `1 day 12 hours` as µs. `what` names it in the error.
 pub fn duration_us(text: &str, what: &str) -> Result<i64> {
+    match signed_duration_us(text, what)? {
+        ..0 => Err(negative(&format!("'{text}'"), what)),
+        us => Ok(us),
+    }
+}
+
+fn signed_duration_us(text: &str, what: &str) -> Result<i64> {
     let length = parse_interval_month_day_nano(text).ok().filter(|length| length.months == 0);
     let found = format!("'{text}'");
     let length = length.ok_or_else(|| no_duration(&found, what))?;
     let us = i64::from(length.days).saturating_mul(DAY_US).saturating_add(length.nanoseconds / 1_000);
-    if us < 0 {
-        return Err(negative(&found, what));
-    }
-    if us > LENGTH_US_MAX || length.nanoseconds % 1_000 != 0 {
+    if us.saturating_abs() > LENGTH_US_MAX || length.nanoseconds % 1_000 != 0 {
         let hint = "a length of time is whole microseconds, and a hundred years at most";
         return Err(Error::invalid(format!("{what} is {found}, which is out of range"), hint));
     }
@@ -34,6 +38,23 @@ pub(crate) fn interval_us(expr: &Expr, what: &str) -> Result<i64> {
         None if has_minus(expr) => Err(negative(&expr.to_string(), what)),
         None => Err(no_duration(&expr.to_string(), what)),
     }
+}
+
+/// Like [`interval_us`], for a length that may be negative.
+pub(crate) fn signed_interval_us(expr: &Expr, what: &str) -> Result<i64> {
+    match without_parentheses(expr) {
+        Expr::UnaryOp { op: UnaryOperator::Minus, expr } => return Ok(-signed_interval_us(expr, what)?),
+        Expr::Interval(interval) => {
+            if let Expr::UnaryOp { op: UnaryOperator::Minus, expr } = without_parentheses(&interval.value) {
+                return Ok(-signed_interval_us(
+                    &Expr::Interval(Interval { value: expr.clone(), ..interval.clone() }),
+                    what,
+                )?);
+            }
+        }
+        _ => {}
+    }
+    signed_duration_us(&interval_text(expr).ok_or_else(|| no_duration(&expr.to_string(), what))?, what)
 }
 
 /// Whether it is like `-INTERVAL '4 seconds'` or `INTERVAL -4 SECOND`.

@@ -20,7 +20,7 @@ use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use shoal_arrow::function_names::{SESSION_END, SESSION_START, WINDOW_END, WINDOW_START};
 use shoal_types::{Error, Result};
 
-use crate::duration::interval_us;
+use crate::duration::{interval_us, signed_interval_us};
 use crate::table_name::normalized_path;
 use crate::table_statement::{call, table};
 use crate::tree;
@@ -72,6 +72,21 @@ struct WindowRewriter;
 impl VisitorMut for WindowRewriter {
     type Break = Error;
 
+    /// Refuses the older form of Flink, `GROUP BY TUMBLE(at, INTERVAL '1' MINUTE)`.
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        if let Expr::Function(call) = expr
+            && let FunctionArguments::List(list) = &call.args
+            && let [_, Expr::Interval(_), ..] = tree::unnamed(&list.args)[..]
+            && let written = call.name.to_string().to_uppercase()
+            && let Some((name, usage)) =
+                FUNCTIONS.iter().find(|(name, _)| matches!(written.strip_prefix(name), Some("" | "_START" | "_END")))
+        {
+            let what = format!("{name} stands in FROM, and gives the columns window_start and window_end to group by");
+            return ControlFlow::Break(Error::invalid(what, format!("for example: {usage}")));
+        }
+        ControlFlow::Continue(())
+    }
+
     fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Error> {
         let TableFactor::Table { name, args: Some(arguments), alias, sample, with_ordinality: false, .. } = factor
         else {
@@ -106,9 +121,17 @@ fn windowed_rows((name, usage): (&str, &str), given: &TableFunctionArgs) -> Resu
     if arguments.len() != given.args.len() || matches!(time, Expr::Value(_)) || has_subquery {
         return Err(misused());
     }
+    let hop = |slide: i64, size: i64, offset: &[&Expr]| {
+        let offset = match offset {
+            [] => None,
+            [offset] => Some(signed_interval_us(offset, &format!("the offset of {name}"))?.rem_euclid(slide)),
+            _ => return Err(misused()),
+        };
+        Ok(([WINDOW_START, WINDOW_END], [slide, size].into_iter().chain(offset).map(tree::number).collect()))
+    };
     let (functions, rest): (_, Vec<Expr>) = match (name, rest) {
-        ("TUMBLE", [size]) => ([WINDOW_START, WINDOW_END], vec![tree::number(length(size, "size")?); 2]),
-        ("HOP", [slide, size]) => {
+        ("TUMBLE", [size, offset @ ..]) => length(size, "size").and_then(|size| hop(size, size, offset))?,
+        ("HOP", [slide, size, offset @ ..]) => {
             let (slide, size) = (length(slide, "slide")?, length(size, "size")?);
             if slide > size {
                 return Err(refuse("the slide of HOP is longer than its size, so rows would be in no window".into()));
@@ -116,7 +139,7 @@ fn windowed_rows((name, usage): (&str, &str), given: &TableFunctionArgs) -> Resu
             if (size - 1) / slide >= OVERLAP_MAX {
                 return Err(refuse(format!("the size of HOP is more than {OVERLAP_MAX} times its slide")));
             }
-            ([WINDOW_START, WINDOW_END], vec![tree::number(slide), tree::number(size)])
+            hop(slide, size, offset)?
         }
         ("SESSION", [gap, keys @ ..]) => {
             let keys = keys.iter().copied().cloned();
