@@ -25,6 +25,7 @@ mod facts;
 mod growth;
 mod keep;
 mod key_index;
+mod partners;
 mod provider;
 mod rows;
 mod snapshot;

@@ -55,8 +55,9 @@ pub use long_conditions::ReshapeLongConditions;
 pub use push_filters::PushFilters;
 pub use samples::{expand_samples, hash_sampled_rows};
 pub use shoal_functions::{
-    FrameAggregator, UTC, aggregate_function, comparable_values, depends_on_zone, limit_all_sizes, normalize, register,
-    register_exact_division, several_rows_error, volatile, without_alias,
+    FrameAggregator, UTC, add_in_zone, aggregate_function, as_interval, clamped_nanoseconds, comparable_values,
+    depends_on_zone, later_by, limit_all_sizes, max, min, normalize, register, register_exact_division,
+    several_rows_error, volatile, window_start, without_alias,
 };
 pub use sort_unions::SortUnions;
 pub use time_windows::{TimeWindow, WindowShape, expand_time_windows, join_intervals, with_columns};

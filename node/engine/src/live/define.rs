@@ -7,17 +7,18 @@ use arrow::datatypes::Schema;
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::execution::session_state::SessionState;
-use datafusion::logical_expr::{Expr, LogicalPlan, Volatility};
+use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, Volatility};
 use shoal_arrow::error::planning_error;
 use shoal_optimizer::WindowShape;
 use shoal_tables::snapshot::ByteSource;
 use shoal_tables::table::TableSnapshot;
 use shoal_types::{Error, LiveDefinition, LiveKind, LiveRef, ObjectName, Result, ViewMode, WatermarkRule};
 
+use super::HIDDEN_COLUMNS;
 use super::changes::{choose_key, source_columns, traced_columns};
 use super::columns::stored_fields;
 use super::facts::{LiveFacts, SESSION_ENDS, names_and_types, set_columns};
-use super::keep::{FollowedInputs, KeptQuery, TimeRole, roles, timed_windows};
+use super::keep::{FollowedInputs, KeptQuery, StatefulQuery, TimeRole, roles, timed_windows};
 use super::snapshot::{LiveSnapshot, WantedRows};
 use crate::catalog::{Catalog, CatalogEntry};
 use crate::planner::{PreparedQuery, settle_types};
@@ -62,11 +63,27 @@ pub(crate) async fn define_view(
             pass_on_time(&plan, &followed, &mut facts);
             Ok(ViewMode::Appended)
         }
-        None => keep(&plan, &followed, emits_on_close, &session, &mut facts).map_err(planning_error)?,
+        None => {
+            let kept = keep(&plan, &followed, emits_on_close, &session, &mut facts).map_err(planning_error)?;
+            match StatefulQuery::of(&plan, &followed, view.retention_ms).filter(|_| kept != Ok(ViewMode::Closing)) {
+                Some(stateful)
+                    if emits_on_close
+                        || stateful.is_by_arrival() && primary_key.is_none() && is_same_as_log(&plan, query, view) =>
+                {
+                    stateful.describe(&mut facts).map_err(planning_error)?;
+                    if stateful.is_by_arrival() {
+                        pass_on_time(&plan, &followed, &mut facts);
+                    }
+                    Ok(if stateful.is_by_arrival() { ViewMode::Appended } else { ViewMode::Closing })
+                }
+                Some(_) => kept.map_err(|why| format!("{why}; with EMIT ON WINDOW CLOSE it is kept as a log")),
+                None => kept,
+            }
+        }
     };
     if let (Err(why), true) = (&mode, emits_on_close) {
-        let hint =
-            "a window must not change once it has closed; without EMIT ON WINDOW CLOSE the view shows open windows too";
+        let hint = "a window must not change once it has closed; without EMIT ON WINDOW CLOSE the view shows open windows \
+             too. To group an interval join or first rows, make those a materialized view of their own";
         return Err(Error::invalid(format!("the view cannot EMIT ON WINDOW CLOSE: {why}"), hint));
     }
     if mode.is_err() {
@@ -93,6 +110,17 @@ pub(crate) async fn define_view(
     }
     set_columns(view, &output_schema(&plan)?)?;
     facts.write_into(view)
+}
+
+/// Whether a view of first rows can be a log without being asked to. It must have no column that a log hides.
+/// A DISTINCT ON that runs at each read sees the retention of its source, and the changes of its tables.
+fn is_same_as_log(plan: &LogicalPlan, query: &PreparedQuery, view: &LiveDefinition) -> bool {
+    let mut names = plan.schema().fields().iter().map(|field| field.name().to_lowercase());
+    let is_distinct_on = plan.exists(|node| Ok(matches!(node, LogicalPlan::Distinct(Distinct::On(_))))).unwrap_or(true);
+    let only_grows = query.tables.is_empty() && query.live.iter().all(|live| live.definition.retention_ms.is_none());
+    // Only a log takes a retention here.
+    view.retention_ms.is_some()
+        || !names.any(|name| HIDDEN_COLUMNS.contains(&name.as_str())) && (only_grows || !is_distinct_on)
 }
 
 fn is_log(live: &LiveSnapshot) -> bool {
@@ -168,11 +196,11 @@ fn keep(
     for (shape, clocks) in windows {
         facts.clocks.extend(clocks);
         let (step, offset) = match shape {
-            WindowShape::Hop { slide_us, size_us } => (slide_us, size_us),
+            WindowShape::Hop { slide_us, size_us, offset_us } => (slide_us, size_us.saturating_add(offset_us)),
             WindowShape::Session { .. } => SESSION_ENDS,
         };
         facts.window_ends.push((step, offset));
-        are_tumbling &= step == offset;
+        are_tumbling &= matches!(shape, WindowShape::Hop { size_us, .. } if size_us == step);
     }
     if !is_closing {
         return Ok(Ok(ViewMode::Merged));

@@ -47,9 +47,26 @@ pub(crate) struct LiveFacts {
     /// a step has touched.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub touched_by: Vec<(String, String)>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stateful: Option<StatefulFacts>,
     /// The settings of its author's session.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub settings: Option<SessionSettings>,
+}
+
+/// How a view keeps an interval join, or the first row of each key.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct StatefulFacts {
+    /// The columns of its runs by which a row is found, and those in which a row has that key of its partners.
+    pub key: Vec<String>,
+    pub partner_key: Vec<String>,
+    /// Whether time alone can add rows.
+    pub waits: bool,
+    /// How far the times of its new rows can be behind its own time.
+    pub delay_us: i64,
+    /// The input in whose order of appends rows are first. The view is then an appended one, and else a closing one.
+    pub arrival: Option<usize>,
 }
 
 /// The entry of [`LiveFacts::window_ends`] for sessions, which may end at any time.
@@ -123,7 +140,11 @@ impl LiveFacts {
     /// The watermark of the view's log when its own time is `now`. No row that is still to come is behind it, so with
     /// starts it stays at that of the earliest open window.
     pub(super) fn watermark_at(&self, now: i64) -> i64 {
-        let starts = self.window_ends.iter().map(|(size, _)| now.saturating_sub(now.rem_euclid(*size)));
+        let now = now.saturating_sub(self.stateful.as_ref().map_or(0, |it| it.delay_us));
+        let starts = self
+            .window_ends
+            .iter()
+            .map(|(size, offset)| now.saturating_sub(now.saturating_sub(*offset).rem_euclid(*size)));
         starts.min().filter(|_| self.hands_on_starts).unwrap_or(now)
     }
 
@@ -131,8 +152,17 @@ impl LiveFacts {
         self.window_ends.contains(&SESSION_ENDS)
     }
 
+    /// Whether the log of a view may get rows, when its time moves over `ends`.
+    pub(super) fn may_emit(&self, mode: ViewMode, has_new_rows: bool, ends: WindowEnds) -> bool {
+        match &self.stateful {
+            Some(stateful) => has_new_rows || stateful.waits && ends.after < ends.until,
+            None if mode == ViewMode::Closing => self.has_window_end(ends.after, ends.until),
+            None => has_new_rows,
+        }
+    }
+
     /// Whether a window may end after the one time, and not after the other.
-    pub(super) fn has_window_end(&self, after: Option<i64>, until: Option<i64>) -> bool {
+    fn has_window_end(&self, after: Option<i64>, until: Option<i64>) -> bool {
         self.window_ends.iter().any(|(step, offset)| {
             let count = |time: i64| time.saturating_sub(*offset).div_euclid(*step);
             after.map(count) < until.map(count)

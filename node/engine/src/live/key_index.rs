@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use arrow::array::AsArray;
-use arrow::array::{Array, BinaryArray, RecordBatch, UInt32Array};
+use arrow::array::{Array, BinaryArray, Int64Array, RecordBatch, UInt32Array};
 use arrow::compute::{concat_batches, sort_to_indices, take, take_record_batch};
 use arrow::error::ArrowError;
 use arrow::ipc::reader::StreamReader;
@@ -19,6 +19,7 @@ use shoal_tables::table::IpcStreamFile;
 use shoal_types::{Block, Error, Manifest, Result};
 
 use super::blocks::{RowsWriter, failed};
+use super::facts::WindowEnds;
 use crate::catalog::Catalog;
 
 /// The keys of more bytes than this are not looked up: a scan of everything is as good.
@@ -52,6 +53,12 @@ pub(super) struct ChangedKeys(Vec<Arc<KeyIndex>>);
 pub(super) enum KeyRows {
     All,
     Last,
+}
+
+impl ChangedKeys {
+    pub(super) fn and(self, other: Self) -> Self {
+        Self([self.0, other.0].concat())
+    }
 }
 
 impl KeyIndexCache {
@@ -176,6 +183,33 @@ impl Catalog<'_> {
                 let rows = index.write(found)?;
                 bytes += rows.bytes.len() as u64;
                 narrowed.insert(0, with_rows(file, rows)?);
+            }
+            if bytes > FOUND_BYTES_MAX {
+                return Ok(None);
+            }
+        }
+        Ok(Some(narrowed))
+    }
+
+    /// The same files with nothing but the rows in which a column of µs is within `ends`; `None` if those are too many.
+    pub(super) async fn narrow_to_range(
+        &self,
+        files: &[IpcStreamFile],
+        column: &str,
+        ends: WindowEnds,
+    ) -> Result<Option<Vec<IpcStreamFile>>> {
+        // NULL sorts first.
+        let ends = Int64Array::from(vec![ends.after, ends.until]);
+        let converter = RowConverter::new(vec![SortField::new(ends.data_type().clone())]).map_err(failed)?;
+        let ends = converter.convert_columns(&[Arc::new(ends)]).map_err(failed)?;
+        let (mut narrowed, mut bytes) = (Vec::new(), 0);
+        for file in files {
+            let index = self.key_index(file, &[column.to_owned()]).await?;
+            let [start, end] = [0, 1].map(|at| index.search(0..index.keys.len(), |key| key <= ends.row(at).data()));
+            if start < end {
+                let rows = index.write(index.places.values()[start..end].to_vec())?;
+                bytes += rows.bytes.len() as u64;
+                narrowed.push(with_rows(file, rows)?);
             }
             if bytes > FOUND_BYTES_MAX {
                 return Ok(None);

@@ -21,6 +21,9 @@ use super::columns::conform;
 /// The last column in the plan of a log: the watermark before a row's append, in µs since the epoch.
 pub(super) const WATERMARK: &str = "__watermark";
 
+/// The column in the plan of a source with the number of a row's append, if the query names `_at`.
+pub(super) const APPEND: &str = "__append";
+
 /// The column in the plan of signed rows that has 1 for a row that has come, and -1 for one that has gone.
 pub(super) const WEIGHT: &str = "__weight";
 
@@ -50,12 +53,12 @@ impl LiveRows {
     }
 
     /// The rows of a scan of a log, with [`WATERMARK`] or [`WEIGHT`].
-    pub(super) fn with_carried(scan: &TableScan, column: &str) -> DfResult<LogicalPlan> {
+    pub(super) fn with_carried(scan: &TableScan, columns: &[&str]) -> DfResult<LogicalPlan> {
         let Some(mut rows) = source_as_provider(&scan.source)?.downcast_ref::<Self>().map(|rows| rows.plan.clone())
         else {
             return internal_err!("{} is no log", scan.table_name);
         };
-        if column == WEIGHT && !rows.schema().has_column_with_unqualified_name(WEIGHT) {
+        if columns.contains(&WEIGHT) && !rows.schema().has_column_with_unqualified_name(WEIGHT) {
             rows = with_columns(rows, vec![lit(1_i64).alias(WEIGHT)])?;
         }
         LogicalPlanBuilder::from(rows).alias(scan.table_name.clone())?.build()

@@ -9,7 +9,6 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, lit};
 use futures::future::{BoxFuture, FutureExt};
 use shoal_arrow::error::{external, planning_error};
-use shoal_optimizer::with_columns;
 use shoal_sql::{APPEND_COLUMN, AT_COLUMN, TableName};
 use shoal_tables::table::IpcStreamFile;
 use shoal_types::{Error, Result, ViewMode};
@@ -18,8 +17,8 @@ use super::blocks::TIME;
 use super::changes::ChangeLog;
 use super::columns::{all_columns, column_named, conform, filter, project, stored_fields, union_all};
 use super::facts::{LiveFacts, columns_of, logged_columns, names_and_types, stores_watermarks};
-use super::keep::{FollowedInputs, KeptQuery, with_watermark};
-use super::provider::{LiveRows, WATERMARK, WEIGHT, expand};
+use super::keep::{FollowedInputs, KeptQuery, StatefulQuery, with_watermark};
+use super::provider::{APPEND, LiveRows, WATERMARK, WEIGHT, expand};
 use super::snapshot::{LiveSnapshot, RECREATE, WantedRows};
 use super::{HIDDEN_COLUMNS, WATERMARK_COLUMN};
 use crate::front_end::ParsedQuery;
@@ -41,7 +40,8 @@ pub(crate) fn plan_rows<'a>(
         }
         let rows = RowsPlanner { opener, session, snapshot, facts, columns: columns_of(&snapshot.definition)? };
         let plan = rows.plan(query).and_then(expand).map_err(planning_error)?;
-        let shown = plan.schema().fields().iter().filter(|field| field.name() != WATERMARK && field.name() != WEIGHT);
+        let shown =
+            plan.schema().fields().iter().filter(|field| ![WATERMARK, WEIGHT, APPEND].contains(&field.name().as_str()));
         let schema = Arc::new(Schema::new(shown.cloned().collect::<Fields>()));
         Ok(LiveRows { plan, schema, hidden: snapshot.hidden.clone() })
     }
@@ -63,8 +63,11 @@ impl RowsPlanner<'_> {
             return if definition.has_primary_key() { self.changing_rows() } else { self.log(None) };
         };
         let is_closing = match (definition.mode, work) {
-            (Some(ViewMode::Appended), WantedRows::Read) => return self.log(Some(plan)),
-            _ if stores_watermarks(definition) => return self.output_with_watermark(plan, &followed),
+            _ if self.facts.stateful.is_some() => return self.stateful(&plan, &followed),
+            (Some(ViewMode::Appended), _) if self.can_be_late() => {
+                return self.appended(with_watermark(plan, &followed)?);
+            }
+            (Some(ViewMode::Appended), _) => return self.appended(plan),
             (Some(ViewMode::Merged), _) => false,
             (Some(ViewMode::Closing), _) => true,
             (_, WantedRows::Differences) => return self.differences(plan),
@@ -92,6 +95,28 @@ impl RowsPlanner<'_> {
                 internal_err!("a query is no log of changes")
             }
         }
+    }
+
+    /// Plans an interval join, or first rows.
+    fn stateful(&self, plan: &LogicalPlan, followed: &FollowedInputs) -> DfResult<LogicalPlan> {
+        let LiveSnapshot { definition, work, ends, runs, other_runs, .. } = self.snapshot;
+        let query = StatefulQuery::of(plan, followed, definition.retention_ms).ok_or_else(|| self.outdated())?;
+        let new = query.new_run()?;
+        let state = stored_fields(new.schema().fields());
+        if names_and_types(&state) != self.facts.state {
+            return Err(self.outdated());
+        }
+        let scan = |what, files| conform(self.scan(what, state.clone(), files)?, &state);
+        let added = match work {
+            WantedRows::Read => query.added(&scan("runs", runs)?, &new, *ends)?,
+            WantedRows::Close => query.added(&scan("runs", runs)?, &scan("new run", other_runs)?, *ends)?,
+            WantedRows::Keep => return Ok(new),
+            WantedRows::Merge => return query.merged(scan("runs", runs)?, ends.after),
+            WantedRows::Late => return query.late_rows(),
+            WantedRows::CountLate => return project(query.late_rows()?, vec![lit(true).alias("is_late")]),
+            _ => return internal_err!("a log has no changes"),
+        };
+        self.appended(if query.is_by_arrival() { added } else { self.by_time(added)? })
     }
 
     /// The rows of the segments, with their hidden columns as numbers.
@@ -156,9 +181,12 @@ impl RowsPlanner<'_> {
             exprs.push(if name == AT_COLUMN { cast(column, TIME) } else { column }.alias(name));
         }
         exprs.push(column_named(&rows, WATERMARK_COLUMN)?.alias(WATERMARK));
+        if hidden.iter().any(|name| name == AT_COLUMN) {
+            exprs.push(column_named(&rows, APPEND_COLUMN)?.alias(APPEND));
+        }
         let mut all = vec![project(rows, exprs)?];
         if let Some(tail) = tail {
-            all.push(with_columns(self.output(tail)?, vec![lit(ScalarValue::Int64(None)).alias(WATERMARK)])?);
+            all.push(self.output_with_watermark(tail, WATERMARK, DataType::Int64)?);
         }
         union_all(all)
     }
@@ -177,18 +205,30 @@ impl RowsPlanner<'_> {
         conform(plan, self.columns.fields()).map_err(|_| self.outdated())
     }
 
-    /// Like [`RowsPlanner::output`], with the watermark that each row had in its input. By `_at` no row is late.
-    fn output_with_watermark(&self, plan: LogicalPlan, followed: &FollowedInputs) -> DfResult<LogicalPlan> {
-        let (rows, watermark) = if self.facts.clocks.iter().any(|clock| clock.is_arrival) {
-            (plan, lit(ScalarValue::Int64(None)))
-        } else {
-            let rows = with_watermark(plan, followed)?;
-            let watermark = column_named(&rows, WATERMARK)?;
-            (rows, watermark)
-        };
-        let stored = Arc::new(Field::new(WATERMARK_COLUMN, TIME, true));
-        let fields: Fields = self.columns.fields().iter().cloned().chain([stored]).collect();
-        conform(with_columns(rows, vec![watermark.alias(WATERMARK_COLUMN)])?, &fields).map_err(|_| self.outdated())
+    /// The rows that a step appends, or in a read the log with those behind it.
+    fn appended(&self, rows: LogicalPlan) -> DfResult<LogicalPlan> {
+        match self.snapshot.work {
+            WantedRows::Read => self.log(Some(rows)),
+            _ if stores_watermarks(&self.snapshot.definition) => {
+                self.output_with_watermark(rows, WATERMARK_COLUMN, TIME)
+            }
+            _ => self.output(rows),
+        }
+    }
+
+    /// Whether a row of the view's log may be behind its watermark. By `_at` none is.
+    fn can_be_late(&self) -> bool {
+        stores_watermarks(&self.snapshot.definition) && !self.facts.clocks.iter().any(|clock| clock.is_arrival)
+    }
+
+    /// Like [`RowsPlanner::output`], with a column for the watermark that each row had in its input.
+    fn output_with_watermark(&self, rows: LogicalPlan, name: &str, of: DataType) -> DfResult<LogicalPlan> {
+        let watermark =
+            if self.can_be_late() { column_named(&rows, WATERMARK)? } else { lit(ScalarValue::Int64(None)) };
+        let own = self.columns.fields().iter().map(|field| column_named(&rows, field.name()));
+        let exprs = own.chain([Ok(watermark.alias(name))]).collect::<DfResult<_>>().map_err(|_| self.outdated())?;
+        let fields = self.columns.fields().iter().cloned().chain([Arc::new(Field::new(name, of, true))]);
+        conform(project(rows, exprs)?, &fields.collect()).map_err(|_| self.outdated())
     }
 
     /// Like [`RowsPlanner::output`], with earlier windows first.

@@ -33,10 +33,13 @@ pub(crate) struct LiveSnapshot {
     /// The first segment also has rows of appends up to this one, which do not count.
     pub after: Option<u64>,
     pub runs: Vec<IpcStreamFile>,
-    /// In a merge, the runs that are not merged.
+    /// In a merge, the runs that are not merged. In a step of a stateful query, its new run.
     pub other_runs: Vec<IpcStreamFile>,
     pub ends: WindowEnds,
     pub query: Option<ViewQuery>,
+    /// In a read of a log, the watermark after its rows. No plan depends on it.
+    #[serde(skip)]
+    pub watermark_us: Option<i64>,
 }
 
 /// Which rows of a live name are wanted.
@@ -97,7 +100,20 @@ impl LiveSnapshot {
     pub(super) fn new(reference: PathReference, name: &str, live: &Live, work: WantedRows) -> Self {
         let (name, definition) = (name.to_owned(), live.definition.clone());
         let (hidden, segments, after, runs, other_runs, ends, query) = Default::default();
-        Self { reference, name, definition, work, hidden, segments, after, runs, other_runs, ends, query }
+        Self {
+            reference,
+            name,
+            definition,
+            work,
+            hidden,
+            segments,
+            after,
+            runs,
+            other_runs,
+            ends,
+            query,
+            watermark_us: live.log.end.watermark_us,
+        }
     }
 
     /// Reads the committed rows of the appends that `wanted` asks for.
@@ -136,6 +152,9 @@ impl LiveSnapshot {
         let how = match self.definition.mode? {
             ViewMode::Recomputed => {
                 format!("runs whole at each read, because {}", self.definition.why_recomputed.as_deref()?)
+            }
+            _ if LiveFacts::of(&self.definition).ok()?.stateful.is_some() => {
+                "is kept incrementally: each new row is compared with the kept rows of its key".into()
             }
             ViewMode::Merged => "is kept incrementally: its runs are merged with the new rows".into(),
             ViewMode::Appended => "is kept incrementally: each new row is appended once".into(),
@@ -191,7 +210,6 @@ impl Catalog<'_> {
                 _ => self.with_inputs(name, live).await?,
             };
             let facts = LiveFacts::of(&view.definition)?;
-            let now = facts.time_at(&inputs.iter().map(|input| input.to).collect::<Vec<_>>());
             let mut snapshot = match view.definition.is_append_only() && !request.is_late {
                 true => LiveSnapshot::of_log(request, name, &view, wanted),
                 false => LiveSnapshot::new(request.reference.clone(), name, &view, WantedRows::Read),
@@ -200,21 +218,32 @@ impl Catalog<'_> {
             if request.is_late {
                 snapshot.work = WantedRows::Late;
                 inputs.iter_mut().for_each(|input| input.from = Mark::default());
-            } else if mode == ViewMode::Closing {
-                snapshot.ends = WindowEnds { after: facts.time_at(&view.read), until: now };
-                if !facts.has_window_end(snapshot.ends.after, now) {
-                    return Ok(snapshot);
-                }
-            } else if mode == ViewMode::Merged {
-                snapshot.ends.after = expired(&view.definition, now);
             }
-            if !growth.starts_anew && !request.is_late {
+            let is_log = view.definition.is_append_only() && !request.is_late;
+            let ends = |query: Option<&ViewQuery>| WindowEnds {
+                after: facts.time_at(&view.read),
+                until: facts.time_at(&marks_after(&view, &inputs, query)),
+            };
+            let reads_views = inputs.iter().any(|input| input.live.definition.kind == LiveKind::View);
+            let mut query = None;
+            if !is_log || reads_views || facts.may_emit(mode, true, ends(None)) {
+                let new = NewRows { inputs: &inputs, growth: &growth, with_tails: true };
+                query = Some(self.view_query(&view.definition, &facts, &new, lookup).await?);
+            }
+            let ends = ends(query.as_ref());
+            snapshot.watermark_us = snapshot.watermark_us.max(ends.until.map(|now| facts.watermark_at(now)));
+            snapshot.query = query.filter(|query| !is_log || facts.may_emit(mode, query.has_new_rows, ends));
+            if snapshot.query.is_none() || request.is_late {
+                return Ok(snapshot);
+            }
+            match mode {
+                ViewMode::Closing => snapshot.ends = ends,
+                ViewMode::Merged => snapshot.ends.after = expired(&view.definition, ends.until),
+                ViewMode::Appended | ViewMode::Recomputed => {}
+            }
+            if !growth.starts_anew {
                 snapshot.runs = run_files(name, view.runs.iter().flat_map(|run| &run.blocks));
             }
-            // A window that is emitted for good may only depend on what is committed.
-            let new = NewRows { inputs: &inputs, growth: &growth, with_tails: mode != ViewMode::Closing };
-            let query = self.view_query(&view.definition, &facts, &new, lookup).await?;
-            snapshot.query = Some(query).filter(|query| query.has_new_rows || mode != ViewMode::Appended);
             Ok(snapshot)
         }
         .boxed()
@@ -305,6 +334,15 @@ impl Catalog<'_> {
             };
         }
     }
+}
+
+/// The ends of a view's inputs. One that is a view has the watermark after all that `query` reads of it.
+fn marks_after(view: &Live, inputs: &[StepInput], query: Option<&ViewQuery>) -> Vec<Mark> {
+    let marks = view.definition.inputs.iter().zip(inputs).map(|(named, input)| {
+        let read = query.iter().flat_map(|query| &query.live).filter(|log| log.name == named.name.as_str());
+        Mark { watermark_us: read.map(|log| log.watermark_us).min().unwrap_or(input.to.watermark_us), ..input.to }
+    });
+    marks.collect()
 }
 
 pub(super) const RECREATE: &str = "create it again, with CREATE OR REPLACE MATERIALIZED VIEW";

@@ -58,18 +58,24 @@ pub(crate) async fn step(worker: &WorkerContext, step: &Step, io: &dyn StepIo) -
         ..StepOutput::default()
     };
     match mode {
-        ViewMode::Appended => stepped.output = blocks,
+        ViewMode::Appended if facts.stateful.is_none() => stepped.output = blocks,
         _ => stepped.run.blocks = blocks,
     }
-    if mode != ViewMode::Closing {
+    if mode != ViewMode::Closing && facts.stateful.is_none() {
         return Ok(Some(stepped));
     }
-    if has_new_rows && facts.clocks.iter().any(|clock| !clock.is_arrival) {
+    if has_new_rows && mode == ViewMode::Closing && facts.clocks.iter().any(|clock| !clock.is_arrival) {
         stepped.late_rows = stepper.count(&snapshot, WantedRows::CountLate).await?;
     }
-    if facts.has_window_end(ends.after, ends.until) {
+    if facts.may_emit(mode, !stepped.run.blocks.is_empty(), ends) {
         snapshot.runs = run_files(name.as_str(), view.runs.iter().flat_map(|run| &run.blocks));
-        snapshot.runs.extend(run_files(name.as_str(), &stepped.run.blocks));
+        let new = run_files(name.as_str(), &stepped.run.blocks);
+        if let Some(stateful) = &facts.stateful {
+            let partners = Box::pin(catalog.partners(stateful, &snapshot.runs, &new, ends)).await?;
+            (snapshot.runs, snapshot.other_runs) = (partners.unwrap_or(snapshot.runs), new);
+        } else {
+            snapshot.runs.extend(new);
+        }
         snapshot.ends = ends;
         stepped.output = stepper.store(&snapshot, WantedRows::Close).await?;
     }
@@ -86,7 +92,11 @@ pub(crate) async fn merge(worker: &WorkerContext, merge: &Merge, io: &dyn StepIo
     let mut snapshot = stepper.snapshot(&catalog, &inputs, &growth).await?;
     let now = facts.time_at(&view.read);
     let is_closing = view.definition.mode == Some(ViewMode::Closing);
-    snapshot.ends.after = if is_closing { now } else { expired(&view.definition, now) };
+    snapshot.ends.after = match facts.stateful.as_ref().and_then(|stateful| stateful.arrival) {
+        Some(input) => view.read.get(input).map(|mark| mark.at_us),
+        None if is_closing => now,
+        None => expired(&view.definition, now),
+    };
     snapshot.runs = run_files(name.as_str(), runs.iter().flat_map(|run| &run.blocks));
     if snapshot.ends.after.is_some() && facts.has_sessions() {
         let others = view.runs.iter().filter(|run| !runs.contains(run));

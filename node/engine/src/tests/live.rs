@@ -2,6 +2,7 @@
 
 mod random_batches;
 mod random_changes;
+mod stateful;
 
 use std::sync::Arc;
 
@@ -84,6 +85,9 @@ async fn windows_over_a_view_do_not_depend_on_its_steps() {
             mesh.step(&format!("eager/{view}")).await;
         }
     }
+    assert_eq!(rows(&mesh, "FROM lazy.counts").await, ["10|1", "20|1"]);
+    assert_eq!(rows(&mesh, "SELECT k FROM late('lazy/counts')").await, ["3"]);
+    assert_eq!(rows(&mesh, "FROM lazy.starts").await, ["15|2"]);
     for view in views {
         mesh.step(&format!("lazy/{view}")).await;
     }
@@ -141,6 +145,9 @@ async fn what_cannot_be_kept_says_so_and_what_would_be_wrong_is_refused() {
         (closing("SELECT max(n) FROM (SELECT count(*) n FROM W GROUP BY window_end)"), "lacks the window_end"),
         (closing("SELECT a.k FROM W a JOIN W b ON a.k = b.k"), "a join in it"),
         (closing("SELECT window_end, rank() OVER (ORDER BY k) FROM W"), "not partitioned"),
+        (closing("SELECT a.k FROM live.s a JOIN live.s b ON a.at < b.at"), "a bounded time apart"),
+        (closing("FROM live.s QUALIFY row_number() OVER (ORDER BY at DESC) = 1"), "ascending order"),
+        (closing("SELECT count(*) FROM live.s GROUP BY TUMBLE(at, INTERVAL 1 HOUR)"), "stands in FROM"),
         (closing("FROM W LIMIT 3"), "LIMIT"),
         ("CREATE MATERIALIZED VIEW live.v AS SELECT k FROM live.s WHERE at < now()".into(), "now()"),
         ("CREATE MATERIALIZED VIEW live.v AS SELECT k, random() FROM live.s".into(), "random()"),
@@ -175,6 +182,8 @@ async fn windows_over_a_table_have_the_bounds_of_the_calendar() {
     for (window, wanted) in [
         ("TUMBLE('raw/t.csv', at, '5 s')", &["-5|0|1", "0|5|2", "5|10|1"][..]),
         ("HOP('raw/t.csv', at, '4 s', '6 s')", &["-4|2|2", "-8|-2|1", "0|6|2", "4|10|1"]),
+        ("TUMBLE('raw/t.csv', at, '5 s', '1 s')", &["-4|1|2", "1|6|1", "6|11|1"]),
+        ("HOP('raw/t.csv', at, '4 s', '6 s', -INTERVAL 1 SECOND)", &["-1|5|2", "-5|1|2", "3|9|1"]),
         ("SESSION(read_csv('raw/t.csv'), at, '4 s')", &["-3|6|3", "6|10|1"]),
         ("SESSION('raw/t.csv', at, '4 s', k)", &["-3|4|2", "2|6|1", "6|10|1"]),
         ("TUMBLE((SELECT * FROM TUMBLE('raw/t.csv', at, '5 s')), window_end, '10 s')", &["0|10|3", "10|20|1"]),

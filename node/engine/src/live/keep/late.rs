@@ -74,20 +74,30 @@ pub(crate) fn with_watermark(plan: LogicalPlan, followed: &FollowedInputs) -> Df
 
 /// Carries a column that only the plans of logs have up through a row-wise plan.
 pub(super) fn with_carried(plan: LogicalPlan, followed: &FollowedInputs, column: &str) -> DfResult<LogicalPlan> {
+    with_all_carried(plan, followed, &[column])
+}
+
+pub(super) fn with_all_carried(
+    plan: LogicalPlan,
+    followed: &FollowedInputs,
+    columns: &[&str],
+) -> DfResult<LogicalPlan> {
     let beside = |input: &LogicalPlan, mut exprs: Vec<Expr>| {
-        let input = with_carried(input.clone(), followed, column)?;
-        exprs.push(column_named(&input, column)?);
+        let input = with_all_carried(input.clone(), followed, columns)?;
+        for column in columns {
+            exprs.push(column_named(&input, column)?);
+        }
         Projection::try_new(exprs, Arc::new(input)).map(LogicalPlan::Projection)
     };
     match plan {
-        LogicalPlan::TableScan(scan) => LiveRows::with_carried(&scan, column),
+        LogicalPlan::TableScan(scan) => LiveRows::with_carried(&scan, columns),
         LogicalPlan::Projection(projection) => beside(&projection.input, projection.expr),
         LogicalPlan::Union(union) => {
             union_all(union.inputs.iter().map(|input| beside(input, all_columns(input))).collect::<DfResult<_>>()?)
         }
         other => {
             let carry = |input: LogicalPlan| match followed.grows(&input) {
-                true => with_carried(input, followed, column).map(Transformed::yes),
+                true => with_all_carried(input, followed, columns).map(Transformed::yes),
                 false => Ok(Transformed::no(input)),
             };
             other.map_children(carry)?.data.recompute_schema()

@@ -139,8 +139,14 @@ fn why_windows_meet(node: &LogicalPlan, followed: &FollowedInputs) -> &'static s
         LogicalPlan::Aggregate(_) | LogicalPlan::Distinct(_) => {
             "a GROUP BY or DISTINCT in it lacks the window_end of a window over the column of a WATERMARK or over _at"
         }
-        LogicalPlan::Window(_) => "a window function in it is not partitioned by window_end",
-        LogicalPlan::Join(_) | LogicalPlan::AsOfJoin(_) => "a join in it lacks ON a.window_end = b.window_end",
+        LogicalPlan::Window(_) => {
+            "a window function in it is not partitioned by window_end, and is no single row_number() = 1 in the \
+             ascending order of _at or of the column of a WATERMARK"
+        }
+        LogicalPlan::Join(_) | LogicalPlan::AsOfJoin(_) => {
+            "a join in it lacks ON a.window_end = b.window_end, and is no single join of rows whose watermarks' columns \
+             are a bounded time apart, as with b.at BETWEEN a.at AND a.at + INTERVAL '1 hour'"
+        }
         LogicalPlan::Union(_) => "it unites windows with rows that are in none",
         _ => "its SESSION is not made of single rows, with columns as its keys",
     }
