@@ -9,7 +9,7 @@ use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_sql::{Session, SessionSettings, ViewBody};
 use shoal_tables::intake::RecordRules;
-use shoal_types::{Error, LiveDefinition, Mark, QuerySource, Result, ViewMode};
+use shoal_types::{Error, LiveDefinition, LiveKind, Mark, QuerySource, Result, ViewMode};
 
 use super::HIDDEN_COLUMNS;
 use crate::front_end::{QueryDerivation, SqlQuery};
@@ -69,6 +69,9 @@ pub(crate) struct StatefulFacts {
     pub arrival: Option<usize>,
 }
 
+/// Stands before the facts of a name that 0.3.0 would read wrongly. It then fails, and quotes these words.
+const NEEDS_UPDATE: &[u8] = br#""this source or view needs Shoal 0.4.0: update all peers""#;
+
 /// The entry of [`LiveFacts::window_ends`] for sessions, which may end at any time.
 pub(super) const SESSION_ENDS: (i64, i64) = (1, 0);
 
@@ -93,12 +96,17 @@ impl LiveFacts {
         if definition.engine.is_empty() {
             return Ok(Self::default());
         }
-        serde_json::from_slice(&definition.engine).map_err(|error| Error::bug(format!("reading a definition: {error}")))
+        let json = definition.engine.strip_prefix(NEEDS_UPDATE).unwrap_or(&definition.engine[..]);
+        serde_json::from_slice(json).map_err(|error| Error::bug(format!("reading a definition: {error}")))
     }
 
     pub(crate) fn write_into(&self, definition: &mut LiveDefinition) -> Result<()> {
         let json = serde_json::to_vec(self).map_err(|error| Error::bug(format!("writing a definition: {error}")))?;
-        definition.engine = json.into();
+        let is_new = definition.kind == LiveKind::Source && definition.has_primary_key()
+            || self.records != RecordRules::default()
+            || self.stateful.is_some()
+            || self.settings.is_some();
+        definition.engine = if is_new { [NEEDS_UPDATE, &json[..]].concat().into() } else { json.into() };
         Ok(())
     }
 
