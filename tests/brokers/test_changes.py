@@ -47,4 +47,4 @@ def test_two_rows_with_one_key_stop_the_sink_until_one_goes(mesh: Streams) -> No
     mesh.run("sql", "INSERT INTO '@/c' VALUES (1, 'b')")
     mesh.shows(table, [("a", 2), ("b", 1)])
     mesh.run("sql", "DROP {} '{}'".format(*mesh.created.pop()))
-    eventually(lambda: mesh.state("@/v")["segments"], 0)
+    eventually(lambda: mesh.state("@/v")["bytes"], 0)
