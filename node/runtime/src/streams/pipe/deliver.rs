@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::{TryStreamExt, future};
+use futures::future::{self, Either, select};
+use futures::{FutureExt, TryStreamExt};
 use shoal_ports::{Endpoint, RowWriter, TableDelivery};
 use shoal_types::{Error, Live, Mark, ObjectName, Result};
 
-use super::{Pipe, PipeStop, is_in_place};
+use super::{Pipe, PipeStop, REFRESH_EVERY, is_in_place};
 
 /// One commit to a table takes about so many bytes of the log.
 const COMMIT_BYTES_MAX: u64 = 256 << 20;
@@ -51,7 +52,12 @@ impl Pipe {
     /// Keeps a writer that fails for as long as it knows which rows are confirmed.
     async fn write_rows(&mut self, writer: &mut dyn RowWriter, rows: Bytes) -> Result<(), PipeStop> {
         let mut before = 0;
-        while let Err(error) = writer.deliver(rows.clone()).await {
+        loop {
+            let error = match select(writer.deliver(rows.clone()), self.until_overtaken().boxed()).await {
+                Either::Left((Ok(()), _)) => return Ok(()),
+                Either::Left((Err(error), _)) => error,
+                Either::Right(_) => return Err(PipeStop::Overtaken),
+            };
             let Some(unconfirmed) = writer.unconfirmed_rows() else { return Err(error.into()) };
             if unconfirmed < before {
                 self.failures = 0;
@@ -59,7 +65,16 @@ impl Pipe {
             before = unconfirmed;
             self.wait_to_go_on(error).await?;
         }
-        Ok(())
+    }
+
+    /// Ends a long delivery that another peer has made meanwhile, as when this one was frozen.
+    async fn until_overtaken(&self) {
+        loop {
+            self.streams.ports.clock.sleep(REFRESH_EVERY).await;
+            if self.read().await.is_ok_and(|found| found.is_none_or(|found| !is_in_place(&found, &self.live))) {
+                return;
+            }
+        }
     }
 
     /// Counts a failure, and pauses until the sink is seen to be where it was, with a valid owner.
