@@ -85,6 +85,7 @@ impl Pipe {
             let checked = match self.read().await {
                 Ok(found) => {
                     self.live = found.filter(|found| is_in_place(found, &self.live)).ok_or(PipeStop::Overtaken)?;
+                    self.read_at = self.now();
                     self.streams.check_owner(&self.live).await
                 }
                 Err(error) => Err(error),
