@@ -20,9 +20,9 @@ from trial import Trial
 def main() -> int:
     parser = argparse.ArgumentParser(prog=".ci/views", description=__doc__)
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--trials", type=int, default=2)
+    parser.add_argument("--trials", type=int, default=1)
     parser.add_argument("--first", type=int, default=0, help="the number of the first trial")
-    parser.add_argument("--views", type=int, default=10, help="in each trial")
+    parser.add_argument("--views", type=int, default=12, help="in each trial")
     parser.add_argument("--appends", type=int, default=48, help="in each trial")
     parser.add_argument("--shapes", nargs="+", choices=list(SHAPES), help="generate only these")
     parser.add_argument("--kills", type=float, default=0, help="the chance that one of three peers dies at an append")

@@ -46,7 +46,8 @@ class Shapes:
         return relation
 
     def input(self, fits: Callable[[Relation], object] = lambda _: True) -> Relation:
-        views = [it for it in self.views if fits(it)]
+        # A view over one that is no log runs whole, which shows less.
+        views = [it for it in self.views if fits(it) and (it.is_log or self.dice.random() < 0.15)]
         found = self.dice.choice(views if views and self.dice.random() < 0.5 else list(filter(fits, self.sources)))
         if self.dice.random() < 0.75:
             return found

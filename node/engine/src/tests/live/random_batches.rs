@@ -139,7 +139,7 @@ async fn check(mesh: &Arc<Mesh>, cases: &[Case], seed: u64, rounds: usize) {
         }
         for (at, (mode, query)) in cases.iter().enumerate() {
             let view = format!("live/v{at}");
-            // A closing view sees only what a closing view below it has committed.
+            // Only a step counts late rows.
             if dice.below(3) > 0 && round < rounds || at == 0 && *mode == Closing {
                 mesh.step(&view).await;
             }
