@@ -83,7 +83,11 @@ impl DeltaLog {
                     (version, latest_ms) = (version + 1, winner.timestamp_ms())
                 }
                 Some(winner) => match RenameMarker::of(&winner).filter(|marker| marker.id() == id) {
-                    Some(marker) => return Ok(marker),
+                    // The snapshot of the changes is older than an attempt of theirs that was called off.
+                    Some(marker) => match self.find_entry(version + 2).await?.filter(|_| changes.is_some()) {
+                        Some(thaw) => (version, latest_ms) = (version + 3, thaw.timestamp_ms()),
+                        None => return Ok(marker),
+                    },
                     None => break,
                 },
                 None if !self.exists(&snapshot.anchor).await? => break,
