@@ -92,7 +92,7 @@ impl Mesh {
         let stepped = self.engines[0].step(step, Arc::new(LiveNames(Arc::clone(self)))).await;
         let Some(stepped) = stepped.unwrap_or_else(|error| panic!("a step of {name}: {error}")) else { return };
         let StepOutput { run, replaces_runs, output, watermark_us, late_rows, memo } = stepped;
-        let result = StepResult { read, run, replaces_runs, output, watermark_us, late_rows, memo };
+        let result = StepResult { read, raised: Vec::new(), run, replaces_runs, output, watermark_us, late_rows, memo };
         assert!(self.change(name, |now| commit_step(name, now, &view, &result, 0).unwrap()));
     }
 
