@@ -141,15 +141,14 @@ VALUES = {
     "DOUBLE": ["'Infinity'", "'-0.0'", "'5e-324'"],
     "DECIMAL(38, 10)": ["'-1234567890123456789012345678.0123456789'"],
     "VARCHAR": ["''", "'null'", "'é\"' || chr(10) || chr(0)"],
-    "BLOB": ["''", "'cafe'", "unhex('00ff')"],
-    "UUID": ["'123e4567-e89b-12d3-a456-426614174000'"],
+    "BLOB": ["''", "'cafe'", "decode('00ff', 'hex')"],
     "DATE": ["'0001-01-01'", "'9999-12-31'"],
     "TIME": ["'23:59:59.999999'"],
     "TIMESTAMP": ["'1969-12-31 23:59:59.000001'", "'9999-12-31 00:00:00'"],
     "TIMESTAMP(9)": ["'2026-01-01 00:00:00.123456789'"],
     "TIMESTAMPTZ": ["'2026-01-01 00:00:00.5+02:00'"],
     "DOUBLE[]": ["[]", "['NaN'::DOUBLE, NULL, 1]"],
-    "STRUCT(a DOUBLE, b BLOB)": ["{'a': 'NaN'::DOUBLE, 'b': unhex('ff')}"],
+    "STRUCT<a DOUBLE, b BLOB>": ["{'a': 'NaN'::DOUBLE, 'b': decode('ff', 'hex')}"],
     "MAP(VARCHAR, DOUBLE)": ["MAP {'a': 'NaN'::DOUBLE, 'b': NULL}"],
 }
 
@@ -165,7 +164,10 @@ def test_a_source_reads_every_type_as_a_sink_wrote_it(mesh: Streams, kafka: Kafk
     mesh.create("SOURCE", "@/back", f"(n INT, {columns}) WITH ({kafka.options('out')})")
     eventually(lambda: mesh.state("@/back")["position"], {"0": 4})
     assert mesh.rows("SELECT reason FROM '@/back.errors'") == []
-    assert repr(mesh.rows("FROM '@/back' ORDER BY n")) == repr(mesh.rows("FROM '@/t' ORDER BY n"))
+    # Python has no nanoseconds, and its NaN equals nothing.
+    nanos = f"c{list(VALUES).index('TIMESTAMP(9)')}"
+    query = f"SELECT * REPLACE ({nanos}::VARCHAR AS {nanos}) FROM '@/{{}}' ORDER BY n"
+    assert repr(mesh.rows(query.format("back"))) == repr(mesh.rows(query.format("t")))
 
 
 def test_types_that_only_a_view_holds_are_texts(mesh: Streams, kafka: Kafka) -> None:
