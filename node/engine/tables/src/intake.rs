@@ -122,7 +122,7 @@ impl IntakeTarget {
             return Err(self.wrong_format(container));
         }
         let format = match format {
-            Format::Bytes | Format::Text | Format::Gzip => format_of_head(&bytes),
+            Format::Bytes | Format::Text | Format::Gzip | Format::Zstd | Format::Bzip2 => format_of_head(&bytes),
             told => told,
         };
         let encoding = if format.is_text() { Encoding::of_bytes(&bytes) } else { Encoding::Utf8 };
@@ -195,6 +195,8 @@ struct RecordCollector<'a> {
     spellings: Option<FileSpellings>,
     /// That of the message that is being read.
     envelope: EnvelopeValues,
+    /// What envelopes have added so far. A message may have a long header and many rows.
+    envelope_bytes: usize,
     taken: IntakeRows,
     bytes: usize,
     rejected_max: usize,
@@ -209,6 +211,7 @@ impl<'a> RecordCollector<'a> {
             origins: Vec::new(),
             spellings: None,
             envelope: EnvelopeValues::default(),
+            envelope_bytes: 0,
             taken: IntakeRows::default(),
             bytes: 0,
             rejected_max,
@@ -221,6 +224,10 @@ impl<'a> RecordCollector<'a> {
 
     /// Adds a record: a text for each column, or what is wrong with it.
     fn push(&mut self, place: u64, record: &'a [u8], row: Result<Vec<ValueText<'a>>, String>) -> Result<()> {
+        self.envelope_bytes += self.envelope.bytes();
+        if self.envelope_bytes as u64 > bytes_max() {
+            return Err(self.target.too_large());
+        }
         match row.and_then(|row| self.envelope.complete(row, &self.target.key)) {
             Ok(row) => {
                 self.texts.iter_mut().zip(row).for_each(|(column, text)| column.push(text));

@@ -89,7 +89,7 @@ impl<'a> AvroDecoder<'a> {
 
     fn items(&mut self, of: &'a AvroType, is_map: bool, depth: usize) -> Decoded<()> {
         self.json.push(if is_map { '{' } else { '[' });
-        while let count @ (..0 | 1..) = self.long()? {
+        while let count @ (..=-1 | 1..) = self.long()? {
             if count < 0 {
                 // Their size in bytes.
                 self.long()?;

@@ -24,6 +24,11 @@ pub(super) struct EnvelopeValues {
 }
 
 impl EnvelopeValues {
+    /// What they add to each row.
+    pub(super) fn bytes(&self) -> usize {
+        self.metadata.iter().chain(&self.key).filter_map(|(_, text)| text.as_deref()).map(str::len).sum()
+    }
+
     pub(super) fn complete<'a>(
         &self,
         mut row: Vec<ValueText<'a>>,

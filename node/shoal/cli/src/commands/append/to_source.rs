@@ -5,7 +5,7 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::time::Duration;
 
 use bytes::Bytes;
-use shoal_formats::detection::format_of_head;
+use shoal_formats::detection::{container_of_head, format_of_head};
 use shoal_gateway::{ClientError, parse_request_id};
 use shoal_types::{Format, ObjectName, RequestId};
 use tokio::sync::mpsc;
@@ -70,6 +70,8 @@ impl SourceAppend {
         let unreadable = |error| Failure::request(format!("cannot read {input}: {error}"), "");
         let Some(head) = pieces.recv().await.transpose().map_err(unreadable)? else { return Ok(()) };
         let format = self.format.or_else(|| format_of_name(input)).unwrap_or_else(|| format_of_head(&head));
+        // The peer unpacks xz and bzip2, which must not be cut at line ends.
+        let format = if container_of_head(&head).is_some() { Format::Bytes } else { format };
         let is_live = !input.can_be_read_again() && !self.is_id_given;
         let progress = transfer::progress(input.known_len());
         let (mut batcher, mut next, mut due) = (Batcher::new(format), Some(head), None);
