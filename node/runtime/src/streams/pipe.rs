@@ -8,6 +8,7 @@
 //! | `spec` | reads and checks the options |
 //! | `owner` | finds the keeper that works |
 //! | `feed`, `files` | append what a broker or a folder has |
+//! | `folder`, `file_memo` | which files count, and what was taken of them |
 //! | `messages` | turns a broker's records into rows |
 //! | `replica` | serves a source that mirrors a database's table |
 //! | `lifecycle` | tells the other system of `CREATE` and `DROP` |
@@ -17,7 +18,9 @@
 mod deliver;
 mod errors;
 mod feed;
+mod file_memo;
 mod files;
+mod folder;
 mod lifecycle;
 mod messages;
 mod owner;
@@ -31,7 +34,7 @@ use futures::FutureExt;
 use futures::future::{Either, select};
 use shoal_objects::objects::streams::UnlistedBlock;
 use shoal_ports::{Connector, Intake};
-use shoal_stream::Append;
+use shoal_stream::{Append, FeedState};
 use shoal_types::{Error, Live, ObjectName, Position, Result};
 
 use self::owner::ConnectorOwner;
@@ -47,6 +50,9 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);
 /// Failures that are not recorded: a leader that moves causes one or two.
 const FAILURES_UNTOLD: u32 = 2;
 
+/// A failure that has taken so long, such as a timeout, is recorded at once.
+const SLOW_FAILURE: Duration = Duration::from_secs(5);
+
 /// A source counts as healthy after so long without a failure. One partition may work while another fails.
 const STEADY: Duration = Duration::from_secs(2);
 
@@ -58,7 +64,16 @@ pub(super) fn start(streams: &Arc<Streams>, name: &ObjectName, live: &Arc<Live>)
     live.definition.connector()?;
     let now = streams.ports.clock.now();
     let (name, live) = (name.clone(), live.clone());
-    let pipe = Pipe { streams: streams.clone(), name, live, failures: 0, began: now, read_at: now, appended_at: now };
+    let pipe = Pipe {
+        streams: streams.clone(),
+        name,
+        live,
+        state: FeedState::default(),
+        failures: 0,
+        began: now,
+        read_at: now,
+        appended_at: now,
+    };
     Some(TaskGuard(streams.spawn("pipe", pipe.run())))
 }
 
@@ -67,6 +82,8 @@ struct Pipe {
     name: ObjectName,
     /// The value as this pipe has last read or written it.
     live: Arc<Live>,
+    /// What the next append records of a source.
+    state: FeedState,
     failures: u32,
     /// When this attempt began.
     began: Duration,
@@ -122,6 +139,7 @@ impl Pipe {
         self.live = self.read().await?.ok_or(PipeStop::Overtaken)?;
         self.streams.check_owner(&self.live).await?;
         let now = self.now();
+        self.state = FeedState::of(&self.live);
         (self.began, self.read_at, self.appended_at) = (now, now, now);
         match PipeSpec::of(self.live.definition.kind, &self.live.definition.options, self.live.id)? {
             PipeSpec::Broker { endpoint, format } => self.feed(&endpoint, format).await,
@@ -133,6 +151,9 @@ impl Pipe {
 
     async fn fail(&mut self, error: &Error) {
         self.failures = self.failures.saturating_add(1);
+        if self.now() >= self.read_at + SLOW_FAILURE {
+            self.failures = self.failures.max(FAILURES_UNTOLD + 1);
+        }
         if self.failures == FAILURES_UNTOLD + 1 {
             tracing::warn!(%error, name = %self.name, "a connector fails, and is tried again");
         }
@@ -184,12 +205,14 @@ impl Pipe {
             let (block, stored) = streams.store_rows(&name, rows).await?;
             append.block = Some(block);
             unlisted.push(stored);
+            self.state.note_rows();
         }
-        let end = self.live.log.end;
+        let (end, state) = (self.live.log.end, self.state.encode());
         let add = |found: &mut Live| {
             // Idle time leaves the position as it is, and must not count twice.
-            let idle_us = if found.log.end == end { append.idle_us } else { 0 };
+            let idle_us = if shoal_stream::is_quiet_since(found, end) { append.idle_us } else { 0 };
             found.position.clone_from(&to);
+            found.memo.clone_from(&state);
             streams.add_append(&name, found, &Append { idle_us, ..append.clone() })
         };
         self.commit(&unlisted, add).await?;
@@ -203,8 +226,8 @@ impl Pipe {
     /// The time by which a source that has read everything moves on now; 0 unless it is idle.
     fn idle_us(&self) -> i64 {
         let (source, quiet) = (&self.live, self.now().saturating_sub(self.appended_at));
-        let idle = Duration::from_millis(source.definition.idle_ms);
-        let is_idle = !source.readers.is_empty() && source.log.end.rows > 0 && !idle.is_zero() && quiet >= idle;
+        let is_long = shoal_stream::idle_after(&source.definition).is_some_and(|idle| quiet >= idle);
+        let is_idle = !source.readers.is_empty() && source.log.end.rows > 0 && is_long;
         if is_idle { i64::try_from(quiet.as_micros()).unwrap_or(i64::MAX) } else { 0 }
     }
 

@@ -15,6 +15,12 @@ use super::{Pipe, PipeStop};
 /// The characters that are kept of a record, and of a reason.
 const TEXT_CHARS_MAX: usize = 16 << 10;
 
+/// The intake may have cut a record of this length.
+const CUT_BYTES: usize = 15 << 10;
+
+/// The bytes that are kept of a message, and about those of one intake.
+const MESSAGE_BYTES_MAX: usize = 2 << 20;
+
 /// The entry of the position that names the source whose offsets the others are.
 const SOURCE_ID: &str = "source id";
 
@@ -31,6 +37,23 @@ impl BadRecord {
         let cut = |text: &str| text.chars().take(TEXT_CHARS_MAX).collect();
         Self { origin, record: Some(cut(&rejected.record)), reason: cut(&rejected.reason) }
     }
+
+    /// The bad records of one message. If their texts would lose bytes, it is kept whole instead.
+    pub(super) fn of_message(origin: &str, payload: &[u8], rejected: &[RejectedRecord]) -> Vec<Self> {
+        let each = rejected.iter().map(|it| Self::of(origin.to_owned(), it));
+        let whole = match str::from_utf8(payload).ok().filter(|text| !text.contains('\0')) {
+            Some(_) if rejected.iter().all(|it| it.record.len() < CUT_BYTES) => return each.collect(),
+            Some(text) => text[..text.floor_char_boundary(MESSAGE_BYTES_MAX)].to_owned(),
+            None => in_hex(&payload[..payload.len().min(MESSAGE_BYTES_MAX)]),
+        };
+        each.zip([whole]).map(|(first, whole)| Self { record: Some(whole), ..first }).collect()
+    }
+}
+
+/// Writes bytes as a source reads a BLOB from JSON: `\x` and hex digits.
+fn in_hex(bytes: &[u8]) -> String {
+    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]).filter_map(|it| char::from_digit(it.into(), 16));
+    "\\x".chars().chain(digits).collect()
 }
 
 /// `NAME.errors` as it was read.
@@ -71,14 +94,16 @@ impl Pipe {
             return Ok(());
         }
         let (streams, ErrorLog { name, live, source_id }) = (&self.streams, errors);
-        let mut lines = Vec::new();
-        for record in bad {
+        let (mut lines, mut rows) = (Vec::new(), Vec::new());
+        for (record, count) in bad.iter().zip(1..) {
             serde_json::to_writer(&mut lines, record).map_err(|error| Error::bug(error.to_string()))?;
             lines.push(b'\n');
+            if lines.len() >= MESSAGE_BYTES_MAX || count == bad.len() {
+                let records = Records::Pushed { format: Format::Json, bytes: std::mem::take(&mut lines).into() };
+                rows.push(streams.engine()?.intake(&name, &live.definition, records).await?.rows);
+            }
         }
-        let records = Records::Pushed { format: Format::Json, bytes: lines.into() };
-        let intake = streams.engine()?.intake(&name, &live.definition, records);
-        let (block, stored) = streams.store_rows(&name, intake.await?.rows).await?;
+        let (block, stored) = streams.store_rows(&name, streams.concat(rows).await?).await?;
         let append = Append { block: Some(block), ..Append::default() };
         covered.insert(SOURCE_ID.to_owned(), source_id);
         let add = |found: &mut Live| -> Result<bool> {

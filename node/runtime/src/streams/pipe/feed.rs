@@ -1,18 +1,23 @@
 //! Feeds a source from a broker. One fetch is in memory at a time, so the mesh sets the pace.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use shoal_ports::{Endpoint, Envelope, Fetch, FetchedRecords, Intake, Offsets, PartitionRecords, Record};
-use shoal_stream::{Append, Partitions};
+use shoal_stream::{Append, FeedState, Partitions};
 use shoal_types::{Format, Position, Result};
 
 use super::errors::BadRecord;
+use super::file_memo::hash;
 use super::{Pipe, PipeStop};
 
 /// Offsets that have moved without a record are committed no more often than this.
 const OFFSETS_EVERY: Duration = Duration::from_secs(10);
 
-/// The last messages of a partition that tell how far its event time is.
+/// The same for a lag that has changed.
+const LAG_EVERY: Duration = Duration::from_secs(2);
+
+/// The last good messages of a partition that tell how far its event time is.
 const SAMPLED_MESSAGES: usize = 8;
 
 impl Pipe {
@@ -38,10 +43,14 @@ impl Pipe {
             offsets.retain(|key, _| !key.starts_with(Fetch::NOTE));
             offsets.extend(fetched.iter().map(|it| (it.partition.clone(), it.next)).chain(notes));
             let before = &self.live.position.offsets;
+            let (behind, oldest_us) = lag_of(&fetched, &envelopes);
+            self.state.note_behind(behind, oldest_us, self.streams.wall_us());
+            let told_behind = FeedState::of(&self.live).behind;
             let is_due = !records.is_empty()
                 || starts_anew
                 || fetched.iter().any(|it| it.lost.is_some())
                 || idle_us > 0
+                || (behind != told_behind && now >= committed_at + LAG_EVERY)
                 || (watermark_max_us != committed_max_us && self.live.latest_us.is_some())
                 || offsets.len() != before.len()
                 || (offsets != *before && now >= committed_at + OFFSETS_EVERY);
@@ -62,27 +71,37 @@ impl Pipe {
         &self,
         partitions: &mut Partitions,
         fetched: &FetchedRecords,
-        mut messages: &[(&Record, &Envelope)],
+        messages: &[(&Record, &Envelope)],
         format: Format,
         all: &Intake,
     ) -> Result<()> {
         let has_several = fetched.iter().filter(|it| !it.records.is_empty()).count() > 1;
+        let (bad, mut first) = (BTreeSet::from_iter(all.rejected.iter().map(|it| it.place as usize)), 0);
         for PartitionRecords { partition, records, behind, .. } in fetched {
-            let records = messages.split_off(..records.len()).unwrap_or_default();
+            let places = first..messages.len().min(first + records.len());
+            first = places.end;
             let latest_us = if records.is_empty() || all.latest_us.is_none() {
                 None
             } else if has_several {
-                self.take_in(format, &records[records.len().saturating_sub(SAMPLED_MESSAGES)..]).await?.latest_us
+                let good = places.clone().rev().filter(|at| !bad.contains(at) && !messages[*at].1.is_tombstone);
+                let sample: Vec<_> = good.take(SAMPLED_MESSAGES).map(|at| messages[at]).collect();
+                // A message with a bad row may have good ones too.
+                self.take_in(format, if sample.is_empty() { &messages[places] } else { &sample }).await?.latest_us
             } else {
                 all.latest_us
             };
-            partitions.observe(partition, latest_us, !records.is_empty() || *behind > 0, self.now());
+            partitions.observe(partition, latest_us, latest_us.is_some() || *behind > 0, self.now());
         }
         Ok(())
     }
 
     /// Sets aside the bad records and the losses of a fetch, but for those that an earlier attempt has.
-    async fn set_aside_fetched(&self, fetched: &FetchedRecords, intake: &Intake, to: &Offsets) -> Result<(), PipeStop> {
+    async fn set_aside_fetched(
+        &mut self,
+        fetched: &FetchedRecords,
+        intake: &Intake,
+        to: &Offsets,
+    ) -> Result<(), PipeStop> {
         if intake.rejected.is_empty() && fetched.iter().all(|it| it.lost.is_none()) {
             return Ok(());
         }
@@ -92,22 +111,29 @@ impl Pipe {
             let Some(reason) = &it.lost else { continue };
             tracing::warn!(name = %self.name, partition = it.partition, reason, "a source has lost records");
             let before = self.live.position.offsets.get(&it.partition);
-            let is_told = covered.get(&it.partition) == Some(&it.next) && before != Some(&it.next);
-            if !is_told {
-                let origin = format!("partition {}", it.partition);
-                bad.push(BadRecord { origin, record: None, reason: reason.clone() });
+            self.state.note_set_aside(1, reason);
+            // The same loss from the same place has the same hash.
+            let loss = hash(format!("{:?} {} {}", self.live.position.offsets, self.live.log.end.rows, reason));
+            let loss = u64::from_le_bytes(loss);
+            if covered.insert(format!("{}lost {}", Fetch::NOTE, it.partition), loss) == Some(loss) {
+                continue;
             }
+            bad.push(BadRecord { origin: format!("partition {}", it.partition), record: None, reason: reason.clone() });
             // The partition has started anew, and its offsets will come again.
-            if before.is_some_and(|before| it.next < *before) {
+            if before.is_some_and(|before| it.records.first().map_or(it.next, |first| first.offset) < *before) {
                 covered.remove(&it.partition);
             }
         }
-        let places: Vec<(&String, u64)> =
-            fetched.iter().flat_map(|it| it.records.iter().map(|record| (&it.partition, record.offset))).collect();
-        for rejected in &intake.rejected {
-            let Some(&(partition, offset)) = places.get(rejected.place as usize) else { continue };
-            if covered.get(partition).is_none_or(|next| offset >= *next) {
-                bad.push(BadRecord::of(format!("partition {partition}, offset {offset}"), rejected));
+        let places: Vec<(&String, &Record)> =
+            fetched.iter().flat_map(|it| it.records.iter().map(|record| (&it.partition, record))).collect();
+        for rejected in intake.rejected.chunk_by(|one, next| one.place == next.place) {
+            let Some((partition, Record { offset, payload })) = places.get(rejected[0].place as usize) else {
+                continue;
+            };
+            let records = BadRecord::of_message(&format!("partition {partition}, offset {offset}"), payload, rejected);
+            self.state.note_set_aside(records.len(), &rejected[0].reason);
+            if covered.get(*partition).is_none_or(|next| offset >= next) {
+                bad.extend(records);
             }
         }
         for (partition, next) in to {
@@ -116,4 +142,12 @@ impl Pipe {
         }
         self.set_aside(errors, &bad, covered).await
     }
+}
+
+/// How far all partitions are behind, and the least time at which one that is behind has stopped.
+fn lag_of(fetched: &FetchedRecords, mut envelopes: &[Envelope]) -> (u64, Option<i64>) {
+    let times = fetched
+        .iter()
+        .filter_map(|it| envelopes.split_off(..it.records.len())?.last()?.time_us.filter(|_| it.behind > 0));
+    (fetched.iter().map(|it| it.behind).fold(0, u64::saturating_add), times.min())
 }

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use shoal_ports::{Direction, Endpoint};
 use shoal_types::{
-    BucketName, Caller, Error, Format, LiveDefinition, LiveKind, ObjectName, Result, is_remote_url, is_web_url,
+    BucketName, Caller, Error, Format, Live, LiveDefinition, LiveKind, ObjectName, Result, is_remote_url, is_web_url,
     shown_url,
 };
 
+use super::folder::refuse_table;
 use crate::keys::audit;
 use crate::streams::Streams;
 
@@ -87,7 +88,14 @@ impl Streams {
             return Ok(());
         }
         match PipeSpec::of(definition.kind, &definition.options, 0)? {
-            PipeSpec::Files { folder, .. } => caller.check_read(&folder)?,
+            PipeSpec::Files { folder, .. } => {
+                caller.check_read(&folder)?;
+                // CREATE dials nothing.
+                if !is_remote_url(&folder) {
+                    let source = Live { creator: caller.clone(), ..Live::new(0, definition.clone()) };
+                    refuse_table(&*self.files_for(name, &source)?, &folder).await?;
+                }
+            }
             PipeSpec::Table { folder, .. } => audit::check_write(caller, "deliver to a table", &folder)?,
             PipeSpec::Broker { endpoint, .. } => self.check_endpoint(caller, &endpoint, Direction::In)?,
             PipeSpec::Outlet(endpoint) => {

@@ -1,0 +1,82 @@
+//! What a source has taken of each file that is still in its folder.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use shoal_ports::StoredFile;
+
+type Key = [u8; 16];
+
+/// The hash of each file's name, with that of its version. A file that can be read on has a second entry, under the
+/// complement of that hash: its [`TakenPrefix`].
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct FileMemo {
+    entries: BTreeMap<Key, [u8; 8]>,
+    /// The entries that the last listing had no file for.
+    #[serde(skip)]
+    missed: BTreeSet<Key>,
+}
+
+/// The length and the hash of the bytes that were taken of a file.
+#[derive(Clone, Copy)]
+pub(super) struct TakenPrefix(u64);
+
+impl FileMemo {
+    pub(super) fn has_version(&self, file: &StoredFile) -> bool {
+        self.entries.get(&hash(&file.file.name)) == Some(&hash(&file.etag))
+    }
+
+    /// What has been taken of a file; `None` if it cannot be read on.
+    pub(super) fn taken(&self, file: &StoredFile) -> Option<TakenPrefix> {
+        let key = hash(&file.file.name);
+        if !self.entries.contains_key(&key) {
+            return Some(TakenPrefix::of(&[]));
+        }
+        self.entries.get(&complement(key)).map(|it| TakenPrefix(u64::from_le_bytes(*it)))
+    }
+
+    /// Returns whether the name is new.
+    pub(super) fn insert(&mut self, file: &StoredFile, taken: Option<TakenPrefix>) -> bool {
+        let key = hash(&file.file.name);
+        self.entries.remove(&complement(key));
+        self.entries.extend(taken.map(|it| (complement(key), it.0.to_le_bytes())));
+        self.entries.insert(key, hash(&file.etag)).is_none()
+    }
+
+    /// Forgets the names that two listings in a row have lacked. Returns whether there were any.
+    pub(super) fn forget_missing(&mut self, listed: &[StoredFile]) -> bool {
+        let present: BTreeSet<Key> = listed.iter().map(|it| hash(&it.file.name)).collect();
+        let (is_present, before) =
+            (|key: &Key| present.contains(key) || present.contains(&complement(*key)), self.entries.len());
+        self.entries.retain(|key, _| is_present(key) || !self.missed.contains(key));
+        self.missed = self.entries.keys().copied().filter(|key| !is_present(key)).collect();
+        self.entries.len() < before
+    }
+
+    pub(super) fn files(&self) -> usize {
+        self.entries.len() - self.entries.keys().filter(|key| self.entries.contains_key(&complement(**key))).count() / 2
+    }
+}
+
+impl TakenPrefix {
+    pub(super) fn of(bytes: &[u8]) -> Self {
+        Self((bytes.len() as u64) << 32 | u64::from(u32::from_le_bytes(hash(bytes))))
+    }
+
+    /// Its length, if `bytes` begin with it, and its last line has not grown.
+    pub(super) fn length_in(self, bytes: &[u8]) -> Option<usize> {
+        let (taken, rest) = bytes.split_at_checked((self.0 >> 32) as usize)?;
+        let is_at_break = [taken.last(), rest.first()].iter().any(|byte| matches!(byte, None | Some(b'\r' | b'\n')));
+        (is_at_break && Self::of(taken).0 == self.0).then_some(taken.len())
+    }
+}
+
+fn complement(key: Key) -> Key {
+    key.map(|byte| !byte)
+}
+
+pub(super) fn hash<const BYTES: usize>(bytes: impl AsRef<[u8]>) -> [u8; BYTES] {
+    let mut hash = [0; BYTES];
+    blake3::Hasher::new().update(bytes.as_ref()).finalize_xof().fill(&mut hash);
+    hash
+}
