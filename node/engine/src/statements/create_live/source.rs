@@ -13,6 +13,9 @@ use super::{Options, milliseconds, refuse_others, retention};
 use crate::live::{LiveFacts, set_columns};
 use crate::statements::request::StatementRequest;
 
+/// How long bad records stay if their source has no retention: a week.
+const ERRORS_RETENTION_MS: u64 = 7 * 86_400_000;
+
 /// The default of the option `max_ahead`: a day, which is more than a wrong time zone adds.
 const MAX_AHEAD_US: i64 = 86_400_000_000;
 
@@ -29,7 +32,7 @@ pub(super) async fn define(
         return Err(Error::invalid("a source has no option primary_key", "write PRIMARY KEY (a, b) among its columns"));
     }
     source.retention_ms = retention(&mut options)?;
-    source.idle_ms = milliseconds(&mut options, "idle")?.unwrap_or(LiveDefinition::IDLE_MS);
+    source.idle_ms = milliseconds(&mut options, "idle")?.unwrap_or(LiveDefinition::IDLE_UNSET);
     let mut records = take_rules(&mut options, !primary_key.is_empty())?;
     // Schemas and tables get fields without asking their readers.
     let ignores_unknown = choose(&mut options, "unknown_fields", &[("refuse", false), ("ignore", true)])?
@@ -83,7 +86,7 @@ pub(super) async fn declared_fields(request: &StatementRequest<'_>, columns: &De
 pub(super) fn errors_source(name: &str, of: &LiveDefinition) -> Result<LiveDefinition> {
     let statement = format!("CREATE SOURCE {} (origin VARCHAR, record VARCHAR, reason VARCHAR)", quoted_text(name));
     let mut errors = LiveDefinition::new(LiveKind::Source, statement);
-    errors.retention_ms = of.retention_ms;
+    errors.retention_ms = Some(of.retention_ms.unwrap_or(ERRORS_RETENTION_MS));
     let fields = ["origin", "record", "reason"].map(|name| Field::new(name, DataType::Utf8View, true));
     set_columns(&mut errors, &Schema::new(fields.to_vec()))?;
     Ok(errors)
