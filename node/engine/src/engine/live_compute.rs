@@ -5,7 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{BoxStream, StreamExt};
-use shoal_ports::{Cleaning, Envelope, Intake, LiveCompute, Merge, Record, Records, Rows, Step, StepIo, StepOutput};
+use shoal_ports::{
+    Cleaning, Envelope, Intake, LiveCompute, Merge, Record, Records, Rows, Step, StepIo, StepOutput, ViewClocks,
+};
 use shoal_types::{Block, Format, Live, LiveDefinition, ObjectName, Result, Run, Segment};
 
 use super::Engine;
@@ -36,6 +38,10 @@ impl LiveCompute for Engine {
     fn with_columns(&self, of: &LiveDefinition, rows: Rows) -> BoxFuture<'static, Result<Rows>> {
         let of = of.clone();
         self.spawn(async move { live::with_columns(&of, rows) })
+    }
+
+    fn clocks(&self, view: &LiveDefinition) -> Result<ViewClocks> {
+        live::view_clocks(view)
     }
 
     fn stamp(&self, segment: &Segment, content: Bytes, after: u64) -> BoxFuture<'static, Result<Rows>> {

@@ -15,6 +15,7 @@ use shoal_types::{Error, Result, ViewMode};
 
 use super::blocks::TIME;
 use super::changes::ChangeLog;
+use super::clocks::{raise_uncommitted, raise_watermark};
 use super::columns::{all_columns, column_named, conform, filter, project, stored_fields, union_all};
 use super::facts::{LiveFacts, columns_of, logged_columns, names_and_types, stores_watermarks};
 use super::keep::{FollowedInputs, KeptQuery, StatefulQuery, with_watermark};
@@ -180,13 +181,14 @@ impl RowsPlanner<'_> {
             let column = column_named(&rows, name)?;
             exprs.push(if name == AT_COLUMN { cast(column, TIME) } else { column }.alias(name));
         }
-        exprs.push(column_named(&rows, WATERMARK_COLUMN)?.alias(WATERMARK));
+        let (append, floors) = (column_named(&rows, APPEND_COLUMN)?, &self.snapshot.floors);
+        exprs.push(raise_watermark(column_named(&rows, WATERMARK_COLUMN)?, &append, floors).alias(WATERMARK));
         if hidden.iter().any(|name| name == AT_COLUMN) {
             exprs.push(column_named(&rows, APPEND_COLUMN)?.alias(APPEND));
         }
         let mut all = vec![project(rows, exprs)?];
         if let Some(tail) = tail {
-            all.push(self.output_with_watermark(tail, WATERMARK, DataType::Int64)?);
+            all.push(raise_uncommitted(self.output_with_watermark(tail, WATERMARK, DataType::Int64)?, floors)?);
         }
         union_all(all)
     }

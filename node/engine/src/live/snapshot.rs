@@ -40,6 +40,8 @@ pub(crate) struct LiveSnapshot {
     /// In a read of a log, the watermark after its rows. No plan depends on it.
     #[serde(skip)]
     pub watermark_us: Option<i64>,
+    /// The [watermark floors](Live::watermark_floors) of the view that reads it.
+    pub floors: Vec<(u64, i64)>,
 }
 
 /// Which rows of a live name are wanted.
@@ -113,6 +115,7 @@ impl LiveSnapshot {
             ends,
             query,
             watermark_us: live.log.end.watermark_us,
+            floors: Vec::new(),
         }
     }
 
@@ -228,7 +231,7 @@ impl Catalog<'_> {
             let mut query = None;
             if !is_log || reads_views || facts.may_emit(mode, true, ends(None)) {
                 let new = NewRows { inputs: &inputs, growth: &growth, with_tails: true };
-                query = Some(self.view_query(&view.definition, &facts, &new, lookup).await?);
+                query = Some(self.view_query(&view, &facts, &new, lookup).await?);
             }
             let ends = ends(query.as_ref());
             snapshot.watermark_us = snapshot.watermark_us.max(ends.until.map(|now| facts.watermark_at(now)));
@@ -252,7 +255,7 @@ impl Catalog<'_> {
     /// Takes snapshots of what the query of a view reads.
     pub(super) async fn view_query(
         &self,
-        view: &LiveDefinition,
+        live: &Live,
         facts: &LiveFacts,
         new: &NewRows<'_>,
         lookup: &LiveLookup,
@@ -261,6 +264,7 @@ impl Catalog<'_> {
             let what = format!("a statement may read {VIEWS_MAX} materialized views, with all that those read");
             return Err(Error::invalid(what, "let fewer views read each other"));
         }
+        let view = &live.definition;
         let has_new_files = new.growth.added.as_ref().is_some_and(|(_, files)| !files.is_empty());
         let has_new_rows = new.growth.starts_anew || has_new_files;
         let (parsed, mut query) =
@@ -282,7 +286,8 @@ impl Catalog<'_> {
                     ),
                 };
                 query.has_new_rows |= !log.segments.is_empty() || log.query.is_some();
-                query.live.push(log);
+                let floors = at.map(|at| live.watermark_floors(at)).unwrap_or_default();
+                query.live.push(LiveSnapshot { floors, ..log });
             } else if let Some(log) = self.live_table(request, lookup).await? {
                 query.live.push(log);
             } else {
@@ -340,7 +345,8 @@ impl Catalog<'_> {
 fn marks_after(view: &Live, inputs: &[StepInput], query: Option<&ViewQuery>) -> Vec<Mark> {
     let marks = view.definition.inputs.iter().zip(inputs).map(|(named, input)| {
         let read = query.iter().flat_map(|query| &query.live).filter(|log| log.name == named.name.as_str());
-        Mark { watermark_us: read.map(|log| log.watermark_us).min().unwrap_or(input.to.watermark_us), ..input.to }
+        let own_us = read.map(|log| log.watermark_us).min().unwrap_or(input.to.watermark_us);
+        Mark { watermark_us: own_us.max(input.from.watermark_us), ..input.to }
     });
     marks.collect()
 }

@@ -131,7 +131,7 @@ impl<'a> Stepper<'a> {
     ) -> Result<LiveSnapshot> {
         let lookup = LiveLookup::new(self.worker.planner.corrections.of(&self.statement));
         let new = NewRows { inputs, growth, with_tails: false };
-        let query = Box::pin(catalog.view_query(&self.view.definition, &self.facts, &new, &lookup)).await?;
+        let query = Box::pin(catalog.view_query(self.view, &self.facts, &new, &lookup)).await?;
         let reference = TableRequest::new(TABLE, Vec::new()).reference;
         Ok(LiveSnapshot { query: Some(query), ..LiveSnapshot::new(reference, self.name, self.view, WantedRows::Keep) })
     }
