@@ -93,6 +93,8 @@ impl Pipe {
         if bad.is_empty() {
             return Ok(());
         }
+        // They may fit a column that has just been added.
+        self.read().await?.filter(|found| super::is_in_place(found, &self.live)).ok_or(PipeStop::Overtaken)?;
         let (streams, ErrorLog { name, live, source_id }) = (&self.streams, errors);
         let (mut lines, mut rows) = (Vec::new(), Vec::new());
         for (record, count) in bad.iter().zip(1..) {
