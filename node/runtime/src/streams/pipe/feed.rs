@@ -33,7 +33,9 @@ impl Pipe {
                 continue;
             }
             let records: Vec<_> = fetched.iter().flat_map(|it| &it.records).zip(&envelopes).collect();
-            let intake = self.take_in(format, &records).await?;
+            let mut intake = self.take_in(format, &records).await?;
+            let starts_anew =
+                starts_anew || fetched.len() == 1 && self.obey_truncate(format, &records, &mut intake).await?;
             self.observe(&mut partitions, &fetched, &records, format, &intake).await?;
             let now = self.now();
             let is_caught_up = records.is_empty() && fetched.iter().all(|it| it.behind == 0);

@@ -37,4 +37,21 @@ impl Pipe {
         }
         Ok(all)
     }
+
+    /// Leaves only the rows behind the last `TRUNCATE` among the records of a source's only partition, and returns
+    /// whether there is one. A broker without partitions may mix the records of several tables.
+    pub(super) async fn obey_truncate(
+        &self,
+        format: Format,
+        records: &[(&Record, &Envelope)],
+        all: &mut Intake,
+    ) -> Result<bool> {
+        let last = all.rejected.iter().rfind(|it| it.reason == RejectedRecord::TRUNCATES).map(|it| it.place as usize);
+        let Some(last) = last.filter(|at| records.get(*at).is_some_and(|it| it.1.partition.is_some())) else {
+            return Ok(false);
+        };
+        all.rejected.retain(|it| it.reason != RejectedRecord::TRUNCATES);
+        all.rows = self.take_in(format, &records[last + 1..]).await?.rows;
+        Ok(true)
+    }
 }
