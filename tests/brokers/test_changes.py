@@ -48,3 +48,16 @@ def test_two_rows_with_one_key_stop_the_sink_until_one_goes(mesh: Streams) -> No
     mesh.shows(table, [("a", 2), ("b", 1)])
     mesh.run("sql", "DROP {} '{}'".format(*mesh.created.pop()))
     eventually(lambda: mesh.state("@/v")["bytes"], 0)
+
+
+def test_a_value_that_is_gone_fails_no_condition(mesh: Streams) -> None:
+    mesh.create("SOURCE", "@/c", "(id BIGINT PRIMARY KEY, v VARCHAR)")
+    mesh.create("MATERIALIZED VIEW", "@/total", "AS SELECT count(*) AS n FROM '@/c' WHERE v::INT > 0")
+    mesh.create("MATERIALIZED VIEW", "@/groups", "AS SELECT v, count(*) AS n FROM '@/c' GROUP BY v")
+    mesh.run("sql", "INSERT INTO '@/c' VALUES (0, '0'), (1, 'bad'), (2, '2'), (3, '3')")
+    mesh.fails_with("@/total", "'bad' is no INTEGER")
+    mesh.run("sql", "INSERT INTO '@/c' VALUES (1, '1'); DELETE FROM '@/c' WHERE id = 0")
+    for rows in ["'@/c' WHERE v::INT BETWEEN 1 AND 3", "'@/c' WHERE 6 // id > 0", "'@/groups' WHERE v::INT // n > 0"]:
+        assert mesh.rows(f"SELECT count(*) FROM {rows}") == [(3,)]
+    mesh.recovers("@/total")
+    assert mesh.rows("FROM '@/total'") == [(3,)]

@@ -23,6 +23,7 @@ use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 use shoal_functions::count_nodes;
 
 use crate::analyzer::can_fail;
+use crate::barriers::split_at_barrier;
 
 /// A term may grow to this many columns and operators. Literals do not count, so a long `IN` list moves too.
 const NODES_MAX: usize = 500;
@@ -93,6 +94,9 @@ fn may_look_for_join(filter: &Filter) -> bool {
 
 /// Splits a stack of filters, if some of their terms must stay. Returns those, and the plan with the others.
 fn split_terms(top: &Filter) -> Option<(Expr, LogicalPlan)> {
+    if let Some(split) = split_at_barrier(top) {
+        return Some(split);
+    }
     let (mut filters, mut input) = (vec![top], &top.input);
     while let LogicalPlan::Filter(filter) = input.as_ref() {
         filters.push(filter);

@@ -12,6 +12,7 @@
 //! | module | job |
 //! |---|---|
 //! | `analyzer` | corrects logical plans; see [`analyze`] |
+//! | `barriers` | keeps conditions away from rows that are gone; see [`BARRIER_COLUMN`] |
 //! | `bounded_inlining` | keeps filters from growing as they move down; see [`BoundedInlining`] |
 //! | `field_access` | plans `s.field` and `m[key]`; see [`FieldAccessPlanner`] |
 //! | `join_order` | reorders joins by estimated cost; see [`JoinOrder`] |
@@ -30,6 +31,7 @@
 #![doc(hidden)]
 
 mod analyzer;
+mod barriers;
 mod bounded_inlining;
 mod field_access;
 mod join_order;
@@ -47,6 +49,7 @@ pub use analyzer::{
     CheckConstantOverflow, CompareFloats, analyze, analyze_without_dialect, check_arithmetic, compute_in_zone,
     fail_on_overflow, show_in_zone, with_size_limits,
 };
+pub use barriers::BARRIER_COLUMN;
 pub use bounded_inlining::BoundedInlining;
 pub use field_access::FieldAccessPlanner;
 pub use join_order::JoinOrder;

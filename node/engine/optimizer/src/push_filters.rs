@@ -20,10 +20,12 @@ use datafusion::physical_optimizer::filter_pushdown::FilterPushdown;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::ProjectionExec;
 
+use crate::barriers::is_barrier;
+
 /// The projections of a subtree may multiply the size of a filter by this much.
 const GROWTH_MAX: usize = 256;
 
-/// Runs DataFusion's filter pushdown on subtrees without joins, unions or long chains of projections.
+/// Runs DataFusion's filter pushdown on subtrees without joins, unions, barriers or long chains of projections.
 #[derive(Debug)]
 pub struct PushFilters {
     plain: FilterPushdown,
@@ -67,7 +69,7 @@ fn is_short_chain(mut plan: &Arc<dyn ExecutionPlan>) -> bool {
         }
         match plan.children()[..] {
             [] => return true,
-            [input] => plan = input,
+            [input] if !is_barrier(input) => plan = input,
             _ => return false,
         }
     }

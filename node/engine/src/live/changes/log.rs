@@ -8,7 +8,7 @@ use datafusion::execution::registry::FunctionRegistry;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::expr::WindowFunction;
 use datafusion::logical_expr::{Expr, ExprFunctionExt, LogicalPlan, Operator, Window, binary_expr, ident, lit, when};
-use shoal_optimizer::with_columns;
+use shoal_optimizer::{BARRIER_COLUMN, with_columns};
 use shoal_sql::APPEND_COLUMN;
 use shoal_types::LiveDefinition;
 
@@ -18,7 +18,7 @@ use crate::live::provider::WEIGHT;
 const DELETED: &str = LiveDefinition::DELETED_COLUMN;
 
 /// The append of the next row with the same key.
-const NEXT: &str = "__next_append";
+const NEXT: &str = BARRIER_COLUMN;
 
 /// The append of rows that are not logged yet.
 const NEW: i64 = i64::MAX;
@@ -42,7 +42,7 @@ impl ChangeLog<'_> {
     }
 
     pub(crate) fn present_rows(self) -> DfResult<LogicalPlan> {
-        filter(self.last_changes()?, ident(DELETED).is_not_true())
+        filter(self.with_neighbours(&Fields::empty())?, ident(NEXT).is_null().and(ident(DELETED).is_not_true()))
     }
 
     /// The rows that have gone since an append, with a [`WEIGHT`] of -1, and those that have come, with 1.
@@ -51,8 +51,8 @@ impl ChangeLog<'_> {
         let weight = when(is_new(APPEND_COLUMN).and(ident(NEXT).is_null()), lit(1_i64))
             .when((!is_new(APPEND_COLUMN)).and(is_new(NEXT)), lit(-1_i64))
             .end()?;
-        let rows = with_columns(self.with_neighbours(&Fields::empty())?, vec![weight.alias(WEIGHT)])?;
-        filter(rows, ident(DELETED).is_not_true().and(ident(WEIGHT).is_not_null()))
+        let counts = ident(DELETED).is_not_true().and(weight.clone().is_not_null());
+        with_columns(filter(self.with_neighbours(&Fields::empty())?, counts)?, vec![weight.alias(WEIGHT)])
     }
 
     /// The changes after which the log stands for these rows. `_deleted` is NULL where two of them have one key.

@@ -15,7 +15,7 @@ use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::utils::{conjunction, disjunction};
 use datafusion::logical_expr::{AggregateUDF, Expr, ExprSchemable, LogicalPlan, cast, ident, lit, when};
-use shoal_optimizer::{with_columns, without_alias};
+use shoal_optimizer::{BARRIER_COLUMN, with_columns, without_alias};
 
 use super::groups::{MergeFunctions, OF_DISTINCT, aggregate, distinct_name, final_name, key_name, named, partial_name};
 use crate::live::columns::{filter, union_by_name};
@@ -78,11 +78,13 @@ impl SignedGroups {
     /// Returns the groups that have rows, and the query's keys and aggregates over them.
     pub(super) fn finish(&self, state: LogicalPlan) -> DfResult<(LogicalPlan, Vec<Expr>)> {
         let state = if self.values.is_empty() { state } else { self.merge(state)? };
-        let totals = (0..self.terms.len()).map(|at| self.total(partial_name(at)));
+        let rows = self.sum.call(vec![ident(partial_name(0))]).alias(BARRIER_COLUMN);
+        let totals = [rows].into_iter().chain((1..self.terms.len()).map(|at| self.total(partial_name(at))));
         let mut groups = aggregate(state, self.key_names(), totals.chain(named(&self.finals, final_name)))?;
         if !self.keys.is_empty() {
-            groups = filter(groups, ident(partial_name(0)).gt(lit(0_i64)))?;
+            groups = filter(groups, ident(BARRIER_COLUMN).gt(lit(0_i64)))?;
         }
+        let groups = with_columns(groups, vec![ident(BARRIER_COLUMN).alias(partial_name(0))])?;
         Ok((groups, self.key_names().map(ident).chain(self.results.iter().cloned()).collect()))
     }
 
