@@ -44,6 +44,17 @@ impl LiveCompute for Engine {
         live::view_clocks(view)
     }
 
+    fn intake_file(
+        &self,
+        name: &ObjectName,
+        source: &LiveDefinition,
+        path: &str,
+        records: Records,
+    ) -> BoxFuture<'static, Result<Intake>> {
+        let (name, source, path) = (name.clone(), source.clone(), path.to_owned());
+        self.spawn(async move { live::intake_file(name.as_str(), &source, path, &records) })
+    }
+
     fn stamp(&self, segment: &Segment, content: Bytes, after: u64) -> BoxFuture<'static, Result<Rows>> {
         let segment = segment.clone();
         self.spawn(async move { live::stamp(&segment, &content, after) })

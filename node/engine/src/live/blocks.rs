@@ -86,6 +86,11 @@ pub(crate) fn intake(name: &str, source: &LiveDefinition, records: &Records) -> 
     take_in(name, source, |target| target.take_in(records))
 }
 
+/// The same for a file, whose partition folders may have values.
+pub(crate) fn intake_file(name: &str, source: &LiveDefinition, path: String, records: &Records) -> Result<Intake> {
+    take_in(name, source, |target| IntakeTarget { path, ..target.clone() }.take_in(records))
+}
+
 /// The same for the messages of a broker.
 pub(crate) fn intake_whole(
     name: &str,
@@ -109,6 +114,7 @@ fn take_in(
     let (mut writer, mut latest_us) = (RowsWriter::new(&schema)?, None);
     let key = source.primary_key().unwrap_or_default().iter().map(|place| place + 1).collect();
     let target = IntakeTarget {
+        path: String::new(),
         name: name.to_owned(),
         schema,
         key,

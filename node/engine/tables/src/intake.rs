@@ -18,6 +18,7 @@ mod csv;
 mod debezium;
 mod decoder;
 mod envelope;
+mod folders;
 mod horizon;
 mod json;
 mod logical;
@@ -72,6 +73,8 @@ const RECORD_BYTES_KEPT: usize = 16 << 10;
 #[derive(Debug, Clone)]
 pub struct IntakeTarget {
     pub name: String,
+    /// The path of the file that has the records; empty if there is none.
+    pub path: String,
     pub schema: SchemaRef,
     /// The places of its primary key in `schema`, which then begins with `_deleted`.
     pub key: Vec<usize>,
@@ -257,6 +260,7 @@ impl<'a> RecordCollector<'a> {
         mut faults: RowFaults,
         origin: impl Fn(usize) -> (u64, String),
     ) -> Result<()> {
+        folders::fill(self.target, &mut columns, &mut faults).map_err(bug)?;
         let schema = changes::check_nulls(self.target, &mut columns, &mut faults).map_err(bug)?;
         if let Some(horizon) = &self.target.horizon {
             horizon.check(&schema, &columns, &mut faults).map_err(bug)?;

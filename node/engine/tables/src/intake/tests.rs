@@ -21,6 +21,7 @@ const TIME: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
 fn target(columns: &[(&str, DataType)]) -> IntakeTarget {
     let fields: Vec<_> = columns.iter().map(|(name, of)| Field::new(*name, of.clone(), *name != "at")).collect();
     IntakeTarget {
+        path: String::new(),
         name: "live/s".into(),
         schema: Arc::new(Schema::new(fields)),
         key: Vec::new(),
