@@ -1,0 +1,134 @@
+"""How records become rows: keys, metadata, primary keys, and columns that are added."""
+
+import bz2
+import json
+import lzma
+from datetime import datetime
+
+import pyarrow
+from streams import eventually, numbers
+
+
+def test_metadata_fills_columns_and_moves_the_watermark(mesh, kafka):
+    kafka.create("t")
+    kafka.produce("t", 0, [b"1", None], key=b"a", timestamp=200_000, headers=[("try", b"3"), ("raw", b"\xff")])
+    kafka.produce("t", 0, [b"2"], timestamp=300_000)
+    columns = """(k VARCHAR METADATA FROM 'key', n INT, at TIMESTAMP METADATA FROM 'timestamp' VIRTUAL,
+        topic VARCHAR METADATA, p INT METADATA FROM 'partition', o BIGINT METADATA FROM 'offset',
+        tries INT METADATA FROM 'headers.try', headers MAP(VARCHAR, BLOB) METADATA, WATERMARK FOR at AS at)"""
+    mesh.create("SOURCE", "@/s", f"{columns} WITH ({kafka.options('t')}, format = 'csv')")
+    first = ("a", 1, datetime(1970, 1, 1, 0, 3, 20), "t", 0, 0, 3, [("raw", b"\xff"), ("try", b"3")])
+    mesh.shows("FROM '@/s' ORDER BY n", [first, (None, 2, datetime(1970, 1, 1, 0, 5), "t", 0, 2, None, [])])
+    windows = "AS SELECT window_end, max(n) AS n FROM TUMBLE('@/s', at, INTERVAL '1 minute') GROUP BY window_end"
+    mesh.create("MATERIALIZED VIEW", "@/v", f"{windows} EMIT ON WINDOW CLOSE")
+    mesh.holds("@/v", [1])
+    mesh.run("sql", "ALTER SOURCE '@/s' ADD COLUMN m INT")
+    kafka.produce("t", 0, [b"3", b"4,5"])
+    mesh.shows("SELECT n, m FROM '@/s' WHERE n > 2 ORDER BY n", [(3, None), (4, 5)])
+
+
+def test_a_tombstone_deletes_its_key_in_each_spelling(mesh, kafka):
+    kafka.create("t")
+    wrapped = b'{"schema": {"type": "int64"}, "payload": 4}'
+    kafka.produce("t", 0, numbers([-2, 1, 2, 3, 4, 5, 6]) + [b'{"n": 6, "__deleted": "true"}'])
+    for key in [b"1", b'"2"', b'{"N": 3}', wrapped, (-2).to_bytes(8, "big", signed=True), None]:
+        kafka.produce("t", 0, [None], key=key)
+    mesh.create("SOURCE", "@/s", f"(n BIGINT PRIMARY KEY) WITH ({kafka.options('t')})")
+    mesh.create("SOURCE", "@/longs", f"(n BIGINT PRIMARY KEY) WITH ({kafka.options('t')}, key_format = 'integer')")
+    mesh.holds("@/s", [-2, 5])
+    assert mesh.rows("SELECT count(*) FROM '@/s.errors'") == [(2,)]
+    mesh.holds("@/longs", [1, 2, 3, 4, 5])
+
+
+def test_a_source_reads_what_a_sink_writes(mesh, kafka):
+    kafka.create("t")
+    columns = """(k BLOB, day DATE, f FLOAT[], m DECIMAL(38, 10), t TIME, at TIMESTAMP(9), z TIMESTAMPTZ,
+        s STRUCT(b BLOB, d DOUBLE), tags MAP(VARCHAR, BLOB), PRIMARY KEY (k, day) NOT ENFORCED)"""
+    row = {"day": "0001-01-01", "f": ["NaN", "-Infinity", 3.4028235e38], "m": "9" * 28 + ".0000000001"}
+    row |= {"t": "23:59:59.999999", "at": "2026-01-31T10:00:00.000000001", "z": "2026-01-31T10:00:00.1234567+02:00"}
+    row |= {"s": {"b": "", "d": -0.0}, "tags": {"a": "\\xff"}}
+    mesh.create("SOURCE", "@/a", columns)
+    mesh.create("SINK", "@/out", f"FROM '@/a' WITH ({kafka.options('t')})")
+    mesh.create("SOURCE", "@/b", f"{columns} WITH ({kafka.options('t')})")
+    mesh.append("@/a", [row | {"k": "00ff"}, row | {"k": "61"}])
+    mesh.shows("SELECT k FROM '@/b' ORDER BY k", [(b"\0\xff",), (b"a",)])
+    mesh.append("@/a", [{"k": "61", "day": "0001-01-01", "_deleted": True}])
+    mesh.shows("SELECT k FROM '@/b'", [(b"\0\xff",)])
+    assert mesh.run("sql", "--format", "csv", "FROM '@/b'") == mesh.run("sql", "--format", "csv", "FROM '@/a'")
+
+
+def test_statements_and_files_change_rows_by_their_key(mesh):
+    mesh.create("SOURCE", "@/s", "(v DECIMAL(9, 2) NOT NULL, n INT PRIMARY KEY)")
+    mesh.run("sql", "INSERT INTO '@/s' VALUES (9, 1), (1, 1), (2, 2), (3, 3), (4, 4), (5, 5)")
+    mesh.run("append", "-", "@/s", stdin=b"n,_deleted\n2,true\n")
+    assert mesh.rows("DELETE FROM '@/s' s WHERE s.v = (SELECT max(v) FROM '@/s')")[0][-1] == 1
+    assert mesh.rows("DELETE FROM '@/s' WHERE false")[0][-1] == 0
+    mesh.run("sql", "UPDATE '@/s' SET v = v + 0.5 WHERE n > 1")
+    assert "no value for the column v" in mesh.error("UPDATE '@/s' SET v = NULL")
+    assert "primary key" in mesh.error("UPDATE '@/s' SET n = 1")
+    assert "transaction" in mesh.error("BEGIN; DELETE FROM '@/s'; COMMIT")
+    assert mesh.rows("FROM '@/s' ORDER BY n") == [(1, 1), (3.5, 3), (4.5, 4)]
+    mesh.run("sql", "TRUNCATE '@/s'")
+    for n, pack in enumerate([bz2.compress, lzma.compress, lambda it: pyarrow.compress(it, "zstd", asbytes=True)]):
+        mesh.run("append", "-", "@/s", stdin=pack(b'{"n": %d, "v": 0}' % n))
+    mesh.holds("@/s", range(3))
+
+
+def test_a_field_spelt_as_its_column_wins(mesh):
+    mesh.create("SOURCE", "@/s", "(n INT) WITH (unknown_fields = 'ignore')")
+    mesh.append("@/s", [{"N": 9, "n": 1}, {"n": 2, "N": 9}, {"N": 3}])
+    mesh.holds("@/s", [1, 2, 3])
+
+
+def test_all_that_reads_a_source_goes_on_when_it_gets_a_column(mesh, kafka):
+    kafka.create("t")
+    kafka.produce("t", 0, numbers([0]))
+    sources = {"log": "n INT", "keyed": "n INT PRIMARY KEY"}
+    for name, column in sources.items():
+        kafka.create(name)
+        mesh.create("SOURCE", f"@/{name}", f"({column}) WITH ({kafka.options('t')})")
+        mesh.create("MATERIALIZED VIEW", f"@/{name}_all", f"AS SELECT *, m AS o FROM '@/{name}', (SELECT 7 AS m)")
+        mesh.create("MATERIALIZED VIEW", f"@/{name}_distinct", f"AS SELECT DISTINCT * FROM '@/{name}'")
+        mesh.create("SINK", f"@/{name}_out", f"FROM '@/{name}' WITH ({kafka.options(name)})")
+        to_table = f"connector = 'delta', table = '@/{name}_table', interval = '100 ms'"
+        mesh.create("SINK", f"@/{name}_store", f"FROM '@/{name}' WITH ({to_table})")
+    for name in sources:
+        eventually(lambda name=name: mesh.state(f"@/{name}_store")["rows"], 1)
+        mesh.run("sql", f"ALTER TABLE '@/{name}_table' ADD COLUMN w INT")
+        mesh.run("sql", f"ALTER SOURCE '@/{name}' ADD COLUMN m VARCHAR, ADD w INT, ADD COLUMN IF NOT EXISTS n INT")
+    kafka.produce("t", 0, [b'{"n": 1, "m": "x", "w": 1}'])
+    for name in sources:
+        mesh.shows(f"FROM '@/{name}' ORDER BY n", [(0, None, None), (1, "x", 1)])
+        # So many appends that segments from before and after are joined.
+        mesh.run("sql", ";".join(f"INSERT INTO '@/{name}' VALUES ({n}, 'x', {n})" for n in range(2, 20)))
+        mesh.shows(f"FROM '@/{name}_all' ORDER BY n", [(n, 7, 7) for n in range(20)])
+        mesh.shows(f"FROM '@/{name}_distinct' ORDER BY n", [(n,) for n in range(20)])
+        mesh.shows(f"FROM '@/{name}_table' ORDER BY n", [(n, n or None) for n in range(20)])
+        assert [json.loads(it.value()) for it in kafka.consume(name, 20)] == [{"n": n} for n in range(20)]
+        mesh.create("MATERIALIZED VIEW", f"@/{name}_new", f"AS SELECT count(*) AS a, count(m) AS b FROM '@/{name}'")
+        assert mesh.rows(f"FROM '@/{name}_new'") == [(20, 19)]
+        assert mesh.rows(f"FROM '@/{name}.errors'") == []
+        assert "ADD COLUMN m" in mesh.state(f"@/{name}")["statement"]
+
+
+def test_a_wrong_definition_is_refused_with_its_reason(mesh, kafka):
+    topic = kafka.options("t")
+    for rest, words in [
+        ("(n DOUBLE PRIMARY KEY)", "cannot be in a primary key"),
+        ("(n INT PRIMARY KEY, m INT PRIMARY KEY)", "two primary keys"),
+        ("(n INT, PRIMARY KEY (m))", "no column m"),
+        ("(n INT PRIMARY KEY) WITH (retention = '1 day')", "no retention"),
+        ("(at TIMESTAMP PRIMARY KEY, WATERMARK FOR at AS at)", "no watermark"),
+        (f"(n INT) WITH ({topic}, primary_key = '0')", "no option primary_key"),
+        ("(k VARCHAR METADATA FROM 'key')", "no METADATA 'key'"),
+        (f"(n INT METADATA FROM 'timestamp') WITH ({topic})", "as TIMESTAMP"),
+        (f"(n INT) WITH ({topic}, format = 'debezium')", "needs a primary key"),
+        (f"(n INT) WITH ({topic}, time_unit = 'ms')", "for the format 'debezium'"),
+        ("(n INT, m AS n + 1)", "in a view"),
+        (f"(n INT) WITH ({topic}) FORMAT PLAIN ENCODE JSON", "format = 'json'"),
+    ]:
+        assert words in mesh.error(f"CREATE SOURCE '@/s' {rest}")
+    mesh.create("SOURCE", "@/s", "(n INT)")
+    for rest, words in [("ADD N INT", "already"), ("ADD m INT NOT NULL", "is NULL"), ("DROP n", "only ADD COLUMN")]:
+        assert words in mesh.error(f"ALTER SOURCE '@/s' {rest}")
+    assert "PRIMARY KEY" in mesh.error("DELETE FROM '@/s'")
