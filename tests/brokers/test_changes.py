@@ -61,3 +61,12 @@ def test_a_value_that_is_gone_fails_no_condition(mesh: Streams) -> None:
         assert mesh.rows(f"SELECT count(*) FROM {rows}") == [(3,)]
     mesh.recovers("@/total")
     assert mesh.rows("FROM '@/total'") == [(3,)]
+
+
+def test_a_table_that_is_created_again_gets_all_rows(mesh: Streams) -> None:
+    mesh.create("SOURCE", "@/c", "(id BIGINT PRIMARY KEY)")
+    table = feed_table(mesh, "c")
+    mesh.run("sql", "INSERT INTO '@/c' VALUES (1)")
+    eventually(lambda: mesh.state("@/c_out")["rows"], 1)
+    mesh.run("sql", "DROP TABLE '@/c_table'; CREATE TABLE '@/c_table' (id BIGINT); INSERT INTO '@/c' VALUES (2)")
+    mesh.shows(table, [(1,), (2,)])

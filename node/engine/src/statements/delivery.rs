@@ -68,6 +68,13 @@ pub(crate) async fn plan_delivery(
     let (mut text, mut stored) = (CREATE, None);
     if let Some(CatalogEntry::Table(table)) = catalog.entry(&delivery.table).await? {
         let written = table.log.progress(&table.snapshot, &delivery.sink).await?;
+        if written.is_none()
+            && let Some(CatalogEntry::Live(input)) = catalog.entry(&delivery.input).await?
+            && input.definition.has_primary_key()
+        {
+            // A table that was created again gets the rows that have not changed since, too.
+            delivery.after = 0;
+        }
         delivery.after = delivery.after.max(written.unwrap_or(0).cast_unsigned());
         (text, stored) = (INSERT, Some(table.snapshot.metadata.schema()?));
         if delivery.after >= delivery.until {
