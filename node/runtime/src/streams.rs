@@ -21,6 +21,7 @@ mod registry;
 mod rename;
 mod requests;
 mod retention;
+mod shared_reads;
 pub(crate) mod status;
 mod step;
 mod store;
@@ -47,6 +48,7 @@ use crate::streams::append::AppendAdmission;
 use crate::streams::gather::AppendQueues;
 use crate::streams::registry::KeeperRegistry;
 use crate::streams::requests::RequestFilters;
+use crate::streams::shared_reads::SharedReads;
 
 /// The longest error that a register keeps, in characters.
 const ERROR_CHARS_MAX: usize = 1_000;
@@ -61,6 +63,7 @@ pub(crate) struct Streams {
     admission: AppendAdmission,
     queues: AppendQueues,
     request_filters: RequestFilters,
+    shared_reads: SharedReads,
     registry: KeeperRegistry,
     connector: OnceLock<Arc<dyn Connector>>,
 }
@@ -76,6 +79,7 @@ impl Streams {
             admission: AppendAdmission::default(),
             queues: AppendQueues::default(),
             request_filters: RequestFilters::default(),
+            shared_reads: SharedReads::default(),
             registry: KeeperRegistry::default(),
             connector: OnceLock::new(),
         });
@@ -91,6 +95,11 @@ impl Streams {
     /// Like [`Streams::read`], with [`Error::NotFound`] for an object or nothing.
     pub(crate) async fn require(&self, name: &ObjectName) -> Result<Arc<Live>> {
         self.read(name).await?.ok_or_else(|| missing(name))
+    }
+
+    /// Like [`Streams::require`], for the many requests that append to one source.
+    pub(crate) async fn require_shared(&self, name: &ObjectName) -> Result<Arc<Live>> {
+        self.read_shared(name).await?.ok_or_else(|| missing(name))
     }
 
     /// An input of a view or sink, which still has what that is to read next.

@@ -36,7 +36,7 @@ APPEND_BYTES_MAX = 64 << 20
 #: For how long a request is repeated while the mesh recovers from a death, and the pause between tries, in seconds.
 RECOVERY_SECONDS_MAX, RETRY_SECONDS = 30.0, 0.2
 
-_PASSING = ("no_quorum", "not_ready", "timeout", "busy", "stale_layout", "unreachable")
+_PASSING = ("no_quorum", "not_ready", "timeout", "busy", "stale_layout", "unreachable", "conflict")
 _PARTS = "application/x-shoal-appends"
 _LENGTH = struct.Struct("<I")
 _ERROR_MARK = 0xFFFFFFFF

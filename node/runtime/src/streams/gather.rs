@@ -73,7 +73,7 @@ impl Streams {
                 let ids = if is_written { Vec::new() } else { ids_of(&group) };
                 Ok::<_, Error>((self.find_requests(&source, &ids).await?, source, is_written))
             };
-            let (made, source, is_written) = match tried.await {
+            let (made, source, is_written) = match tried.await.map_err(|error| self.busy_if_contended(error)) {
                 Ok(tried) => tried,
                 Err(error) => return group.into_iter().for_each(|it| _ = it.answer.send(Err(error.clone()))),
             };

@@ -55,7 +55,7 @@ impl Peer {
     ) -> Result<AppendReceipt> {
         self.check_write("append", name.as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
-        let source = self.services.streams.require(&name).await?;
+        let source = self.services.streams.require_shared(&name).await?;
         self.services.streams.push(&name, &source, format, id.map(|id| self.caller.scoped(id)), body).await
     }
 
