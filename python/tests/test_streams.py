@@ -11,11 +11,14 @@ import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
 
+import numpy
+import pandas
 import pyarrow as pa
 import pyarrow.parquet
 import pytest
@@ -247,3 +250,48 @@ def test_producers_followers_and_watchers_go_on_when_their_peer_is_killed() -> N
         for process in (producer, follower, watcher):
             process.kill()
         peers.end()
+
+
+def test_an_id_holds_behind_many_others_at_any_peer_and_takes_no_other_rows(
+    mesh: shoal.Mesh, local_mesh: LocalMesh
+) -> None:
+    mesh.sql("CREATE SOURCE ids.s (a BIGINT, b BIGINT)")
+    peers = [shoal.connect(gateway) for gateway in local_mesh.gateways]
+
+    def append(at: int) -> shoal.Appended:
+        return peers[at % 3].append("ids/s", {"a": at // 2, "b": 0}, request_id=str(at // 2))
+
+    with ThreadPoolExecutor(12) as pool:
+        receipts = list(pool.map(append, range(400)))
+    assert sum(it.is_repeated for it in receipts) == 200
+    for n in (0, 199):
+        again = mesh.append("ids/s", {"b": 0, "a": n}, request_id=str(n))
+        assert again == shoal.Appended(receipts[2 * n].append, 1, True)
+        with pytest.raises(shoal.Error, match="other rows under this id"):
+            mesh.append("ids/s", {"a": n, "b": 1}, request_id=str(n))
+    assert rows(mesh, "SELECT count(*) AS n, count(DISTINCT a) AS d FROM ids.s") == [{"n": 200, "d": 200}]
+
+
+def test_the_dicts_of_a_frame_give_the_rows_that_the_frame_gives(mesh: shoal.Mesh) -> None:
+    mesh.sql("CREATE SOURCE held.s (f DOUBLE, n BIGINT, t TIMESTAMP, s VARCHAR, b BLOB, l TIMESTAMP[], d DECIMAL(9))")
+    frame = pandas.DataFrame(
+        {
+            "f": [-numpy.inf, numpy.nan],
+            "n": pandas.array([2**60 + 1, None], dtype="Int64"),
+            "t": pandas.to_datetime(["1960-01-02 03:04:05.000006", None]),
+            "s": pandas.Categorical(["é", None]),
+            "b": [b"\x00\xff", None],
+            "l": [numpy.array(["1971-01-01"], dtype="datetime64[ns]"), None],
+            "d": [Decimal("1E+3"), None],
+        }
+    )
+    mesh.append("held/s", frame)
+    mesh.append("held/s", frame.to_dict("records"))
+    mesh.append("held/s", [dict(row) for _, row in frame.iterrows()])
+    assert rows(mesh, "FROM held.s WHERE _append > 1") == 2 * rows(mesh, "FROM held.s WHERE _append = 1")
+
+
+def test_an_append_works_while_pandas_is_half_imported(mesh: shoal.Mesh, monkeypatch: pytest.MonkeyPatch) -> None:
+    mesh.sql("CREATE SOURCE half.s (n BIGINT)")
+    monkeypatch.delattr(pandas, "DataFrame")
+    assert mesh.append("half/s", {"n": 1}).rows == 1
