@@ -2,45 +2,51 @@
 
 import json
 import random
+from collections.abc import Iterator
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
+from pathlib import Path
+from typing import Any
 
 import pytest
 from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient
 from confluent_kafka.schema_registry.avro import AvroSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 from harness import Shoal, free_port, peers
-from schema_registry import schema_registry
+from kafka_broker import Kafka
+from schema_registry import Registry, schema_registry
 from streams import Streams
 
 
 @pytest.fixture
-def registry():
+def registry() -> Iterator[Registry]:
     with schema_registry() as started:
         yield started
 
 
-def record(name, /, **fields):
+def record(name: str, /, **fields: Any) -> dict[str, Any]:
     return {"type": "record", "name": name, "fields": [{"name": it, "type": of} for it, of in fields.items()]}
 
 
-def logical(base, name, /, **more):
+def logical(base: str, name: str, /, **more: Any) -> dict[str, Any]:
     return {"type": base, "logicalType": name, **more}
 
 
-def serializer(registry, schema, *references):
+def serializer(registry: Registry, schema: Any, *references: Any) -> Any:
     names = [SchemaReference(it, f"types/{it}", 1) for it in references]
     write = AvroSerializer(SchemaRegistryClient({"url": registry.url}), Schema(json.dumps(schema), "AVRO", names))
     return lambda value: write(value, SerializationContext("t", MessageField.VALUE))
 
 
-def options(kafka, url):
+def options(kafka: Kafka, url: str) -> str:
     return f"WITH ({kafka.options('t')}, format = 'avro', schema_registry = '{url}')"
 
 
-def test_every_type_arrives_and_a_damaged_record_is_bad_by_itself(mesh, kafka, registry):
+def test_every_type_arrives_and_a_damaged_record_is_bad_by_itself(
+    mesh: Streams, kafka: Kafka, registry: Registry
+) -> None:
     ancient = datetime(1901, 2, 3, 4, 5, 6, 789000)
-    columns = {
+    columns: dict[str, Any] = {
         "n": ("long", "BIGINT", -(2**63)),
         "yes": ("boolean", "BOOLEAN", True),
         "f": ("float", "FLOAT", float("-inf")),
@@ -73,7 +79,9 @@ def test_every_type_arrives_and_a_damaged_record_is_bad_by_itself(mesh, kafka, r
     assert mesh.rows("SELECT count(*) FROM '@/s'") == [(1005 - len(reasons),)]
 
 
-def test_schemas_evolve_and_refer_to_others_and_keys_are_avro_too(mesh, kafka, registry):
+def test_schemas_evolve_and_refer_to_others_and_keys_are_avro_too(
+    mesh: Streams, kafka: Kafka, registry: Registry
+) -> None:
     registry.register("types/a.City", {"schema": json.dumps(record("a.City", name="string"))})
     references = [{"name": "a.City", "subject": "types/a.City", "version": 1}]
     registry.register("types/a.Home", {"schema": json.dumps(record("a.Home", city="City")), "references": references})
@@ -91,7 +99,9 @@ def test_schemas_evolve_and_refer_to_others_and_keys_are_avro_too(mesh, kafka, r
     mesh.shows("FROM '@/s' ORDER BY id", [(1, 2**40, home), (2, 1, None)])
 
 
-def test_a_registry_that_fails_holds_the_source_and_makes_no_record_bad(mesh, kafka, registry):
+def test_a_registry_that_fails_holds_the_source_and_makes_no_record_bad(
+    mesh: Streams, kafka: Kafka, registry: Registry
+) -> None:
     kafka.create("t")
     kafka.produce("t", 0, [serializer(registry, record("R", n="long"))({"n": 1})])
     registry.authorization = "Basic YWRhOnNlc2FtZQ=="
@@ -108,7 +118,7 @@ def test_a_registry_that_fails_holds_the_source_and_makes_no_record_bad(mesh, ka
     mesh.shows("SELECT reason LIKE '%Avro%' FROM '@/json.errors'", [(True,)])
 
 
-def test_the_owner_must_allow_the_registry(tmp_path, kafka, registry):
+def test_the_owner_must_allow_the_registry(tmp_path: Path, kafka: Kafka, registry: Registry) -> None:
     with peers(Shoal(tmp_path, {}), 1, "--allow-remote", f"kafka://{kafka.address}") as [only]:
         refusal = Streams(only, "live").error(f"CREATE SOURCE '@/s' (n BIGINT) {options(kafka, registry.url)}")
         assert f"--allow-remote {registry.url}" in refusal

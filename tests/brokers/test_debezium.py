@@ -9,9 +9,12 @@ import json
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from pathlib import Path
+from typing import Any
 
 import pytest
+from kafka_broker import Kafka
 from schema_registry import schema_registry
+from streams import Streams
 
 LINES = gzip.decompress((Path(__file__).parent / "debezium/events.jsonl.gz").read_bytes()).splitlines()
 EVENTS = [json.loads(line) for line in LINES]
@@ -32,8 +35,8 @@ FIRST_ROW = {
 }
 
 
-def produce(kafka, events, form, registry=None):
-    def encode(part):
+def produce(kafka: Kafka, events: Any, form: str, registry: Any = None) -> None:
+    def encode(part: Any) -> Any:
         if form != "avro":
             return part[form].encode()
         return registry.register("t", {"schema": part["schema"]}).to_bytes(5, "big") + bytes.fromhex(part["avro"])
@@ -42,12 +45,12 @@ def produce(kafka, events, form, registry=None):
         kafka.produce("t", 0, [value and encode(value)], key=key and encode(key))
 
 
-def create(mesh, kafka, name, columns, more=""):
+def create(mesh: Streams, kafka: Kafka, name: str, columns: str, more: str = "") -> None:
     mesh.create("SOURCE", name, f"({columns}) WITH ({kafka.options('t')}, format = 'debezium'{more})")
 
 
 @pytest.mark.parametrize("form", ["wrapped", "bare", "avro"])
-def test_a_source_follows_the_table(mesh, kafka, form):
+def test_a_source_follows_the_table(mesh: Streams, kafka: Kafka, form: str) -> None:
     with schema_registry() as registry:
         kafka.create("t")
         produce(kafka, EVENTS[:-3], form, registry)
@@ -66,7 +69,7 @@ def test_a_source_follows_the_table(mesh, kafka, form):
         mesh.shows("FROM '@/late'", [(9,)])
 
 
-def test_what_cannot_be_known_is_set_aside_with_its_remedy(mesh, kafka):
+def test_what_cannot_be_known_is_set_aside_with_its_remedy(mesh: Streams, kafka: Kafka) -> None:
     kafka.create("t", 2)
     produce(kafka, [EVENTS[0], EVENTS[-2]], "bare")
     cases = [

@@ -4,12 +4,14 @@ import bz2
 import json
 import lzma
 from datetime import datetime
+from typing import Any
 
 import pyarrow
-from streams import eventually, numbers
+from kafka_broker import Kafka
+from streams import Streams, eventually, numbers
 
 
-def test_metadata_fills_columns_and_moves_the_watermark(mesh, kafka):
+def test_metadata_fills_columns_and_moves_the_watermark(mesh: Streams, kafka: Kafka) -> None:
     kafka.create("t")
     kafka.produce("t", 0, [b"1", None], key=b"a", timestamp=200_000, headers=[("try", b"3"), ("raw", b"\xff")])
     kafka.produce("t", 0, [b"2"], timestamp=300_000)
@@ -27,7 +29,7 @@ def test_metadata_fills_columns_and_moves_the_watermark(mesh, kafka):
     mesh.shows("SELECT n, m FROM '@/s' WHERE n > 2 ORDER BY n", [(3, None), (4, 5)])
 
 
-def test_a_tombstone_deletes_its_key_in_each_spelling(mesh, kafka):
+def test_a_tombstone_deletes_its_key_in_each_spelling(mesh: Streams, kafka: Kafka) -> None:
     kafka.create("t")
     wrapped = b'{"schema": {"type": "int64"}, "payload": 4}'
     kafka.produce("t", 0, numbers([-2, 1, 2, 3, 4, 5, 6]) + [b'{"n": 6, "__deleted": "true"}'])
@@ -40,11 +42,11 @@ def test_a_tombstone_deletes_its_key_in_each_spelling(mesh, kafka):
     mesh.holds("@/longs", [1, 2, 3, 4, 5])
 
 
-def test_a_source_reads_what_a_sink_writes(mesh, kafka):
+def test_a_source_reads_what_a_sink_writes(mesh: Streams, kafka: Kafka) -> None:
     kafka.create("t")
     columns = """(k BLOB, day DATE, f FLOAT[], m DECIMAL(38, 10), t TIME, at TIMESTAMP(9), z TIMESTAMPTZ,
         s STRUCT(b BLOB, d DOUBLE), tags MAP(VARCHAR, BLOB), PRIMARY KEY (k, day) NOT ENFORCED)"""
-    row = {"day": "0001-01-01", "f": ["NaN", "-Infinity", 3.4028235e38], "m": "9" * 28 + ".0000000001"}
+    row: dict[str, Any] = {"day": "0001-01-01", "f": ["NaN", "-Infinity", 3.4028235e38], "m": "9" * 28 + ".0000000001"}
     row |= {"t": "23:59:59.999999", "at": "2026-01-31T10:00:00.000000001", "z": "2026-01-31T10:00:00.1234567+02:00"}
     row |= {"s": {"b": "", "d": -0.0}, "tags": {"a": "\\xff"}}
     mesh.create("SOURCE", "@/a", columns)
@@ -57,7 +59,7 @@ def test_a_source_reads_what_a_sink_writes(mesh, kafka):
     assert mesh.run("sql", "--format", "csv", "FROM '@/b'") == mesh.run("sql", "--format", "csv", "FROM '@/a'")
 
 
-def test_statements_and_files_change_rows_by_their_key(mesh):
+def test_statements_and_files_change_rows_by_their_key(mesh: Streams) -> None:
     mesh.create("SOURCE", "@/s", "(v DECIMAL(9, 2) NOT NULL, n INT PRIMARY KEY)")
     mesh.run("sql", "INSERT INTO '@/s' VALUES (9, 1), (1, 1), (2, 2), (3, 3), (4, 4), (5, 5)")
     mesh.run("append", "-", "@/s", stdin=b"n,_deleted\n2,true\n")
@@ -69,18 +71,19 @@ def test_statements_and_files_change_rows_by_their_key(mesh):
     assert "transaction" in mesh.error("BEGIN; DELETE FROM '@/s'; COMMIT")
     assert mesh.rows("FROM '@/s' ORDER BY n") == [(1, 1), (3.5, 3), (4.5, 4)]
     mesh.run("sql", "TRUNCATE '@/s'")
-    for n, pack in enumerate([bz2.compress, lzma.compress, lambda it: pyarrow.compress(it, "zstd", asbytes=True)]):
+    packers: list[Any] = [bz2.compress, lzma.compress, lambda it: pyarrow.compress(it, "zstd", asbytes=True)]
+    for n, pack in enumerate(packers):
         mesh.run("append", "-", "@/s", stdin=pack(b'{"n": %d, "v": 0}' % n))
     mesh.holds("@/s", range(3))
 
 
-def test_a_field_spelt_as_its_column_wins(mesh):
+def test_a_field_spelt_as_its_column_wins(mesh: Streams) -> None:
     mesh.create("SOURCE", "@/s", "(n INT) WITH (unknown_fields = 'ignore')")
     mesh.append("@/s", [{"N": 9, "n": 1}, {"n": 2, "N": 9}, {"N": 3}])
     mesh.holds("@/s", [1, 2, 3])
 
 
-def test_all_that_reads_a_source_goes_on_when_it_gets_a_column(mesh, kafka):
+def test_all_that_reads_a_source_goes_on_when_it_gets_a_column(mesh: Streams, kafka: Kafka) -> None:
     kafka.create("t")
     kafka.produce("t", 0, numbers([0]))
     sources = {"log": "n INT", "keyed": "n INT PRIMARY KEY"}
@@ -92,8 +95,8 @@ def test_all_that_reads_a_source_goes_on_when_it_gets_a_column(mesh, kafka):
         mesh.create("SINK", f"@/{name}_out", f"FROM '@/{name}' WITH ({kafka.options(name)})")
         to_table = f"connector = 'delta', table = '@/{name}_table', interval = '100 ms'"
         mesh.create("SINK", f"@/{name}_store", f"FROM '@/{name}' WITH ({to_table})")
+    eventually(lambda: [mesh.state(f"@/{name}_store")["rows"] for name in sources], [1, 1])
     for name in sources:
-        eventually(lambda name=name: mesh.state(f"@/{name}_store")["rows"], 1)
         mesh.run("sql", f"ALTER TABLE '@/{name}_table' ADD COLUMN w INT")
         mesh.run("sql", f"ALTER SOURCE '@/{name}' ADD COLUMN m VARCHAR, ADD w INT, ADD COLUMN IF NOT EXISTS n INT")
     kafka.produce("t", 0, [b'{"n": 1, "m": "x", "w": 1}'])
@@ -111,7 +114,7 @@ def test_all_that_reads_a_source_goes_on_when_it_gets_a_column(mesh, kafka):
         assert "ADD COLUMN m" in mesh.state(f"@/{name}")["statement"]
 
 
-def test_a_wrong_definition_is_refused_with_its_reason(mesh, kafka):
+def test_a_wrong_definition_is_refused_with_its_reason(mesh: Streams, kafka: Kafka) -> None:
     topic = kafka.options("t")
     for rest, words in [
         ("(n DOUBLE PRIMARY KEY)", "cannot be in a primary key"),
