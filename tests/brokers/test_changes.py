@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import random
+
 from streams import Streams, eventually
 
 
@@ -70,3 +72,15 @@ def test_a_table_that_is_created_again_gets_all_rows(mesh: Streams) -> None:
     eventually(lambda: mesh.state("@/c_out")["rows"], 1)
     mesh.run("sql", "DROP TABLE '@/c_table'; CREATE TABLE '@/c_table' (id BIGINT); INSERT INTO '@/c' VALUES (2)")
     mesh.shows(table, [(1,), (2,)])
+
+
+def test_a_view_goes_on_when_its_bad_row_is_corrected_many_steps_later(mesh: Streams) -> None:
+    mesh.create("SOURCE", "@/c", "(id BIGINT PRIMARY KEY, v VARCHAR, padding VARCHAR)")
+    mesh.create("MATERIALIZED VIEW", "@/total", "AS SELECT sum(v::INT) AS n FROM '@/c'")
+    mesh.append("@/c", [{"id": 0, "v": "bad"}])
+    noise = random.Random(1)
+    for _ in range(4):
+        mesh.append("@/c", [{"id": key, "v": "1", "padding": noise.randbytes(10_000).hex()} for key in range(1, 1_000)])
+    mesh.append("@/c", [{"id": 0, "v": "1"}])
+    eventually(lambda: mesh.state("@/total")["behind_rows"], 0)
+    assert mesh.rows("FROM '@/total'") == [(1_000,)]

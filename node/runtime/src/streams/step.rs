@@ -48,6 +48,9 @@ impl Streams {
         let raised = floors.keys().map(|at| (*at, last_rows(&inputs[*at].log))).collect();
         let inputs: Vec<StepInput> = (inputs.into_iter().zip(&view.read).enumerate())
             .map(|(at, (live, from))| {
+                // The row on which a step has failed may be overwritten in any later append.
+                let may_be_mended = view.error.is_some() && live.definition.has_primary_key();
+                let bytes_max = if may_be_mended { u64::MAX } else { bytes_max };
                 let mut to = shoal_stream::read_until(&live.log, from.append, bytes_max);
                 to.watermark_us = to.watermark_us.max(from.watermark_us).max(floors.get(&at).copied());
                 let first = live.log.after(from.append).first();
