@@ -1,0 +1,310 @@
+"""A source equals its table in PostgreSQL, whatever happens to rows, table, slot and server."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+from harness import Peer, Shoal, peers
+from postgres_server import Postgres, postgres_server
+from streams import Streams, eventually
+
+COLUMNS = "id BIGINT PRIMARY KEY, v VARCHAR"
+TABLE = f"CREATE TABLE t ({COLUMNS}); INSERT INTO t VALUES (1, 'a'), (2, 'b'), (3, NULL)"
+LEFTOVERS = "SELECT slot_name FROM pg_replication_slots UNION ALL SELECT pubname FROM pg_publication"
+
+
+@dataclass
+class Mirror:
+    """The table `t`, and its source."""
+
+    db: Postgres
+    mesh: Streams
+    query: str = "SELECT id, v FROM {} ORDER BY id"
+
+    def create(self, table: str = TABLE, columns: str = COLUMNS, options: str = "") -> None:
+        self.db.run(table)
+        self.mesh.create("SOURCE", "@/t", f"({columns}) WITH ({self.db.options('t')}{options})")
+        self.agrees()
+
+    def agrees(self) -> None:
+        self.mesh.shows(self.query.format("'@/t'"), self.db.rows(self.query.format("t")))
+
+    def follows(self, *transactions: str) -> None:
+        for statements in transactions:
+            self.db.run(statements)
+            self.agrees()
+
+    def refusal(self, columns: str = COLUMNS, options: str = "") -> str:
+        return self.mesh.error(f"CREATE SOURCE '@/t' ({columns}) WITH ({self.db.options('t')}{options})")
+
+    def losses(self) -> list[str]:
+        return [reason for (reason,) in self.mesh.rows("SELECT reason FROM '@/t.errors' ORDER BY _append")]
+
+    @contextmanager
+    def locked_out(self) -> Iterator[None]:
+        self.db.admin.execute("ALTER USER app NOLOGIN")
+        sessions = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'"
+        eventually(lambda: self.db.rows(sessions), [])
+        try:
+            yield
+        finally:
+            self.db.admin.execute("ALTER USER app LOGIN")
+
+
+@pytest.fixture(scope="module")
+def db(one_peer: Peer) -> Iterator[Postgres]:
+    with postgres_server() as server:
+        server.admit(Streams(one_peer, ""))
+        yield server
+
+
+@pytest.fixture
+def mirror(db: Postgres, mesh: Streams) -> Iterator[Mirror]:
+    db.admin.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public AUTHORIZATION app")
+    yield Mirror(db, mesh)
+    mesh.drop_all()
+    assert db.rows(LEFTOVERS) == []
+
+
+def test_rows_are_copied_and_then_followed(mirror: Mirror) -> None:
+    mirror.create()
+    mirror.follows("INSERT INTO t VALUES (4, 'd'); UPDATE t SET v = 'c' WHERE id = 3; DELETE FROM t WHERE id = 1")
+    assert [mirror.mesh.state("@/t")[it] for it in ("appends", "rows")] == [2, 6]
+    mirror.follows(
+        "UPDATE t SET id = 9 WHERE id = 2; UPDATE t SET id = 2 WHERE id = 3",
+        "INSERT INTO t VALUES (7, 'gone'); TRUNCATE t; INSERT INTO t VALUES (2, 'new'), (8, 'new')",
+        "TRUNCATE t",
+    )
+    assert mirror.losses() == []
+
+
+def test_values_are_those_of_a_query(mirror: Mirror) -> None:
+    types = [
+        ("boolean", "BOOLEAN", "true"),
+        ("int8", "BIGINT", "-9223372036854775808"),
+        ("real", "FLOAT", "3.4028235e+38"),
+        ("float8", "DOUBLE", "0.30000000000000004"),
+        ("float8", "DOUBLE", "-Infinity"),
+        ("numeric(38, 9)", "DECIMAL(38, 9)", "12345678901234567890123456789.123456789"),
+        ("text", "VARCHAR", ' "é\\\n🐟 '),
+        ("text", "VARCHAR", ""),
+        ("char(5)", "VARCHAR", "ab"),
+        ("bytea", "BYTEA", "\\x00ff5c"),
+        ("bytea[]", "BYTEA[]", '{"\\\\x00ff",""}'),
+        ("date", "DATE", "0001-02-03"),
+        ("time", "TIME", "23:59:59.999999"),
+        ("timestamp", "TIMESTAMP", "9999-12-31 23:59:59.999999"),
+        ("timestamptz", "TIMESTAMPTZ", "1890-01-02 03:04:05.6+07"),
+        ("uuid", "VARCHAR", "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"),
+        ("jsonb", "VARCHAR", '{"a": [1, null]}'),
+        ("mood", "VARCHAR", "glad"),
+        ("age", "INTEGER", "7"),
+        ("text[]", "VARCHAR[]", '{a,"b,\\"c}",NULL,"NULL",""}'),
+        ("int[]", "INTEGER[]", "[0:1]={1,2}"),
+    ]
+    stored, declared = (", ".join(f'"C {n}" {it[side]}' for n, it in enumerate(types)) for side in (0, 1))
+    values = ", ".join(f"'{it[2]}'" for it in types)
+    mirror.query = "SELECT id FROM {} ORDER BY id"
+    mirror.db.run("CREATE TYPE mood AS ENUM ('glad'); CREATE DOMAIN age AS int")
+    table = f"CREATE TABLE t (id int PRIMARY KEY, {stored}); INSERT INTO t VALUES (1, {values})"
+    mirror.create(table, f"id INT PRIMARY KEY, {declared}")
+    mirror.follows(f"INSERT INTO t VALUES (2, {values}); INSERT INTO t VALUES (3)")
+    assert mirror.mesh.rows("FROM '@/t' ORDER BY id") == mirror.mesh.rows(f"FROM '{mirror.db.url}?table=t' ORDER BY id")
+
+
+def test_a_row_that_does_not_fit_is_set_aside_and_leaves_no_stale_one(mirror: Mirror) -> None:
+    table = "CREATE TABLE t (id int PRIMARY KEY, v numeric); INSERT INTO t VALUES (1, 1), (2, 2)"
+    mirror.create(table, "id INT PRIMARY KEY, v DECIMAL(9, 2) NOT NULL")
+    mirror.db.run("UPDATE t SET v = 'NaN' WHERE id = 1")
+    mirror.mesh.shows("SELECT id FROM '@/t'", [(2,)])
+    assert ["NaN" in it for it in mirror.losses()] == [True]
+    mirror.follows("UPDATE t SET v = 5")
+
+
+@pytest.mark.parametrize("identity", ["DEFAULT", "FULL"])
+def test_toast_survives_an_update(identity: str, mirror: Mirror) -> None:
+    mirror.query = "SELECT id, k, n, md5(v) FROM {} ORDER BY id"
+    columns = "id BIGINT, k VARCHAR, n INT, v VARCHAR, PRIMARY KEY (k, id)"
+    mirror.db.run(
+        f"CREATE TABLE t ({columns}); ALTER TABLE t ALTER v SET STORAGE EXTERNAL, REPLICA IDENTITY {identity}"
+    )
+    mirror.create("INSERT INTO t SELECT n, 'o''\\', 0, repeat(n::text, 9000) FROM generate_series(1, 4) n", columns)
+    mirror.follows("UPDATE t SET n = 1", "UPDATE t SET n = 2; UPDATE t SET id = id + 10; DELETE FROM t WHERE id = 12")
+
+
+@pytest.mark.slow
+def test_toast_is_not_read_before_its_commit_is_visible(mirror: Mirror) -> None:
+    mirror.create(TABLE + "; ALTER TABLE t ALTER v SET STORAGE EXTERNAL")
+    statements = "SET synchronous_commit = on; UPDATE t SET v = repeat('x', 9000); UPDATE t SET id = id"
+    with mirror.db.connect() as other:
+        threading.Thread(target=other.execute, args=(statements,), daemon=True).start()
+        try:
+            mirror.mesh.fails_with("@/t", "synchronous standby")
+        finally:
+            other.cancel()
+    mirror.agrees()
+
+
+@pytest.mark.slow
+def test_a_table_may_change(mirror: Mirror) -> None:
+    mirror.create()
+    mirror.follows(
+        "ALTER TABLE t ADD n int DEFAULT 5; INSERT INTO t VALUES (4, 'd')",
+        "ALTER TABLE t ALTER v TYPE text USING upper(v); INSERT INTO t VALUES (5, 'e')",
+        "ALTER TABLE t RENAME v TO w; UPDATE t SET w = 'hidden' WHERE id = 1; ALTER TABLE t RENAME w TO v",
+    )
+    mirror.mesh.run("sql", "ALTER SOURCE '@/t' ADD COLUMN n INT")
+    mirror.mesh.shows("SELECT sum(n) FROM '@/t'", [(25,)])
+    assert mirror.losses() == []
+    mirror.db.run("ALTER TABLE t DROP v; DELETE FROM t WHERE id = 2")
+    mirror.mesh.fails_with("@/t", "has no column v")
+    mirror.follows("ALTER TABLE t ADD v text DEFAULT 'back'")
+
+
+@pytest.mark.slow
+def test_a_table_may_lose_its_key_or_be_replaced(mirror: Mirror) -> None:
+    mirror.create()
+    mirror.db.run("ALTER TABLE t DROP CONSTRAINT t_pkey")
+    mirror.mesh.fails_with("@/t", "has no primary key")
+    mirror.follows("DELETE FROM t WHERE id = 1; ALTER TABLE t ADD PRIMARY KEY (id)")
+    mirror.db.run("DROP TABLE t")
+    mirror.mesh.fails_with("@/t", "has no table t")
+    mirror.follows(TABLE, "UPDATE t SET v = 'z'", "ALTER TABLE t ALTER id TYPE int USING id + 10")
+
+
+def test_partitions_come_and_go(mirror: Mirror) -> None:
+    mirror.db.run(f"CREATE TABLE t ({COLUMNS}) PARTITION BY RANGE (id)")
+    mirror.create("CREATE TABLE a PARTITION OF t FOR VALUES FROM (0) TO (10); INSERT INTO t VALUES (1, 'a'), (2, 'b')")
+    mirror.db.run("CREATE TABLE b (v varchar, id bigint NOT NULL); INSERT INTO b VALUES ('old', 15)")
+    mirror.follows("ALTER TABLE t ATTACH PARTITION b FOR VALUES FROM (10) TO (20); UPDATE t SET id = 11 WHERE id = 1")
+    mirror.follows("UPDATE t SET v = v || '!'")
+    assert mirror.losses() == []
+    mirror.follows("TRUNCATE a", "INSERT INTO t VALUES (3, 'c')", "DROP TABLE b")
+
+
+@pytest.mark.parametrize(
+    ("table", "columns", "remedy"),
+    [
+        ("SELECT 1", COLUMNS, "has no table t"),
+        ("CREATE TABLE t (id bigint, v text)", COLUMNS, "ADD PRIMARY KEY"),
+        ("CREATE TABLE t (id bigint PRIMARY KEY DEFERRABLE, v text)", COLUMNS, "deferrable"),
+        ("CREATE VIEW t AS SELECT 1 id, 'a' v", COLUMNS, "neither a view"),
+        (TABLE + "; ALTER TABLE t REPLICA IDENTITY NOTHING", COLUMNS, "REPLICA IDENTITY FULL"),
+        (TABLE + "; CREATE TABLE heir () INHERITS (t)", COLUMNS, "inherit"),
+        (TABLE + "; ALTER TABLE t ADD g int GENERATED ALWAYS AS (id) STORED", COLUMNS + ", g INT", "in a view"),
+        (TABLE + "; ALTER TABLE t ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY", COLUMNS, "BYPASSRLS"),
+        ("RESET ROLE; " + TABLE, COLUMNS, "GRANT SELECT ON public.t"),
+        (TABLE, "id BIGINT, v VARCHAR", "declare PRIMARY KEY (id)"),
+        (TABLE, "id BIGINT, v VARCHAR PRIMARY KEY", "declare PRIMARY KEY (id)"),
+        (TABLE, "id BIGINT PRIMARY KEY, v DATE", "or as VARCHAR"),
+    ],
+)
+def test_what_cannot_be_followed_is_refused_at_once(table: str, columns: str, remedy: str, mirror: Mirror) -> None:
+    mirror.db.run(table)
+    assert remedy in mirror.refusal(columns)
+
+
+def test_the_remedies_for_rights_and_identity_work(mirror: Mirror) -> None:
+    admin = mirror.db.admin.execute
+    admin("CREATE TABLE t (n serial PRIMARY KEY, id bigint NOT NULL UNIQUE, v text); GRANT ALL ON t TO app")
+    assert "REPLICA IDENTITY FULL" in mirror.refusal()
+    admin("ALTER TABLE t REPLICA IDENTITY FULL")
+    assert "CREATE PUBLICATION" in mirror.refusal()
+    option = ", publication = 'Our''s'"
+    admin("""CREATE PUBLICATION "Our's" FOR ALL TABLES WITH (publish = 'insert')""")
+    assert "with all changes" in mirror.refusal(options=option)
+    admin("""DROP PUBLICATION "Our's"; CREATE PUBLICATION "Our's" FOR ALL TABLES; ALTER USER app NOREPLICATION""")
+    refusal = mirror.refusal(options=option)
+    admin("ALTER USER app REPLICATION")
+    assert "ALTER ROLE … REPLICATION" in refusal
+    mirror.create("INSERT INTO t VALUES (1, 1, 'a')", options=option)
+    mirror.follows("CREATE TABLE other AS SELECT 7 id; UPDATE t SET id = 2; TRUNCATE other")
+    mirror.mesh.drop_all()
+    admin("""DROP PUBLICATION "Our's" """)
+
+
+def test_the_guard_and_the_options_are_checked(mirror: Mirror, tmp_path: Path) -> None:
+    assert "has no option 'format'" in mirror.refusal(options=", format = 'csv'")
+    create = f"CREATE SOURCE live.t ({COLUMNS}) WITH ({mirror.db.options('t')})"
+    refusal = mirror.mesh.error(create.replace("//", "//app:sesame@"))
+    assert "credentials add" in refusal and "sesame" not in refusal
+    with peers(Shoal(tmp_path, {}), 1, "--allow-remote", mirror.db.url + "2") as (guarded,):
+        assert "--allow-remote" in guarded.shoal.error(create)
+
+
+@pytest.mark.parametrize(
+    "loss",
+    [
+        "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots",
+        "SELECT pg_replication_slot_advance(slot_name, pg_current_wal_lsn()) FROM pg_replication_slots",
+        (
+            "ALTER SYSTEM SET max_slot_wal_keep_size = 0; SELECT pg_reload_conf(); SELECT pg_switch_wal(); CHECKPOINT;"
+            "SELECT pg_switch_wal(); CHECKPOINT; ALTER SYSTEM RESET ALL; SELECT pg_reload_conf()"
+        ),
+    ],
+    ids=["dropped", "moved", "invalidated"],
+)
+def test_a_lost_slot_is_told(loss: str, mirror: Mirror) -> None:
+    mirror.create()
+    with mirror.locked_out():
+        for statement in ["DELETE FROM t WHERE id = 1", *loss.split(";")]:
+            mirror.db.admin.execute(statement)
+    mirror.agrees()
+    mirror.follows("UPDATE t SET v = 'z'")
+    assert ["replication slot" in it for it in mirror.losses()] == [True]
+
+
+@pytest.mark.slow
+def test_the_server_restarts_and_is_restored(mirror: Mirror, db: Postgres) -> None:
+    db.stop()
+    db.start("wal_level=replica")
+    refusal = mirror.refusal()
+    db.stop()
+    db.start()
+    assert "ALTER SYSTEM SET wal_level = logical" in refusal
+    mirror.create()
+    db.stop()
+    db.program("cp -a data backup")
+    db.start()
+    mirror.follows("CREATE TABLE other AS SELECT generate_series(1, 50000); UPDATE t SET id = id + 10")
+    assert mirror.losses() == []
+    db.stop()
+    db.program("rm -r data && mv backup data")
+    db.start()
+    mirror.agrees()
+    mirror.follows("DELETE FROM t WHERE id = 1")
+    assert ["restored" in it for it in mirror.losses()] == [True]
+
+
+@pytest.mark.slow
+def test_the_slot_moves_on_while_only_other_tables_change(mirror: Mirror, db: Postgres) -> None:
+    mirror.create()
+    db.run("CREATE TABLE other AS SELECT generate_series(1, 1000)")
+    [(lsn,)] = db.rows("SELECT pg_current_wal_lsn()::text")
+    eventually(lambda: db.rows(f"SELECT confirmed_flush_lsn >= '{lsn}' FROM pg_replication_slots"), [(True,)])
+
+
+@pytest.mark.slow
+def test_a_snapshot_says_that_it_waits(mirror: Mirror, db: Postgres) -> None:
+    db.run(TABLE)
+    with db.connect() as other, other.transaction():
+        other.execute("INSERT INTO t VALUES (4, 'open')")
+        for name in "@/t", "@/dropped":
+            mirror.mesh.create("SOURCE", name, f"({COLUMNS}) WITH ({db.options('t')})")
+            mirror.mesh.fails_with(name, "open transactions")
+        mirror.mesh.run("rm", mirror.mesh.created.pop()[1])
+    mirror.agrees()
+    mirror.mesh.recovers("@/t")
+
+
+def test_a_drop_says_what_is_left(mirror: Mirror) -> None:
+    mirror.create()
+    with mirror.locked_out():
+        told = mirror.mesh.error("DROP {} '{}'".format(*mirror.mesh.created.pop()))
+        assert "is dropped, but" in told and len(mirror.db.rows(LEFTOVERS)) == 2
+        mirror.db.admin.execute(told.split("run there:")[1])
