@@ -25,6 +25,9 @@ use crate::live::provider::{APPEND, WATERMARK};
 /// The column of a run with the greatest time among a row and the later ones that it stands for.
 const LAST: &str = "last";
 
+/// Its column for [`WATERMARK`], which no step stores under that name.
+const STORED_WATERMARK: &str = "watermark";
+
 /// The prefixes of its other columns.
 const KEY: &str = "key";
 const ORDER: &str = "order";
@@ -116,7 +119,10 @@ impl<'p> FirstRows<'p> {
         let (rows, own) = if self.arrival.is_some() {
             let rows = with_all_carried(input.clone(), followed, &[WATERMARK, APPEND])?;
             let position = row_number_udwf().call(Vec::new()).alias(POSITION);
-            (LogicalPlan::Window(Window::try_new(vec![position], rows.into())?), ident(WATERMARK).alias(WATERMARK))
+            (
+                LogicalPlan::Window(Window::try_new(vec![position], rows.into())?),
+                ident(WATERMARK).alias(STORED_WATERMARK),
+            )
         } else {
             (self.input.on_time()?, (self.input.time_us() + lit(1_i64)).alias(DUE))
         };
@@ -192,6 +198,8 @@ impl StatefulOperator for FirstRows<'_> {
         let state = self.over(union_all(vec![marked(runs, false)?, marked(new, true)?])?, previous, "previous")?;
         let is_forgotten = self.retention_us.map_or(lit(false), |us| (ident(TIME) - ident("previous")).gt_eq(lit(us)));
         let first = filter(state, ident("is_decided").and(ident("previous").is_null().or(is_forgotten)))?;
+        let watermark = self.arrival.map(|_| ident(STORED_WATERMARK).alias(WATERMARK));
+        let first = with_columns(first, watermark.into_iter().collect())?;
         let rows = in_place_of(self.input.rows, first, columns_numbered(VALUE, self.input.width()))?;
         in_place_of(self.node, rows, self.shown.clone())
     }
