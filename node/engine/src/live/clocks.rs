@@ -7,7 +7,7 @@ use shoal_ports::ViewClocks;
 use shoal_types::{LiveDefinition, Result};
 
 use super::columns::{all_columns, project};
-use super::facts::LiveFacts;
+use super::facts::{LiveFacts, SESSION_ENDS};
 use super::provider::WATERMARK;
 
 pub(crate) fn view_clocks(view: &LiveDefinition) -> Result<ViewClocks> {
@@ -19,6 +19,8 @@ pub(crate) fn view_clocks(view: &LiveDefinition) -> Result<ViewClocks> {
         }
     }
     clocks.window_ends = facts.window_ends;
+    // A kept row may be due, or no longer needed, at any time.
+    clocks.window_ends.extend(facts.stateful.filter(|it| it.arrival.is_none()).map(|_| SESSION_ENDS));
     Ok(clocks)
 }
 
