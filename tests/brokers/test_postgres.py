@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-from harness import Peer, Shoal, peers
+from harness import Peer, Shoal, peers, wait
 from postgres_server import Postgres, postgres_server
 from streams import Streams, eventually
 
@@ -308,3 +308,11 @@ def test_a_drop_says_what_is_left(mirror: Mirror) -> None:
         told = mirror.mesh.error("DROP {} '{}'".format(*mirror.mesh.created.pop()))
         assert "is dropped, but" in told and len(mirror.db.rows(LEFTOVERS)) == 2
         mirror.db.admin.execute(told.split("run there:")[1])
+
+
+@pytest.mark.slow
+def test_a_copy_shows_how_far_it_is_behind(mirror: Mirror) -> None:
+    mirror.db.run(f"CREATE TABLE t ({COLUMNS}); INSERT INTO t SELECT generate_series(1, 1000000); ANALYZE t")
+    mirror.mesh.create("SOURCE", "@/t", f"({COLUMNS}) WITH ({mirror.db.options('t')})")
+    state = wait("the first rows", lambda: (it := mirror.mesh.state("@/t"))["rows"] and it)
+    assert state["rows"] + state["behind_rows"] == 1_000_000
