@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import bz2
 import gzip
 import io
 
 import pyarrow.parquet
+import pytest
 from streams import Streams, eventually
 
 
@@ -31,3 +33,58 @@ def test_each_file_is_read_once_whatever_its_name_and_format(mesh: Streams) -> N
     eventually(lambda: mesh.state("@/t")["position"], {"files": 4, "remembered": 3})
     put("m.csv", b"n\n6\n")
     mesh.holds("@/t", range(7))
+
+
+FILES = "WITH (connector = 'files', path = '@/inbox/', interval = '100 ms')"
+
+
+def put_file(mesh: Streams, name: str, data: bytes) -> None:
+    mesh.run("put", "-", f"@/inbox/{name}", "--format", "bytes", stdin=data)
+
+
+def test_folders_are_columns_files_are_unpacked_and_temporary_ones_wait(mesh: Streams) -> None:
+    put_file(mesh, "k=1/City=New%20York/a.csv.tmp", b"n\n0\n")
+    put_file(mesh, "k=2/a.jsonl.zst", pyarrow.compress(b'{"n": 1, "city": "own"}', "zstd", asbytes=True))
+    put_file(mesh, "other=x/k=3/city=__HIVE_DEFAULT_PARTITION__/a.csv.bz2", bz2.compress(b"n\n2\n"))
+    put_file(mesh, "k=four/a.csv", b"n\n3\n")
+    mesh.create("SOURCE", "@/t", f"(n BIGINT, k INT NOT NULL, city VARCHAR) {FILES}")
+    mesh.holds("@/t", [1, 2])
+    mesh.run("mv", "@/inbox/k=1/City=New%20York/a.csv.tmp", "@/inbox/k=1/City=New%20York/a.csv")
+    mesh.shows("FROM '@/t' ORDER BY n", [(0, 1, "New York"), (1, 2, "own"), (2, 3, None)])
+    assert "k=four" in mesh.state("@/t")["set_aside_reason"]
+
+
+def test_a_half_written_file_waits_and_one_that_grows_is_read_on(mesh: Streams) -> None:
+    whole = {"a.csv": b"n\n1\n234\n", "b.jsonl": b'{"n": 2}\n{"n": 3}\n', "c.csv.gz": gzip.compress(b"n\n4\n")}
+    for name, data in whole.items():
+        put_file(mesh, name, data[:-3])
+    mesh.create("SOURCE", "@/t", f"(n BIGINT) {FILES}")
+    eventually(lambda: mesh.state("@/t")["behind_rows"], 3)
+    for name, data in whole.items():
+        put_file(mesh, name, data)
+    mesh.holds("@/t", [1, 2, 3, 4, 234])
+    put_file(mesh, "a.csv", whole["a.csv"] + b"5\nsix\n")
+    put_file(mesh, "b.jsonl", whole["b.jsonl"] + b'{"n": 6}')
+    mesh.holds("@/t", [1, 2, 3, 4, 5, 6, 234])
+    assert mesh.rows("SELECT origin FROM '@/t.errors' WHERE record = 'six'") == [(mesh.named("@/inbox/a.csv, line 5"),)]
+
+
+@pytest.mark.slow
+def test_a_file_that_was_left_unfinished_is_read_on_later(mesh: Streams) -> None:
+    whole = {"a.csv": b"n\n0\n1\n", "b.jsonl": b'{"n": 2}\n{"n": 3}\n', "c.csv.gz": gzip.compress(b"n\n4\n")}
+    for name, data in whole.items():
+        put_file(mesh, name, data[:-3])
+    mesh.create("SOURCE", "@/t", f"(n BIGINT) {FILES}")
+    mesh.holds("@/t", [0, 2])
+    for name, data in whole.items():
+        put_file(mesh, name, data)
+    mesh.holds("@/t", range(5))
+    assert mesh.state("@/t")["set_aside"] == 2
+
+
+def test_the_files_of_a_table_are_refused(mesh: Streams) -> None:
+    mesh.run("sql", "CREATE TABLE '@/inbox/t' AS SELECT 1 AS n")
+    for path in ["inbox/t/", "inbox/t/k=1/"]:
+        assert "Delta table" in mesh.error(f"CREATE SOURCE '@/t' (n BIGINT) {FILES.replace('inbox/', path)}")
+    mesh.create("SOURCE", "@/t", f"(n BIGINT) {FILES}")
+    mesh.fails_with("@/t", "Delta table")
