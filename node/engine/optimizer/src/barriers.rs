@@ -18,10 +18,13 @@ pub const BARRIER_COLUMN: &str = "__presence";
 /// Splits a stack of filters that has a barrier. Returns the terms that stay above it, and the plan with the others.
 pub(crate) fn split_at_barrier(top: &Filter) -> Option<(Expr, LogicalPlan)> {
     let (mut filter, mut terms) = (top, Vec::<&Expr>::new());
-    while !filter.predicate.column_refs().iter().any(|column| column.name == BARRIER_COLUMN) {
-        let LogicalPlan::Filter(below) = filter.input.as_ref() else { return None };
+    while let LogicalPlan::Filter(below) = filter.input.as_ref() {
         terms = [split_conjunction(&filter.predicate), terms].concat();
         filter = below;
+    }
+    // Only the lowest counts: a query reads the column too, as the `count(*)` of a group.
+    if !filter.predicate.column_refs().iter().any(|column| column.name == BARRIER_COLUMN) {
+        return None;
     }
     let (moved, kept): (Vec<Expr>, Vec<Expr>) = terms.into_iter().cloned().partition(only_compares);
     let (kept, barrier) = (conjunction(kept)?, LogicalPlan::Filter(filter.clone()));
