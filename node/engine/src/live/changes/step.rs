@@ -11,6 +11,7 @@ use shoal_types::{Block, Error, LiveDefinition, Result, ViewMode, wire};
 
 use super::key_columns;
 use crate::catalog::Catalog;
+use crate::front_end::ParsedQuery;
 use crate::live::growth::{TableGrowth, logged_with, with_logged};
 use crate::live::key_index::{ChangedKeys, KeyRows};
 use crate::live::snapshot::{LiveSnapshot, WantedRows, expired, run_files};
@@ -65,8 +66,10 @@ pub(crate) async fn step_with_changes(
 fn other_inputs(stepper: &Stepper<'_>, snapshot: &LiveSnapshot) -> Result<String> {
     let (facts, query) = (&stepper.facts, snapshot.query.iter());
     let follows_logs = snapshot.definition.mode != Some(ViewMode::Recomputed) || !facts.touched_by.is_empty();
-    let tables =
-        query.clone().flat_map(|query| &query.tables).filter(|it| facts.tables.is_empty() || it.delta.is_none());
+    let parsed = facts.query(&snapshot.definition)?;
+    let followed = parsed.tables().iter().filter(|it| facts.tables.iter().any(|folder| it.is_latest_of(folder)));
+    let followed: Vec<_> = followed.map(|request| &request.reference.path).collect();
+    let tables = query.clone().flat_map(|query| &query.tables).filter(|it| !followed.contains(&&it.reference.path));
     let live = query.flat_map(|query| &query.live).filter(|_| !follows_logs);
     let bytes = wire::encode(&(tables.collect::<Vec<_>>(), live.collect::<Vec<_>>()))?;
     Ok(blake3::hash(&bytes).to_hex()[..32].to_owned())
