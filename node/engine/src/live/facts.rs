@@ -102,8 +102,12 @@ impl LiveFacts {
 
     pub(crate) fn write_into(&self, definition: &mut LiveDefinition) -> Result<()> {
         let json = serde_json::to_vec(self).map_err(|error| Error::bug(format!("writing a definition: {error}")))?;
+        let mut usual = RecordRules::default();
+        if !definition.columns.iter().any(|(_, of)| of.contains("BLOB")) {
+            usual.binary = self.records.binary;
+        }
         let is_new = definition.kind == LiveKind::Source && definition.has_primary_key()
-            || self.records != RecordRules::default()
+            || self.records != usual
             || self.stateful.is_some()
             || self.settings.is_some();
         definition.engine = if is_new { [NEEDS_UPDATE, &json[..]].concat().into() } else { json.into() };

@@ -21,8 +21,9 @@ pub(super) fn take_rules(options: &mut Options, has_key: bool) -> Result<RecordR
         _ => MessageContent::Text,
     };
     let usual = match rules.content {
-        MessageContent::Text => ByteSpelling::Hex,
-        MessageContent::Avro => ByteSpelling::Text,
+        // As sinks write it. Rows that are pushed into a log keep the meaning that they had in 0.3.0.
+        MessageContent::Text if is_broker || has_key => ByteSpelling::Hex,
+        MessageContent::Text | MessageContent::Avro => ByteSpelling::Text,
         MessageContent::Debezium => ByteSpelling::Base64,
     };
     let spellings = [("hex", ByteSpelling::Hex), ("base64", ByteSpelling::Base64), ("text", ByteSpelling::Text)];
