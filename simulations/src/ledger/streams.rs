@@ -174,7 +174,9 @@ fn judge_advance(name: &str, before: &Live, now: &Live) -> Verdict {
         return Err((POSITIONS_ADVANCE, format!("'{name}' was at {was:?}, and now is at {is:?}")));
     }
     let (was, is) = (&before.position.offsets, &now.position.offsets);
-    if now.id != before.id || was.iter().any(|(partition, offset)| is.get(partition) < Some(offset)) {
+    // Notes, such as the hash of a loss that was told, have no order.
+    let mut offsets = was.iter().filter(|(key, _)| !key.starts_with(shoal_ports::Fetch::NOTE));
+    if now.id != before.id || offsets.any(|(partition, offset)| is.get(partition) < Some(offset)) {
         return Err((POSITIONS_ADVANCE, format!("'{name}' was at the offsets {was:?}, and now is at {is:?}")));
     }
     Ok(())
