@@ -38,6 +38,7 @@ def test_overwritten_rows_go_and_a_later_view_has_the_rest(mesh: Streams) -> Non
     eventually(lambda: mesh.state("@/later")["behind_rows"], 0)
     mesh.append("@/c", [{"id": 20, "n": 0}])
     assert mesh.rows("FROM '@/early'") == mesh.rows("FROM '@/later'") == [(388, 387 * 11)]
+    assert mesh.rows("SELECT id FROM changes('@/c', 2) WHERE _deleted ORDER BY id") == [(n,) for n in range(2, 12)]
 
 
 def test_two_rows_with_one_key_stop_the_sink_until_one_goes(mesh: Streams) -> None:

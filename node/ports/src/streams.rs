@@ -101,11 +101,13 @@ pub struct Cleaning {
     pub live: Arc<Live>,
     /// How many they are.
     pub segments: usize,
+    /// Deletes after this append stay, unless they are overwritten. By default all go.
+    pub keeps_deletes_after: u64,
 }
 
 impl Cleaning {
     pub fn new(name: ObjectName, live: Arc<Live>, segments: usize) -> Self {
-        Self { name, live, segments }
+        Self { name, live, segments, keeps_deletes_after: u64::MAX }
     }
 }
 

@@ -5,6 +5,16 @@ use shoal_types::{Block, Live, Segment};
 /// Fewer new changes are not worth a cleaning.
 const DIRTY_ROWS_MIN: u64 = 1_000;
 
+/// Deletes stay so long for readers that the log does not know, such as a tail.
+const DELETES_STAY_US: i64 = 3_600_000_000;
+
+/// The append up to which a cleaning of the first `count` segments drops deletes.
+pub fn expired_deletes(live: &Live, count: usize) -> u64 {
+    let ends = live.log.segments.iter().take(count).map(|segment| segment.end);
+    let expired = ends.take_while(|end| live.log.end.at_us.saturating_sub(end.at_us) >= DELETES_STAY_US);
+    expired.last().map_or(0, |end| end.append)
+}
+
 /// The segments to clean, if the slowest reader has read up to `least_read`.
 ///
 /// That is due when they have doubled since the last time, so a change is rewritten twice on average.
@@ -29,6 +39,7 @@ pub fn commit_cleaning(live: &mut Live, before: &Live, blocks: &[Option<Block>])
         .filter_map(|(segment, block)| Some(Segment { is_joined: true, block: block.clone()?, ..*segment }));
     live.log.segments.splice(..unchanged, kept);
     live.log.start.at_us = live.log.start.at_us.max(last.end.at_us);
+    live.log.start.append = live.log.start.append.max(expired_deletes(before, unchanged));
     true
 }
 
@@ -60,6 +71,20 @@ mod tests {
         assert_eq!([1, 3, 5].map(|read| next_cleaning(&live, read).map(<[_]>::len)), [None, Some(3), Some(4)]);
         assert!(commit_cleaning(&mut live, &source(), &[None, None, Some(block(600)), Some(block(600))]));
         assert_eq!(next_cleaning(&live, 5), None);
+    }
+
+    #[test]
+    fn deletes_go_after_an_hour_and_who_needs_them_is_refused() {
+        let mut live = source();
+        assert_eq!(expired_deletes(&live, 4), 0);
+        extend("live/c", &mut live.log, Some(block(1)), None, DELETES_STAY_US + 3).unwrap();
+        let before = live.clone();
+        assert!(commit_cleaning(&mut live, &before, &[None, None, None, Some(block(9))]));
+        let is_served = |after| live.log.require_deletes_after("live/c", after).is_ok();
+        assert_eq!([0, 1, 2, 3, 4].map(is_served), [true, false, false, true, true]);
+        let input = LiveRef { name: ObjectName::new("live/c").unwrap(), id: live.id };
+        assert!(crate::check_input("live/new", &input, live.trimmed(), Some(&live)).is_ok());
+        assert_eq!(live.trimmed().append, 0);
     }
 
     #[test]

@@ -36,7 +36,7 @@ mod tiers;
 mod tests;
 
 pub use append::{Append, SEGMENTS_MAX, commit_append, commit_tick};
-pub use cleaning::{commit_cleaning, next_cleaning};
+pub use cleaning::{commit_cleaning, expired_deletes, next_cleaning};
 pub use compaction::{commit_join, commit_merge, is_crowded, next_join, next_merge};
 pub use failover::{KeeperFailover, PATIENCE};
 pub use feed_state::FeedState;

@@ -45,7 +45,7 @@ pub fn status(name: &ObjectName, live: &Live, inputs: &[Option<&Live>], now_us: 
         statement: definition.statement.clone(),
         columns: definition.columns.clone(),
         connector: definition.connector().map(str::to_owned),
-        dropped_appends: live.log.start.append,
+        dropped_appends: live.trimmed().append,
         appends: live.log.end.append,
         rows,
         bytes: live.contents().map(|content| content.bytes).sum(),

@@ -36,7 +36,7 @@ pub struct StepResult {
 pub fn check_input(reader: &str, input: &LiveRef, read: Mark, found: Option<&Live>) -> Result<()> {
     let what = match found.filter(|found| found.id == input.id) {
         None => format!("'{reader}' reads '{}', which was dropped", input.name),
-        Some(found) if found.log.start.append > read.append => format!(
+        Some(found) if found.trimmed().append > read.append => format!(
             "'{reader}' has read '{}' up to append {}, and retention has dropped the appends up to {}",
             input.name, read.append, found.log.start.append
         ),
@@ -103,6 +103,7 @@ pub fn commit_step(name: &str, view: &mut Live, before: &Live, step: &StepResult
         }
     } else if !view.logs_changes() {
         view.log.segments.clear();
+        view.log.start.append = view.log.end.append;
     }
     for (input, last_rows_append) in &step.raised {
         note_floor(view, *input, step.read[*input], *last_rows_append);

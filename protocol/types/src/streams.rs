@@ -92,6 +92,11 @@ impl Live {
         }
     }
 
+    /// Up to where retention has dropped its log, and so where a new reader starts.
+    pub fn trimmed(&self) -> Mark {
+        if self.definition.has_primary_key() { Mark::default() } else { self.log.start }
+    }
+
     /// Whether it is a view whose rows change, and whose log has those changes. It does that only for sinks.
     pub fn logs_changes(&self) -> bool {
         self.definition.kind == LiveKind::View && self.definition.has_primary_key() && !self.readers.is_empty()

@@ -92,7 +92,7 @@ impl RowsPlanner<'_> {
             WantedRows::Late => kept.late_rows(),
             WantedRows::CountLate => project(kept.late_rows()?, vec![lit(true).alias("is_late")]),
             WantedRows::Differences => self.differences(kept.answer(&runs, false, *ends)?),
-            WantedRows::LastChanges { .. } | WantedRows::Signed { .. } | WantedRows::Cleaned => {
+            WantedRows::LastChanges { .. } | WantedRows::Signed { .. } | WantedRows::Cleaned { .. } => {
                 internal_err!("a query is no log of changes")
             }
         }
@@ -152,15 +152,15 @@ impl RowsPlanner<'_> {
                 more.push(WEIGHT);
                 (log.signed_rows(since)?, &logged[1..])
             }
-            WantedRows::Cleaned => {
+            WantedRows::Cleaned { deletes_after } => {
                 more = HIDDEN_COLUMNS.to_vec();
-                (log.present_rows()?, &logged[..])
+                (log.cleaned(deletes_after)?, &logged[..])
             }
             _ => (log.present_rows()?, &logged[1..]),
         };
         let type_of = |name: &str| match name {
             AT_COLUMN | WATERMARK_COLUMN => TIME,
-            _ if self.snapshot.work == WantedRows::Cleaned => DataType::UInt64,
+            _ if matches!(self.snapshot.work, WantedRows::Cleaned { .. }) => DataType::UInt64,
             _ => DataType::Int64,
         };
         let more = more.into_iter().map(|name| Arc::new(Field::new(name, type_of(name), true)));

@@ -63,8 +63,10 @@ pub(crate) enum WantedRows {
     Signed {
         since: u64,
     },
-    /// Its present rows, as a joined segment has them.
-    Cleaned,
+    /// Its present rows and its deletes after an append, as a joined segment has them.
+    Cleaned {
+        deletes_after: u64,
+    },
     /// The changes that a view's log lacks.
     Differences,
 }
@@ -320,7 +322,7 @@ impl Catalog<'_> {
                     _ => store.find(input.name.as_str()).await?.filter(|live| live.id == input.id),
                 };
                 let live = live.ok_or_else(|| broken(format!("its input '{}' was dropped", input.name)))?;
-                trimmed = trimmed.or((live.log.start.append > from.append).then(|| input.name.to_string()));
+                trimmed = trimmed.or((live.trimmed().append > from.append).then(|| input.name.to_string()));
                 inputs.push(StepInput { from: *from, to: live.log.end, live });
             }
             // A view that has not moved meanwhile has only ever read the cleaned log.

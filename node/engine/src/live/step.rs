@@ -178,7 +178,7 @@ impl<'a> Stepper<'a> {
         snapshot: &LiveSnapshot,
         work: WantedRows,
     ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
-        let text = if work == WantedRows::Cleaned { QUERY_IN_ORDER } else { QUERY };
+        let text = if matches!(work, WantedRows::Cleaned { .. }) { QUERY_IN_ORDER } else { QUERY };
         let (source, derivation) = (QuerySource::sql(text), QueryDerivation::default());
         let (parsed, _) = SqlQuery::derive(&source, &derivation)?;
         let live = vec![LiveSnapshot { work, ..snapshot.clone() }];

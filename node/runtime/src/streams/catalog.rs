@@ -151,7 +151,7 @@ impl Streams {
                 }
                 Ok(true)
             });
-            starts.push(entered.await?.ok_or_else(|| super::missing(&input.name))?.log.start);
+            starts.push(entered.await?.ok_or_else(|| super::missing(&input.name))?.trimmed());
         }
         Ok(starts)
     }

@@ -31,7 +31,8 @@ impl Streams {
             return Ok(None);
         };
         let workspace = StepContext::new(self, name, live, &[]);
-        let cleaning = Cleaning::new(name.clone(), live.clone(), segments.len());
+        let mut cleaning = Cleaning::new(name.clone(), live.clone(), segments.len());
+        cleaning.keeps_deletes_after = shoal_stream::expired_deletes(live, segments.len());
         let blocks = self.engine()?.clean(cleaning, workspace.clone()).await?;
         let stored = workspace.take_stored();
         self.update(name, live.id, &stored, |found| Ok(shoal_stream::commit_cleaning(found, live, &blocks))).await

@@ -65,8 +65,9 @@ impl Streams {
         follows: bool,
     ) -> Result<BoxStream<'static, Result<LogRows>>> {
         require_log(&name, &live)?;
-        let after = after.unwrap_or(live.log.start.append);
+        let after = after.unwrap_or(live.trimmed().append);
         require_kept(&name, &live, after)?;
+        live.log.require_deletes_after(name.as_str(), after)?;
         let last = if follows { u64::MAX } else { live.log.end.append };
         let tail = Tail {
             streams: self.clone(),
@@ -75,6 +76,7 @@ impl Streams {
             definition: live.definition.clone(),
             after,
             last,
+            start: live.log.start.append,
             read: Some(live),
         };
         Ok(stream::try_unfold(tail, Tail::next).boxed())
@@ -89,6 +91,8 @@ struct Tail {
     definition: LiveDefinition,
     after: u64,
     last: u64,
+    /// The start of the log at first. Of deletes that had gone by then, it has not given the rows either.
+    start: u64,
     /// A value that has just been read.
     read: Option<Arc<Live>>,
 }
@@ -105,6 +109,9 @@ impl Tail {
             let dropped = || Error::not_found(format!("'{}' was dropped or moved", self.name), "");
             let live = live.ok_or_else(dropped)?;
             require_kept(&self.name, &live, self.after)?;
+            if live.log.start.append > self.start {
+                live.log.require_deletes_after(self.name.as_str(), self.after)?;
+            }
             let Some(next) = self.streams.rows_after(&live, self.after).await? else {
                 // While rows flow, the inputs are not read.
                 if waited_at.replace(live.version) == Some(live.version) {
@@ -141,7 +148,7 @@ pub(super) fn require_log(name: &ObjectName, live: &Live) -> Result<()> {
 }
 
 fn require_kept(name: &ObjectName, live: &Live, after: u64) -> Result<()> {
-    let (start, end) = (live.log.start.append, live.log.end.append);
+    let (start, end) = (live.trimmed().append, live.log.end.append);
     match after {
         _ if after < start => Err(Error::invalid(
             format!("retention has dropped the appends of '{name}' up to {start}, and those after {after} are wanted"),

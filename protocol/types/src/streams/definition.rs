@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Error, ObjectName};
 
-/// What a live name is. It never changes.
+/// What a live name is. Only renames and added columns change it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LiveDefinition {
     pub kind: LiveKind,

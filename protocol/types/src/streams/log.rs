@@ -2,13 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::Manifest;
+use crate::{Error, Manifest, Result};
 
 /// Appends, numbered from 1. One without rows only moves time on, and has no segment.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Log {
-    /// Retention has dropped the appends up to here. A log of changes drops none: there this has only the
-    /// time of the last append that was cleaned.
+    /// Retention has dropped the appends up to here. A log of changes drops none: there this has the time of
+    /// the last append that was cleaned, and the number of the last one whose deletes are gone.
     pub start: Mark,
     pub end: Mark,
     /// Oldest first.
@@ -56,6 +56,21 @@ impl Log {
     /// Whether a log of changes may have lost a row that was the last of its key at this mark.
     pub fn is_cleaned_past(&self, mark: Mark) -> bool {
         mark.append > 0 && mark.at_us <= self.start.at_us
+    }
+
+    /// Checks that a log of changes can bring a reader up to date who has read it up to append `after`.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if later deletes are gone.
+    pub fn require_deletes_after(&self, name: &str, after: u64) -> Result<()> {
+        let gone = self.start.append;
+        if after == 0 || after >= gone {
+            return Ok(());
+        }
+        Err(Error::invalid(
+            format!("'{name}' no longer has the deletes up to append {gone}, and the changes after {after} are wanted"),
+            "forget what you have read, and read after 0, which gives all present rows; a sink misses no delete",
+        ))
     }
 
     /// The rows that it holds.

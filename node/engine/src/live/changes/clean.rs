@@ -16,7 +16,8 @@ pub(crate) async fn clean(worker: &WorkerContext, cleaning: &Cleaning, io: &dyn 
     let stepper = Stepper::new(worker, io, cleaning.name.as_str(), &cleaning.live)?;
     let mut log = stepper.own_log();
     log.segments.truncate(cleaning.segments);
-    let mut batches = Box::pin(stepper.run(&log, WantedRows::Cleaned)).await?;
+    let mut batches =
+        Box::pin(stepper.run(&log, WantedRows::Cleaned { deletes_after: cleaning.keeps_deletes_after })).await?;
     let (mut blocks, mut next) = (Vec::new(), batches.try_next().await?);
     // The rows come in the order of their appends, and each stays in its segment.
     for segment in cleaning.live.log.segments.iter().take(cleaning.segments) {

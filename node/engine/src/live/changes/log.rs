@@ -45,6 +45,12 @@ impl ChangeLog<'_> {
         filter(self.with_neighbours(&Fields::empty())?, ident(NEXT).is_null().and(ident(DELETED).is_not_true()))
     }
 
+    /// The present rows, and the deletes after an append that are the last of their keys.
+    pub(crate) fn cleaned(self, deletes_after: u64) -> DfResult<LogicalPlan> {
+        let is_recent = ident(APPEND_COLUMN).gt(lit(i64::try_from(deletes_after).unwrap_or(i64::MAX)));
+        filter(self.last_changes()?, ident(DELETED).is_not_true().or(is_recent))
+    }
+
     /// The rows that have gone since an append, with a [`WEIGHT`] of -1, and those that have come, with 1.
     pub(crate) fn signed_rows(self, since: u64) -> DfResult<LogicalPlan> {
         let is_new = |column: &str| ident(column).gt(lit(since.cast_signed()));

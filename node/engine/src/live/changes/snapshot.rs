@@ -17,9 +17,11 @@ impl LiveSnapshot {
             live.logs_changes() || live.definition.kind == LiveKind::Source && live.definition.has_primary_key()
         };
         let (Some(live), Some((after, up_to))) = (live.filter(has_log), request.changes) else {
-            let what = format!("{} keeps no log of changes", request.reference.patterns.concat());
-            return Err(Error::invalid(what, "a source with a PRIMARY KEY does, and a view whose changes feed a sink"));
+            let why = if live.is_some() { "keeps no log of changes" } else { "is no source or view that you may read" };
+            let what = format!("{} {why}", request.reference.patterns.concat());
+            return Err(Error::invalid(what, "name a source with a PRIMARY KEY, or a view whose changes feed a sink"));
         };
+        live.log.require_deletes_after(name, after)?;
         let log = Self::of_log(request, name, live, HiddenColumns { after, up_to, ..request.hidden });
         Ok(Self { work: WantedRows::LastChanges { until: up_to }, ..log })
     }

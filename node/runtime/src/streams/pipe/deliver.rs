@@ -108,7 +108,8 @@ impl Pipe {
         loop {
             let input = self.wait_for_appends().await?;
             let (began, from) = (self.now(), self.input()?.1);
-            let to = shoal_stream::read_until(&input.log, from.append, COMMIT_BYTES_MAX);
+            // A query reads the part of a log that has lost its deletes only as a whole.
+            let to = shoal_stream::read_until(&input.log, from.append.max(input.log.start.append), COMMIT_BYTES_MAX);
             let has_rows = to.rows > from.rows;
             if has_rows {
                 self.write_table(folder, to.append).await?;
