@@ -85,3 +85,14 @@ def test_a_view_goes_on_when_its_bad_row_is_corrected_many_steps_later(mesh: Str
     mesh.append("@/c", [{"id": 0, "v": "1"}])
     eventually(lambda: mesh.state("@/total")["behind_rows"], 0)
     assert mesh.rows("FROM '@/total'") == [(1_000,)]
+
+
+def test_a_new_sink_takes_a_table_with_rows_only_if_told(mesh: Streams) -> None:
+    mesh.create("SOURCE", "@/c", "(id BIGINT PRIMARY KEY)")
+    mesh.run("sql", "INSERT INTO '@/c' VALUES (2); CREATE TABLE '@/c_table' AS SELECT 1::BIGINT AS id")
+    sink = "FROM '@/c' WITH (connector = 'delta', table = '@/c_table'"
+    assert "empty it with DELETE FROM" in mesh.error(f"CREATE SINK '@/out' {sink})")
+    mesh.create("SINK", "@/out", f"{sink}, keep_rows = 'true')")
+    mesh.shows("FROM '@/c_table' ORDER BY id", [(1,), (2,)])
+    mesh.run("sql", "DROP {} '{}'; DELETE FROM '@/c_table'".format(*mesh.created.pop()))
+    mesh.shows(feed_table(mesh, "c"), [(2,)])

@@ -2,14 +2,13 @@
 
 mod add_columns;
 mod records;
+mod sink;
 mod source;
 
 use std::collections::BTreeMap;
 
-use shoal_sql::{CreateLive, IfExists, LiveBody, QueryPart, TableName, ViewBody, duration_us};
-use shoal_types::{
-    Error, ErrorClass, Format, JobPlan, LiveDefinition, LiveKind, LiveRef, ObjectName, Result, is_remote_url,
-};
+use shoal_sql::{CreateLive, IfExists, LiveBody, QueryPart, ViewBody, duration_us};
+use shoal_types::{Error, ErrorClass, Format, JobPlan, LiveDefinition, LiveKind, Result, is_remote_url};
 
 pub(super) use self::add_columns::add_columns;
 use self::source::errors_source;
@@ -54,7 +53,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateLive) ->
                 .await?;
         }
         LiveBody::View { emits_on_close, .. } => view(request, *emits_on_close, options, &mut definition).await?,
-        LiveBody::Sink { input } => sink(request, input, options, &mut definition).await?,
+        LiveBody::Sink { input } => sink::define(request, input, options, &mut definition).await?,
     }
     if replaces {
         store.remove(&name.folder, kind, false).await?;
@@ -111,46 +110,6 @@ async fn view(
         return Err(Error::invalid("a materialized view cannot read information_schema", "use CREATE VIEW"));
     }
     Box::pin(define_view(request.catalog, &query, emits_on_close, primary_key.as_deref(), view)).await
-}
-
-async fn sink(
-    request: &StatementRequest<'_>,
-    input: &TableName,
-    options: Options,
-    sink: &mut LiveDefinition,
-) -> Result<()> {
-    let entry = request.catalog.require(input).await?;
-    let live = match &entry {
-        CatalogEntry::Live(live) if live.definition.is_append_only() => live,
-        CatalogEntry::Live(live) if live.definition.kind != LiveKind::Sink && live.definition.has_primary_key() => live,
-        CatalogEntry::Live(live) if live.definition.kind == LiveKind::View => {
-            return Err(Error::invalid(
-                format!("a sink cannot read the materialized view {input}: its rows change, and have no known key"),
-                "name the columns that tell its rows apart: CREATE OR REPLACE MATERIALIZED VIEW … WITH (primary_key = 'a, b') AS …",
-            ));
-        }
-        _ => {
-            let what = format!("a sink cannot read the {} {input}: its rows are not only appended", entry.kind());
-            return Err(Error::invalid(what, "name a source or a materialized view"));
-        }
-    };
-    if !options.contains_key("connector") {
-        return Err(Error::invalid(
-            "a sink needs a connector",
-            "for example: WITH (connector = 'http', url = 'https://…')",
-        ));
-    }
-    sink.inputs = vec![LiveRef { name: ObjectName::new(input.folder.as_str())?, id: live.id }];
-    (sink.schema, sink.columns) = (live.definition.schema.clone(), live.definition.columns.clone());
-    sink.options = options;
-    if sink.has_primary_key() {
-        let hint = "it has the key of what it reads: create the view WITH (primary_key = '…')";
-        return Err(Error::invalid("a sink has no option primary_key", hint));
-    }
-    if let Some(key) = live.definition.primary_key() {
-        sink.set_primary_key(&key);
-    }
-    Ok(())
 }
 
 fn retention(options: &mut Options) -> Result<Option<u64>> {
