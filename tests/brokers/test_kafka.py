@@ -52,6 +52,52 @@ def test_a_leader_that_moves_is_followed(mesh: Streams, cluster: MockCluster) ->
     assert mesh.rows("FROM '@/t.errors'") == []
 
 
+@pytest.mark.parametrize("fault", ["none", "down"])
+def test_a_lost_leader_stops_no_other(fault: str, mesh: Streams, cluster: MockCluster) -> None:
+    """Its partition holds the watermark meanwhile."""
+
+    def produce(partition: int, n: int) -> None:
+        cluster.produce("t", partition, [json.dumps({"n": n, "at": f"2026-01-01T10:0{n}:00"}).encode()])
+
+    cluster.create("t", 2)
+    produce(1, 0)
+    source = f"(n BIGINT, at TIMESTAMP, WATERMARK FOR at AS at) WITH ({cluster.options('t')}, idle = '1 second')"
+    if fault == "none":
+        cluster.control("partition_set_leader", "t", 1, -1)
+    mesh.create("SOURCE", "@/t", source)
+    read = [0] * (fault == "down")
+    mesh.holds("@/t", read)
+    if fault == "down":
+        cluster.control("broker_set_down", 2)
+    windows = "FROM TUMBLE('@/t', at, INTERVAL '5 minutes') GROUP BY window_end EMIT ON WINDOW CLOSE"
+    mesh.create("MATERIALIZED VIEW", "@/v", f"AS SELECT window_end, count(*) AS events {windows}")
+    mesh.fails_with("@/t", "partition 1 waits while others are read")
+    produce(0, 8)
+    mesh.holds("@/t", [*read, 8])
+    assert mesh.rows("FROM '@/v'") == []
+    cluster.control("partition_set_leader", "t", 1, 3)
+    produce(1, 9)
+    mesh.holds("@/t", [0, 8, 9])
+    mesh.shows("SELECT events FROM '@/v'", [(1,)])
+    mesh.recovers("@/t")
+    assert mesh.rows("FROM '@/t.errors'") == []
+
+
+def test_only_keys_wait_for_a_partition_without_a_leader(mesh: Streams, cluster: MockCluster) -> None:
+    mesh.create("SOURCE", "@/t", "(n BIGINT)")
+    for start in 0, 10:
+        mesh.append("@/t", [{"n": n} for n in range(start, start + 10)])
+    for topic, key in ("plain", ""), ("keyed", ", key = 'n'"):
+        cluster.create(topic, 2)
+        cluster.control("partition_set_leader", topic, 1, -1)
+        mesh.create("SINK", f"@/{topic}-out", f"FROM '@/t' WITH ({cluster.options(topic)}{key})")
+        mesh.create("SOURCE", f"@/{topic}", f"(n BIGINT) WITH ({cluster.options(topic)})")
+    mesh.holds("@/plain", range(20))
+    mesh.fails_with("@/keyed-out", "no leader for partition 1")
+    cluster.control("partition_set_leader", "keyed", 1, 2)
+    mesh.holds("@/keyed", range(20))
+
+
 def test_aborted_records_and_tombstones_are_no_rows(mesh: Streams, kafka: Kafka) -> None:
     kafka.create("t")
     producer = Producer(kafka.client | {"transactional.id": "tests"})

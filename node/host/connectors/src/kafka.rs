@@ -5,10 +5,12 @@
 //! | `connection`, `sasl` | requests to one broker, and the login |
 //! | `cluster` | which broker leads which partition |
 //! | `reader`, `cursor`, `fetch` | fetch, from a place that is checked against topic ids and leader epochs |
+//! | `stall` | why a partition is not read, and when to try it again |
 //! | `batches`, `compression` | keep the records of committed transactions |
 //! | `writer`, `outbox`, `producer` | produce, idempotently |
 //!
-//! A leader that has moved is an error like any other, and the next attempt asks for the leaders anew.
+//! A reader tries a failed partition again by itself, while others work. Any other failure is an error, and
+//! the next attempt asks for the leaders anew.
 
 mod batches;
 mod cluster;
@@ -20,6 +22,7 @@ mod outbox;
 mod producer;
 mod reader;
 mod sasl;
+mod stall;
 #[cfg(test)]
 mod tests;
 mod writer;

@@ -12,6 +12,7 @@ use shoal_remote::Dialer;
 use shoal_types::{Error, Result};
 
 use super::connection::Connection;
+use super::stall::RETRY_PAUSE;
 use crate::brokers::{Broker, Brokers};
 
 /// How soon a new partition is noticed.
@@ -41,7 +42,8 @@ pub(super) struct Topic {
 }
 
 pub(super) struct Leader {
-    pub(super) url: String,
+    /// An error while the partition has no leader.
+    pub(super) url: Result<String>,
     /// Rises with each election. -1 before Kafka 2.1.
     pub(super) epoch: i32,
 }
@@ -70,6 +72,16 @@ impl Cluster {
     /// Asks for the leaders again, if that is due.
     pub(super) async fn refresh(&mut self) -> Result<()> {
         if self.asked_at.elapsed() < METADATA_AGE_MAX { Ok(()) } else { self.ask_for_leaders().await }
+    }
+
+    /// Like [`Cluster::refresh`], while a partition fails: its leader or the credential may have changed.
+    pub(super) async fn refresh_sooner(&mut self) -> Result<()> {
+        if self.asked_at.elapsed() < RETRY_PAUSE {
+            return Ok(());
+        }
+        let broker = &mut self.bootstrap.broker;
+        broker.login = broker.dialer.login(&broker.url).await?;
+        self.ask_for_leaders().await
     }
 
     /// The connection to a broker. Give it back with [`Cluster::keep`].
@@ -117,9 +129,11 @@ impl Cluster {
 
     fn renew(&self, known: &Topic, answer: &MetadataResponse) -> Result<Arc<Topic>> {
         let (bootstrap, about) = (&self.bootstrap, format!("the topic '{}'", known.name.0));
-        let lacks = |what: &str| bootstrap.broker.error(format_args!("knows no {what} of {about}"), "");
+        let lacks = |what: &str, hint: &str| bootstrap.broker.error(format_args!("knows no {what} of {about}"), hint);
         let topic = answer.topics.iter().find(|it| it.name.as_ref() == Some(&known.name));
-        let topic = topic.ok_or_else(|| lacks("partitions"))?;
+        let topic = topic
+            .filter(|it| it.error_code != 0 || !it.partitions.is_empty())
+            .ok_or_else(|| lacks("partitions", ""))?;
         bootstrap.check(topic.error_code, &about)?;
         if known.id != 0 && known.id != topic.topic_id.as_u128() {
             return Err(bootstrap.broker.error(format_args!("has created {about} anew"), ""));
@@ -129,11 +143,14 @@ impl Cluster {
             let found = by_number.get(&(number as i32)).and_then(|partition| {
                 Some((answer.brokers.iter().find(|it| it.node_id == partition.leader_id)?, partition.leader_epoch))
             });
-            let (broker, epoch) = found.ok_or_else(|| lacks(&format!("leader for partition {number}")))?;
-            Ok(Leader { url: self.url_of(&broker.host, broker.port)?, epoch })
+            let Some((broker, epoch)) = found else {
+                let error = lacks(&format!("leader for partition {number}"), "start a broker that has a replica of it");
+                return Ok(Leader { url: Err(error), epoch: -1 });
+            };
+            Ok(Leader { url: Ok(self.url_of(&broker.host, broker.port)?), epoch })
         };
-        // A broker that lags may know fewer partitions than before, and there are never none.
-        let count = topic.partitions.len().max(known.leaders.len()).max(1);
+        // A broker that lags may know fewer partitions than before.
+        let count = topic.partitions.len().max(known.leaders.len());
         let leaders = (0..count).map(leader).collect::<Result<_>>()?;
         let in_fetch = FetchTopic::default().with_topic(known.name.clone()).with_topic_id(topic.topic_id);
         Ok(Arc::new(Topic { name: known.name.clone(), id: topic.topic_id.as_u128(), in_fetch, leaders }))

@@ -8,7 +8,7 @@ use kafka_protocol::messages::fetch_request::FetchPartition;
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::{ApiKey, FetchRequest, TopicName};
 use shoal_ports::{Envelope, Record};
-use shoal_types::Result;
+use shoal_types::{Error, Result};
 
 use super::batches::{self, AbortedTransaction};
 use super::connection::Connection;
@@ -33,11 +33,15 @@ pub(super) struct PartitionFetch {
     pub(super) records: Vec<Record>,
     pub(super) envelopes: Vec<Envelope>,
     pub(super) lost: Option<String>,
+    pub(super) failure: Option<Error>,
+    /// The first offset of an open transaction, if the cursor has come to one.
+    pub(super) open_transaction: Option<u64>,
 }
 
 impl PartitionFetch {
     pub(super) fn new(place: usize, cursor: Cursor) -> Self {
-        Self { place, cursor, behind: 1, records: Vec::new(), envelopes: Vec::new(), lost: None }
+        let (records, envelopes) = Default::default();
+        Self { place, cursor, behind: 1, records, envelopes, lost: None, failure: None, open_transaction: None }
     }
 
     fn keep_committed(&mut self, data: PartitionData, budget: &mut usize) -> std::io::Result<()> {
@@ -53,6 +57,8 @@ impl PartitionFetch {
         }
         // Records of an open transaction count too: they may yet be committed.
         self.behind = u64::try_from(data.high_watermark).unwrap_or(0).saturating_sub(read.next);
+        self.open_transaction =
+            u64::try_from(data.last_stable_offset).ok().filter(|it| *it <= read.next && self.behind > 0);
         Ok(())
     }
 }
@@ -63,6 +69,8 @@ pub(super) fn is_by_id(connection: &Connection, partitions: &[PartitionFetch]) -
 }
 
 /// Fills the shares. A cursor that goes back brings no records in the same fetch.
+///
+/// After an error each share still has all that its cursor has passed.
 pub(super) async fn fetch_from(connection: &mut Connection, partitions: &mut [PartitionFetch]) -> Result<()> {
     for partition in partitions.iter_mut() {
         partition.lost = partition.cursor.follow_truncation(connection).await?;
@@ -95,9 +103,10 @@ pub(super) async fn fetch_from(connection: &mut Connection, partitions: &mut [Pa
             }
             Some(data) => {
                 let about = cursor.about();
-                connection.check(data.error_code, &about)?;
-                let kept = partition.keep_committed(data, &mut budget);
-                kept.map_err(|why| connection.broker.error(format_args!("sends {about} wrongly: {why}"), ""))?;
+                let wrong = |why| connection.broker.error(format_args!("sends {about} wrongly: {why}"), "");
+                let checked = connection.check(data.error_code, &about);
+                partition.failure =
+                    checked.and_then(|()| partition.keep_committed(data, &mut budget).map_err(wrong)).err();
             }
         }
     }

@@ -1,4 +1,6 @@
 //! Fetches from the leaders of some topics, with at most one request under way to each.
+//!
+//! A partition that fails stops no other. It counts as behind, and so holds the watermark.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -7,11 +9,13 @@ use futures::future::{BoxFuture, FutureExt};
 use shoal_ports::{Fetch, FetchedRecords, Offsets, PartitionRecords, RecordReader};
 use shoal_types::{Error, Result};
 use tokio::task::JoinSet;
+use tokio::time::timeout;
 
 use super::cluster::{Cluster, Topic};
 use super::connection::Connection;
 use super::cursor::Cursor;
 use super::fetch::{PartitionFetch, fetch_from, is_by_id};
+use super::stall::{RETRY_PAUSE, Stall};
 use crate::options::Start;
 
 /// A partition whose leader is silent for this long may have records, and so does not count as idle.
@@ -28,7 +32,7 @@ pub(super) struct KafkaReader {
     from: Offsets,
     partitions: Vec<Partition>,
     /// A leader that waits for records does not hold up one that has some.
-    fetches: JoinSet<Result<(Connection, Vec<PartitionFetch>)>>,
+    fetches: JoinSet<Answer>,
     /// The leaders that a request is under way to.
     asked: BTreeSet<String>,
     rounds: usize,
@@ -45,6 +49,14 @@ struct Partition {
     asked_at: Option<Instant>,
     /// The last round in which it has moved.
     served_in: usize,
+    stall: Stall,
+}
+
+/// How a request to one leader has ended.
+struct Answer {
+    leader: String,
+    connection: Result<Connection>,
+    partitions: Vec<PartitionFetch>,
 }
 
 impl KafkaReader {
@@ -67,9 +79,7 @@ impl KafkaReader {
                 let cursor = Cursor::new(topic.clone(), number, stored.unwrap_or(0), self.noted(EPOCH, &name));
                 let mut state = PartitionFetch::new(self.partitions.len(), cursor);
                 if stored.is_none() || self.is_created_anew(&topic) {
-                    let mut connection = self.cluster.take(&state.cursor.leader().url).await?;
-                    state.cursor.seek(&mut connection, start).await?;
-                    self.cluster.keep(connection);
+                    self.seek(&mut state.cursor, start).await?;
                     state.lost = stored.map(|next| {
                         format!(
                             "the topic was deleted and created anew: the old one was read up to offset {next}, \
@@ -78,23 +88,44 @@ impl KafkaReader {
                         )
                     });
                 }
-                self.partitions.push(Partition { name, topic: place, state, asked_at: None, served_in: 0 });
+                let stall = Stall::None;
+                self.partitions.push(Partition { name, topic: place, state, asked_at: None, served_in: 0, stall });
             }
         }
         Ok(())
     }
 
+    /// Only a leader knows the offset of a time or of the end. The start is 0, or else its first answer tells.
+    async fn seek(&mut self, cursor: &mut Cursor, start: Start) -> Result<()> {
+        let leader = cursor.leader().url.clone();
+        if leader.is_err() && start == Start::Earliest {
+            (cursor.next, cursor.epoch) = (0, -1);
+            return Ok(());
+        }
+        let mut connection = self.cluster.take(&leader?).await?;
+        cursor.seek(&mut connection, start).await?;
+        self.cluster.keep(connection);
+        Ok(())
+    }
+
     async fn fetch_some(&mut self) -> Result<Fetch> {
+        if self.failures().next().is_some() {
+            self.cluster.refresh_sooner().await?;
+        }
         self.cluster.refresh().await?;
         self.add_partitions(Start::Earliest).await?;
         if self.partitions.iter().all(|it| it.state.lost.is_none()) {
             self.ask_idle_leaders();
             self.take_answers().await?;
         }
+        if let Some(error) = self.failures().next().filter(|_| self.failures().count() == self.partitions.len()) {
+            return Err(error.clone());
+        }
         let mut fetch = Fetch::default();
+        fetch.obstacle = self.partitions.iter().find_map(|it| it.stall.explain(&it.name));
         fetch.notes = self.notes();
-        for Partition { name, state, asked_at, .. } in &mut self.partitions {
-            let is_silent = asked_at.is_some_and(|since| since.elapsed() > SILENCE_MAX);
+        for Partition { name, state, asked_at, stall, .. } in &mut self.partitions {
+            let is_silent = stall.error().is_some() || asked_at.is_some_and(|since| since.elapsed() > SILENCE_MAX);
             fetch.envelopes.extend(std::mem::take(&mut state.envelopes));
             fetch.partitions.push(PartitionRecords {
                 partition: name.clone(),
@@ -107,15 +138,30 @@ impl KafkaReader {
         Ok(fetch)
     }
 
+    fn failures(&self) -> impl Iterator<Item = &Error> {
+        self.partitions.iter().filter_map(|it| it.stall.error())
+    }
+
     fn ask_idle_leaders(&mut self) {
         let mut wanted = BTreeMap::<String, Vec<PartitionFetch>>::new();
         for (place, partition) in self.partitions.iter_mut().enumerate() {
+            if partition.asked_at.is_some() || partition.stall.is_paused() {
+                continue;
+            }
             let mut cursor = partition.state.cursor.clone();
             cursor.topic = self.cluster.topics[partition.topic].clone();
-            let leader = cursor.leader().url.clone();
-            if partition.asked_at.is_none() && !self.asked.contains(&leader) {
-                partition.asked_at = Some(Instant::now());
-                wanted.entry(leader).or_default().push(PartitionFetch::new(place, cursor));
+            match cursor.leader().url.clone() {
+                Err(error) => partition.stall.note_failure(error, Instant::now()),
+                Ok(leader) if self.asked.contains(&leader) => {}
+                Ok(leader) => {
+                    partition.asked_at = Some(Instant::now());
+                    // The lag stays as it is known, unless the answer tells it.
+                    let behind = partition.state.behind.max(1);
+                    wanted
+                        .entry(leader)
+                        .or_default()
+                        .push(PartitionFetch { behind, ..PartitionFetch::new(place, cursor) });
+                }
             }
         }
         self.rounds = self.rounds.wrapping_add(1);
@@ -123,25 +169,34 @@ impl KafkaReader {
             // A broker fills its answer in the order of the request, so those that have waited longest go first.
             partitions.sort_by_key(|it| self.partitions[it.place].served_in);
             let connection = self.cluster.take(&leader);
+            self.asked.insert(leader.clone());
             self.fetches.spawn(async move {
-                let mut connection = connection.await?;
-                fetch_from(&mut connection, &mut partitions).await?;
-                Ok((connection, partitions))
+                let fetched = async {
+                    let mut connection = connection.await?;
+                    fetch_from(&mut connection, &mut partitions).await.map(|()| connection)
+                };
+                Answer { leader, connection: fetched.await, partitions }
             });
-            self.asked.insert(leader);
         }
     }
 
-    /// Waits for one answer, and takes all that have come.
+    /// Waits for one answer or the next retry, and takes all that have come.
     async fn take_answers(&mut self) -> Result<()> {
-        let (mut done, mut may_be_of_new_topic) = (self.fetches.join_next().await, false);
+        let time_max = if self.failures().next().is_some() { RETRY_PAUSE } else { Duration::MAX };
+        let mut done = timeout(time_max, self.fetches.join_next()).await.unwrap_or_default();
+        let mut may_be_of_new_topic = false;
         while let Some(answer) = done {
-            let (connection, partitions) = answer.map_err(|_| Error::bug("a fetch from Kafka panicked"))??;
-            let is_by_name = !is_by_id(&connection, &partitions);
-            self.asked.remove(&connection.broker.url);
-            self.cluster.keep(connection);
-            for state in partitions {
+            let Answer { leader, connection, partitions } =
+                answer.map_err(|_| Error::bug("a fetch from Kafka panicked"))?;
+            let is_by_name = !connection.as_ref().is_ok_and(|it| is_by_id(it, &partitions));
+            self.asked.remove(&leader);
+            let failure = connection.map(|it| self.cluster.keep(it)).err();
+            for mut state in partitions {
                 let partition = &mut self.partitions[state.place];
+                match state.failure.take().or_else(|| failure.clone()) {
+                    Some(error) => partition.stall.note_failure(error, partition.asked_at.unwrap_or_else(Instant::now)),
+                    None => partition.stall.note_answer(state.open_transaction),
+                }
                 if state.cursor.next != partition.state.cursor.next {
                     may_be_of_new_topic |= is_by_name && state.cursor.topic.id != 0;
                     partition.served_in = self.rounds;

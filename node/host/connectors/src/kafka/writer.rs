@@ -56,14 +56,22 @@ impl KafkaWriter {
             self.reconnect().await?;
         } else {
             self.cluster.refresh().await?;
+            let leaders = &self.cluster.topics[0].leaders;
+            let led: Vec<usize> = (0..leaders.len()).filter(|number| leaders[*number].url.is_ok()).collect();
             for row in self.sink.layout.decode(&stream)? {
-                let hash = row.key.as_ref().map_or(row.append as usize, |key| (murmur2(key) & 0x7fff_ffff) as usize);
-                self.outboxes.entry(hash % self.cluster.topics[0].leaders.len()).or_default().rows.push_back(row);
+                let number = match &row.key {
+                    Some(key) => (murmur2(key) & 0x7fff_ffff) as usize % leaders.len(),
+                    None => (row.append as usize).checked_rem(led.len()).map_or(0, |at| led[at]),
+                };
+                self.outboxes.entry(number).or_default().rows.push_back(row);
             }
             self.is_interrupted = true;
         }
-        let waiting = self.outboxes.iter().filter(|(_, it)| !it.rows.is_empty()).map(|(number, _)| *number as i32);
-        self.producer.begin(&mut self.cluster, waiting.collect()).await?;
+        // A transaction cannot end in a partition without a leader.
+        let leaders = &self.cluster.topics[0].leaders;
+        let waiting = self.outboxes.iter().filter(|(number, it)| !it.rows.is_empty() && leaders[**number].url.is_ok());
+        let waiting = waiting.map(|(number, _)| *number as i32).collect();
+        self.producer.begin(&mut self.cluster, waiting).await?;
         let sent = self.send_to_leaders().await;
         // Also after a failure: a transaction that stayed open would hold up consumers, and then be aborted.
         sent.and(self.producer.commit(&mut self.cluster).await)?;
@@ -93,9 +101,11 @@ impl KafkaWriter {
     async fn send_to_leaders(&mut self) -> Result<()> {
         let topic = self.cluster.topics[0].clone();
         let mut by_leader = BTreeMap::<&str, VecDeque<(usize, &mut Outbox)>>::new();
-        for (number, outbox) in &mut self.outboxes {
-            if !outbox.rows.is_empty() {
-                by_leader.entry(&topic.leaders[*number].url).or_default().push_back((*number, outbox));
+        let mut outcome = Ok(());
+        for (number, outbox) in self.outboxes.iter_mut().filter(|(_, it)| !it.rows.is_empty()) {
+            match &topic.leaders[*number].url {
+                Ok(leader) => by_leader.entry(leader).or_default().push_back((*number, outbox)),
+                Err(error) => outcome = outcome.and(Err(error.clone())),
             }
         }
         let mut sends = Vec::new();
@@ -103,7 +113,6 @@ impl KafkaWriter {
             let (connection, sink, producer, topic) = (self.cluster.take(leader), &self.sink, &self.producer, &topic);
             sends.push(async move { send_all(connection.await?, sink, producer, topic, outboxes).await });
         }
-        let mut outcome = Ok(());
         for sent in join_all(sends).await {
             outcome = outcome.and(sent.and_then(|(connection, refusals)| {
                 self.cluster.keep(connection);

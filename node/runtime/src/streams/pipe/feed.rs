@@ -28,17 +28,13 @@ impl Pipe {
         loop {
             let Fetch { partitions: fetched, envelopes, notes, starts_anew, obstacle, .. } =
                 reader.fetch_whole().await?;
-            if let Some(obstacle) = obstacle {
-                self.show_obstacle(obstacle).await?;
-                continue;
-            }
             let records: Vec<_> = fetched.iter().flat_map(|it| &it.records).zip(&envelopes).collect();
             let mut intake = self.take_in(format, &records).await?;
             let starts_anew =
                 starts_anew || fetched.len() == 1 && self.obey_truncate(format, &records, &mut intake).await?;
             self.observe(&mut partitions, &fetched, &records, format, &intake).await?;
             let now = self.now();
-            let is_caught_up = records.is_empty() && fetched.iter().all(|it| it.behind == 0);
+            let is_caught_up = records.is_empty() && obstacle.is_none() && fetched.iter().all(|it| it.behind == 0);
             let idle_us = if is_caught_up { self.idle_us() } else { 0 };
             let watermark_max_us = partitions.watermark_max_us(now);
             let mut offsets = self.live.position.offsets.clone();
@@ -64,7 +60,10 @@ impl Pipe {
                 (committed_at, committed_max_us) = (now, watermark_max_us);
                 reader.acknowledge().await?;
             }
-            self.went_well().await?;
+            match obstacle {
+                Some(obstacle) => self.show_obstacle(obstacle).await?,
+                None => self.went_well().await?,
+            }
         }
     }
 
