@@ -81,6 +81,20 @@ def test_a_session_outlasts_a_restart_of_the_broker_and_ends_with_its_source(mes
         eventually(lambda: b"shoal-" in saved.read_bytes(), False)
 
 
+def test_no_filters_give_a_message_twice(mesh: Streams, tmp_path: Path) -> None:
+    server = Mosquitto(tmp_path)
+    source = f"(n BIGINT) WITH (connector = 'mqtt', brokers = '127.0.0.1:{server.port}', topic = '{{}}')"
+    for filters in "a/#, a", "a/+, +/b", "$share/g/a/b, a/+":
+        assert "overlap" in mesh.error(f"CREATE SOURCE '@/t' {source.format(filters)}")
+    with server.up():
+        for name, filters in ("@/all", "#"), ("@/some", "a, +/b, a/c, a/b/+, $x/b"):
+            mesh.create("SOURCE", name, source.format(filters))
+        eventually(lambda: [len(mesh.state(name)["position"]) for name in ("@/all", "@/some")], [1, 1])
+        server.publish("a/b", numbers(range(3)))
+        mesh.holds("@/all", range(3))
+        mesh.holds("@/some", range(3))
+
+
 def test_topic_and_user_properties_are_columns(mesh: Streams, tmp_path: Path) -> None:
     server = Mosquitto(tmp_path)
     with server.up():

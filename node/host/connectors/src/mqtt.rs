@@ -44,7 +44,31 @@ pub(crate) fn configure(options: &Options<'_>, _: Direction) -> Result<Box<dyn C
     if !filters.iter().all(|filter| valid_filter(filter)) || topic.len() > 1024 || topic.contains(char::is_control) {
         return Err(wrong_value("topic", topic, "a topic or a filter, such as 'sensors/+/heat' or 'sensors/#'"));
     }
+    for (at, one) in filters.iter().enumerate() {
+        if let Some(other) = filters[..at].iter().find(|other| overlap(one, other)) {
+            let what = format!("the filters '{other}' and '{one}' overlap, so a broker may send a message twice");
+            return Err(Error::invalid(what, "give one filter that covers both, and choose the topics in a view"));
+        }
+    }
     Ok(Box::new(Mqtt { id: options.id(), brokers, topic: topic.to_owned(), filters }))
+}
+
+/// Whether some topic matches both filters.
+fn overlap(one: &str, other: &str) -> bool {
+    let [one, other] = [one, other]
+        .map(|filter| filter.strip_prefix("$share/").and_then(|it| it.split_once('/')).map_or(filter, |it| it.1));
+    // No wildcard matches the broker's own topics.
+    if one.starts_with('$') != other.starts_with('$') {
+        return false;
+    }
+    let (mut one, mut other) = (one.split('/'), other.split('/'));
+    loop {
+        match (one.next(), other.next()) {
+            (Some("#"), _) | (_, Some("#")) | (None, None) => return true,
+            (Some(one), Some(other)) if one == other || one == "+" || other == "+" => {}
+            _ => return false,
+        }
+    }
 }
 
 impl ConfiguredConnector for Mqtt {

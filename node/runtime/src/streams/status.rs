@@ -65,7 +65,8 @@ impl Streams {
         let mut status = shoal_stream::status(name, live, &inputs, self.wall_us());
         status.keeper = self.keepers(name).first().copied();
         status.readers.retain(|reader| caller.may_read(reader.as_str()));
-        status.position.retain(|key, _| !key.starts_with(Fetch::NOTE));
+        // The sign alone is MQTT's filter for all topics.
+        status.position.retain(|key, _| key.strip_prefix(Fetch::NOTE).is_none_or(str::is_empty));
         let FeedState { set_aside, reason: mut set_aside_reason, .. } = FeedState::of(live);
         let mut waits_for = self.waits_for(live, &inputs);
         if !sees_definition(caller, live) {
