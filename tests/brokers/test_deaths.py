@@ -13,6 +13,7 @@ from pathlib import Path
 import deltalake
 import pytest
 from harness import Shoal, free_port, is_settled, peer, peers, wait
+from harness.hook import web_hook
 from kafka_broker import Kafka
 from streams import Streams, eventually
 
@@ -124,6 +125,36 @@ def test_a_peer_that_thaws_leaves_no_old_value_last(tmp_path: Path, kafka: Kafka
         try:
             mesh.append("@/t", [{"n": n, "version": 2} for n in keys])
             eventually(versions, {2: len(keys)})
+        finally:
+            frozen.send_signal(signal.SIGCONT)
+        wait("one mesh", lambda: all(is_settled(it, 3) for it in started))
+        mesh.append("@/t", [{"n": 0, "version": 3}])
+        eventually(versions, {2: len(keys) - 1, 3: 1})
+
+
+@pytest.mark.slow
+def test_a_peer_that_thaws_posts_no_further_old_change(tmp_path: Path) -> None:
+    with web_hook() as hook, peers(Shoal(tmp_path, {}), 3, "--allow-remote", hook.url) as started:
+        mesh, keys = Streams(started[0], "live"), range(50)
+        mesh.create("SOURCE", "@/t", "(n BIGINT PRIMARY KEY, version INT)")
+        mesh.create("SINK", "@/out", f"FROM '@/t' WITH (connector = 'http', url = '{hook.url}', body = 'object')")
+        members = sorted(json.loads(mesh.run("status", "--json"))["members"], key=lambda it: it["name"])
+        victim = [it["id"] for it in members].index(mesh.state("@/out")["keeper"])
+        mesh, frozen = Streams(started[victim - 1], "live"), started[victim].process
+
+        def versions() -> Counter[int]:
+            rows = [json.loads(body) for _, _, body in hook.requests]
+            return Counter({row["n"]: row["version"] for row in rows}.values())
+
+        hook.delay_seconds = 3
+        mesh.append("@/t", [{"n": n, "version": 1} for n in keys])
+        wait("a first request", lambda: len(hook.requests))
+        frozen.send_signal(signal.SIGSTOP)
+        try:
+            hook.delay_seconds = 0
+            mesh.append("@/t", [{"n": n, "version": 2} for n in keys])
+            eventually(versions, {2: len(keys)})
+            eventually(lambda: mesh.state("@/out")["behind_rows"], 0)
         finally:
             frozen.send_signal(signal.SIGCONT)
         wait("one mesh", lambda: all(is_settled(it, 3) for it in started))

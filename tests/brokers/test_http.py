@@ -70,3 +70,13 @@ def test_changes_say_whether_they_delete(mesh: Streams) -> None:
         for change in changes:
             mesh.append("@/t", [change])
         eventually(lambda: [json.loads(body) for _, _, body in hook.requests], changes)
+        assert [headers["Shoal-Append"] for _, headers, _ in hook.requests] == ["1", "2"]
+
+
+def test_a_redirect_that_would_drop_the_rows_names_its_target(mesh: Streams) -> None:
+    with web_hook() as hook:
+        hook.statuses, hook.moved_to = [301] * 1000, "/hook/?sig=hush"
+        mesh.create("SOURCE", "@/t", "(n BIGINT)")
+        mesh.append("@/t", [{"n": 1}])
+        mesh.create("SINK", "@/out", f"FROM '@/t' WITH (connector = 'http', url = '{hook.url}/hook')")
+        assert "hush" not in mesh.fails_with("@/out", f"redirects to '{hook.url}/hook/")

@@ -6,9 +6,10 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use shoal_ports::{Connector, Direction, Endpoint, Fetch, FetchedRecords, Offsets, RecordReader, RowWriter};
 use shoal_remote::Dialer;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, LiveDefinition, Result};
 
 use crate::configured::ConfiguredConnector;
+use crate::freeze::StopAfterFreeze;
 use crate::options::Options;
 use crate::registry::SchemaRegistry;
 
@@ -93,8 +94,12 @@ impl Connector for Connectors {
 
     fn write(&self, endpoint: &Endpoint) -> BoxFuture<'static, Result<Box<dyn RowWriter>>> {
         let (configured, dialer) = (configure(endpoint, Direction::Out), self.dialer.clone());
+        let has_changes = endpoint.options.contains_key(LiveDefinition::PRIMARY_KEY);
         Dialer::run(async move {
-            let writer = configured?.write(dialer).await?;
+            let mut writer = configured?.write(dialer).await?;
+            if has_changes && !writer.fences() {
+                writer = Box::new(StopAfterFreeze(writer));
+            }
             Ok(Box::new(OnRemoteThreads(Some(writer))) as Box<dyn RowWriter>)
         })
     }

@@ -108,8 +108,10 @@ impl HookWriter {
             tokio::time::sleep_until((*until).into()).await;
             self.pause = None;
         }
-        while let Some(request) = self.requests.pop_front() {
-            match self.post(request).await {
+        while let Some(&request) = self.requests.front() {
+            let outcome = self.post(request).await;
+            self.requests.pop_front();
+            match outcome {
                 Ok(()) => drop(self.rows.drain(..request.rows)),
                 Err(failure) if failure.is_too_large && request.rows > 1 => {
                     for rows in [request.rows / 2, request.rows.div_ceil(2)] {
@@ -136,7 +138,8 @@ impl HookWriter {
         let id = self.rows[0].id(&self.hook.id);
         let key = if request.is_part { format!("{id}-{}", request.rows) } else { id };
         let Hook { url, timeout, .. } = &self.hook;
-        self.dialer.post(Post { url, key: &key, content_type, body: body.into(), time_max: *timeout }).await
+        let append = self.rows[0].append;
+        self.dialer.post(Post { url, key: &key, append, content_type, body: body.into(), time_max: *timeout }).await
     }
 }
 

@@ -11,6 +11,7 @@
 //! | `brokers` | dials brokers through the guard, with or without TLS |
 //! | `registry` | fetches the schemas of records |
 //! | `rows` | turns the rows for a sink into JSON, each with its id |
+//! | `freeze` | interrupts a delivery of changes when its peer has been frozen |
 //! | `kafka`, `nats`, `mqtt`, `http` | one kind each |
 //!
 //! This crate is internal to Shoal and may change in any release.
@@ -24,6 +25,7 @@
 mod brokers;
 mod configured;
 mod connectors;
+mod freeze;
 #[cfg(feature = "http")]
 mod http;
 #[cfg(feature = "kafka")]

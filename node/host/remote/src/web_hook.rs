@@ -18,6 +18,8 @@ pub struct Post<'a> {
     pub url: &'a str,
     /// The `Idempotency-Key`.
     pub key: &'a str,
+    /// The `Shoal-Append`, by which a hook tells old changes from new ones.
+    pub append: u64,
     pub content_type: &'static str,
     pub body: Bytes,
     /// How long the answer may take.
@@ -59,6 +61,7 @@ impl Dialer {
             *request.body_mut() = post.body.clone().into();
             request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(post.content_type));
             request.headers_mut().insert("idempotency-key", key.clone());
+            request.headers_mut().insert("shoal-append", post.append.into());
             let explain = |fault: Fault| fault.explain("post to", &location, &settings);
             let answer = timeout(post.time_max, self.0.http.send_once(request)).await.map_err(|_| {
                 let hint = "let it answer before it does long work, or give the sink a longer 'timeout'";
@@ -71,6 +74,12 @@ impl Dialer {
             let keeps_method = matches!(status, StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT);
             let next = headers.get(LOCATION).filter(|_| keeps_method);
             let Some(next) = next.and_then(|next| target.join(next.to_str().ok()?).ok()) else {
+                if status.is_redirection() {
+                    let to = headers.get(LOCATION).and_then(|to| target.join(to.to_str().ok()?).ok());
+                    let to = to.map(|to| format!(" to '{}'", shown_url(to.as_str()))).unwrap_or_default();
+                    let hint = "only 307 and 308 keep the rows; give the sink the URL that takes them";
+                    return Err(failed(format!("redirects{to} by {status}"), hint).into());
+                }
                 // Hooks have no common form of errors, so the body is quoted as it is.
                 let message = String::from_utf8_lossy(&body).trim().to_owned();
                 return Err(PostFailure {

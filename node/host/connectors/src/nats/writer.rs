@@ -18,6 +18,9 @@ use crate::rows::Row;
 /// The rows that wait for the server's acknowledgement at one time.
 const PUBLISHED_AT_ONCE: usize = 512;
 
+/// By it a consumer tells old changes from new ones.
+const APPEND_HEADER: &str = "Shoal-Append";
+
 pub(super) struct NatsWriter {
     nats: Nats,
     dialer: Dialer,
@@ -55,7 +58,10 @@ impl NatsWriter {
     async fn publish(&mut self, count: usize) -> Result<()> {
         let (mut acknowledgements, mut outcome) = (Vec::new(), Ok(()));
         for row in self.unconfirmed.range(..count) {
-            let message = PublishMessage::build().payload(row.json.clone()).message_id(row.id(&self.nats.id));
+            let mut message = PublishMessage::build().payload(row.json.clone()).message_id(row.id(&self.nats.id));
+            if self.nats.layout.primary_key.is_some() {
+                message = message.header(APPEND_HEADER, row.append.to_string());
+            }
             match self.context.send_publish(self.nats.subjects[0].clone(), message).await {
                 Ok(acknowledgement) => acknowledgements.push(acknowledgement.into_future()),
                 Err(error) => {
