@@ -136,6 +136,20 @@ def test_no_change_overtakes_a_refused_one_of_its_key(mesh: Streams, tmp_path: P
         eventually(lambda: mesh.state("@/out")["behind_rows"], 0)
         assert server.call(lambda it: it.stream_info("OUT")).state.messages == 3
         assert json.loads(server.call(lambda it: it.get_msg("OUT", 3)).data) == {"_deleted": True, "n": 2, "word": None}
+        assert server.call(lambda it: it.get_msg("OUT", 3)).headers["Shoal-Append"] == "2"
+
+
+def test_malformed_subjects_and_a_stream_that_forgets_are_told(mesh: Streams, tmp_path: Path) -> None:
+    server = Nats(tmp_path)
+    source = f"(n BIGINT) WITH ({server.options()}, stream = 'IN', subject = '{{}}')"
+    for subjects in "in.a, in.>.b", "in.a, in..b", "in.":
+        assert "one dot" in mesh.error(f"CREATE SOURCE '@/t' {source.format(subjects)}")
+    with server.up():
+        server.call(lambda it: it.add_stream(name="IN", subjects=["in.>"], retention="interest"))
+        mesh.create("SOURCE", "@/t", source.format("in.>"))
+        mesh.shows("SELECT reason LIKE '%interest%' FROM '@/t.errors'", [(True,)])
+        server.publish("in.a", numbers([1]))
+        mesh.holds("@/t", [1])
 
 
 @pytest.mark.slow

@@ -51,6 +51,15 @@ pub(crate) fn configure(options: &Options<'_>, direction: Direction) -> Result<B
             "a subject without spaces, and for a sink without '*', '>' or '$'",
         ));
     }
+    let is_malformed =
+        |subject: &str| subject.split('.').any(str::is_empty) || subject.rsplit('.').skip(1).any(|it| it == ">");
+    if let Some(subject) = subjects.iter().find(|it| is_malformed(it)) {
+        return Err(wrong_value(
+            "subject",
+            subject,
+            "words with one dot between them, of which only the last may be '>'",
+        ));
+    }
     Ok(Box::new(Nats {
         id: options.id(),
         brokers: Brokers::from_options(options, "n1:4222")?,

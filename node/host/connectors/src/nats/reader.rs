@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use async_nats::datetime::{self, DateTime};
 use async_nats::jetstream::consumer::{AckPolicy, DeliverPolicy, PullConsumer, pull};
-use async_nats::jetstream::{self, stream::Info, stream::Stream};
+use async_nats::jetstream::{self, stream::Info, stream::RetentionPolicy, stream::Stream};
 use async_nats::{Client, Message};
 use bytes::Bytes;
 use futures::StreamExt;
@@ -23,6 +23,9 @@ const INACTIVE_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// How the server ends a pull that is full of bytes.
 const PULL_IS_FULL: [&str; 2] = ["Exceeds MaxBytes", "Batch Completed"];
+
+const KEEPS_BY_INTEREST: &str = "the stream has the retention policy 'interest': messages are lost when a peer dies, \
+                                 or while none is connected; read a stream with the policy 'limits'";
 
 /// The notes of the landmark.
 const SEQUENCE: &str = "#sequence";
@@ -49,7 +52,7 @@ impl NatsReader {
     pub(super) async fn open(nats: Nats, broker: Broker, client: Client, from: &Offsets) -> Result<Self> {
         let bytes_max = FETCH_BYTES.max(2 * client.max_payload());
         let refused = |error: String| {
-            let hint = "check that JetStream is on, and that the stream exists and is no work queue";
+            let hint = "check that JetStream is on, and that the stream exists, has the subject and is no work queue";
             broker.error(format_args!("does not give the stream '{}': {error}", nats.stream), hint)
         };
         let context = jetstream::new(client);
@@ -72,6 +75,8 @@ impl NatsReader {
         };
         let last = (state.messages > 0).then(|| (state.last_sequence, micros(state.last_timestamp)));
         let landmark = last.or(noted.filter(|_| lost.is_none()));
+        let forgets = stored.is_none() && stream.cached_info().config.retention == RetentionPolicy::Interest;
+        let lost = lost.or_else(|| forgets.then(|| KEEPS_BY_INTEREST.to_owned()));
         let start_time = match nats.start {
             Start::Time { ns } if stored.is_none() => datetime::from_nanos(ns.into()).ok(),
             _ => None,
