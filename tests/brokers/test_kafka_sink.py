@@ -96,6 +96,18 @@ def test_upserts_with_transactional(transactional: str, mesh: Streams, kafka: Ka
     assert all(it.partition() == murmur2(it.key(), 4) for it in kafka.messages("out"))
 
 
+def test_a_plain_key_deletes_its_own_row_and_no_other(mesh: Streams, kafka: Kafka) -> None:
+    kafka.create("out")
+    columns, keys = "(k VARCHAR PRIMARY KEY)", ["z", '"z"', '{"k":"z"}', "{z}", "", "null", "1.0", "[1]", " z"]
+    mesh.create("SOURCE", "@/t", columns)
+    mesh.append("@/t", [{"k": key} for key in keys])
+    mesh.create("SINK", "@/out", f"FROM '@/t' WITH ({kafka.options('out')}, key = 'k')")
+    mesh.create("SOURCE", "@/back", f"{columns} WITH ({kafka.options('out')})")
+    mesh.shows("SELECT count(*) FROM '@/back'", [(len(keys),)])
+    mesh.run("sql", "DELETE FROM '@/t' WHERE k <> 'z'")
+    mesh.shows("FROM '@/back'", [("z",)])
+
+
 def test_a_second_writer_of_changes_is_fenced(mesh: Streams, kafka: Kafka) -> None:
     kafka.create("out")
     mesh.create("SOURCE", "@/t", KEYED)

@@ -99,12 +99,20 @@ impl RowLayout {
             let (texts, nulls) = (ArrayFormatter::try_new(column, &FormatOptions::default())?, column.logical_nulls());
             for (at, key) in keys.iter_mut().enumerate() {
                 if nulls.as_ref().is_none_or(|nulls| nulls.is_valid(at)) {
-                    *key = Some(texts.value(at).try_to_string()?.into());
+                    let text = texts.value(at).try_to_string()?;
+                    if key.is_none() || !reads_as_other_key(&text) {
+                        *key = Some(text.into());
+                    }
                 }
             }
         }
         Ok(keys)
     }
+}
+
+/// Whether a source would take a text for the JSON of another key, whose row a tombstone would then delete.
+fn reads_as_other_key(text: &str) -> bool {
+    text.trim_start().starts_with(['{', '"']) && serde_json::from_str::<serde_json::Value>(text).is_ok()
 }
 
 /// Cuts rows into runs of at most `bytes_max` bytes of JSON and keys. A longer row is a run by itself.
