@@ -20,7 +20,8 @@ pub fn duration_us(text: &str, what: &str) -> Result<i64> {
 }
 
 fn signed_duration_us(text: &str, what: &str) -> Result<i64> {
-    let length = parse_interval_month_day_nano(text).ok().filter(|length| length.months == 0);
+    let unsigned = text.strip_prefix('+').unwrap_or(text);
+    let length = parse_interval_month_day_nano(unsigned).ok().filter(|length| length.months == 0);
     let found = format!("'{text}'");
     let length = length.ok_or_else(|| no_duration(&found, what))?;
     let us = i64::from(length.days).saturating_mul(DAY_US).saturating_add(length.nanoseconds / 1_000);

@@ -12,6 +12,8 @@ const FRAME: &str = "end the frame at 1 PRECEDING, or subtract the row's own val
 const LAYOUT: &str = "leave it out, or write PARTITIONED BY (column)";
 const UPSERT: &str = "tables have no keys: use MERGE INTO … WHEN NOT MATCHED THEN INSERT *";
 const CHOOSE: &str = "choose the rows in a subquery: WHERE id IN (SELECT id FROM shop.t ORDER BY id LIMIT 10)";
+const TEMPORAL: &str = "for an earlier version of a table, write a constant time. In a join, leave it out: a materialized \
+                        view joins each new row with the table as it is then, and ASOF JOIN finds a row by its time";
 
 /// The verb of the statement or none for any, the clause's first words, its name, and the hint.
 #[rustfmt::skip]
@@ -24,6 +26,7 @@ const CLAUSES: &[(&str, &str, &str, &str)] = &[
     ("", "EXCLUDE GROUP", "EXCLUDE in a frame", FRAME),
     ("", "EXCLUDE TIES", "EXCLUDE in a frame", FRAME),
     ("", "POSITIONAL JOIN", "POSITIONAL JOIN", "number the rows of both sides with row_number(), and join on that"),
+    ("", "SYSTEM_TIME", "this form of FOR SYSTEM_TIME", TEMPORAL),
     ("TRUNCATE", ",", "TRUNCATE of several tables", "empty each by a statement of its own"),
     ("TRUNCATE", "PARTITION", "TRUNCATE … PARTITION", "use DELETE FROM … WHERE"),
     ("OPTIMIZE", "ZORDER", "ZORDER BY", "leave it out; or store the rows in order: INSERT OVERWRITE shop.t FROM shop.t ORDER BY day"),

@@ -20,7 +20,7 @@ use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use shoal_arrow::function_names::{SESSION_END, SESSION_START, WINDOW_END, WINDOW_START};
 use shoal_types::{Error, Result};
 
-use crate::duration::{interval_us, signed_interval_us};
+use crate::duration::{interval_text, interval_us, signed_interval_us};
 use crate::table_name::normalized_path;
 use crate::table_statement::{call, table};
 use crate::tree;
@@ -124,6 +124,14 @@ fn windowed_rows((name, usage): (&str, &str), given: &TableFunctionArgs) -> Resu
     let hop = |slide: i64, size: i64, offset: &[&Expr]| {
         let offset = match offset {
             [] => None,
+            [zone] if interval_text(zone).is_some_and(|text| text.starts_with(char::is_alphabetic)) => {
+                let hint = "days with the offset INTERVAL '-9 hours' begin at midnight in Tokyo. To follow daylight saving \
+                            time, group by date_trunc('day', at AT TIME ZONE 'Europe/Berlin')";
+                return Err(Error::invalid(
+                    format!("the offset of {name} is a length of time, not a zone: {zone}"),
+                    hint,
+                ));
+            }
             [offset] => Some(signed_interval_us(offset, &format!("the offset of {name}"))?.rem_euclid(slide)),
             _ => return Err(misused()),
         };
