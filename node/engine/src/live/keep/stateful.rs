@@ -69,7 +69,7 @@ impl<'p> StatefulQuery<'p> {
         }
         let operator: Box<dyn StatefulOperator> = match node {
             _ if !followed.stands_alone(node) || followed.changes(node) => return None,
-            LogicalPlan::Join(join) => Box::new(IntervalJoin::of(join, above.last().copied(), followed)?),
+            LogicalPlan::Join(join) => Box::new(IntervalJoin::of(join, &above, followed)?),
             _ => Box::new(FirstRows::of(node, &above, followed, retention_ms)?),
         };
         Some(Self { plan, followed, above, operator })
@@ -166,7 +166,7 @@ fn is_due(ends: WindowEnds) -> Expr {
 }
 
 /// Whether equal values of a type have equal bytes, so that an index finds them.
-fn can_be_looked_up(of: &DataType) -> bool {
+pub(crate) fn can_be_looked_up(of: &DataType) -> bool {
     !(of.is_floating() || of.is_nested() || matches!(of, DataType::Interval(_) | DataType::Null))
 }
 

@@ -44,6 +44,13 @@ async fn an_interval_join_keeps_rows_only_while_a_partner_can_come() {
     }
 }
 
+#[tokio::test]
+async fn the_bounds_of_an_inner_join_may_follow_a_join_with_a_table() {
+    let view = "AS SELECT a.k FROM live.s a, live.s b, (VALUES (1), (2)) t (k) WHERE a.k = -b.k AND t.k = a.k \
+                AND b.at BETWEEN a.at AND a.at + INTERVAL 5 SECOND EMIT ON WINDOW CLOSE";
+    check(view, &[&[(1, 0), (2, 0), (3, 0)], &[(-1, 5), (-2, 6), (-3, 5)]], &["1"]).await;
+}
+
 fn first_by(order: &str) -> String {
     format!(
         "AS SELECT k, epoch(at)::INT AS t FROM live.s QUALIFY row_number() OVER (PARTITION BY k ORDER BY {order}) = 1"

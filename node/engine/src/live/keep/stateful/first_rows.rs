@@ -209,6 +209,7 @@ impl StatefulOperator for FirstRows<'_> {
 fn wants_only_one(nodes: &[&LogicalPlan], column: usize, followed: &FollowedInputs) -> bool {
     let is_wanted = |at: usize, term: &Expr| {
         let Expr::BinaryExpr(BinaryExpr { left, op, right }) = without_alias(term) else { return None };
+        let (left, op, right) = if left.any_column_refs() { (left, *op, right) } else { (right, op.swap()?, left) };
         let ScalarValue::Int64(Some(bound)) = without_cast(right).as_literal()? else { return None };
         let below = column_below(&nodes[at..], place_of(without_cast(left), nodes[at])?, followed)?;
         Some(below == column && matches!((op, bound), (Operator::Eq | Operator::LtEq, 1) | (Operator::Lt, 2)))

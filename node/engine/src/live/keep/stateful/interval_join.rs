@@ -33,8 +33,9 @@ pub(super) struct IntervalJoin<'p> {
 }
 
 impl<'p> IntervalJoin<'p> {
-    /// The condition of an inner join may be in a filter that is its `parent`.
-    pub(super) fn of(join: &'p Join, parent: Option<&LogicalPlan>, followed: &'p FollowedInputs) -> Option<Self> {
+    /// The condition of an inner join may be in a filter among the nodes `above`, behind joins with tables.
+    pub(super) fn of(join: &'p Join, above: &[&LogicalPlan], followed: &'p FollowedInputs) -> Option<Self> {
+        let parent = above.iter().rfind(|node| !matches!(node, LogicalPlan::Join(_)));
         let above = match (join.join_type, parent) {
             _ if join.null_aware => return None,
             (JoinType::LeftMark | JoinType::RightMark, _) => return None,
