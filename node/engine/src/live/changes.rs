@@ -10,18 +10,22 @@
 //!
 //! - `log` plans these from the rows of a log, and `snapshot` fixes which rows that takes.
 //! - `view_key` finds the key of a view, and `step` logs how its rows have changed.
+//! - `lookups` finds how the sources of a join are linked, and `touched_joins` narrows a step by that.
 //! - `clean` drops the rows that are overwritten, and `deletions` deletes all.
 
 mod clean;
 mod deletions;
 mod log;
+mod lookups;
 mod snapshot;
 mod step;
+mod touched_joins;
 mod view_key;
 
 pub(crate) use self::clean::clean;
 pub(crate) use self::deletions::send_deletions;
 pub(super) use self::log::ChangeLog;
 pub(crate) use self::log::key_columns;
+pub(super) use self::lookups::{Lookup, plan_lookups};
 pub(super) use self::step::step_with_changes;
 pub(super) use self::view_key::{choose_key, source_columns, traced_columns};

@@ -15,7 +15,7 @@ use shoal_tables::table::TableSnapshot;
 use shoal_types::{Error, LiveDefinition, LiveKind, LiveRef, ObjectName, Result, ViewMode, WatermarkRule};
 
 use super::HIDDEN_COLUMNS;
-use super::changes::{choose_key, source_columns, traced_columns};
+use super::changes::{choose_key, plan_lookups, source_columns, traced_columns};
 use super::columns::stored_fields;
 use super::facts::{LiveFacts, SESSION_ENDS, names_and_types, set_columns};
 use super::keep::{FollowedInputs, KeptQuery, StatefulQuery, TimeRole, roles, timed_windows};
@@ -101,6 +101,12 @@ pub(crate) async fn define_view(
     choose_key(view, primary_key, &plan, &query.live)?;
     if view.mode == Some(ViewMode::Recomputed) {
         facts.touched_by = source_columns(view, &plan, &followed, &query.live);
+        if facts.touched_by.is_empty() {
+            facts.lookups = plan_lookups(view, &plan, &followed, &query.live).unwrap_or_default();
+        }
+        if let Some(why) = view.why_recomputed.as_mut().filter(|_| !facts.lookups.is_empty()) {
+            why.push_str("; for its sinks, only the keys that a change touches are computed");
+        }
     } else if view.has_primary_key()
         // Windows expire without a new row.
         && view.retention_ms.is_none()

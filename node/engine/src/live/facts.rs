@@ -12,6 +12,7 @@ use shoal_tables::intake::RecordRules;
 use shoal_types::{Error, LiveDefinition, LiveKind, Mark, QuerySource, Result, ViewMode};
 
 use super::HIDDEN_COLUMNS;
+use super::changes::Lookup;
 use crate::front_end::{QueryDerivation, SqlQuery};
 
 /// The content of [`LiveDefinition::engine`], as JSON. Later releases may add keys.
@@ -47,6 +48,9 @@ pub(crate) struct LiveFacts {
     /// a step has touched.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub touched_by: Vec<(String, String)>,
+    /// In a recomputed view without those, how a step finds the rows of its sources that belong to some of its keys.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub lookups: Vec<Lookup>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stateful: Option<StatefulFacts>,
     /// The settings of its author's session.
@@ -158,6 +162,11 @@ impl LiveFacts {
             .iter()
             .map(|(size, offset)| now.saturating_sub(now.saturating_sub(*offset).rem_euclid(*size)));
         starts.min().filter(|_| self.hands_on_starts).unwrap_or(now)
+    }
+
+    /// Whether new rows tell which keys of the view they touch.
+    pub(super) fn tells_touched_keys(&self) -> bool {
+        !self.touched_by.is_empty() || !self.lookups.is_empty()
     }
 
     pub(super) fn has_sessions(&self) -> bool {

@@ -33,7 +33,7 @@ use shoal_optimizer::with_columns;
 pub(super) use self::followed::FollowedInputs;
 pub(super) use self::late::with_watermark;
 pub(super) use self::roles::{TimeRole, roles, timed_windows};
-pub(super) use self::stateful::{DUE, StatefulQuery};
+pub(super) use self::stateful::{DUE, StatefulQuery, can_be_looked_up};
 pub(super) use self::top_rows::without_cast;
 
 use self::groups::MergeFunctions;

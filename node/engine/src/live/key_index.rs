@@ -2,11 +2,13 @@
 //!
 //! Blocks never change. So a peer sorts the keys of a block once, and keeps it in memory while there is room.
 
+mod indexed_log;
+
 use std::ops::Range;
 use std::sync::Arc;
 
 use arrow::array::AsArray;
-use arrow::array::{Array, BinaryArray, Int64Array, RecordBatch, UInt32Array};
+use arrow::array::{Array, ArrayRef, BinaryArray, Int64Array, RecordBatch, UInt32Array};
 use arrow::compute::{concat_batches, sort_to_indices, take, take_record_batch};
 use arrow::error::ArrowError;
 use arrow::ipc::reader::StreamReader;
@@ -18,6 +20,7 @@ use shoal_tables::snapshot::{ByteSource, SnapshotSource, SnapshotStore};
 use shoal_tables::table::IpcStreamFile;
 use shoal_types::{Block, Error, Manifest, Result};
 
+pub(super) use self::indexed_log::{FoundRows, IndexedLog, KeySet};
 use super::blocks::{RowsWriter, failed};
 use super::facts::WindowEnds;
 use crate::catalog::Catalog;
@@ -83,13 +86,13 @@ impl Weighter<IndexName, Arc<KeyIndex>> for IndexBytes {
 impl KeyIndex {
     fn new(
         stream: &[u8],
-        key: impl FnOnce(&RecordBatch) -> Result<Vec<usize>, ArrowError>,
+        key: impl FnOnce(&RecordBatch) -> Result<Vec<ArrayRef>, ArrowError>,
     ) -> Result<Self, ArrowError> {
         let reader = StreamReader::try_new(stream, None)?;
         let rows = concat_batches(&reader.schema(), &reader.collect::<Result<Vec<_>, _>>()?)?;
-        let key = rows.project(&key(&rows)?)?;
-        let fields = key.columns().iter().map(|column| SortField::new(column.data_type().clone()));
-        let keys = RowConverter::new(fields.collect())?.convert_columns(key.columns())?.try_into_binary()?;
+        let key = key(&rows)?;
+        let fields = key.iter().map(|column| SortField::new(column.data_type().clone()));
+        let keys = RowConverter::new(fields.collect())?.convert_columns(&key)?.try_into_binary()?;
         let places = sort_to_indices(&keys, None, None)?;
         Ok(Self { keys: take(&keys, &places, None)?.as_binary().clone(), rows, places })
     }
@@ -138,7 +141,8 @@ impl KeyIndex {
 
 /// Keeps the last change of each key. The places of `key` do not count `_deleted`.
 pub(crate) fn last_changes(key: &[usize], changes: Rows) -> Result<Rows> {
-    let index = KeyIndex::new(&changes.bytes, |_| Ok(key.iter().map(|at| at + 1).collect())).map_err(failed)?;
+    let places: Vec<usize> = key.iter().map(|at| at + 1).collect();
+    let index = KeyIndex::new(&changes.bytes, |rows| Ok(rows.project(&places)?.columns().to_vec())).map_err(failed)?;
     let (mut last, mut at) = (Vec::new(), 0);
     while at < index.keys.len() {
         let rows = index.rows_at(at);
@@ -219,14 +223,24 @@ impl Catalog<'_> {
     }
 
     async fn key_index(&self, file: &IpcStreamFile, columns: &[String]) -> Result<Arc<KeyIndex>> {
+        let column = |rows: &RecordBatch, name: &String| Ok(Arc::clone(rows.column(rows.schema_ref().index_of(name)?)));
+        self.cached_index(file, columns.to_vec(), |rows| columns.iter().map(|name| column(rows, name)).collect()).await
+    }
+
+    /// `name` tells this `key` from others of the same file.
+    async fn cached_index(
+        &self,
+        file: &IpcStreamFile,
+        name: Vec<String>,
+        key: impl FnOnce(&RecordBatch) -> Result<Vec<ArrayRef>, ArrowError>,
+    ) -> Result<Arc<KeyIndex>> {
         let build = async {
             let store = SnapshotStore::new([], ByteSource::Planning(Arc::clone(self.planning)));
             let stream = store.read(&file.snapshot, 0..file.snapshot.bytes).await?;
-            let places = |rows: &RecordBatch| columns.iter().map(|name| rows.schema_ref().index_of(name)).collect();
-            KeyIndex::new(&stream, places).map(Arc::new).map_err(failed)
+            KeyIndex::new(&stream, key).map(Arc::new).map_err(failed)
         };
         match &self.planner.key_indexes.0 {
-            Some(cache) => cache.get_or_insert_async(&(file.snapshot.key.clone(), columns.to_vec()), build).await,
+            Some(cache) => cache.get_or_insert_async(&(file.snapshot.key.clone(), name), build).await,
             None => build.await,
         }
     }

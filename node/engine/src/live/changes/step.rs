@@ -10,6 +10,7 @@ use shoal_tables::table::IpcStreamFile;
 use shoal_types::{Block, Error, LiveDefinition, Result, ViewMode, wire};
 
 use super::key_columns;
+use super::touched_joins::touched_joins;
 use crate::catalog::Catalog;
 use crate::front_end::ParsedQuery;
 use crate::live::growth::{TableGrowth, logged_with, with_logged};
@@ -40,7 +41,7 @@ pub(crate) async fn step_with_changes(
     let new_run = run_files(name, &stepped.run.blocks);
     let is_unchanged = match is_kept {
         true => new_run.is_empty() && view.definition.retention_ms.is_none(),
-        false => facts.touched_by.is_empty(),
+        false => !facts.tells_touched_keys(),
     };
     if is_logged && is_unchanged {
         return Ok(Some(stepped));
@@ -50,7 +51,8 @@ pub(crate) async fn step_with_changes(
     whole.runs.extend(new_run.iter().cloned());
     whole.ends.after = expired(&view.definition, facts.time_at(&inputs.iter().map(|it| it.to).collect::<Vec<_>>()));
     let touched = match inputs {
-        _ if !is_logged || facts.touched_by.is_empty() => None,
+        _ if !is_logged || !facts.tells_touched_keys() => None,
+        _ if !facts.lookups.is_empty() => Box::pin(touched_joins(stepper, catalog, &whole, inputs)).await?,
         _ if is_kept => touched_groups(stepper, catalog, &whole, &new_run).await?,
         // Cleaning does not wait for a recomputed view, and may have dropped deletes.
         [input] if input.from.append > 0 && !input.live.log.is_cleaned_past(input.from) => {
@@ -65,7 +67,7 @@ pub(crate) async fn step_with_changes(
 /// A fingerprint of all that the view reads and does not follow. When that changes, any row may.
 fn other_inputs(stepper: &Stepper<'_>, snapshot: &LiveSnapshot) -> Result<String> {
     let (facts, query) = (&stepper.facts, snapshot.query.iter());
-    let follows_logs = snapshot.definition.mode != Some(ViewMode::Recomputed) || !facts.touched_by.is_empty();
+    let follows_logs = snapshot.definition.mode != Some(ViewMode::Recomputed) || facts.tells_touched_keys();
     let parsed = facts.query(&snapshot.definition)?;
     let followed = parsed.tables().iter().filter(|it| facts.tables.iter().any(|folder| it.is_latest_of(folder)));
     let followed: Vec<_> = followed.map(|request| &request.reference.path).collect();

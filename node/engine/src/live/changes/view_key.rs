@@ -86,12 +86,12 @@ fn unique_keys(plan: &LogicalPlan, live: &[LiveSnapshot]) -> UniqueKeys {
         LogicalPlan::Filter(filter) => {
             let fixed: Vec<usize> =
                 split_conjunction(&filter.predicate).into_iter().filter_map(|it| equal_to_one(it, plan)).collect();
-            let keys = of(&filter.input);
+            let keys = keys_where(&filter.input, &split_conjunction(&filter.predicate), live);
             let shorter =
                 keys.iter().map(|key| key.iter().copied().filter(|at| !fixed.contains(at)).collect::<Vec<_>>());
             keys.iter().cloned().zip(shorter).flat_map(|(key, shorter)| [key, shorter]).take(KEYS_MAX).collect()
         }
-        LogicalPlan::Join(join) => join_keys(join, of(&join.left), of(&join.right)),
+        LogicalPlan::Join(_) => keys_where(plan, &[], live),
         LogicalPlan::SubqueryAlias(_) | LogicalPlan::Sort(_) | LogicalPlan::Limit(_) => {
             plan.inputs().into_iter().flat_map(of).collect()
         }
@@ -122,11 +122,19 @@ fn equal_to_one(term: &Expr, rows: &LogicalPlan) -> Option<usize> {
         .filter(|_| without_cast(right).as_literal() == Some(&ScalarValue::Int64(Some(1))))
 }
 
-fn join_keys(join: &Join, left: UniqueKeys, right: UniqueKeys) -> UniqueKeys {
-    let terms = join.filter.iter().flat_map(split_conjunction).filter_map(|term| match term {
-        Expr::BinaryExpr(BinaryExpr { left, op: Operator::Eq, right }) => Some((left.as_ref(), right.as_ref())),
-        _ => None,
-    });
+/// The keys of those rows that pass some filters, which may be the conditions of inner joins.
+fn keys_where(plan: &LogicalPlan, filters: &[&Expr], live: &[LiveSnapshot]) -> UniqueKeys {
+    let LogicalPlan::Join(join) = plan else { return unique_keys(plan, live) };
+    let filters = if join.join_type == JoinType::Inner { filters } else { &[] };
+    join_keys(join, filters, keys_where(&join.left, filters, live), keys_where(&join.right, filters, live))
+}
+
+fn join_keys(join: &Join, filters: &[&Expr], left: UniqueKeys, right: UniqueKeys) -> UniqueKeys {
+    let terms =
+        join.filter.iter().flat_map(split_conjunction).chain(filters.iter().copied()).filter_map(|term| match term {
+            Expr::BinaryExpr(BinaryExpr { left, op: Operator::Eq, right }) => Some((left.as_ref(), right.as_ref())),
+            _ => None,
+        });
     let sides = |one, other| place_of(without_cast(one), &join.left).zip(place_of(without_cast(other), &join.right));
     let equal = terms.chain(join.on.iter().map(|(one, other)| (one, other)));
     let (on_left, on_right): (Vec<_>, Vec<_>) =

@@ -57,7 +57,7 @@ impl FollowedInputs {
     }
 
     /// Whether a plan reads a followed input, be it in a subquery.
-    pub(super) fn grows(&self, plan: &LogicalPlan) -> bool {
+    pub(crate) fn grows(&self, plan: &LogicalPlan) -> bool {
         has_scan(plan, |scan| self.input(scan).is_some())
     }
 

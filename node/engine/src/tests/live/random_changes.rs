@@ -111,3 +111,37 @@ async fn only_rows_that_differ_are_logged() {
     assert_eq!(rows(&mesh, "SELECT id FROM changes(live.c, 1, 2)").await, ["1", "2"]);
     assert_eq!(rows(&mesh, "SELECT id FROM live.c WHERE _append = 1").await, [""; 0]);
 }
+
+#[tokio::test]
+async fn a_step_of_a_join_looks_up_the_rows_that_changes_touch() {
+    let (mesh, mut dice) = (Mesh::new(1), Dice(2));
+    rows(&mesh, "CREATE SOURCE live.o (id BIGINT PRIMARY KEY, k INTEGER, x BIGINT)").await;
+    rows(&mesh, "CREATE SOURCE live.c (id BIGINT PRIMARY KEY, k INTEGER, x BIGINT)").await;
+    let cases = [
+        (2, "SELECT o.id, c.x FROM live.c c, live.o o WHERE o.k = c.id"),
+        (3, "SELECT o.id, b.k, c.x FROM live.o o LEFT JOIN live.c b ON o.k = b.id LEFT JOIN live.c c ON b.k = c.id"),
+        (2, "SELECT c.k, sum(o.x) FROM live.c c LEFT JOIN live.o o ON o.k = c.id GROUP BY c.k"),
+        (0, "SELECT id FROM live.o WHERE x NOT IN (SELECT x FROM live.c)"),
+    ];
+    for (at, (lookups, query)) in cases.into_iter().enumerate() {
+        rows(&mesh, &format!("CREATE MATERIALIZED VIEW live.v{at} AS {query}")).await;
+        rows(&mesh, &format!("CREATE SINK live.s{at} FROM live.v{at} WITH (connector = 'http')")).await;
+        let facts = LiveFacts::of(&mesh.live(&format!("live/v{at}")).definition).unwrap();
+        assert_eq!(facts.lookups.len(), lookups, "{query}");
+    }
+    for (round, source) in ["live/o", "live/c"].repeat(5).into_iter().enumerate() {
+        let change = |_| {
+            json!({ "id": dice.below(6), "k": dice.value(), "x": dice.value(), "_deleted": dice.below(5) == 0 })
+                .to_string()
+        };
+        mesh.append(source, (0..if round < 2 { 12 } else { 2 }).map(change).collect()).await;
+        if round == 5 {
+            mesh.join_segments(source, 1..3).await;
+        }
+        for (at, (_, query)) in cases.into_iter().enumerate() {
+            mesh.step(&format!("live/v{at}")).await;
+            let logged = format!("SELECT * EXCLUDE (_deleted) FROM changes(live.v{at}) WHERE NOT _deleted");
+            assert_eq!(rows(&mesh, &logged).await, rows(&mesh, query).await, "round {round}: {query}");
+        }
+    }
+}
