@@ -31,6 +31,8 @@ class Relation:
     closes: bool = False
     #: For DuckDB, the ids of its late rows.
     late: str | None = None
+    #: Its primary key, if it is declared with one. A view then gets a sink at once.
+    key: tuple[str, ...] = ()
 
 
 def select(of: str | None = None, wm: str = EARLIEST, **given: str) -> str:

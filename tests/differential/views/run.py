@@ -26,6 +26,7 @@ def main() -> int:
     parser.add_argument("--appends", type=int, default=28, help="in each trial")
     parser.add_argument("--shapes", nargs="+", choices=list(SHAPES), help="generate only these")
     parser.add_argument("--kills", type=float, default=0, help="the chance that one of three peers dies at an append")
+    parser.add_argument("--pauses", type=float, default=0, help="the chance that sinks are compared after an append")
     options = parser.parse_args()
 
     counts: Counter[str] = Counter()
@@ -33,7 +34,7 @@ def main() -> int:
         mesh = MortalMesh(stack, Path(home), 3 if options.kills else 1, Random(options.seed))
         for number in range(options.first, options.first + options.trials):
             trial = Trial(mesh, Random(f"seed {options.seed}, trial {number}"), f"trial{number}", counts)
-            trial.run(options.views, options.appends, options.kills, options.shapes)
+            trial.run(options.views, options.appends, options.kills, options.pauses, options.shapes)
             counts["faults"] += len(trial.faults)
             if trial.faults:
                 print("WRONG:", parser.prog, *sys.argv[1:], f"--first {number} --trials 1")

@@ -104,6 +104,39 @@ class Shapes:
         tables = f"{self.input().sql} a {kind} JOIN {self.input().sql} b"
         return Relation(f"{select('a', k='b.id', d='b.d', v='a.v + b.v')} FROM {tables} ON {on}")
 
+    def keyed_join(self) -> Relation:
+        """A join of sources whose step can look up the rows that a change touches, or just cannot."""
+        dice = self.dice
+        a, b, c = dice.sample(self.sources, 3) if dice.random() < 0.3 else self.changing_sources()
+        on = dice.choice(["a.k = b.id", "b.k = a.id", "a.id = b.id", "a.k = b.id AND a.g = b.g", "a.v = b.v"])
+        on += dice.choice(["", "", " AND a.d < b.d"])
+        kind = dice.choice(["INNER", "LEFT"])
+        joined = dice.choice(
+            [
+                f"{a.sql} a {kind} JOIN {b.sql} b ON {on}",
+                f"{b.sql} b {dice.choice(['INNER', 'RIGHT', 'LEFT', 'FULL'])} JOIN {a.sql} a ON {on}",
+                f"{b.sql} b, {self.labels} c, {a.sql} a WHERE {on} AND c.k = b.k",
+                f"{a.sql} a {kind} JOIN {c.sql} c ON a.k = c.id {kind} JOIN {b.sql} b ON {dice.choice('ac')}.v = b.id",
+            ]
+        )
+        rows = f"{select('a', v='b.v', d='a.d + b.d')} FROM {joined}"
+        # The ids of events are unique.
+        key, group = a.key or ("id",), dice.choice([("id",), ("k",), ("k", "g"), ("v",)])
+        first = f"row_number() OVER (PARTITION BY {', '.join(f'a.{it}' for it in key)} ORDER BY {TOTAL_ORDER}) = 1"
+        sums = f"(SELECT k, sum(d) AS d FROM {b.sql} GROUP BY k) b ON a.id = b.k"
+        exists = f"{dice.choice(['', 'NOT '])}EXISTS (SELECT 1 FROM {b.sql} b WHERE {on})"
+        choices = [
+            Relation(f"{select('a')} FROM ({rows}) a QUALIFY {first}", key=key),
+            Relation(self.grouped(f"({rows}) a", {name: f"a.{name}" for name in group}), key=group),
+            Relation(f"{select('a', d='CAST(b.d AS DECIMAL(18, 2))')} FROM {a.sql} a {kind} JOIN {sums}", key=key),
+            Relation(f"{select('a')} FROM {a.sql} a WHERE {exists}", key=key),
+        ]
+        return dice.choices(choices, [3, 3, 1, 1])[0]
+
+    def changing_sources(self) -> list[Relation]:
+        a, b = self.dice.sample([it for it in self.sources if it.key], 2)
+        return [a, b, b]
+
     def windows(self) -> Relation:
         dice = self.dice
         closes, slide = dice.random() < 0.75, dice.choice([2, 5])
@@ -183,6 +216,7 @@ SHAPES = {
     "distinct": 1,
     "top": 1,
     "join": 3,
+    "keyed_join": 3,
     "windows": 3,
     "sessions": 1,
     "interval_join": 2,

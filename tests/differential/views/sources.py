@@ -61,7 +61,7 @@ class Changes:
         self.dice, self.name, self.start, self.ids = dice, name, start, ids
         self.key = dice.choice([["id"], ["id"], ["g", "id"]])
         self.present: dict[tuple[Any, ...], Row] = {}
-        self.relation = Relation(name)
+        self.relation = Relation(name, key=tuple(self.key))
         self.statement = either(
             f"CREATE SOURCE IF NOT EXISTS {name} ({DECLARED}, PRIMARY KEY ({', '.join(self.key)}))",
             f"CREATE TABLE {name} ({DECLARED}, wm TIMESTAMP)",

@@ -40,7 +40,7 @@ class Trial:
     #: The first fault of each name.
     faults: dict[str, str] = field(default_factory=dict)
 
-    def run(self, views: int, appends: int, kills: float, only: list[str] | None) -> None:
+    def run(self, views: int, appends: int, kills: float, pauses: float, only: list[str] | None) -> None:
         dice, bucket = self.dice, self.bucket
         start = datetime.fromisoformat(dice.choice(["2026-03-01 12:00:00", "1969-12-31 23:59:40"]))
         sources: list[Events | Changes] = [Events(dice, f"{bucket}.{name}", start) for name in ("clicks", "taps")]
@@ -67,6 +67,11 @@ class Trial:
                 self.mesh.kill_one()
             self.check_read(dice.choice(self.readers(source.name)))
             self.mesh.revive()
+            # A later change may overwrite a wrong row.
+            if pauses and dice.random() < pauses:
+                self.catch_up()
+                for name in self.with_sinks:
+                    self.check_outputs(name)
         self.check_end()
         for source in sources:
             self.sql(f"DROP SOURCE IF EXISTS {source.name} CASCADE")
@@ -90,7 +95,8 @@ class Trial:
     def create_view(self, shapes: Shapes, query: Relation) -> None:
         name = f"{self.bucket}.v{len(self.statements):03}"
         emit = " EMIT ON WINDOW CLOSE" * query.closes
-        self.statements[name] = f"CREATE MATERIALIZED VIEW IF NOT EXISTS {name} AS {query.sql}{emit}"
+        key = f" WITH (primary_key = '{', '.join(query.key)}')" * bool(query.key)
+        self.statements[name] = f"CREATE MATERIALIZED VIEW IF NOT EXISTS {name}{key} AS {query.sql}{emit}"
         self.oracle.execute(f"CREATE VIEW {name} AS {for_duckdb(query.sql)}")
         try:
             self.sql(self.statements[name])
@@ -99,6 +105,8 @@ class Trial:
             return
         self.relations[name] = query
         shapes.views.append(replace(query, sql=name))
+        if query.key:
+            self.create_sink(name)
 
     def create_sink(self, name: str) -> None:
         options = f"connector = 'delta', table = '{name}_copy', interval = '1 second'"
@@ -110,7 +118,8 @@ class Trial:
                 self.faults.setdefault(name, f"has its sink refused: {error}")
             self.counts["sinks refused for lack of a key"] += 1
 
-    def check_end(self) -> None:
+    def catch_up(self) -> list[dict[str, Any]]:
+        """Waits for views and sinks, and returns the details of the views."""
         until, last = time.monotonic() + CATCH_UP_SECONDS, None
         while True:
             states = self.mesh.ask(lambda mesh: [it for it in mesh.streams() if it.name.startswith(f"{self.bucket}/")])
@@ -123,7 +132,12 @@ class Trial:
             time.sleep(1)
         for state in behind:
             self.faults.setdefault(state.name.replace("/", "."), f"does not catch up: {state.error}")
-        self.counts.update(f"{it.details['mode']} views" for it in states if it.kind == "view")
+        return [dict(it.details) for it in states if it.kind == "view"]
+
+    def check_end(self) -> None:
+        views = self.catch_up()
+        self.counts.update(f"{it['mode']} views" for it in views)
+        self.counts.update("views with lookups" for it in views if "a change touches" in (it["why_recomputed"] or ""))
         for name in self.relations:
             self.check_read(name)
             self.check_outputs(name)
