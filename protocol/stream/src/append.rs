@@ -58,7 +58,8 @@ pub(crate) fn extend(
     if block.is_some() && log.segments.len() >= SEGMENTS_MAX {
         return Err(Error::invalid(
             format!("'{name}' is full: it has {SEGMENTS_MAX} segments"),
-            "create it WITH (retention = '…'), or with a shorter one; a sink to a table keeps every row",
+            "create it WITH (retention = '…'), or with a shorter one; a sink to a table keeps every row. \
+             With a PRIMARY KEY, mend or drop the view or sink that is behind: shoal streams",
         ));
     }
     log.end = Mark {

@@ -2,8 +2,11 @@
 
 use shoal_types::{Block, Live, Segment};
 
-/// Fewer new changes are not worth a cleaning.
+use crate::append::SEGMENTS_MAX;
+
+/// Fewer new changes are not worth a cleaning, unless they have so many bytes.
 const DIRTY_ROWS_MIN: u64 = 1_000;
+const DIRTY_BYTES_MIN: u64 = 32 << 20;
 
 /// Deletes stay so long for readers that the log does not know, such as a tail.
 const DELETES_STAY_US: i64 = 3_600_000_000;
@@ -17,15 +20,19 @@ pub fn expired_deletes(live: &Live, count: usize) -> u64 {
 
 /// The segments to clean, if the slowest reader has read up to `least_read`.
 ///
-/// That is due when they have doubled since the last time, so a change is rewritten twice on average.
+/// That is due when their rows or bytes have doubled since the last time, so a change is rewritten twice on average.
+/// A log that has no room to double is cleaned when half of its room is used.
 pub fn next_cleaning(live: &Live, least_read: u64) -> Option<&[Segment]> {
     let log = &live.log;
     // The newest stays, so that no reader which keeps up is at the border.
     let segments = &log.segments[..log.segments.len().saturating_sub(log.after(least_read).len().max(1))];
-    let rows = |is_clean: bool| -> u64 {
-        segments.iter().filter(|it| log.is_cleaned_past(it.end) == is_clean).map(|it| it.block.rows).sum()
-    };
-    (live.definition.has_primary_key() && rows(false) >= rows(true).max(DIRTY_ROWS_MIN)).then_some(segments)
+    let (clean, dirty) = segments.split_at(segments.partition_point(|it| log.is_cleaned_past(it.end)));
+    let rows = |part: &[Segment]| part.iter().map(|it| it.block.rows).sum::<u64>();
+    let bytes = |part: &[Segment]| part.iter().map(|it| it.block.content.bytes).sum::<u64>();
+    let is_due = rows(dirty) >= rows(clean).max(DIRTY_ROWS_MIN)
+        || bytes(dirty) >= bytes(clean).max(DIRTY_BYTES_MIN)
+        || dirty.len() > SEGMENTS_MAX.saturating_sub(clean.len()) / 2;
+    (live.definition.has_primary_key() && is_due).then_some(segments)
 }
 
 /// Puts `blocks` in the place of the first segments of `before`. Returns `false` if a reader has come since.
@@ -71,6 +78,25 @@ mod tests {
         assert_eq!([1, 3, 5].map(|read| next_cleaning(&live, read).map(<[_]>::len)), [None, Some(3), Some(4)]);
         assert!(commit_cleaning(&mut live, &source(), &[None, None, Some(block(600)), Some(block(600))]));
         assert_eq!(next_cleaning(&live, 5), None);
+    }
+
+    #[test]
+    fn a_few_long_rows_are_cleaned() {
+        let mut live = source();
+        assert_eq!(next_cleaning(&live, 1), None);
+        live.log.segments[0].block.content.bytes = DIRTY_BYTES_MIN;
+        assert!(next_cleaning(&live, 1).is_some());
+    }
+
+    #[test]
+    fn a_log_without_room_to_double_is_cleaned_before_it_is_full() {
+        let mut live = source();
+        live.log.start.at_us = 700;
+        let due = (6..).find(|at_us| {
+            extend("live/c", &mut live.log, Some(block(600)), None, *at_us).unwrap();
+            next_cleaning(&live, u64::MAX).is_some()
+        });
+        assert_eq!(due, Some(852));
     }
 
     #[test]
