@@ -54,6 +54,19 @@ pub trait LiveCompute: Send + Sync {
         self.intake(name, definition, Records::Messages { format, messages })
     }
 
+    /// Like [`LiveCompute::intake_whole`] for a source with a primary key. An update that leaves a value out gets it
+    /// from the earlier row of its key.
+    fn intake_changes(
+        &self,
+        name: &ObjectName,
+        source: Arc<Live>,
+        format: Format,
+        records: Vec<(Record, Envelope)>,
+        _io: Arc<dyn StepIo>,
+    ) -> BoxFuture<'static, Result<Intake>> {
+        self.intake_whole(name, &source.definition, format, records)
+    }
+
     /// Gives stamped rows the columns of a definition. A source may have got more of them, before or since.
     fn with_columns(&self, _of: &LiveDefinition, rows: Rows) -> BoxFuture<'static, Result<Rows>> {
         Box::pin(async { Ok(rows) })
@@ -77,8 +90,14 @@ pub trait LiveCompute: Send + Sync {
         Box::pin(async { Err(no_primary_keys()) })
     }
 
-    /// The changes that delete every row of a source with a primary key, some MiB at a time.
-    fn deletions(&self, _: &ObjectName, _source: Arc<Live>, _: Arc<dyn StepIo>) -> BoxStream<'static, Result<Rows>> {
+    /// The changes that delete the rows of a source that have not changed after the append `up_to`, some MiB at a time.
+    fn deletions(
+        &self,
+        _: &ObjectName,
+        _source: Arc<Live>,
+        _up_to: u64,
+        _: Arc<dyn StepIo>,
+    ) -> BoxStream<'static, Result<Rows>> {
         Box::pin(stream::iter([Err(no_primary_keys())]))
     }
 

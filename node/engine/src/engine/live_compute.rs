@@ -73,10 +73,17 @@ impl LiveCompute for Engine {
         self.spawn(async move { live::last_changes(&key, changes) })
     }
 
-    fn deletions(&self, name: &ObjectName, source: Arc<Live>, io: Arc<dyn StepIo>) -> BoxStream<'static, Result<Rows>> {
+    fn deletions(
+        &self,
+        name: &ObjectName,
+        source: Arc<Live>,
+        up_to: u64,
+        io: Arc<dyn StepIo>,
+    ) -> BoxStream<'static, Result<Rows>> {
         let (worker, name, (to, appends)) =
             (Arc::clone(&self.worker), name.clone(), futures::channel::mpsc::channel(0));
-        let sent = self.spawn(async move { live::send_deletions(&worker, name.as_str(), &source, &*io, to).await });
+        let sent =
+            self.spawn(async move { live::send_deletions(&worker, name.as_str(), &source, up_to, &*io, to).await });
         appends.map(Ok).chain(sent.into_stream().filter_map(|sent| async { sent.err().map(Err) })).boxed()
     }
 

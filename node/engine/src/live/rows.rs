@@ -92,7 +92,10 @@ impl RowsPlanner<'_> {
             WantedRows::Late => kept.late_rows(),
             WantedRows::CountLate => project(kept.late_rows()?, vec![lit(true).alias("is_late")]),
             WantedRows::Differences => self.differences(kept.answer(&runs, false, *ends)?),
-            WantedRows::LastChanges { .. } | WantedRows::Signed { .. } | WantedRows::Cleaned { .. } => {
+            WantedRows::LastChanges { .. }
+            | WantedRows::Unchanged { .. }
+            | WantedRows::Signed { .. }
+            | WantedRows::Cleaned { .. } => {
                 internal_err!("a query is no log of changes")
             }
         }
@@ -148,6 +151,7 @@ impl RowsPlanner<'_> {
                 log.rows = filter(log.rows, is_wanted)?;
                 (log.last_changes()?, &logged[..])
             }
+            WantedRows::Unchanged { since } => return log.unchanged_keys(since),
             WantedRows::Signed { since } => {
                 more.push(WEIGHT);
                 (log.signed_rows(since)?, &logged[1..])

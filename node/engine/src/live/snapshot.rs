@@ -59,6 +59,10 @@ pub(crate) enum WantedRows {
     LastChanges {
         until: Option<u64>,
     },
+    /// The keys of its present rows that no later append has changed.
+    Unchanged {
+        since: u64,
+    },
     /// Its rows that have gone and come since an append.
     Signed {
         since: u64,

@@ -44,7 +44,8 @@ impl Replica {
         starts_anew: bool,
     ) -> Result<()> {
         let names = Vec::from_iter(table.columns.iter().map(|column| quote_name(&column.stored.name))).join(", ");
-        let (from, mut batch) = (progress.copied, Batch::new(starts_anew));
+        let (from, mut batch) = (progress.copied, Batch::default());
+        let mut is_one_fetch = starts_anew;
         let mut behind = rows_behind(table, from);
         for leaf in &table.catalog.leaves[table.catalog.leaves.partition_point(|leaf| leaf.oid < from.leaf)..] {
             let tid = if leaf.oid == from.leaf { from.tid } else { 0 };
@@ -63,10 +64,15 @@ impl Replica {
                 behind = behind.saturating_sub(1);
                 if batch.bytes >= FETCH_BYTES {
                     self.handover.give(&mut batch, *progress, behind.max(1)).await;
+                    is_one_fetch = false;
                 }
             }
         }
         drop(wire);
+        if !is_one_fetch {
+            // The source deletes its stale rows before it takes the last fetch.
+            self.handover.give(&mut batch, *progress, 1).await;
+        }
         progress.copied = RowPlace::END;
         self.handover.give(&mut batch, *progress, 0).await;
         Ok(())

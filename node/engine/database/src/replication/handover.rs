@@ -75,7 +75,9 @@ impl Batch {
 }
 
 impl Handover {
-    /// Empties the batch, and returns when the source asks for more. `behind` is an estimate in rows.
+    /// Empties the batch, and returns when the source asks for more.
+    ///
+    /// `behind` is an estimate in rows. It is 0 only if no copy is under way: the source then deletes its stale rows.
     pub(super) async fn give(&self, batch: &mut Batch, progress: Progress, behind: u64) {
         let Batch { records, starts_anew, .. } = std::mem::take(batch);
         let mut fetch = Fetch::from(vec![PartitionRecords { records, ..place(progress.log.lsn, behind) }]);

@@ -1,4 +1,4 @@
-//! The changes that delete every row of a source.
+//! The changes that delete the rows of a source, up to an append.
 
 use std::sync::Arc;
 
@@ -22,19 +22,21 @@ pub(crate) async fn send_deletions(
     worker: &WorkerContext,
     name: &str,
     source: &Live,
+    up_to: u64,
     io: &dyn StepIo,
     mut appends: Sender<Rows>,
 ) -> Result<()> {
-    let (schema, key) = (logged_columns(&source.definition)?, source.definition.primary_key().unwrap_or_default());
+    let schema = logged_columns(&source.definition)?;
     let (stepper, mut writer) = (Stepper::new(worker, io, name, source)?, RowsWriter::new(&schema)?);
-    let mut batches = Box::pin(stepper.run(&stepper.own_log(), WantedRows::Read)).await?;
+    let mut batches = Box::pin(stepper.run(&stepper.own_log(), WantedRows::Unchanged { since: up_to })).await?;
     while let Some(rows) = batches.try_next().await? {
         if writer.bytes() >= APPEND_BYTES {
             _ = appends.send(std::mem::replace(&mut writer, RowsWriter::new(&schema)?).finish()?).await;
         }
         let mut columns: Vec<ArrayRef> = vec![Arc::new(BooleanArray::from(vec![true; rows.num_rows()]))];
-        for (at, it) in rows.columns().iter().enumerate() {
-            columns.push(if key.contains(&at) { Arc::clone(it) } else { new_null_array(it.data_type(), it.len()) });
+        for field in schema.fields().iter().skip(1) {
+            let key = rows.column_by_name(field.name()).cloned();
+            columns.push(key.unwrap_or_else(|| new_null_array(field.data_type(), rows.num_rows())));
         }
         let names = schema.fields().iter().map(|field| field.name());
         writer.push(RecordBatch::try_from_iter(names.zip(columns)).map_err(failed)?)?;

@@ -51,6 +51,11 @@ impl ChangeLog<'_> {
         filter(self.last_changes()?, ident(DELETED).is_not_true().or(is_recent))
     }
 
+    pub(crate) fn unchanged_keys(self, since: u64) -> DfResult<LogicalPlan> {
+        let key = key_columns(self.definition).into_iter().map(ident).collect();
+        project(filter(self.present_rows()?, ident(APPEND_COLUMN).lt_eq(lit(since.cast_signed())))?, key)
+    }
+
     /// The rows that have gone since an append, with a [`WEIGHT`] of -1, and those that have come, with 1.
     pub(crate) fn signed_rows(self, since: u64) -> DfResult<LogicalPlan> {
         let is_new = |column: &str| ident(column).gt(lit(since.cast_signed()));

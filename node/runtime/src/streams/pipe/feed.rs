@@ -43,9 +43,11 @@ impl Pipe {
             let before = &self.live.position.offsets;
             let (behind, oldest_us) = lag_of(&fetched, &envelopes);
             self.state.note_behind(behind, oldest_us, self.streams.wall_us());
+            let stale = self.track_stale_rows(endpoint, &mut offsets, behind);
+            let stale = if starts_anew { Some(self.live.log.end.append) } else { stale };
             let told_behind = FeedState::of(&self.live).behind;
             let is_due = !records.is_empty()
-                || starts_anew
+                || stale.is_some()
                 || fetched.iter().any(|it| it.lost.is_some())
                 || idle_us > 0
                 || (behind != told_behind && now >= committed_at + LAG_EVERY)
@@ -55,7 +57,7 @@ impl Pipe {
             if is_due {
                 self.set_aside_fetched(&fetched, &intake, &offsets).await?;
                 let append = Append { watermark_max_us, idle_us, ..Append::default() };
-                let deletions = if starts_anew { self.delete_all().await? } else { Intake::default() };
+                let deletions = self.delete_up_to(stale.unwrap_or(0)).await?;
                 self.append(vec![deletions, intake], append, Position { offsets, memo: None }, None).await?;
                 (committed_at, committed_max_us) = (now, watermark_max_us);
                 reader.acknowledge().await?;

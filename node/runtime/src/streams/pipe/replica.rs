@@ -1,7 +1,7 @@
 //! What a pipe does for a source that mirrors the table of a database.
 
 use futures::TryStreamExt;
-use shoal_ports::{Endpoint, Intake, RecordReader};
+use shoal_ports::{Endpoint, Fetch, Intake, Offsets, RecordReader};
 use shoal_stream::Append;
 use shoal_types::{Error, LiveDefinition};
 
@@ -10,6 +10,9 @@ use crate::streams::step::StepContext;
 
 /// The connector that reads a table, and so has columns and no format.
 pub(super) const POSTGRES: &str = "postgres";
+
+/// In the position during a copy: the last append before it.
+const STALE_NOTE: &str = "#stale";
 
 /// Adds [`Endpoint::COLUMNS`] if the connector takes them.
 pub(super) fn with_columns(mut endpoint: Endpoint, source: &LiveDefinition) -> Endpoint {
@@ -32,16 +35,32 @@ impl Pipe {
         Ok(reader)
     }
 
-    /// Deletes all rows of the source. The last deletions are returned, to be one append with the rows that follow.
+    /// Notes in the next position where a copy began, and returns that append when the copy ends.
+    ///
+    /// A position without notes starts a copy. The rows that it does not overwrite are no longer in the table.
+    pub(super) fn track_stale_rows(&self, endpoint: &Endpoint, next: &mut Offsets, behind: u64) -> Option<u64> {
+        let has_notes = |offsets: &Offsets| offsets.keys().any(|key| key.starts_with(Fetch::NOTE));
+        if endpoint.connector != POSTGRES || !has_notes(next) {
+            return None;
+        }
+        let stored = &self.live.position.offsets;
+        let up_to = if has_notes(stored) { *stored.get(STALE_NOTE)? } else { self.live.log.end.append };
+        if behind > 0 {
+            next.insert(STALE_NOTE.into(), up_to);
+        }
+        (behind == 0).then_some(up_to)
+    }
+
+    /// Deletes the rows that have not changed after an append. It returns the last deletions, for the next append.
     ///
     /// The position stays, so a pipe that takes over in between deletes the rest.
-    pub(super) async fn delete_all(&mut self) -> Result<Intake, PipeStop> {
+    pub(super) async fn delete_up_to(&mut self, append: u64) -> Result<Intake, PipeStop> {
         let mut last = Intake::default();
-        if self.live.log.end.rows == 0 {
+        if append == 0 || self.live.log.end.rows == 0 {
             return Ok(last);
         }
         let workspace = StepContext::new(&self.streams, &self.name, &self.live, &[]);
-        let mut deletions = self.streams.engine()?.deletions(&self.name, self.live.clone(), workspace);
+        let mut deletions = self.streams.engine()?.deletions(&self.name, self.live.clone(), append, workspace);
         while let Some(rows) = deletions.try_next().await? {
             let earlier = std::mem::replace(&mut last, Intake { rows, ..Intake::default() });
             if earlier.rows.count > 0 {
