@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import signal
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -15,6 +17,10 @@ from streams import Streams, eventually
 
 COLUMNS = "id BIGINT PRIMARY KEY, v VARCHAR"
 TABLE = f"CREATE TABLE t ({COLUMNS}); INSERT INTO t VALUES (1, 'a'), (2, 'b'), (3, NULL)"
+PARTITIONED = f"""
+CREATE TABLE t ({COLUMNS}) PARTITION BY RANGE (id); CREATE TABLE a PARTITION OF t FOR VALUES FROM (0) TO (10);
+CREATE TABLE b PARTITION OF t DEFAULT; INSERT INTO t VALUES (1, 'a'), (10, 'b')
+"""
 LEFTOVERS = "SELECT slot_name FROM pg_replication_slots UNION ALL SELECT pubname FROM pg_publication"
 
 
@@ -100,6 +106,7 @@ def test_values_are_those_of_a_query(mirror: Mirror) -> None:
         ("time", "TIME", "23:59:59.999999"),
         ("timestamp", "TIMESTAMP", "9999-12-31 23:59:59.999999"),
         ("timestamptz", "TIMESTAMPTZ", "1890-01-02 03:04:05.6+07"),
+        ("interval", "INTERVAL", "-1 year 2 mons 3 days -04:05:06.7"),
         ("uuid", "VARCHAR", "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"),
         ("jsonb", "VARCHAR", '{"a": [1, null]}'),
         ("mood", "VARCHAR", "glad"),
@@ -124,6 +131,17 @@ def test_a_row_that_does_not_fit_is_set_aside_and_leaves_no_stale_one(mirror: Mi
     mirror.mesh.shows("SELECT id FROM '@/t'", [(2,)])
     assert ["NaN" in it for it in mirror.losses()] == [True]
     mirror.follows("UPDATE t SET v = 5")
+
+
+def test_infinity_json_null_and_further_dimensions(mirror: Mirror, db: Postgres) -> None:
+    db.run("CREATE TABLE t (id int PRIMARY KEY, d date, z timestamptz, j jsonb, a text[])")
+    db.run("INSERT INTO t VALUES (1, 'infinity', '-infinity', 'null', '{}'), (2, '-infinity', 'infinity', NULL, NULL)")
+    db.run("INSERT INTO t (id, a) VALUES (3, '{{a},{b}}')")
+    columns, url = "id INT PRIMARY KEY, d DATE, z TIMESTAMPTZ, j STRUCT(n INT), a VARCHAR[]", db.url + "?infinity=clamp"
+    mirror.mesh.create("SOURCE", "@/t", f"({columns}) WITH ({db.options('t').replace(db.url, url)})")
+    expected = mirror.mesh.rows(f"SELECT id, d, z, true FROM '{url}&table=t' WHERE id < 3 ORDER BY id")
+    mirror.mesh.shows("SELECT id, d, z, j IS NULL FROM '@/t' ORDER BY id", expected)
+    assert ["{{a},{b}}" in it for it in mirror.losses()] == [True]
 
 
 @pytest.mark.parametrize("identity", ["DEFAULT", "FULL"])
@@ -187,6 +205,82 @@ def test_partitions_come_and_go(mirror: Mirror) -> None:
     mirror.follows("TRUNCATE a", "INSERT INTO t VALUES (3, 'c')", "DROP TABLE b")
 
 
+def test_no_row_is_missing_while_a_source_starts_anew(mirror: Mirror) -> None:
+    mirror.query = "SELECT count(*), min(id) FROM {}"
+    mirror.create(PARTITIONED + "; INSERT INTO t SELECT n, repeat('x', 1000) FROM generate_series(11, 9000) n")
+    first = mirror.mesh.state("@/t")["appends"]
+    mirror.follows("DROP TABLE a")
+    appends = range(first, mirror.mesh.state("@/t")["appends"])
+    deleted = " UNION ALL ".join(f"SELECT id FROM changes('@/t', {n}, {n + 1}) WHERE _deleted" for n in appends)
+    assert len(appends) > 1 and mirror.mesh.rows(deleted) == [(1,)]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("stored", "value", "change"),
+    [
+        ("timestamp", "2020-01-01", "SET TimeZone = UTC; ALTER TABLE t ALTER v TYPE timestamptz"),
+        ("pair", "(1,glad)", "ALTER TYPE pair DROP ATTRIBUTE n"),
+        ("pair[]", '{"(1,glad)"}', "ALTER TYPE mood RENAME VALUE 'glad' TO 'sad'"),
+    ],
+)
+def test_values_may_change_without_a_rewrite(stored: str, value: str, change: str, mirror: Mirror) -> None:
+    mirror.query = "SELECT id, v::text FROM {}"
+    mirror.db.run("CREATE TYPE mood AS ENUM ('glad'); CREATE TYPE pair AS (n int, m mood)")
+    mirror.create(f"CREATE TABLE t (id int PRIMARY KEY, v {stored}); INSERT INTO t VALUES (1, '{value}')")
+    mirror.follows(change)
+
+
+def test_a_key_may_have_had_two_rows(mirror: Mirror) -> None:
+    mirror.create(TABLE + "; ALTER TABLE t REPLICA IDENTITY FULL")
+    mirror.follows(
+        "ALTER TABLE t DROP CONSTRAINT t_pkey; INSERT INTO t VALUES (1, 'x'), (4, 'd'); DELETE FROM t WHERE v = 'x';"
+        "ALTER TABLE t ADD PRIMARY KEY (id)"
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("listed", "hide", "show"),
+    [
+        ("TABLE t", "TABLE a SET UNLOGGED", "TABLE a SET LOGGED"),
+        ("TABLE a, b", "PUBLICATION p DROP TABLE a", "PUBLICATION p ADD TABLE a"),
+        ("TABLES IN SCHEMA public", "PUBLICATION p SET TABLE b", "PUBLICATION p SET TABLES IN SCHEMA public"),
+    ],
+)
+def test_a_change_that_the_slot_lacks_is_noticed(listed: str, hide: str, show: str, mirror: Mirror) -> None:
+    mirror.create(f"{PARTITIONED}; RESET ROLE; CREATE PUBLICATION p FOR {listed}", options=", publication = 'p'")
+    mirror.follows("CLUSTER a USING a_pkey; ALTER TABLE t ALTER v TYPE text; UPDATE t SET v = 'c'")
+    assert mirror.losses() == []
+    mirror.follows(f"RESET ROLE; ALTER {hide}; DELETE FROM t WHERE id = 1; ALTER {show}")
+    mirror.db.admin.execute("DROP PUBLICATION p")
+
+
+@pytest.mark.slow
+def test_a_source_stops_without_its_credential(mirror: Mirror) -> None:
+    mirror.create()
+    mirror.mesh.run("credentials", "rm", "shop")
+    try:
+        mirror.mesh.fails_with("@/t", "there is no credential")
+    finally:
+        mirror.db.admit(mirror.mesh)
+    mirror.follows("DELETE FROM t WHERE id = 1")
+
+
+@pytest.mark.slow
+def test_a_source_says_that_its_server_sends_nothing(mirror: Mirror) -> None:
+    mirror.create()
+    mirror.follows("DELETE FROM t WHERE id = 1")
+    [(sender,)] = mirror.db.rows("SELECT active_pid FROM pg_replication_slots")
+    os.kill(sender, signal.SIGSTOP)
+    try:
+        mirror.mesh.fails_with("@/t", "sends nothing")
+    finally:
+        os.kill(sender, signal.SIGCONT)
+    mirror.follows("DELETE FROM t WHERE id = 2")
+    mirror.mesh.recovers("@/t")
+
+
 @pytest.mark.parametrize(
     ("table", "columns", "remedy"),
     [
@@ -201,6 +295,7 @@ def test_partitions_come_and_go(mirror: Mirror) -> None:
         ("RESET ROLE; " + TABLE, COLUMNS, "GRANT SELECT ON public.t"),
         (TABLE, "id BIGINT, v VARCHAR", "declare PRIMARY KEY (id)"),
         (TABLE, "id BIGINT, v VARCHAR PRIMARY KEY", "declare PRIMARY KEY (id)"),
+        (TABLE, "id DOUBLE PRIMARY KEY", "declare it with that type"),
         (TABLE, "id BIGINT PRIMARY KEY, v DATE", "or as VARCHAR"),
     ],
 )

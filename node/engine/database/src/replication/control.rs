@@ -11,8 +11,8 @@ use tokio::time::{Instant, sleep, timeout};
 use super::spec::SourceSpec;
 use super::table::{CatalogTable, DESCRIBE, SourceTable};
 use super::wire::Wire;
-use crate::DatabaseAccess;
 use crate::connection::{Connection, Fault};
+use crate::{DatabaseAccess, DatabaseRoute};
 
 /// How long another session has to end by itself, and how often the server is asked meanwhile.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -30,12 +30,14 @@ const SETTINGS: &str = "SELECT set_config(name, value, false) FROM (VALUES ('Dat
     ('tcp_keepalives_idle', '15'), ('default_transaction_isolation', 'read committed')) AS wanted (name, value) \
     WHERE current_setting(name, true) IS NOT NULL";
 
+const SLOT_IS_FREE: &str = "NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1 AND active)";
 const READERS: &str = "FROM pg_stat_activity WHERE application_name = $1 AND usename = session_user";
 
 pub(super) struct Control {
     pub spec: SourceSpec,
     pub connection: Connection,
     access: Arc<dyn DatabaseAccess>,
+    route: DatabaseRoute,
 }
 
 #[derive(Deserialize)]
@@ -48,8 +50,9 @@ pub(super) struct SlotState {
 
 impl Control {
     pub(super) async fn open(spec: SourceSpec, access: Arc<dyn DatabaseAccess>) -> Result<Self> {
-        let connection = Connection::open(&spec.server, &access.route(spec.server.url.clone()).await?).await?;
-        let control = Self { spec, connection, access };
+        let route = access.route(spec.server.url.clone()).await?;
+        let connection = Connection::open(&spec.server, &route).await?;
+        let control = Self { spec, connection, access, route };
         if control.holds("current_setting('server_version_num')::int < 140000 OR pg_is_in_recovery()", &[]).await? {
             let what = format!("'{}' is a standby, or older than PostgreSQL 14", control.spec.server.url);
             return Err(Error::invalid(what, "a source follows a primary server of version 14 or later"));
@@ -61,6 +64,19 @@ impl Control {
         let SourceSpec { server, slot, .. } = &self.spec;
         let mut wire = Wire::open(server, &self.access.route(server.url.clone()).await?, slot).await?;
         wire.run(SETTINGS).await.map(|_| wire)
+    }
+
+    /// Fails if the credential was removed or replaced, so that the next reader logs in again.
+    pub(super) async fn check_credential(&self) -> Result<()> {
+        fn login(route: &DatabaseRoute) -> [&Option<String>; 4] {
+            [&route.user, &route.password, &route.ssl_mode, &route.root_certificates]
+        }
+        let url = &self.spec.server.url;
+        // A name that does not resolve for a moment is no reason to leave.
+        if self.access.route(url.clone()).await.is_ok_and(|now| login(&now) != login(&self.route)) {
+            return Err(Error::invalid(format!("the credential for '{url}' has changed"), ""));
+        }
+        Ok(())
     }
 
     /// Refuses a source that could not start.
@@ -128,8 +144,15 @@ impl Control {
 
     /// The server takes a moment to notice that a connection is closed.
     pub(super) async fn wait_for_free_slot(&self) -> Result<()> {
-        let is_free = "NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1 AND active)";
-        self.wait_until(is_free, &self.spec.slot).await.map(drop)
+        self.wait_until(SLOT_IS_FREE, &self.spec.slot).await.map(drop)
+    }
+
+    /// Fails if the server has given the stream up, and the network has lost that news.
+    pub(super) async fn check_streaming(&self) -> Result<()> {
+        if self.holds(SLOT_IS_FREE, &[&self.spec.slot]).await? {
+            return Err(Error::invalid(format!("'{}' has ended the replication", self.spec.server.url), ""));
+        }
+        Ok(())
     }
 
     /// Whether a condition with one parameter comes true within a few seconds.

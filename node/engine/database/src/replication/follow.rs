@@ -3,7 +3,9 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use tokio::time::{Instant, timeout_at};
+use bytes::Bytes;
+use shoal_types::Result;
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::changes::{Change, Changes, Transaction, TupleLayout};
 use super::copy::rows_behind;
@@ -22,7 +24,13 @@ const LINGER: Duration = Duration::from_millis(2);
 /// How often the catalogue is read, since the slot tells of no DDL.
 const CHECK_EVERY: Duration = Duration::from_secs(3);
 
+/// A server that owes a message is asked again after this time, and the source says that it waits.
+const SILENCE: Duration = Duration::from_secs(10);
+const SILENT_SERVER: &str =
+    "the database sends nothing: it decodes a large transaction, or hangs; see pg_stat_replication";
+
 struct Follower<'a> {
+    replica: &'a Replica,
     table: &'a SourceTable,
     progress: &'a mut Progress,
     until_lsn: u64,
@@ -44,6 +52,7 @@ impl Replica {
     ) -> Result<(), Interruption> {
         let mut wire = self.start_stream(progress).await?;
         let mut follower = Follower {
+            replica: self,
             table,
             progress,
             until_lsn: until_lsn.unwrap_or(u64::MAX),
@@ -62,7 +71,7 @@ impl Replica {
                 follower.check_at = Instant::now() + CHECK_EVERY;
             }
             let (changes, now) = (std::mem::take(&mut follower.changes), *follower.progress);
-            let mut behind = rows_behind(table, now.copied);
+            let mut behind = rows_behind(table, now.copied).max((now.log.changes > 0).into());
             if !is_drained {
                 // The rest of the log is taken to be as dense as this part.
                 let unread = self.control.slot_state().await?.end_lsn.saturating_sub(now.log.lsn);
@@ -74,6 +83,23 @@ impl Replica {
                 return Ok(());
             }
         }
+    }
+
+    /// Waits for a message that must come. A new connection would not help a busy server: it would decode all again.
+    async fn owed_message(&self, wire: &mut Wire, lsn: u64) -> Result<Option<Bytes>> {
+        if let Ok(body) = timeout(SILENCE, wire.next()).await {
+            return body;
+        }
+        let asking = async {
+            loop {
+                self.control.check_streaming().await?;
+                wire.report(lsn, self.handover.stored_lsn(), true).await?;
+                if let Ok(body) = timeout(SILENCE, wire.next()).await {
+                    return body;
+                }
+            }
+        };
+        Box::pin(self.handover.explaining(SILENT_SERVER, asking)).await
     }
 
     async fn start_stream(&self, progress: &Progress) -> Result<Wire, Interruption> {
@@ -88,12 +114,12 @@ impl Replica {
 }
 
 impl Follower<'_> {
-    /// Reads the changes of one fetch. Returns whether the server had no more.
+    /// Reads the changes of one fetch, after a report that wants a reply. Returns whether the server had no more.
     async fn gather(&mut self, wire: &mut Wire) -> Result<bool, Interruption> {
-        let deadline = Instant::now() + GATHER;
+        let (deadline, mut awaits_reply) = (Instant::now() + GATHER, true);
         while self.changes.bytes < FETCH_BYTES_MAX && self.progress.log.lsn < self.until_lsn {
-            let body = if self.open.is_some() {
-                wire.next().await
+            let body = if std::mem::take(&mut awaits_reply) || self.open.is_some() {
+                self.replica.owed_message(wire, self.progress.log.lsn).await
             } else if self.changes.bytes >= FETCH_BYTES || Instant::now() >= deadline {
                 break;
             } else {

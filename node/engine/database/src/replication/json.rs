@@ -8,9 +8,23 @@ use super::table::CatalogColumn;
 /// How the values of one column are written.
 pub(super) struct JsonField {
     name: String,
-    is_list: bool,
+    /// Those of a list that takes an array, and else 0.
+    dimensions: usize,
+    conversion: Conversion,
+}
+
+#[derive(Clone, Copy)]
+enum Conversion {
+    None,
     /// `char(n)` loses its padding, as in a query.
-    is_padded: bool,
+    Unpad,
+    /// JSON's `null` is NULL in a struct, map or list.
+    JsonNull,
+    /// `infinity` is the last value of the year 9999, and `-infinity` the first of the year 1.
+    Clamp {
+        first: &'static str,
+        last: &'static str,
+    },
 }
 
 /// A change as a JSON object that is still open.
@@ -18,34 +32,63 @@ pub(super) struct JsonRow(Vec<u8>);
 
 impl JsonField {
     /// `None` if the declared type is of another kind than the stored one.
-    pub(super) fn new(declared: &DeclaredColumn, stored: &CatalogColumn) -> Option<Self> {
+    pub(super) fn new(declared: &DeclaredColumn, stored: &CatalogColumn, clamps_infinity: bool) -> Option<Self> {
         let is_list = stored.is_array && declared.sql_type.ends_with("[]");
         let element = if is_list { declared.sql_type.trim_end_matches("[]") } else { &declared.sql_type };
         let word = if element.ends_with("[]") { "LIST" } else { element.split([' ', '(']).next()? };
         let output = if stored.is_array == is_list { stored.output.as_str() } else { "array_out" };
         let kinds: &[&str] = match output {
+            // Rounding would make one key of two.
+            "int4out" | "int8out" | "oidout" | "numeric_out" if declared.is_key => {
+                &["TINYINT", "SMALLINT", "INTEGER", "BIGINT", "DECIMAL"]
+            }
+            "float8out" if declared.is_key => &["DOUBLE"],
             "int2out" | "int4out" | "int8out" | "oidout" | "numeric_out" | "float4out" | "float8out" => {
                 &["TINYINT", "SMALLINT", "INTEGER", "BIGINT", "DECIMAL", "FLOAT", "DOUBLE"]
             }
             "boolout" => &["BOOLEAN"],
             "byteaout" => &["BYTEA"],
             "date_out" => &["DATE", "TIMESTAMP"],
+            "interval_out" => &["INTERVAL"],
             "time_out" => &["TIME"],
             "timestamp_out" | "timestamptz_out" => &["TIMESTAMP"],
             "json_out" | "jsonb_out" => &["LIST", "STRUCT", "MAP"],
             _ => &[],
         };
         let fits = word == "VARCHAR" || kinds.contains(&word);
-        fits.then(|| Self { name: declared.name.clone(), is_list, is_padded: output == "bpcharout" })
+        let clamps = clamps_infinity && !declared.is_key;
+        let conversion = match (output, word) {
+            ("bpcharout", _) => Conversion::Unpad,
+            (_, "LIST" | "STRUCT" | "MAP") => Conversion::JsonNull,
+            ("date_out", "DATE" | "TIMESTAMP") if clamps => {
+                Conversion::Clamp { first: "0001-01-01", last: "9999-12-31" }
+            }
+            (_, "TIMESTAMP") if clamps => {
+                Conversion::Clamp { first: "0001-01-01 00:00:00", last: "9999-12-31 23:59:59.999999" }
+            }
+            _ => Conversion::None,
+        };
+        let dimensions = (declared.sql_type.len() - element.len()) / "[]".len();
+        fits.then(|| Self { name: declared.name.clone(), dimensions, conversion })
     }
 
     fn write_text(&self, json: &mut Vec<u8>, text: &str) {
-        write_string(json, if self.is_padded { text.trim_end_matches(' ') } else { text });
+        match (self.conversion, text) {
+            (Conversion::Unpad, _) => write_string(json, text.trim_end_matches(' ')),
+            (Conversion::JsonNull, "null") => json.extend(b"null"),
+            (Conversion::Clamp { first, .. }, "-infinity") => write_string(json, first),
+            (Conversion::Clamp { last, .. }, "infinity") => write_string(json, last),
+            _ => write_string(json, text),
+        }
     }
 
     /// Rewrites `[0:1]={"a b",NULL}` as `["a b",null]`.
     fn write_list(&self, json: &mut Vec<u8>, text: &str) {
         let mut chars = text.chars().skip_while(|c| *c != '{').peekable();
+        if chars.clone().take_while(|c| *c == '{').count() > self.dimensions {
+            // The source sets this aside. It would take inner lists for texts.
+            return write_string(json, text);
+        }
         while let Some(first) = chars.next() {
             match first {
                 '{' => json.push(b'['),
@@ -83,7 +126,7 @@ impl JsonRow {
         self.0.push(b':');
         match text {
             None => self.0.extend(b"null"),
-            Some(text) if field.is_list => field.write_list(&mut self.0, text),
+            Some(text) if field.dimensions > 0 => field.write_list(&mut self.0, text),
             Some(text) => field.write_text(&mut self.0, text),
         }
     }
@@ -125,7 +168,8 @@ mod tests {
 
         #[test]
         fn an_array_keeps_its_elements(list in vec(proptest::option::of(r#"NULL|[aé{},"\\ \n]{0,4}"#), 0..5)) {
-            let (mut row, field) = (JsonRow::upsert(), JsonField { name: "a".into(), is_list: true, is_padded: false });
+            let field = JsonField { name: "a".into(), dimensions: 1, conversion: Conversion::None };
+            let mut row = JsonRow::upsert();
             row.push(&field, Some(&format!("{{{}}}", Vec::from_iter(list.iter().map(print)).join(","))));
             prop_assert_eq!(serde_json::from_slice::<Value>(&row.finish())?, json!({"_deleted": false, "a": list}));
         }

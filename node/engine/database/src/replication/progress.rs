@@ -38,6 +38,8 @@ pub(super) struct TableShape {
     last_leaf: u64,
     leaves: u64,
     files: u64,
+    logging: u64,
+    key_constraint: u64,
     publication: u64,
     key: ColumnsShape,
     columns: ColumnsShape,
@@ -83,8 +85,12 @@ impl Progress {
             return Err("the publication has changed");
         } else if differ(now.key, before.key) {
             return Err("a column of the key has changed");
+        } else if is_rewritten && now.logging != before.logging {
+            return Err("the table was rewritten, and may have been UNLOGGED");
         }
-        if differ(now.columns, before.columns) || is_rewritten && self.copied != RowPlace::END {
+        // Without its constraint a key may have had two rows, and the deletion of one took both from the source.
+        let may_lack_rows = now.key_constraint != before.key_constraint;
+        if may_lack_rows || differ(now.columns, before.columns) || is_rewritten && self.copied != RowPlace::END {
             self.copied = RowPlace::START;
         }
         self.shape = TableShape::of(table);
@@ -94,7 +100,7 @@ impl Progress {
         Ok(())
     }
 
-    fn noted_fields(&mut self) -> [(&'static str, &mut u64); 12] {
+    fn noted_fields(&mut self) -> [(&'static str, &mut u64); 14] {
         [
             ("#history", &mut self.history),
             ("#changes", &mut self.log.changes),
@@ -103,6 +109,8 @@ impl Progress {
             ("#last leaf", &mut self.shape.last_leaf),
             ("#leaves", &mut self.shape.leaves),
             ("#files", &mut self.shape.files),
+            ("#logging", &mut self.shape.logging),
+            ("#key constraint", &mut self.shape.key_constraint),
             ("#publication", &mut self.shape.publication),
             ("#key", &mut self.shape.key.identities),
             ("#key versions", &mut self.shape.key.versions),
@@ -123,7 +131,9 @@ impl TableShape {
             last_leaf,
             leaves: table.catalog.oid ^ hash(leaves().map(|leaf| format!("{}{}", leaf.oid, leaf.attached))),
             files: hash(leaves().map(|leaf| leaf.file.to_string())),
-            publication: hash(table.catalog.publication.clone()),
+            logging: hash(leaves().map(|leaf| leaf.logging.to_string())),
+            key_constraint: table.key_constraint().unwrap_or(0),
+            publication: hash(leaves().map(|leaf| leaf.listings.clone()).chain(table.catalog.publication.clone())),
             key: ColumnsShape::of(&Vec::from_iter(table.key())),
             columns: ColumnsShape::of(&Vec::from_iter(table.columns.iter().map(|column| &column.stored))),
         }
@@ -133,7 +143,7 @@ impl TableShape {
 impl ColumnsShape {
     fn of(columns: &[&CatalogColumn]) -> Self {
         Self {
-            identities: hash(columns.iter().map(|column| format!("{}{}", column.number, column.labels))),
+            identities: hash(columns.iter().map(|column| format!("{}{}", column.number, column.spelling))),
             versions: hash(columns.iter().map(|column| column.version.clone())),
         }
     }

@@ -83,6 +83,7 @@ impl Replica {
     }
 
     async fn describe(&self) -> Result<SourceTable> {
+        self.control.check_credential().await?;
         self.handover.explaining(LOCKED_TABLE, self.control.published_table()).await
     }
 }

@@ -12,6 +12,7 @@ const EXAMPLE: &str = "for example: url = 'postgres://db.example.org/shop', tabl
 
 pub(super) struct SourceSpec {
     pub server: Server,
+    pub clamps_infinity: bool,
     /// As PostgreSQL's SQL spells it.
     pub table: String,
     /// Also the `application_name` of its reader's connections. It needs no quotes.
@@ -37,11 +38,12 @@ impl SourceSpec {
             let value = source.options.get(name).filter(|value| !value.is_empty()).cloned();
             value.ok_or_else(|| Error::invalid(format!("the connector 'postgres' needs the option '{name}'"), EXAMPLE))
         };
-        let (server, slot) = (parse_server(&require("url")?)?, slot_name(source));
+        let DatabaseUrl { server, clamps_infinity, .. } = parse_url(&require("url")?)?;
+        let slot = slot_name(source);
         let publication = source.options.get("publication").unwrap_or(&slot).clone();
         let columns = serde_json::from_str(source.options.get(Endpoint::COLUMNS).map_or("[]", String::as_str));
         let columns = columns.map_err(|error| Error::invalid(format!("the source has no columns: {error}"), ""))?;
-        Ok(Self { server, table: require("table")?, slot, publication, columns })
+        Ok(Self { server, clamps_infinity, table: require("table")?, slot, publication, columns })
     }
 
     /// Whether Shoal creates and drops the publication.
@@ -54,13 +56,13 @@ pub(super) fn slot_name(source: &Endpoint) -> String {
     format!("shoal_{}", source.id.replace(|c: char| !c.is_ascii_alphanumeric(), "_"))
 }
 
-fn parse_server(url: &str) -> Result<Server> {
+fn parse_url(url: &str) -> Result<DatabaseUrl> {
     let (address, parameters) = url.split_once('?').unwrap_or((url, ""));
-    let is_of_login = |it: &str| ["user=", "password=", "sslmode="].iter().any(|name| it.starts_with(name));
+    let is_known = |it: &str| ["user=", "password=", "sslmode=", "infinity="].iter().any(|name| it.starts_with(name));
     let has_scheme = address.starts_with("postgres://") || address.starts_with("postgresql://");
-    if !has_scheme || !parameters.split_terminator('&').all(is_of_login) {
-        let what = "the option 'url' begins with postgres://, and has no parameters but user and sslmode";
+    if !has_scheme || !parameters.split_terminator('&').all(is_known) {
+        let what = "the option 'url' begins with postgres://, and has no parameters but user, sslmode and infinity";
         return Err(Error::invalid(what, EXAMPLE));
     }
-    Ok(DatabaseUrl::parse(&format!("{address}?table=…&{parameters}"))?.server)
+    DatabaseUrl::parse(&format!("{address}?table=…&{parameters}"))
 }

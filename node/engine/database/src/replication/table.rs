@@ -49,6 +49,11 @@ pub(super) struct Leaf {
     /// The transactions that made it a partition.
     pub attached: String,
     pub file: u64,
+    /// Changes with `SET UNLOGGED`: its TOAST table, which other rewrites mostly keep, or else its file.
+    /// It is 0 if the publication lists the leaf itself, since the server then refuses that.
+    pub logging: u64,
+    /// The entries of the publication that cover it.
+    pub listings: String,
     /// Both are estimates.
     pub pages: i64,
     pub rows: u64,
@@ -65,8 +70,8 @@ pub(super) struct CatalogColumn {
     /// The transaction that last altered it.
     pub version: String,
     pub sql_type: String,
-    /// Those of an enum.
-    pub labels: String,
+    /// All that decides how a stored value is printed: output functions, fields, and the labels of enums.
+    pub spelling: String,
     pub is_array: bool,
     /// The function that prints its values or their elements. A domain has that of its base type.
     pub output: String,
@@ -76,6 +81,8 @@ pub(super) struct CatalogColumn {
 
 #[derive(Deserialize)]
 struct UniqueKey {
+    /// That of its constraint, which outlasts a `REINDEX`, or else of its index.
+    oid: u64,
     is_primary: bool,
     columns: Vec<String>,
 }
@@ -83,7 +90,7 @@ struct UniqueKey {
 impl SourceTable {
     pub(super) fn new(catalog: CatalogTable, spec: &SourceSpec) -> Result<Self> {
         catalog.check_readable()?;
-        let columns = spec.columns.iter().map(|declared| catalog.bind(declared)).collect::<Result<_>>()?;
+        let columns = spec.columns.iter().map(|declared| catalog.bind(declared, spec)).collect::<Result<_>>()?;
         let table = Self { catalog, columns };
         table.check_key()?;
         table.check_publication(spec)?;
@@ -92,6 +99,12 @@ impl SourceTable {
 
     pub(super) fn key(&self) -> impl Iterator<Item = &CatalogColumn> {
         self.columns.iter().filter(|column| column.is_key).map(|column| &column.stored)
+    }
+
+    /// The oid of the oldest constraint that keeps the source's key unique.
+    pub(super) fn key_constraint(&self) -> Option<u64> {
+        let is_covered = |key: &&UniqueKey| key.columns.iter().all(|name| self.key().any(|it| it.name == *name));
+        self.catalog.keys.iter().filter(is_covered).map(|key| key.oid).min()
     }
 
     /// Whether the publication has every change of the source's columns.
@@ -108,8 +121,7 @@ impl SourceTable {
             let what = format!("the table {name} has no primary key, or a deferrable one");
             return Err(Error::invalid(what, format!("ALTER TABLE {name} ADD PRIMARY KEY (…)")));
         };
-        let is_covered = |key: &UniqueKey| key.columns.iter().all(|name| self.key().any(|it| it.name == *name));
-        if !keys.iter().any(is_covered) || !self.key().all(|column| column.is_required) {
+        if self.key_constraint().is_none() || !self.key().all(|column| column.is_required) {
             let what = format!("the source needs a primary key that is unique and NOT NULL in {name}");
             return Err(Error::invalid(what, format!("declare PRIMARY KEY ({})", best.columns.join(", "))));
         }
@@ -165,7 +177,7 @@ impl CatalogTable {
         Err(Error::invalid(what, hint))
     }
 
-    fn bind(&self, declared: &DeclaredColumn) -> Result<SourceColumn> {
+    fn bind(&self, declared: &DeclaredColumn, spec: &SourceSpec) -> Result<SourceColumn> {
         let (table, name) = (&self.name, &declared.name);
         let mut alike = self.columns.iter().filter(|column| column.name.to_lowercase() == name.to_lowercase());
         let only = alike.next().filter(|_| alike.next().is_none());
@@ -178,7 +190,7 @@ impl CatalogTable {
             let what = format!("the column {name} of {table} is generated, and replication leaves it out");
             return Err(Error::invalid(what, "leave it out of the source, and compute it in a view"));
         }
-        let field = JsonField::new(declared, stored).ok_or_else(|| {
+        let field = JsonField::new(declared, stored, spec.clamps_infinity).ok_or_else(|| {
             let what = format!("the column {name} is {} in {table}, not {}", stored.sql_type, declared.sql_type);
             Error::invalid(what, "declare it with that type, or as VARCHAR")
         })?;
