@@ -158,3 +158,15 @@ def test_a_snapshot_and_a_huge_transaction_go_on_where_their_peer_died(trio: Tri
     assert append_of(-1) == [(copied + 1,)]
     db.run("TRUNCATE t; INSERT INTO t VALUES (1, 3)")
     agrees(0)
+
+
+@pytest.mark.slow
+def test_stale_rows_go_although_the_peer_of_their_copy_died(trio: Trio) -> None:
+    db, columns, query = trio.db, "id BIGINT PRIMARY KEY", "SELECT count(*), min(id) FROM live.t"
+    db.run(f"CREATE TABLE t ({columns}); INSERT INTO t VALUES (0), (1)")
+    trio.mesh.create("SOURCE", "@/t", f"({columns}) WITH ({db.options('t')})")
+    trio.mesh.shows(query, [(2, 0)])
+    db.run(f"DROP TABLE t; CREATE TABLE t ({columns}); INSERT INTO t SELECT generate_series(1, 300000)")
+    wait("a part of the copy", lambda: trio.mesh.state("@/t")["rows"] > 2)
+    with trio.without_keeper("@/t"):
+        trio.mesh.shows(query, [(300_000, 1)])
