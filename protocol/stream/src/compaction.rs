@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use shoal_types::{Block, Live, Mark, Run, Segment};
+use shoal_types::{Block, Live, Mark, Run, Segment, ViewMode};
 
 use crate::tiers::next_group;
 
@@ -17,6 +17,12 @@ const CROWDED: usize = 64;
 
 /// A segment spans at most this part of the retention: it is dropped whole.
 const SPANS_PER_RETENTION: u64 = 8;
+
+/// Runs of fewer bytes than this are not worth a sweep.
+const SWEPT_BYTES_MIN: u64 = 1 << 20;
+
+/// However small a merge is, it costs about as much as one of so many bytes.
+const MERGE_BYTES_MIN: u64 = 32 << 10;
 
 /// The segments to join next.
 pub fn next_join(live: &Live) -> Option<&[Segment]> {
@@ -53,7 +59,19 @@ pub fn commit_join(live: &mut Live, joined: &[Segment], block: &Block) -> bool {
 /// The runs to merge next.
 pub fn next_merge(view: &Live) -> Option<&[Run]> {
     let sizes: Vec<u64> = view.runs.iter().map(Run::bytes).collect();
-    next_group(&sizes, u64::MAX, |_| true).map(|group| &view.runs[group])
+    let group = next_group(&sizes, u64::MAX, |_| true)?;
+    let is_sweep = is_sweep_due(view, sizes[group.clone()].iter().sum(), sizes.iter().sum());
+    Some(if is_sweep { &view.runs } else { &view.runs[group] })
+}
+
+/// Whether a merge takes all runs. Where rows expire, later runs never grow to the size of a burst's, which would stay.
+///
+/// The chance is the merge's share of all bytes, so on average sweeps cost what the merges do.
+fn is_sweep_due(view: &Live, merged_bytes: u64, all_bytes: u64) -> bool {
+    let expires = view.definition.mode == Some(ViewMode::Closing) || view.definition.retention_ms.is_some();
+    // Fibonacci hashing spreads the numbers of appends evenly.
+    let draw = view.read.iter().map(|mark| mark.append).sum::<u64>().wrapping_mul(0x9E37_79B9_7F4A_7C15);
+    expires && all_bytes >= SWEPT_BYTES_MIN && draw / (u64::MAX / all_bytes) < merged_bytes.max(MERGE_BYTES_MIN)
 }
 
 /// Puts `run` in the place of `merged`. Returns `false` if those are no longer there.
@@ -66,4 +84,24 @@ pub fn commit_merge(view: &mut Live, merged: &[Run], run: &Run) -> bool {
 fn find<T: PartialEq>(all: &[T], group: &[T]) -> Option<Range<usize>> {
     let start = all.windows(group.len().max(1)).position(|window| window == group)?;
     Some(start..start + group.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use shoal_types::{LiveDefinition, LiveKind};
+
+    use super::*;
+
+    #[test]
+    fn a_merge_of_a_hundredth_of_expiring_rows_is_a_sweep_once_in_a_hundred_times() {
+        for (mode, wanted) in [(ViewMode::Closing, 90..111), (ViewMode::Merged, 0..1)] {
+            let mut view = Live::new(1, LiveDefinition::new(LiveKind::View, ""));
+            view.definition.mode = Some(mode);
+            let sweeps = (1..=10_000).filter(|merge| {
+                view.read = vec![Mark { append: merge * 7, ..Mark::default() }];
+                is_sweep_due(&view, 1 << 20, 100 << 20)
+            });
+            assert!(wanted.contains(&sweeps.count()), "{mode:?}");
+        }
+    }
 }
