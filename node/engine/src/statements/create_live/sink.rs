@@ -20,7 +20,8 @@ pub(super) async fn define(
         CatalogEntry::Live(live) if live.definition.kind == LiveKind::View => {
             return Err(Error::invalid(
                 format!("a sink cannot read the materialized view {input}: its rows change, and have no known key"),
-                "name the columns that tell its rows apart: CREATE OR REPLACE MATERIALIZED VIEW … WITH (primary_key = 'a, b') AS …",
+                "name the columns that tell its rows apart: CREATE OR REPLACE MATERIALIZED VIEW … WITH (primary_key = 'a, b') AS …; \
+                 windows, an interval join and first rows need none with EMIT ON WINDOW CLOSE",
             ));
         }
         _ => {
