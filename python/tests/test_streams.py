@@ -12,13 +12,14 @@ import urllib.error
 import urllib.request
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from datetime import datetime
+from datetime import date, datetime, timedelta
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
 
 import numpy
 import pandas
+import polars
 import pyarrow as pa
 import pyarrow.parquet
 import pytest
@@ -295,3 +296,26 @@ def test_an_append_works_while_pandas_is_half_imported(mesh: shoal.Mesh, monkeyp
     mesh.sql("CREATE SOURCE half.s (n BIGINT)")
     monkeypatch.delattr(pandas, "DataFrame")
     assert mesh.append("half/s", {"n": 1}).rows == 1
+
+
+def test_the_objects_in_a_frame_keep_their_values(mesh: shoal.Mesh) -> None:
+    columns = "m MAP(VARCHAR, INT), t TIMESTAMP, mixed VARCHAR, big DECIMAL(38), took VARCHAR, month DATE, thin INT"
+    mesh.sql(f"CREATE SOURCE objects.s ({columns})")
+    frame = pandas.DataFrame(
+        {
+            "m": [{"a": 1}, {"b": 2}],
+            "t": [date(2026, 1, 1), datetime(2026, 1, 1, 5)],
+            "mixed": ["a", 1],
+            "big": [None, 10**30],
+            "took": [timedelta(days=1), timedelta(seconds=-1.5)],
+            "month": pandas.period_range("2026-01", periods=2, freq="M"),
+            "thin": pandas.arrays.SparseArray([0, 7]),
+        }
+    )
+    mesh.append("objects/s", frame)
+    mesh.append("objects/s", frame.itertuples(index=False))
+    assert mesh.append("objects/s", pandas.DataFrame()).rows == 0
+    found = mesh.sql("SELECT map_keys(m), t, mixed, big, took, month FROM objects.s WHERE thin = 7").rows()
+    assert found == 2 * [(["b"], datetime(2026, 1, 1, 5), "1", 10**30, "-PT1.5S", date(2026, 2, 1))]
+    mesh.append("objects/s", polars.DataFrame([("x", 5)], {"mixed": polars.Object, "big": polars.Int128}, orient="row"))
+    assert rows(mesh, "SELECT mixed, big FROM objects.s WHERE thin IS NULL") == [{"mixed": "x", "big": 5}]

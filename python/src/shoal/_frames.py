@@ -33,7 +33,7 @@ def to_arrow(value: Any, name: str = "the data") -> pa.Table:
     """
     try:
         table = as_table(value)
-    except (pa.ArrowException, TypeError, ValueError) as error:
+    except (pa.ArrowException, TypeError, ValueError, OverflowError) as error:
         # pyarrow says so of a column that has numbers and texts, for example.
         is_mixed = "Conversion failed for column" in str(error)
         hint = "its values are of several types; give it one: df[column].astype(str)" if is_mixed else ""

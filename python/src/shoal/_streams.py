@@ -5,28 +5,20 @@ from __future__ import annotations
 import hashlib
 import http.client
 import json
-import math
-import os
 import struct
 import time
 import uuid
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass, field
-from datetime import date, datetime
-from datetime import time as time_of_day
-from decimal import Decimal
-from enum import Enum
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
 import pyarrow as pa
 
+from ._append_body import encode_rows
 from ._error import Error, error_of
-from ._files import existing_file
-from ._frames import is_frame, to_arrow
 from ._http import Gateway, PeerLost, plain_path
 from ._listing import _Listed
-from ._worker.tables import is_instance
 
 if TYPE_CHECKING:
     from ._mesh import Mesh
@@ -40,7 +32,6 @@ _PASSING = ("no_quorum", "not_ready", "timeout", "busy", "stale_layout", "unreac
 _PARTS = "application/x-shoal-appends"
 _LENGTH = struct.Struct("<I")
 _ERROR_MARK = 0xFFFFFFFF
-_FORMATS = {".csv": "csv", ".json": "json", ".jsonl": "json", ".ndjson": "json"}
 
 
 @dataclass(frozen=True)
@@ -146,11 +137,11 @@ class Tail:
 
 def append(mesh: Mesh, name: str, rows: Any, request_id: str | None) -> Appended:
     """Sends rows as one append, at another peer if need be."""
-    body, row_format = _encode(rows)
+    body, row_format = encode_rows(rows, APPEND_BYTES_MAX)
     if len(body) > APPEND_BYTES_MAX:
         what = f"these rows have {len(body):,} bytes, and an append at most {APPEND_BYTES_MAX:,}"
         raise Error(what, "append them in parts; or put them, and INSERT from there")
-    request_id = uuid.uuid4().hex if request_id is None else request_id
+    request_id = uuid.uuid4().hex if request_id is None else str(request_id)
     if not (request_id.isascii() and request_id.isprintable()):
         # A header cannot carry it.
         request_id = hashlib.sha256(request_id.encode()).hexdigest()
@@ -211,64 +202,3 @@ def _read_parts(peer: Gateway, body: http.client.HTTPResponse) -> Iterator[pa.Ta
             raise error_of(json.loads(part))
         if part:
             yield pa.ipc.open_stream(part).read_all()
-
-
-def _encode(rows: Any) -> tuple[bytes, str | None]:
-    """The body of an append, and its format if the peer cannot tell it."""
-    if isinstance(rows, (str, os.PathLike)):
-        path = existing_file(rows)
-        with open(path, "rb") as file:
-            return file.read(APPEND_BYTES_MAX + 1), _FORMATS.get(os.path.splitext(path)[1].lower())
-    if is_frame(rows) or (hasattr(rows, "__arrow_c_stream__") and not is_instance(rows, "pandas", "Series")):
-        table, sink = to_arrow(rows), pa.BufferOutputStream()
-        with pa.ipc.new_stream(sink, table.schema) as writer:
-            writer.write_table(table)
-        return sink.getvalue().to_pybytes(), "arrow"
-    rows = [rows] if isinstance(rows, Mapping) else rows
-    if not isinstance(rows, Iterable) or isinstance(rows, bytes):
-        raise Error(f"a {type(rows).__name__} has no rows", "append a dict, a list of dicts, a frame or a file")
-    return b"".join(_json_line(number, row) for number, row in enumerate(rows, 1)), "json"
-
-
-def _json_line(number: int, row: Any) -> bytes:
-    if not isinstance(row, Mapping):
-        raise Error(f"row {number} is a {type(row).__name__}", "a row is a dict of column names and values")
-    try:
-        return json.dumps(_json_value(row)).encode() + b"\n"
-    except (TypeError, ValueError, RecursionError) as error:
-        raise Error(f"row {number} cannot be written as JSON: {error}", "append a frame instead") from error
-
-
-def _json_value(value: Any) -> Any:
-    """A value as a source reads it from JSON. As in a frame of pandas, NaN, NaT and NA are missing values."""
-    if value is None or isinstance(value, (str, int)):
-        return value
-    if isinstance(value, float):
-        return value if math.isfinite(value) else None if math.isnan(value) else json.dumps(value)
-    if isinstance(value, Mapping):
-        return {_json_value(key): _json_value(item) for key, item in value.items()}
-    if isinstance(value, (list, tuple, set, frozenset)):
-        return [_json_value(item) for item in value]
-    kind = type(value).__name__
-    if kind in ("NAType", "NaTType"):
-        return None
-    if isinstance(value, (datetime, date, time_of_day)):
-        return value.isoformat()
-    if isinstance(value, Decimal):
-        return None if value.is_nan() else format(value, "f")
-    if isinstance(value, uuid.UUID):
-        return str(value)
-    if isinstance(value, (bytes, bytearray, memoryview)):
-        return "\\x" + value.hex()
-    if isinstance(value, Enum):
-        return _json_value(value.value)
-    if isinstance(value, pa.Scalar):
-        return _json_value(value.as_py())
-    # NumPy gives a time with nanoseconds as a bare number.
-    if kind == "datetime64" and isinstance(value.tolist(), int):
-        return str(value)
-    if kind == "ndarray" and value.ndim and value.dtype.kind in "mM":
-        return _json_value(list(value))
-    if hasattr(value, "tolist") and kind != "timedelta64":
-        return _json_value(value.tolist())
-    raise TypeError(f"it has a {kind}")

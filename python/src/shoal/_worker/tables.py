@@ -138,7 +138,15 @@ def _of_pandas(value: Any) -> pa.Table:
         elif isinstance(kind, pandas.IntervalDtype) and is_category:
             # The bins of `pandas.cut`, by their labels: (0, 5].
             frame.isetitem(at, frame.iloc[:, at].cat.rename_categories(str))
-    return pa.Table.from_pandas(frame, preserve_index=False).replace_schema_metadata(None)
+        elif isinstance(kind, pandas.SparseDtype):
+            frame.isetitem(at, frame.iloc[:, at].sparse.to_dense())
+    table = pa.Table.from_pandas(frame, preserve_index=False).replace_schema_metadata(None)
+    for at, (field, dtype) in enumerate(zip(table.schema, frame.dtypes)):
+        if pa.types.is_date(field.type) and dtype.name == "object":
+            # Behind a date, Arrow cuts off the time of each datetime.
+            column = frame.iloc[:, at]
+            table = table.set_column(at, field.name, _column_of(column.where(column.notna(), None).tolist()))
+    return table
 
 
 def _repeats(frame: Any, level: int) -> bool:
@@ -153,8 +161,15 @@ def _of_polars(value: Any) -> pa.Table:
         value = value.collect()
     elif isinstance(value, polars.Series):
         value = value.to_frame()
+    # Arrow has no integers of 128 bits.
+    value = value.cast({name: polars.Decimal(38, 0) for name, kind in value.schema.items() if str(kind) == "Int128"})
     # The newer layouts have texts that pyarrow cannot take out of categories.
-    return value.to_arrow(compat_level=polars.CompatLevel.oldest())
+    table = value.to_arrow(compat_level=polars.CompatLevel.oldest())
+    for at, (name, kind) in enumerate(value.schema.items()):
+        if kind == polars.Object:
+            # Polars gives the addresses of such values.
+            table = table.set_column(at, name, _column_of(value[name].to_list()))
+    return table
 
 
 def _without_dictionaries(table: pa.Table) -> pa.Table:
