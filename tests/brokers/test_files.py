@@ -88,3 +88,62 @@ def test_the_files_of_a_table_are_refused(mesh: Streams) -> None:
         assert "Delta table" in mesh.error(f"CREATE SOURCE '@/t' (n BIGINT) {FILES.replace('inbox/', path)}")
     mesh.create("SOURCE", "@/t", f"(n BIGINT) {FILES}")
     mesh.fails_with("@/t", "Delta table")
+
+
+def test_a_file_is_read_on_whatever_stands_at_its_head(mesh: Streams) -> None:
+    parts = {
+        "mark.log": (b'\xef\xbb\xbf{"n": 0}\n', b'{"n": 10}\n'),
+        "arrays.log": (b'[{"n": 1}]\n', b'[{"n": 11}]\n'),
+        "excel.csv": (b"sep=;\r\nn;s\r\n2;a\r\n", b"12;b\r\n"),
+        "comment.csv": (b"# of today\n\nn,s\n3,a\n", b"13,b\n"),
+        "returns.csv": (b"n,s\r4,a\r", b"14,b\r"),
+        "numpy.csv": (b"# n,s\n5,1\n", b"15,1\n"),
+    }
+    for name, (head, _) in parts.items():
+        put_file(mesh, name, head)
+    mesh.create("SOURCE", "@/t", f"(n BIGINT, s VARCHAR) {FILES}")
+    mesh.holds("@/t", range(6))
+    for name, (head, rest) in parts.items():
+        put_file(mesh, name, head + rest)
+    mesh.holds("@/t", [*range(6), *range(10, 16)])
+    assert mesh.rows("FROM '@/t.errors'") == []
+
+
+@pytest.mark.slow
+def test_files_that_are_cut_within_records_go_on(mesh: Streams) -> None:
+    parts = {"quote.csv": (b'n,s\n1,a\n2,"x\n', b'y"\n'), "value.csv": (b"n,s\n3,b", b"cd\n4,e\n")}
+    for name, (head, _) in parts.items():
+        put_file(mesh, name, head)
+    mesh.create("SOURCE", "@/t", f"(n BIGINT, s VARCHAR) {FILES}")
+    growing = bytearray(b"n,s\n0,wh")
+
+    def grow() -> object:
+        growing.extend(b"ole\n0,wh")
+        put_file(mesh, "growing.csv", bytes(growing))
+        return mesh.rows("SELECT DISTINCT * FROM '@/t' ORDER BY n")
+
+    eventually(grow, [(0, "whole"), (1, "a"), (3, "b")])
+    put_file(mesh, "growing.csv", bytes(growing) + b"ole\n")
+    for name, (head, rest) in parts.items():
+        put_file(mesh, name, head + rest)
+    mesh.holds("@/t", [0] * growing.count(b"0") + [1, 2, 3, 4])
+    assert mesh.rows("SELECT record FROM '@/t.errors' WHERE reason LIKE '%has grown%'") == [("3,bcd",)]
+
+
+def test_files_that_are_there_together_make_no_rows_late(mesh: Streams) -> None:
+    # Each is too long to share an append.
+    for region in ["east", "west"]:
+        put_file(mesh, f"{region}.jsonl", b'{"at": 1}\n{"at": 70}' + b" " * 5_000_000)
+    mesh.create("SOURCE", "@/t", f"(at TIMESTAMP, WATERMARK FOR at AS at) {FILES}")
+    query = "SELECT window_end, count(*) AS n FROM TUMBLE('@/t', at, INTERVAL '1 minute') GROUP BY window_end"
+    mesh.create("MATERIALIZED VIEW", "@/v", f"AS {query} EMIT ON WINDOW CLOSE")
+    mesh.holds("@/v", [2])
+    assert mesh.rows("SELECT count(DISTINCT _append) FROM '@/t'") == [(2,)]
+
+
+def test_a_source_says_that_its_folder_is_empty_or_a_file(mesh: Streams) -> None:
+    mesh.create("SOURCE", "@/t", f"(n BIGINT) {FILES}")
+    assert mesh.state("@/t")["waits_for"] == mesh.named("the first file in '@/inbox/'")
+    put_file(mesh, "a.csv", b"n\n1\n")
+    eventually(lambda: mesh.state("@/t")["waits_for"], None)
+    assert "it is a file" in mesh.error(f"CREATE SOURCE '@/u' (n BIGINT) {FILES.replace('inbox/', 'inbox/a.csv')}")

@@ -9,6 +9,7 @@
 //! | `owner` | finds the keeper that works |
 //! | `feed`, `files` | append what a broker or a folder has |
 //! | `folder`, `file_memo` | which files count, and what was taken of them |
+//! | `file_rows`, `text_file` | read one file from where it was left |
 //! | `messages` | turns a broker's records into rows |
 //! | `replica` | serves a source that mirrors a database's table |
 //! | `lifecycle` | tells the other system of `CREATE` and `DROP` |
@@ -19,6 +20,7 @@ mod deliver;
 mod errors;
 mod feed;
 mod file_memo;
+mod file_rows;
 mod files;
 mod folder;
 mod lifecycle;
@@ -26,6 +28,7 @@ mod messages;
 mod owner;
 mod replica;
 mod spec;
+mod text_file;
 
 use std::sync::Arc;
 use std::time::Duration;

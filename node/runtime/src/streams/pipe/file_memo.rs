@@ -63,11 +63,9 @@ impl TakenPrefix {
         Self((bytes.len() as u64) << 32 | u64::from(u32::from_le_bytes(hash(bytes))))
     }
 
-    /// Its length, if `bytes` begin with it, and its last line has not grown.
+    /// Its length, if `bytes` begin with it.
     pub(super) fn length_in(self, bytes: &[u8]) -> Option<usize> {
-        let (taken, rest) = bytes.split_at_checked((self.0 >> 32) as usize)?;
-        let is_at_break = [taken.last(), rest.first()].iter().any(|byte| matches!(byte, None | Some(b'\r' | b'\n')));
-        (is_at_break && Self::of(taken).0 == self.0).then_some(taken.len())
+        bytes.get(..(self.0 >> 32) as usize).filter(|taken| Self::of(taken).0 == self.0).map(<[u8]>::len)
     }
 }
 

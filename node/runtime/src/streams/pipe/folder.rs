@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use shoal_ports::{Planning, StoredFile, TableFile, TableStore};
-use shoal_types::{Error, Live, ObjectName, Result};
+use shoal_types::{Error, Live, ObjectName, Result, is_remote_url};
 
 use crate::streams::Streams;
 
@@ -30,9 +30,7 @@ pub(super) async fn list(store: &dyn TableStore, folder: &str) -> Result<Vec<Sto
     if let Some((kind, table)) = files.iter().filter_map(|it| table_of(&it.file.name)).find(|it| !is_left_out(it.1)) {
         return Err(is_table(kind, table));
     }
-    files.retain(|it| {
-        !is_left_out(&it.file.name) && it.bytes > 0 && it.file.manifest().is_none_or(|it| it.live_kind().is_none())
-    });
+    files.retain(|it| !is_left_out(&it.file.name) && is_data(it));
     if files.len() > FILES_MAX {
         let what = format!("'{folder}' has more than {FILES_MAX} files");
         return Err(Error::invalid(what, "remove those that were read; the source then goes on"));
@@ -40,8 +38,16 @@ pub(super) async fn list(store: &dyn TableStore, folder: &str) -> Result<Vec<Sto
     Ok(files)
 }
 
-/// Refuses the folder of a Delta table, or of one of its partitions.
+/// Refuses the folder of a Delta table, or of one of its partitions, and a file in the place of a folder.
 pub(super) async fn refuse_table(store: &dyn TableStore, folder: &str) -> Result<()> {
+    if let Some((parent, _)) = folder.rsplit_once('/')
+        && !is_remote_url(folder)
+        && store.find(folder).await.is_ok_and(|found| found.is_some_and(|it| is_data(&it)))
+        && store.list(folder, None).await?.is_empty()
+    {
+        let hint = format!("a source reads all files of a folder: path = '{parent}/'");
+        return Err(Error::invalid(format!("'{folder}' is no folder: it is a file"), hint));
+    }
     let mut table = folder;
     while let Some((parent, _)) = table.rsplit_once('/').filter(|(_, last)| last.contains('=')) {
         table = parent;
@@ -49,6 +55,10 @@ pub(super) async fn refuse_table(store: &dyn TableStore, folder: &str) -> Result
     // A credential may reach the folder and nothing above it.
     let log = store.list(&format!("{table}/_delta_log"), None).await.unwrap_or_default();
     if log.is_empty() { Ok(()) } else { Err(is_table("a Delta", table)) }
+}
+
+fn is_data(file: &StoredFile) -> bool {
+    file.bytes > 0 && file.file.manifest().is_none_or(|it| it.live_kind().is_none())
 }
 
 fn is_unfinished_or_hidden(part: &str) -> bool {
