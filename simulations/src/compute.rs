@@ -23,6 +23,7 @@
 //! [`expected`] computes the answer without any of it. For streams it has two views, of rows of the same kind.
 
 mod attempt;
+mod changes;
 mod commit;
 mod cost;
 mod cutter;
@@ -40,6 +41,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use changes::{checksum, kept_checksum, present_rows};
 pub(crate) use commit::{LogEntry, log_folder, log_name, write_answer};
 pub use cost::Slowness;
 pub use engine::{ComputeConfig, SimCompute};

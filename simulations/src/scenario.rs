@@ -135,6 +135,7 @@ pub struct Workload {
     pub slow: Share,
     /// Clients that append to objects that they share, as often, and read them.
     /// As many push events into a source, beside a broker, two views and two sinks.
+    /// With three or more there is a source with a primary key too.
     pub appenders: u32,
     /// Data that is put before anything goes wrong, for the jobs to read.
     pub data: Bytes,

@@ -36,6 +36,8 @@ pub(crate) enum Fact {
     },
     /// A record that was set aside, or a loss, by the text that says where it was.
     Bad(String),
+    /// What some changes add to the checksum of a source with a primary key.
+    Checksum(u64),
 }
 
 /// A row of a log or a run. The hidden columns are 0 and `None` until it is stamped.

@@ -1,17 +1,21 @@
-//! The simulated engine's part in streams. It knows two views:
+//! The simulated engine's part in streams. It knows three views:
 //!
 //! | mode | what it keeps | what it emits |
 //! |---|---|---|
 //! | `Merged` | the sums of each input | nothing |
+//! | `Merged`, over a primary key | the checksum of the present rows | nothing |
 //! | `Closing` | the sums of each open window | a window's sums, once the watermark has reached its end |
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt, ready};
-use shoal_ports::{Intake, LiveCompute, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo, StepOutput};
+use shoal_ports::{
+    Cleaning, Intake, LiveCompute, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo, StepOutput,
+};
 use shoal_types::{Block, Error, Format, LiveDefinition, ObjectName, Result, Run, Segment, ViewMode, wire};
 
+use super::changes;
 use super::engine::SimCompute;
 use super::events::{Event, Fact, LiveRow, Sums};
 
@@ -35,6 +39,7 @@ impl LiveCompute for SimCompute {
                 return Ok(None);
             }
             match (step.view.definition.mode, step.inputs.as_slice()) {
+                (_, [input]) if input.live.definition.has_primary_key() => changes::step(input, &*io).await.map(Some),
                 (Some(ViewMode::Merged), inputs) => keep_totals(inputs, &*io).await.map(Some),
                 (Some(ViewMode::Closing), [input]) => close_windows(&step.view.runs, input, &*io).await.map(Some),
                 _ => Err(Error::invalid("the simulated engine has no such view", "")),
@@ -43,8 +48,19 @@ impl LiveCompute for SimCompute {
         .boxed()
     }
 
+    fn last_changes(&self, _: Vec<usize>, rows: Rows) -> BoxFuture<'static, Result<Rows>> {
+        ready(LiveRow::decode(&rows.bytes).and_then(|rows| LiveRow::encode(changes::last_changes(&rows)))).boxed()
+    }
+
+    fn clean(&self, cleaning: Cleaning, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Vec<Option<Block>>>> {
+        async move { changes::clean(&cleaning.live.log.segments[..cleaning.segments], &*io).await }.boxed()
+    }
+
     fn merge(&self, merge: Merge, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Run>> {
         async move {
+            if merge.inputs.iter().any(|input| input.definition.has_primary_key()) {
+                return changes::merge(&merge.runs, &*io).await;
+            }
             let closes = merge.view.definition.mode == Some(ViewMode::Closing);
             let closed_us = merge.view.read.first().filter(|_| closes).and_then(|read| read.watermark_us);
             let open = merged(&merge.runs, &*io).await?.into_facts(|end| Some(end) > closed_us);
@@ -134,7 +150,7 @@ async fn merged(runs: &[Run], io: &dyn StepIo) -> Result<Sums> {
     Ok(sums)
 }
 
-async fn load(block: &Block, io: &dyn StepIo) -> Result<Vec<u8>> {
+pub(super) async fn load(block: &Block, io: &dyn StepIo) -> Result<Vec<u8>> {
     let mut bytes = block.content.inline.as_deref().unwrap_or_default().to_vec();
     for chunk in &block.content.chunks {
         bytes.extend_from_slice(&io.planning().read_chunk(chunk.id, None).await?);
@@ -143,7 +159,7 @@ async fn load(block: &Block, io: &dyn StepIo) -> Result<Vec<u8>> {
 }
 
 /// One block, or none for no rows.
-async fn store(facts: Vec<Fact>, io: &dyn StepIo) -> Result<Vec<Block>> {
+pub(super) async fn store(facts: Vec<Fact>, io: &dyn StepIo) -> Result<Vec<Block>> {
     if facts.is_empty() {
         return Ok(Vec::new());
     }

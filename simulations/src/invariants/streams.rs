@@ -9,26 +9,30 @@
 //! | `views-are-right` | a view keeps its query over exactly the appends that it says it has read |
 //! | `windows-once` | a window is emitted once, when the watermark reaches its end, with the events that were on time |
 //! | `sinks-deliver` | a sink delivers whole appends in order, skips none, and is not ahead of the broker |
+//! | `cleaning-keeps-rows` | a source with a primary key has the last row of each key, and no deleted one |
 //!
 //! The chunks that a live name lists are under `durable`. Nothing is judged once so many disks are
 //! lost that a register could be forgotten, or once a disk lies.
 
 use super::{Invariant, Moment};
 use crate::ledger::streams::{
-    EVENTS_ONCE, POSITIONS_ADVANCE, SINKS_DELIVER, VIEWS_ARE_RIGHT, WATERMARKS_FOLLOW_ROWS, WINDOWS_ONCE,
+    CLEANING_KEEPS_ROWS, EVENTS_ONCE, POSITIONS_ADVANCE, SINKS_DELIVER, Streams, VIEWS_ARE_RIGHT,
+    WATERMARKS_FOLLOW_ROWS, WINDOWS_ONCE,
 };
 use crate::world::World;
 
 pub(super) fn all() -> Vec<Box<dyn Invariant>> {
     let mut all: Vec<Box<dyn Invariant>> = vec![Box::new(StreamsCatchUp)];
     for name in [EVENTS_ONCE, WATERMARKS_FOLLOW_ROWS, POSITIONS_ADVANCE, VIEWS_ARE_RIGHT, WINDOWS_ONCE, SINKS_DELIVER] {
-        all.push(Box::new(Counted { name, inspections: 0 }));
+        all.push(Box::new(Counted { name, count: |it| it.inspections, inspections: 0 }));
     }
+    all.push(Box::new(Counted { name: CLEANING_KEEPS_ROWS, count: |it| it.cleaned_logs, inspections: 0 }));
     all
 }
 
 struct Counted {
     name: &'static str,
+    count: fn(&Streams) -> u64,
     inspections: u64,
 }
 
@@ -38,7 +42,7 @@ impl Invariant for Counted {
     }
 
     fn check(&mut self, world: &World, _: Moment) -> bool {
-        let inspections = world.state().ledger.streams.inspections;
+        let inspections = (self.count)(&world.state().ledger.streams);
         std::mem::replace(&mut self.inspections, inspections) < inspections
     }
 }

@@ -45,6 +45,7 @@ pub(crate) const WATERMARKS_FOLLOW_ROWS: &str = "watermarks-follow-rows";
 pub(crate) const POSITIONS_ADVANCE: &str = "positions-advance";
 pub(crate) const VIEWS_ARE_RIGHT: &str = "views-are-right";
 pub(crate) const WINDOWS_ONCE: &str = "windows-once";
+pub(crate) const CLEANING_KEEPS_ROWS: &str = "cleaning-keeps-rows";
 pub(crate) const SINKS_DELIVER: &str = "sinks-deliver";
 
 /// The invariant that is broken, and how.
@@ -61,6 +62,8 @@ pub(crate) struct Streams {
     pub(crate) backlog: Option<String>,
     /// The inspections that were judged.
     pub(crate) inspections: u64,
+    /// The logs of changes that were judged after a cleaning.
+    pub(crate) cleaned_logs: u64,
     logs: BTreeMap<String, KnownLog>,
     /// The value of each name at the latest inspection.
     values: BTreeMap<&'static str, Arc<Live>>,

@@ -2,6 +2,7 @@
 
 mod create;
 mod inspect;
+mod update;
 
 use std::time::Duration;
 
@@ -39,6 +40,9 @@ const MESSAGES_KEPT: u64 = 30;
 const AWAY_MAX: Duration = Duration::from_secs(8);
 const AWAY_CHANCE: f64 = 0.003;
 
+/// With so many pushers, a further client updates a source with a primary key.
+const PUSHERS_BESIDE_UPDATES: u32 = 3;
+
 impl World {
     /// Creates the streams and keeps them busy until `end`. The inspector goes on until they have caught up.
     pub(crate) fn run_streams(&self, pushers: u32, end: Duration) {
@@ -47,6 +51,14 @@ impl World {
         }
         self.state().ledger.streams.backlog = Some("the sources, views and sinks are not created".into());
         self.state().ledger.streams.clients = pushers;
+        if pushers >= PUSHERS_BESIDE_UPDATES {
+            self.state().ledger.streams.clients += 1;
+            let world = self.clone();
+            tokio::spawn(async move {
+                world.update_rows(end).await;
+                world.state().ledger.streams.clients -= 1;
+            });
+        }
         let world = self.clone();
         tokio::spawn(async move {
             world.create_streams().await;
@@ -78,7 +90,7 @@ impl World {
             let events: Vec<Event> = numbers.clone().map(|number| self.event(origin, number, &mut random)).collect();
             let bytes = wire::encode(&events).unwrap_or_default();
             let id = RequestId::from_bytes(((u128::from(origin) << 64) | u128::from(next)).to_le_bytes());
-            let Some((host, receipt)) = self.send_push(id, &bytes, &mut random).await else { break };
+            let Some((host, receipt)) = self.send_push(PUSHED, id, &bytes, &mut random).await else { break };
             first.get_or_insert((id, bytes, numbers.clone()));
             self.tell(Some(host), format!("events {numbers:?} of pusher {origin} are append {}", receipt.append));
             next = numbers.end;
@@ -86,17 +98,23 @@ impl World {
         }
         if let Some((id, bytes, numbers)) = first
             && (self.state().ledger.streams.receipts.len() as u64) < REPEATED_BEHIND_MAX
-            && let Some((_, receipt)) = self.send_push(id, &bytes, &mut random).await
+            && let Some((_, receipt)) = self.send_push(PUSHED, id, &bytes, &mut random).await
         {
             self.state().ledger.streams.receipts.push(Receipt { origin, numbers, append: receipt.append });
         }
         self.state().ledger.streams.clients -= 1;
     }
 
-    async fn send_push(&self, id: RequestId, bytes: &Bytes, random: &mut Random) -> Option<(HostId, AppendReceipt)> {
+    async fn send_push(
+        &self,
+        name: &'static str,
+        id: RequestId,
+        bytes: &Bytes,
+        random: &mut Random,
+    ) -> Option<(HostId, AppendReceipt)> {
         let pushed = self.insist("a push", random, |peer| {
             let body = pieces(bytes, 1_000);
-            async move { peer.append_rows(ObjectName::new(PUSHED)?, None, Some(id), body).await }
+            async move { peer.append_rows(ObjectName::new(name)?, None, Some(id), body).await }
         });
         pushed.await
     }

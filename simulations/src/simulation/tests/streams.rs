@@ -11,6 +11,15 @@ fn each_event_counts_once_and_every_view_catches_up() {
     }
 }
 
+#[test]
+fn cleaning_changes_no_row_of_a_source_or_of_its_views() {
+    let mut scenario = Scenario::named("streams").unwrap();
+    scenario.workload.appenders = 3;
+    let report = Simulation::new(scenario, 1).run().unwrap();
+    assert_eq!(report.violations, [], "{}", report.to_table());
+    assert!(report.checks.contains_key("cleaning-keeps-rows"), "nothing was cleaned: {:?}", report.checks);
+}
+
 /// Clocks jump further ahead than retention waits for a reader, and a peer stands still.
 const CLOCKS_AHEAD: &str = r#"
 peers = 4

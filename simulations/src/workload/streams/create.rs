@@ -38,7 +38,7 @@ impl World {
     }
 }
 
-async fn create(
+pub(super) async fn create(
     peer: Peer,
     name: &'static str,
     mut definition: LiveDefinition,

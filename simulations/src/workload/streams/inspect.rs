@@ -18,7 +18,7 @@ const PAUSE_MAX: Duration = Duration::from_millis(1_500);
 const PUSHES_PER_PAUSE: usize = 500;
 
 type Values = Vec<(&'static str, Arc<Live>)>;
-type Chunks = BTreeMap<ChunkId, Bytes>;
+pub(super) type Chunks = BTreeMap<ChunkId, Bytes>;
 
 impl World {
     /// Ends when the streams have caught up after `end`, or cannot.
@@ -29,7 +29,11 @@ impl World {
             self.sleep(random.time_below(PAUSE_MAX * (1 + receipts / PUSHES_PER_PAUSE) as u32)).await;
             let is_over = self.now() >= end && self.state().ledger.streams.clients == 0;
             let receipts = self.state().ledger.streams.receipts.len();
-            let Some((host, values)) = self.insist("an inspection", &mut random, read_values).await else { return };
+            let Some((host, values)) =
+                self.insist("an inspection", &mut random, |peer| read_values(peer, &READING_ORDER)).await
+            else {
+                return;
+            };
             if is_over {
                 chunks.clear();
             }
@@ -45,12 +49,13 @@ impl World {
             if is_over && backlog.is_none() {
                 return;
             }
-            self.state().ledger.streams.backlog = backlog.or_else(|| Some("a push is not acknowledged".into()));
+            self.state().ledger.streams.backlog =
+                backlog.or_else(|| Some("a push is not acknowledged, or a view of changes is behind".into()));
         }
     }
 
     /// Reads the listed chunks that are new. From now on `durable` watches over them.
-    async fn fetch_chunks(&self, values: &Values, chunks: &mut Chunks, random: &mut Random) -> Option<()> {
+    pub(super) async fn fetch_chunks(&self, values: &Values, chunks: &mut Chunks, random: &mut Random) -> Option<()> {
         let (now, mut listed) = (self.now(), Vec::new());
         for (name, live) in values {
             let name = ObjectName::new(*name).ok()?;
@@ -70,16 +75,16 @@ impl World {
     }
 }
 
-async fn read_values(peer: Peer) -> Result<Values> {
+pub(super) async fn read_values(peer: Peer, names: &'static [&'static str]) -> Result<Values> {
     let mut values = Values::new();
-    for name in READING_ORDER {
+    for &name in names {
         let live = peer.live_value(ObjectName::new(name)?).await?;
         values.push((name, live.ok_or_else(|| Error::not_found(format!("'{name}' is gone"), ""))?));
     }
     Ok(values)
 }
 
-fn inspection(values: &Values, chunks: &Chunks) -> Result<Inspection> {
+pub(super) fn inspection(values: &Values, chunks: &Chunks) -> Result<Inspection> {
     let content = |block: &Block| {
         let stored = block.content.chunks.iter().filter_map(|chunk| chunks.get(&chunk.id));
         block.content.inline.iter().chain(stored).cloned().collect::<Vec<Bytes>>().concat()
