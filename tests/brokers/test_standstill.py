@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import time
 
 from kafka_broker import Kafka
 from streams import Streams, eventually, numbers
@@ -10,8 +11,8 @@ from streams import Streams, eventually, numbers
 TIMED = "(at TIMESTAMP, WATERMARK FOR at AS at)"
 
 
-def create_counts(mesh: Streams, name: str, rows: str, time: str = "at", seconds: int = 10) -> None:
-    windows = f"TUMBLE({rows}, {time}, INTERVAL '{seconds} seconds')"
+def create_counts(mesh: Streams, name: str, rows: str, column: str = "at", seconds: int = 10) -> None:
+    windows = f"TUMBLE({rows}, {column}, INTERVAL '{seconds} seconds')"
     query = f"SELECT window_end, count(*) AS n FROM {windows} GROUP BY window_end EMIT ON WINDOW CLOSE"
     mesh.create("MATERIALIZED VIEW", name, f"AS {query}")
 
@@ -45,6 +46,19 @@ def test_an_idle_input_is_passed_by_one_view_and_loses_no_row_in_another(mesh: S
     assert mesh.rows("SELECT n FROM '@/alone' ORDER BY window_end LIMIT 2") == [(2,), (1,)]
     assert mesh.rows("FROM '@/with-awaited'") == []
     eventually(lambda: mesh.named("waits for '@/awaited', which has had no rows") in mesh.run("streams"), True)
+
+
+def test_a_view_names_a_watermark_in_the_future_and_an_input_that_waits(mesh: Streams) -> None:
+    for name in ["@/a", "@/b"]:
+        mesh.create("SOURCE", name, f"{TIMED} WITH (idle = 0)")
+    mesh.create("MATERIALIZED VIEW", "@/both", "AS SELECT at FROM '@/a' UNION ALL SELECT at FROM '@/b'")
+    create_counts(mesh, "@/above", "'@/both'")
+    create_counts(mesh, "@/v", "'@/a'")
+    for ahead in (7_200, 0):
+        mesh.append("@/a", [{"at": time.time() + ahead}] * 100)
+    eventually(lambda: "ahead of the clock" in str(mesh.state("@/v")["waits_for"]), True)
+    eventually(lambda: mesh.state("@/above")["waits_for"], mesh.named("'@/both', which waits too"))
+    assert mesh.state("@/a")["newest_after"] == 1
 
 
 def test_a_partition_of_bad_records_holds_no_watermark(mesh: Streams, kafka: Kafka) -> None:

@@ -151,6 +151,9 @@ impl Streams {
         });
         if let Err(error) = reported.await {
             tracing::debug!(%error, %name, "the error of a live name could not be recorded");
+            if matches!(error, Error::DiskFull { .. } | Error::DiskFailed { .. } | Error::Conflict { .. }) {
+                self.keep_unrecorded(name, live, text);
+            }
         }
     }
 

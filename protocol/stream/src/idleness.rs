@@ -11,6 +11,10 @@ const IDLE: Duration = Duration::from_millis(LiveDefinition::IDLE_MS);
 const PAUSES_SEEN: usize = 3;
 const LEARNED_WAIT_MAX: Duration = Duration::from_secs(2 * 86_400);
 
+/// A shorter time without rows lies within a batch. Rows that have come without a pause for long are no batch.
+const PAUSE_MIN: Duration = Duration::from_secs(30);
+const BATCH_TIME_MAX: Duration = Duration::from_secs(5 * 60);
+
 /// The samples of a view's greatest watermark that span one wait.
 const SAMPLES: u32 = 64;
 
@@ -56,6 +60,32 @@ pub fn next_tick_us(window_ends: &[(i64, i64)], at_us: i64, last_rows_us: i64) -
     Some(window_ends.iter().filter_map(next_end).min()?.max(at_us.saturating_add(apart_us)))
 }
 
+/// The last pauses of a source, as a keeper has seen them. Its log hides them behind a batch of many appends.
+#[derive(Debug, Default)]
+pub struct Pauses {
+    rows: u64,
+    rows_at: Duration,
+    batch_began: Duration,
+    last: [Duration; PAUSES_SEEN],
+}
+
+impl Pauses {
+    /// Notes the rows that the source has now, and returns [`wait_for`] with the pauses that were seen.
+    pub fn observe(&mut self, source: &Live, now: Duration) -> Option<Duration> {
+        let before = std::mem::replace(&mut self.rows, source.log.end.rows);
+        if before != self.rows && source.definition.idle_ms == LiveDefinition::IDLE_UNSET {
+            let pause = now.saturating_sub(std::mem::replace(&mut self.rows_at, now));
+            if before > 0 && pause >= PAUSE_MIN {
+                self.last.rotate_right(1);
+                (self.last[0], self.batch_began) = (pause, now);
+            } else if now >= self.batch_began + BATCH_TIME_MAX {
+                self.last.fill(Duration::ZERO);
+            }
+        }
+        Some(self.last.iter().map(|pause| (*pause * 2).min(LEARNED_WAIT_MAX)).fold(wait_for(source)?, Duration::max))
+    }
+}
+
 /// What the keeper of a view has seen since one input last got rows.
 #[derive(Debug, Default)]
 pub struct QuietInput {
@@ -91,6 +121,18 @@ pub(crate) fn note_floor(view: &mut Live, input: usize, to: Mark, last_rows_appe
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_pause_is_remembered_behind_a_batch_and_forgotten_behind_a_steady_flow() {
+        let plain = LiveDefinition::new(shoal_types::LiveKind::Source, "");
+        let mut source = Live::new(1, LiveDefinition { idle_ms: LiveDefinition::IDLE_UNSET, ..plain });
+        let mut pauses = Pauses::default();
+        for second in (100..=120).chain(720..1_100) {
+            source.log.end.rows += 1;
+            let wait = Duration::from_secs(if (720..1_020).contains(&second) { 1_200 } else { 60 });
+            assert_eq!(pauses.observe(&source, Duration::from_secs(second)), Some(wait), "at {second}");
+        }
+    }
 
     #[test]
     fn a_quiet_input_follows_the_others_one_wait_behind_and_batches_keep_their_time() {

@@ -10,13 +10,14 @@ pub fn status(name: &ObjectName, live: &Live, inputs: &[Option<&Live>], now_us: 
     let definition = &live.definition;
     let (mut listed, mut marks, feed) = (Vec::new(), Vec::new(), FeedState::of(live));
     let mut lag_us = feed.behind_since_us.map_or(0, |since_us| now_us.saturating_sub(since_us).max(0));
-    let mut error = live.error.clone().or_else(|| feed.error(name.as_str()));
+    let mut error = error_of(name, live);
     for ((input, read), found) in definition.inputs.iter().zip(&live.read).zip(inputs) {
         let log = found.filter(|found| found.id == input.id).map(|found| &found.log);
         let end = log.map_or(*read, |log| log.end);
         // It reads all that there is each time.
-        let read = if definition.mode == Some(ViewMode::Recomputed) { end } else { *read };
-        if let Err(broken) = check_input(name.as_str(), input, read, *found) {
+        let needed = if definition.mode == Some(ViewMode::Recomputed) { end } else { *read };
+        let read = if live.logs_changes() { *read } else { needed };
+        if let Err(broken) = check_input(name.as_str(), input, needed, *found) {
             error = Some(format!("{broken}; {}", broken.hint()));
         }
         if let Some(next) = log.and_then(|log| log.after(read.append).first()) {
@@ -62,4 +63,9 @@ pub fn status(name: &ObjectName, live: &Live, inputs: &[Option<&Live>], now_us: 
         error,
         modified_ms: live.modified_ms,
     }
+}
+
+/// The recorded error of a name, or that all its records are bad.
+pub fn error_of(name: &ObjectName, live: &Live) -> Option<String> {
+    live.error.clone().or_else(|| FeedState::of(live).error(name.as_str()))
 }

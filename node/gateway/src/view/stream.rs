@@ -60,12 +60,15 @@ pub struct OwnedStreamView {
     /// The input that holds it up, and how.
     #[serde(default)]
     pub waits_for: Option<String>,
+    /// The newest hundred rows of its log came after this append.
+    #[serde(default)]
+    pub newest_after: u64,
 }
 
 impl From<LiveReport> for OwnedStreamView {
     fn from(report: LiveReport) -> Self {
-        let LiveReport { status, owner, set_aside, set_aside_reason, waits_for, .. } = report;
-        Self { set_aside, set_aside_reason, waits_for, ..(status, owner).into() }
+        let LiveReport { status, owner, set_aside, set_aside_reason, waits_for, newest_after, .. } = report;
+        Self { set_aside, set_aside_reason, waits_for, newest_after, ..(status, owner).into() }
     }
 }
 
@@ -77,6 +80,7 @@ impl From<(LiveStatus, Option<KeyName>)> for OwnedStreamView {
             set_aside: 0,
             set_aside_reason: None,
             waits_for: None,
+            newest_after: 0,
         }
     }
 }

@@ -111,7 +111,7 @@ impl Keeper {
             let now = if is_unhinted { version } else { version.max(*known) };
             std::mem::replace(known, now) < now
         });
-        *lock(&self.kept.failing) = live.clone().filter(|live| live.error.is_some());
+        *lock(&self.kept.failing) = live.clone().filter(|live| shoal_stream::error_of(&name, live).is_some());
         let Some(live) = live else {
             self.duties = None;
             return self.clear_marker().await;

@@ -35,13 +35,24 @@ const PAGE: usize = 500;
 /// How often a peer looks for markers that no hint has told it of.
 const SCAN_EVERY: Duration = Duration::from_secs(30);
 
+/// An unrecorded error is shown for so long. One that lasts comes again sooner.
+const UNRECORDED_SHOWN: Duration = Duration::from_secs(30);
+
 /// The names that this peer keeps; `None` unless the peer runs.
 #[derive(Default)]
 pub(super) struct KeeperRegistry(Mutex<Option<BTreeMap<ObjectName, Entry>>>);
 
 struct Entry {
     kept: Arc<KeeperHandle>,
+    unrecorded: Option<UnrecordedError>,
     _task: TaskGuard,
+}
+
+/// An error that the register could not take, as on a full disk. It holds for one version of the name.
+struct UnrecordedError {
+    version: u64,
+    until: Duration,
+    text: String,
 }
 
 /// What the keeper of a name shares with the rest of its peer.
@@ -101,16 +112,31 @@ impl Streams {
                 let ended = lock(&streams.registry.0).as_mut().and_then(|entries| entries.remove(&name));
                 drop(ended);
             });
-            Entry { kept, _task: TaskGuard(task) }
+            Entry { kept, unrecorded: None, _task: TaskGuard(task) }
         });
         Some(entry.kept.clone())
+    }
+
+    pub(super) fn keep_unrecorded(&self, name: &ObjectName, live: &Live, error: Option<String>) {
+        let until = self.ports.clock.now() + UNRECORDED_SHOWN;
+        if let Some(entry) = lock(&self.registry.0).as_mut().and_then(|entries| entries.get_mut(name)) {
+            entry.unrecorded = error.map(|text| UnrecordedError { version: live.version, until, text });
+        }
+    }
+
+    /// The error that this peer has failed to record in this value of a name.
+    pub(super) fn unrecorded_error(&self, name: &ObjectName, live: &Live) -> Option<String> {
+        let entries = lock(&self.registry.0);
+        let error = entries.as_ref()?.get(name)?.unrecorded.as_ref()?;
+        (error.version == live.version && self.ports.clock.now() < error.until).then(|| error.text.clone())
     }
 
     /// The errors of the names that this peer keeps, in the caller's buckets.
     pub(crate) fn notices(&self, caller: &Caller) -> Vec<String> {
         let notice = |(name, entry): (&ObjectName, &Entry)| {
             let live = lock(&entry.kept.failing).clone().filter(|_| caller.may_read(name.as_str()))?;
-            Some(format!("the {} '{name}': {}", live.definition.kind, shown_error(caller, &live, live.error.clone()?)))
+            let error = shown_error(caller, &live, shoal_stream::error_of(name, &live)?);
+            Some(format!("the {} '{name}': {error}", live.definition.kind))
         };
         let entries = lock(&self.registry.0);
         entries.iter().flatten().filter_map(notice).collect()

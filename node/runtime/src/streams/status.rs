@@ -6,16 +6,21 @@ use std::sync::Arc;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_ports::Fetch;
 use shoal_stream::FeedState;
-use shoal_types::{Caller, KeyName, Live, LiveKind, LiveStatus, ObjectName, Result};
+use shoal_types::{Caller, KeyName, Live, LiveKind, LiveStatus, ObjectName, Result, shown_url};
 
 use crate::streams::Streams;
 use crate::streams::ownership::{HIDDEN_STATEMENT, owner_of, sees_definition, shown_error};
+use crate::streams::pipe::connector_folder;
 
 /// Names that are read at the same time.
 const READ_AT_ONCE: usize = 16;
 
 /// Watermarks of a view's inputs that are closer than this count as abreast.
-const TOLD_SKEW_SECONDS: u64 = 10;
+const TOLD_SKEW_SECONDS: i64 = 10;
+
+/// The rows that count as the newest of a log. In a log of changes, most may be overwritten.
+const NEWEST_ROWS: u64 = 100;
+const NEWEST_CHANGES: u64 = 100_000;
 
 type Values = BTreeMap<ObjectName, Arc<Live>>;
 
@@ -31,6 +36,8 @@ pub struct LiveReport {
     pub set_aside_reason: Option<String>,
     /// The input that holds it up, and how, in words.
     pub waits_for: Option<String>,
+    /// The newest hundred rows of its log came after this append.
+    pub newest_after: u64,
 }
 
 impl Streams {
@@ -63,6 +70,7 @@ impl Streams {
         let inputs: Vec<_> =
             live.definition.inputs.iter().map(|input| inputs.get(&input.name).map(Arc::as_ref)).collect();
         let mut status = shoal_stream::status(name, live, &inputs, self.wall_us());
+        status.error = status.error.or_else(|| self.unrecorded_error(name, live));
         status.keeper = self.keepers(name).first().copied();
         status.readers.retain(|reader| caller.may_read(reader.as_str()));
         // The sign alone is MQTT's filter for all topics.
@@ -82,23 +90,46 @@ impl Streams {
             }
         }
         let owner = owner_of(live).map(|key| key.name.clone());
-        LiveReport { status, owner, set_aside, set_aside_reason, waits_for }
+        LiveReport { status, owner, set_aside, set_aside_reason, waits_for, newest_after: newest_after(live) }
     }
 
-    /// Names an input that fails, or whose watermark keeps windows open that the other inputs have passed.
+    /// Names a folder that has had no file, an input that fails, or one whose watermark keeps windows open.
     fn waits_for(&self, live: &Live, inputs: &[Option<&Live>]) -> Option<String> {
-        let name = |at: usize| &live.definition.inputs[at].name;
+        if live.definition.kind == LiveKind::Source {
+            let has_had_none = live.position.memo.is_none() && FeedState::of(live).behind == 0;
+            let folder = connector_folder(&live.definition).filter(|_| has_had_none)?;
+            return Some(format!("the first file in '{}/'", shown_url(&folder)));
+        }
+        let named = |at: usize, how: &str| format!("'{}', {how}", live.definition.inputs[at].name);
         let fails = |input: &Live| input.error.is_some() || FeedState::of(input).error("").is_some();
         if let Some(at) = inputs.iter().position(|input| input.is_some_and(fails)) {
-            return Some(format!("'{}', which has an error", name(at)));
+            return Some(named(at, "which has an error"));
         }
         let clocks = self.engine().ok()?.clocks(&live.definition).ok().filter(|_| live.definition.is_append_only())?;
         let watermarks = clocks.by_watermark.iter().filter_map(|at| Some((live.read.get(*at)?.watermark_us, *at)));
-        let ((least_us, at), greatest_us) = (watermarks.clone().min()?, watermarks.max()?.0?);
-        let Some(least_us) = least_us else { return Some(format!("'{}', which has had no rows", name(at))) };
-        let seconds = greatest_us.abs_diff(least_us) / 1_000_000;
-        (seconds >= TOLD_SKEW_SECONDS).then(|| format!("'{}', whose watermark is {seconds} s behind", name(at)))
+        let ((least_us, at), (greatest_us, _)) = (watermarks.clone().min()?, watermarks.max()?);
+        let seconds =
+            |from: i64, to: i64| Some(to.saturating_sub(from) / 1_000_000).filter(|it| *it >= TOLD_SKEW_SECONDS);
+        let how = if least_us.is_none() && greatest_us.is_some() {
+            "which has had no rows".to_owned()
+        } else if let Some(behind) = least_us.zip(greatest_us).and_then(|(least, greatest)| seconds(least, greatest)) {
+            format!("whose watermark is {behind} s behind")
+        } else if let Some(ahead) = least_us.filter(|_| live.late_rows > 0).and_then(|us| seconds(self.wall_us(), us)) {
+            format!("whose watermark is {ahead} s ahead of the clock, so that rows of the present are late")
+        } else {
+            self.waits_for(inputs.get(at).copied().flatten()?, &[]).map(|_| "which waits too".to_owned())?
+        };
+        Some(named(at, &how))
     }
+}
+
+fn newest_after(live: &Live) -> u64 {
+    let (wanted, mut rows) = (if live.definition.has_primary_key() { NEWEST_CHANGES } else { NEWEST_ROWS }, 0);
+    let oldest = live.log.segments.iter().rfind(|segment| {
+        rows += segment.block.rows;
+        rows >= wanted
+    });
+    oldest.map_or(0, |segment| segment.before.append)
 }
 
 /// The inputs of a live name in the caller's buckets.

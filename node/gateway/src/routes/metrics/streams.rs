@@ -43,6 +43,9 @@ pub(super) async fn streams(out: &mut Exposition, peer: &Peer) {
     family("shoal_stream_late_rows_total", "counter", "Rows that came after their window had closed.", |it| {
         (it.status.kind == LiveKind::View).then_some(it.status.late_rows as f64)
     });
+    family("shoal_stream_waiting", "gauge", "1 while an input holds it up: shoal stat NAME says which.", |it| {
+        Some(f64::from(u8::from(it.waits_for.is_some())))
+    });
     family("shoal_stream_failing", "gauge", "1 while an error holds it up: shoal stat NAME says which.", |it| {
         Some(f64::from(u8::from(it.status.error.is_some())))
     });

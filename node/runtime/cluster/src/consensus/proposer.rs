@@ -109,6 +109,9 @@ impl Consensus {
         match (result, refusal) {
             // The acceptors answered, and could not write.
             (Err(Error::NoQuorum { .. }), Some(refusal)) => Err(refusal),
+            (Err(Error::Conflict { name, found }), Some(refusal)) if found.starts_with(Error::IN_DOUBT) => {
+                Err(Error::Conflict { name, found: format!("{}: {refusal}; {}", Error::IN_DOUBT, refusal.hint()) })
+            }
             (result, _) => result,
         }
     }
