@@ -39,7 +39,7 @@ export async function draw() {
 
 function row({ name }) {
   const link = el("a", { href: `#streams/${encodeURIComponent(name)}` }, name);
-  const classes = ["", "number", "number wide", "number", "number wide", "number wide", "wide"];
+  const classes = ["", "number", "number wide", "number", "number wide", "number wide", "why wide"];
   return el("tr", {}, el("td", { class: "most" }, link), classes.map((kind) => el("td", { class: kind })));
 }
 
@@ -47,13 +47,14 @@ function update(row, { kind, rows, behind_rows, lag_ms, late_rows, set_aside, wa
   const why = error ?? (waits_for ? `waits for ${waits_for}` : "");
   const cells = [kind, count(rows), count(behind_rows), span(lag_ms / 1000), count(late_rows), count(set_aside), why];
   cells.forEach((cell, at) => say(row.children[at + 1], cell));
+  row.classList.toggle("failing", Boolean(error));
 }
 
 /** Of a log its newest rows, of any other view its first. */
-function queryOf({ name, kind, mode, appends }) {
+function queryOf({ name, kind, mode, newest_after }) {
   const isLog = kind === "source" || mode === "appended" || mode === "closing";
   if (!isLog) return `SELECT * FROM ${text(name)} LIMIT ${ROWS_SHOWN}`;
-  return `SELECT * FROM ${text(name)} WHERE _append > ${Math.max(appends - ROWS_SHOWN, 0)} ORDER BY _append DESC LIMIT ${ROWS_SHOWN}`;
+  return `SELECT * FROM ${text(name)} WHERE _append > ${newest_after} ORDER BY _append DESC LIMIT ${ROWS_SHOWN}`;
 }
 
 async function drawStream(stream) {
