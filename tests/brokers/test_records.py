@@ -3,6 +3,7 @@
 import bz2
 import json
 import lzma
+import random
 from datetime import datetime
 from typing import Any
 
@@ -57,6 +58,39 @@ def test_a_source_reads_what_a_sink_writes(mesh: Streams, kafka: Kafka) -> None:
     mesh.append("@/a", [{"k": "61", "day": "0001-01-01", "_deleted": True}])
     mesh.shows("SELECT k FROM '@/b'", [(b"\0\xff",)])
     assert mesh.run("sql", "--format", "csv", "FROM '@/b'") == mesh.run("sql", "--format", "csv", "FROM '@/a'")
+
+
+def test_intervals_and_maps_with_any_key_go_from_a_sink_to_a_source(mesh: Streams, kafka: Kafka) -> None:
+    kafka.create("t")
+    columns = "n INT, i INTERVAL, m MAP(INT, MAP(DATE, INTERVAL)), b MAP(BLOB, INT), l MAP(VARCHAR[], INT)"
+    mesh.create("SOURCE", "@/a", f"({columns})")
+    since = "TIMESTAMP '2026-01-01' - TIMESTAMP '2026-01-02 01:00:00.5'"
+    mesh.create("MATERIALIZED VIEW", "@/v", f"AS SELECT *, {since} AS d FROM '@/a'")
+    mesh.create("SINK", "@/out", f"FROM '@/v' WITH ({kafka.options('t')})")
+    mesh.create("SOURCE", "@/b", f"({columns}, d INTERVAL) WITH ({kafka.options('t')})")
+    chance, rows = random.Random(1), []
+    spans = [tuple(chance.randint(-(2**it), 2**it) >> chance.randrange(80) for it in (30, 30, 62)) for _ in range(300)]
+    for n, (months, days, ns) in enumerate(spans):
+        span = chance.choice(["P{}M{}DT{}e-9S", "{} months {} days {}e-9 seconds"]).format(months, days, ns)
+        maps = {"m": {-n: {"2026-01-31": span}}, "b": [["\\xff", 1]], "l": [{"key": ['"'], "value": None}]}
+        rows.append({"n": n, "i": span, **maps})
+    mesh.append("@/a", rows)
+    kafka.produce("t", 0, [b'{"m": {"1": {}, "x": {}}}', b'{"m": [[null, {}]]}', b'{"i": 5}', b'{"i": "P1.5M"}'])
+    mesh.shows("SELECT i, d FROM '@/b' ORDER BY n", [(span, (0, 0, -90_000_500_000_000)) for span in spans])
+    assert mesh.rows("SELECT * EXCLUDE (d) FROM '@/b' ORDER BY n") == mesh.rows("FROM '@/a' ORDER BY n")
+    assert mesh.rows("SELECT b, l FROM '@/b' LIMIT 1") == [([(b"\xff", 1)], [(['"'], None)])]
+    mesh.shows("SELECT count(*) FROM '@/b.errors'", [(4,)])
+
+
+def test_the_tombstone_of_a_sink_deletes_a_plain_key_of_bytes(mesh: Streams, kafka: Kafka) -> None:
+    kafka.create("t")
+    mesh.create("SOURCE", "@/a", "(k BLOB PRIMARY KEY, n INT)")
+    mesh.create("SINK", "@/out", f"FROM '@/a' WITH ({kafka.options('t')}, key = 'k')")
+    mesh.create("SOURCE", "@/b", f"(k BLOB PRIMARY KEY, n INT) WITH ({kafka.options('t')})")
+    mesh.append("@/a", [{"k": "00ff", "n": 1}, {"k": "61", "n": 2}])
+    mesh.holds("@/b", [1, 2])
+    mesh.run("sql", "DELETE FROM '@/a' WHERE n = 1")
+    mesh.holds("@/b", [2])
 
 
 def test_statements_and_files_change_rows_by_their_key(mesh: Streams) -> None:
@@ -126,7 +160,7 @@ def test_a_wrong_definition_is_refused_with_its_reason(mesh: Streams, kafka: Kaf
         ("(k VARCHAR METADATA FROM 'key')", "no METADATA 'key'"),
         (f"(n INT METADATA FROM 'timestamp') WITH ({topic})", "as TIMESTAMP"),
         (f"(n INT) WITH ({topic}, format = 'debezium')", "needs a primary key"),
-        (f"(n INT) WITH ({topic}, time_unit = 'ms')", "for the format 'debezium'"),
+        (f"(n INT) WITH ({topic}, format = 'csv', time_unit = 'ms')", "for the format 'debezium'"),
         ("(n INT, m AS n + 1)", "in a view"),
         (f"(n INT) WITH ({topic}) FORMAT PLAIN ENCODE JSON", "format = 'json'"),
     ]:

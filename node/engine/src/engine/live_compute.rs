@@ -35,6 +35,18 @@ impl LiveCompute for Engine {
         self.spawn(async move { live::intake_whole(name.as_str(), &source, format, &records) })
     }
 
+    fn intake_changes(
+        &self,
+        name: &ObjectName,
+        source: Arc<Live>,
+        format: Format,
+        records: Vec<(Record, Envelope)>,
+        io: Arc<dyn StepIo>,
+    ) -> BoxFuture<'static, Result<Intake>> {
+        let (worker, name) = (Arc::clone(&self.worker), name.clone());
+        self.spawn(async move { live::intake_changes(&worker, name.as_str(), &source, (format, &records), &*io).await })
+    }
+
     fn with_columns(&self, of: &LiveDefinition, rows: Rows) -> BoxFuture<'static, Result<Rows>> {
         let of = of.clone();
         self.spawn(async move { live::with_columns(&of, rows) })

@@ -101,7 +101,7 @@ pub(crate) fn intake_whole(
     take_in(name, source, |target| target.take_messages(format, messages))
 }
 
-fn take_in(
+pub(super) fn take_in(
     name: &str,
     source: &LiveDefinition,
     read: impl FnOnce(&IntakeTarget) -> Result<IntakeRows>,

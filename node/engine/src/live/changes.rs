@@ -12,6 +12,7 @@
 //! - `view_key` finds the key of a view, and `step` logs how its rows have changed.
 //! - `lookups` finds how the sources of a join are linked, and `touched_joins` narrows a step by that.
 //! - `clean` drops the rows that are overwritten, and `deletions` deletes all.
+//! - `unchanged` completes the updates that leave values out.
 
 mod clean;
 mod deletions;
@@ -20,6 +21,7 @@ mod lookups;
 mod snapshot;
 mod step;
 mod touched_joins;
+mod unchanged;
 mod view_key;
 
 pub(crate) use self::clean::clean;
@@ -28,4 +30,5 @@ pub(super) use self::log::ChangeLog;
 pub(crate) use self::log::key_columns;
 pub(super) use self::lookups::{Lookup, plan_lookups};
 pub(super) use self::step::step_with_changes;
+pub(crate) use self::unchanged::intake_changes;
 pub(super) use self::view_key::{choose_key, source_columns, traced_columns};

@@ -222,6 +222,30 @@ impl Catalog<'_> {
         Ok(Some(narrowed))
     }
 
+    /// The last row of each of some sorted keys; `None` if those have more than `bytes_max`.
+    pub(super) async fn last_rows(
+        &self,
+        files: &[IpcStreamFile],
+        columns: &[String],
+        mut keys: Vec<&[u8]>,
+        bytes_max: usize,
+    ) -> Result<Option<Vec<RecordBatch>>> {
+        let (mut found, mut bytes) = (Vec::new(), 0);
+        for file in files.iter().rev() {
+            if keys.is_empty() || bytes > bytes_max {
+                break;
+            }
+            let index = self.key_index(file, columns).await?;
+            let rows = UInt32Array::from(index.find(&mut keys, KeyRows::Last));
+            if !rows.is_empty() {
+                let rows = take_record_batch(&index.rows, &rows).map_err(failed)?;
+                bytes += rows.get_array_memory_size();
+                found.push(rows);
+            }
+        }
+        Ok((bytes <= bytes_max).then_some(found))
+    }
+
     async fn key_index(&self, file: &IpcStreamFile, columns: &[String]) -> Result<Arc<KeyIndex>> {
         let column = |rows: &RecordBatch, name: &String| Ok(Arc::clone(rows.column(rows.schema_ref().index_of(name)?)));
         self.cached_index(file, columns.to_vec(), |rows| columns.iter().map(|name| column(rows, name)).collect()).await

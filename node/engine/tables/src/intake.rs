@@ -20,6 +20,7 @@ mod decoder;
 mod envelope;
 mod folders;
 mod horizon;
+mod intervals;
 mod json;
 mod logical;
 mod members;
@@ -46,12 +47,14 @@ use shoal_formats::encoding::Encoding;
 use shoal_ports::{Envelope, Record, Records, RejectedRecord};
 use shoal_types::{Error, Format, Result};
 
+use self::changes::{EventNote, EventNotes};
 use self::envelope::EnvelopeValues;
 use self::rules::ValueRules;
 use self::spellings::FileSpellings;
 use self::values::{RowFaults, ValueText};
 use crate::scan::Compression;
 
+pub use self::changes::PartialRow;
 pub use self::horizon::Horizon;
 pub use self::nested::parse_json_texts;
 pub use self::rules::{ByteSpelling, KeyFormat, MessageContent, MetadataItem, RecordRules};
@@ -200,6 +203,10 @@ struct RecordCollector<'a> {
     envelope: EnvelopeValues,
     /// What envelopes have added so far. A message may have a long header and many rows.
     envelope_bytes: usize,
+    /// For those of the waiting records that are events of a database.
+    events: EventNotes,
+    /// `None` if the caller cannot complete them, which makes them bad.
+    partial: Option<&'a mut Vec<PartialRow>>,
     taken: IntakeRows,
     bytes: usize,
     rejected_max: usize,
@@ -215,6 +222,8 @@ impl<'a> RecordCollector<'a> {
             spellings: None,
             envelope: EnvelopeValues::default(),
             envelope_bytes: 0,
+            events: EventNotes::new(),
+            partial: None,
             taken: IntakeRows::default(),
             bytes: 0,
             rejected_max,
@@ -227,6 +236,17 @@ impl<'a> RecordCollector<'a> {
 
     /// Adds a record: a text for each column, or what is wrong with it.
     fn push(&mut self, place: u64, record: &'a [u8], row: Result<Vec<ValueText<'a>>, String>) -> Result<()> {
+        self.push_noted(place, record, row, None)
+    }
+
+    /// The same for a record that may be an event of a database.
+    fn push_noted(
+        &mut self,
+        place: u64,
+        record: &'a [u8],
+        row: Result<Vec<ValueText<'a>>, String>,
+        note: Option<EventNote>,
+    ) -> Result<()> {
         self.envelope_bytes += self.envelope.bytes();
         if self.envelope_bytes as u64 > bytes_max() {
             return Err(self.target.too_large());
@@ -234,6 +254,7 @@ impl<'a> RecordCollector<'a> {
         match row.and_then(|row| self.envelope.complete(row, &self.target.key)) {
             Ok(row) => {
                 self.texts.iter_mut().zip(row).for_each(|(column, text)| column.push(text));
+                self.events.extend(note.map(|note| (self.origins.len(), note)));
                 self.origins.push((place, record));
             }
             Err(reason) => self.taken.rejected.push(RejectedRecord { place, record: kept_text(record), reason }),
@@ -243,6 +264,10 @@ impl<'a> RecordCollector<'a> {
 
     fn convert(&mut self) -> Result<()> {
         let (target, origins, mut faults) = (self.target, std::mem::take(&mut self.origins), RowFaults::new());
+        for (row, note) in &self.events {
+            let incomplete = || note.incomplete(target).filter(|_| self.partial.is_none());
+            faults.extend(note.fault.clone().or_else(incomplete).map(|why| (*row, why)));
+        }
         let column = |(field, texts): (&FieldRef, &mut Vec<ValueText<'a>>)| {
             if let Some(spellings) = &mut self.spellings {
                 spellings.standardize(texts, field, &mut faults);
@@ -261,13 +286,27 @@ impl<'a> RecordCollector<'a> {
         origin: impl Fn(usize) -> (u64, String),
     ) -> Result<()> {
         folders::fill(self.target, &mut columns, &mut faults).map_err(bug)?;
-        let schema = changes::check_nulls(self.target, &mut columns, &mut faults).map_err(bug)?;
+        let events = std::mem::take(&mut self.events);
+        let schema = changes::check_nulls(self.target, &mut columns, &events, &mut faults).map_err(bug)?;
         if let Some(horizon) = &self.target.horizon {
             horizon.check(&schema, &columns, &mut faults).map_err(bug)?;
         }
-        if !faults.is_empty() {
+        let is_dropped = |row: &usize| !changes::is_keyed_event(self.target, &columns, &events, *row);
+        let dropped: Vec<usize> = faults.keys().copied().filter(is_dropped).collect();
+        let rows_before: usize = self.taken.batches.iter().map(RecordBatch::num_rows).sum();
+        for (row, note) in events.into_iter().filter(|(row, _)| !faults.contains_key(row)) {
+            if let Some((partial, reason)) = self.partial.as_mut().zip(note.incomplete(self.target)) {
+                let ((place, record), row) = (origin(row), rows_before + row - dropped.partition_point(|it| *it < row));
+                partial.push(PartialRow {
+                    row,
+                    unchanged: note.unchanged,
+                    rejected: RejectedRecord { place, record, reason },
+                });
+            }
+        }
+        if !dropped.is_empty() {
             let rows = columns.first().map_or(0, |column| column.len());
-            let is_good = BooleanArray::from_iter((0..rows).map(|row| Some(!faults.contains_key(&row))));
+            let is_good = BooleanArray::from_iter((0..rows).map(|row| Some(dropped.binary_search(&row).is_err())));
             columns = columns.iter().map(|column| filter(column, &is_good)).collect::<Result<_, _>>().map_err(bug)?;
         }
         for (row, reason) in faults {

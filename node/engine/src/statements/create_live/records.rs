@@ -20,7 +20,10 @@ pub(super) fn take_rules(options: &mut Options, has_key: bool) -> Result<RecordR
         Some("debezium") => MessageContent::Debezium,
         _ => MessageContent::Text,
     };
+    rules.time_unit_ns = choose(options, "time_unit", &[("ms", 1_000_000), ("us", 1_000), ("ns", 1)])?;
+    rules.has_decimal_bytes = choose(options, "decimals", &[("bytes", true), ("text", false)])?;
     let usual = match rules.content {
+        _ if rules.tells_types() => ByteSpelling::Base64,
         // As sinks write it. Rows that are pushed into a log keep the meaning that they had in 0.3.0.
         MessageContent::Text if is_broker || has_key => ByteSpelling::Hex,
         MessageContent::Text | MessageContent::Avro => ByteSpelling::Text,
@@ -35,11 +38,10 @@ pub(super) fn take_rules(options: &mut Options, has_key: bool) -> Result<RecordR
         ("integer", KeyFormat::Integer),
     ];
     rules.key_format = choose(options, KEY_FORMAT, &keys)?;
-    rules.time_unit_ns = choose(options, "time_unit", &[("ms", 1_000_000), ("us", 1_000), ("ns", 1)])?;
-    rules.has_decimal_bytes = choose(options, "decimals", &[("bytes", true), ("text", false)])?;
     rules.has_registry = options.contains_key(REGISTRY);
 
     let is_debezium = rules.content == MessageContent::Debezium;
+    let is_csv = options.get("format").is_some_and(|it| it.eq_ignore_ascii_case("csv"));
     let needs_registry = rules.content == MessageContent::Avro || rules.key_format == Some(KeyFormat::Avro);
     let (what, hint) = if needs_registry && !rules.has_registry {
         ("Avro needs the option schema_registry", "for example: schema_registry = 'https://registry:8081'")
@@ -49,10 +51,11 @@ pub(super) fn take_rules(options: &mut Options, has_key: bool) -> Result<RecordR
         ("the option key_format is for the connector 'kafka'", "leave it out: no other records have keys")
     } else if is_debezium && !has_key {
         ("the format 'debezium' needs a primary key", "declare that of the table, as in: id BIGINT PRIMARY KEY")
-    } else if (rules.time_unit_ns.is_some() || rules.has_decimal_bytes.is_some())
-        && (!is_debezium || rules.has_registry)
-    {
-        ("the options time_unit and decimals are for the format 'debezium' without schemas", "leave them out")
+    } else if rules.tells_types() && (!is_broker || is_csv || rules.has_registry) {
+        (
+            "the options time_unit and decimals are for the format 'debezium' or 'json', from a broker and without schemas",
+            "leave them out",
+        )
     } else {
         return Ok(rules);
     };

@@ -74,7 +74,11 @@ pub(super) async fn declared_fields(request: &StatementRequest<'_>, columns: &De
     if let Some(field) = declared.fields().iter().find(|field| !can_take(field.data_type())) {
         let what =
             format!("the column {} is {}, which a source cannot hold", field.name(), sql_type_name(field.data_type()));
-        return Err(Error::invalid(what, "declare it as VARCHAR, and convert it in a view"));
+        let hint = match field.data_type() {
+            DataType::FixedSizeList(..) => "declare the list without a length",
+            _ => "declare it as VARCHAR, and convert it in a view",
+        };
+        return Err(Error::invalid(what, hint));
     }
     let declared_as = declared.fields().iter().zip(&columns.is_nullable);
     Ok(declared_as
@@ -107,7 +111,7 @@ fn set_primary_key(source: &mut LiveDefinition, fields: &mut [Field], places: &[
         if places[..at].contains(place) {
             return Err(Error::invalid(format!("the primary key has the column {name} twice"), "leave one out"));
         }
-        if of.is_floating() || of.is_nested() {
+        if of.is_floating() || of.is_nested() || matches!(of, DataType::Interval(_)) {
             let what = format!("the column {name} is {}, which cannot be in a primary key", sql_type_name(of));
             return Err(Error::invalid(what, "declare it as an integer, a DECIMAL or VARCHAR"));
         }

@@ -67,6 +67,10 @@ impl<'a> AvroDecoder<'a> {
                 let scale = self.long()?;
                 decimal_json(self.bytes(None)?, scale)
             }
+            AvroType::Duration => {
+                let [months, days, ms] = [self.array()?, self.array()?, self.array()?].map(u32::from_le_bytes);
+                quoted(&format!("P{months}M{days}DT{}.{:03}S", ms / 1_000, ms % 1_000))
+            }
             AvroType::Uuid => {
                 let hex = HEXLOWER.encode(&self.array::<16>()?);
                 quoted(&[&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-"))

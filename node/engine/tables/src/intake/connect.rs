@@ -37,6 +37,17 @@ fn rewrite(json: &str, schema: &Json) -> Option<String> {
                 items_of(json)?.iter().map(|item| without_schema(item, &schema["items"])).collect();
             Some(format!("[{}]", items.join(",")))
         }
+        "map" if let Some(entries) = items_of(json) => {
+            let entry = |json| match items_of(json)?[..] {
+                [key, value] => Some(format!(
+                    "[{},{}]",
+                    without_schema(key, &schema["keys"]),
+                    without_schema(value, &schema["values"])
+                )),
+                _ => None,
+            };
+            Some(format!("[{}]", entries.into_iter().map(entry).collect::<Option<Vec<_>>>()?.join(",")))
+        }
         "struct" | "map" => {
             let (fields, mut members) = (schema["fields"].as_array().map_or(&[][..], Vec::as_slice), Vec::new());
             for (at, (key, value)) in members_of(json)?.into_iter().enumerate() {

@@ -2,12 +2,13 @@
 
 use std::sync::LazyLock;
 
-use arrow::datatypes::Field;
 use data_encoding::{BASE64, HEXLOWER};
-use shoal_ports::RejectedRecord;
+use shoal_ports::{Envelope, RejectedRecord};
 
+use super::changes::EventNote;
 use super::decoder::DecodedJson;
 use super::members::{ColumnFinder, member, members_of};
+use super::rules::MessageContent;
 use super::values::ValueText;
 use super::{IntakeTarget, changes, untyped};
 use crate::csv::shorten_value;
@@ -25,43 +26,78 @@ static PLACEHOLDERS: LazyLock<[String; 5]> = LazyLock::new(|| {
 const NO_EVENT: &str = "it is no event of Debezium, which is an object with op, before and after; \
                         plain rows have the format 'json' or 'avro'";
 
+/// An old value of so few bytes of JSON is NULL, or the empty value that Debezium makes up for NOT NULL.
+const EMPTY_BYTES: usize = 5;
+
+pub(super) type Change = (Vec<ValueText<'static>>, EventNote);
+
+/// Whether a message has Debezium's values, also if it has been flattened into a row.
+pub(super) fn is_event(target: &IntakeTarget, envelope: &Envelope) -> bool {
+    target.rules.content == MessageContent::Debezium
+        || target.rules.tells_types()
+        || !target.key.is_empty() && envelope.headers.iter().any(|(name, _)| name.starts_with("__debezium."))
+}
+
 /// Returns the changes in their order. `key` has the columns of the primary key that the table has.
 pub(super) fn changes(
     event: &DecodedJson<'_>,
     target: &IntakeTarget,
     names: &ColumnFinder<'_>,
     key: &[usize],
-) -> Result<Vec<Vec<ValueText<'static>>>, String> {
+) -> Result<Vec<Change>, String> {
     let (members, fields) = (members_of(&event.json).ok_or(NO_EVENT)?, target.schema.fields());
-    let image = |name| member(&members, name).and_then(members_of).map(|row| names.raw_values(&row)).transpose();
-    let text = |json: Option<&str>, field: &Field| {
-        json.map_or(Ok(None), |json| untyped::text(json, field, &target.rules, event.is_typed))
-    };
-    let before = image("before")?.unwrap_or_else(|| vec![None; fields.len()]);
-    let old = |at: usize| before[at].filter(|json| *json != "null" && !is_placeholder(json));
+    let image = |name| member(&members, name).and_then(members_of).map(|row| names.raw_values(&row));
+    let before = image("before").and_then(Result::ok).unwrap_or_else(|| vec![None; fields.len()]);
+    let old = |at: usize| before[at].filter(|json| !is_placeholder(json));
     let mut delete = changes::delete(target);
     for at in key {
-        delete[*at] = text(old(*at), &fields[*at])?;
+        delete[*at] = untyped::text(old(*at).unwrap_or("null"), &fields[*at], &target.rules, event.is_typed)?;
     }
     match member(&members, "op").ok_or(NO_EVENT)?.trim_matches('"') {
         "c" | "r" | "u" => {}
-        "d" => return Ok(vec![delete]),
+        "d" => return Ok(vec![(delete, EventNote::default())]),
         "t" => return Err(RejectedRecord::TRUNCATES.into()),
         // A message in the database's log, which is about no row.
         "m" => return Ok(Vec::new()),
         other => return Err(format!("its op is '{}', and none of c, r, u, d and t", shorten_value(other))),
     }
-    let mut row = Vec::with_capacity(fields.len());
-    for (at, mut json) in image("after")?.ok_or("it has no object in its field 'after'")?.into_iter().enumerate() {
-        if json.is_some_and(is_placeholder) {
-            json = Some(old(at).ok_or_else(|| unavailable(&fields[at]))?);
+    let mut after = image("after").ok_or("it has no object in its field 'after'")?;
+    for (at, json) in after.iter_mut().flatten().enumerate() {
+        if at == 0 {
+            // A column of the table may have the name of the mark.
+            *json = None;
+        } else if json.is_some_and(is_placeholder) {
+            *json = old(at).filter(|old| old.len() > EMPTY_BYTES).or(*json);
         }
-        row.push(text(json, &fields[at])?);
     }
-    // A column of the table may have the name of the mark.
-    row[0] = None;
+    let (row, note) = change(after, target, event.is_typed);
     let has_moved = key.iter().all(|at| delete[*at].is_some()) && key.iter().any(|at| delete[*at] != row[*at]);
-    Ok(has_moved.then_some(delete).into_iter().chain([row]).collect())
+    Ok(has_moved.then(|| (delete, EventNote::default())).into_iter().chain([(row, note)]).collect())
+}
+
+/// Reads the JSON of each column. It goes on after a fault, so that the key is known.
+pub(super) fn change(values: Result<Vec<Option<&str>>, String>, target: &IntakeTarget, is_typed: bool) -> Change {
+    let fields = target.schema.fields();
+    let (mut row, mut note) =
+        (vec![None; fields.len()], EventNote { fault: values.as_ref().err().cloned(), ..EventNote::default() });
+    for (at, json) in values.into_iter().flatten().enumerate().filter_map(|(at, json)| Some((at, json?))) {
+        if target.rules.metadata.contains_key(fields[at].name()) {
+            continue;
+        }
+        if !target.key.is_empty() && is_placeholder(json) {
+            note.unchanged.push(at);
+            continue;
+        }
+        match untyped::text(json, &fields[at], &target.rules, is_typed) {
+            Ok(text) => row[at] = text,
+            Err(why) => note.fault = note.fault.or(Some(why)),
+        }
+    }
+    if row[0].as_deref() == Some("true") {
+        // A delete needs no values.
+        note.unchanged.clear();
+    }
+    (row, note)
 }
 
 fn is_placeholder(json: &str) -> bool {
@@ -71,12 +107,4 @@ fn is_placeholder(json: &str) -> bool {
     }
     // A map has it as its only key and value.
     json.split(':').all(|part| PLACEHOLDERS.contains(&part.trim_matches(AROUND).replace(", ", ",")))
-}
-
-fn unavailable(field: &Field) -> String {
-    format!(
-        "the database has not sent the value of {}, which is long and unchanged, so the row stays as it was; \
-         in PostgreSQL say ALTER TABLE … REPLICA IDENTITY FULL, and update the row again",
-        field.name()
-    )
 }

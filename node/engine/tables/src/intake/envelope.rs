@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 
 use arrow::datatypes::{DataType, Fields};
+use data_encoding::HEXLOWER;
 use shoal_ports::{Envelope, Record};
 
 use super::decoder::MessageDecoder;
 use super::logical::{Counted, US, bytes_text};
 use super::members::{ColumnFinder, members_of, owned_text, text_of};
-use super::rules::{MessageContent, MetadataItem};
+use super::rules::{ByteSpelling, MessageContent, MetadataItem};
 use super::values::ValueText;
-use super::{IntakeTarget, nested, untyped};
+use super::{IntakeTarget, debezium, nested, untyped};
 
 type PlacedValues = Vec<(usize, ValueText<'static>)>;
 
@@ -84,13 +85,15 @@ impl<'a> EnvelopeColumns<'a> {
                 Err(why) if is_debezium => return Err(why),
                 Err(why) => Err(why),
                 Ok(all) => {
-                    let is_typed = decoded.is_typed || !is_debezium;
+                    let is_typed = decoded.is_typed || !debezium::is_event(self.target, envelope);
                     let values = all.iter().zip(&self.key_fields);
                     values.map(|(json, field)| untyped::text(json, field, &self.target.rules, is_typed)).collect()
                 }
             },
             (_, _, [field]) if field.data_type().is_binary() && envelope.key_schema.is_none() => {
-                Ok(vec![Some(bytes_text(key).into())])
+                // So a sink writes the column that its option `key` names.
+                let spelt = HEXLOWER.decode(key).ok().filter(|_| self.target.rules.binary == ByteSpelling::Hex);
+                Ok(vec![Some(bytes_text(spelt.as_deref().unwrap_or(key)).into())])
             }
             (Ok(decoded), _, [_]) => owned_text(&decoded.json).map(|text| vec![text]),
             (Ok(_), ..) => Err("its key is one value, and the primary key has several columns".into()),

@@ -21,6 +21,7 @@ pub(super) const VARIABLE_DECIMAL: &str = "io.debezium.data.VariableScaleDecimal
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Counted {
     Days,
+    /// Since midnight, or a length of time.
     Time(i64),
     Timestamp(i64),
 }
@@ -31,8 +32,8 @@ impl Counted {
         Some(match (own, name.trim_start_matches("local-")) {
             (Some("Date"), _) | (_, "date") => Self::Days,
             (Some("Time"), _) | (_, "time-millis") => Self::Time(MS),
-            (Some("MicroTime"), _) | (_, "time-micros") => Self::Time(US),
-            (Some("NanoTime"), _) => Self::Time(1),
+            (Some("MicroTime" | "MicroDuration"), _) | (_, "time-micros") => Self::Time(US),
+            (Some("NanoTime" | "NanoDuration"), _) => Self::Time(1),
             (Some("Timestamp"), _) | (_, "timestamp-millis") => Self::Timestamp(MS),
             (Some("MicroTimestamp"), _) | (_, "timestamp-micros") => Self::Timestamp(US),
             (Some("NanoTimestamp"), _) | (_, "timestamp-nanos") => Self::Timestamp(1),
@@ -51,6 +52,13 @@ impl Counted {
         match (self, i64::try_from(seconds).ok().and_then(|seconds| DateTime::from_timestamp(seconds, rest as u32))) {
             (Self::Timestamp(_), Some(time)) => time.naive_utc().to_string(),
             (_, Some(time)) if (0..86_400).contains(&seconds) => time.time().to_string(),
+            (Self::Time(_), _) => {
+                let (sign, seconds, rest) =
+                    (if ns < 0 { "-" } else { "" }, ns.abs() / i128::from(SECOND), ns.abs() % i128::from(SECOND));
+                let clock =
+                    format!("{sign}{:02}:{:02}:{:02}.{rest:09}", seconds / 3_600, seconds / 60 % 60, seconds % 60);
+                clock.trim_end_matches('0').trim_end_matches('.').to_owned()
+            }
             _ => format!("{ns} ns"),
         }
     }

@@ -3,6 +3,7 @@
 use shoal_ports::{Envelope, Record};
 use shoal_types::{Format, Result};
 
+use super::changes::{EventNote, PartialRow};
 use super::decoder::MessageDecoder;
 use super::envelope::EnvelopeColumns;
 use super::members::{ColumnFinder, members_of, owned_text};
@@ -17,8 +18,30 @@ impl IntakeTarget {
     /// # Errors
     /// [`Error::BadData`](shoal_types::Error::BadData) if their rows are too long for one call.
     pub fn take_messages(&self, format: Format, messages: &[(Record, Envelope)]) -> Result<IntakeRows> {
+        self.read_messages(format, messages, None)
+    }
+
+    /// The same, but an update that leaves values out is good. It is listed in `partial`, for the caller to complete.
+    ///
+    /// # Errors
+    /// As [`Self::take_messages`].
+    pub fn take_changes(
+        &self,
+        format: Format,
+        messages: &[(Record, Envelope)],
+        partial: &mut Vec<PartialRow>,
+    ) -> Result<IntakeRows> {
+        self.read_messages(format, messages, Some(partial))
+    }
+
+    fn read_messages(
+        &self,
+        format: Format,
+        messages: &[(Record, Envelope)],
+        partial: Option<&mut Vec<PartialRow>>,
+    ) -> Result<IntakeRows> {
         let mut reader = MessageReader {
-            rows: RecordCollector::new(self, usize::MAX),
+            rows: RecordCollector { partial, ..RecordCollector::new(self, usize::MAX) },
             decoder: MessageDecoder::new(&self.rules),
             columns: EnvelopeColumns::of(self),
             names: ColumnFinder::new(self.schema.fields(), self.ignores_unknown),
@@ -32,6 +55,8 @@ impl IntakeTarget {
         reader.rows.finish()
     }
 }
+
+type NotedRow = (Vec<ValueText<'static>>, Option<EventNote>);
 
 struct MessageReader<'a> {
     rows: RecordCollector<'a>,
@@ -58,12 +83,15 @@ impl<'a> MessageReader<'a> {
             if format == Format::Csv {
                 return csv::read_message(&mut self.rows, payload, place);
             }
-            if !self.has_schema(payload) {
+            if !self.has_schema(payload) && (connect::may_have_schema(payload) || !debezium::is_event(target, envelope))
+            {
                 return json::read(&mut self.rows, payload, Some(place));
             }
         }
         match self.decode(payload, envelope) {
-            Ok(rows) => rows.into_iter().try_for_each(|row| self.rows.push(place, payload, Ok(row))),
+            Ok(rows) => {
+                rows.into_iter().try_for_each(|(row, note)| self.rows.push_noted(place, payload, Ok(row), note))
+            }
             Err(why) => self.rows.push(place, payload, Err(why)),
         }
     }
@@ -76,17 +104,22 @@ impl<'a> MessageReader<'a> {
             && std::str::from_utf8(payload).is_ok_and(|json| connect::split(json).is_some())
     }
 
-    fn decode(&mut self, payload: &'a [u8], envelope: &Envelope) -> Result<Vec<Vec<ValueText<'static>>>, String> {
+    fn decode(&mut self, payload: &'a [u8], envelope: &Envelope) -> Result<Vec<NotedRow>, String> {
         let (target, decoded) = (self.rows.target, self.decoder.payload(payload, envelope)?);
         if decoded.json == "null" {
-            return Ok(Vec::from_iter((!target.key.is_empty()).then(|| changes::delete(target))));
+            return Ok(Vec::from_iter((!target.key.is_empty()).then(|| (changes::delete(target), None))));
         }
         if target.rules.content == MessageContent::Debezium {
-            return debezium::changes(&decoded, target, &self.names, &self.columns.key);
+            let changes = debezium::changes(&decoded, target, &self.names, &self.columns.key)?;
+            return Ok(changes.into_iter().map(|(row, note)| (row, Some(note))).collect());
         }
         let members = members_of(&decoded.json)
             .ok_or_else(|| format!("it is {}, and no record with fields", shorten_value(&decoded.json)))?;
+        if debezium::is_event(target, envelope) {
+            let (row, note) = debezium::change(self.names.raw_values(&members), target, decoded.is_typed);
+            return Ok(vec![(row, Some(note))]);
+        }
         let row = self.names.raw_values(&members)?.into_iter().map(|json| json.map_or(Ok(None), owned_text));
-        Ok(vec![row.collect::<Result<_, _>>()?])
+        Ok(vec![(row.collect::<Result<_, _>>()?, None)])
     }
 }

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, ListArray, MapArray, StructArray};
 use arrow::buffer::{NullBuffer, OffsetBuffer};
-use arrow::compute::cast;
+use arrow::compute::{cast, filter, is_not_null};
 use arrow::datatypes::{DataType, Field, FieldRef, Fields};
 use arrow::error::ArrowError;
 
-use super::members::{ColumnFinder, items_of, members_of, text_of};
+use super::members::{ColumnFinder, items_of, member, members_of, text_of};
 use super::rules::ValueRules;
 use super::values::{self, RowFaults, ValueText, misfit};
 
@@ -86,12 +86,19 @@ pub(super) fn part_column(whole: &Field, part: &Field) -> Field {
 pub(super) fn assemble(
     to: &DataType,
     mut columns: Vec<ArrayRef>,
-    offsets: OffsetBuffer<i32>,
+    mut offsets: OffsetBuffer<i32>,
     nulls: Option<NullBuffer>,
 ) -> Result<ArrayRef, ArrowError> {
     Ok(match to {
         DataType::List(item) => Arc::new(ListArray::try_new(Arc::clone(item), offsets, columns.remove(0), nulls)?),
         DataType::Map(entries, _) => {
+            // A key that does not fit has made its row bad, and Arrow has no place for it.
+            if columns[0].null_count() > 0 {
+                let has_key = is_not_null(&columns[0])?;
+                let length = |ends: &[i32]| (ends[0]..ends[1]).filter(|at| has_key.value(*at as usize)).count();
+                offsets = OffsetBuffer::from_lengths(offsets.windows(2).map(length));
+                columns = columns.iter().map(|column| filter(column, &has_key)).collect::<Result<_, _>>()?;
+            }
             let pairs = StructArray::try_new(parts_of(to)?, columns, None)?;
             Arc::new(MapArray::try_new(Arc::clone(entries), offsets, pairs, nulls, false)?)
         }
@@ -105,9 +112,20 @@ fn split<'a>(json: &'a str, of: &DataType, names: &ColumnFinder<'_>) -> Result<V
         let items = items_of(json).ok_or("it is no JSON array")?;
         return items.into_iter().map(|item| Ok(vec![text_of(item)?])).collect();
     }
-    let members = members_of(json).ok_or("it is no JSON object")?;
+    let entries = || items_of(json).filter(|_| matches!(of, DataType::Map(..)))?.into_iter().map(map_entry).collect();
+    let members = members_of(json).or_else(entries).ok_or("it is no JSON object")?;
     match of {
         DataType::Struct(_) => Ok(vec![names.spread(&members)?]),
         _ => members.into_iter().map(|(key, value)| Ok(vec![text_of(key)?, text_of(value)?])).collect(),
     }
+}
+
+/// Reads `[1, "a"]` or `{"key": 1, "value": "a"}`. Kafka Connect writes a list of these unless a map's keys are texts.
+fn map_entry(json: &str) -> Option<(&str, &str)> {
+    let entry = match (items_of(json).as_deref(), members_of(json).as_deref()) {
+        (Some(&[key, value]), _) => Some((key, value)),
+        (_, Some(members @ [_, _])) => member(members, "key").zip(member(members, "value")),
+        _ => None,
+    };
+    entry.filter(|(key, _)| *key != "null")
 }

@@ -24,6 +24,13 @@ pub struct RecordRules {
     pub added_columns: usize,
 }
 
+impl RecordRules {
+    /// Whether it has an option for Debezium's values without schemas.
+    pub fn tells_types(&self) -> bool {
+        self.time_unit_ns.is_some() || self.has_decimal_bytes.is_some()
+    }
+}
+
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MessageContent {
     /// Rows, as JSON or CSV.

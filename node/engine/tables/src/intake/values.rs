@@ -6,29 +6,29 @@ use std::sync::Arc;
 
 use arrow::array::{
     Array, ArrayRef, BinaryArray, BooleanArray, Date32Array, Decimal128Array, Float32Array, Float64Array, Int64Array,
-    StringArray,
+    IntervalMonthDayNanoArray, StringArray,
 };
 use arrow::compute::cast;
 use arrow::compute::kernels::cast_utils::string_to_datetime;
-use arrow::datatypes::{DataType, Field, TimeUnit};
+use arrow::datatypes::{DataType, Field, IntervalUnit, TimeUnit};
 use arrow::error::ArrowError;
 use chrono::Utc;
 use data_encoding::{BASE64, HEXLOWER_PERMISSIVE};
 use shoal_arrow::type_names::sql_type_name;
 
-use super::nested;
 use super::rules::{ByteSpelling, ValueRules};
+use super::{intervals, nested};
 use crate::csv::values::date;
 use crate::csv::{ValueFormats, shorten_value};
 
 const SECOND_NS: i128 = 1_000_000_000;
 
 /// The years 1 to 9999, in seconds since 1970.
-const SECONDS: std::ops::Range<i128> = -62_135_596_800..253_402_300_800;
+pub(super) const SECONDS: std::ops::Range<i128> = -62_135_596_800..253_402_300_800;
 
 /// The years 1980 to 2099. Only within so few does the size of a number tell its unit, and set it apart from a date
 /// without separators.
-pub(super) const COUNTED_SECONDS: std::ops::Range<i128> = 315_532_800..4_102_444_800;
+const COUNTED_SECONDS: std::ops::Range<i128> = 315_532_800..4_102_444_800;
 
 /// Numbers below this are seconds, as examples and tests write them. `202601` is not among them.
 const SMALL_SECONDS: u128 = 100_000;
@@ -37,7 +37,7 @@ const NO_COUNT: Misfit =
     "a number counts s, ms, µs or ns from 1970 to a time in the years 1980 to 2099; write it as 2026-01-31T13:45:00Z";
 
 /// Why a text is no value: the end of a sentence, or nothing if the type says it all.
-type Misfit = &'static str;
+pub(super) type Misfit = &'static str;
 
 /// A value on its way: the text of a string, or else its JSON.
 pub(super) type ValueText<'a> = Option<Cow<'a, str>>;
@@ -50,8 +50,8 @@ pub fn can_take(of: &DataType) -> bool {
     match of {
         DataType::List(item) => can_take(item.data_type()),
         DataType::Struct(fields) => fields.iter().all(|field| can_take(field.data_type())),
-        DataType::Map(entries, _) => matches!(entries.data_type(), DataType::Struct(parts)
-            if parts.len() == 2 && parts[0].data_type().is_string() && can_take(parts[1].data_type())),
+        DataType::Map(entries, _) => can_take(entries.data_type()),
+        DataType::Interval(unit) => *unit == IntervalUnit::MonthDayNano,
         DataType::Boolean | DataType::Float32 | DataType::Float64 | DataType::Decimal128(_, 0..) => true,
         DataType::Date32 | DataType::Time64(_) | DataType::Timestamp(..) => true,
         DataType::Binary | DataType::BinaryView => true,
@@ -95,8 +95,9 @@ pub(super) fn parse_column(
         }
         DataType::Date32 => Arc::new(Date32Array::from(column.each(day))),
         DataType::Timestamp(unit, _) => Arc::new(Int64Array::from(column.each(|text| timestamp(text, *unit)))),
+        DataType::Interval(_) => Arc::new(IntervalMonthDayNanoArray::from(column.each(intervals::parse))),
         DataType::Time64(_) => Arc::new(StringArray::from(column.each(|text| match text.contains(':') {
-            true => Ok(text),
+            true => Ok(text.strip_suffix('Z').unwrap_or(text)),
             false => Err("write it as 13:45:00"),
         }))),
         _ => Arc::new(texts.iter().map(Option::as_deref).collect::<StringArray>()),
@@ -183,7 +184,7 @@ fn decimal(text: &str, digits: u8, scale: i8) -> Result<i128, Misfit> {
 }
 
 /// Parses a number, times ten to the `scale`. Returns its whole part, and whether that is all of it.
-fn scaled(text: &str, scale: i64) -> Result<(i128, bool), Misfit> {
+pub(super) fn scaled(text: &str, scale: i64) -> Result<(i128, bool), Misfit> {
     let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
     let unsigned = number.strip_prefix(['-', '+']).unwrap_or(number);
     let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));

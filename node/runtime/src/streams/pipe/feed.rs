@@ -29,9 +29,8 @@ impl Pipe {
             let Fetch { partitions: fetched, envelopes, notes, starts_anew, obstacle, .. } =
                 reader.fetch_whole().await?;
             let records: Vec<_> = fetched.iter().flat_map(|it| &it.records).zip(&envelopes).collect();
-            let mut intake = self.take_in(format, &records).await?;
-            let starts_anew =
-                starts_anew || fetched.len() == 1 && self.obey_truncate(format, &records, &mut intake).await?;
+            let (intake, truncates) = self.take_fetch(format, &records, fetched.len()).await?;
+            let starts_anew = starts_anew || truncates;
             self.observe(&mut partitions, &fetched, &records, format, &intake).await?;
             let now = self.now();
             let is_caught_up = records.is_empty() && obstacle.is_none() && fetched.iter().all(|it| it.behind == 0);

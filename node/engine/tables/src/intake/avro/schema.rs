@@ -32,6 +32,7 @@ pub(super) enum AvroType {
         scale: Option<i64>,
     },
     Uuid,
+    Duration,
     VariableDecimal,
     /// The symbols, and the names of a record's fields, are quoted for JSON.
     Enum(Vec<String>),
@@ -88,6 +89,7 @@ impl AvroSchema {
         self.places.insert(name.clone(), place);
         self.named[place] = match json["type"].as_str() {
             Some("fixed") if json["logicalType"] == "uuid" && json["size"] == 16 => AvroType::Uuid,
+            Some("fixed") if json["logicalType"] == "duration" && json["size"] == 12 => AvroType::Duration,
             Some("fixed") => {
                 AvroType::Bytes { size: Some(json["size"].as_u64().ok_or_else(wrong)? as usize), scale: scale_of(json) }
             }
