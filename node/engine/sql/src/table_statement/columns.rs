@@ -151,6 +151,8 @@ impl StatementParser {
             "BYTE" => DataType::TinyInt(None),
             "BLOB" | "BINARY" | "VARBINARY" => DataType::Bytea,
             "UUID" | "JSON" => DataType::Varchar(None),
+            // Alone within MAP(…), the word has been taken for a name.
+            "INTERVAL" => DataType::Interval { fields: None, precision: None },
             "DATETIME" | "TIMESTAMP_NTZ" => DataType::Timestamp(None, TimezoneInfo::None),
             _ => parsed,
         })
