@@ -97,11 +97,11 @@ def test_a_file_is_read_on_whatever_stands_at_its_head(mesh: Streams) -> None:
         "excel.csv": (b"sep=;\r\nn;s\r\n2;a\r\n", b"12;b\r\n"),
         "comment.csv": (b"# of today\n\nn,s\n3,a\n", b"13,b\n"),
         "returns.csv": (b"n,s\r4,a\r", b"14,b\r"),
-        "numpy.csv": (b"# n,s\n5,1\n", b"15,1\n"),
+        "numpy.csv": (b"# x,n\n1,5\n", b"1,15\n"),
     }
     for name, (head, _) in parts.items():
         put_file(mesh, name, head)
-    mesh.create("SOURCE", "@/t", f"(n BIGINT, s VARCHAR) {FILES}")
+    mesh.create("SOURCE", "@/t", f'(n BIGINT, s VARCHAR, "# x" INT) {FILES}')
     mesh.holds("@/t", range(6))
     for name, (head, rest) in parts.items():
         put_file(mesh, name, head + rest)
