@@ -295,7 +295,7 @@ def test_a_source_says_that_its_server_sends_nothing(mirror: Mirror) -> None:
         ("RESET ROLE; " + TABLE, COLUMNS, "GRANT SELECT ON public.t"),
         (TABLE, "id BIGINT, v VARCHAR", "declare PRIMARY KEY (id)"),
         (TABLE, "id BIGINT, v VARCHAR PRIMARY KEY", "declare PRIMARY KEY (id)"),
-        (TABLE, "id DOUBLE PRIMARY KEY", "declare it with that type"),
+        (TABLE, "id DOUBLE PRIMARY KEY", "cannot be in a primary key"),
         (TABLE, "id BIGINT PRIMARY KEY, v DATE", "or as VARCHAR"),
     ],
 )

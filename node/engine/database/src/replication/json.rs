@@ -38,11 +38,6 @@ impl JsonField {
         let word = if element.ends_with("[]") { "LIST" } else { element.split([' ', '(']).next()? };
         let output = if stored.is_array == is_list { stored.output.as_str() } else { "array_out" };
         let kinds: &[&str] = match output {
-            // Rounding would make one key of two.
-            "int4out" | "int8out" | "oidout" | "numeric_out" if declared.is_key => {
-                &["TINYINT", "SMALLINT", "INTEGER", "BIGINT", "DECIMAL"]
-            }
-            "float8out" if declared.is_key => &["DOUBLE"],
             "int2out" | "int4out" | "int8out" | "oidout" | "numeric_out" | "float4out" | "float8out" => {
                 &["TINYINT", "SMALLINT", "INTEGER", "BIGINT", "DECIMAL", "FLOAT", "DOUBLE"]
             }
