@@ -23,6 +23,7 @@ mod pin;
 mod plan;
 mod query;
 mod relation;
+mod stream;
 mod walk;
 
 pub use command::{
@@ -40,6 +41,7 @@ pub use relation::{
     Aggregate, FormatOptions, Grouping, Join, JoinType, Pivot, Read, Relation, RelationKind, SetOperation, SetOperator,
     Statistic, Unpivot,
 };
+pub use stream::{EVENT_TIME_KEY, StreamStep};
 
 #[deprecated(note = "use `FormatOptions`")]
 pub type Options = FormatOptions;

@@ -225,6 +225,7 @@ pub enum RelationKind {
         is_vertical: bool,
         is_html: bool,
     },
+    Stream(crate::StreamStep),
 }
 
 /// Files, by `spark.read`.

@@ -53,6 +53,7 @@ impl RelationKind {
             Unpivot(unpivot) => pending.extend(unpivot.ids.iter().chain(&unpivot.values).flatten()),
             Transpose { index, .. } => pending.extend(index),
             MapGroups { inputs, .. } => pending.extend(inputs.iter().flat_map(|(_, keys)| keys)),
+            Stream(_) => {}
             Table { .. } | Read(_) | View { .. } | Local { .. } | Uploaded { .. } | Checkpointed { .. } | OneRow => {}
             Range { .. } | SetOperation(_) | Limit { .. } | Offset { .. } | Tail { .. } | Deduplicate { .. } => {}
             Sample { .. } | Same { .. } | Alias { .. } | ToDf { .. } | Rename { .. } | ToSchema { .. } => {}

@@ -1,6 +1,7 @@
 //! The state that all steps of resolving a query share, and the columns that they make.
 
 mod dispatch;
+mod stream;
 
 use std::cell::Cell;
 

@@ -100,6 +100,7 @@ impl<'a> Resolver<'a> {
             }
 
             MapPartitions { input, function } => self.map_partitions(*input, function),
+            Stream(step) => self.stream_step(step),
             MapGroups { inputs, function } => self.map_groups(inputs, function),
         }
     }
