@@ -36,7 +36,7 @@ pub use inference::{Inference, Question};
 pub use literal::Literal;
 pub use pin::{DRAWS, PINNED_CALL, PinnedValues};
 pub use plan::{EXPRESSION_DEPTH_MAX, PLAN_DEPTH_MAX, Plan, RELATIONS_MAX, RelationId, with_stack};
-pub use query::{Query, Settings};
+pub use query::{AnsiMode, Query, Settings};
 pub use relation::{
     Aggregate, FormatOptions, Grouping, Join, JoinType, Pivot, Read, Relation, RelationKind, SetOperation, SetOperator,
     Statistic, Unpivot,

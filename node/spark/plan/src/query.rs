@@ -46,7 +46,24 @@ pub struct Settings {
     pub key: Option<KeyId>,
     /// The functions of `spark.udf.register` that the plan calls, by their names in lower case.
     pub functions: BTreeMap<String, PythonFunction>,
+    /// [`Query::to_source`] encodes it apart.
+    #[serde(skip)]
+    pub ansi: AnsiMode,
 }
+
+/// `spark.sql.ansi.enabled`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum AnsiMode {
+    #[default]
+    On,
+    Off,
+    /// Off, and so is `spark.sql.legacy.sizeOfNull`.
+    OffWithNullSize,
+}
+
+/// The byte before a query that is not in ANSI mode. Releases without that mode refuse it as an unknown version.
+const MODE_MARKS: [(AnsiMode, u8); 2] = [(AnsiMode::Off, 0xff), (AnsiMode::OffWithNullSize, 0xfe)];
 
 impl Default for Settings {
     fn default() -> Self {
@@ -61,6 +78,7 @@ impl Default for Settings {
             user: "shoal".into(),
             key: None,
             functions: BTreeMap::new(),
+            ansi: AnsiMode::On,
         }
     }
 }
@@ -79,12 +97,19 @@ impl Query {
 
     pub fn to_source(&self) -> Result<QuerySource> {
         self.plan.all_relations()?;
-        let bytes = stacker::grow(STACK_BYTES, || wire::encode(self))?;
+        let mut bytes = stacker::grow(STACK_BYTES, || wire::encode(self))?;
+        if let Some((_, mark)) = MODE_MARKS.iter().find(|(mode, _)| *mode == self.settings.ansi) {
+            bytes = std::iter::once(*mark).chain(bytes).collect();
+        }
         Ok(QuerySource { front_end: Self::FRONT_END.into(), bytes })
     }
 
     /// Decodes what [`Query::to_source`] has made. Clients cannot send such bytes: their depth is not checked.
     pub fn decode(bytes: &[u8]) -> Result<Self> {
-        stacker::grow(STACK_BYTES, || wire::decode(bytes))
+        let marked = MODE_MARKS.iter().find_map(|(mode, mark)| Some((*mode, bytes.strip_prefix(&[*mark])?)));
+        let (ansi, bytes) = marked.unwrap_or((AnsiMode::On, bytes));
+        let mut query: Self = stacker::grow(STACK_BYTES, || wire::decode(bytes))?;
+        query.settings.ansi = ansi;
+        Ok(query)
     }
 }
