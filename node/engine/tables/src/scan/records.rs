@@ -67,6 +67,8 @@ pub(super) struct RecordsDecode {
     place: SyntaxState,
     /// Whether the last record ended with `\r`, so that a `\n` belongs to it.
     is_after_return: bool,
+    /// Whether the first record ended with `\r`. Then `\r\n` inside quotes becomes `\n`.
+    has_returns: Option<bool>,
     /// Whether the next batch begins with the first record of the file.
     begins_file: bool,
     /// The bytes of the incomplete record.
@@ -78,7 +80,8 @@ pub(super) struct RecordsDecode {
 impl RecordsDecode {
     pub(super) fn new(syntax: RecordSyntax, projection: &[usize], begins_file: bool) -> Self {
         let (projection, place, records) = (projection.to_vec(), SyntaxState::RecordStart, StringViewBuilder::new());
-        Self { syntax, projection, place, is_after_return: false, begins_file, tail: Vec::new(), records, bytes: 0 }
+        let (is_after_return, has_returns, tail, bytes) = (false, None, Vec::new(), 0);
+        Self { syntax, projection, place, is_after_return, has_returns, begins_file, tail, records, bytes }
     }
 
     /// Returns the position of the byte that ends the present record.
@@ -112,7 +115,11 @@ impl RecordsDecode {
         if is_comment || self.syntax.skips_blanks && record.iter().all(|byte| *byte <= b' ') {
             return Ok(());
         }
+        let has_quotes = matches!(self.syntax.end, RecordEnd::LineOutsideQuotes { .. });
         match std::str::from_utf8(record) {
+            _ if has_quotes && self.has_returns == Some(true) && record.contains(&b'\r') => {
+                self.records.try_append_value(String::from_utf8_lossy(record).replace("\r\n", "\n"))?;
+            }
             Ok(text) => self.records.try_append_value(text)?,
             Err(_) => self.records.try_append_value(String::from_utf8_lossy(record))?,
         }
@@ -140,6 +147,7 @@ impl BatchDecoder for RecordsDecode {
                 bytes = bytes.strip_prefix(b"\n").unwrap_or(bytes);
             }
             let Some(end) = self.find_end(bytes) else { break };
+            self.has_returns.get_or_insert(bytes[end] == b'\r');
             if self.tail.is_empty() {
                 self.add(&bytes[..end], out)?;
             } else {
