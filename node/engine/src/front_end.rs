@@ -81,6 +81,12 @@ pub trait ParsedQuery: Send + Sync {
         None
     }
 
+    /// Returns the id under which the rows are kept for later queries. The answer then says where they are.
+    #[doc(hidden)]
+    fn keeps(&self) -> Option<&crate::KeptId> {
+        None
+    }
+
     /// Returns the table of a database to which the rows are written. It wins over [`ParsedQuery::write`].
     fn database_write(&self) -> Option<&DatabaseWrite> {
         None

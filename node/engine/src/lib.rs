@@ -38,6 +38,7 @@
 //! - `postgres`: the functions of PostgreSQL's dialect.
 //! - `live`: reads sources and materialized views, and computes their steps.
 //! - `writer`: turns rows into files, and commits them.
+//! - `kept_rows`: keeps the rows of a query for later ones.
 //! - `planner`: turns a query into the stages of a job.
 //! - `task`: runs one task within its memory.
 //! - `session`: DataFusion's settings, rules and functions.
@@ -50,6 +51,7 @@ mod catalog;
 mod config;
 mod engine;
 mod front_end;
+mod kept_rows;
 mod live;
 mod planner;
 mod postgres;
@@ -68,6 +70,10 @@ pub use front_end::{
     FileChooser, FrontEnd, FrontEndFunctions, ParsedQuery, QueryEvaluator, TableRequest, WriteCodec, WriteFormat,
     WriteMode, WriteRequest, declared_schema, table_files,
 };
+#[doc(hidden)]
+pub use kept_rows::{KeptId, KeptRows};
+#[doc(hidden)]
+pub use planner::Arrangement;
 #[doc(hidden)]
 pub use planner::stored_csv_options;
 pub use planner::{lines_above_rows, pipe_through};

@@ -11,6 +11,7 @@
 //! ```
 
 mod answer_cache;
+mod arrange;
 mod assign_partitions;
 mod balancing;
 mod broadcast_small_sides;
@@ -69,6 +70,8 @@ use shoal_ports::Planning;
 use shoal_tables::snapshot::ByteSource;
 use shoal_types::{Error, FragmentId, JobPlan, Result};
 
+pub use arrange::Arrangement;
+pub(crate) use arrange::has_fixed_partitions;
 pub(crate) use balancing::{BalancedInput, Balancing};
 pub(crate) use cancellable_rules::{CancellableRule, cancellable, check_cancelled};
 pub(crate) use codec::{ShoalCodec, decode_plan};
@@ -126,7 +129,7 @@ impl Planner {
         planning: &Arc<dyn Planning>,
         sink: Sink,
     ) -> Result<PlannedJob> {
-        let key = matches!(sink, Sink::Write(_) | Sink::Database(_))
+        let key = matches!(sink, Sink::Write(_) | Sink::Database(_) | Sink::Keep(_))
             .then(|| query.cache_key(task_memory_bytes))
             .transpose()?;
         self.plan_keyed(query, key, task_memory_bytes, planning, sink).await
@@ -216,6 +219,7 @@ impl PlanningContext<'_> {
     async fn physical_plan(&self, logical: LogicalPlan) -> Result<Arc<dyn ExecutionPlan>, Fallback> {
         let logical = Box::pin(scalar_subqueries::evaluate_scalar_subqueries(self, logical)).await?;
         let plan = self.state.create_physical_plan(&logical).await.map_err(planning_error)?;
+        let plan = Box::pin(arrange::expand_for_stages(self, plan)).await?;
         let plan = Box::pin(broadcast_small_sides::broadcast_small_sides(self, plan)).await?;
         Ok(finish_physical_plan(plan).map_err(planning_error)?)
     }

@@ -53,7 +53,8 @@ use shoal_types::{JobPlan, QuerySource, Result};
 
 use crate::catalog::Catalog;
 use crate::front_end::{QueryDerivation, SqlQuery};
-use crate::planner::Planner;
+use crate::kept_rows::{self, KeepStep};
+use crate::planner::{Planner, Sink};
 
 pub use catalog_change::{CatalogChange, catalog_folder, schema_drop_check};
 pub(crate) use delivery::{MissingTable, plan_delivery};
@@ -86,7 +87,14 @@ pub(crate) async fn plan_source(
     if source.front_end == catalog_change::DROP_CHECK {
         return catalog_change::plan_drop_check(&catalog, &source).await;
     }
+    if source.front_end == kept_rows::UPKEEP {
+        return Box::pin(catalog.look_after_kept_rows(&source)).await;
+    }
     let parsed = planner.front_ends.parse(&source)?;
+    if let Some(sink) = parsed.keeps().map(|id| Sink::Keep(KeepStep::new(&catalog, id))) {
+        let query = Box::pin(catalog.prepare_settled(&source, parsed)).await?;
+        return Ok(Box::pin(planner.plan_job(&query, task_memory_bytes, planning, sink)).await?.job);
+    }
     if let Some(write) = parsed.database_write() {
         return Box::pin(database_write::plan(&catalog, &source, write, task_memory_bytes)).await;
     }

@@ -56,6 +56,7 @@ pub(crate) use self::row_rules::{RowRule, RowRules};
 pub(crate) use self::rules_step::JudgedRows;
 use self::rules_step::RulesStep;
 pub(crate) use self::single_match::{several_matches, single_match_function};
+use crate::planner::has_fixed_partitions;
 
 /// The rows of a partitioned table are spread over at most this many tasks.
 const PARTITIONED_WRITERS_MAX: usize = 64;
@@ -148,7 +149,7 @@ impl WritePlan {
         runner: Option<&Arc<ProgramRunner>>,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         let step = |step, input| WriteExec::try_new(Arc::new(step), input, runner.cloned()).map(Arc::new);
-        let mut files = self.files.clone();
+        let (mut files, is_fixed) = (self.files.clone(), has_fixed_partitions(&plan));
         if !self.rules.rules.is_empty() || files.records_changes || self.judged == JudgedRows::AllInPlace {
             let rules = RulesStep { files: files.clone(), rules: self.rules.clone(), judged: self.judged };
             plan = step(WriteStep::Rules(rules), plan)?;
@@ -161,7 +162,7 @@ impl WritePlan {
             sources.map(|at| Arc::new(Column::new(schema.field(at).name(), at)) as Arc<dyn PhysicalExpr>).collect();
         let sorts = keys.iter().map(|key| PhysicalSortExpr::new(Arc::clone(key), SortOptions::default()));
         if let Some(ordering) = LexOrdering::new(sorts) {
-            if partitions > 1 {
+            if partitions > 1 && !is_fixed {
                 let by_value = Partitioning::Hash(keys, partitions.min(PARTITIONED_WRITERS_MAX));
                 plan = Arc::new(RepartitionExec::try_new(plan, by_value)?);
             }
@@ -169,11 +170,12 @@ impl WritePlan {
         } else if self.is_gathered {
             plan = gather(plan);
         }
-        let written = gather(step(WriteStep::Files(files), plan)?);
+        let files = if is_fixed { WriteStep::SeparateFiles(files) } else { WriteStep::Files(files) };
+        let written = gather(step(files, plan)?);
         Ok(step(WriteStep::Commit(self.clone()), written)?)
     }
 }
 
-fn gather(plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
+pub(crate) fn gather(plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
     if plan.output_partitioning().partition_count() > 1 { Arc::new(CoalescePartitionsExec::new(plan)) } else { plan }
 }

@@ -15,6 +15,7 @@ use shoal_tables::table::{PathReference, ReadOptions, TableSnapshot};
 use shoal_types::{Error, Result};
 
 use super::IcebergOptions;
+use crate::kept_rows::KeptRows;
 
 /// A table that a query asks for.
 #[derive(Debug, Clone)]
@@ -44,6 +45,7 @@ pub(crate) enum OptionalTable {
     Stored,
     Columns,
     Database(Box<DatabaseUrl>),
+    Kept(Arc<KeptRows>),
 }
 
 /// Chooses the files of a table among those that its patterns find.
@@ -53,6 +55,21 @@ pub trait FileChooser: Debug + Send + Sync {
 
     /// Returns the error for a pattern that finds neither a file nor a folder.
     fn missing(&self, pattern: &str, cause: Error) -> Error;
+
+    /// Fails if a file is missing among those that were found and selected.
+    fn check_found(&self, _: &mut dyn Iterator<Item = &str>) -> Result<()> {
+        Ok(())
+    }
+
+    /// Whether files are read in the order of their sizes, and not of their names.
+    fn is_largest_first(&self) -> bool {
+        false
+    }
+
+    /// If not, the session lacks the table, and only a description of the query names its files.
+    fn opens_files(&self) -> bool {
+        true
+    }
 }
 
 impl TableRequest {

@@ -33,6 +33,7 @@ use shoal_tables::snapshot::SnapshotStore;
 use shoal_tables::table::with_sanitized_statistics;
 use shoal_types::{StageId, TaskId, wire};
 
+use super::arrange::{ArrangeExec, Arrangement};
 use super::equivalences::{EncodedEquivalences, EncodedOrdering};
 use super::state::Planner;
 use crate::front_end::FunctionTables;
@@ -159,6 +160,7 @@ enum EncodedNode {
     DatabaseScan(Arc<DatabaseScan>),
     DatabaseWrite(Arc<PlannedWrite>),
     OrderedCoalesce { fetch: Option<usize> },
+    FixedPartitions,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -194,6 +196,8 @@ impl PhysicalExtensionCodec for ShoalCodec {
             EncodedNode::Read(self.encode_read(read, proto)?)
         } else if node.downcast_ref::<ClearEquivalencesExec>().is_some() {
             EncodedNode::ClearEquivalences
+        } else if node.is::<ArrangeExec>() {
+            EncodedNode::FixedPartitions
         } else if node.downcast_ref::<RollupExec>().is_some() {
             EncodedNode::Rollup
         } else if let Some(GroupTopExec { top, .. }) = node.downcast_ref() {
@@ -246,6 +250,10 @@ impl PhysicalExtensionCodec for ShoalCodec {
             EncodedNode::OrderedCoalesce { fetch } => match inputs {
                 [input] => Ok(Arc::new(OrderedCoalesceExec::new(Arc::clone(input), fetch))),
                 _ => internal_err!("OrderedCoalesceExec has one input"),
+            },
+            EncodedNode::FixedPartitions => match inputs {
+                [input] => Ok(ArrangeExec::over(Arc::clone(input), Arrangement::Fixed)),
+                _ => internal_err!("ArrangeExec has one input"),
             },
             EncodedNode::Rollup => match inputs.first().and_then(RollupExec::over) {
                 Some(rollup) => Ok(Arc::new(rollup)),

@@ -15,6 +15,7 @@ const KNOWN: &[(&str, &str)] = &[
     ("AggregateExec", "aggregate"),
     ("ClearEquivalencesExec", ""),
     ("ArgumentsExec", "scan"),
+    ("ArrangeExec", ""),
     ("BoundedWindowAggExec", "window"),
     ("CoalesceBatchesExec", ""),
     ("CoalescePartitionsExec", ""),

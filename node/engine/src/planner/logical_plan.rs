@@ -23,6 +23,7 @@ use super::state::Planner;
 use super::text_columns::{TextColumns, TextFindings};
 use super::{PreparedQuery, infer_missing_columns, shuffle_partitions};
 use crate::front_end::{DeclaredSchemas, ParsedQuery, SqlQuery, TableFiles};
+use crate::kept_rows::{KeptFiles, is_kept};
 use crate::live::{LiveRows, LiveSnapshot, expand, plan_rows};
 use crate::session::{SessionResources, TableBytes};
 use crate::task::TaskMemory;
@@ -109,6 +110,7 @@ impl Planner {
         let opener = TableOpener { planner: self, store: &store, whole, unseen };
         state.config_mut().set_extension(Arc::new(TableFiles::of(tables)));
         state.config_mut().set_extension(Arc::new(DeclaredSchemas::of(tables)));
+        state.config_mut().set_extension(Arc::new(KeptFiles::of(tables, &store)));
         let mut planned_views = Vec::with_capacity(views.len());
         for view in views {
             let (query, _) = SqlQuery::derive(&view.source, &view.derivation)?;
@@ -173,7 +175,11 @@ impl TableOpener<'_> {
             register(state, snapshot.reference.table_reference(), Arc::new(rows)).map_err(planning_error)?;
         }
         let database_bytes = self.register_databases(state, tables)?;
-        let tables: Vec<_> = tables.iter().filter(|table| table.database.is_none()).collect();
+        let kept = tables.iter().filter(|table| is_kept(table)).flat_map(|table| &table.snapshots);
+        let kept_bytes: u64 = kept.map(|file| file.bytes).sum();
+        let is_only_listed = |table: &TableSnapshot| table.snapshots.is_empty() && !table.skipped.is_empty();
+        let tables: Vec<_> =
+            tables.iter().filter(|it| it.database.is_none() && !is_kept(it) && !is_only_listed(it)).collect();
         let open = |table| open_table(table, self.store, &self.planner.footers, self.planner.config.scan_bytes_target);
         let opened = several_at_once(tables.iter().copied().map(open).collect()).await?;
         let bytes: u64 = opened.iter().flat_map(|table| &table.splits).map(|split| split.bytes()).sum();
@@ -187,7 +193,7 @@ impl TableOpener<'_> {
             let table = self.provider(open).opened_from(snapshot);
             texts.register(state, reference, Arc::new(table), findings).map_err(planning_error)?;
         }
-        Ok((texts, has_unseen, bytes + database_bytes))
+        Ok((texts, has_unseen, bytes + database_bytes + kept_bytes))
     }
 
     /// Registers the tables that are in databases, and returns their size.

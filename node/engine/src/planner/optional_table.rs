@@ -37,6 +37,7 @@ impl Catalog<'_> {
         let only: Option<&[_]> = match wanted {
             OptionalTable::Files(listing) => return self.listed_files(&request.reference, listing.as_ref()).await,
             OptionalTable::Database(url) => return self.database_table(request, (**url).clone()).await.map(Some),
+            OptionalTable::Kept(rows) => return self.kept_table(request, rows).await.map(Some),
             OptionalTable::Stored => None,
             OptionalTable::Columns => Some(&[]),
         };
@@ -76,10 +77,15 @@ impl Catalog<'_> {
             files.extend(found);
             check_file_count(reference, files.len())?;
         }
-        let snapshots = files.into_iter().map(FileSnapshot::new).collect::<Result<Vec<_>>>()?;
-        let (reference, corrections, skipped) = (reference.clone(), Vec::new(), Vec::new());
+        listing.check_found(&mut files.iter().map(|file| file.name.as_str()))?;
+        let skipped = if listing.opens_files() { Vec::new() } else { files.drain(..).map(|file| file.name).collect() };
+        let mut snapshots = files.into_iter().map(FileSnapshot::new).collect::<Result<Vec<_>>>()?;
+        if listing.is_largest_first() {
+            snapshots.sort_by_key(|file| std::cmp::Reverse(file.bytes));
+        }
+        let (reference, corrections) = (reference.clone(), Vec::new());
         let table = TableSnapshot { reference, snapshots, corrections, delta: None, skipped, database: None };
-        Ok(Some(table).filter(|table| !table.snapshots.is_empty()))
+        Ok(Some(table).filter(|table| !table.snapshots.is_empty() || !table.skipped.is_empty()))
     }
 
     /// Returns the files that a pattern matches, and those in the folders that it matches.

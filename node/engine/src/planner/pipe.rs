@@ -19,6 +19,7 @@ use shoal_exec::operators::ClearEquivalencesExec;
 use shoal_exec::programs::{Pipe, PipeExec, PipeMode};
 use shoal_optimizer::{CompareFloats, with_explicit_window_calls};
 
+use super::arrange::{ArrangeExec, ArrangeNode};
 use super::long_chains::{ClearEquivalencesNode, split_long_chains};
 
 /// Returns a plan that sends the rows of `input` through a program, which answers with the columns `answer`.
@@ -68,6 +69,9 @@ impl ExtensionPlanner for PipePlanner {
     ) -> DfResult<Option<Arc<dyn ExecutionPlan>>> {
         if let (true, [input]) = (node.as_any().is::<ClearEquivalencesNode>(), inputs) {
             return Ok(Some(Arc::new(ClearEquivalencesExec::new(Arc::clone(input)))));
+        }
+        if let (Some(ArrangeNode { arrangement, .. }), [input]) = (node.as_any().downcast_ref(), inputs) {
+            return Ok(Some(ArrangeExec::over(Arc::clone(input), arrangement.clone())));
         }
         let (Some(PipeNode { pipe, answer, .. }), [input]) = (node.as_any().downcast_ref(), inputs) else {
             return Ok(None);

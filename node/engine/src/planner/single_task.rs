@@ -14,7 +14,7 @@ use super::context::{PlannedJob, title_of};
 use super::fragment::{Fragment, FragmentBody, SingleTaskFragment};
 use super::session_pool::PooledSession;
 use super::state::Planner;
-use super::{PreparedQuery, Sink, physical_rules};
+use super::{PreparedQuery, Sink, arrange, physical_rules};
 use crate::front_end::{QueryDerivation, SqlQuery};
 use crate::task::TaskMemory;
 
@@ -81,5 +81,5 @@ impl Planner {
 async fn plan_with_one_partition(state: &SessionState, logical: &LogicalPlan) -> Result<Arc<dyn ExecutionPlan>> {
     let logical = state.optimize(logical).and_then(check_arithmetic).map_err(planning_error)?;
     let plan = state.query_planner().create_physical_plan(&logical, state).await.map_err(planning_error)?;
-    physical_rules::for_one_task(plan).map_err(planning_error)
+    arrange::expand_for_one_task(plan).and_then(physical_rules::for_one_task).map_err(planning_error)
 }

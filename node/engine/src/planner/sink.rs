@@ -9,6 +9,7 @@ use shoal_database::{DatabaseWriteExec, PlannedWrite};
 use shoal_exec::programs::ProgramRunner;
 
 use super::program_chain::ProgramChain;
+use crate::kept_rows::KeepStep;
 use crate::writer::WritePlan;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -18,6 +19,7 @@ pub(crate) enum Sink {
     Programs(ProgramChain),
     Write(Box<WritePlan>),
     Database(Arc<PlannedWrite>),
+    Keep(KeepStep),
 }
 
 impl Sink {
@@ -31,6 +33,7 @@ impl Sink {
             Self::Answer => Ok(plan),
             Self::Programs(works) => Ok(works.over_with(plan, runner)),
             Self::Database(write) => Ok(Arc::new(DatabaseWriteExec::new(Arc::clone(write), plan))),
+            Self::Keep(step) => step.over(plan, runner),
             Self::Write(write) => write.over(plan, runner),
         }
     }

@@ -24,12 +24,16 @@ use shoal_types::{Result, wire};
 use super::commit::{answer_schema, commit};
 use super::files::write_partition;
 use super::{FileLayout, RulesStep, WritePlan};
+use crate::kept_rows::KeepStep;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum WriteStep {
     Files(FileLayout),
     Commit(WritePlan),
     Rules(RulesStep),
+    /// Like `Files`, but even few rows of a partition get a file of their own.
+    SeparateFiles(FileLayout),
+    Keep(KeepStep),
 }
 
 /// Performs one step of a write on each partition of its input.
@@ -49,7 +53,7 @@ impl WriteExec {
         runner: Option<Arc<ProgramRunner>>,
     ) -> DfResult<Self> {
         let schema = match step.as_ref() {
-            WriteStep::Files(_) => reports_schema(),
+            WriteStep::Files(_) | WriteStep::SeparateFiles(_) | WriteStep::Keep(_) => reports_schema(),
             WriteStep::Commit(write) => answer_schema(&write.destination),
             WriteStep::Rules(rules) => rules.output_schema()?,
         };
@@ -71,8 +75,12 @@ fn reports_schema() -> SchemaRef {
 impl DisplayAs for WriteExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (WriteStep::Files(files)
+        | WriteStep::SeparateFiles(files)
         | WriteStep::Commit(WritePlan { files, .. })
-        | WriteStep::Rules(RulesStep { files, .. })) = self.step.as_ref();
+        | WriteStep::Rules(RulesStep { files, .. })) = self.step.as_ref()
+        else {
+            return write!(f, "{}: kept rows", self.name());
+        };
         write!(f, "{}: {:?}", self.name(), files.folder)
     }
 }
@@ -80,7 +88,7 @@ impl DisplayAs for WriteExec {
 impl ExecutionPlan for WriteExec {
     fn name(&self) -> &'static str {
         match self.step.as_ref() {
-            WriteStep::Files(_) => "WriteExec",
+            WriteStep::Files(_) | WriteStep::SeparateFiles(_) | WriteStep::Keep(_) => "WriteExec",
             WriteStep::Commit(_) => "CommitExec",
             WriteStep::Rules(_) => "RulesExec",
         }
@@ -106,8 +114,14 @@ impl ExecutionPlan for WriteExec {
                     let seed = !volatile::seed(runner.output.task) ^ ((partition as u64) << 32);
                     return rules.clone().run(seed, input).await.map(StreamExt::boxed);
                 }
-                WriteStep::Files(layout) => {
-                    let written = write_partition(layout, &runner, (partition, partitions), input).await?;
+                WriteStep::Keep(keep) => {
+                    let report = BinaryArray::from_iter_values([keep.run(&runner, partitions, input).await?]);
+                    Ok(RecordBatch::try_new(reports_schema(), vec![Arc::new(report)])?)
+                }
+                WriteStep::Files(layout) | WriteStep::SeparateFiles(layout) => {
+                    let may_hand_over = matches!(*step, WriteStep::Files(_));
+                    let written =
+                        write_partition(layout, &runner, (partition, partitions), may_hand_over, input).await?;
                     let reports = written.iter().map(wire::encode).collect::<Result<Vec<_>>>().map_err(external)?;
                     Ok(RecordBatch::try_new(reports_schema(), vec![Arc::new(BinaryArray::from_iter_values(reports))])?)
                 }

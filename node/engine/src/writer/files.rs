@@ -71,12 +71,13 @@ pub(super) async fn write_partition(
     layout: &FileLayout,
     runner: &ProgramRunner,
     (partition, partitions): (usize, usize),
+    may_hand_over: bool,
     mut input: SendableRecordBatchStream,
 ) -> DfResult<Vec<WriteReport>> {
     let mut files = FileWriter::new(layout, runner, format!("{partition:05}"))?;
     let mut changes = layout.records_changes.then(|| files.for_change_data());
     let (mut counts, mut few, mut few_bytes) = (RowCounts::default(), Vec::new(), 0);
-    let mut has_few = layout.partition_columns.is_empty();
+    let mut has_few = may_hand_over && layout.partition_columns.is_empty();
     while let Some(rows) = input.try_next().await? {
         if let Some(changes) = &mut changes {
             let changed = changed_rows(&rows, &actions_of(&rows, layout.action)?)?;
