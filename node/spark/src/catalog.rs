@@ -1,6 +1,7 @@
 //! The catalogue as Spark sees it: a database is a bucket or a top folder, and there is one catalogue.
 
 mod alter;
+mod cached;
 mod databases;
 mod functions;
 mod listing;
@@ -19,6 +20,7 @@ pub(crate) use self::listing::CatalogListing;
 use self::listing::NamePattern;
 pub(crate) use self::tables::describe;
 use crate::answer::LocalTable;
+use crate::listings::Place;
 use crate::runner::PlanRunner;
 
 const CATALOG: &str = "spark_catalog";
@@ -71,23 +73,20 @@ impl PlanRunner {
             DropView { name, if_exists } => self.drop_table(&name, if_exists, Dropped::View).await?,
             AlterTable { name, change } => self.alter_table(&name, change, request).await?,
             TruncateTable(name) => self.truncate_table(name, request).await?,
-            DropTempView { name, is_global } => return answer(self.drop_temporary_view(&name, is_global)),
+            DropTempView { name, is_global } => return answer(self.drop_temporary_view(&name, is_global).await),
 
             ListFunctions { pattern } => return self.list_functions(&NamePattern::new(pattern.as_deref())?, form),
             GetFunction(name) => return self.get_function(&name, form),
             FunctionExists(name) => return answer(self.has_function(&name)),
 
             IsCached(name) => return answer(self.is_cached(&name).await?),
-            CacheTable(name) => self.set_cached(&name, true).await?,
+            CacheTable(name) => self.cache_table(&name, true).await?,
             UncacheTable { name, if_exists: true } if !self.has_table(&name).await? => {}
-            UncacheTable { name, .. } => self.set_cached(&name, false).await?,
-            ClearCache => {
-                let mut state = self.session.state();
-                state.persisted.clear();
-                state.forget_pins();
-            }
-            RefreshTable(name) => drop(self.table_fields(&name).await?),
-            RefreshPath => {}
+            UncacheTable { name, .. } => self.uncache_table(&name).await?,
+            ClearCache => self.session.state().caches.clear(),
+            RefreshTable(name) => self.refresh_table(&name).await?,
+            AnalyzeTable(name) => drop(self.table_fields(&name).await?),
+            RefreshPath(path) => self.session.refresh(&Place::of(&path)),
         }
         Ok(LocalTable::default())
     }

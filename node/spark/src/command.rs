@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use shoal_spark_plan::{
     Command, CreateTable, CreateView, Plan, Query, RelationId, RelationKind, Write, WriteTarget, spark_error,
     unsupported,
@@ -11,9 +10,10 @@ use shoal_types::{RequestId, Result};
 use uuid::Uuid;
 
 use crate::answer::LocalTable;
+use crate::cache::CacheUse;
 use crate::catalog::{self, CatalogListing, RequestForm};
 use crate::runner::PlanRunner;
-use crate::session::{TemporaryView, ViewName};
+use crate::session::{GLOBAL_DATABASE, TemporaryView, ViewName};
 
 /// What a command answers.
 pub(crate) enum CommandOutcome {
@@ -66,6 +66,12 @@ impl PlanRunner {
                 let function = session.hold(*function, bytes)?;
                 session.state().functions.insert(name, function);
             }
+            Command::Cache { name, view, is_lazy } => {
+                if let Some(view) = view {
+                    self.create_view(plan, view, true).await?;
+                }
+                self.cache_table(&name, is_lazy).await?;
+            }
             Command::Checkpoint { input } => return self.checkpoint(plan, input).await.map(CommandOutcome::Checkpoint),
             Command::RemoveCheckpoint { id } => drop(session.state().checkpoints.remove(&id)),
         }
@@ -94,12 +100,16 @@ impl PlanRunner {
         let query = self.query(plan, root, None).await?;
         self.fields(&query).await?;
         let plan = Arc::new(late_plan.unwrap_or_else(|| query.plan.clone()));
+        let written: Vec<_> = is_global.then(|| GLOBAL_DATABASE.to_owned()).into_iter().chain([name.clone()]).collect();
+        let cache = self.cache_of_view(&written).await;
         self.session.add_view(
             ViewName::new(&name, is_global),
             TemporaryView { plan, root, is_late: is_sql },
             &query,
             replaces,
-        )
+        )?;
+        self.release_cache_of_view(&written, cache).await;
+        Ok(())
     }
 
     /// Writes no rows to a new table.
@@ -130,14 +140,10 @@ impl PlanRunner {
         CatalogListing::of(keys.len()).text("key", keys).text("value", values).table()
     }
 
-    /// Runs a plan, and keeps its rows in the session.
+    /// Runs a plan, and keeps its rows.
     async fn checkpoint(&self, plan: Plan, input: RelationId) -> Result<String> {
-        let mut rows = self.run(&self.query(plan, input, None).await?, None).await?;
-        let batches = rows.collect().await?;
-        let table = LocalTable { fields: rows.fields()?, batches };
-        let streams: Vec<Bytes> = table.encode()?.into_iter().map(|stream| stream.data).collect();
-        let bytes = streams.iter().map(Bytes::len).sum();
-        let held = self.session.hold(RelationKind::Local { streams, schema: Some(table.fields) }, bytes)?;
+        let kept = self.keep(self.query(plan, input, None).await?, CacheUse::Fill).await?;
+        let held = self.session.hold(RelationKind::Kept(kept.renumbered(|_| None)), 0)?;
         let id = Uuid::new_v4().to_string();
         self.session.state().checkpoints.insert(id.clone(), held);
         Ok(id)

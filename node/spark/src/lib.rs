@@ -14,10 +14,12 @@
 
 mod access;
 mod answer;
+mod cache;
 mod catalog;
 mod command;
 mod exception;
 mod grpc;
+mod listings;
 mod messages;
 mod operation;
 mod runner;

@@ -9,14 +9,17 @@ use arrow::datatypes::Schema;
 use arrow::ipc::reader::StreamReader;
 use shoal_arrow::answer_reader::AnswerReader;
 use shoal_runtime::{Answer, DescriptionDetail, Peer, SourceDescription};
-use shoal_spark_plan::{Plan, Query, RelationId, Settings, StructField, Write};
+use shoal_spark_plan::{KeptRelation, Plan, Query, RelationId, RelationKind, Settings, StructField, Write};
 use shoal_spark_resolver::{answer_fields, fill_values, source_with_sealed_passwords, values_query};
 use shoal_types::{Error, JobOptions, JobWork, QuerySource, RequestId, Result};
 
+use crate::cache::{CacheUse, PlanShape};
+use crate::listings::{Listings, written_folder};
 use crate::session::{LOCAL_BYTES_MAX, Session};
 use crate::title::title;
 
 /// What one request runs its plans with.
+#[derive(Clone)]
 pub(crate) struct PlanRunner {
     pub peer: Peer,
     pub session: Arc<Session>,
@@ -27,6 +30,10 @@ pub(crate) struct JobRows {
     answer: Answer,
     reader: AnswerReader,
     read_bytes: usize,
+    /// The cached rows that it reads are not deleted before it ends.
+    inputs: Vec<KeptRelation>,
+    /// The folder that it writes. The session's caches of that are emptied when it ends.
+    output: Option<(Arc<Session>, String)>,
 }
 
 impl PlanRunner {
@@ -38,15 +45,40 @@ impl PlanRunner {
         let settings = Settings { functions, key, ..self.session.settings() };
         let mut query = Query { plan, root, settings, write, title };
         while let Some(values) = values_query(&query)? {
-            let batches = self.run(&values, None).await?.collect().await?;
+            let batches = self.column_values(&values).await?;
             fill_values(&mut query, &batches)?;
         }
         Ok(query)
     }
 
+    /// Runs the query for the values that a DataFrame makes columns of, once.
+    async fn column_values(&self, query: &Query) -> Result<Vec<RecordBatch>> {
+        let Query { plan, root, settings, .. } = query;
+        let Some(owner) = plan.client_id_of(*root) else { return self.run(query, None).await?.collect().await };
+        let key = (owner, PlanShape::of(plan, *root, settings, &Listings::default())?.of_rows(plan, *root));
+        if let Some(known) = self.session.state().column_values.get(&key) {
+            return Ok(known.to_vec());
+        }
+        let values = self.run(query, None).await?.collect().await?;
+        let bytes = values.iter().map(RecordBatch::get_array_memory_size).sum();
+        let values = self.session.hold(values, bytes)?;
+        Ok(self.session.state().column_values.add(key, values, bytes).to_vec())
+    }
+
     /// Starts a query. Writes with the same `request_id` are one job.
     pub(crate) async fn run(&self, query: &Query, request_id: Option<RequestId>) -> Result<JobRows> {
-        self.submit(self.source_of(query)?, &query.title, request_id).await
+        self.run_as_it_is(&*self.with_kept_inputs(query, CacheUse::Fill).await?, request_id).await
+    }
+
+    /// Like [`PlanRunner::run`], without the session's caches and listings.
+    pub(crate) async fn run_as_it_is(&self, query: &Query, request_id: Option<RequestId>) -> Result<JobRows> {
+        let mut rows = self.submit(self.source_of(query)?, &query.title, request_id).await?;
+        rows.output = written_folder(query).map(|folder| (Arc::clone(&self.session), folder));
+        rows.inputs.extend(query.plan.all_relations()?.iter().filter_map(|relation| match &relation.kind {
+            RelationKind::Kept(kept) => Some(kept.clone()),
+            _ => None,
+        }));
+        Ok(rows)
     }
 
     fn source_of(&self, query: &Query) -> Result<QuerySource> {
@@ -60,28 +92,26 @@ impl PlanRunner {
         title: &str,
         request_id: Option<RequestId>,
     ) -> Result<JobRows> {
-        let work = JobWork::Source { source, query: shoal_types::Query::new(title) };
-        let options = JobOptions { request_id, ..JobOptions::default() };
-        loop {
-            match self.peer.submit(work.clone(), options, Vec::new()).await {
-                Err(Error::Busy { retry_after_ms, .. }) => {
-                    tokio::time::sleep(Duration::from_millis(retry_after_ms)).await
-                }
-                answer => return Ok(JobRows { answer: answer?, reader: AnswerReader::new(), read_bytes: 0 }),
-            }
-        }
+        JobRows::start(&self.peer, source, title, request_id).await
     }
 
     /// Plans a query without running it.
     pub(crate) async fn describe(&self, query: &Query, detail: DescriptionDetail) -> Result<SourceDescription> {
+        let caching = if matches!(detail, DescriptionDetail::Files) { CacheUse::Ignore } else { CacheUse::Read };
+        self.describe_as_it_is(&*self.with_kept_inputs(query, caching).await?, detail).await
+    }
+
+    pub(crate) async fn describe_as_it_is(
+        &self,
+        query: &Query,
+        detail: DescriptionDetail,
+    ) -> Result<SourceDescription> {
         self.peer.describe_source(self.source_of(query)?, detail).await
     }
 
     /// Checks a query, and returns its columns.
     pub(crate) async fn fields(&self, query: &Query) -> Result<Vec<StructField>> {
-        let schema = self.describe(query, DescriptionDetail::Columns).await?.schema;
-        let reader = StreamReader::try_new(Cursor::new(schema), None);
-        answer_fields(&reader.map_err(|error| Error::bug(format!("a described schema: {error}")))?.schema())
+        described_fields(self.describe(query, DescriptionDetail::Columns).await?)
     }
 
     /// Returns the stages of a query as text.
@@ -90,6 +120,11 @@ impl PlanRunner {
         let stages: Vec<_> = stages.iter().map(|stage| stage.trim_end()).collect();
         Ok(format!("== Physical Plan ==\n{}\n", stages.join("\n")))
     }
+}
+
+pub(crate) fn described_fields(description: SourceDescription) -> Result<Vec<StructField>> {
+    let reader = StreamReader::try_new(Cursor::new(description.schema), None);
+    answer_fields(&reader.map_err(|error| Error::bug(format!("a described schema: {error}")))?.schema())
 }
 
 /// Replaces the advice to repeat a write under its request id, which a Spark program cannot give.
@@ -103,6 +138,32 @@ fn without_request_id(error: Error) -> Error {
 }
 
 impl JobRows {
+    pub(crate) async fn start(
+        peer: &Peer,
+        source: QuerySource,
+        title: &str,
+        request_id: Option<RequestId>,
+    ) -> Result<Self> {
+        let work = JobWork::Source { source, query: shoal_types::Query::new(title) };
+        let options = JobOptions { request_id, ..JobOptions::default() };
+        loop {
+            match peer.submit(work.clone(), options, Vec::new()).await {
+                Err(Error::Busy { retry_after_ms, .. }) => {
+                    tokio::time::sleep(Duration::from_millis(retry_after_ms)).await
+                }
+                answer => {
+                    return Ok(Self {
+                        answer: answer?,
+                        reader: AnswerReader::new(),
+                        read_bytes: 0,
+                        inputs: Vec::new(),
+                        output: None,
+                    });
+                }
+            }
+        }
+    }
+
     /// Returns the next batch, or `None` once the job is done. Do not call it after that.
     pub(crate) async fn next(&mut self) -> Result<Option<RecordBatch>> {
         while let Some(frame) = self.answer.next_frame(without_request_id).await? {
@@ -110,6 +171,9 @@ impl JobRows {
             if let Some(batch) = self.reader.push(frame)? {
                 return Ok(Some(batch));
             }
+        }
+        if let Some((session, folder)) = self.output.take() {
+            session.table_changed(&folder);
         }
         Ok(None)
     }
@@ -125,7 +189,10 @@ impl JobRows {
         let mut batches = Vec::new();
         while let Some(batch) = self.next().await? {
             if self.read_bytes > LOCAL_BYTES_MAX {
-                let what = format!("show and checkpoint keep at most {} MiB of rows", LOCAL_BYTES_MAX >> 20);
+                let what = format!(
+                    "show, and the cache of a key that may not write, keep at most {} MiB of rows",
+                    LOCAL_BYTES_MAX >> 20
+                );
                 return Err(Error::invalid(what, "write the rows to a table or to files, and read those"));
             }
             batches.push(batch);

@@ -1,9 +1,9 @@
 //! A session: what a client has said earlier, and later plans depend on.
 
 mod config;
+mod findings;
 mod memory;
 mod operations;
-mod pins;
 mod registry;
 mod uploads;
 mod views;
@@ -11,20 +11,25 @@ mod views;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use bytes::Bytes;
+use arrow::array::RecordBatch;
 use shoal_spark_plan::{Expression, Plan, PythonFunction, RelationKind, Settings};
 use shoal_types::Result;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 pub(crate) use self::config::SessionConfig;
-use self::memory::{ChargedValue, SessionMemory};
+use self::findings::Findings;
+pub(crate) use self::findings::{Finding, FindingKey};
+pub(crate) use self::memory::ChargedValue;
+use self::memory::SessionMemory;
 use self::operations::Operations;
 pub(crate) use self::registry::{SessionAddress, SessionRegistry};
 pub(crate) use self::uploads::LOCAL_BYTES_MAX;
 use self::uploads::Uploads;
 use self::views::TemporaryViews;
 pub(crate) use self::views::{GLOBAL_DATABASE, TemporaryView, ViewName};
+use crate::cache::Caches;
+use crate::listings::Listing;
 use crate::lock;
 
 pub(crate) struct Session {
@@ -45,12 +50,11 @@ pub(crate) struct SessionState {
     pub database: String,
     /// Python functions that SQL can call, by their names in lower case.
     pub functions: BTreeMap<String, ChargedValue<PythonFunction>>,
-    /// Each is a [`RelationKind::Local`].
     pub checkpoints: BTreeMap<String, ChargedValue<RelationKind>>,
-    /// The storage levels that the client has asked for, by the hash of a plan or a table's name.
-    pub persisted: BTreeMap<[u8; 32], ChargedValue<Bytes>>,
-    /// By the client's ids of DataFrames.
-    pins: BTreeMap<i64, ChargedValue<pins::CachedPin>>,
+    pub caches: Caches,
+    pub listings: Findings<Listing>,
+    /// The values that `pivot` and its kin have made columns of.
+    pub column_values: Findings<Vec<RecordBatch>>,
     views: TemporaryViews,
     uploads: Uploads,
     last_used: Instant,
@@ -63,8 +67,9 @@ impl Session {
             database: Settings::default().database,
             functions: BTreeMap::new(),
             checkpoints: BTreeMap::new(),
-            persisted: BTreeMap::new(),
-            pins: BTreeMap::new(),
+            caches: Caches::new(),
+            listings: Findings::new(),
+            column_values: Findings::new(),
             views: TemporaryViews::new(),
             uploads: Uploads::default(),
             last_used: Instant::now(),

@@ -44,6 +44,12 @@ pub enum Command {
     Checkpoint {
         input: RelationId,
     },
+    /// `CACHE TABLE`. With a query, it first makes a temporary view of that.
+    Cache {
+        name: Vec<String>,
+        view: Option<CreateView>,
+        is_lazy: bool,
+    },
     RemoveCheckpoint {
         id: String,
     },
@@ -185,7 +191,9 @@ pub enum CatalogOperation {
         if_exists: bool,
     },
     ClearCache,
-    /// `REFRESH`, `ANALYZE` and `recoverPartitions`. Each query lists its files anew, so the table need only exist.
+    /// `ANALYZE`. The files of a table always have their statistics, so it need only exist.
+    AnalyzeTable(Vec<String>),
+    /// `REFRESH` and `recoverPartitions`: files are listed again, and caches are filled again.
     RefreshTable(Vec<String>),
-    RefreshPath,
+    RefreshPath(String),
 }

@@ -14,8 +14,10 @@ pub struct Inference {
     pub question: Option<(usize, Question)>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Question {
     FirstRecord,
     Types,
+    /// The types of the records that differ from this header.
+    TypesBelow(String),
 }

@@ -18,7 +18,9 @@ mod data_type;
 mod error;
 mod expression;
 mod inference;
+mod kept;
 mod literal;
+mod parts;
 mod pin;
 mod plan;
 mod query;
@@ -33,13 +35,14 @@ pub use data_type::{SparkType, StructField};
 pub use error::{error_class, spark_error, unsupported};
 pub use expression::{Expression, Frame, FrameBound, PythonFunction, SortOrder, SubqueryKind, Window};
 pub use inference::{Inference, Question};
+pub use kept::{DataFramePlace, KeptColumn, KeptRelation};
 pub use literal::Literal;
 pub use pin::{DRAWS, PINNED_CALL, PinnedValues};
 pub use plan::{EXPRESSION_DEPTH_MAX, PLAN_DEPTH_MAX, Plan, RELATIONS_MAX, RelationId, with_stack};
 pub use query::{AnsiMode, Query, Settings};
 pub use relation::{
-    Aggregate, FormatOptions, Grouping, Join, JoinType, Pivot, Read, Relation, RelationKind, SetOperation, SetOperator,
-    Statistic, Unpivot,
+    Aggregate, FormatOptions, Grouping, Join, JoinType, PARTITION_ID_CALL, Pivot, Read, Relation, RelationKind,
+    SetOperation, SetOperator, Statistic, Unpivot,
 };
 pub use stream::{EVENT_TIME_KEY, StreamStep};
 

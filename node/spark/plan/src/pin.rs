@@ -1,9 +1,6 @@
-//! Pins the draws and the clock of cached DataFrames.
-//!
-//! Spark computes a cached DataFrame once, so `uuid()` and `current_timestamp()` keep their values. Here each action
-//! computes it again, with a seed and a time that were chosen when it was cached.
+//! Pins the draws and the clock of a plan that runs several times, so that `uuid()` and `now()` keep their values.
 
-use crate::{Expression, Literal, Plan, RelationKind};
+use crate::{Expression, Literal, Plan};
 
 /// The function that stands for a pinned call. It takes the call's name, the time, a seed, and the call's arguments.
 pub const PINNED_CALL: &str = "pinned call";
@@ -40,8 +37,7 @@ impl Plan {
             if let Some(plan_id) = relation.plan_id {
                 (owner, calls) = (client_ids.get(plan_id as usize).copied(), 0);
             }
-            let mut pending = roots(&mut relation.kind);
-            while let Some(expression) = pending.pop() {
+            relation.kind.visit_expressions(|expression| {
                 if let Expression::Function { name, arguments, .. } = expression
                     && varies(name, arguments.len())
                     && let Some(pin) = owner.and_then(|owner| pin_of(owner, name))
@@ -52,51 +48,11 @@ impl Plan {
                     let first = [Literal::String(name), Literal::Long(pin.time), Literal::Long(seed)];
                     arguments.splice(..0, first.map(Expression::from));
                 }
-                push_children(expression, &mut pending);
-            }
+            });
         }
     }
 }
 
 fn varies(name: &str, arguments: usize) -> bool {
     DRAWS.contains(&(name, arguments)) || (arguments == 0 && CLOCKS.contains(&name))
-}
-
-/// Returns the expressions that decide the values and the order of a relation's rows.
-fn roots(kind: &mut RelationKind) -> Vec<&mut Expression> {
-    use RelationKind::*;
-    match kind {
-        Project { expressions: list, .. }
-        | WithColumns { aliases: list, .. }
-        | TableFunction { arguments: list, .. } => list.iter_mut().collect(),
-        Filter { condition: one, .. } | Having { condition: one, .. } | LateralView { generator: one, .. } => vec![one],
-        Values(rows) => rows.iter_mut().flatten().collect(),
-        Sort { order, .. } => order.iter_mut().map(|key| &mut key.child).collect(),
-        Join(join) => join.condition.iter_mut().collect(),
-        Aggregate(aggregate) => {
-            let crate::Aggregate { keys, outputs, grouping, .. } = &mut **aggregate;
-            let sets = if let crate::Grouping::Sets(sets) = grouping { &mut sets[..] } else { &mut [] };
-            keys.iter_mut().chain(outputs).chain(sets.iter_mut().flatten()).collect()
-        }
-        _ => Vec::new(),
-    }
-}
-
-fn push_children<'e>(expression: &'e mut Expression, pending: &mut Vec<&'e mut Expression>) {
-    use Expression::*;
-    match expression {
-        Function { arguments, .. } | Python { arguments, .. } => pending.extend(arguments),
-        Filtered { call: one, condition: other } | Extract { child: one, key: other } => {
-            pending.extend([&mut **one, &mut **other]);
-        }
-        Alias { child, .. } | Cast { child, .. } | Lambda { body: child, .. } | IgnoreNulls(child) => {
-            pending.push(child);
-        }
-        UpdateField { child, value, .. } => pending.extend(value.as_deref_mut().into_iter().chain([&mut **child])),
-        Window(window) => {
-            let crate::Window { function, partition, order, .. } = &mut **window;
-            pending.extend(partition.iter_mut().chain(order.iter_mut().map(|key| &mut key.child)).chain([function]));
-        }
-        _ => {}
-    }
 }

@@ -17,7 +17,7 @@ pub const PLAN_DEPTH_MAX: usize = 2_000;
 pub const EXPRESSION_DEPTH_MAX: usize = 1_000;
 
 /// The position of a relation in its [`Plan`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RelationId(u32);
 
 /// The relations of one request. Several may share an input, as the readers of a common table expression do.
@@ -54,6 +54,12 @@ impl Plan {
 
     pub fn relations_mut(&mut self) -> impl Iterator<Item = (RelationId, &mut Relation)> {
         self.relations.iter_mut().enumerate().map(|(at, relation)| (RelationId(at as u32), relation))
+    }
+
+    /// Returns the client's id of a relation's DataFrame. The relations of SQL have none, and stand before that one.
+    pub fn client_id_of(&self, id: RelationId) -> Option<i64> {
+        let plan_id = self.relations.iter().skip(id.0 as usize).find_map(|relation| relation.plan_id)?;
+        self.client_ids.get(plan_id as usize).copied()
     }
 
     /// Returns all relations, with those inside views, in a fixed order.

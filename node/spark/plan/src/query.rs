@@ -91,6 +91,12 @@ impl Settings {
     }
 }
 
+impl crate::RelationKind {
+    pub fn encode(&self) -> Result<bytes::Bytes> {
+        stacker::grow(STACK_BYTES, || wire::encode(self))
+    }
+}
+
 impl Query {
     /// The name of the engine's front end for these queries.
     pub const FRONT_END: &str = "spark";

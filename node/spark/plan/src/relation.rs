@@ -6,7 +6,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Expression, Literal, Plan, PythonFunction, RelationId, SortOrder, StructField};
+use crate::{Expression, KeptRelation, Literal, Plan, PythonFunction, RelationId, SortOrder, StructField};
+
+/// The function around the one key of `repartitionById`.
+pub const PARTITION_ID_CALL: &str = "direct shuffle partition id";
 
 /// The options of a reader or a writer. The keys are in lower case.
 pub type FormatOptions = BTreeMap<String, String>;
@@ -126,7 +129,7 @@ pub enum RelationKind {
         /// Whether it is a part of `randomSplit`.
         is_split: bool,
     },
-    /// `repartition`, `coalesce`, `repartitionByRange`, `DISTRIBUTE BY`.
+    /// `repartition`, `repartitionByRange`, `DISTRIBUTE BY` and `coalesce(1)`. Any other `coalesce` is a hint.
     Repartition {
         input: RelationId,
         partitions: Option<u32>,
@@ -226,6 +229,12 @@ pub enum RelationKind {
         is_html: bool,
     },
     Stream(crate::StreamStep),
+    Kept(KeptRelation),
+    /// The root of a query that keeps its rows under this encoded id of the engine. Without one, it describes them.
+    Keep {
+        input: RelationId,
+        id: Option<Bytes>,
+    },
 }
 
 /// Files, by `spark.read`.

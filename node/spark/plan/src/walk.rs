@@ -58,6 +58,7 @@ impl RelationKind {
             Range { .. } | SetOperation(_) | Limit { .. } | Offset { .. } | Tail { .. } | Deduplicate { .. } => {}
             Sample { .. } | Same { .. } | Alias { .. } | ToDf { .. } | Rename { .. } | ToSchema { .. } => {}
             FillNa { .. } | DropNa { .. } | Replace { .. } | Statistic { .. } | Parse { .. } => {}
+            Kept(_) | Keep { .. } => {}
             MapPartitions { .. } | AsText { .. } | Show { .. } => {}
         }
     }

@@ -59,10 +59,9 @@ pub(crate) fn catalog_command(bytes: Bytes) -> Result<Command> {
         Kind::CacheTable(it) => Operation::CacheTable(parse_name(&it.table_name)?),
         Kind::UncacheTable(it) => Operation::UncacheTable { name: parse_name(&it.table_name)?, if_exists: false },
         Kind::ClearCache(_) => Operation::ClearCache,
-        Kind::RefreshTable(it) | Kind::RecoverPartitions(it) | Kind::AnalyzeTable(it) => {
-            Operation::RefreshTable(parse_name(&it.table_name)?)
-        }
-        Kind::RefreshByPath(_) => Operation::RefreshPath,
+        Kind::RefreshTable(it) | Kind::RecoverPartitions(it) => Operation::RefreshTable(parse_name(&it.table_name)?),
+        Kind::AnalyzeTable(it) => Operation::AnalyzeTable(parse_name(&it.table_name)?),
+        Kind::RefreshByPath(it) => Operation::RefreshPath(it.path),
         Kind::ListPartitions(_) => return Err(unsupported("listPartitions", "select the distinct values instead")),
         Kind::GetTableProperties(_) => return Err(unsupported("getTableProperties", "")),
         Kind::GetCreateTableString(_) => return Err(unsupported("getCreateTableString", "")),

@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use shoal_spark_plan::{
-    Expression, Frame, FrameBound, Literal, PythonFunction, SortOrder, SubqueryKind, Window, unsupported,
+    Expression, Frame, FrameBound, Literal, PARTITION_ID_CALL, PythonFunction, SortOrder, SubqueryKind, Window,
+    unsupported,
 };
 use shoal_spark_sql::{parse_expression, parse_name, parse_type, substitute};
 use shoal_types::Result;
@@ -93,7 +94,7 @@ impl PlanDecoder<'_> {
             Kind::SubqueryExpression(subquery) => self.subquery(subquery)?,
             Kind::TypedAggregateExpression(_) => return Err(no_jvm("typed aggregators")),
             Kind::MergeAction(_) => return Err(invalid("an action of a merge stands outside it")),
-            Kind::DirectShufflePartitionId(_) => return Err(unsupported("repartitionById", "use repartition")),
+            Kind::DirectShufflePartitionId(it) => Expression::call(PARTITION_ID_CALL, vec![self.expression(it.child)?]),
             Kind::Extension(_) => return Err(unsupported("extensions of Spark Connect", "")),
         })
     }

@@ -1,6 +1,7 @@
 //! A column of a resolved relation: its opaque name in the plan, and the names by which Spark finds it.
 
 use datafusion::logical_expr::Expr;
+pub(crate) use shoal_spark_plan::DataFramePlace;
 use shoal_spark_plan::Settings;
 
 use crate::scope::quoted;
@@ -19,18 +20,6 @@ pub(crate) struct SparkColumn {
     pub visibility: Visibility,
     /// The id of the column that it repeats, as in `select("a", "a")`. A name of both is not ambiguous.
     pub copy_of: Option<String>,
-}
-
-/// Where a DataFrame has a column.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct DataFramePlace {
-    pub plan_id: i64,
-    /// Tells the uses of one DataFrame apart, as on the two sides of a self-join.
-    pub use_number: u32,
-    /// Not less than `width`, for a hidden column.
-    pub position: u32,
-    /// The number of the DataFrame's visible columns.
-    pub width: u32,
 }
 
 /// A name finds the columns of the first kind that has any.

@@ -8,8 +8,8 @@ use arrow::array::RecordBatch;
 use shoal_arrow::error::planning_error;
 use shoal_spark_functions::literal_at;
 use shoal_spark_plan::{
-    Expression, Grouping, Literal, Pivot, Plan, Query, RelationId, RelationKind, SortOrder, Statistic, spark_error,
-    with_stack,
+    Expression, Grouping, Literal, Pivot, Plan, Query, Relation, RelationId, RelationKind, SortOrder, Statistic,
+    spark_error, with_stack,
 };
 use shoal_types::{Error, Result};
 
@@ -21,12 +21,13 @@ const TRANSPOSED_ROWS_MAX: usize = 500;
 
 const VALUE: &str = "value";
 
-/// Returns the query for the first values that `query` lacks, if it lacks any.
+/// Returns the query for the first values that `query` lacks, if it lacks any. Its root has their DataFrame's id.
 pub fn values_query(query: &Query) -> Result<Option<Query>> {
     query.plan.all_relations()?;
-    let Some((plan, kind)) = first_lacking(&query.plan) else { return Ok(None) };
+    let Some((plan, lacking)) = first_lacking(&query.plan) else { return Ok(None) };
     let mut plan = plan.clone();
-    let root = add_values(&mut plan, kind)?;
+    let input = add_values(&mut plan, &lacking.kind)?;
+    let root = plan.add_with_plan_id(RelationKind::Same { input }, lacking.plan_id)?;
     let title = format!("the columns of {}", query.title);
     Ok(Some(Query { plan, root, settings: query.settings.clone(), write: None, title }))
 }
@@ -51,10 +52,10 @@ fn lacks_values(kind: &RelationKind) -> bool {
 }
 
 /// Inputs come first in a plan, so those of the result lack nothing.
-fn first_lacking(plan: &Plan) -> Option<(&Plan, &RelationKind)> {
+fn first_lacking(plan: &Plan) -> Option<(&Plan, &Relation)> {
     plan.relations().find_map(|(_, relation)| match &relation.kind {
         RelationKind::View { plan, .. } => with_stack(|| first_lacking(plan)),
-        kind => lacks_values(kind).then_some((plan, kind)),
+        kind => lacks_values(kind).then_some((plan, relation)),
     })
 }
 

@@ -5,14 +5,17 @@ use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use shoal_arrow::error::planning_error;
-use shoal_engine::{DatabaseWrite, Evaluator, FrontEnd, FrontEndFunctions, ParsedQuery, TableRequest, WriteRequest};
+use shoal_engine::{
+    DatabaseWrite, Evaluator, FrontEnd, FrontEndFunctions, KeptId, ParsedQuery, TableRequest, WriteRequest,
+};
 use shoal_functions::volatile;
 use shoal_optimizer::analyze_without_dialect;
 use shoal_spark_functions::{aggregate_functions, higher_order_functions, scalar_functions, window_functions};
-use shoal_spark_plan::{Query, WriteTarget};
+use shoal_spark_plan::{Query, RelationKind, WriteTarget};
 use shoal_types::{QuerySource, Result};
 
 use crate::jdbc;
+use crate::kept::{kept_id, kept_requests};
 use crate::read::{OpenedTables, settle, table_requests};
 use crate::resolver::Resolver;
 use crate::write::write_request;
@@ -29,6 +32,7 @@ struct SparkQuery {
     tables: Vec<TableRequest>,
     write: Option<WriteRequest>,
     database_write: Option<DatabaseWrite>,
+    kept_id: Option<KeptId>,
 }
 
 impl FrontEnd for SparkFrontEnd {
@@ -39,9 +43,9 @@ impl FrontEnd for SparkFrontEnd {
     fn parse(&self, bytes: &[u8]) -> Result<Box<dyn ParsedQuery>> {
         let query = Query::decode(bytes)?;
         let write = write_request(&query).map_err(planning_error)?;
-        let tables = table_requests(&query).map_err(planning_error)?;
+        let tables = [table_requests(&query).map_err(planning_error)?, kept_requests(&query)?].concat();
         let database_write = jdbc::database_write(&query).map_err(planning_error)?;
-        Ok(Box::new(SparkQuery { query, tables, write, database_write }))
+        Ok(Box::new(SparkQuery { kept_id: kept_id(&query)?, query, tables, write, database_write }))
     }
 
     fn functions(&self) -> FrontEndFunctions {
@@ -72,6 +76,10 @@ impl ParsedQuery for SparkQuery {
         self.write.as_ref()
     }
 
+    fn keeps(&self) -> Option<&KeptId> {
+        self.kept_id.as_ref()
+    }
+
     fn database_write(&self) -> Option<&DatabaseWrite> {
         self.database_write.as_ref()
     }
@@ -92,9 +100,14 @@ impl ParsedQuery for SparkQuery {
         stacker::grow(STACK_BYTES, || {
             let mut resolver = Resolver::new(session, &self.query.settings, &self.query.plan);
             resolver.tables = tables;
-            let plan = match (self.query.plan.inference.question, &self.query.write) {
+            let plan = match (self.query.plan.inference.question.clone(), &self.query.write) {
                 (Some(question), _) => resolver.answer_question(question)?,
                 (None, Some(write)) => resolver.written(&self.query, write)?,
+                (None, None)
+                    if let RelationKind::Keep { input, id: Some(_) } = self.query.plan[self.query.root].kind =>
+                {
+                    resolver.rows_to_keep(input)?
+                }
                 (None, None) => crate::answer::plan(resolver.relation(self.query.root)?)?,
             };
             analyze_without_dialect(volatile::seed_calls(plan, session)?)

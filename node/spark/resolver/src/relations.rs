@@ -37,7 +37,7 @@ use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 /// The scans of rows that the plan itself has or computes have names that begin so.
-const OWN_ROWS: &str = "own_rows";
+pub(crate) const OWN_ROWS: &str = "own_rows";
 
 impl Resolver<'_> {
     pub(crate) fn texts_to_show(&mut self, input: RelationId) -> Result<ResolvedRelation> {

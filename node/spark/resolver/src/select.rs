@@ -160,10 +160,20 @@ impl<'a> Resolver<'a> {
                 clauses.having = Some(self.having(condition, &columns, clauses.keys.as_ref(), &mut scope)?);
             }
             scope.aliases.clone_from(&columns);
+            self.reveal_time_window(&mut scope);
             clauses.order = self.sort_keys(select.order, &Vec::from_iter(&columns), &mut scope)?;
         }
         clauses.time_window = scope.time_window;
         self.build(input, clauses)
+    }
+
+    /// `HAVING` and `ORDER BY` may name the column of `window(…)`, also if the select list leaves it out.
+    fn reveal_time_window(&self, scope: &mut NameScope<'_>) {
+        if let Some(OutputColumn { column, .. }) = &scope.time_window
+            && !scope.aliases.iter().any(|alias| self.settings.same_name(&alias.name, &column.name))
+        {
+            scope.aliases.push(column.clone());
+        }
     }
 
     fn having(
@@ -180,6 +190,7 @@ impl<'a> Resolver<'a> {
             key.id != alias.id && self.settings.same_name(&key.name, &alias.name)
         };
         scope.aliases = listed.iter().filter(|alias| !keys.iter().any(|key| hides(key, alias))).cloned().collect();
+        self.reveal_time_window(scope);
         let condition = predicate(self.expression(condition, scope)?)?;
         if has_window(&condition) {
             let what = "It is not allowed to use window functions inside HAVING clause.";

@@ -64,9 +64,7 @@ impl SqlParser<'_> {
             }
             "CLEAR" => self.expect("CACHE").map(|()| CatalogOperation::ClearCache)?,
             "REFRESH" if self.sees("TABLE") => CatalogOperation::RefreshTable(self.whole_table()?),
-            "REFRESH" if self.peek(0).kind == TokenKind::Text => {
-                self.string().map(|_| CatalogOperation::RefreshPath)?
-            }
+            "REFRESH" if self.peek(0).kind == TokenKind::Text => self.string().map(CatalogOperation::RefreshPath)?,
             "REFRESH" => return Err(self.refuse_statement("")),
             "REPAIR" => CatalogOperation::RefreshTable(self.whole_table()?),
             "MSCK" if self.eat("REPAIR") => CatalogOperation::RefreshTable(self.whole_table()?),
@@ -76,7 +74,7 @@ impl SqlParser<'_> {
                 self.expect("COMPUTE STATISTICS")?;
                 self.after("FOR COLUMNS", |parser| parser.list(Self::name))?;
                 self.eat_any(&["NOSCAN", "FOR ALL COLUMNS"]);
-                CatalogOperation::RefreshTable(name)
+                CatalogOperation::AnalyzeTable(name)
             }
             _ => {
                 self.at -= 1;
@@ -166,16 +164,17 @@ impl SqlParser<'_> {
     }
 
     fn cache(&mut self) -> Result<Command> {
-        self.eat("LAZY");
+        let is_lazy = self.eat("LAZY");
         let name = self.whole_table()?;
         if self.sees("OPTIONS") {
             return Err(unsupported("the options of CACHE TABLE", ""));
         }
         if !self.eat("AS") && !self.sees_query(0) {
-            return Ok(Command::CatalogStatement(CatalogOperation::CacheTable(name)));
+            return Ok(Command::Cache { name, view: None, is_lazy });
         }
         let (name, input) = (self.view_name(name)?, self.query()?);
-        Ok(Command::CreateView(CreateView { input, name, is_global: false, replaces: false }))
+        let view = CreateView { input, name: name.clone(), is_global: false, replaces: false };
+        Ok(Command::Cache { name: vec![name], view: Some(view), is_lazy })
     }
 
     fn setting(&mut self) -> Result<Command> {

@@ -2,7 +2,6 @@
 
 use std::iter::repeat;
 
-use bytes::Bytes;
 use shoal_engine::CatalogChange;
 use shoal_runtime::DescriptionDetail;
 use shoal_spark_plan::{
@@ -118,14 +117,14 @@ impl PlanRunner {
             .table()
     }
 
-    pub(super) fn drop_temporary_view(&self, name: &str, is_global: bool) -> bool {
+    pub(super) async fn drop_temporary_view(&self, name: &str, is_global: bool) -> bool {
         let written: Vec<_> = is_global.then(|| GLOBAL_DATABASE.to_owned()).into_iter().chain([name.into()]).collect();
-        self.drop_temporary(&written)
+        self.drop_temporary(&written).await
     }
 
     /// Both `DROP TABLE` and `DROP VIEW` take a temporary view first.
     pub(super) async fn drop_table(&self, name: &[String], if_exists: bool, kind: Dropped) -> Result<()> {
-        if self.drop_temporary(name) {
+        if self.drop_temporary(name).await {
             return Ok(());
         }
         let (database, table) = self.stored_name(name)?;
@@ -164,23 +163,6 @@ impl PlanRunner {
         self.run(&query, Some(request)).await?.collect().await.map(drop)
     }
 
-    pub(super) async fn is_cached(&self, name: &[String]) -> Result<bool> {
-        self.table_fields(name).await?;
-        let key = self.cache_key(name);
-        Ok(self.session.state().persisted.contains_key(&key))
-    }
-
-    /// Peers cache what they scan by themselves. The wish is kept only to be told back.
-    pub(super) async fn set_cached(&self, name: &[String], is_cached: bool) -> Result<()> {
-        self.table_fields(name).await?;
-        self.forget_cached(name);
-        if is_cached {
-            let (key, mark) = (self.cache_key(name), self.session.hold(Bytes::new(), 0)?);
-            self.session.state().persisted.insert(key, mark);
-        }
-        Ok(())
-    }
-
     pub(super) async fn stored_tables(&self, database: &str) -> Result<Vec<TableEntry>> {
         let sql = "SELECT table_schema, table_name, table_type, comment FROM information_schema.tables ORDER BY 2";
         let entry = |row: Vec<Option<String>>| {
@@ -200,17 +182,16 @@ impl PlanRunner {
         Ok(self.look_up(sql).await?.into_iter().filter_map(entry).collect())
     }
 
-    async fn reading(&self, name: &[String]) -> Result<Query> {
+    pub(super) async fn reading(&self, name: &[String]) -> Result<Query> {
         let mut plan = Plan::default();
         let root = plan.add(RelationKind::Table { name: name.to_vec(), options: FormatOptions::new() })?;
         self.query(plan, root, None).await
     }
 
-    fn drop_temporary(&self, name: &[String]) -> bool {
+    async fn drop_temporary(&self, name: &[String]) -> bool {
+        let cache = self.cache_of_view(name).await;
         let is_dropped = ViewName::of(name).is_some_and(|name| self.session.drop_view(&name));
-        if is_dropped {
-            self.forget_cached(name);
-        }
+        self.release_cache_of_view(name, cache).await;
         is_dropped
     }
 
@@ -221,16 +202,6 @@ impl PlanRunner {
             [table] => Ok((self.session.settings().database, table.to_lowercase())),
             [database @ .., table] => Ok((database_name(database)?, table.to_lowercase())),
         }
-    }
-
-    fn cache_key(&self, name: &[String]) -> [u8; 32] {
-        let (database, table) = self.stored_name(name).unwrap_or_default();
-        blake3::hash(format!("{database}/{table}").as_bytes()).into()
-    }
-
-    pub(super) fn forget_cached(&self, name: &[String]) {
-        let key = self.cache_key(name);
-        self.session.state().persisted.remove(&key);
     }
 }
 

@@ -51,24 +51,16 @@ impl CallerService {
             let [a, b, c, d, ..] = runner.hash_of(plan.bytes).await?;
             response.semantic_hash = Some(SemanticHash { result: i32::from_le_bytes([a, b, c, d]) });
         } else if let Some(persist) = request.persist {
-            // Peers cache what they scan by themselves. The level is kept only to be told back.
-            let usual = StorageLevel { use_disk: true, use_memory: true, deserialized: true, replication: 1 };
-            let level = persist.storage_level.map_or_else(|| usual.encode_to_vec(), |level| level.to_vec());
-            let bytes = level.len();
-            let level = session.hold(Bytes::from(level), bytes)?;
-            let key = blake3::hash(&persist.relation).into();
-            // A `Plan` has its relation in the field that `Encoded` has.
-            let (plan, _) = runner.decode(Encoded { bytes: persist.relation }.encode_to_vec().into()).await?;
-            session.choose_pins(plan, key)?;
-            session.state().persisted.entry(key).or_insert(level);
+            let level = persist.storage_level.as_deref().map(Bytes::copy_from_slice);
+            runner.persist(&runner.query_of_relation(persist.relation).await?, level).await?;
             response.persist = Some(Empty {});
         } else if let Some(relation) = request.unpersist {
-            session.state().persisted.remove(blake3::hash(&relation.bytes).as_bytes());
-            session.state().forget_pins();
+            runner.unpersist(&runner.query_of_relation(relation.bytes).await?).await?;
             response.unpersist = Some(Empty {});
         } else if let Some(relation) = request.get_storage_level {
-            let level =
-                session.state().persisted.get(blake3::hash(&relation.bytes).as_bytes()).map(|it| Bytes::clone(it));
+            let usual = StorageLevel { use_disk: true, use_memory: true, deserialized: true, replication: 1 };
+            let level = runner.storage_level(&runner.query_of_relation(relation.bytes).await?).await?;
+            let level = level.map(|given| given.unwrap_or_else(|| usual.encode_to_vec().into()));
             let none = || StorageLevel { replication: 1, ..Default::default() }.encode_to_vec().into();
             response.get_storage_level = Some(Encoded { bytes: level.unwrap_or_else(none) });
         } else {
@@ -89,6 +81,11 @@ impl PlanRunner {
     async fn query_of(&self, plan: Bytes) -> Result<Query> {
         let (plan, root) = self.relation(plan).await?;
         self.query(plan, root, None).await
+    }
+
+    async fn query_of_relation(&self, relation: Bytes) -> Result<Query> {
+        // A `Plan` has its relation in the field that `Encoded` has.
+        self.query_of(Encoded { bytes: relation }.encode_to_vec().into()).await
     }
 
     async fn fields_of(&self, plan: Bytes) -> Result<Vec<StructField>> {

@@ -61,6 +61,13 @@ impl SessionConfig {
         }
     }
 
+    /// Returns the partitions of a `repartition` without a count, unless they follow the size of the data.
+    pub(super) fn fixed_shuffle_partitions(&self) -> Option<u32> {
+        let is_off = |key| self.get(key).is_some_and(|value| value.trim().eq_ignore_ascii_case("false"));
+        let is_fixed = is_off("spark.sql.adaptive.enabled") || is_off("spark.sql.adaptive.coalescePartitions.enabled");
+        self.get("spark.sql.shuffle.partitions")?.trim().parse().ok().filter(|count| is_fixed && *count > 0)
+    }
+
     pub(super) fn idle_time_max(&self) -> Duration {
         self.get(IDLE_TIME).and_then(parse_idle_time).unwrap_or(IDLE_TIME_MAX)
     }

@@ -85,9 +85,8 @@ impl Session {
         })
     }
 
-    /// Puts the session's views, uploads, checkpoints and pins into a plan, which then stands by itself.
+    /// Puts the session's views, uploads and checkpoints into a plan, which then stands by itself.
     pub(crate) fn bind(&self, plan: &mut Plan) -> Result<()> {
-        self.state().apply_pins(plan);
         ViewBinder { session: self, bound: BTreeMap::new(), open: Vec::new() }.bind(plan)?;
         plan.all_relations().map(drop)
     }
@@ -126,6 +125,10 @@ impl ViewBinder<'_> {
                     Some(view) => view,
                     None => continue,
                 },
+                RelationKind::Repartition { input, partitions: None, by } => {
+                    let partitions = self.session.state().config.fixed_shuffle_partitions();
+                    RelationKind::Repartition { input: *input, partitions, by: by.clone() }
+                }
                 RelationKind::Uploaded { data_hashes, schema_hash } => {
                     self.session.uploaded(data_hashes, schema_hash.as_deref())?
                 }

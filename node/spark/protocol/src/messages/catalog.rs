@@ -9,7 +9,7 @@ messages! {
         13 CreateExternalTable: {CreateExternalTable}, 14 CreateTable: {CreateTable}, 15 DropTempView: {DropTempView},
         16 DropGlobalTempView: {DropTempView}, 17 RecoverPartitions: {RefreshTable}, 18 IsCached: {RefreshTable},
         19 CacheTable: {RefreshTable}, 20 UncacheTable: {RefreshTable}, 21 ClearCache: bytes,
-        22 RefreshTable: {RefreshTable}, 23 RefreshByPath: bytes, 24 CurrentCatalog: bytes,
+        22 RefreshTable: {RefreshTable}, 23 RefreshByPath: {RefreshByPath}, 24 CurrentCatalog: bytes,
         25 SetCurrentCatalog: {SetCurrentCatalog}, 26 ListCatalogs: {ListDatabases}, 27 DropTable: {DropTable},
         28 DropView: {DropView}, 29 CreateDatabase: {CreateDatabase}, 30 DropDatabase: {DropDatabase},
         31 ListPartitions: bytes, 32 ListViews: {ListTables}, 33 GetTableProperties: bytes,
@@ -22,6 +22,7 @@ messages! {
     DropDatabase { 1 db_name: string, 2 if_exists: bool, 3 cascade: bool }
     ListTables { 1 db_name: (string), 2 pattern: (string) }
     GetTable { 1 table_name: string, 2 db_name: (string) }
+    RefreshByPath { 1 path: string }
     RefreshTable { 1 table_name: string }
     CreateExternalTable { 1 table_name: string, 2 path: (string), 3 source: (string), 4 schema: (bytes), 5 options: [bytes] }
     CreateTable {

@@ -9,7 +9,7 @@ messages! {
         14 UnresolvedNamedLambdaVariable: {UnresolvedNamedLambdaVariable}, 15 CommonInlineUserDefinedFunction: bytes,
         16 CallFunction: {CallFunction}, 17 NamedArgumentExpression: {NamedArgumentExpression}, 19 MergeAction: bytes,
         20 TypedAggregateExpression: bytes, 21 SubqueryExpression: {SubqueryExpression},
-        22 DirectShufflePartitionId: bytes, 999 Extension: bytes,
+        22 DirectShufflePartitionId: {DirectShufflePartitionID}, 999 Extension: bytes,
     } }
     UnresolvedAttribute { 1 unparsed_identifier: string, 2 plan_id: (int64), 3 is_metadata_column: bool }
     UnresolvedFunction { 1 function_name: string, 2 arguments: [bytes], 3 is_distinct: bool }
@@ -21,6 +21,7 @@ messages! {
     UpdateFields { 1 struct_expression: bytes, 2 field_name: string, 3 value_expression: (bytes) }
     Alias { 1 expr: bytes, 2 name: [string], 3 metadata: (string) }
     Cast { 1 expr: bytes, 4 eval_mode: int32; CastKind { 2 Type: bytes, 3 TypeStr: string } }
+    DirectShufflePartitionID { 1 child: bytes }
     SortOrder { 1 child: bytes, 2 direction: int32, 3 null_ordering: int32 }
     LambdaFunction { 1 function: bytes, 2 arguments: [bytes] }
     UnresolvedNamedLambdaVariable { 1 name_parts: [string] }

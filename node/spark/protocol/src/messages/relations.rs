@@ -63,7 +63,7 @@ messages! {
         1 input: bytes, 2 lower_bound: double, 3 upper_bound: double, 4 with_replacement: bool, 5 seed: (int64),
         6 deterministic_order: bool
     }
-    Repartition { 1 input: bytes, 2 num_partitions: int32 }
+    Repartition { 1 input: bytes, 2 num_partitions: int32, 3 shuffle: bool }
     RepartitionByExpression { 1 input: bytes, 2 partition_exprs: [bytes], 3 num_partitions: (int32) }
     Hint { 1 input: bytes, 2 name: string, 3 parameters: [bytes] }
     WithWatermark { 1 input: bytes }

@@ -91,6 +91,10 @@ impl PlanDecoder<'_> {
                 seed: it.seed.unwrap_or(seed),
                 is_split: it.deterministic_order,
             },
+            Kind::Repartition(it) if !it.shuffle && it.num_partitions > 1 => {
+                let parameters = vec![shoal_spark_plan::Literal::Integer(it.num_partitions).into()];
+                R::Hint { input: self.relation(it.input)?, name: "coalesce".into(), parameters }
+            }
             Kind::Repartition(it) => R::Repartition {
                 input: self.relation(it.input)?,
                 partitions: partitions(Some(it.num_partitions))?,

@@ -30,7 +30,7 @@ struct Side {
 impl Resolver<'_> {
     pub(crate) fn map_partitions(&mut self, input: RelationId, function: &PythonFunction) -> Result<ResolvedRelation> {
         check_kind(function, &OF_PARTITIONS)?;
-        let input = self.relation(input)?;
+        let input = self.relation(input).and_then(|input| self.in_sorted_partitions(input))?;
         let (sent, names): (_, Vec<_>) = input.visible().map(|column| (column.id.clone(), column.name.clone())).unzip();
         self.mapped(input.sorted().plan, function, json!({ "keys": 0, "names": [names] }), sent, PipeMode::Rows)
     }

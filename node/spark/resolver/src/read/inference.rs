@@ -9,6 +9,7 @@ use shoal_engine::{Evaluator, RecordSyntax};
 use shoal_spark_functions::RecordFormat;
 use shoal_spark_plan::{Inference, Plan, Query, Question, RelationKind};
 
+use super::listing::LARGEST_FIRST;
 use super::records::rows_of_files;
 use super::source::{ReadSource, SourceFormat};
 use super::tables::{ReadingRelation, distinct_readers, readers};
@@ -24,10 +25,12 @@ pub(crate) async fn settle(query: &Query, evaluator: &dyn Evaluator) -> Result<O
         if dialect.is_some() {
             first = answer(question(query, reader, &known, Question::FirstRecord)?, evaluator).await?;
         }
-        if dialect.is_none_or(|dialect| dialect.infers_types) {
-            types = answer(question(query, reader, &known, Question::Types)?, evaluator).await?;
-        }
         let first = first.as_ref().and_then(|first| first.try_as_str()?);
+        if dialect.is_none_or(|dialect| dialect.infers_types) {
+            let header = first.filter(|_| dialect.is_some_and(|csv| csv.has_header && !csv.is_multi_line));
+            let asked = header.map_or(Question::Types, |header| Question::TypesBelow(header.into()));
+            types = answer(question(query, reader, &known, asked)?, evaluator).await?;
+        }
         known.schemas.insert(reader.number, format.schema(first, types.as_ref(), &query.settings)?);
     }
     Ok((!known.schemas.is_empty()).then(|| {
@@ -54,9 +57,12 @@ fn format_to_infer(source: ReadSource<'_>) -> Option<Box<RecordFormat>> {
 /// Returns the query that asks about a reader. For files it has nothing else, so that all their readers share it.
 fn question(query: &Query, reader: &ReadingRelation<'_>, known: &Inference, question: Question) -> Result<Query> {
     let (mut plan, root, inference) = match reader.kind {
-        RelationKind::Read(_) => {
-            let mut plan = Plan::default();
-            let root = plan.add(reader.kind.clone()).map_err(external)?;
+        RelationKind::Read(read) => {
+            let (mut plan, mut read) = (Plan::default(), read.clone());
+            if question == Question::FirstRecord {
+                read.options.insert(LARGEST_FIRST.into(), String::new());
+            }
+            let root = plan.add(RelationKind::Read(read)).map_err(external)?;
             (plan, root, Inference { question: Some((0, question)), ..Inference::default() })
         }
         _ => (query.plan.clone(), query.root, Inference { question: Some((reader.number, question)), ..known.clone() }),
@@ -89,7 +95,7 @@ impl<'a> Resolver<'a> {
                     return LogicalPlanBuilder::empty(false).project([lit(0)])?.build();
                 };
                 let (records, record) = match question {
-                    Question::FirstRecord => (scan, reference(RecordSyntax::RECORD)),
+                    Question::FirstRecord | Question::TypesBelow(_) => (scan, reference(RecordSyntax::RECORD)),
                     Question::Types => rows_of_files(scan, &format)?,
                 };
                 (records, record, format)
@@ -97,9 +103,11 @@ impl<'a> Resolver<'a> {
             _ => return internal_err!("a table has a schema"),
         };
         let records = LogicalPlanBuilder::from(records);
-        match question {
-            Question::FirstRecord => records.project([record])?.limit(0, Some(1))?.build(),
-            Question::Types => records.aggregate(Vec::<Expr>::new(), [format.types(record).alias("types")])?.build(),
-        }
+        let records = match question {
+            Question::FirstRecord => return records.project([record])?.limit(0, Some(1))?.build(),
+            Question::Types => records,
+            Question::TypesBelow(header) => records.filter(record.clone().not_eq(lit(header)))?,
+        };
+        records.aggregate(Vec::<Expr>::new(), [format.types(record).alias("types")])?.build()
     }
 }

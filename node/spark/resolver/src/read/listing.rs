@@ -1,12 +1,39 @@
 //! Chooses the files that Spark would read of its paths, and finds their partition folders.
 
+use std::collections::BTreeSet;
+
 use datafusion::common::Result;
 use globset::{Glob, GlobMatcher};
 use shoal_engine::{Listing, partition_pairs};
 use shoal_spark_functions::error;
+use shoal_spark_plan::{Read, RelationKind, Settings, SparkType, StructField};
 use shoal_types::{Error, shown_url};
 
+use super::source::ReadSource;
 use super::{OptionList, plain_path};
+
+/// Options that only the session gives, since those of clients are in lower case. A NUL ends each listed name.
+const LISTED_FILES: &str = "LISTED FILES";
+const NAMES_ONLY: &str = "NAMES ONLY";
+
+/// Spark takes the header of CSV from the largest file.
+pub(super) const LARGEST_FIRST: &str = "LARGEST FIRST";
+
+/// Returns a reader that finds the same files and opens none, if `read` is one of plain files.
+pub fn listing_read(read: &Read, settings: &Settings) -> Option<Read> {
+    matches!(ReadSource::of(&RelationKind::Read(read.clone()), settings), Ok(ReadSource::Files(_))).then(|| {
+        let mut read = Read { schema: Some(vec![StructField::new("value", SparkType::String)]), ..read.clone() };
+        read.options.insert(NAMES_ONLY.into(), String::new());
+        read
+    })
+}
+
+/// Returns a reader of exactly these of its files.
+pub fn with_listed_files(read: &Read, files: &[String]) -> Read {
+    let mut read = read.clone();
+    read.options.insert(LISTED_FILES.into(), files.iter().flat_map(|file| [file.as_str(), "\0"]).collect());
+    read
+}
 
 #[derive(Debug)]
 pub(super) struct FileListing {
@@ -15,6 +42,10 @@ pub(super) struct FileListing {
     base: Option<String>,
     is_recursive: bool,
     name_filter: Option<GlobMatcher>,
+    /// The files that the DataFrame has found at first.
+    listed: Option<BTreeSet<String>>,
+    opens_files: bool,
+    is_largest_first: bool,
 }
 
 impl FileListing {
@@ -26,7 +57,17 @@ impl FileListing {
         if let Some(base) = base.as_ref().filter(|base| paths.iter().any(|path| below(base, path).is_none())) {
             return Err(error("INVALID_OPTIONS", format!("The basePath {} is not above each path.", shown_url(base))));
         }
-        Ok(Self { paths, base, is_recursive: options.flag("recursivefilelookup")? == Some(true), name_filter })
+        let listed = options.text(LISTED_FILES).map(|names| names.split_terminator('\0').map(String::from).collect());
+        let opens_files = options.text(NAMES_ONLY).is_none();
+        Ok(Self {
+            paths,
+            base,
+            listed,
+            opens_files,
+            is_largest_first: options.text(LARGEST_FIRST).is_some(),
+            is_recursive: options.flag("recursivefilelookup")? == Some(true),
+            name_filter,
+        })
     }
 
     /// Returns the names and values of a file's partition folders, the outermost first.
@@ -46,12 +87,36 @@ impl Listing for FileListing {
             _ => true,
         };
         let name = file.rsplit('/').next().unwrap_or(file);
-        is_reached && self.name_filter.as_ref().is_none_or(|filter| filter.is_match(name))
+        is_reached
+            && self.listed.as_ref().is_none_or(|listed| listed.contains(file))
+            && self.name_filter.as_ref().is_none_or(|filter| filter.is_match(name))
+    }
+
+    fn check_found(&self, found: &mut dyn Iterator<Item = &str>) -> shoal_types::Result<()> {
+        let found: BTreeSet<&str> = found.collect();
+        self.listed.iter().flatten().find(|file| !found.contains(file.as_str())).map_or(Ok(()), |file| Err(gone(file)))
+    }
+
+    fn is_largest_first(&self) -> bool {
+        self.is_largest_first
+    }
+
+    fn opens_files(&self) -> bool {
+        self.opens_files
     }
 
     fn missing(&self, pattern: &str, cause: Error) -> Error {
+        if self.listed.is_some() {
+            return gone(pattern);
+        }
         Error::invalid(format!("[PATH_NOT_FOUND] Path does not exist: {}.", shown_url(pattern)), cause.hint())
     }
+}
+
+fn gone(file: &str) -> Error {
+    let what =
+        format!("[FAILED_READ_FILE.FILE_NOT_EXIST] {} was removed after its DataFrame had listed it.", shown_url(file));
+    Error::invalid(what, "make the DataFrame again, or run REFRESH TABLE on its view")
 }
 
 /// Returns the parts of a file's name that follow a path or a glob, if it can be below that.

@@ -31,7 +31,7 @@ impl OptionList {
 }
 
 /// Returns a path as the engine takes it. In Hadoop's globs, `**` is no more than `*`.
-pub(crate) fn plain_path(path: &str) -> String {
+pub fn plain_path(path: &str) -> String {
     let local = path.strip_prefix("file://").or_else(|| path.strip_prefix("file:"));
     local.or_else(|| path.strip_prefix("shoal://")).unwrap_or(path).replace("**", "*")
 }

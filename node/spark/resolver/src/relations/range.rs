@@ -8,22 +8,27 @@ use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::functions_table::generate_series::{GenSeriesArgs, GenerateSeriesTable};
-use datafusion::logical_expr::{Expr, TableType};
+use datafusion::logical_expr::{Expr, TableType, lit};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::union::UnionExec;
 use shoal_arrow::batches::BATCH_ROWS;
+use shoal_engine::Arrangement;
 use shoal_spark_functions::{FunctionCall, error};
 use shoal_spark_plan::{Expression, SparkType};
 
+use super::repartition::SHUFFLED_PARTITIONS_MAX;
 use super::{illegal_argument, one_row};
 use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
 const PARTITION_ROWS_TARGET: i128 = 4 << 20;
 const PARTITIONS_MAX: i128 = 64;
+
+/// Up to so many numbers are shuffled, if a program asks for more partitions than are generated.
+const SHUFFLED_ROWS_MAX: i128 = 100_000_000;
 
 impl Resolver<'_> {
     pub(crate) fn range(
@@ -38,8 +43,19 @@ impl Resolver<'_> {
         }
         let (span, stride) = (i128::from(end) - i128::from(start), i128::from(step));
         let rows = ((span + stride - stride.signum()) / stride).max(0);
+        let wanted = partitions.map(|count| (count as usize).clamp(1, SHUFFLED_PARTITIONS_MAX));
         let partitions = partitions.map_or(rows / PARTITION_ROWS_TARGET, i128::from).clamp(1, PARTITIONS_MAX).min(rows);
-        self.scan(Arc::new(Range { start, step, rows, partitions }), vec!["id".into()])
+        let numbers = self.scan(Arc::new(Range { start, step, rows, partitions }), vec!["id".into()])?;
+        match wanted {
+            None | Some(1) => Ok(numbers),
+            Some(count) if count as i128 == partitions || rows > SHUFFLED_ROWS_MAX || i64::try_from(span).is_err() => {
+                Ok(self.arranged(numbers, Arrangement::Fixed))
+            }
+            Some(count) => {
+                let row = (numbers.columns[0].expr() - lit(start)) / lit(step) + lit(1_i64);
+                self.by_number(numbers, (row * lit(count as i64) - lit(1_i64)) / lit(rows.max(1) as i64), count)
+            }
+        }
     }
 
     pub(crate) fn table_function(&mut self, name: &str, arguments: &[Expression]) -> Result<ResolvedRelation> {

@@ -116,6 +116,7 @@ fn has_fixed_positions(plan: &LogicalPlan, is_split: bool) -> Result<bool> {
     let moves_rows = plan.exists(|node| {
         Ok(match node {
             LogicalPlan::TableScan(scan) => is_split && !scan.table_name.table().starts_with(OWN_ROWS),
+            LogicalPlan::Extension(it) => is_split && it.node.name() == shoal_engine::Arrangement::MOVING_NODE,
             LogicalPlan::Union(_) => is_split,
             LogicalPlan::Join(_) | LogicalPlan::Aggregate(_) | LogicalPlan::Distinct(_) | LogicalPlan::Window(_) => {
                 true

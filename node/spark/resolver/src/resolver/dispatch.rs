@@ -59,14 +59,18 @@ impl<'a> Resolver<'a> {
             Filter { input, condition } => self.filter_relation(*input, condition, false),
             Having { input, condition } => self.filter_relation(*input, condition, true),
             Aggregate(aggregate) => self.aggregate_relation(aggregate),
-            // An order of all rows is also one of each partition.
-            Sort { input, order, is_global: _ } => self.sort_relation(*input, order),
+            Sort { input, order, is_global: true } => self.sort_relation(*input, order),
+            Sort { input, order, .. } => {
+                self.sort_relation(*input, order).and_then(|rows| self.sorted_within_partitions(rows))
+            }
             LateralView { input, generator, is_outer, alias, columns } => {
                 let input = self.relation(*input)?;
                 self.lateral_view(input, generator, *is_outer, alias, columns)
             }
 
             Local { streams, schema } => self.local(streams, schema.as_deref()),
+            Kept(kept) => self.kept(kept, self.relations as u32),
+            Keep { input, .. } => self.columns_to_keep(*input),
             OneRow => Ok(one_row()),
             Values(rows) => self.values(rows),
             Range { start, end, step, partitions } => self.range(*start, *end, *step, *partitions),
