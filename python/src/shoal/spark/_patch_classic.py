@@ -1,0 +1,140 @@
+"""Gives the sessions and DataFrames of Spark Connect what those of classic Spark have."""
+
+from __future__ import annotations
+
+import functools
+import json
+import os
+import sys
+from typing import Any
+
+from pyspark import SparkConf
+from pyspark.sql import SparkSession as ClassicSession
+from pyspark.sql.connect.dataframe import DataFrame
+from pyspark.sql.connect.expressions import PythonUDF
+from pyspark.sql.connect.readwriter import DataFrameReader
+from pyspark.sql.connect.session import SparkSession
+
+from . import _names, _shipping
+from ._context import SparkContext
+from ._rdd import from_frames, to_frames
+from ._rdd.rdd import RDD
+from ._sql_context import SQLContext
+
+
+def apply() -> None:
+    _names.publish()
+    _patch_settings(json.loads(os.environ.get("SHOAL_SPARK_CONF", "{}")))
+    _patch_builder()
+    _patch_session()
+    _patch_frames()
+    _patch_functions()
+    for name in ("csv", "json"):
+        _patch_reader(name)
+
+
+def _patch_settings(submitted: dict[str, str]) -> None:
+    """The options of `shoal spark submit` are the defaults of each `SparkConf`."""
+    SparkContext._defaults.update(submitted)
+
+    def initialize(self: Any, loadDefaults: bool = True, _jvm: None = None, _jconf: None = None) -> None:
+        self._jconf, self._conf = None, dict(SparkContext._defaults if loadDefaults else {})
+
+    SparkConf.__init__ = initialize
+
+
+def _patch_builder() -> None:
+    def create(self: Any) -> Any:
+        name = os.path.basename(sys.argv[0]) if "SHOAL_SPARK_CONF" in os.environ else None
+        options = {**({"spark.app.name": name} if name else {}), **SparkContext._defaults, **self._options}
+        remote = options.get("spark.remote", "")
+        if not remote.startswith("sc://"):
+            remote = os.environ["SPARK_REMOTE"]
+        session = SparkSession.builder.config(map=options).remote(remote).create()
+        session._options = options
+        if "spark.remote" not in options:
+            session.conf.set("spark.master", options.get("spark.master", "local[*]"))
+        SparkContext._of(session)
+        return session
+
+    def get_or_create(self: Any) -> Any:
+        with SparkSession._lock:
+            if SparkSession.getActiveSession() or SparkSession._get_default_session():
+                return SparkSession.builder.config(map=self._options).getOrCreate()
+            return create(self)
+
+    builder = ClassicSession.Builder
+    builder.create, builder.getOrCreate = create, get_or_create
+    builder._validate_startup_urls = lambda self: None
+    builder.enableHiveSupport = lambda self: self
+
+
+def _patch_session() -> None:
+    create_frame, stop = SparkSession.createDataFrame, SparkSession.stop
+
+    @functools.wraps(create_frame)
+    def create_from_any(
+        self: Any, data: Any, schema: Any = None, samplingRatio: float | None = None, verifySchema: bool = True
+    ) -> Any:
+        if isinstance(data, RDD):
+            return to_frames.frame_of(data, schema, samplingRatio, verifySchema)
+        return create_frame(self, data, schema)
+
+    @functools.wraps(stop)
+    def stop_with_context(self: Any) -> None:
+        stop(self)
+        if SparkContext._active_spark_context is vars(self).get("_context"):
+            SparkContext._active_spark_context = None
+            _shipping.forget_added()
+
+    def new_session(self: Any) -> Any:
+        return ClassicSession.builder.config(map=vars(self).get("_options", {})).create()
+
+    SparkSession.createDataFrame, SparkSession.stop = create_from_any, stop_with_context
+    SparkSession.newSession = new_session
+    SparkSession.sparkContext = SparkSession._sc = property(SparkContext._of)
+    SparkSession._jvm = property(lambda self: self.sparkContext._jvm)
+    SparkSession._jsc = property(lambda self: self.sparkContext._jsc)
+    ClassicSession.__new__ = lambda cls, sparkContext, *_, **__: sparkContext._session
+
+
+def _patch_frames() -> None:
+    def rdd(self: Any) -> Any:
+        if "_rdd" not in vars(self):
+            self._rdd = RDD(self.sparkSession.sparkContext, from_frames.Rows(self))
+        return self._rdd
+
+    def to_json(self: Any, use_unicode: bool = True) -> Any:
+        texts = self.selectExpr("to_json(struct(*)) AS value")
+        # A program that names a server is written for Spark Connect, where this is a DataFrame.
+        if "spark.remote" in vars(self.sparkSession).get("_options", ["spark.remote"]):
+            return texts
+        lines: RDD[str] = RDD(self.sparkSession.sparkContext, from_frames.Rows(texts, is_text=True))
+        return lines if use_unicode else lines.map(str.encode)
+
+    DataFrame.rdd, DataFrame.toJSON = property(rdd), to_json
+    DataFrame.foreach = lambda self, f: rdd(self).foreach(f)
+    DataFrame.foreachPartition = lambda self, f: rdd(self).foreachPartition(f)
+    DataFrame.sql_ctx = property(lambda self: SQLContext(self.sparkSession.sparkContext))
+
+
+def _patch_functions() -> None:
+    to_plan = PythonUDF.to_plan
+
+    def to_plan_with_modules(self: Any, session: Any) -> Any:
+        # It is pickled once, as in classic Spark. So the plan of a cached DataFrame stays the same.
+        if not isinstance(self._func, _shipping.Parcel):
+            self._func = _shipping.Parcel(self._func)
+        return to_plan(self, session)
+
+    PythonUDF.to_plan = to_plan_with_modules
+
+
+def _patch_reader(name: str) -> None:
+    read = getattr(DataFrameReader, name)
+
+    @functools.wraps(read)
+    def read_any(self: Any, path: Any, *arguments: Any, **options: Any) -> Any:
+        return read(self, to_frames.lines_of(path) if isinstance(path, RDD) else path, *arguments, **options)
+
+    setattr(DataFrameReader, name, read_any)
