@@ -1,5 +1,7 @@
 //! TPC-H through PySpark: on a mesh, on Spark and on Sail, beside the mesh's own SQL.
 
+mod rdds;
+
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -24,6 +26,8 @@ const HINT: &str = "name a Python that has them: python3 -m venv v && v/bin/pip 
                     pysail, then --python v/bin/python; Spark needs Java 17";
 
 /// The queries of TPC-H through PySpark: seconds on the mesh, by its own SQL, and by Spark and Sail.
+///
+/// A word count and PageRank by RDDs follow, beside Spark in local mode, unless --queries is given.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal bench spark --python venv/bin/python
@@ -47,6 +51,10 @@ pub(super) struct SparkArgs {
     /// Which queries; by default all.
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u8).range(1..=22))]
     queries: Vec<u8>,
+
+    /// Only the word count and PageRank. At scale 1 they read ten million words and a million links.
+    #[arg(long, conflicts_with_all = ["queries", "data"])]
+    rdds: bool,
 
     /// Counted runs of each query, after one that is not counted; the median is shown.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
@@ -77,6 +85,7 @@ struct Report {
     queries: Vec<u8>,
     /// The mesh through PySpark, the baselines, and last the mesh's own SQL.
     engines: Vec<Times>,
+    rdds: Vec<rdds::RddTimes>,
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -94,11 +103,18 @@ struct Times {
 
 impl SparkArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
+        if self.rdds {
+            return self.output.print(&rdds::measure(&self).await?, |times| rdds::print(times));
+        }
         let options = self.mesh.mesh_options();
         let mesh = LocalMesh::start_with_faces(&options, &["spark"], memory_bytes()).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
-        self.output.print(&outcome?, Report::print)
+        let mut report = outcome?;
+        if self.queries.is_empty() {
+            report.rdds = rdds::measure(&self).await?;
+        }
+        self.output.print(&report, Report::print)
     }
 
     async fn measure(&self, mesh: &LocalMesh) -> Result<Report, Failure> {
@@ -135,7 +151,15 @@ impl SparkArgs {
             }
             eprintln!("Q{number} is done");
         }
-        Ok(Report { sf: self.sf, peers: self.mesh.peers, cores: cores(), runs: self.runs, queries, engines: times })
+        Ok(Report {
+            sf: self.sf,
+            peers: self.mesh.peers,
+            cores: cores(),
+            runs: self.runs,
+            queries,
+            engines: times,
+            rdds: Vec::new(),
+        })
     }
 
     /// Starts the engines one by one. Shoal's start is that of `shoal spark`; its queries then go to the mesh.
@@ -168,7 +192,7 @@ impl SparkArgs {
 
 impl Report {
     fn print(&self) -> Result<(), Failure> {
-        let Self { sf, peers, cores, runs, queries, engines } = self;
+        let Self { sf, peers, cores, runs, queries, engines, rdds } = self;
         eprintln!("TPC-H SF {sf} through PySpark, {peers} peers, {cores} cores, median of {runs} runs after a first");
         eprintln!("all files are in the page cache; in later runs the mesh has its columns decoded");
         let row = |title: &str, cell: &dyn Fn(&Times) -> String| -> Vec<String> {
@@ -185,6 +209,7 @@ impl Report {
             row("equal", &|it| if it.unequal.is_empty() { "yes".into() } else { format!("NOT {:?}", it.unequal) }),
         ]);
         let header = row("QUERY", &|it| format!("{}_S", it.engine.to_uppercase()));
-        stdout::table(&header.iter().map(String::as_str).collect::<Vec<_>>(), &rows)
+        stdout::table(&header.iter().map(String::as_str).collect::<Vec<_>>(), &rows)?;
+        if rdds.is_empty() { Ok(()) } else { stdout::line("").and_then(|()| rdds::print(rdds)) }
     }
 }
