@@ -114,6 +114,8 @@ impl Command {
         match self {
             Self::Up(args) => args.run().await,
             Self::Down(args) => args.run().await,
+            #[cfg(feature = "spark")]
+            Self::Dev(args) if args.spark => spark::run_dev(args).await,
             Self::Dev(args) => args.run(shoal_host::memory_bytes()).await,
             #[cfg(feature = "bench")]
             Self::Demo(args) => args.run().await,

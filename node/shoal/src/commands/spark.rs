@@ -1,8 +1,11 @@
+mod classic;
+mod submit;
+
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr};
 
-use clap::Args;
-use shoal_cli::commands::run_spark_program;
+use clap::{Args, Subcommand};
+use shoal_cli::commands::{DevArgs, run_spark_program};
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::{Interrupts, say};
 use shoal_cli::stdout;
@@ -10,6 +13,8 @@ use shoal_host::Embedded;
 use shoal_listener::{Listener, Protocol, can_identify_accounts};
 use shoal_spark::LoopbackAccess;
 
+use self::classic::{ClassicPackage, share_python};
+use self::submit::SubmitArgs;
 use super::up::ports;
 
 /// The port that Spark's clients assume.
@@ -18,10 +23,13 @@ const USUAL_PORT: u16 = 15002;
 /// Run Spark programs on local files, with no mesh and no JVM.
 ///
 /// It serves Spark Connect to your account on this machine. Paths are those of this machine, and tables are folders
-/// below the working directory. For a mesh there is 'shoal up --spark'.
+/// below the working directory. For a mesh there is 'shoal up --spark'. A Python program that it starts may be written
+/// for classic Spark, with a master, a SparkContext and RDDs.
 #[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true, subcommand_value_name = "ACTION")]
 #[command(after_help = "Examples:
   shoal spark -- python job.py               one program; it finds the address in SPARK_REMOTE
+  shoal spark submit --name etl job.py       with the options of spark-submit
   shoal spark                                until Ctrl-C; prints sc://127.0.0.1:15002
   shoal spark --listen 127.0.0.1:0           on a free port
 
@@ -35,26 +43,52 @@ pub(crate) struct SparkArgs {
     /// A command to run. The service ends with it, and passes its exit code on.
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<String>,
+
+    #[command(subcommand)]
+    action: Option<Action>,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    Submit(Box<SubmitArgs>),
+}
+
+/// A command, and what it is started with.
+#[derive(Default)]
+struct Launch {
+    command: Vec<String>,
+    /// The address of a peer. Without one, this process serves local files.
+    remote: Option<String>,
+    /// Further entries of `PYTHONPATH`.
+    libraries: Vec<String>,
+    environment: Vec<(&'static str, String)>,
+    /// What the user is told first.
+    notes: Vec<String>,
 }
 
 impl SparkArgs {
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        let mut launch = match self.action.take() {
+            Some(Action::Submit(args)) => args.launch()?,
+            None => Launch { command: self.command.clone(), ..Launch::default() },
+        };
+        if let Some(remote) = launch.remote.take() {
+            return launch.run(remote, &mut Interrupts::listen()?).await;
+        }
+        if let Some(program) = launch.command.first() {
+            share_python(program)?;
+        }
         let mut interrupts = Interrupts::listen()?;
-        let listener = self.bind().await?;
+        let listener = self.bind(if launch.command.is_empty() { USUAL_PORT } else { 0 }).await?;
         let url = format!("sc://{}", listener.address());
         let embedded = Embedded::start().await?;
         let router = shoal_spark::router(embedded.running.peer.clone(), loopback_access());
         let _serving = listener.serve_over(Protocol::Http2, router, shoal_spark::limits());
-        if let Some((program, args)) = self.command.split_first() {
-            return run_spark_program(program, args, url, &mut interrupts).await;
-        }
-        stdout::line(url)?;
-        interrupts.next().await;
-        Ok(())
+        launch.environment.push(("SHOAL_SPARK_LOCAL", url.clone()));
+        launch.run(url, &mut interrupts).await
     }
 
-    async fn bind(&self) -> Result<Listener, Failure> {
-        let port = if self.command.is_empty() { USUAL_PORT } else { 0 };
+    async fn bind(&self, port: u16) -> Result<Listener, Failure> {
         let address = self.listen.unwrap_or((Ipv4Addr::LOCALHOST, port).into());
         if !address.ip().is_loopback() {
             let hint = format!("other machines need a peer, with keys and TLS: shoal up --spark {address}");
@@ -66,6 +100,30 @@ impl SparkArgs {
             Failure::request(format!("cannot listen on {address}: {error}"), hint)
         })
     }
+}
+
+impl Launch {
+    /// Without a command, it prints the address and waits for a signal.
+    async fn run(mut self, url: String, interrupts: &mut Interrupts) -> Result<(), Failure> {
+        let Some((program, args)) = self.command.split_first() else {
+            stdout::line(url)?;
+            interrupts.next().await;
+            return Ok(());
+        };
+        self.notes.iter().for_each(say);
+        let package = ClassicPackage::unpack()?;
+        self.environment.push(package.python_path(self.libraries));
+        run_spark_program(program, args, url, self.environment, interrupts).await
+    }
+}
+
+/// Runs `shoal dev --spark`, whose command may be written for classic Spark too.
+pub(crate) async fn run_dev(mut args: DevArgs) -> Result<(), Failure> {
+    let Some(program) = args.command.first() else { return args.run(shoal_host::memory_bytes()).await };
+    share_python(program)?;
+    let package = ClassicPackage::unpack()?;
+    args.environment.push(package.python_path(Vec::new()));
+    args.run(shoal_host::memory_bytes()).await
 }
 
 /// A client reads files and runs Python as this process's user. So other accounts are kept out, where that can be done.

@@ -1,10 +1,13 @@
 //! `Config`: reads and changes the configuration of a session.
 
-use shoal_types::Result;
+use shoal_types::{Health, Result};
 
 use super::{CallerService, address};
 use crate::messages::config::{ConfigRequest, ConfigResponse, KeyValue};
 use crate::session::SessionConfig;
+
+/// The number of tasks that the live peers run at once. It is the default number of partitions of RDDs.
+const SLOTS: &str = "spark.shoal.slots";
 
 impl CallerService {
     pub(super) async fn config(self, request: ConfigRequest) -> Result<ConfigResponse> {
@@ -14,6 +17,11 @@ impl CallerService {
         // A builder asks for silence about its options. A program that went on without one would mean something else.
         for KeyValue { key, value } in operation.set.unwrap_or_default().pairs {
             warnings.extend(session.configure(&key, &value.unwrap_or_default())?);
+        }
+        let mut defaults = operation.get_with_default.unwrap_or_default().pairs;
+        if let Some(asked) = defaults.iter_mut().find(|pair| pair.key == SLOTS) {
+            let live = self.peer.status().await?.members.into_iter().filter(|member| member.health == Health::Alive);
+            asked.value = Some(live.map(|member| u64::from(member.info.slots)).sum::<u64>().to_string());
         }
         let config = &mut session.state().config;
         for key in operation.unset.unwrap_or_default().texts {
@@ -28,7 +36,7 @@ impl CallerService {
         for key in operation.get_option.unwrap_or_default().texts {
             answer(&key, config.get(&key));
         }
-        for KeyValue { key, value } in operation.get_with_default.unwrap_or_default().pairs {
+        for KeyValue { key, value } in defaults {
             answer(&key, config.given(&key).or(value.as_deref()));
         }
         for key in operation.is_modifiable.unwrap_or_default().texts {

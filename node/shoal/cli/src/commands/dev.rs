@@ -62,9 +62,9 @@ pub struct DevArgs {
     #[arg(long)]
     webhdfs: bool,
 
-    /// Let the peers serve Spark Connect. Python functions also need --allow-exec.
+    /// Let the peers serve Spark Connect. Python functions and RDDs also need --allow-exec.
     #[arg(long)]
-    spark: bool,
+    pub spark: bool,
 
     /// Let the peers serve PostgreSQL's protocol.
     #[arg(long)]
@@ -77,6 +77,10 @@ pub struct DevArgs {
     /// A command to run once the mesh is there; the peers end with it.
     #[arg(last = true, value_name = "COMMAND")]
     pub command: Vec<String>,
+
+    /// Further variables for the command.
+    #[arg(skip)]
+    pub environment: Vec<(&'static str, String)>,
 }
 
 impl DevArgs {
@@ -108,9 +112,10 @@ impl DevArgs {
     }
 
     async fn run_with(&self, mesh: &mut LocalMesh, interrupts: &mut Interrupts) -> Result<(), Failure> {
-        let (gateways, variables) = (mesh.gateways(), Variables::of(mesh).await?);
+        let (gateways, mut variables) = (mesh.gateways(), Variables::of(mesh).await?);
         let children = &mut mesh.children;
         if let Some((program, args)) = self.command.split_first() {
+            variables.set.extend(self.environment.iter().cloned());
             return command::run(program, args, &variables, interrupts).await;
         }
         print(children)?;
@@ -141,9 +146,10 @@ pub async fn run_spark_program(
     program: &str,
     args: &[String],
     url: String,
+    environment: Vec<(&'static str, String)>,
     interrupts: &mut Interrupts,
 ) -> Result<(), Failure> {
-    let mut variables = Variables::default();
+    let mut variables = Variables { set: environment, ..Variables::default() };
     variables.add_spark(&[url]);
     command::run(program, args, &variables, interrupts).await
 }
