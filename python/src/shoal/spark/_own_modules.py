@@ -11,7 +11,7 @@ import os
 import sys
 import sysconfig
 import zipfile
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from contextlib import suppress
 from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
@@ -35,11 +35,10 @@ def archives_of(modules: Iterable[str]) -> dict[str, bytes]:
     return dict(sorted(archives.items()))
 
 
-def imports_of(code: CodeType) -> Iterator[str]:
-    yield from (step.argval for step in dis.get_instructions(code) if step.opname == "IMPORT_NAME")
-    for inner in code.co_consts:
-        if isinstance(inner, CodeType):
-            yield from imports_of(inner)
+@functools.lru_cache(maxsize=4096)
+def imports_of(code: CodeType) -> frozenset[str]:
+    own = frozenset(step.argval for step in dis.get_instructions(code) if step.opname == "IMPORT_NAME")
+    return own.union(*(imports_of(inner) for inner in code.co_consts if isinstance(inner, CodeType)))
 
 
 def files_of(place: str, name: str) -> list[tuple[str, str]]:

@@ -8,7 +8,7 @@ import os
 import sys
 from typing import Any
 
-from pyspark import SparkConf
+from pyspark import InheritableThread, SparkConf
 from pyspark.sql import SparkSession as ClassicSession
 from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.expressions import PythonUDF
@@ -22,6 +22,13 @@ from ._rdd.rdd import RDD
 from ._sql_context import SQLContext
 
 
+class _Session(SparkSession):  # type: ignore[misc]
+    """Passes `isinstance(spark, pyspark.sql.SparkSession)` too."""
+
+    __class__ = ClassicSession
+    __module__ = SparkSession.__module__
+
+
 def apply() -> None:
     _names.publish()
     _patch_settings(json.loads(os.environ.get("SHOAL_SPARK_CONF", "{}")))
@@ -29,6 +36,7 @@ def apply() -> None:
     _patch_session()
     _patch_frames()
     _patch_functions()
+    _patch_threads()
     for name in ("csv", "json"):
         _patch_reader(name)
 
@@ -51,6 +59,7 @@ def _patch_builder() -> None:
         if not remote.startswith("sc://"):
             remote = os.environ["SPARK_REMOTE"]
         session = SparkSession.builder.config(map=options).remote(remote).create()
+        session.__class__ = _Session
         session._options = options
         if "spark.remote" not in options:
             session.conf.set("spark.master", options.get("spark.master", "local[*]"))
@@ -70,7 +79,7 @@ def _patch_builder() -> None:
 
 
 def _patch_session() -> None:
-    create_frame, stop = SparkSession.createDataFrame, SparkSession.stop
+    create_frame, create_range, stop = SparkSession.createDataFrame, SparkSession.range, SparkSession.stop
 
     @functools.wraps(create_frame)
     def create_from_any(
@@ -79,6 +88,14 @@ def _patch_session() -> None:
         if isinstance(data, RDD):
             return to_frames.frame_of(data, schema, samplingRatio, verifySchema)
         return create_frame(self, data, schema)
+
+    @functools.wraps(create_range)
+    def range_by_master(
+        self: Any, start: int, end: int | None = None, step: int = 1, numPartitions: int | None = None
+    ) -> Any:
+        if numPartitions is None and {"spark.master", "spark.default.parallelism"} & {*vars(self).get("_options", ())}:
+            numPartitions = self.sparkContext.defaultParallelism
+        return create_range(self, start, end, step, numPartitions)
 
     @functools.wraps(stop)
     def stop_with_context(self: Any) -> None:
@@ -91,7 +108,7 @@ def _patch_session() -> None:
         return ClassicSession.builder.config(map=vars(self).get("_options", {})).create()
 
     SparkSession.createDataFrame, SparkSession.stop = create_from_any, stop_with_context
-    SparkSession.newSession = new_session
+    SparkSession.newSession, SparkSession.range = new_session, range_by_master
     SparkSession.sparkContext = SparkSession._sc = property(SparkContext._of)
     SparkSession._jvm = property(lambda self: self.sparkContext._jvm)
     SparkSession._jsc = property(lambda self: self.sparkContext._jsc)
@@ -128,6 +145,15 @@ def _patch_functions() -> None:
         return to_plan(self, session)
 
     PythonUDF.to_plan = to_plan_with_modules
+
+
+def _patch_threads() -> None:
+    initialize = InheritableThread.__init__
+
+    def initialize_with_session(self: Any, *arguments: Any, session: Any = None, **options: Any) -> None:
+        initialize(self, *arguments, session=session or SparkSession.active(), **options)
+
+    InheritableThread.__init__ = initialize_with_session
 
 
 def _patch_reader(name: str) -> None:

@@ -53,7 +53,7 @@ class Broadcast(Generic[T]):
 
 
 def _receive(key: str, packed: bytes) -> Broadcast[Any]:
-    _received[key] = _received.pop(key, None) or Broadcast(key, packed)
+    _received[key] = _received.pop(key, Broadcast(key, packed))
     if len(_received) > _RECEIVED_MAX:
         del _received[next(iter(_received))]
     return _received[key]

@@ -59,7 +59,8 @@ class _Appender:
     """The worker's side."""
 
     def __init__(self, path: str, param: Any, zero: Any) -> None:
-        self._file, self._param, self._zero = open(path, "ab"), param, cloudpickle.dumps(zero)  # noqa: SIM115
+        self._file = os.fdopen(os.open(path, os.O_WRONLY | os.O_APPEND), "ab")
+        self._param, self._zero = param, cloudpickle.dumps(zero)
 
     def add(self, term: Any) -> None:
         total = self._param.addInPlace(pickle.loads(self._zero), term)

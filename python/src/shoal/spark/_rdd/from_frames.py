@@ -149,8 +149,8 @@ def _declared_layout(plan: Any, context: Any) -> tuple[int, bool] | None:
         plan = plan._child
     kind = type(plan).__name__
     count = next(filter(None, map(vars(plan).get, ("rdd_partitions", "_num_partitions", "num_partitions"))), None)
-    if kind == "Range" or kind.endswith("LocalRelation"):
-        return count or context.defaultParallelism, True
+    if (kind == "Range" and not count) or kind.endswith("LocalRelation"):
+        return context.defaultParallelism, True
     if count and kind == "Repartition" and not plan._shuffle:
         before = _declared_layout(plan._child, context)
         return before and (min(count, before[0]), before[1])

@@ -147,16 +147,23 @@ class _Stage:
         tasks = len(self.shares)
         is_spread = not self.inputs and tasks <= RANGE_TASKS_MAX
         starts = self.session.range(0, tasks, 1, tasks if is_spread else 1)
-        frames = [starts.select(F.expr("int(id)"), F.lit(START), F.lit(0), "id", F.lit(b"")).toDF(*_INPUT.names)]
+        starts = starts.selectExpr("int(id) task", f"{START} step", "0 part", "id position", "X'' data")
+        if is_spread:
+            return starts
+        frames: list[Any] = []
+        # `F.col` takes longer, since it looks for its caller.
+        columns = [F.expr(name) for name in blocks.SCHEMA.names]
         for at, readers in self._readers().items():
             if all(its == [part] for part, its in enumerate(readers)):
-                task = F.col("part")
+                task = columns[0]
             else:
                 task = F.explode(F.get(F.from_json(F.lit(json.dumps(readers)), "array<array<int>>"), "part"))
-            frames.append(self.inputs[at].where("part >= 0").select(task, F.lit(at), *blocks.SCHEMA.names))
-        if is_spread:
-            return frames[0]
-        return union_of(frames).repartition(1) if tasks == 1 else union_of(frames).repartitionById(tasks, "task")
+            frame = self.inputs[at]
+            if frames and self.nodes[at].stored is None:
+                # It reads the numbers of its tasks, which in a later branch of a union do not start at 0.
+                frame = frame.repartitionById(min(len(readers), TASKS_MAX), columns[0])
+            frames.append(frame.where("part >= 0").select(task, F.lit(at), *columns))
+        return union_of([*frames, starts]).repartitionById(tasks, F.expr("task"))
 
     def _readers(self) -> dict[int, list[list[int]]]:
         """Returns the tasks that read each partition of each input."""

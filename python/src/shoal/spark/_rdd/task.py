@@ -83,9 +83,10 @@ class Task:
         steps, finish = pickle.loads(self.code)
 
         def read(at: int, part: int) -> Iterator[Any]:
-            if steps[at] is None:
+            step: Step | None = steps[at]
+            if step is None:
                 return blocks.items_of(spool.read((task, at, part)))
-            return iter(steps[at].compute(part, (read(*source) for source in steps[at].inputs(part))))
+            return iter(step.compute(part, (read(*source) for source in step.inputs(part))))
 
         return lambda: finish(index, read(len(steps) - 1, index))
 
