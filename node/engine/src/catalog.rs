@@ -8,6 +8,7 @@
 //! | none of these | plain files, if any |
 
 mod dependent_views;
+mod entry_lookup;
 mod function_list;
 mod information_schema;
 mod macros;
@@ -26,6 +27,7 @@ use shoal_ports::{LiveStore, Planning, StoredFile, TableFile, TableStore};
 use shoal_sql::{INFORMATION_SCHEMA, Session, TEMPORARY_SCHEMA, TableName, ViewBody};
 use shoal_types::{Error, Live, LiveKind, Result, is_remote_url};
 
+pub use self::entry_lookup::{EntryFacts, EntryLookup};
 pub(crate) use self::function_list::is_built_in;
 pub(crate) use self::macros::macro_file;
 pub(crate) use self::pg_catalog::{CatalogFacts, DetailsCache};

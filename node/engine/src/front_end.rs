@@ -13,6 +13,7 @@ mod functions;
 mod iceberg_options;
 mod registry;
 mod sql;
+mod table_options;
 mod table_request;
 mod write_request;
 
@@ -22,6 +23,7 @@ use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use shoal_database::DatabaseWrite;
+use shoal_sql::{QueryPart, TargetDefinition};
 use shoal_types::{QuerySource, Result};
 
 pub use self::functions::FrontEndFunctions;
@@ -29,8 +31,9 @@ pub(crate) use self::functions::FunctionTables;
 pub(crate) use self::iceberg_options::IcebergOptions;
 pub(crate) use self::registry::FrontEnds;
 pub(crate) use self::sql::{QueryDerivation, SqlQuery};
+pub use self::table_options::{ChangeShape, TableOptions};
 pub(crate) use self::table_request::{DeclaredSchemas, OptionalTable, TableFiles};
-pub use self::table_request::{FileChooser, TableRequest, declared_schema, table_files};
+pub use self::table_request::{FileChooser, TableRequest, declared_schema, partition_columns, table_files};
 pub use self::write_request::{WriteCodec, WriteFormat, WriteMode, WriteRequest};
 
 /// Parses the queries of one language. See [`Engine::with_front_ends`](crate::Engine::with_front_ends).
@@ -96,6 +99,18 @@ pub trait ParsedQuery: Send + Sync {
     /// that such a write creates.
     fn writes_by_path(&self) -> bool {
         false
+    }
+
+    /// Returns what the write says of its table besides the rows.
+    #[doc(hidden)]
+    fn table_options(&self) -> TableOptions {
+        TableOptions::default()
+    }
+
+    /// Returns one of the queries of a [change](TableOptions::change). It remembers the definition for the next.
+    #[doc(hidden)]
+    fn change_query(&self, _: &QueryPart, _: Option<&TargetDefinition>) -> Result<Option<QuerySource>> {
+        Ok(None)
     }
 
     /// Finds out what the plan depends on and only data can tell, such as an inferred schema. Returns the source

@@ -98,6 +98,17 @@ pub use shoal_tables::table::{ReadOptions, partition_pairs};
 pub use statements::{CatalogChange, catalog_folder, schema_drop_check};
 pub use tpch::{TPCH_TABLES, tpch_query};
 
+/// What Spark's front end needs to change and describe tables. Any release may change these items.
+#[doc(hidden)]
+pub use {
+    catalog::{EntryFacts, EntryLookup},
+    front_end::{ChangeShape, TableOptions, partition_columns},
+    shoal_delta::{AsOf, StreamProgress},
+    shoal_sql::{QueryPart, RowAction, TARGET_TABLE, TargetDefinition},
+    shoal_tables::table::{FILE_ID_COLUMN, ROW_ID_COLUMN},
+    statements::ForeignDefinition,
+};
+
 /// The former name of [`NamingOutcome`].
 pub type Named = NamingOutcome;
 

@@ -16,6 +16,7 @@ mod describe;
 mod drop;
 mod drop_cascade;
 mod explain;
+mod foreign_definition;
 mod history;
 mod in_session;
 mod insert;
@@ -29,6 +30,8 @@ mod read_set;
 mod rename;
 mod repeated;
 mod request;
+mod requested_change;
+mod requested_definition;
 mod requested_write;
 mod restore;
 mod rules;
@@ -59,6 +62,7 @@ use crate::planner::{Planner, Sink};
 pub use catalog_change::{CatalogChange, catalog_folder, schema_drop_check};
 pub(crate) use delivery::{MissingTable, plan_delivery};
 pub(crate) use explain::stage_texts;
+pub use foreign_definition::ForeignDefinition;
 pub(crate) use output_guard::OutputChange;
 pub(crate) use repeated::find_commit;
 pub(crate) use summarize::summarize;
@@ -83,6 +87,9 @@ pub(crate) async fn plan_source(
     }
     if source.front_end == CatalogChange::FRONT_END {
         return catalog_change::plan_catalog_change(&catalog, &source).await;
+    }
+    if source.front_end == ForeignDefinition::FRONT_END {
+        return Box::pin(foreign_definition::plan(&catalog, &source)).await;
     }
     if source.front_end == catalog_change::DROP_CHECK {
         return catalog_change::plan_drop_check(&catalog, &source).await;

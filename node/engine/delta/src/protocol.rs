@@ -179,7 +179,7 @@ impl Protocol {
         action
     }
 
-    fn features(&self) -> Vec<&str> {
+    pub(crate) fn features(&self) -> Vec<&str> {
         match &self.writer_features {
             Some(listed) => listed.iter().map(String::as_str).collect(),
             None => {

@@ -73,6 +73,9 @@ pub(crate) struct ReadVersion {
 }
 
 impl Transaction {
+    /// The parameter that the log has beside the others: a text of the writer's own.
+    pub const USER_METADATA: &str = "userMetadata";
+
     /// Begins a change of the version `read`, or with `None` the creation of a table.
     pub fn new(id: String, operation: &str, read: Option<&Snapshot>, isolation: Isolation) -> Self {
         let read = read.map(|snapshot| ReadVersion {
@@ -226,6 +229,9 @@ impl Transaction {
             "engineInfo": concat!("Shoal/", env!("CARGO_PKG_VERSION")),
             "txnId": self.id,
         });
+        if let Some(text) = info["operationParameters"].as_object_mut().and_then(|it| it.remove(Self::USER_METADATA)) {
+            info[Self::USER_METADATA] = text;
+        }
         if let Some(read) = &self.read {
             info["readVersion"] = json!(read.version);
             if read.has_in_commit_timestamps {

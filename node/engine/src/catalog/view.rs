@@ -24,11 +24,21 @@ pub(crate) struct ViewDefinition {
     /// The settings of its author's session, if its meaning may depend on them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settings: Option<SessionSettings>,
+    /// What the front end that has defined it keeps of it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub foreign: Option<String>,
+    /// Whether only that front end can read it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_opaque: bool,
 }
 
 impl ViewDefinition {
     /// Returns the CREATE statement with its settings.
     pub(crate) fn source(&self) -> Result<QuerySource> {
+        if self.is_opaque {
+            let what = format!("only Spark reads a name that is defined in its SQL: {:.120}", self.statement);
+            return Err(Error::invalid(what, "define another with CREATE VIEW here, or let Spark save it as a table"));
+        }
         match &self.settings {
             Some(settings) => Session::with_settings(settings.clone()).source(&self.statement, None),
             None => Ok(QuerySource::sql(&self.statement)),
@@ -37,8 +47,8 @@ impl ViewDefinition {
 
     pub(super) fn body(&self) -> Result<ViewBody> {
         match self.settings {
-            Some(_) => self.source().map(ViewBody::InSession),
-            None => Ok(ViewBody::Definition(self.statement.clone())),
+            None if !self.is_opaque => Ok(ViewBody::Definition(self.statement.clone())),
+            _ => self.source().map(ViewBody::InSession),
         }
     }
 

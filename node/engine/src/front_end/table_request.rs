@@ -163,12 +163,15 @@ pub fn table_files(session: &SessionState, table: &str) -> Vec<String> {
     all.and_then(|all| all.0.get(table).cloned()).unwrap_or_default()
 }
 
-/// The encoded schemas of the tables that have a log. It is an extension of a planning session.
-pub(crate) struct DeclaredSchemas(HashMap<String, Vec<u8>>);
+/// The encoded schemas and the partition columns of the tables with a log. It is an extension of a planning session.
+pub(crate) struct DeclaredSchemas(HashMap<String, (Vec<u8>, Vec<usize>)>);
 
 impl DeclaredSchemas {
     pub(crate) fn of(tables: &[TableSnapshot]) -> Self {
-        let schema = |it: &TableSnapshot| Some((it.reference.path.join("."), it.delta.as_ref()?.schema.clone()));
+        let schema = |it: &TableSnapshot| {
+            let delta = it.delta.as_ref()?;
+            Some((it.reference.path.join("."), (delta.schema.clone(), delta.partition_columns.clone())))
+        };
         Self(tables.iter().filter_map(schema).collect())
     }
 }
@@ -176,5 +179,11 @@ impl DeclaredSchemas {
 /// Returns the columns that the log of a session's table declares. Unlike those of its scan, they have comments.
 pub fn declared_schema(session: &SessionState, table: &str) -> DfResult<Option<SchemaRef>> {
     let all = session.config().get_extension::<DeclaredSchemas>();
-    all.and_then(|all| all.0.get(table).map(|schema| decode_schema(schema))).transpose()
+    all.and_then(|all| all.0.get(table).map(|(schema, _)| decode_schema(schema))).transpose()
+}
+
+/// Returns the positions of the partition columns in a [`declared_schema`].
+pub fn partition_columns(session: &SessionState, table: &str) -> Vec<usize> {
+    let all = session.config().get_extension::<DeclaredSchemas>();
+    all.and_then(|all| all.0.get(table).map(|(_, columns)| columns.clone())).unwrap_or_default()
 }

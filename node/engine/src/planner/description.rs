@@ -14,7 +14,7 @@ use shoal_types::{Error, Query, QuerySource, Result};
 
 use super::Sink;
 use super::state::Planner;
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, EntryLookup};
 use crate::statements::stage_texts;
 
 impl Planner {
@@ -25,6 +25,9 @@ impl Planner {
         planning: &Arc<dyn Planning>,
     ) -> Result<SourceDescription> {
         let (catalog, source) = &Catalog::of_source(self, planning, source).await?;
+        if source.front_end == EntryLookup::FRONT_END {
+            return Box::pin(catalog.describe_entry(source)).await;
+        }
         let mut description = SourceDescription::default();
         if source.front_end == Session::FRONT_END {
             let (text, parameters) = Parameters::decode(source)?;

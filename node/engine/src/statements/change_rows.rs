@@ -21,6 +21,7 @@ use super::rules::target_definition;
 use super::same_choice::chooses_same_rows;
 use super::schema_evolution;
 use crate::catalog::CatalogTable;
+use crate::front_end::ChangeShape;
 use crate::planner::{FileSelection, PreparedQuery, Sink};
 use crate::writer::{ReadPartitions, several_matches};
 
@@ -67,15 +68,27 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
         definition.source_columns = source.fields().iter().map(|field| field.name().clone()).collect();
     }
     let mut checked =
-        request.prepare_for(definition, QueryPart::ChangedRows(columns.clone()), target(Some(&[]), false)).await?;
+        request.prepare_for(definition, QueryPart::ChangedRows(columns), target(Some(&[]), false)).await?;
     if change.has_using() {
         let joined = request.prepare_like(&checked, QueryPart::JoinedTables, target(Some(&[]), false)).await?;
         request.schema_of(&joined).await?;
     }
     request.schema_of(&checked).await.map_err(without_own_columns)?;
     request.read_as_stored(&mut checked, &[]).await?;
+    Box::pin(plan_checked(request, &ChangeShape::of(change), (table, evolved.is_some()), checked)).await
+}
 
-    let search = match change.removes_rows() {
+/// Plans a change in any language. `checked` is its query of changed rows, over no files.
+pub(super) async fn plan_checked(
+    request: &StatementRequest<'_>,
+    change: &ChangeShape,
+    (table, is_evolved): (&CatalogTable, bool),
+    checked: PreparedQuery,
+) -> Result<JobPlan> {
+    let snapshot = &table.snapshot;
+    let columns: Vec<String> = snapshot.metadata.schema()?.fields().iter().map(|field| field.name().clone()).collect();
+    let target = |only, with_row_ids| Some((table, FileSelection { only, with_row_ids }));
+    let search = match change.removes_rows {
         true => Some(request.prepare_like(&checked, QueryPart::TouchedFiles, target(None, true)).await?),
         false => None,
     };
@@ -83,7 +96,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     let mut files = match &search {
         Some(search) if is_repeatable(request, search).await? => {
             let touched = touched_files(request, search).await?;
-            if !change.deletes_all_matches() && touched.iter().any(|file| file.changes > file.changed_rows) {
+            if !change.deletes_all_matches && touched.iter().any(|file| file.changes > file.changed_rows) {
                 return Err(several_matches());
             }
             FileChanges::of(change, &snapshot.files, &touched, &unmatched)?
@@ -91,54 +104,59 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
         Some(search) => {
             // The matches may be the same each time, though the values that the clauses look at are not.
             let matched = request.prepare_like(&checked, QueryPart::MatchedFiles, target(None, true)).await?;
-            if change.has_source() && is_repeatable(request, &matched).await? {
+            if change.has_source && is_repeatable(request, &matched).await? {
                 FileChanges::of(change, &snapshot.files, &touched_files(request, &matched).await?, &unmatched)?
             } else {
                 let read = request.read_partitions(search).await?.union(unmatched.partitions.clone());
                 let rewritten = read.files_among(&snapshot.files);
-                FileChanges { rewritten, has_several_matches: change.has_source(), ..FileChanges::default() }
+                FileChanges { rewritten, has_several_matches: change.has_source, ..FileChanges::default() }
             }
         }
         None => FileChanges { searched: snapshot.files.clone(), ..FileChanges::default() },
     };
     let mut transaction = request.begin(change.operation, Some(snapshot), Isolation::ReadsTable);
-    transaction.metadata = evolved.is_some().then(|| snapshot.metadata.clone());
+    transaction.metadata = is_evolved.then(|| snapshot.metadata.clone());
     // A feed takes the rows of a removed file for deleted only in a version without change data.
     let records_changes =
         snapshot.metadata.has_change_data_feed() && (transaction.pending.is_some() || !files.rewritten.is_empty());
     if records_changes {
-        files.has_several_matches |= change.has_source() && !files.emptied.is_empty();
+        files.has_several_matches |= change.has_source && !files.emptied.is_empty();
         files.rewritten.append(&mut files.emptied);
     }
     transaction.removed = [&files.rewritten[..], &files.emptied].concat();
-    if transaction.removed.is_empty() && !change.inserts() && change.removes_rows() {
+    if transaction.removed.is_empty() && !change.inserts && change.removes_rows && transaction.progress.is_none() {
         return request.summary(Some(snapshot.version));
     }
     let handling = MatchHandling { rewritten_files: files.rewritten.len(), ranks_matches: files.has_several_matches };
-    let needs_ids = handling.ranks_matches || change.removes_rows() && !files.searched.is_empty();
+    let needs_ids = handling.ranks_matches || change.removes_rows && !files.searched.is_empty();
     let mapping = ColumnMapping { action: Some(columns.len()), ..ColumnMapping::in_order(columns.len()) };
     let part = if needs_ids { QueryPart::MergedRows(columns, handling) } else { QueryPart::ChangedRows(columns) };
     let read = [files.rewritten, files.searched].concat();
     let query = request.prepare_like(&checked, part, target(Some(&read), needs_ids)).await?;
     let partitions = request.read_partitions(search.as_ref().unwrap_or(&query)).await?.union(unmatched.partitions);
-    let describe = if change.assigns() { StatementRequest::table_write } else { StatementRequest::table_rewrite };
+    let describe = if change.assigns { StatementRequest::table_write } else { StatementRequest::table_rewrite };
     let mut write = describe(request, &snapshot.metadata, mapping, transaction, rows_in(&files.emptied))?;
     write.files.records_changes = records_changes;
     request.job(&query, Sink::Write(write.reading(partitions).into())).await
 }
 
 impl FileChanges {
-    fn of(change: &RowChange, files: &[DataFile], touched: &[TouchedFile], unmatched: &UnmatchedRows) -> Result<Self> {
+    fn of(
+        change: &ChangeShape,
+        files: &[DataFile],
+        touched: &[TouchedFile],
+        unmatched: &UnmatchedRows,
+    ) -> Result<Self> {
         let (mut changes, mut rewritten) = (Self::default(), unmatched.files.clone());
-        let needs_all_rows = change.inserts() || change.changes_unmatched_rows();
+        let needs_all_rows = change.inserts || change.changes_unmatched_rows;
         for TouchedFile { index, rows, matches, changed_rows, .. } in touched {
             let file = files.get(*index).ok_or_else(|| Error::bug("a row is in no file of its table"))?.clone();
-            if change.deletes_all_matches() && !needs_all_rows && file.live_rows == Some(rows.unsigned_abs()) {
+            if change.deletes_all_matches && !needs_all_rows && file.live_rows == Some(rows.unsigned_abs()) {
                 changes.emptied.push(file);
             } else if *changed_rows > 0 || rewritten.contains(index) {
                 changes.has_several_matches |= matches > rows;
                 rewritten.insert(*index);
-            } else if change.inserts() {
+            } else if change.inserts {
                 changes.searched.push(file);
             }
         }
@@ -151,14 +169,14 @@ impl UnmatchedRows {
     async fn find(
         request: &StatementRequest<'_>,
         table: &CatalogTable,
-        change: &RowChange,
+        change: &ChangeShape,
         checked: &PreparedQuery,
     ) -> Result<Self> {
-        if !change.changes_unmatched_rows() {
+        if !change.changes_unmatched_rows {
             return Ok(Self { files: BTreeSet::new(), partitions: ReadPartitions::NONE });
         }
         let all = || Self { files: (0..table.snapshot.files.len()).collect(), partitions: ReadPartitions::All };
-        if !change.limits_unmatched_rows() {
+        if !change.limits_unmatched_rows {
             return Ok(all());
         }
         let found = async {
@@ -182,7 +200,7 @@ impl UnmatchedRows {
 async fn is_repeatable(request: &StatementRequest<'_>, query: &PreparedQuery) -> Result<bool> {
     let source = ByteSource::Planning(Arc::clone(request.catalog.planning));
     let (state, _, plan) = Box::pin(request.catalog.planner.logical_plan(query, source, None)).await?;
-    Ok(state.optimize(&plan).is_ok_and(|plan| chooses_same_rows(&plan)))
+    Ok(!query.parsed.calls_programs() && state.optimize(&plan).is_ok_and(|plan| chooses_same_rows(&plan)))
 }
 
 /// Takes the columns that only the generated query has out of a hint that lists columns.

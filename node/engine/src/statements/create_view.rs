@@ -45,8 +45,16 @@ pub(super) async fn view(request: &StatementRequest<'_>, create: &CreateView) ->
     let (statement, comment) = (request.text.trim().to_owned(), create.comment.clone());
     let (is_external, created_by) = (create.is_external, Some(request.id.clone()));
     let settings = parameters.settings().and_then(|settings| kept_settings(request, settings));
-    let view =
-        ViewDefinition { statement, is_external, comment, column_comments: BTreeMap::new(), created_by, settings };
+    let view = ViewDefinition {
+        statement,
+        is_external,
+        comment,
+        column_comments: BTreeMap::new(),
+        created_by,
+        settings,
+        foreign: None,
+        is_opaque: false,
+    };
     let (file, content) = (ViewDefinition::file_name(&name.folder), view.to_bytes()?);
     if create.if_exists == IfExists::Replace || request.catalog.is_private(&name.folder) {
         request.catalog.replace_view(&name.folder, &view).await?;

@@ -13,9 +13,9 @@ use shoal_sql::{Parameters, TableAction, TableName, parse_table_statement, table
 use shoal_types::{JobPlan, QuerySource, Result};
 use uuid::{Builder, Uuid};
 
-use super::CatalogChange;
 use super::request::StatementRequest;
 use super::transaction::is_commit;
+use super::{CatalogChange, ForeignDefinition};
 use crate::catalog::{Catalog, CatalogEntry};
 use crate::front_end::{SqlQuery, WriteFormat};
 use crate::planner::Planner;
@@ -78,7 +78,7 @@ pub(crate) async fn find_commit(
 
 /// Returns the table to which a source adds a version, and the title of its job.
 fn written_table(planner: &Planner, source: &QuerySource) -> Result<Option<(TableName, String)>> {
-    if source.front_end == CatalogChange::FRONT_END {
+    if [CatalogChange::FRONT_END, ForeignDefinition::FRONT_END].contains(&source.front_end.as_str()) {
         return Ok(None);
     }
     if SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) {

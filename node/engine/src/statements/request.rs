@@ -85,6 +85,10 @@ impl<'a> StatementRequest<'a> {
             write.rules.now_us = query.now_us;
             write.rules.zone = self.catalog.with_session(|session| session.settings.time_zone.clone()).flatten();
             write.rules.validate(&*decode_schema(&write.files.schema).map_err(planning_error)?).await?;
+            if let WriteDestination::Table { transaction, .. } = &mut write.destination {
+                let text = query.parsed.table_options().user_metadata;
+                transaction.parameters.extend(text.map(|text| (Transaction::USER_METADATA.into(), text)));
+            }
             Box::pin(self.add_reads(query, write)).await?;
             if let WriteDestination::Table { transaction, .. } = &write.destination
                 && let Some(place) = &transaction.pending

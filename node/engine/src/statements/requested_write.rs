@@ -10,10 +10,11 @@ use shoal_types::{Error, JobPlan, QuerySource, Result, shown_url};
 
 use super::OutputChange;
 use super::copy::has_output;
-use super::create_table::{claim_folder, storable_field};
-use super::repeated;
-use super::request::{ColumnMapping, StatementRequest, find_column, rows_in};
+use super::create_table::claim_folder;
+use super::request::{ColumnMapping, StatementRequest, rows_in};
+use super::requested_definition::{evolved_metadata, new_metadata};
 use super::upkeep::{Writer, keep_table};
+use super::{repeated, requested_change};
 use crate::catalog::{Catalog, CatalogEntry};
 use crate::front_end::{ParsedQuery, WriteFormat, WriteMode, WriteRequest};
 use crate::planner::{PreparedQuery, Sink};
@@ -34,9 +35,18 @@ pub(crate) async fn plan_requested_write(
     if matches!(write.format, WriteFormat::Table { .. }) {
         Box::pin(keep_table(catalog, name, Writer::Statement, task_memory_bytes)).await?;
     }
+    let (text, options) = (&parsed.text().to_owned(), parsed.table_options());
+    let request = &StatementRequest { catalog, source, text, name, task_memory_bytes, id, progress: options.progress };
+    if let Some(progress) = &request.progress
+        && let Some(CatalogEntry::Table(table)) = catalog.entry(&folder).await?
+        && table.log.progress(&table.snapshot, &progress.app_id).await? >= Some(progress.version)
+    {
+        return repeated::own_commit(request).await?.map_or_else(|| request.summary(Some(table.snapshot.version)), Ok);
+    }
+    if let Some(shape) = options.change {
+        return Box::pin(requested_change::plan(request, parsed, shape)).await;
+    }
     let query = &Box::pin(catalog.prepare_settled(source, parsed)).await?;
-    let request =
-        &StatementRequest { catalog, source, text: query.parsed.text(), name, task_memory_bytes, id, progress: None };
     let files = match &write.format {
         WriteFormat::Table { if_missing, adds_columns } => {
             return Box::pin(plan_table(request, query, write, if_missing.as_ref(), *adds_columns)).await;
@@ -120,25 +130,37 @@ async fn plan_table(
     let (given, removes) = (request.schema_of(query).await?, write.mode != WriteMode::Append);
     present.iter().try_for_each(|snapshot| snapshot.check_writable(removes))?;
     let kept = present.as_deref().filter(|_| write.mode != WriteMode::Replace);
+    let options = query.parsed.table_options();
+    kept.iter().try_for_each(|snapshot| check_partitioning(request, snapshot, write))?;
     let mut metadata = match kept {
-        Some(snapshot) => kept_metadata(request, snapshot, write, adds_columns.then_some(&given))?,
-        None => new_metadata(request, write, &given)?,
+        Some(snapshot) if adds_columns => evolved_metadata(snapshot, &given, options.widens_columns)?,
+        Some(snapshot) => snapshot.metadata.clone(),
+        None => new_metadata(request, (write, &options), &given, present.as_deref())?,
     };
-    // In Spark, `overwriteSchema` replaces the columns alone.
-    if let Some(replaced) = present.as_ref().filter(|_| kept.is_none() && query.parsed.writes_by_path()) {
+    if let Some(replaced) =
+        present.as_ref().filter(|_| kept.is_none() && query.parsed.writes_by_path() && options.operation.is_none())
+    {
         metadata.keep_checks_and_feed_of(&replaced.metadata);
     }
     let (operation, isolation) = match kept {
-        None if present.is_some() => ("REPLACE TABLE AS SELECT", Isolation::Replaces),
         // As Spark's Delta does. `DROP` tells by this that no name was created.
         None if query.parsed.writes_by_path() => ("WRITE", Isolation::Replaces),
+        None if present.is_some() => ("REPLACE TABLE AS SELECT", Isolation::Replaces),
         None => ("CREATE TABLE AS SELECT", Isolation::Replaces),
         Some(_) if removes => ("WRITE", Isolation::ReadsTable),
         Some(_) => ("WRITE", Isolation::BlindAppend),
     };
-    let mut transaction = request.begin(operation, present.as_deref(), isolation);
-    if kept.is_some() {
-        transaction.parameters.insert("mode".into(), if removes { "Overwrite" } else { "Append" }.into());
+    let named = options.operation.as_deref().filter(|_| present.is_some() || !query.parsed.writes_by_path());
+    let mut transaction = request.begin(named.unwrap_or(operation), present.as_deref(), isolation);
+    if transaction.operation == "WRITE" {
+        let mode = match write.mode {
+            WriteMode::Fail(_) => "ErrorIfExists",
+            WriteMode::Skip => "Ignore",
+            WriteMode::Append => "Append",
+            WriteMode::Overwrite | WriteMode::OverwritePartitions | WriteMode::Replace => "Overwrite",
+        };
+        transaction.parameters.insert("mode".into(), mode.into());
+        transaction.parameters.insert("partitionBy".into(), serde_json::json!(write.partition_by).to_string());
     }
     transaction.metadata = Some(metadata.clone()).filter(|new| kept.is_none_or(|old| old.metadata != *new));
     transaction.removed = present.iter().filter(|_| removes).flat_map(|snapshot| snapshot.files.clone()).collect();
@@ -161,42 +183,14 @@ async fn plan_table(
     request.job(query, Sink::Write(rows.into())).await
 }
 
-fn new_metadata(request: &StatementRequest<'_>, write: &WriteRequest, given: &Schema) -> Result<TableMetadata> {
-    let schema = Schema::new(given.fields().iter().map(|field| new_column(field)).collect::<Result<Vec<_>>>()?);
-    let as_declared = |name: &String| Ok(schema.field(request.column(&schema, name)?).name().clone());
-    TableMetadata::new(&request.id, &schema, write.partition_by.iter().map(as_declared).collect::<Result<_>>()?)
-}
-
-/// Returns the column that a table gets for a field. Of its metadata, Delta keeps the comment.
-fn new_column(field: &Field) -> Result<Field> {
-    Ok(storable_field(field)?.with_metadata(field.metadata().clone()))
-}
-
-/// Returns the definition of a table, with those of `added` that it lacks.
-fn kept_metadata(
-    request: &StatementRequest<'_>,
-    snapshot: &Snapshot,
-    write: &WriteRequest,
-    added: Option<&Schema>,
-) -> Result<TableMetadata> {
+fn check_partitioning(request: &StatementRequest<'_>, snapshot: &Snapshot, write: &WriteRequest) -> Result<()> {
     let (metadata, asked) = (&snapshot.metadata, write.partition_by.join(", "));
     let own = metadata.partition_columns.join(", ");
     if !asked.is_empty() && asked.to_lowercase() != own.to_lowercase() {
         let what = format!("the table {} is partitioned by ({own}), and not by ({asked})", request.name);
         return Err(Error::invalid(what, "leave the partition columns out, or replace the table"));
     }
-    let schema = metadata.schema()?;
-    let mut fields: Vec<Field> = schema.fields().iter().map(|field| Field::clone(field)).collect();
-    for field in added.iter().flat_map(|added| added.fields()) {
-        if find_column(&schema, field.name()).is_none() {
-            fields.push(new_column(field)?);
-        }
-    }
-    if fields.len() == schema.fields().len() {
-        Ok(metadata.clone())
-    } else {
-        metadata.with_schema(&Schema::new(fields))
-    }
+    Ok(())
 }
 
 /// Refuses partition columns whose values writers spell differently, since partitions are matched by that text.

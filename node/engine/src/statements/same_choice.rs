@@ -15,8 +15,23 @@ use datafusion::logical_expr::expr::WindowFunction;
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, WindowFrameUnits};
 
 /// The functions that pick a row by its place.
-const PICKERS: [&str; 8] =
-    ["row_number", "ntile", "lag", "lead", "first_value", "last_value", "nth_value", "any_value"];
+const PICKERS: [&str; 15] = [
+    "row_number",
+    "ntile",
+    "lag",
+    "lead",
+    "first_value",
+    "last_value",
+    "nth_value",
+    "any_value",
+    "spark_first",
+    "spark_last",
+    "spark_last_by",
+    "spark_top_by",
+    "spark_collect_list",
+    "spark_list_with_nulls",
+    "spark_listagg",
+];
 
 /// Whether an optimized plan draws no random values, and does not depend on the order of ties.
 pub(super) fn chooses_same_rows(plan: &LogicalPlan) -> bool {

@@ -15,8 +15,17 @@ impl StatementRequest<'_> {
         part: QueryPart,
         target: Option<TargetFiles<'_>>,
     ) -> Result<PreparedQuery> {
-        let derivation = QueryDerivation { part: Some(part), ..first.derivation.clone() };
-        let (mut query, _) = Box::pin(self.catalog.prepare_sql(self.source, derivation, target)).await?;
+        let mut query = match first.parsed.change_query(&part, None)? {
+            Some(source) => {
+                let parsed = self.catalog.planner.front_ends.parse(&source)?;
+                let query = Box::pin(self.catalog.prepare(&source, parsed, target)).await?;
+                PreparedQuery { views: first.views.clone(), ..query }
+            }
+            None => {
+                let derivation = QueryDerivation { part: Some(part), ..first.derivation.clone() };
+                Box::pin(self.catalog.prepare_sql(self.source, derivation, target)).await?.0
+            }
+        };
         for table in query.tables.iter_mut().filter(|table| table.reference.path != [TARGET_TABLE]) {
             // Which remote partitions are left unopened depends on the query.
             let mut whole = first.tables.iter().filter(|known| known.skipped.is_empty());

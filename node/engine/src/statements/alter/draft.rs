@@ -2,7 +2,7 @@
 
 use arrow::datatypes::{Field, Schema};
 use shoal_delta::{ColumnMapping, Snapshot, TableMetadata};
-use shoal_sql::{ColumnSource, DeclaredRules, TableChange};
+use shoal_sql::{ColumnSource, DeclaredRules, RuleExpression, RuleUse, TableChange};
 use shoal_types::{Error, Result};
 
 use super::fields_of;
@@ -123,8 +123,19 @@ impl<'a> TableDraft<'a> {
                 }
             },
             TableChange::SetProperties(properties) => {
-                self.metadata.set_properties(properties)?;
-                "SET TBLPROPERTIES"
+                // Delta keeps a constraint as a property, in Spark's SQL.
+                let (mut others, mut operation) = (properties.clone(), "SET TBLPROPERTIES");
+                for (key, condition) in properties {
+                    let Some(name) = key.strip_prefix("delta.constraints.") else { continue };
+                    RuleExpression::stored(condition, RuleUse::Check, &schema)?;
+                    if self.metadata.set_check(name, others.remove(key)) {
+                        let what = format!("{} has a constraint {name} already", request.name);
+                        return Err(Error::invalid(what, "choose another name"));
+                    }
+                    (self.may_break_rules, operation) = (true, "ADD CONSTRAINT");
+                }
+                self.metadata.set_properties(&others)?;
+                operation
             }
             TableChange::UnsetProperties { keys, if_exists } => {
                 for key in keys {
