@@ -6,6 +6,7 @@
 
 mod accumulators;
 mod approx_count_distinct;
+mod bitmaps;
 mod calls;
 mod distinct;
 mod folds;
@@ -18,6 +19,7 @@ mod percentiles;
 mod picks;
 mod quantile_summary;
 mod row_format;
+mod sketches;
 mod totals;
 mod windows;
 
@@ -30,12 +32,16 @@ use crate::function::FunctionFamily;
 
 pub(crate) const FAMILIES: &[FunctionFamily] = &[
     approx_count_distinct::FAMILY,
+    bitmaps::FAMILY,
     folds::FAMILY,
     lists::FAMILY,
     mode::FAMILY,
     moments::FAMILY,
     percentiles::FAMILY,
     picks::FAMILY,
+    sketches::quantiles::FAMILY,
+    sketches::set_aggregates::FAMILY,
+    sketches::sets::FAMILY,
     totals::FAMILY,
     windows::FAMILY,
 ];
@@ -43,12 +49,15 @@ pub(crate) const FAMILIES: &[FunctionFamily] = &[
 pub(crate) fn implementations() -> Vec<Arc<AggregateUDF>> {
     let definitions = [
         approx_count_distinct::DEFINITIONS,
+        bitmaps::DEFINITIONS,
         folds::DEFINITIONS,
         lists::DEFINITIONS,
         mode::DEFINITIONS,
         moments::DEFINITIONS,
         percentiles::DEFINITIONS,
         picks::DEFINITIONS,
+        sketches::quantiles::DEFINITIONS,
+        sketches::set_aggregates::DEFINITIONS,
     ];
     definitions.into_iter().flatten().map(method::AggregateDefinition::function).collect()
 }

@@ -16,6 +16,7 @@ mod search;
 mod slices;
 mod urls;
 mod words;
+mod xpath;
 
 pub(crate) use self::regex::{RegexMatcher, split};
 
@@ -35,4 +36,5 @@ pub(crate) const FAMILIES: &[FunctionFamily] = &[
     slices::FAMILY,
     urls::FAMILY,
     words::FAMILY,
+    xpath::FAMILY,
 ];
