@@ -4,6 +4,7 @@ mod analyze;
 mod artifacts;
 mod config;
 mod execute;
+mod observe;
 mod operations;
 
 use std::sync::{Arc, Weak};

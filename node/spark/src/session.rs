@@ -90,10 +90,16 @@ impl Session {
     /// Returns the registered functions that a plan calls.
     pub(crate) fn functions_of(&self, plan: &Plan) -> Result<BTreeMap<String, PythonFunction>> {
         let (state, mut called) = (self.state(), BTreeMap::new());
-        for expression in plan.all_expressions()? {
-            if let Expression::Function { name, .. } = expression
-                && let Some(function) = state.functions.get(name)
-            {
+        let scalars = plan.all_expressions()?.filter_map(|expression| match expression {
+            Expression::Function { name, .. } => Some(name),
+            _ => None,
+        });
+        let tables = plan.all_relations()?.into_iter().filter_map(|relation| match &relation.kind {
+            RelationKind::TableFunction { name, .. } => Some(name),
+            _ => None,
+        });
+        for name in scalars.chain(tables) {
+            if let Some(function) = state.functions.get(name) {
                 called.entry(name.clone()).or_insert_with(|| PythonFunction::clone(function));
             }
         }

@@ -13,6 +13,7 @@ mod interval_text;
 mod intervals;
 mod pattern;
 mod scanner;
+mod sessions;
 mod steps;
 mod text;
 mod time_of_day;
@@ -25,6 +26,7 @@ pub(crate) use calendar::{MICROS_PER_DAY, MICROS_PER_SECOND};
 pub(crate) use interval_text::{parse_calendar_interval, parse_day_time, parse_year_month};
 pub(crate) use interval_text::{write_calendar_interval, write_day_time, write_year_month};
 pub use pattern::DatetimePattern;
+pub use sessions::session_between;
 pub(crate) use text::{has_zone, parse_date, parse_time, parse_timestamp, parse_timestamp_ntz};
 pub(crate) use text::{write_date, write_time, write_timestamp};
 pub use zone::SparkTimeZone;
@@ -37,6 +39,7 @@ pub(crate) const FAMILIES: &[FunctionFamily] = &[
     fields::FAMILY,
     formats::FAMILY,
     intervals::FAMILY,
+    sessions::FAMILY,
     steps::FAMILY,
     time_of_day::FAMILY,
     wall_clock::FAMILY,

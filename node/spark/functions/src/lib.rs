@@ -39,7 +39,7 @@ pub use call::{CallModifiers, FunctionCall, LambdaArguments};
 pub use cast::{CastMode, cast, cast_array, shown_text};
 pub use coercion::{coerce_all, common_type};
 pub use collections::{extract, nullable, update_field};
-pub use datetime::{DatetimePattern, SparkTimeZone};
+pub use datetime::{DatetimePattern, SparkTimeZone, session_between};
 pub use function::{FunctionKind, SparkFunction};
 pub use kernel::{Kernel, KernelArguments};
 pub use literal::{literal, literal_at};

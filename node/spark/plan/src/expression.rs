@@ -132,6 +132,11 @@ pub enum SubqueryKind {
     Exists,
     /// Whether these values are among its rows.
     In(Vec<Expression>),
+    /// The argument of a table function. An empty `partition` puts all rows into one.
+    Table {
+        partition: Option<Vec<Expression>>,
+        order: Vec<SortOrder>,
+    },
 }
 
 /// A function of the client's, pickled.

@@ -16,7 +16,7 @@ impl RelationKind {
             Rename { input, .. } | Drop { input, .. } | ToSchema { input, .. } | Transpose { input, .. } => vec![input],
             FillNa { input, .. } | DropNa { input, .. } | Replace { input, .. } | Parse { input, .. } => vec![input],
             Statistic { input, .. } | MapPartitions { input, .. } | AsText { input } => vec![input],
-            Show { input, .. } | Keep { input, .. } => vec![input],
+            Show { input, .. } | Keep { input, .. } | Observed { input, .. } => vec![input],
             Stream(
                 StreamStep::Watermark { input, .. }
                 | StreamStep::EventTime { input, .. }
@@ -28,6 +28,7 @@ impl RelationKind {
             SetOperation(operation) => vec![&mut operation.left, &mut operation.right],
             MapGroups { inputs, .. } => inputs.iter_mut().map(|(input, _)| input).collect(),
             Table { .. } | Read(_) | View { .. } | Local { .. } | Uploaded { .. } | Checkpointed { .. } => Vec::new(),
+            PythonTable { .. } => Vec::new(),
             OneRow | Values(_) | Range { .. } | TableFunction { .. } | Kept(_) | Stream(StreamStep::Source(_)) => {
                 Vec::new()
             }
@@ -49,6 +50,8 @@ impl RelationKind {
             Project { expressions: list, .. }
             | WithColumns { aliases: list, .. }
             | TableFunction { arguments: list, .. }
+            | PythonTable { arguments: list, .. }
+            | Observed { metrics: list, .. }
             | Repartition { by: list, .. }
             | Hint { parameters: list, .. }
             | Drop { columns: list, .. } => list.iter_mut().collect(),
@@ -87,6 +90,9 @@ fn push_children<'e>(expression: &'e mut Expression, pending: &mut Vec<&'e mut E
         Alias { child, .. } | Cast { child, .. } | Lambda { body: child, .. } => pending.push(child),
         IgnoreNulls(child) | RespectNulls(child) | NamedArgument { value: child, .. } => pending.push(child),
         WithinGroup { call, order } => pending.extend(order.iter_mut().map(|key| &mut key.child).chain([&mut **call])),
+        Subquery { kind: SubqueryKind::Table { partition, order }, .. } => {
+            pending.extend(partition.iter_mut().flatten().chain(order.iter_mut().map(|key| &mut key.child)));
+        }
         SortOrder(key) => pending.push(&mut key.child),
         UpdateField { child, value, .. } => pending.extend(value.as_deref_mut().into_iter().chain([&mut **child])),
         Window(window) => {

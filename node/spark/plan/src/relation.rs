@@ -235,6 +235,17 @@ pub enum RelationKind {
         input: RelationId,
         id: Option<Bytes>,
     },
+    /// The call of a `udtf`. One that is registered is a [`RelationKind::TableFunction`].
+    PythonTable {
+        function: Box<PythonFunction>,
+        arguments: Vec<Expression>,
+    },
+    /// The same rows. The service computes the metrics of `observe`.
+    Observed {
+        input: RelationId,
+        name: String,
+        metrics: Vec<Expression>,
+    },
 }
 
 /// Files, by `spark.read`.

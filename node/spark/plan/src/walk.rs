@@ -7,8 +7,13 @@ use crate::{Expression, Grouping, Plan, Query, RelationKind, Statistic, Subquery
 impl Query {
     /// Whether it calls a Python function.
     pub fn calls_python(&self) -> Result<bool> {
-        let maps =
-            |kind: &RelationKind| matches!(kind, RelationKind::MapPartitions { .. } | RelationKind::MapGroups { .. });
+        let maps = |kind: &RelationKind| match kind {
+            RelationKind::MapPartitions { .. } | RelationKind::MapGroups { .. } | RelationKind::PythonTable { .. } => {
+                true
+            }
+            RelationKind::TableFunction { name, .. } => self.settings.functions.contains_key(name),
+            _ => false,
+        };
         let calls = |expression: &Expression| match expression {
             Expression::Function { name, .. } => self.settings.functions.contains_key(name),
             other => matches!(other, Expression::Python { .. }),
@@ -33,6 +38,8 @@ impl RelationKind {
         match self {
             Values(rows) => pending.extend(rows.iter().flatten()),
             TableFunction { arguments: list, .. }
+            | PythonTable { arguments: list, .. }
+            | Observed { metrics: list, .. }
             | Project { expressions: list, .. }
             | WithColumns { aliases: list, .. }
             | Repartition { by: list, .. }
@@ -71,6 +78,9 @@ impl Expression {
         match self {
             Literal(_) | TypedLiteral { .. } | Attribute { .. } | Star { .. } | Regex { .. } => {}
             Subquery { kind: SubqueryKind::Scalar | SubqueryKind::Exists, .. } => {}
+            Subquery { kind: SubqueryKind::Table { partition, order }, .. } => {
+                pending.extend(partition.iter().flatten().chain(order.iter().map(|key| &key.child)));
+            }
             Subquery { kind: SubqueryKind::In(arguments), .. }
             | Function { arguments, .. }
             | Python { arguments, .. } => {

@@ -11,6 +11,7 @@ use crate::decoder::{PlanDecoder, decode, missing, no_jvm, no_streaming, options
 use crate::expression::python_function;
 use crate::messages::commands::{self as messages, CommandKind as Kind, SaveKind};
 use crate::messages::relations::{CachedRemoteRelation, Sql};
+use crate::table_function::table_function;
 
 impl PlanDecoder<'_> {
     pub(crate) fn command(&mut self, bytes: Bytes) -> Result<Statement> {
@@ -41,7 +42,7 @@ impl PlanDecoder<'_> {
             Kind::GetResourcesCommand(_) | Kind::CreateResourceProfileCommand(_) => {
                 return Err(unsupported("resource profiles", ""));
             }
-            Kind::RegisterTableFunction(_) => return Err(unsupported("table functions of Python", "")),
+            Kind::RegisterTableFunction(function) => Command::RegisterFunction(table_function(function)?.0),
             Kind::RegisterDataSource(_) => return Err(unsupported("data sources of Python", "")),
             Kind::MergeIntoTableCommand(_) => return Err(unsupported("mergeInto", "Shoal's SQL has MERGE INTO")),
             Kind::MlCommand(_) => return Err(no_jvm("MLlib")),

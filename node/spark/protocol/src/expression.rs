@@ -133,8 +133,9 @@ impl PlanDecoder<'_> {
         let kind = match subquery.subquery_type {
             1 => SubqueryKind::Scalar,
             2 => SubqueryKind::Exists,
+            3 => self.table_argument(subquery.table_arg_options)?,
             4 => SubqueryKind::In(self.expressions(subquery.in_subquery_values)?),
-            _ => return Err(unsupported("tables as arguments", "")),
+            _ => return Err(missing("subquery")),
         };
         let (relation, _) = self.relations.get(&subquery.plan_id).ok_or_else(|| invalid("a subquery has no plan"))?;
         Ok(Expression::Subquery { relation: *relation, kind })

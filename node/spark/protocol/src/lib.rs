@@ -14,8 +14,10 @@ mod data_type;
 mod decoder;
 mod expression;
 mod literal;
+mod literal_encoding;
 mod messages;
 mod relation;
+mod table_function;
 #[cfg(test)]
 mod tests;
 
@@ -26,6 +28,7 @@ use shoal_spark_sql::VariableLookup;
 use shoal_types::Result;
 
 pub use data_type::encode_type;
+pub use literal_encoding::encode_literal;
 
 use crate::decoder::{PlanDecoder, decode, missing};
 use crate::messages::{commands, relations};

@@ -8,7 +8,10 @@
 //!
 //! An aggregate function is called in the same way, with the list of each group's arguments.
 
+mod carried;
 mod map;
+mod table;
+mod window;
 mod worker;
 
 use std::sync::Arc;
@@ -27,6 +30,7 @@ use shoal_engine::{PipeMode, pipe_through};
 use shoal_spark_functions::{TypedExpr, error, refusal};
 use shoal_spark_plan::{Expression, PythonFunction};
 
+pub(crate) use self::window::python_over_window;
 use crate::column::reference;
 use crate::expression::has;
 use crate::resolver::Resolver;
@@ -37,13 +41,14 @@ const SCALAR: [i32; 6] = [100, 101, 200, 204, 250, 251];
 const AGGREGATE: [i32; 4] = [202, 217, 252, 254];
 
 /// Marks the place of a call until [`Resolver::extract_python`] replaces it.
-#[derive(Debug, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Marker {
     function: PythonFunction,
     /// For each argument, the name by which it is passed.
     keywords: Vec<Option<String>>,
     /// Tells the calls of a function apart that is not deterministic.
     id: Option<String>,
+    is_over_window: bool,
     signature: Signature,
 }
 
@@ -86,7 +91,14 @@ impl Resolver<'_> {
         let id = (!function.is_deterministic).then(|| self.new_id(""));
         let volatility = if function.is_deterministic { Volatility::Immutable } else { Volatility::Volatile };
         let signature = Signature::one_of(vec![TypeSignature::VariadicAny, TypeSignature::Nullary], volatility);
-        let expr = ScalarUDF::new_from_impl(Marker { function: function.clone(), keywords, id, signature }).call(exprs);
+        let expr = ScalarUDF::new_from_impl(Marker {
+            function: function.clone(),
+            keywords,
+            id,
+            is_over_window: false,
+            signature,
+        })
+        .call(exprs);
         let name = format!("{}({})", function.name, names.join(", "));
         Ok(TypedExpr { expr, data_type: function.returns.clone(), is_nullable: true, name })
     }
@@ -108,7 +120,12 @@ impl Resolver<'_> {
             for expr in exprs.iter_mut() {
                 *expr = std::mem::take(expr).transform_down(&mut pull).data()?;
             }
-            input = self.add_results(input, &calls)?;
+            for (id, call) in calls.extract_if(.., |(_, call)| call_of(call).is_some_and(|it| it.0.is_over_window)) {
+                input = self.add_window_result(input, &id, &call)?;
+            }
+            if !calls.is_empty() {
+                input = self.add_results(input, &calls)?;
+            }
         }
         Ok(input)
     }

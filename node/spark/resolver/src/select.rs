@@ -10,6 +10,7 @@ mod generator;
 mod items;
 mod keys;
 mod pivot;
+mod sessions;
 
 use std::collections::BTreeSet;
 
@@ -201,7 +202,10 @@ impl<'a> Resolver<'a> {
 
     fn build(&mut self, mut input: ResolvedRelation, mut clauses: Clauses) -> Result<ResolvedRelation> {
         if let Some(time_window) = clauses.time_window.take() {
-            input = self.add_time_window(input, time_window)?;
+            input = match time_window.column.name.as_str() {
+                "session_window" => self.add_session_window(input, time_window, clauses.keys.as_ref())?,
+                _ => self.add_time_window(input, time_window)?,
+            };
         }
         let mut input = self.group(input, &mut clauses)?;
         let Clauses { mut items, having, order, .. } = clauses;

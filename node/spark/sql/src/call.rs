@@ -73,11 +73,11 @@ impl SqlParser<'_> {
 
     fn argument(&mut self) -> Result<Expression> {
         if !self.peek(1).is("=>") {
-            return self.expression();
+            return self.table_or_expression();
         }
         let name = self.identifier()?;
         self.expect("=>")?;
-        Ok(Expression::NamedArgument { name, value: Box::new(self.nested(Self::expression)?) })
+        Ok(Expression::NamedArgument { name, value: Box::new(self.nested(Self::table_or_expression)?) })
     }
 
     /// Parses the arguments of a call that cannot be read as a list of expressions.

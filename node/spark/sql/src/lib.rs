@@ -27,6 +27,7 @@ mod primary;
 mod query;
 mod select;
 mod statement;
+mod table_argument;
 mod token;
 mod variables;
 mod window;

@@ -53,16 +53,14 @@ impl SqlParser<'_> {
     }
 
     pub(crate) fn sort_orders(&mut self) -> Result<Vec<SortOrder>> {
-        self.list(|parser| {
-            let child = parser.expression()?;
-            let is_ascending = parser.eat_any(&["ASC", "DESC"]) != Some("DESC");
-            let nulls = parser.eat_any(&["NULLS FIRST", "NULLS LAST"]);
-            Ok(SortOrder {
-                child,
-                is_ascending,
-                nulls_first: nulls.map_or(is_ascending, |nulls| nulls == "NULLS FIRST"),
-            })
-        })
+        self.list(Self::sort_order)
+    }
+
+    pub(crate) fn sort_order(&mut self) -> Result<SortOrder> {
+        let child = self.expression()?;
+        let is_ascending = self.eat_any(&["ASC", "DESC"]) != Some("DESC");
+        let nulls = self.eat_any(&["NULLS FIRST", "NULLS LAST"]);
+        Ok(SortOrder { child, is_ascending, nulls_first: nulls.map_or(is_ascending, |nulls| nulls == "NULLS FIRST") })
     }
 
     fn specification(&mut self) -> Result<Specification> {

@@ -35,12 +35,27 @@ pub(crate) struct ExecutePlanResponse {
     pub arrow_batch: Option<ArrowBatch>,
     #[prost(message, optional, tag = "5")]
     pub sql_command_result: Option<Encoded>,
+    #[prost(message, repeated, tag = "6")]
+    pub observed_metrics: Vec<ObservedMetrics>,
     #[prost(bytes = "bytes", optional, tag = "7")]
     pub schema: Option<Bytes>,
     #[prost(message, optional, tag = "14")]
     pub result_complete: Option<Empty>,
     #[prost(message, optional, tag = "19")]
     pub checkpoint_command_result: Option<CheckpointCommandResult>,
+}
+
+/// Each value is a `Literal`.
+#[derive(Clone, Message)]
+pub(crate) struct ObservedMetrics {
+    #[prost(string, tag = "1")]
+    pub name: String,
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pub values: Vec<Bytes>,
+    #[prost(string, repeated, tag = "3")]
+    pub keys: Vec<String>,
+    #[prost(int64, tag = "4")]
+    pub plan_id: i64,
 }
 
 /// `data` is a whole IPC stream.

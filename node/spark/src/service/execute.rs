@@ -76,6 +76,15 @@ struct Execution {
 impl Execution {
     async fn run(self, bytes: Bytes, origin: CommandOrigin) -> Result<()> {
         let (plan, statement) = self.runner.decode(bytes.clone()).await?;
+        let observed_metrics = if origin.is_sql { Vec::new() } else { self.runner.observe(&plan, &statement).await? };
+        self.run_statement(plan, statement, bytes, origin).await?;
+        if !observed_metrics.is_empty() {
+            self.client.send(ExecutePlanResponse { observed_metrics, ..Default::default() }).await?;
+        }
+        Ok(())
+    }
+
+    async fn run_statement(&self, plan: Plan, statement: Statement, bytes: Bytes, origin: CommandOrigin) -> Result<()> {
         let command = match statement {
             Statement::Command(command) => command,
             // `spark.sql` only checks a query. It comes again as a relation, with each action.

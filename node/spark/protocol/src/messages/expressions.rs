@@ -26,7 +26,8 @@ messages! {
     LambdaFunction { 1 function: bytes, 2 arguments: [bytes] }
     UnresolvedNamedLambdaVariable { 1 name_parts: [string] }
     NamedArgumentExpression { 1 key: string, 2 value: bytes }
-    SubqueryExpression { 1 plan_id: int64, 2 subquery_type: int32, 4 in_subquery_values: [bytes] }
+    SubqueryExpression { 1 plan_id: int64, 2 subquery_type: int32, 3 table_arg_options: bytes, 4 in_subquery_values: [bytes] }
+    TableArgOptions { 1 partition_spec: [bytes], 2 order_spec: [bytes], 3 with_single_partition: bool }
 
     Window { 1 window_function: bytes, 2 partition_spec: [bytes], 3 order_spec: [bytes], 4 frame_spec: (bytes) }
     WindowFrame { 1 frame_type: int32, 2 lower: bytes, 3 upper: bytes }

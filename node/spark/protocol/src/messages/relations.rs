@@ -9,7 +9,7 @@ messages! {
         19 WithColumnsRenamed: {WithColumnsRenamed}, 20 ShowString: {ShowString}, 21 Drop: {Drop}, 22 Tail: {Tail},
         23 WithColumns: {WithColumns}, 24 Hint: {Hint}, 25 Unpivot: {Unpivot}, 26 ToSchema: {ToSchema},
         27 RepartitionByExpression: {RepartitionByExpression}, 28 MapPartitions: {MapPartitions},
-        29 CollectMetrics: bytes, 30 Parse: {Parse}, 31 GroupMap: {GroupMap}, 32 CoGroupMap: {CoGroupMap},
+        29 CollectMetrics: {CollectMetrics}, 30 Parse: {Parse}, 31 GroupMap: {GroupMap}, 32 CoGroupMap: {CoGroupMap},
         33 WithWatermark: {WithWatermark}, 34 ApplyInPandasWithState: bytes, 35 HtmlString: {HtmlString},
         36 CachedLocalRelation: bytes, 37 CachedRemoteRelation: {CachedRemoteRelation},
         38 CommonInlineUserDefinedTableFunction: bytes, 39 AsOfJoin: bytes, 40 CommonInlineUserDefinedDataSource: bytes,
@@ -65,6 +65,7 @@ messages! {
     }
     Repartition { 1 input: bytes, 2 num_partitions: int32, 3 shuffle: bool }
     RepartitionByExpression { 1 input: bytes, 2 partition_exprs: [bytes], 3 num_partitions: (int32) }
+    CollectMetrics { 1 input: bytes, 2 name: string, 3 metrics: [bytes] }
     Hint { 1 input: bytes, 2 name: string, 3 parameters: [bytes] }
     WithWatermark { 1 input: bytes }
 
@@ -94,6 +95,10 @@ messages! {
     Fraction { 1 stratum: bytes, 2 fraction: double }
 
     MapPartitions { 1 input: bytes, 2 func: bytes, 3 is_barrier: bool }
+    CommonInlineUserDefinedTableFunction {
+        1 function_name: string, 2 deterministic: bool, 3 arguments: [bytes], 4 python_udtf: bytes,
+    }
+    PythonUdtf { 1 return_type: (bytes), 2 eval_type: int32, 3 command: bytes, 4 python_ver: string }
     GroupMap { 1 input: bytes, 2 grouping_expressions: [bytes], 3 func: bytes }
     CoGroupMap {
         1 input: bytes, 2 input_grouping_expressions: [bytes], 3 other: bytes, 4 other_grouping_expressions: [bytes],

@@ -12,6 +12,7 @@ use crate::data_type::decode_schema;
 use crate::decoder::{PlanDecoder, count, decode, invalid, missing, no_jvm, no_streaming, options, text_pairs};
 use crate::expression::python_function;
 use crate::messages::relations::{self as messages, RelationKind as Kind};
+use crate::table_function::table_function;
 
 impl PlanDecoder<'_> {
     /// `seed` is for a sample that has none.
@@ -198,11 +199,14 @@ impl PlanDecoder<'_> {
                 self.show(messages::ShowString { input, num_rows, truncate, vertical: false }, true)?
             }
 
-            Kind::CollectMetrics(_) => return Err(unsupported("observe", "compute the metrics with agg")),
+            Kind::CollectMetrics(it) => {
+                R::Observed { input: self.relation(it.input)?, name: it.name, metrics: self.expressions(it.metrics)? }
+            }
             Kind::ApplyInPandasWithState(_) => return Err(no_streaming()),
             Kind::CachedLocalRelation(_) => return Err(unsupported("large local data of clients before 4.1", "")),
-            Kind::CommonInlineUserDefinedTableFunction(_) => {
-                return Err(unsupported("table functions of Python", "use mapInPandas, or explode a udf's array"));
+            Kind::CommonInlineUserDefinedTableFunction(it) => {
+                let (function, arguments) = table_function(it)?;
+                R::PythonTable { function, arguments: self.expressions(arguments)? }
             }
             Kind::CommonInlineUserDefinedDataSource(_) => return Err(unsupported("data sources of Python", "")),
             Kind::AsOfJoin(_) => return Err(unsupported("as-of joins in Spark", "Shoal's SQL has ASOF JOIN")),

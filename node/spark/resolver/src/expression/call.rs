@@ -123,7 +123,7 @@ impl Resolver<'_> {
             value.name = format!("{} FILTER (WHERE {})", value.name, condition.name);
             value.expr = filter_aggregates(value.expr, &predicate(condition)?)?;
         }
-        if syntax.name == "window" {
+        if matches!(syntax.name, "window" | "session_window") {
             value = self.time_window(value, scope)?;
         }
         Ok((value, function.kind))

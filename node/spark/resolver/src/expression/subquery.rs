@@ -38,6 +38,10 @@ impl Resolver<'_> {
                 let name = format!("exists({})", outer_names(&subquery, scope));
                 (Expr::Exists(Exists { subquery, negated: false }), name)
             }
+            SubqueryKind::Table { .. } => {
+                let what = "Only a table function of Python takes a table as an argument.";
+                return Err(error("UNSUPPORTED_SUBQUERY_EXPRESSION_CATEGORY.UNSUPPORTED_TABLE_ARGUMENT", what));
+            }
             SubqueryKind::In(values) => {
                 let values = values.iter().map(|value| self.expression(value, scope)).collect::<Result<_>>()?;
                 self.in_subquery(values, rows, scope)?

@@ -8,15 +8,13 @@ use shoal_spark_functions::{FunctionKind, TypedExpr, error, refusal};
 use shoal_spark_plan::{Expression, Frame, FrameBound, Literal, Window};
 
 use super::frame::{frame_name, window_frame};
+use crate::python::python_over_window;
 use crate::resolver::Resolver;
 use crate::scope::NameScope;
 
 impl Resolver<'_> {
     pub(super) fn window_call(&mut self, window: &Window, scope: &mut NameScope<'_>) -> Result<TypedExpr> {
-        if let Expression::Python { function, .. } = &window.function {
-            return Err(refusal(format!("the Python function `{}` over a window", function.name), ""));
-        }
-        let (call, kind) = self.any_call(&window.function, scope)?;
+        let (call, kind) = self.call_under_window(&window.function, scope)?;
         let partition = window.partition.iter().map(|key| self.expression(key, scope)).collect::<Result<Vec<_>>>()?;
         let order = window.order.iter().map(|key| self.sort_key(key, scope)).collect::<Result<Vec<_>>>()?;
         let (order_by, order): (Vec<_>, Vec<_>) = order.into_iter().unzip();
@@ -52,6 +50,9 @@ impl Resolver<'_> {
         let name =
             format!("{} OVER ({}{}{frame_name})", call.name, clause("PARTITION", &partition), clause("ORDER", &order));
 
+        if let Some(expr) = python_over_window(&call.expr, &partition, &order_by, &frame) {
+            return context.value(expr, name);
+        }
         let over = |part| {
             let mut function = match (part, kind) {
                 (Expr::AggregateFunction(aggregate), FunctionKind::Aggregate) => over_window(aggregate)?,

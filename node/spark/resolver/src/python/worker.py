@@ -48,6 +48,7 @@ PICKLED, BY_ROW = 100, {100, 101}
 OF_ARROW = {207, 209, 210, 215, 250, 251, 252, 254}
 OF_ITERATORS = {204, 205, 207, 215, 216, 217, 251, 254}
 AGGREGATES = {202, 217, 252, 254}
+PICKLED_TABLE, TABLES = 300, {300, 301}
 OF_PARTITIONS = {205, 207}
 OF_GROUPS = {201, 206, 209, 210, 215, 216}
 
@@ -62,7 +63,10 @@ class Function:
                 f"[PYTHON_VERSION_MISMATCH] The client has Python {description['python']}, and a peer has {own}. "
                 "Start the peers with PYSPARK_PYTHON set to a Python of the client's version."
             )
-        self.call, self.returns = pickle.loads(source.read(description["bytes"]))
+        loaded = pickle.loads(source.read(description["bytes"]))
+        if description["kind"] in TABLES:
+            loaded = loaded, T.StructType.fromJson(description["inputs"]["returns"])
+        self.call, self.returns = loaded
         self.kind: int = description["kind"]
         self.inputs: dict[str, Any] = description["inputs"]
         self.time_zone = time_zone
@@ -87,9 +91,9 @@ class Function:
     def arguments(self, batch: Any) -> list[Any]:
         return [batch.column(at) for at in self.inputs["columns"]]
 
-    def apply(self, values: Iterable[Any]) -> Any:
-        given = list(zip(self.inputs["keywords"], values))
-        return self.call(*[value for key, value in given if not key], **{key: value for key, value in given if key})
+    def apply(self, values: Iterable[Any], method: Any = None) -> Any:
+        call, given = method or self.call, list(zip(self.inputs["keywords"], values))
+        return call(*[value for key, value in given if not key], **{key: value for key, value in given if key})
 
     def by_row(self, arguments: list[Any], count: int) -> Any:
         rows = zip(*map(to_values, arguments)) if arguments else [()] * count
@@ -219,6 +223,75 @@ class Function:
         return column if isinstance(column, pa.Array) else column.combine_chunks()
 
 
+class Carrier:
+    """Runs a table function, or an aggregate function over a window. Its rows begin with columns of its input."""
+
+    def __init__(self, function: Function) -> None:
+        self.function, self.inputs = function, function.inputs
+        self.arrow_type = arrow_type(T.StructType.fromJson(self.inputs["answer"]))
+
+    def frames(self, batches: Iterator[Any]) -> Iterator[Any]:
+        if not self.inputs["is_grouped"]:
+            yield from self.table_rows(batches)
+            return
+        for group in groups_of(batches):
+            rows = group.take(group[places[0]].to_numpy().argsort()) if (places := self.inputs["places"]) else group
+            yield from self.table_rows(rows.to_batches()) if self.function.kind in TABLES else [self.over_window(rows)]
+
+    def over_window(self, rows: Any) -> Any:
+        """Neighbours with the same frame share a call."""
+        arguments, results = self.function.arguments(rows)[0].combine_chunks(), []
+        for (first, last), same in itertools.groupby(zip(*(rows[at].to_pylist() for at in self.inputs["places"][1:]))):
+            frame = pa.ListArray.from_arrays([first - 1, last] if first else [0, 0], arguments)
+            results.append(self.function.by_group(frame).take([0 for _ in same]))
+        return self.beside([rows[at].combine_chunks() for at in self.inputs["carried"]], [pa.concat_arrays(results)])
+
+    def table_rows(self, batches: Iterable[Any]) -> Iterator[Any]:
+        """One object of the user's class takes all rows. What `terminate` yields goes with the last of them."""
+        from pyspark.sql.udtf import SkipRestOfInputTableException
+
+        handler: Any = None
+        last, is_done = 0, False
+
+        def evaluate(batch: Any) -> Iterator[tuple[int, Any]]:
+            nonlocal last, is_done
+            try:
+                for last, *values in zip(range(batch.num_rows), *map(to_values, self.function.arguments(batch))):
+                    yield from ((last, row) for row in self.function.apply(values, handler.eval) or ())
+            except SkipRestOfInputTableException:
+                is_done = True
+
+        try:
+            for batch in filter(len, batches):
+                handler = self.function.call() if handler is None else handler
+                yield from self.with_sources(batch, evaluate(batch))
+                if is_done:
+                    break
+            if hasattr(handler, "terminate"):
+                yield from self.with_sources(batch, ((last, row) for row in handler.terminate() or ()))
+        finally:
+            if hasattr(handler, "cleanup"):
+                handler.cleanup()
+
+    def with_sources(self, batch: Any, results: Iterator[tuple[int, Any]]) -> Iterator[Any]:
+        """Each result comes with the position of its row in the batch."""
+        returns = self.function.returns
+        convert: Callable[[Any], Any] = LocalDataToArrowConversion._create_converter(returns)
+
+        def converted(row: Any) -> Any:
+            row = or_null(row, returns) if self.function.kind == PICKLED_TABLE else row
+            return convert(tuple(row) if isinstance(row, (list, tuple)) else row)
+
+        while part := [(at, converted(row)) for at, row in itertools.islice(results, BATCH_ROWS_MAX)]:
+            sources, rows = map(list, zip(*part))
+            carried = [batch.column(at).take(sources) for at in self.inputs["carried"]]
+            yield self.beside(carried, pa.array(rows, self.function.arrow_type).flatten())
+
+    def beside(self, carried: list[Any], results: list[Any]) -> Any:
+        columns = [column.cast(field.type) for column, field in zip(carried + results, self.arrow_type)]
+        return pa.StructArray.from_arrays(columns, fields=list(self.arrow_type))
+
+
 def arrow_type(returns: Any) -> Any:
     takes_zone = "timezone" in inspect.signature(pandas_types.to_arrow_type).parameters
     return pandas_types.to_arrow_type(returns, **({"timezone": "UTC"} if takes_zone else {}))
@@ -328,8 +401,9 @@ def use_time_zone(name: str) -> None:
 def answer(request: dict[str, Any], source: BinaryIO, sink: BinaryIO) -> None:
     use_time_zone(request["time_zone"])
     functions = [Function(description, source, request["time_zone"]) for description in request["functions"]]
-    gives_rows = functions[0].kind in OF_PARTITIONS | OF_GROUPS
-    schema = pa.schema(functions[0].arrow_type if gives_rows else [("", function.arrow_type) for function in functions])
+    first = Carrier(functions[0]) if "carried" in functions[0].inputs else functions[0]
+    gives_rows = isinstance(first, Carrier) or functions[0].kind in OF_PARTITIONS | OF_GROUPS
+    schema = pa.schema(first.arrow_type if gives_rows else [("", function.arrow_type) for function in functions])
 
     def send(message: bytes) -> None:
         sink.write(message)
@@ -338,7 +412,7 @@ def answer(request: dict[str, Any], source: BinaryIO, sink: BinaryIO) -> None:
     send(schema.serialize())
     batches = iter(pa.ipc.open_stream(source))
     if gives_rows:
-        for rows in functions[0].frames(batches):
+        for rows in first.frames(batches):
             for start in range(0, len(rows), BATCH_ROWS_MAX):
                 send(pa.RecordBatch.from_struct_array(rows[start : start + BATCH_ROWS_MAX]).serialize())
     else:

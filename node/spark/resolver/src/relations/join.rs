@@ -19,6 +19,11 @@ impl Resolver<'_> {
     pub(crate) fn join(&mut self, join: &Join) -> Result<ResolvedRelation> {
         let mut left = self.relation(join.left)?;
         left.columns.retain(|column| column.visibility != Visibility::Dropped);
+        if join.is_lateral
+            && let Some(joined) = self.lateral_python_table(join, &left)?
+        {
+            return Ok(joined);
+        }
         let mut right = if join.is_lateral { self.lateral(join, &left)? } else { self.relation(join.right)? };
         right.columns.retain(|column| column.visibility != Visibility::Dropped);
 

@@ -74,6 +74,10 @@ impl<'a> Resolver<'a> {
             OneRow => Ok(one_row()),
             Values(rows) => self.values(rows),
             Range { start, end, step, partitions } => self.range(*start, *end, *step, *partitions),
+            TableFunction { name, arguments } if let Some(function) = self.settings.functions.get(name) => {
+                self.python_table(function, arguments, None)
+            }
+            PythonTable { function, arguments } => self.python_table(function, arguments, None),
             TableFunction { name, arguments } => self.table_function(name, arguments),
             Join(join) => self.join(join),
             SetOperation(operation) => self.set_operation(operation),
@@ -86,7 +90,7 @@ impl<'a> Resolver<'a> {
             }
             Repartition { input, partitions, by } => self.repartition(*input, *partitions, by),
             Hint { input, name, parameters } => self.hint(*input, name, parameters),
-            Same { input } => self.relation(*input),
+            Same { input } | Observed { input, .. } => self.relation(*input),
             Alias { input, alias } => self.alias(*input, alias),
             ToDf { input, names } => self.rename_all(*input, names),
             Rename { input, renames } => self.rename(*input, renames),

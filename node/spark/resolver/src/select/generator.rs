@@ -125,7 +125,7 @@ impl Resolver<'_> {
                 return Err(error("_LEGACY_ERROR_TEMP_1039", what));
             }
             None => {
-                let column = self.new_column("window");
+                let column = self.new_column(&call.name);
                 scope.declare([element_field(&call, &column.id, scope)?])?;
                 scope.aliases.push(column.clone());
                 scope.time_window = Some(OutputColumn { column: column.clone(), expr: call.expr });

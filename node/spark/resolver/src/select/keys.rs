@@ -30,7 +30,7 @@ impl Resolver<'_> {
     ) -> Result<(Vec<SelectItem>, GroupingKeys)> {
         // The list may name the column that `window(…)` adds.
         for key in aggregate.keys.iter().map(without_alias) {
-            if matches!(key, Expression::Function { name, .. } if name == "window") {
+            if matches!(key, Expression::Function { name, .. } if name == "window" || name == "session_window") {
                 self.expression(key, scope)?;
             }
         }
