@@ -12,6 +12,7 @@ from pyspark import InheritableThread, SparkConf
 from pyspark.sql import SparkSession as ClassicSession
 from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.expressions import PythonUDF
+from pyspark.sql.connect.plan import PythonUDTF
 from pyspark.sql.connect.readwriter import DataFrameReader
 from pyspark.sql.connect.session import SparkSession
 
@@ -35,7 +36,8 @@ def apply() -> None:
     _patch_builder()
     _patch_session()
     _patch_frames()
-    _patch_functions()
+    _patch_functions(PythonUDF)
+    _patch_functions(PythonUDTF)
     _patch_threads()
     for name in ("csv", "json"):
         _patch_reader(name)
@@ -135,8 +137,8 @@ def _patch_frames() -> None:
     DataFrame.sql_ctx = property(lambda self: SQLContext(self.sparkSession.sparkContext))
 
 
-def _patch_functions() -> None:
-    to_plan = PythonUDF.to_plan
+def _patch_functions(kind: Any) -> None:
+    to_plan = kind.to_plan
 
     def to_plan_with_modules(self: Any, session: Any) -> Any:
         # It is pickled once, as in classic Spark. So the plan of a cached DataFrame stays the same.
@@ -144,7 +146,7 @@ def _patch_functions() -> None:
             self._func = _shipping.Parcel(self._func)
         return to_plan(self, session)
 
-    PythonUDF.to_plan = to_plan_with_modules
+    kind.to_plan = to_plan_with_modules
 
 
 def _patch_threads() -> None:
