@@ -76,6 +76,8 @@ pub use kept_rows::{KeptId, KeptRows};
 pub use planner::Arrangement;
 #[doc(hidden)]
 pub use planner::stored_csv_options;
+#[doc(hidden)]
+pub use planner::stream_request::{DeltaHead, NewFileInfo, STREAM_FOLDER, StreamRequest};
 pub use planner::{lines_above_rows, pipe_through};
 pub use session::{PlainSession, plain_query, plain_session};
 pub use shoal_arrow::answer_reader::{AnswerReader, read_frames};
@@ -83,6 +85,8 @@ pub use shoal_arrow::fingerprint::fingerprint;
 pub use shoal_database::{
     DatabaseAccess, DatabaseRoute, DatabaseUrl, DatabaseWrite, IfTableExists, PostgresSources, seal_password,
 };
+#[doc(hidden)]
+pub use shoal_delta::{BatchLimit, DeltaPosition, DeltaSlice, RemovalPolicy};
 pub use shoal_exec::programs::{Pipe, PipeMode};
 pub use shoal_sql::{
     Copied, Export, NamedQueries, NamingOutcome, ScriptStatement, TableCopy, TableVersion, TableWrite, is_database_url,

@@ -55,6 +55,7 @@ mod small_streams;
 mod stage_draft;
 mod state;
 mod stored_options;
+pub(crate) mod stream_request;
 mod text_columns;
 mod top_k_threshold;
 mod uncommitted_files;

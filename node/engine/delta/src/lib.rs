@@ -22,6 +22,7 @@
 //! | `commit_search` | tells whether a transaction was committed |
 //! | `progress` | tells how far a stream has been written |
 //! | `appends` | tells which rows were appended between two versions |
+//! | `stream_source` | gives a stream the files of a snapshot, and of later versions |
 //! | `compaction`, `log_cleanup` | choose small files to join, and delete old entries |
 //! | `origin` | tells how a table was created, also after a cleanup |
 //! | `folder_walk` | lists a folder without its large subfolders |
@@ -66,6 +67,7 @@ mod schema;
 mod settings;
 mod snapshot;
 mod statistics;
+mod stream_source;
 #[cfg(test)]
 mod tests;
 mod transaction;
@@ -93,6 +95,7 @@ pub use schema::storable_type;
 pub use settings::{DROP_RETENTION, FILE_RETENTION, Upkeep, checked_properties};
 pub use snapshot::Snapshot;
 pub use statistics::file_statistics;
+pub use stream_source::{BatchLimit, DeltaPosition, DeltaSlice, RemovalPolicy};
 pub use transaction::{Isolation, PartitionTest, PartitionValues, Transaction};
 pub use trash::{DroppedTable, Trash};
 

@@ -43,6 +43,7 @@ pub struct TableRequest {
 pub(crate) enum OptionalTable {
     Files(Arc<dyn FileChooser>),
     Stored,
+    Slice(shoal_delta::DeltaSlice),
     Columns,
     Database(Box<DatabaseUrl>),
     Kept(Arc<KeptRows>),
@@ -109,6 +110,13 @@ impl TableRequest {
         Self { optional: Some(OptionalTable::Columns), ..Self::delta(name, folder, None) }
     }
 
+    /// Narrows the request for a Delta table to the files of one micro-batch.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_slice(self, slice: shoal_delta::DeltaSlice) -> Self {
+        Self { is_delta: true, optional: Some(OptionalTable::Slice(slice)), ..self }
+    }
+
     /// Requests an Iceberg table. A version's number is the id of a snapshot.
     pub fn iceberg(name: impl Into<String>, folder: String, version: Option<TableVersion>) -> Result<Self> {
         let iceberg = Some(IcebergOptions::from_arguments(&[], version)?);
@@ -129,6 +137,7 @@ impl TableRequest {
     pub(crate) fn is_latest_of(&self, folder: &str) -> bool {
         self.folder.as_deref() == Some(folder)
             && self.version.is_none()
+            && !matches!(self.optional, Some(OptionalTable::Slice(_)))
             && self.iceberg.is_none()
             && !self.is_late
             && self.changes.is_none()

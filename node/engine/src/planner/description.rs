@@ -29,6 +29,10 @@ impl Planner {
             return Box::pin(catalog.describe_entry(source)).await;
         }
         let mut description = SourceDescription::default();
+        if source.front_end == crate::StreamRequest::FRONT_END {
+            description.schema = Box::pin(catalog.answer_stream_request(source)).await?;
+            return Ok(description);
+        }
         if source.front_end == Session::FRONT_END {
             let (text, parameters) = Parameters::decode(source)?;
             // The columns depend on these types, so the caller asks again with them.

@@ -39,6 +39,7 @@ impl Catalog<'_> {
             OptionalTable::Database(url) => return self.database_table(request, (**url).clone()).await.map(Some),
             OptionalTable::Kept(rows) => return self.kept_table(request, rows).await.map(Some),
             OptionalTable::Stored => None,
+            OptionalTable::Slice(slice) => return Box::pin(self.sliced_table(request, *slice)).await.map(Some),
             OptionalTable::Columns => Some(&[]),
         };
         let Some(folder) = &request.folder else { return Ok(None) };

@@ -29,6 +29,7 @@ impl OutputChange {
         let name = &if is_local { real_path(Path::new(name)) } else { name.to_owned() };
         match self {
             Self::WriteFile => Box::pin(guard.check_writes(&[name.as_str()])).await,
+            Self::AddToFolder if crate::planner::stream_request::is_in_stream_folder(name) => Ok(()),
             Self::AddToFolder => Box::pin(guard.check_output(name)).await,
             Self::OverwriteFolder => Box::pin(guard.check_overwrite(name)).await,
             Self::CreateTable => Box::pin(guard.check_new_table(name)).await,
