@@ -77,9 +77,16 @@ pub struct RunningPeer {
     transport: Arc<dyn Transport>,
     spawner: Arc<TokioSpawner>,
     store: Arc<dyn Store>,
+    connector: Arc<dyn shoal_ports::Connector>,
 }
 
 impl RunningPeer {
+    /// Its way to brokers. It checks what the peer's owner allows, and no key.
+    #[doc(hidden)]
+    pub fn connector(&self) -> Arc<dyn shoal_ports::Connector> {
+        self.connector.clone()
+    }
+
     /// Starts the peer, which reaches no URLs. What it logs is within a span with its short id.
     pub async fn start(parts: Parts) -> Result<Self> {
         Self::start_with_remote(parts, RemoteConfig::new(Allowed::Nothing)).await
@@ -199,12 +206,12 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
     match Peer::start(config, ports, inbound).await {
         Ok(peer) => {
             spawner.spawn("database secrets", Box::pin(databases.follow_secrets(peer.clone())));
-            peer.use_connector(connectors);
+            peer.use_connector(connectors.clone());
             let memory_bytes = parts.memory_bytes;
             peer.use_process_meter(move || process_usage(memory_bytes));
             peer.limit_remote_cache(shares.remote_files);
             peer.limit_upload_memory(shares.uploads);
-            Ok(RunningPeer { peer, addresses, transport, spawner, store: parts.store })
+            Ok(RunningPeer { peer, addresses, transport, spawner, store: parts.store, connector: connectors })
         }
         Err(error) => {
             transport.close().await;

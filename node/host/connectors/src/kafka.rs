@@ -63,6 +63,7 @@ pub(crate) fn configure(options: &Options<'_>, direction: Direction) -> Result<B
     let has_changes = layout.primary_key.is_some();
     options.allow_only(match direction {
         Direction::In => &["brokers", "topic", "tls", "start"],
+        Direction::Out if layout.is_raw => &["brokers", "topic", "tls", "compression", crate::rows::RAW],
         Direction::Out if has_changes => &["brokers", "topic", "tls", "key", "compression", "transactional"],
         Direction::Out => &["brokers", "topic", "tls", "key", "compression"],
     })?;

@@ -15,6 +15,9 @@ use crate::options::Options;
 /// The columns that the log adds behind a user's.
 const HIDDEN: [&str; 3] = ["_append", "_at", "_watermark"];
 
+/// The option by which a stream of Spark sends its own keys and values.
+pub(crate) const RAW: &str = "#raw";
+
 pub(crate) struct Row {
     pub(crate) append: u64,
     /// Its place in the append, from 0.
@@ -50,13 +53,20 @@ pub(crate) struct RowLayout {
     pub(crate) primary_key: Option<Vec<usize>>,
     /// Whether the other system has tombstones, so that the JSON needs no `_deleted`.
     pub(crate) has_tombstones: bool,
+    /// Whether the columns are `key` and `value` as bytes, `_append` and `_index`.
+    pub(crate) is_raw: bool,
 }
 
 impl RowLayout {
     pub(crate) fn from_options(options: &Options<'_>) -> Self {
         let places = |text: &str| text.split(',').filter_map(|it| it.parse::<usize>().ok()?.checked_add(1)).collect();
         let primary_key = options.get(LiveDefinition::PRIMARY_KEY).map(places);
-        Self { key: options.get("key").map(str::to_owned), primary_key, has_tombstones: false }
+        Self {
+            key: options.get("key").map(str::to_owned),
+            primary_key,
+            has_tombstones: false,
+            is_raw: options.get(RAW).is_some(),
+        }
     }
 
     /// Decodes an Arrow IPC stream of whole appends.
@@ -75,6 +85,22 @@ impl RowLayout {
         let lacks = |name: &str| ArrowError::SchemaError(format!("the log has no {name}"));
         let appends = batch.column(schema.index_of("_append")?).as_primitive_opt::<UInt64Type>();
         let appends = appends.ok_or_else(|| lacks("_append"))?;
+        if self.is_raw {
+            let bytes = |name| batch.column(schema.index_of(name)?).as_binary_opt::<i32>().ok_or_else(|| lacks(name));
+            let places = batch.column(schema.index_of("_index")?).as_primitive_opt::<UInt64Type>();
+            let places = places.ok_or_else(|| lacks("_index"))?;
+            for (at, (key, value)) in bytes("key")?.iter().zip(bytes("value")?).enumerate() {
+                let (key, json) = (key.map(Bytes::copy_from_slice), Bytes::copy_from_slice(value.unwrap_or_default()));
+                rows.push(Row {
+                    append: appends.value(at),
+                    index: places.value(at),
+                    key,
+                    json,
+                    is_deleted: value.is_none(),
+                });
+            }
+            return Ok(());
+        }
         let deleted =
             self.primary_key.as_ref().map(|_| batch.column(0).as_boolean_opt().ok_or_else(|| lacks("_deleted")));
         let deleted = deleted.transpose()?;
