@@ -11,7 +11,6 @@ is always loaded under the name `_shoal_spark`.
 
 from __future__ import annotations
 
-import atexit
 import importlib.util
 import os
 import shutil
@@ -22,6 +21,7 @@ import sysconfig
 __all__ = ["install"]
 
 _NAME = "_shoal_spark"
+_servers: list[subprocess.Popen[str]] = []
 
 
 def install(remote: str | None = None) -> str:
@@ -59,8 +59,11 @@ def _serve() -> str:
         env={"PYSPARK_PYTHON": sys.executable, **os.environ},
         start_new_session=True,
     )
-    atexit.register(server.communicate)
-    remote: str = server.stdout.readline().strip() if server.stdout else ""
+    assert server.stdin and server.stdout
+    # This copy stays open to the very end: PySpark still calls the server while Python shuts down.
+    os.dup(server.stdin.fileno())
+    _servers.append(server)
+    remote: str = server.stdout.readline().strip()
     if not remote:
         raise RuntimeError(f"`{binary} spark` has ended. Run it in a shell to see why.")
     os.environ["SHOAL_SPARK_LOCAL"] = remote

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import atexit
 import functools
 import json
 import os
 import sys
+import weakref
 from typing import Any
 
 from pyspark import InheritableThread, SparkConf
@@ -65,6 +67,8 @@ def _patch_builder() -> None:
         session._options = options
         if "spark.remote" not in options:
             session.conf.set("spark.master", options.get("spark.master", "local[*]"))
+        if "session_id=" not in remote:
+            atexit.register(_stop_at_exit, weakref.ref(session), os.getpid())
         SparkContext._of(session)
         return session
 
@@ -78,6 +82,14 @@ def _patch_builder() -> None:
     builder.create, builder.getOrCreate = create, get_or_create
     builder._validate_startup_urls = lambda self: None
     builder.enableHiveSupport = lambda self: self
+
+
+def _stop_at_exit(reference: weakref.ref[Any], process: int) -> None:
+    """Frees what the peers keep for a program that does not stop its session."""
+    session = reference()
+    if session is not None and not session.is_stopped and process == os.getpid():
+        session.client.set_retry_policies([])
+        session.stop()
 
 
 def _patch_session() -> None:
