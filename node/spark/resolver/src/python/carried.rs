@@ -52,7 +52,8 @@ impl Resolver<'_> {
         let keys = call.keys.into_iter().flatten().map(|key| shoal_functions::normalize().call(vec![key]));
         let (mut sent, carried): (Vec<_>, Vec<_>) =
             (keys.collect(), call.carried.iter().map(|id| reference(id)).collect());
-        for (name, exprs) in [("places", call.places), ("columns", call.arguments), ("carried", carried)] {
+        let places: Vec<_> = call.places.into_iter().map(|place| cast(place, DataType::Int64)).collect();
+        for (name, exprs) in [("places", places), ("columns", call.arguments), ("carried", carried)] {
             layout[name] = Json::from_iter(sent.len()..sent.len() + exprs.len());
             sent.extend(exprs);
         }
@@ -67,7 +68,7 @@ impl Resolver<'_> {
 pub(super) fn number_in_group(keys: &[Expr], order: Vec<SortExpr>) -> Expr {
     let mut number = WindowFunction::new(row_number_udwf(), Vec::new());
     (number.params.partition_by, number.params.order_by) = (keys.to_vec(), order);
-    cast(number.into(), DataType::Int64)
+    number.into()
 }
 
 /// Returns a type in the form that PySpark reads.
