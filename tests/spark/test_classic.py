@@ -18,6 +18,7 @@ from pyspark.sql import SparkSession, functions as F
 
 spark = SparkSession.builder.enableHiveSupport().getOrCreate()
 sc = spark.sparkContext
+sc.setJobGroup("a, b", "the whole night")
 assert isinstance(spark, SparkSession)
 print(sys.argv[1:], sc.appName, sc.defaultParallelism, spark.conf.get("spark.a"), spark.conf.get("spark.b"))
 
@@ -27,9 +28,12 @@ def read(n):
 
 print(sc.parallelize([2]).map(read).first())
 sc.range(1).foreach(lambda _: print("from a task"))
+table = spark.read.csv(sc.parallelize(["a,b", "1,x"]), header=True, inferSchema=True)
+assert [row.asDict() for row in table.collect()] == [{"a": 1, "b": "x"}]
 calls = sc.accumulator(0)
 spark.range(5).select(F.udf(lambda n: calls.add(n))("id")).collect()
 sc.range(5).saveAsTextFile("out")
+assert open("out/part-00001").read().split() == ["1", "2"]
 print(calls, sc.textFile("out").map(int).collect())
 with pytest.raises(Exception, match="StopIteration"):
     sc.range(3).map(lambda _: next(iter([]))).collect()
@@ -63,6 +67,7 @@ def test_rdds_on_a_mesh_have_sparks_partitions_and_order(mesh, tmp_path):
     assert printed.splitlines() == (CLASSIC / "rdds.out").read_text().splitlines()
 
 
+@pytest.mark.slow
 def test_a_worker_gets_the_modules_of_each_program(mesh):
     program = "import edited, pyspark; print(set(pyspark.SparkContext().range(9).map(edited.f).collect()))"
     for value in (1, 22):

@@ -246,7 +246,7 @@ class SparkContext:
 
     def setLocalProperty(self, key: str, value: str | None) -> None:
         if key == _GROUP:
-            self._session.removeTag(_tag_of(self.getLocalProperty(key) or ""))
+            self.removeJobTag(_tag_of(self.getLocalProperty(key) or ""))
             if value:
                 self._session.addTag(_tag_of(value))
         setattr(self._properties, key, value)
@@ -268,7 +268,8 @@ class SparkContext:
         self._session.addTag(tag)
 
     def removeJobTag(self, tag: str) -> None:
-        self._session.removeTag(tag)
+        if tag in self._session.getTags():
+            self._session.removeTag(tag)
 
     def getJobTags(self) -> set[str]:
         return {tag for tag in self._session.getTags() if not tag.startswith(_GROUP_TAG)}

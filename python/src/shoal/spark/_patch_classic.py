@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import atexit
+import copy
 import functools
 import json
 import os
@@ -175,6 +176,23 @@ def _patch_reader(name: str) -> None:
 
     @functools.wraps(read)
     def read_any(self: Any, path: Any, *arguments: Any, **options: Any) -> Any:
-        return read(self, to_frames.lines_of(path) if isinstance(path, RDD) else path, *arguments, **options)
+        if not isinstance(path, RDD):
+            return read(self, path, *arguments, **options)
+        lines = to_frames.lines_of(path)
+        if name != "csv" or str(options.get("header", self._options.get("header"))).lower() != "true":
+            return read(self, lines, *arguments, **options)
+
+        def parse(frame: Any, **changes: Any) -> Any:
+            reader = copy.copy(self)
+            reader._options = dict(self._options)
+            return read(reader, frame, *arguments, **{**options, "header": False, **changes})
+
+        # Spark drops each line that equals the header.
+        header = lines.where("trim(value) != ''").take(1)
+        rows = parse(lines.where(lines.value != header[0].value) if header else lines)
+        if not header or self._schema or options.get("schema") or any(arguments[:1]):
+            return rows
+        names = parse(lines.sparkSession.createDataFrame(header), inferSchema=False).first()
+        return rows.toDF(*(name or f"_c{at}" for at, name in enumerate(names)))
 
     setattr(DataFrameReader, name, read_any)

@@ -11,9 +11,11 @@ import random
 import sys
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from .._refusals import HADOOP_FORMATS, refuse, refused
+from .._shipping import is_local
 from . import combining, stages, to_frames
 from .from_frames import Lines, Rows
 
@@ -149,10 +151,26 @@ class Actions:
         codec = (compressionCodecClass or "").rpartition(".")[2]
         if codec not in _CODECS:
             refuse(f"writing with {codec}", "Use GzipCodec or ZStandardCodec.")
-        to_frames.lines_of(self).write.text(str(path), compression=_CODECS[codec])
+        folder = Path(str(path).removeprefix("file:"))
+        # After a chdir, the name may be that of other files here than at the server.
+        is_new_here = is_local() and not folder.exists()
+        to_frames.lines_of(self.mapPartitions(iter)).write.text(str(path), compression=_CODECS[codec])
+        if is_new_here:
+            _name_as_hadoop(folder, self.getNumPartitions() if not codec else 0)
 
     saveAsPickleFile = saveAsSequenceFile = refused("Hadoop's output formats", HADOOP_FORMATS)
     saveAsHadoopFile = saveAsHadoopDataset = saveAsNewAPIHadoopFile = saveAsNewAPIHadoopDataset = saveAsPickleFile
+
+
+def _name_as_hadoop(folder: Path, count: int) -> None:
+    """Renames `part-00000-….txt` to `part-00000` if each partition has one file, and adds those of empty ones."""
+    files = list(folder.glob("part-*-*.txt*"))
+    names = [f"part-{file.name.split('-')[1]}{file.name.partition('.txt')[2]}" for file in files]
+    if files and len(set(names)) == len(names):
+        for file, name in zip(files, names):
+            file.rename(folder / name)
+        for index in range(count if count <= stages.TASKS_MAX else 0):
+            (folder / f"part-{index:05}").touch()
 
 
 def _head(count: int, items: Iterator[T]) -> Iterator[T]:

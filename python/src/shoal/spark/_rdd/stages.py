@@ -162,7 +162,8 @@ class _Stage:
             if frames and self.nodes[at].stored is None:
                 # It reads the numbers of its tasks, which in a later branch of a union do not start at 0.
                 frame = frame.repartitionById(min(len(readers), TASKS_MAX), columns[0])
-            frames.append(frame.where("part >= 0").select(task.alias("task"), F.lit(at).alias("step"), *columns))
+            # Reports go along unread, since a filter would gather thousands of blocks into one batch.
+            frames.append(frame.select(task.alias("task"), F.lit(at).alias("step"), *columns))
         return union_of([*frames, starts]).repartitionById(tasks, F.expr("task"))
 
     def _readers(self) -> dict[int, list[list[int]]]:
