@@ -1,7 +1,7 @@
 """Runs the doctests in PySpark's wheel against `shoal spark`, or against any server.
 
-A docstring passes if all its examples do. `doctests.txt` lists those that pass, and only grows. The page
-counts a docstring as not tested if only its set-up runs.
+A docstring passes if all its examples do. `doctests.txt` lists those that pass, and only grows. One of which
+only the set-up runs is counted apart, as not tested.
 
     python doctests.py                  all of them; it fails if a listed one does
     python doctests.py --update         also adds new ones to the list, and rewrites docs/spark-coverage.md
@@ -77,8 +77,8 @@ def is_only_setup(test: doctest.DocTest) -> bool:
 
 
 def page(tests: dict[str, tuple[str, doctest.DocTest]], passing: set[str]) -> str:
-    untested = {name for name in passing if is_only_setup(tests[name][1])}
-    verdicts = {"Pass": passing - untested, "Do not pass": tests.keys() - passing, "Not tested": untested}
+    untested = {name for name, (_, test) in tests.items() if is_only_setup(test)}
+    verdicts = {"Pass": passing, "Do not pass": tests.keys() - passing - untested, "Not tested": untested}
     parts = {part: {name for name, (its, _) in tests.items() if its == part} for part in PARTS}
     lines = [
         "# Spark: what is tested",
@@ -111,7 +111,8 @@ def main() -> int:
     parser.add_argument("--remote")
     options = parser.parse_args()
     tests, listed, passing = collect(), set(LIST.read_text().split()), set()
-    chosen = [name for name in tests if re.search(options.pattern or "", name)]
+    matching = [name for name in tests if re.search(options.pattern or "", name)]
+    chosen = [name for name in matching if not is_only_setup(tests[name][1])]
     with ExitStack() as stack:
         home = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         remote = options.remote or stack.enter_context(local(home)).remote
@@ -123,6 +124,7 @@ def main() -> int:
                 print(f"=== {name}\n{found[:2500]}", flush=True)
     broken = listed.intersection(chosen) - passing
     print(f"{len(passing)} of {len(chosen)} pass; {len(passing - listed)} are new, {len(broken)} listed ones fail")
+    print(f"{len(matching) - len(chosen)} more are not tested: PySpark skips their examples")
     if options.update:
         LIST.write_text("".join(f"{name}\n" for name in sorted(listed | passing)))
         PAGE.write_text(page(tests, listed | passing))
