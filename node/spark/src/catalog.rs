@@ -9,21 +9,22 @@ mod tables;
 
 use std::iter::repeat;
 
-use arrow::array::AsArray;
+use arrow::array::{AsArray, RecordBatch};
 use arrow::compute::cast;
 use arrow::datatypes::DataType;
 use shoal_engine::CatalogChange;
 use shoal_spark_plan::{CatalogOperation, spark_error};
 use shoal_types::{Error, QuerySource, RequestId, Result};
 
+pub(crate) use self::alter::quoted_text;
 pub(crate) use self::listing::CatalogListing;
-use self::listing::NamePattern;
-pub(crate) use self::tables::describe;
+pub(crate) use self::listing::NamePattern;
+pub(crate) use self::tables::{describe, not_found};
 use crate::answer::LocalTable;
 use crate::listings::Place;
 use crate::runner::PlanRunner;
 
-const CATALOG: &str = "spark_catalog";
+pub(crate) const CATALOG: &str = "spark_catalog";
 
 const NULL: Option<&str> = None;
 
@@ -93,16 +94,7 @@ impl PlanRunner {
 
     /// Returns the rows of a query on `information_schema`.
     async fn look_up(&self, sql: &str) -> Result<Vec<Vec<Option<String>>>> {
-        let mut rows = Vec::new();
-        for batch in self.submit(QuerySource::sql(sql), "Spark: list the catalogue", None).await?.collect().await? {
-            let texts = batch.columns().iter().map(|column| cast(column, &DataType::Utf8));
-            let texts = texts.collect::<Result<Vec<_>, _>>().map_err(|error| Error::bug(error.to_string()))?;
-            let mut columns: Vec<_> = texts.iter().map(|text| text.as_string::<i32>().iter()).collect();
-            for _ in 0..batch.num_rows() {
-                rows.push(columns.iter_mut().map(|column| column.next().flatten().map(Into::into)).collect());
-            }
-        }
-        Ok(rows)
+        texts_of(&self.submit(QuerySource::sql(sql), "Spark: list the catalogue", None).await?.collect().await?)
     }
 
     async fn change(&self, change: CatalogChange, title: String) -> Result<()> {
@@ -112,6 +104,19 @@ impl PlanRunner {
     async fn run_change(&self, source: QuerySource, title: String) -> Result<()> {
         self.submit(source, &format!("Spark: {title}"), None).await?.collect().await.map(drop)
     }
+}
+
+pub(crate) fn texts_of(batches: &[RecordBatch]) -> Result<Vec<Vec<Option<String>>>> {
+    let mut rows = Vec::new();
+    for batch in batches {
+        let texts = batch.columns().iter().map(|column| cast(column, &DataType::Utf8));
+        let texts = texts.collect::<Result<Vec<_>, _>>().map_err(|error| Error::bug(error.to_string()))?;
+        let mut columns: Vec<_> = texts.iter().map(|text| text.as_string::<i32>().iter()).collect();
+        for _ in 0..batch.num_rows() {
+            rows.push(columns.iter_mut().map(|column| column.next().flatten().map(Into::into)).collect());
+        }
+    }
+    Ok(rows)
 }
 
 /// What a `DROP` says that it drops.

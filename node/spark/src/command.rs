@@ -2,10 +2,7 @@
 
 use std::sync::Arc;
 
-use shoal_spark_plan::{
-    Command, CreateTable, CreateView, Plan, Query, RelationId, RelationKind, Write, WriteTarget, spark_error,
-    unsupported,
-};
+use shoal_spark_plan::{Command, CreateView, Plan, RelationId, RelationKind};
 use shoal_types::{RequestId, Result};
 use uuid::Uuid;
 
@@ -35,10 +32,17 @@ impl PlanRunner {
     pub(crate) async fn perform(&self, plan: Plan, command: Command, origin: CommandOrigin) -> Result<CommandOutcome> {
         let session = &self.session;
         match command {
-            Command::Write { input, write } => self.write(plan, input, write, origin.request_id).await?,
+            Command::Write { input, write } => {
+                return Box::pin(self.write_rows(plan, input, write, origin.request_id)).await;
+            }
+            Command::Table { table, command } => {
+                return Box::pin(self.table_command(plan, (table, command), origin.request_id))
+                    .await
+                    .map(CommandOutcome::Rows);
+            }
             Command::CreateView(view) => self.create_view(plan, view, origin.is_sql).await?,
             Command::CreateTable(table) => {
-                self.create_table(table, origin.request_id).await?;
+                Box::pin(self.create_table(table, origin.request_id)).await?;
                 return Ok(CommandOutcome::Rows(LocalTable::default()));
             }
             Command::Catalog(operation) => {
@@ -78,21 +82,6 @@ impl PlanRunner {
         Ok(CommandOutcome::Done)
     }
 
-    async fn write(&self, plan: Plan, input: RelationId, write: Write, request_id: RequestId) -> Result<()> {
-        self.run(&self.writing(plan, input, write).await?, Some(request_id)).await?.collect().await.map(drop)
-    }
-
-    pub(crate) async fn writing(&self, plan: Plan, input: RelationId, write: Write) -> Result<Query> {
-        // A temporary view hides the table of its name, except from a statement that creates one.
-        if let WriteTarget::Insert { name, .. } | WriteTarget::Table { name, must_exist: true } = &write.target
-            && self.session.is_view(name)
-        {
-            let message = format!("`{}` is a temporary view, and only a table can be changed.", name.join("."));
-            return Err(spark_error("EXPECT_TABLE_NOT_VIEW.NO_ALTERNATIVE", message));
-        }
-        self.query(plan, input, Some(write)).await
-    }
-
     async fn create_view(&self, mut plan: Plan, view: CreateView, is_sql: bool) -> Result<()> {
         let CreateView { input: root, name, is_global, replaces } = view;
         self.session.qualify_tables(&mut plan, &self.session.settings().database);
@@ -110,22 +99,6 @@ impl PlanRunner {
         )?;
         self.release_cache_of_view(&written, cache).await;
         Ok(())
-    }
-
-    /// Writes no rows to a new table.
-    async fn create_table(&self, table: CreateTable, request_id: RequestId) -> Result<()> {
-        let CreateTable { name, schema, format, location, partition_by, options, mode } = table;
-        if location.is_some() || options.contains_key("path") {
-            let remedy = "read the files and call createOrReplaceTempView, or use CREATE EXTERNAL TABLE in shoal sql";
-            return Err(unsupported("creating a table at a location", remedy));
-        }
-        if schema.is_none() {
-            return Err(spark_error("UNABLE_TO_INFER_SCHEMA", "A table without a query needs its columns."));
-        }
-        let mut plan = Plan::default();
-        let input = plan.add(RelationKind::Local { streams: Vec::new(), schema })?;
-        let target = WriteTarget::Table { name, must_exist: false };
-        self.write(plan, input, Write { target, format, mode, partition_by, options }, request_id).await
     }
 
     fn set(&self, key: Option<String>, value: Option<String>) -> Result<LocalTable> {

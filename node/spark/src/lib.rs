@@ -27,6 +27,7 @@ mod schema_text;
 mod service;
 mod session;
 mod show;
+mod tables;
 mod title;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

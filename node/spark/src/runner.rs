@@ -40,6 +40,7 @@ impl PlanRunner {
     /// Makes a query that stands by itself. That runs a job for each pivot whose values are not given.
     pub(crate) async fn query(&self, mut plan: Plan, root: RelationId, write: Option<Write>) -> Result<Query> {
         self.session.bind(&mut plan)?;
+        self.expand_stored(&mut plan).await?;
         let title = title(self.session.state().config.given("spark.app.name"), &plan, write.as_ref());
         let (functions, key) = (self.session.functions_of(&plan)?, self.peer.caller().key().map(|key| key.id));
         let settings = Settings { functions, key, ..self.session.settings() };

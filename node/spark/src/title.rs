@@ -14,6 +14,9 @@ pub(crate) fn title(application: Option<&str>, plan: &Plan, write: Option<&Write
     steps.extend(write.map(|write| match &write.target {
         WriteTarget::Path(path) => named("write", &shown_url(path)),
         WriteTarget::Table { name, .. } | WriteTarget::Insert { name, .. } => named("write", &name.join(".")),
+        WriteTarget::Change(change) => {
+            named(&change.operation().to_lowercase(), &shown_url(write.options.get("path").map_or("", String::as_str)))
+        }
         WriteTarget::Unnamed => "write".into(),
     }));
     steps.dedup();

@@ -2,7 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Expression, FormatOptions, PythonFunction, RelationId, StructField};
+use crate::{
+    Expression, FormatOptions, PythonFunction, RelationId, RowChange, StructField, TableAddress, TableCommand,
+};
 
 /// A request of a client, or a statement of SQL. Its ids are those of the plan that was filled with it.
 #[derive(Debug, Clone, PartialEq)]
@@ -21,6 +23,10 @@ pub enum Command {
     CreateView(CreateView),
     /// `CREATE TABLE` without a query.
     CreateTable(CreateTable),
+    Table {
+        table: TableAddress,
+        command: TableCommand,
+    },
     /// A method of `spark.catalog`, answered in the columns that the client expects of it.
     Catalog(CatalogOperation),
     /// The same as a statement of SQL, answered in the columns of that statement.
@@ -82,6 +88,8 @@ pub enum WriteTarget {
         columns: Vec<String>,
         partition: Vec<(String, Expression)>,
     },
+    /// The option `path` has the folder of its table.
+    Change(Box<RowChange>),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -113,15 +121,40 @@ pub struct CreateTable {
     pub options: FormatOptions,
     /// `Ignore` for `IF NOT EXISTS`, `Overwrite` for `OR REPLACE`.
     pub mode: SaveMode,
+    /// Whether it only replaces a table.
+    pub must_exist: bool,
 }
 
 /// What an `ALTER TABLE` does.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TableChange {
     Rename(Vec<String>),
-    RenameColumn { from: String, to: String },
-    DropColumns { names: Vec<String>, if_exists: bool },
+    RenameColumn {
+        from: String,
+        to: String,
+    },
+    DropColumns {
+        names: Vec<String>,
+        if_exists: bool,
+    },
     AddColumns(Vec<StructField>),
+    SetType(StructField),
+    SetNullable {
+        column: String,
+        is_nullable: bool,
+    },
+    /// Of a column, or else of the table.
+    SetComment {
+        column: Option<String>,
+        text: Option<String>,
+    },
+    /// A constraint is a property too.
+    SetProperties(std::collections::BTreeMap<String, String>),
+    UnsetProperties(Vec<String>),
+    DropCheck {
+        name: String,
+        if_exists: bool,
+    },
 }
 
 /// Patterns are Spark's: `*` for any text, `|` between alternatives.

@@ -25,7 +25,10 @@ mod pin;
 mod plan;
 mod query;
 mod relation;
+mod row_change;
+mod stored_definition;
 mod stream;
+mod table_command;
 mod walk;
 
 pub use command::{
@@ -44,7 +47,10 @@ pub use relation::{
     Aggregate, FormatOptions, Grouping, Join, JoinType, PARTITION_ID_CALL, Pivot, Read, Relation, RelationKind,
     SetOperation, SetOperator, Statistic, Unpivot,
 };
+pub use row_change::{ChangeClause, ChangePart, ChangeTarget, ClauseEffect, ClauseRows, MergeSource, RowChange};
+pub use stored_definition::{ExternalTable, StoredDefinition};
 pub use stream::{EVENT_TIME_KEY, StreamStep};
+pub use table_command::{PermanentView, TableAddress, TableCommand, TableReport, table_option};
 
 #[deprecated(note = "use `FormatOptions`")]
 pub type Options = FormatOptions;

@@ -1,7 +1,10 @@
 //! Decodes the methods of `spark.catalog`.
 
 use bytes::Bytes;
-use shoal_spark_plan::{CatalogOperation as Operation, Command, CreateTable, SaveMode, unsupported};
+use shoal_spark_plan::{
+    CatalogOperation as Operation, Command, CreateTable, SaveMode, TableAddress, TableCommand, table_option,
+    unsupported,
+};
 use shoal_spark_sql::parse_name;
 use shoal_types::Result;
 
@@ -11,6 +14,7 @@ use crate::messages::catalog::{self as messages, CatalogKind as Kind};
 
 pub(crate) fn catalog_command(bytes: Bytes) -> Result<Command> {
     let database = |name: Option<String>| name.as_deref().map(parse_name).transpose();
+    let about = |name: &str, command| Ok(Command::Table { table: TableAddress::of(parse_name(name)?), command });
     Ok(Command::Catalog(match decode::<messages::Catalog>(bytes)?.kind.ok_or_else(|| missing("catalog method"))? {
         Kind::CurrentCatalog(_) => Operation::CurrentCatalog,
         Kind::SetCurrentCatalog(it) => Operation::SetCurrentCatalog(it.catalog_name),
@@ -62,9 +66,9 @@ pub(crate) fn catalog_command(bytes: Bytes) -> Result<Command> {
         Kind::RefreshTable(it) | Kind::RecoverPartitions(it) => Operation::RefreshTable(parse_name(&it.table_name)?),
         Kind::AnalyzeTable(it) => Operation::AnalyzeTable(parse_name(&it.table_name)?),
         Kind::RefreshByPath(it) => Operation::RefreshPath(it.path),
-        Kind::ListPartitions(_) => return Err(unsupported("listPartitions", "select the distinct values instead")),
-        Kind::GetTableProperties(_) => return Err(unsupported("getTableProperties", "")),
-        Kind::GetCreateTableString(_) => return Err(unsupported("getCreateTableString", "")),
+        Kind::ListPartitions(it) => return about(&it.table_name, TableCommand::ShowPartitions),
+        Kind::GetTableProperties(it) => return about(&it.table_name, TableCommand::ShowProperties { key: None }),
+        Kind::GetCreateTableString(it) => return about(&it.table_name, TableCommand::ShowCreate),
     }))
 }
 
@@ -74,16 +78,15 @@ fn qualified(database: Option<String>, name: String) -> Result<Vec<String>> {
 }
 
 fn create_table(it: messages::CreateTable) -> Result<Command> {
-    if it.description.is_some_and(|text| !text.is_empty()) {
-        return Err(unsupported("descriptions of tables", ""));
-    }
+    let comment = it.description.filter(|text| !text.is_empty()).map(|text| (table_option::COMMENT.into(), text));
     Ok(Command::CreateTable(CreateTable {
         name: parse_name(&it.table_name)?,
         schema: it.schema.map(decode_schema).transpose()?,
         format: it.source.map(|format| format.to_lowercase()),
         location: it.path,
         partition_by: Vec::new(),
-        options: options(it.options)?,
+        options: options(it.options)?.into_iter().chain(comment).collect(),
+        must_exist: false,
         mode: SaveMode::ErrorIfExists,
     }))
 }

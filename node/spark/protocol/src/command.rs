@@ -2,12 +2,14 @@
 
 use bytes::Bytes;
 use shoal_spark_plan::{
-    Command, CreateView, Expression, Literal, SaveMode, Statement, Write, WriteTarget, spark_error, unsupported,
+    Command, CreateView, Expression, Literal, SaveMode, Statement, Write, WriteTarget, spark_error, table_option,
+    unsupported,
 };
 use shoal_spark_sql::parse_name;
 use shoal_types::Result;
 
 use crate::decoder::{PlanDecoder, decode, missing, no_jvm, no_streaming, options};
+use crate::delta::{delta_command, property_options};
 use crate::expression::python_function;
 use crate::messages::commands::{self as messages, CommandKind as Kind, SaveKind};
 use crate::messages::relations::{CachedRemoteRelation, Sql};
@@ -44,11 +46,11 @@ impl PlanDecoder<'_> {
             }
             Kind::RegisterTableFunction(function) => Command::RegisterFunction(table_function(function)?.0),
             Kind::RegisterDataSource(_) => return Err(unsupported("data sources of Python", "")),
-            Kind::MergeIntoTableCommand(_) => return Err(unsupported("mergeInto", "Shoal's SQL has MERGE INTO")),
+            Kind::MergeIntoTableCommand(it) => self.merge_into(it)?,
             Kind::MlCommand(_) => return Err(no_jvm("MLlib")),
             Kind::ExecuteExternalCommand(_) => return Err(no_jvm("external commands")),
             Kind::PipelineCommand(_) => return Err(unsupported("declarative pipelines", "")),
-            Kind::Extension(_) => return Err(unsupported("extensions of Spark Connect, such as DeltaTable", "")),
+            Kind::Extension(it) => delta_command(it)?,
         }))
     }
 
@@ -83,9 +85,6 @@ impl PlanDecoder<'_> {
     /// `df.writeTo`.
     fn write_to(&mut self, it: messages::WriteOperationV2) -> Result<Command> {
         refuse_layouts(&it.clustering_columns, it.with_schema_evolution)?;
-        if !it.table_properties.is_empty() {
-            return Err(unsupported("tableProperty", ""));
-        }
         let (mode, must_exist) = match it.mode {
             1 => (SaveMode::ErrorIfExists, false),
             2 if self.expression(it.overwrite_condition)? != Literal::Boolean(true).into() => {
@@ -104,6 +103,10 @@ impl PlanDecoder<'_> {
         let target = WriteTarget::Table { name: parse_name(&it.table_name)?, must_exist };
         let format = it.provider.map(|format| format.to_lowercase());
         let mut options = options(it.options)?;
+        options.extend(property_options(it.table_properties)?);
+        if matches!(it.mode, 5 | 6) {
+            options.insert(table_option::REPLACES.into(), String::new());
+        }
         if it.mode == 2 {
             // Unlike `replace`, `overwrite` keeps the table's definition.
             options.entry("overwriteschema".into()).or_insert_with(|| "false".into());
@@ -118,7 +121,7 @@ fn refuse_layouts(clustering_columns: &[String], with_schema_evolution: bool) ->
         return Err(unsupported("clusterBy", "leave it out, or use partitionBy"));
     }
     if with_schema_evolution {
-        return Err(unsupported("withSchemaEvolution", "add the columns with ALTER TABLE in Shoal's SQL"));
+        return Err(unsupported("withSchemaEvolution", "give the option mergeSchema"));
     }
     Ok(())
 }

@@ -12,11 +12,13 @@ mod catalog;
 mod command;
 mod data_type;
 mod decoder;
+mod delta;
 mod expression;
 mod literal;
 mod literal_encoding;
 mod messages;
 mod relation;
+mod row_change;
 mod table_function;
 #[cfg(test)]
 mod tests;

@@ -61,9 +61,13 @@ macro_rules! scalar {
 pub(crate) mod catalog;
 pub(crate) mod commands;
 pub(crate) mod expressions;
+pub(crate) mod extensions {
+    pub(crate) mod delta;
+}
 pub(crate) mod relations;
 pub(crate) mod types;
 
 messages! {
+    Any { 1 type_url: string, 2 value: bytes }
     MapEntry { 1 key: string, 2 value: bytes }
 }

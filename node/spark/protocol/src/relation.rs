@@ -54,6 +54,7 @@ impl PlanDecoder<'_> {
             Kind::Limit(limit) if let Some(bytes) = catalog_in(&limit.input) => {
                 Statement::Command(catalog_command(bytes)?)
             }
+            Kind::Extension(bytes) => self.delta_relation(bytes)?,
             Kind::Sql(sql) => self.sql(sql, named)?,
             Kind::WithRelations(with) => {
                 let references = self.each(with.references, Self::relation)?;

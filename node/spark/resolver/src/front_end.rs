@@ -6,7 +6,8 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use shoal_arrow::error::planning_error;
 use shoal_engine::{
-    DatabaseWrite, Evaluator, FrontEnd, FrontEndFunctions, KeptId, ParsedQuery, TableRequest, WriteRequest,
+    DatabaseWrite, Evaluator, FrontEnd, FrontEndFunctions, KeptId, ParsedQuery, QueryPart, TableOptions, TableRequest,
+    TargetDefinition, WriteRequest,
 };
 use shoal_functions::volatile;
 use shoal_optimizer::analyze_without_dialect;
@@ -18,7 +19,7 @@ use crate::jdbc;
 use crate::kept::{kept_id, kept_requests};
 use crate::read::{OpenedTables, settle, table_requests};
 use crate::resolver::Resolver;
-use crate::write::write_request;
+use crate::write::{change_query, write_request};
 
 /// DataFusion clones, compares and drops plans recursively. Only the pages that it touches take memory.
 const STACK_BYTES: usize = 64 << 20;
@@ -30,7 +31,7 @@ pub struct SparkFrontEnd;
 struct SparkQuery {
     query: Query,
     tables: Vec<TableRequest>,
-    write: Option<WriteRequest>,
+    write: Option<(WriteRequest, TableOptions)>,
     database_write: Option<DatabaseWrite>,
     kept_id: Option<KeptId>,
 }
@@ -73,7 +74,15 @@ impl ParsedQuery for SparkQuery {
     }
 
     fn write(&self) -> Option<&WriteRequest> {
-        self.write.as_ref()
+        self.write.as_ref().map(|(request, _)| request)
+    }
+
+    fn table_options(&self) -> TableOptions {
+        self.write.as_ref().map(|(_, options)| options.clone()).unwrap_or_default()
+    }
+
+    fn change_query(&self, part: &QueryPart, table: Option<&TargetDefinition>) -> Result<Option<QuerySource>> {
+        stacker::grow(STACK_BYTES, || change_query(&self.query, part, table).map(|it| it.to_source()).transpose())
     }
 
     fn keeps(&self) -> Option<&KeptId> {
@@ -88,7 +97,7 @@ impl ParsedQuery for SparkQuery {
         self.query
             .write
             .as_ref()
-            .is_some_and(|write| matches!(write.target, WriteTarget::Path(_) | WriteTarget::Unnamed))
+            .is_some_and(|write| matches!(write.target, WriteTarget::Path(_)) || write.options.contains_key("path"))
     }
 
     async fn settle(&self, evaluator: &dyn Evaluator) -> Result<Option<QuerySource>> {

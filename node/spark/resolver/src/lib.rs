@@ -39,4 +39,5 @@ pub use column_values::{fill_values, values_query};
 pub use front_end::SparkFrontEnd;
 pub use jdbc::source_with_sealed_passwords;
 pub use kept::kept_columns;
+pub use read::table_version;
 pub use read::{listing_read, plain_path, with_listed_files};

@@ -26,6 +26,7 @@ pub(crate) use self::inference::settle;
 pub use self::listing::{listing_read, with_listed_files};
 pub(crate) use self::options::OptionList;
 pub use self::options::plain_path;
+pub use self::source::table_version;
 use self::source::{ReadSource, SourceFiles, SourceFormat};
 pub(crate) use self::source::{StoredName, format_of};
 pub(crate) use self::tables::{OpenedTable, OpenedTables, table_requests};

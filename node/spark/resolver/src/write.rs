@@ -3,17 +3,21 @@
 //! The engine stores and commits. Here the rows get the columns that it takes: those of the table, or for CSV, JSON and
 //! text one column of lines.
 
+mod change;
 mod comments;
 mod files;
+mod merged_type;
 mod table;
+mod table_options;
 mod target;
 
 use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
-use shoal_engine::{TableRequest, WriteRequest};
+use shoal_engine::{TARGET_TABLE, TableOptions, TableRequest, WriteRequest};
 use shoal_spark_functions::{TypedExpr, discard, error};
-use shoal_spark_plan::{Query, Settings, Write};
+use shoal_spark_plan::{Query, Settings, Write, WriteTarget};
 
+pub(crate) use self::change::change_query;
 pub(crate) use self::comments::stored_metadata;
 use self::comments::with_comments;
 use self::target::{WriteDestination, WriteLayout};
@@ -21,16 +25,25 @@ use crate::read::check_distinct;
 use crate::resolver::Resolver;
 
 /// The session's name for the table that is written.
-pub(crate) const TARGET: &str = "target";
+const TARGET: &str = "target";
+
+/// Returns [`TARGET`], or the engine's name for the files that a change reads.
+pub(crate) fn target_name(query: &Query) -> &'static str {
+    if matches!(query.write, Some(Write { target: WriteTarget::Change(_), .. })) { TARGET_TABLE } else { TARGET }
+}
 
 /// Returns what the engine is to do with the rows of a query. It checks the writer's options.
-pub(crate) fn write_request(query: &Query) -> Result<Option<WriteRequest>> {
-    Ok(WriteDestination::of(query)?.map(|target| target.request))
+pub(crate) fn write_request(query: &Query) -> Result<Option<(WriteRequest, TableOptions)>> {
+    Ok(WriteDestination::of(query)?.map(|target| match target.layout {
+        WriteLayout::Table(table) => (target.request, *table.options),
+        _ => (target.request, TableOptions::default()),
+    }))
 }
 
 /// Returns the request for the table whose columns the rows must get.
 pub(crate) fn target_request(query: &Query) -> Result<Option<TableRequest>> {
     Ok(WriteDestination::of(query)?.and_then(|target| match target.layout {
+        _ if target_name(query) == TARGET_TABLE => Some(TableRequest::new(TARGET_TABLE, vec![target.request.folder])),
         WriteLayout::Table(table) if table.keeps_rows => Some(TableRequest::delta(TARGET, target.request.folder, None)),
         WriteLayout::Table(table) if table.keeps_columns => {
             Some(TableRequest::columns_of(TARGET, target.request.folder))
@@ -42,6 +55,10 @@ pub(crate) fn target_request(query: &Query) -> Result<Option<TableRequest>> {
 impl Resolver<'_> {
     /// Returns the plan of what a query writes.
     pub(crate) fn written(&mut self, query: &Query, write: &Write) -> Result<LogicalPlan> {
+        if let WriteTarget::Change(change) = &write.target {
+            let evolves_schema = write_request(query)?.is_some_and(|(_, options)| options.widens_columns);
+            return self.change_plan(query, change, evolves_schema);
+        }
         let rows = self.relation(query.root)?.sorted().only_visible()?;
         let (values, plan, columns) = (rows.values()?, rows.plan, rows.columns);
         if values.is_empty() {

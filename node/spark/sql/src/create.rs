@@ -2,7 +2,7 @@
 
 use shoal_spark_plan::{
     CatalogOperation, Command, CreateTable, CreateView, Expression, FormatOptions, Read, RelationKind, SaveMode,
-    StructField, Write, WriteTarget, unsupported,
+    StructField, TableAddress, Write, WriteTarget, table_option, unsupported,
 };
 use shoal_types::Result;
 
@@ -34,11 +34,13 @@ impl SqlParser<'_> {
             return self.create_view(is_global, replaces);
         }
         if !is_temporary && !is_global && self.eat_any(&["TABLE", "EXTERNAL TABLE"]).is_some() {
-            return self.create_table(replaces);
+            return self.create_table(replaces, false);
+        }
+        if !is_temporary && !is_global && self.eat("VIEW") {
+            return self.permanent_view(replaces);
         }
         if is_temporary || is_global || replaces || self.eat_any(&DATABASE).is_none() {
-            let remedy = if self.sees("VIEW") { "create a TEMPORARY VIEW, or a view with 'shoal sql'" } else { "" };
-            return Err(self.refuse_statement(remedy));
+            return Err(self.refuse_statement(""));
         }
         let (if_not_exists, name) = (self.eat("IF NOT EXISTS"), self.name()?);
         self.refuse_clauses()?;
@@ -49,7 +51,7 @@ impl SqlParser<'_> {
     }
 
     pub(crate) fn insert(&mut self) -> Result<Command> {
-        let mode = match self.eat_any(&["INTO", "OVERWRITE"]) {
+        let mut mode = match self.eat_any(&["INTO", "OVERWRITE"]) {
             Some("INTO") => SaveMode::Append,
             Some(_) => SaveMode::Overwrite,
             None => return Err(self.expected("INTO or OVERWRITE")),
@@ -66,20 +68,17 @@ impl SqlParser<'_> {
         } else {
             self.insert_target(mode)?
         };
+        if mode == SaveMode::Append && self.eat("REPLACE WHERE") {
+            options.insert("replacewhere".into(), self.with_text(Self::expression)?.1);
+            mode = SaveMode::Overwrite;
+        }
         let write = Write { target, format, mode, partition_by: Vec::new(), options };
         Ok(Command::Write { input: self.query()?, write })
     }
 
     /// Parses `(key 'value', other.key = 1)`.
     pub(crate) fn options(&mut self) -> Result<FormatOptions> {
-        let option = |parser: &mut Self| {
-            let key = if parser.peek(0).kind == TokenKind::Text { parser.string()? } else { parser.name()?.join(".") };
-            parser.eat("=");
-            let is_bare = parser.peek(0).kind == TokenKind::Number || parser.peek(0).is_any(&["TRUE", "FALSE"]);
-            let value = if is_bare { parser.advance().text.to_lowercase() } else { parser.constant_text()? };
-            Ok((key.to_lowercase(), value))
-        };
-        Ok(self.bracketed_list(option)?.into_iter().collect())
+        Ok(self.properties()?.into_iter().map(|(key, value)| (key.to_lowercase(), value)).collect())
     }
 
     pub(crate) fn view_name(&self, mut name: Vec<String>) -> Result<String> {
@@ -111,39 +110,47 @@ impl SqlParser<'_> {
         Ok(Command::CreateView(CreateView { input, name, is_global, replaces }))
     }
 
-    fn create_table(&mut self, replaces: bool) -> Result<Command> {
-        let mode = match replaces {
-            true => SaveMode::Overwrite,
-            false if self.eat("IF NOT EXISTS") => SaveMode::Ignore,
-            false => SaveMode::ErrorIfExists,
-        };
-        let (name, schema) = (self.name()?, self.columns()?);
-        let (partition_by, options) = (Vec::new(), FormatOptions::new());
-        let mut table = CreateTable { name, schema, format: None, location: None, partition_by, options, mode };
+    pub(crate) fn create_table(&mut self, replaces: bool, must_exist: bool) -> Result<Command> {
+        let (mode, name) = (self.creation_mode(replaces), self.name()?);
+        if let Some(clone) = self.cloned_table(&name, mode)? {
+            return Ok(clone);
+        }
+        let (partition_by, mut options) = (Vec::new(), FormatOptions::new());
+        let has_columns = self.sees("(") && !self.sees_query(1);
+        let schema =
+            has_columns.then(|| self.bracketed_list(|parser| parser.declared_column(&mut options))).transpose()?;
+        let (file, location) = (file_of(&name), None);
+        let format = file.as_ref().map(|(format, _)| format.clone());
+        let mut table = CreateTable { name, schema, format, location, partition_by, options, mode, must_exist };
         while self.table_clause(&mut table)? {}
-        let file = file_of(&table.name);
+        let file = file.filter(|(format, _)| format != "delta");
         if !self.eat("AS") && !self.sees_query(0) {
             let refusal = || unsupported("CREATE TABLE at a path without a query", "give it a name and a LOCATION");
             return if file.is_some() { Err(refusal()) } else { Ok(Command::CreateTable(table)) };
         }
-        let CreateTable { name, schema, format, location, partition_by, mut options, mode } = table;
+        let CreateTable { name, schema, format, location, partition_by, mut options, .. } = table;
+        if file.is_none() {
+            options.insert(table_option::REPLACES.into(), String::new());
+        }
         if schema.is_some() {
             return Err(self.expected("no query, since the table has a list of columns"));
         }
         options.extend(location.map(|path| ("path".into(), path)));
-        let (target, format) = match file {
-            Some((of_path, path)) => (WriteTarget::Path(path), format.or(Some(of_path))),
-            None => (WriteTarget::Table { name, must_exist: false }, format),
-        };
+        let target = file.map_or(WriteTarget::Table { name, must_exist }, |(_, path)| WriteTarget::Path(path));
         Ok(Command::Write { input: self.query()?, write: Write { target, format, mode, partition_by, options } })
     }
 
     /// Parses one clause of `CREATE TABLE`, and returns whether there was one.
     fn table_clause(&mut self, table: &mut CreateTable) -> Result<bool> {
-        self.refuse_clauses()?;
-        match self.eat_any(&["USING", "STORED AS", "OPTIONS", "LOCATION", "PARTITIONED BY"]) {
+        match self.eat_any(&["USING", "STORED AS", "COMMENT", "TBLPROPERTIES", "OPTIONS", "LOCATION", "PARTITIONED BY"])
+        {
             Some("USING" | "STORED AS") => table.format = Some(self.format()?),
-            Some("OPTIONS") => table.options = self.options()?,
+            Some("OPTIONS") => table.options.extend(self.options()?),
+            Some("COMMENT") => drop(table.options.insert(table_option::COMMENT.into(), self.string()?)),
+            Some("TBLPROPERTIES") => {
+                let option = |(key, value)| (format!("{}{key}", table_option::PROPERTY), value);
+                table.options.extend(self.properties()?.into_iter().map(option));
+            }
             Some("LOCATION") => table.location = Some(self.constant_text()?),
             Some(_) => {
                 let column = |parser: &mut Self| match parser.peek(1) {
@@ -157,7 +164,7 @@ impl SqlParser<'_> {
                 };
                 table.partition_by = self.bracketed_list(column)?;
             }
-            None => return Ok(false),
+            None => return self.refuse_clauses().map(|()| false),
         }
         Ok(true)
     }
@@ -165,7 +172,7 @@ impl SqlParser<'_> {
     fn insert_target(&mut self, mode: SaveMode) -> Result<WriteTarget> {
         self.eat("TABLE");
         let name = self.name()?;
-        if file_of(&name).is_some() {
+        if file_of(&name).is_some() && matches!(TableAddress::of(name.clone()), TableAddress::Name(_)) {
             return Err(unsupported("INSERT into a path", "use df.write.mode(\"append\").save(path)"));
         }
         // A partition without a value is a column of the query.
@@ -175,7 +182,7 @@ impl SqlParser<'_> {
         };
         let keys = self.after("PARTITION", |parser| parser.bracketed_list(key))?;
         let partition: Vec<(String, Expression)> = keys.into_iter().flatten().flatten().collect();
-        if let Some(clause) = self.eat_any(&["IF NOT EXISTS", "REPLACE WHERE", "WITH ("]) {
+        if let Some(clause) = self.eat_any(&["IF NOT EXISTS", "WITH ("]) {
             return Err(unsupported(format!("INSERT with {clause}"), ""));
         }
         if !self.eat("BY NAME") {
@@ -195,7 +202,7 @@ impl SqlParser<'_> {
         Ok(self.name()?.join(".").to_lowercase())
     }
 
-    fn refuse_clauses(&mut self) -> Result<()> {
+    pub(crate) fn refuse_clauses(&mut self) -> Result<()> {
         match self.eat_any(&REFUSED_CLAUSES) {
             Some(clause) => Err(unsupported(format!("CREATE with {clause}"), "leave the clause out")),
             None => Ok(()),

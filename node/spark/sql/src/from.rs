@@ -133,10 +133,12 @@ impl SqlParser<'_> {
         self.plan.add(RelationKind::Join(Box::new(join)))
     }
 
-    fn table_factor(&mut self) -> Result<RelationId> {
+    pub(crate) fn table_factor(&mut self) -> Result<RelationId> {
         let is_subquery = self.sees("(") && self.sees_query(1);
         let table = if is_subquery {
             self.bracketed(Self::query)?
+        } else if self.eat_any(&["( DESCRIBE HISTORY", "( DESC HISTORY"]).is_some() {
+            self.closed(Self::history)?
         } else if self.eat("(") {
             self.closed(|parser| parser.nested(Self::tables_and_joins))?
         } else if self.sees("VALUES") && (begins_operand(self.peek(1)) || self.peek(1).is_any(&["-", ":"])) {
@@ -161,7 +163,7 @@ impl SqlParser<'_> {
     }
 
     /// Parses `VERSION AS OF …` or `TIMESTAMP AS OF …`, as the options of a reader.
-    fn version(&mut self) -> Result<FormatOptions> {
+    pub(crate) fn version(&mut self) -> Result<FormatOptions> {
         const KINDS: [&str; 4] = ["VERSION", "SYSTEM_VERSION", "TIMESTAMP", "SYSTEM_TIME"];
         let first = usize::from(self.sees("FOR"));
         let kind = self.peek(first);

@@ -15,6 +15,7 @@ mod alter;
 mod call;
 mod create;
 mod data_type;
+mod definition;
 mod expression;
 mod from;
 mod grouping;
@@ -25,9 +26,11 @@ mod parser;
 mod pivot;
 mod primary;
 mod query;
+mod row_change;
 mod select;
 mod statement;
 mod table_argument;
+mod table_command;
 mod token;
 mod variables;
 mod window;
@@ -38,6 +41,7 @@ mod tests;
 use shoal_spark_plan::{Expression, Plan, RelationId, SparkType, Statement, StructField, spark_error};
 use shoal_types::Result;
 
+pub use self::definition::comment_metadata;
 use self::parser::SqlParser;
 pub use self::variables::{VariableLookup, substitute};
 

@@ -8,9 +8,9 @@ use crate::parser::SqlParser;
 use crate::token::TokenKind;
 
 /// The first words of Spark's other statements.
-const REFUSED: [&str; 20] = [
-    "ADD", "ALTER", "BEGIN", "CALL", "COMMENT", "COMMIT", "CONVERT", "DECLARE", "DELETE", "EXECUTE", "GRANT", "LIST",
-    "LOAD", "MERGE", "OPTIMIZE", "REPLACE", "RESTORE", "REVOKE", "UPDATE", "VACUUM",
+const REFUSED: [&str; 14] = [
+    "ADD", "ALTER", "BEGIN", "CALL", "COMMENT", "COMMIT", "CONVERT", "DECLARE", "EXECUTE", "GENERATE", "GRANT", "LIST",
+    "LOAD", "REVOKE",
 ];
 
 pub(crate) const DATABASE: [&str; 3] = ["DATABASE", "SCHEMA", "NAMESPACE"];
@@ -26,7 +26,12 @@ impl SqlParser<'_> {
         }
         let verb = self.advance();
         let command = match verb.text.to_uppercase().as_str() {
+            verb if let Some(command) = self.table_command(verb)? => command,
             "CREATE" => self.create()?,
+            "REPLACE" if self.eat("TABLE") => self.create_table(true, true)?,
+            "DELETE" => self.delete()?,
+            "UPDATE" => self.update()?,
+            "MERGE" => self.merge()?,
             "INSERT" => self.insert()?,
             "SET" => self.setting()?,
             "RESET" => Command::Reset { key: Some(self.rest()).filter(|key| !key.is_empty()) },
@@ -48,7 +53,8 @@ impl SqlParser<'_> {
 
     fn catalog_operation(&mut self, verb: &str) -> Result<CatalogOperation> {
         Ok(match verb {
-            "ALTER" if self.eat("TABLE") => self.alter_table()?,
+            "ALTER" if self.eat_any(&["TABLE", "VIEW"]).is_some() => self.alter_table()?,
+            "COMMENT" if self.eat("ON TABLE") => self.comment_on_table()?,
             "DROP" => self.drop()?,
             "SHOW" => self.show()?,
             "USE" => {
@@ -79,9 +85,7 @@ impl SqlParser<'_> {
             _ => {
                 self.at -= 1;
                 return Err(match verb {
-                    "DELETE" | "UPDATE" | "MERGE" | "ALTER" | "OPTIMIZE" | "VACUUM" | "RESTORE" | "UNDROP" | "FSCK" => {
-                        self.refuse_statement("run it with 'shoal sql'")
-                    }
+                    "UNDROP" | "FSCK" => self.refuse_statement("run it with 'shoal sql'"),
                     _ if REFUSED.contains(&verb) => self.refuse_statement(""),
                     _ => self.expected("a statement"),
                 });
@@ -129,7 +133,7 @@ impl SqlParser<'_> {
         } else if self.eat_any(&["CURRENT NAMESPACE", "CURRENT DATABASE", "CURRENT SCHEMA"]).is_some() {
             CatalogOperation::CurrentDatabase
         } else {
-            return Err(self.refuse_statement(if self.sees("COLUMNS") { "use DESCRIBE" } else { "" }));
+            return Err(self.refuse_statement(""));
         })
     }
 

@@ -1,23 +1,30 @@
 //! `ALTER TABLE`, as the same statement of Shoal's SQL. It holds quoted names and types, and no expression.
 
 use shoal_engine::catalog_folder;
-use shoal_spark_plan::{SparkType, StructField, TableChange, unsupported};
-use shoal_types::{QuerySource, RequestId, Result};
+use shoal_spark_plan::{SparkType, StructField, TableAddress, TableChange, unsupported};
+use shoal_types::{RequestId, Result};
 
 use crate::runner::PlanRunner;
 use crate::schema_text::comment;
+use crate::tables::has_effect;
 
 impl PlanRunner {
     pub(super) async fn alter_table(&self, name: &[String], change: TableChange, request: RequestId) -> Result<()> {
         if self.session.is_view(name) {
             return Err(unsupported("ALTER TABLE of a temporary view", "create the view anew"));
         }
-        self.table_fields(name).await?;
         let (database, table) = self.stored_name(name)?;
+        let folder = match change {
+            TableChange::Rename(_) => catalog_folder(&database, &table)?,
+            _ => self.delta_table(&TableAddress::of(name.to_vec())).await?.folder,
+        };
         let change = match change {
             TableChange::Rename(to) => {
                 let (other, table) = self.stored_name(&to)?;
-                format!("RENAME TO {}", text(&catalog_folder(if to.len() > 1 { &other } else { &database }, &table)?))
+                format!(
+                    "RENAME TO {}",
+                    quoted_text(&catalog_folder(if to.len() > 1 { &other } else { &database }, &table)?)
+                )
             }
             TableChange::RenameColumn { from, to } => format!("RENAME COLUMN {} TO {}", quoted(&from), quoted(&to)),
             TableChange::DropColumns { names, if_exists } => {
@@ -25,16 +32,63 @@ impl PlanRunner {
                 format!("DROP COLUMNS {}({names})", if if_exists { "IF EXISTS " } else { "" })
             }
             TableChange::AddColumns(columns) => format!("ADD COLUMNS ({})", listed(&columns, column)),
+            TableChange::SetType(field) => {
+                check_widens(&self.table_fields(name).await?, &field)?;
+                format!("ALTER COLUMN {} TYPE {}", quoted(&field.name), type_name(&field.data_type))
+            }
+            TableChange::SetNullable { column, is_nullable } => {
+                format!("ALTER COLUMN {} {} NOT NULL", quoted(&column), if is_nullable { "DROP" } else { "SET" })
+            }
+            TableChange::SetComment { column: Some(column), text: comment } => {
+                format!("ALTER COLUMN {} COMMENT {}", quoted(&column), quoted_text(&comment.unwrap_or_default()))
+            }
+            TableChange::SetComment { column: None, text: comment } => {
+                let clause = format!("IS {}", comment.map_or("NULL".into(), |comment| quoted_text(&comment)));
+                return self.run_statement("COMMENT ON TABLE", &folder, &clause, request).await.map(drop);
+            }
+            TableChange::SetProperties(all) => {
+                let all: Vec<_> = all.iter().filter(|(key, value)| has_effect(key, value)).collect();
+                if all.is_empty() {
+                    return Ok(());
+                }
+                format!(
+                    "SET TBLPROPERTIES ({})",
+                    listed(&all, |(key, value)| format!("{} = {}", quoted_text(key), quoted_text(value)))
+                )
+            }
+            TableChange::UnsetProperties(keys) => {
+                format!("UNSET TBLPROPERTIES IF EXISTS ({})", listed(&keys, |key| quoted_text(key)))
+            }
+            TableChange::DropCheck { name, if_exists } => {
+                format!("DROP CONSTRAINT {}{}", if if_exists { "IF EXISTS " } else { "" }, quoted(&name))
+            }
         };
-        let source = QuerySource::sql(&format!("ALTER TABLE {} {change}", text(&catalog_folder(&database, &table)?)));
-        self.submit(source, &format!("Spark: alter {database}.{table}"), Some(request)).await?.collect().await?;
-        self.forget_cached(name);
-        Ok(())
+        self.run_statement("ALTER TABLE", &folder, &change, request).await.map(drop)
+    }
+}
+
+/// Allows the changes of type that keep every value. The engine would convert others by its own casts.
+fn check_widens(columns: &[StructField], new: &StructField) -> Result<()> {
+    use SparkType::*;
+    let Some(old) = columns.iter().find(|old| old.name.eq_ignore_ascii_case(&new.name)) else { return Ok(()) };
+    match (&old.data_type, &new.data_type) {
+        (from, to) if from == to => Ok(()),
+        (Byte, Short) | (Byte | Short, Integer) | (Byte | Short | Integer, Long | Double) => Ok(()),
+        (Float, Double) | (Date, TimestampNtz) => Ok(()),
+        (Decimal { precision, scale }, Decimal { precision: wider, scale: finer })
+            if finer >= scale && *wider as i8 - finer >= *precision as i8 - scale =>
+        {
+            Ok(())
+        }
+        (from, to) => {
+            let what = format!("changing the column `{}` from {} to {}", old.name, from.sql(), to.sql());
+            Err(unsupported(what, "cast it, and overwrite the table with the option overwriteSchema"))
+        }
     }
 }
 
 fn column(field: &StructField) -> String {
-    let comment = comment(field).map(|comment| format!(" COMMENT {}", text(&comment))).unwrap_or_default();
+    let comment = comment(field).map(|comment| format!(" COMMENT {}", quoted_text(&comment))).unwrap_or_default();
     format!("{}{}{comment}", typed(field), if field.is_nullable { "" } else { " NOT NULL" })
 }
 
@@ -61,6 +115,6 @@ fn quoted(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
-fn text(value: &str) -> String {
+pub(crate) fn quoted_text(value: &str) -> String {
     format!("'{}'", value.replace('\'', "''"))
 }

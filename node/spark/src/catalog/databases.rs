@@ -29,7 +29,7 @@ impl PlanRunner {
     }
 
     /// Returns the name of a database that exists.
-    pub(super) async fn require_database(&self, name: &[String]) -> Result<String> {
+    pub(crate) async fn require_database(&self, name: &[String]) -> Result<String> {
         if self.has_database(name).await? {
             return database_name(name);
         }

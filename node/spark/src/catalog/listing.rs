@@ -31,7 +31,7 @@ impl CatalogListing {
         self.column(name, Arc::new(column), false)
     }
 
-    pub(super) fn optional_text(self, name: &str, values: impl Iterator<Item = Option<impl AsRef<str>>>) -> Self {
+    pub(crate) fn optional_text(self, name: &str, values: impl Iterator<Item = Option<impl AsRef<str>>>) -> Self {
         let column: StringArray = values.take(self.rows).collect();
         self.column(name, Arc::new(column), true)
     }
@@ -63,14 +63,14 @@ impl CatalogListing {
 }
 
 /// Spark's pattern: regular expressions between `|`, in which `*` is any text. Capitals do not matter.
-pub(super) struct NamePattern(Option<Vec<Regex>>);
+pub(crate) struct NamePattern(Option<Vec<Regex>>);
 
 impl NamePattern {
     /// Alternatives that are compiled, and the size of each.
     const ALTERNATIVES_MAX: usize = 1_000;
     const BYTES_MAX: usize = 64 << 10;
 
-    pub(super) fn new(text: Option<&str>) -> Result<Self> {
+    pub(crate) fn new(text: Option<&str>) -> Result<Self> {
         let Some(text) = text else { return Ok(Self(None)) };
         if text.split('|').nth(Self::ALTERNATIVES_MAX).is_some() {
             return Err(Error::invalid(format!("a pattern has at most {} alternatives", Self::ALTERNATIVES_MAX), ""));
@@ -83,7 +83,7 @@ impl NamePattern {
         Ok(Self(Some(text.trim().split('|').filter_map(compile).collect())))
     }
 
-    pub(super) fn matches(&self, name: &str) -> bool {
+    pub(crate) fn matches(&self, name: &str) -> bool {
         self.0.as_ref().is_none_or(|alternatives| alternatives.iter().any(|it| it.is_match(name)))
     }
 }

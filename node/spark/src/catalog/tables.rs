@@ -3,7 +3,6 @@
 use std::iter::repeat;
 
 use shoal_engine::CatalogChange;
-use shoal_runtime::DescriptionDetail;
 use shoal_spark_plan::{
     FormatOptions, Plan, Query, RelationKind, SaveMode, StructField, Write, WriteTarget, error_class, spark_error,
 };
@@ -21,7 +20,7 @@ const NOT_FOUND: &str = "TABLE_OR_VIEW_NOT_FOUND";
 const TEMPORARY: &str = "TEMPORARY";
 
 /// A row of `listTables`.
-pub(super) struct TableEntry {
+pub(crate) struct TableEntry {
     database: Option<String>,
     pub name: String,
     table_type: &'static str,
@@ -86,23 +85,22 @@ impl PlanRunner {
             return Ok(true);
         }
         match self.table_fields(name).await {
-            Err(error) if error_class(&crate::exception::message(&error)) == Some(NOT_FOUND) => Ok(false),
+            Err(error)
+                if matches!(error_class(&crate::exception::message(&error)), Some(NOT_FOUND | "PATH_NOT_FOUND")) =>
+            {
+                Ok(false)
+            }
             fields => fields.map(|_| true),
         }
     }
 
-    pub(super) async fn table_fields(&self, name: &[String]) -> Result<Vec<StructField>> {
+    pub(crate) async fn table_fields(&self, name: &[String]) -> Result<Vec<StructField>> {
         self.fields(&self.reading(name).await?).await
     }
 
     pub(super) async fn list_columns(&self, name: &[String], form: RequestForm) -> Result<LocalTable> {
-        let query = self.reading(name).await?;
-        let fields = self.fields(&query).await?;
-        let is_stored = matches!(query.plan[query.root].kind, RelationKind::Table { .. });
-        let files = if is_stored { self.describe(&query, DescriptionDetail::Files).await?.files } else { Vec::new() };
-        let folders = files.first().into_iter().flat_map(|file| file.split('/'));
-        let keys = folders.filter_map(|folder| Some(folder.split_once('=')?.0));
-        let partition: Vec<_> = keys.filter_map(|key| fields.iter().find(|field| field.name == key)).collect();
+        let fields = self.table_fields(name).await?;
+        let partition = self.partition_fields(name, &fields).await?;
         if form == RequestForm::Statement {
             return describe(&fields, &partition);
         }
@@ -163,7 +161,7 @@ impl PlanRunner {
         self.run(&query, Some(request)).await?.collect().await.map(drop)
     }
 
-    pub(super) async fn stored_tables(&self, database: &str) -> Result<Vec<TableEntry>> {
+    pub(crate) async fn stored_tables(&self, database: &str) -> Result<Vec<TableEntry>> {
         let sql = "SELECT table_schema, table_name, table_type, comment FROM information_schema.tables ORDER BY 2";
         let entry = |row: Vec<Option<String>>| {
             let [schema, name, table_type, comment] = row.try_into().ok()?;
@@ -196,7 +194,7 @@ impl PlanRunner {
     }
 
     /// Returns the database and the table.
-    pub(super) fn stored_name(&self, name: &[String]) -> Result<(String, String)> {
+    pub(crate) fn stored_name(&self, name: &[String]) -> Result<(String, String)> {
         match name {
             [] => Err(not_found(name)),
             [table] => Ok((self.session.settings().database, table.to_lowercase())),
@@ -232,6 +230,6 @@ fn listing(entries: &[TableEntry]) -> Result<LocalTable> {
         .table()
 }
 
-fn not_found(name: &[String]) -> Error {
+pub(crate) fn not_found(name: &[String]) -> Error {
     spark_error(NOT_FOUND, format_args!("The table or view `{}` cannot be found.", name.join("`.`")))
 }

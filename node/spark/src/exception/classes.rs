@@ -145,6 +145,9 @@ pub(super) fn of_engine_error(error: &Error, text: &str) -> Option<&'static str>
         Error::Invalid { .. } if begins(&["a result is too large", "a sum is too large"]) => "ARITHMETIC_OVERFLOW",
         Error::Invalid { .. } if begins(&["division by zero"]) => "DIVIDE_BY_ZERO",
         Error::Invalid { .. } if begins(&["a subquery used as a value gave more"]) => "SCALAR_SUBQUERY_TOO_MANY_ROWS",
+        Error::Invalid { .. } if begins(&["a row of the table matches several"]) => {
+            "DELTA_MULTIPLE_SOURCE_ROW_MATCHING_TARGET_ROW_IN_MERGE"
+        }
         Error::NotFound { .. } if begins(&["there is no schema"]) => "SCHEMA_NOT_FOUND",
         Error::NotFound { .. } if begins(&["there is no table", "there is no view"]) && !text.contains('\'') => {
             "TABLE_OR_VIEW_NOT_FOUND"

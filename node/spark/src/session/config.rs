@@ -100,13 +100,10 @@ fn check(key: &str, value: &str) -> Result<()> {
             let is_current = is_among(&["false", "corrected", "exception"]);
             return if is_current { Ok(()) } else { Err(refused("it has the behaviour of Spark 4 only")) };
         }
-        let is_kept =
-            tuning::changes_no_result(key) || keys::OTHER_WAYS.iter().any(|(start, _)| key.starts_with(start));
-        let remedy = match key.contains(".write.txn") {
-            true => "to make a load once, use MERGE or --request-id in shoal sql",
-            false if key.contains(".properties.defaults.") => "create the table with TBLPROPERTIES in shoal sql",
-            false => "it may change results, and would be ignored: leave it out",
-        };
+        let is_kept = tuning::changes_no_result(key)
+            || crate::tables::is_delta_setting(key)
+            || keys::OTHER_WAYS.iter().any(|(start, _)| key.starts_with(start));
+        let remedy = "it may change results, and would be ignored: leave it out";
         return if is_kept { Ok(()) } else { Err(refused(remedy)) };
     };
     match rule {
@@ -141,9 +138,7 @@ mod tests {
     #[test]
     fn a_setting_that_may_change_a_result_is_refused_and_one_that_tunes_is_kept() {
         for (key, value) in [
-            ("spark.databricks.delta.write.txnVersion", "1"),
-            ("spark.databricks.delta.properties.defaults.appendOnly", "true"),
-            ("spark.databricks.delta.commitInfo.userMetadata", "nightly"),
+            ("spark.databricks.delta.write.txnVersion.autoReset.enabled", "true"),
             ("spark.hadoop.mapreduce.input.fileinputformat.input.dir.recursive", "true"),
             ("spark.sql.files.ignoredPathSegmentRegex", "^x"),
             ("spark.sql.legacy.followThreeValuedLogicInArrayExists", "false"),
@@ -154,6 +149,9 @@ mod tests {
         for (key, value) in [
             ("spark.executor.memory", "4g"),
             ("my.own.key", "1"),
+            ("spark.databricks.delta.write.txnVersion", "1"),
+            ("spark.databricks.delta.properties.defaults.appendOnly", "true"),
+            ("spark.databricks.delta.commitInfo.userMetadata", "nightly"),
             ("spark.sql.adaptive.skewJoin.enabled", "true"),
             ("spark.sql.extensions", "io.delta.sql.DeltaSparkSessionExtension"),
             ("spark.sql.crossJoin.enabled", "true"),

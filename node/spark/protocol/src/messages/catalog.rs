@@ -12,8 +12,8 @@ messages! {
         22 RefreshTable: {RefreshTable}, 23 RefreshByPath: {RefreshByPath}, 24 CurrentCatalog: bytes,
         25 SetCurrentCatalog: {SetCurrentCatalog}, 26 ListCatalogs: {ListDatabases}, 27 DropTable: {DropTable},
         28 DropView: {DropView}, 29 CreateDatabase: {CreateDatabase}, 30 DropDatabase: {DropDatabase},
-        31 ListPartitions: bytes, 32 ListViews: {ListTables}, 33 GetTableProperties: bytes,
-        34 GetCreateTableString: bytes, 35 TruncateTable: {RefreshTable}, 36 AnalyzeTable: {RefreshTable},
+        31 ListPartitions: {RefreshTable}, 32 ListViews: {ListTables}, 33 GetTableProperties: {RefreshTable},
+        34 GetCreateTableString: {RefreshTable}, 35 TruncateTable: {RefreshTable}, 36 AnalyzeTable: {RefreshTable},
     } }
     SetCurrentCatalog { 1 catalog_name: string }
     GetDatabase { 1 db_name: string }

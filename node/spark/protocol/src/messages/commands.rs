@@ -29,6 +29,10 @@ messages! {
         6 table_properties: [bytes], 7 mode: int32, 8 overwrite_condition: bytes, 9 clustering_columns: [string],
         10 with_schema_evolution: bool,
     }
+    MergeIntoTableCommand {
+        1 target_table_name: string, 2 source_table_plan: bytes, 3 merge_condition: bytes, 4 match_actions: [bytes],
+        5 not_matched_actions: [bytes], 6 not_matched_by_source_actions: [bytes], 7 with_schema_evolution: bool,
+    }
     CheckpointCommand { 1 relation: bytes }
     RemoveCachedRemoteRelationCommand { 1 relation: bytes }
 }

@@ -25,6 +25,7 @@ messages! {
     SortOrder { 1 child: bytes, 2 direction: int32, 3 null_ordering: int32 }
     LambdaFunction { 1 function: bytes, 2 arguments: [bytes] }
     UnresolvedNamedLambdaVariable { 1 name_parts: [string] }
+    MergeAction { 1 action_type: int32, 2 condition: (bytes), 3 assignments: [bytes] }
     NamedArgumentExpression { 1 key: string, 2 value: bytes }
     SubqueryExpression { 1 plan_id: int64, 2 subquery_type: int32, 3 table_arg_options: bytes, 4 in_subquery_values: [bytes] }
     TableArgOptions { 1 partition_spec: [bytes], 2 order_spec: [bytes], 3 with_single_partition: bool }

@@ -213,7 +213,7 @@ impl PlanDecoder<'_> {
             Kind::RelationChanges(_) => return Err(unsupported("change feeds", "")),
             Kind::NearestByJoin(_) => return Err(unsupported("nearestByJoin", "")),
             Kind::MlRelation(_) => return Err(no_jvm("MLlib")),
-            Kind::Extension(_) => return Err(unsupported("extensions of Spark Connect, such as DeltaTable", "")),
+            Kind::Extension(_) => return Err(unsupported("an extension in this place", "")),
             Kind::Sql(_) | Kind::Catalog(_) | Kind::WithRelations(_) => return Err(missing("operator")),
         })
     }

@@ -78,7 +78,7 @@ impl StoredName {
         catalog_folder(&self.database, &self.table).map_err(external)
     }
 
-    pub(super) fn qualifier(&self) -> Vec<String> {
+    pub(crate) fn qualifier(&self) -> Vec<String> {
         vec![CATALOG.into(), self.database.clone(), self.table.clone()]
     }
 
@@ -214,6 +214,11 @@ fn text_format(
     reading.records =
         Some(RecordSyntax { end, comment: format.dialect().and_then(|csv| csv.comment), skips_blanks: true });
     Ok(SourceFormat::Records(Box::new(format)))
+}
+
+/// Returns the version that the options of a reader choose.
+pub fn table_version(options: FormatOptions, settings: &Settings) -> shoal_types::Result<Option<TableVersion>> {
+    only_version(OptionList(options), settings).map_err(shoal_arrow::error::planning_error)
 }
 
 /// Reads the options of a table, which can only choose a version.

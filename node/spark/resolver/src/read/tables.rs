@@ -15,7 +15,7 @@ use shoal_spark_plan::{Expression, Plan, Query, RelationKind, StructField, with_
 
 use super::source::ReadSource;
 use super::{FILE_METADATA, INPUT_FILE_NAME};
-use crate::write::{TARGET, target_request};
+use crate::write::{target_name, target_request};
 
 /// What is known of the sources of a query, by the addresses of their relations.
 #[derive(Default)]
@@ -105,7 +105,7 @@ impl OpenedTables {
             sources.insert(std::ptr::from_ref(reader.kind).addr(), Arc::clone(&table));
             tables.push(table);
         }
-        Ok(Self { sources, target: Arc::new(OpenedTable::open(TARGET.into(), session).await?) })
+        Ok(Self { sources, target: Arc::new(OpenedTable::open(target_name(query).into(), session).await?) })
     }
 
     pub(super) fn of(&self, kind: &RelationKind) -> Option<Arc<OpenedTable>> {

@@ -1,14 +1,17 @@
 //! The rows of a table: matched to its columns, and cast as Spark casts what it stores.
 
 use datafusion::common::{Result, ScalarValue};
+use datafusion::functions::core::expr_fn::nullif;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit, when};
 use shoal_arrow::error::external;
-use shoal_spark_functions::{CastMode, TypedExpr, cast, error, refusal};
+use shoal_engine::partition_columns;
+use shoal_spark_functions::{CastMode, TypedExpr, cast, cast_by_name, error, nullable, refusal};
 use shoal_spark_plan::{Expression, Plan, Settings, SparkType, Write, WriteTarget};
 
 use super::files::check_storable;
+use super::merged_type::merged_type;
 use super::target::TableLayout;
-use super::{named, split_partitions};
+use super::{TARGET, named, split_partitions};
 use crate::read::{StoredName, check_distinct};
 use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
@@ -29,7 +32,12 @@ impl Resolver<'_> {
             values.iter().try_for_each(|value| check_storable("Delta", value))?;
             let (data, partitions) = split_partitions(values.clone(), write, self.settings)?;
             let values = if layout.is_delta { values } else { [data, partitions].concat() };
-            return named(plan, values.into_iter().map(|value| (value.name, value.expr)));
+            let stored = |mut value: TypedExpr| {
+                let name = std::mem::take(&mut value.name);
+                let is_key = write.partition_by.iter().any(|key| self.settings.same_name(key, &name));
+                (name, if is_key { partition_value(value) } else { value.expr })
+            };
+            return named(plan, values.into_iter().map(stored));
         };
         let (columns, mut constants) = (table.values()?, Vec::new());
         let by_name = !matches!(write.target, WriteTarget::Insert { .. });
@@ -40,7 +48,8 @@ impl Resolver<'_> {
         }
         check_distinct(values.iter().map(|value| value.name.as_str()), self.settings)?;
         let (context, mut row) = (self.context(plan.schema()), Vec::new());
-        for column in &columns {
+        let keys = partition_columns(self.session, TARGET);
+        for (position, column) in columns.iter().enumerate() {
             let value = match values.iter().position(|value| self.settings.same_name(&value.name, &column.name)) {
                 Some(at) => values.remove(at),
                 // The engine fills it in.
@@ -54,18 +63,24 @@ impl Resolver<'_> {
                     return Err(incompatible("CANNOT_FIND_DATA", format!("there is no data for `{}`", column.name)));
                 }
             };
-            if !is_assignable(&value.data_type, &column.data_type, by_name) {
-                let (from, to) = (value.data_type.sql(), column.data_type.sql());
-                return Err(incompatible(
-                    "CANNOT_SAFELY_CAST",
-                    format!("`{}` is \"{from}\", not \"{to}\"", column.name),
-                ));
-            }
-            row.push((column.name.clone(), cast(value, &column.data_type, CastMode::Ansi, context)?.expr));
+            let to = nullable(&column.data_type);
+            let value = if layout.is_delta && by_name {
+                let merged = merged_type(&column.name, &to, &value.data_type, layout.casts)?;
+                if merged != to && (!layout.adds_columns || layout.keeps_rows) {
+                    let (from, to) = (value.data_type.sql(), to.sql());
+                    return Err(schema_mismatch(format!("`{}` is \"{from}\", not \"{to}\"", column.name), layout));
+                }
+                cast_by_name(value, &nullable(&merged), context)?
+            } else if layout.is_delta || is_assignable(&value.data_type, &to, by_name) {
+                cast(value, &to, CastMode::Ansi, context)?
+            } else {
+                let what = format!("`{}` is \"{}\", not \"{}\"", column.name, value.data_type.sql(), to.sql());
+                return Err(incompatible("CANNOT_SAFELY_CAST", what));
+            };
+            row.push((column.name.clone(), if keys.contains(&position) { partition_value(value) } else { value.expr }));
         }
         if let Some(extra) = values.first().filter(|_| !layout.adds_columns || layout.keeps_rows) {
-            let what = format!("it has no column `{}` (the option mergeSchema adds it)", extra.name);
-            return Err(incompatible("EXTRA_COLUMNS", what));
+            return Err(schema_mismatch(format!("it has no column `{}`", extra.name), layout));
         }
         values.iter().try_for_each(|value| check_storable("Delta", value))?;
         let rows = named(plan, row.into_iter().chain(values.into_iter().map(|value| (value.name, value.expr))))?;
@@ -151,6 +166,23 @@ fn name_by_position(
     }
     values.iter_mut().zip(names).for_each(|(value, name)| value.name = name);
     Ok(())
+}
+
+/// Delta stores the empty text of a partition column as NULL.
+pub(super) fn partition_value(value: TypedExpr) -> Expr {
+    if value.data_type == SparkType::String { nullif(value.expr, lit("")) } else { value.expr }
+}
+
+fn schema_mismatch(why: String, layout: &TableLayout) -> datafusion::common::DataFusionError {
+    let remedy = if layout.keeps_rows { "ALTER TABLE" } else { "the option mergeSchema" };
+    let why = format!("{why} ({remedy} changes that)");
+    match layout.is_delta {
+        true => error(
+            "DELTA_METADATA_MISMATCH",
+            format!("A schema mismatch detected when writing to the Delta table: {why}."),
+        ),
+        false => incompatible("EXTRA_COLUMNS", why),
+    }
 }
 
 fn incompatible(class: &str, why: String) -> datafusion::common::DataFusionError {

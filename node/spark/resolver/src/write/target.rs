@@ -3,11 +3,13 @@
 use std::num::NonZeroU64;
 
 use datafusion::common::Result;
-use shoal_engine::{Codec, WriteFormat, WriteMode, WriteRequest};
+use shoal_engine::{Codec, TableOptions, WriteFormat, WriteMode, WriteRequest};
 use shoal_spark_functions::{RecordFormat, error, refusal};
-use shoal_spark_plan::{Query, RelationKind, SaveMode, Settings, Write, WriteTarget, spark_error};
+use shoal_spark_plan::{Query, RelationKind, SaveMode, Settings, Write, WriteTarget, spark_error, table_option};
 use shoal_types::shown_url;
 
+use super::change::change_shape;
+use super::table_options::take_table_options;
 use crate::read::{OptionList, StoredName, format_of, plain_path};
 
 pub(super) struct WriteDestination {
@@ -35,6 +37,9 @@ pub(super) struct TableLayout {
     pub adds_columns: bool,
     /// Whether the script asks for Delta, where columns may be left out and partition columns keep their places.
     pub is_delta: bool,
+    /// Whether values are cast to the types of the table. Otherwise they must have them.
+    pub casts: bool,
+    pub options: Box<TableOptions>,
 }
 
 impl WriteDestination {
@@ -51,7 +56,7 @@ impl WriteDestination {
         }
         options.without_effect(&["inferschema"]);
         let is_dynamic = match options.text("partitionoverwritemode").map(|mode| mode.to_lowercase()).as_deref() {
-            None => settings.overwrites_partitions,
+            None => settings.overwrites_partitions && !options.0.contains_key("replacewhere"),
             Some(mode @ ("static" | "dynamic")) => mode == "dynamic",
             Some(mode) => return Err(error("INVALID_OPTIONS", format!("There is no partitionOverwriteMode {mode}."))),
         };
@@ -61,15 +66,14 @@ impl WriteDestination {
         let (folder, name) = match (&write.target, options.text("path")) {
             (WriteTarget::Path(_) | WriteTarget::Unnamed, _) if format == "noop" => return Ok(None),
             (WriteTarget::Path(path), None) => (plain_path(path), None),
-            (WriteTarget::Unnamed, Some(path)) => (plain_path(&path), None),
-            (WriteTarget::Path(_) | WriteTarget::Unnamed, _) => {
+            (WriteTarget::Unnamed | WriteTarget::Change(_), Some(path)) => (plain_path(&path), None),
+            (WriteTarget::Path(_) | WriteTarget::Unnamed | WriteTarget::Change(_), _) => {
                 return Err(error("INVALID_OPTIONS", "Give one path: to save(), or as the option path."));
             }
-            (WriteTarget::Table { name, .. } | WriteTarget::Insert { name, .. }, None) => {
+            (WriteTarget::Table { name, .. } | WriteTarget::Insert { name, .. }, path) => {
                 let name = StoredName::of(name, settings)?;
-                (name.folder()?, Some(name))
+                (path.map_or_else(|| name.folder(), |path| Ok(plain_path(&path)))?, Some(name))
             }
-            (_, Some(_)) => return Err(refusal("a table with a path of its own", "write to the path with save()")),
         };
         let taken = match &name {
             Some(name) => name.error("TABLE_OR_VIEW_ALREADY_EXISTS", "already exists"),
@@ -87,7 +91,7 @@ impl WriteDestination {
             SaveMode::Overwrite | SaveMode::OverwritePartitions => WriteMode::OverwritePartitions,
         };
         let (format, layout) = match name.is_some() || format == "delta" {
-            true => table_format(write, name, &mut mode, options)?,
+            true => table_format((write, format == "delta"), name, &mut mode, options)?,
             false => file_format(&format, options, settings)?,
         };
         let (partition_by, is_gathered) = (write.partition_by.clone(), has_one_partition(query));
@@ -97,7 +101,7 @@ impl WriteDestination {
 }
 
 fn table_format(
-    write: &Write,
+    (write, is_delta): (&Write, bool),
     name: Option<StoredName>,
     mode: &mut WriteMode,
     mut options: OptionList,
@@ -105,12 +109,20 @@ fn table_format(
     if let Some(format) = write.format.as_deref().filter(|format| !matches!(*format, "delta" | "parquet")) {
         return Err(refusal(format!("tables of the format {format}"), "tables are Delta: leave the format out"));
     }
-    let (is_delta, replace_where) = (write.format.as_deref() == Some("delta"), options.text("replacewhere"));
+    let (mut table, replace_where) = (take_table_options(&mut options)?, options.text("replacewhere"));
     let adds_columns = options.flag("mergeschema")? == Some(true);
-    // `saveAsTable` replaces a table, unless the options speak of its rows.
-    let is_about_rows =
-        replace_where.is_some() || is_delta && (adds_columns || *mode == WriteMode::OverwritePartitions);
-    let is_saved = matches!(write.target, WriteTarget::Table { .. }) && !is_about_rows;
+    // Delta casts what is added to a table by its name, and nothing that is saved to a path.
+    let casts = name.is_some() && write.mode != SaveMode::Overwrite;
+    // `saveAsTable` replaces a table of Spark's own. Of a Delta table it replaces the rows.
+    let is_named = matches!(write.target, WriteTarget::Table { .. });
+    let is_saved = options.text(table_option::REPLACES).is_some() || is_named && !is_delta && replace_where.is_none();
+    if (is_saved || is_named) && write.mode == SaveMode::Overwrite && replace_where.is_none() {
+        table.operation.get_or_insert_with(|| "CREATE OR REPLACE TABLE AS SELECT".into());
+    }
+    (table.keeps_properties, table.widens_columns) = (!is_saved, adds_columns);
+    if let WriteTarget::Change(change) = &write.target {
+        (table.change, table.widens_columns) = (Some(change_shape(change)), adds_columns && change.on.is_some());
+    }
     let replaces_columns = options.flag("overwriteschema")?;
     if replaces_columns == Some(true) && *mode == WriteMode::OverwritePartitions {
         let what = "overwriteSchema cannot be true in a dynamic partition overwrite, which keeps the other partitions.";
@@ -131,7 +143,8 @@ fn table_format(
     let if_missing = name.filter(|_| must_exist).map(|name| name.error("TABLE_OR_VIEW_NOT_FOUND", "cannot be found"));
     let keeps_columns = matches!(mode, WriteMode::Append | WriteMode::Overwrite | WriteMode::OverwritePartitions);
     let keeps_rows = *mode == WriteMode::Overwrite && (replace_where.is_some() || has_constants);
-    let layout = TableLayout { keeps_columns, keeps_rows, replace_where, adds_columns, is_delta };
+    let layout =
+        TableLayout { keeps_columns, keeps_rows, replace_where, adds_columns, is_delta, casts, options: table.into() };
     Ok((WriteFormat::Table { if_missing, adds_columns }, WriteLayout::Table(layout)))
 }
 

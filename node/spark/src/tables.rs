@@ -1,0 +1,176 @@
+//! Stored tables: what a name stands for, and the statements that write, maintain and describe them.
+//!
+//! A permanent view and a table with a location are definitions in the engine's catalogue. They are put into a plan
+//! here, before it becomes a job.
+
+mod change_feed;
+mod create;
+mod expand;
+mod json_rows;
+mod maintenance;
+mod reports;
+mod settings;
+mod show;
+mod writes;
+
+use serde_json::Value;
+use shoal_engine::{EntryFacts, EntryLookup, catalog_folder};
+use shoal_runtime::DescriptionDetail;
+use shoal_spark_plan::{ExternalTable, Plan, RelationKind, StoredDefinition, TableAddress, TableCommand, spark_error};
+use shoal_spark_resolver::plain_path;
+use shoal_types::{Error, RequestId, Result, shown_url};
+
+pub(crate) use self::settings::{has_effect, is_delta_setting};
+use crate::answer::LocalTable;
+use crate::catalog::not_found;
+use crate::runner::PlanRunner;
+
+/// The property of a table that a program has asked for in another format. Writes to it follow Spark's own rules.
+const PROVIDER: &str = "spark.sql.sources.provider";
+
+/// What a name or a folder holds.
+enum StoredEntry {
+    Missing,
+    /// With its description, in the JSON of the log.
+    Delta(Value),
+    Defined(StoredDefinition),
+    /// A view, an external table or a stream of Shoal's SQL.
+    Other,
+}
+
+pub(crate) struct DeltaTable {
+    pub folder: String,
+    description: Value,
+}
+
+impl DeltaTable {
+    fn partition_columns(&self) -> Vec<String> {
+        serde_json::from_value(self.description["partitionColumns"].clone()).unwrap_or_default()
+    }
+}
+
+impl PlanRunner {
+    pub(crate) async fn table_command(
+        &self,
+        plan: Plan,
+        (table, command): (TableAddress, TableCommand),
+        request: RequestId,
+    ) -> Result<LocalTable> {
+        use TableCommand::*;
+        match command {
+            Optimize { columns } => self.optimize(&table, &columns, request).await,
+            Vacuum { retain_hours, is_dry_run } => self.vacuum(&table, retain_hours, is_dry_run, request).await,
+            Restore { version } => self.restore(&table, version, request).await,
+            Clone { source, version, mode, has_rows } => {
+                self.clone_table((&table, mode), (&source, version), has_rows, request).await
+            }
+            History { limit } => self.history(&table, limit).await,
+            Detail => self.detail(&table).await,
+            DescribeExtended => self.describe_extended(&table).await,
+            ShowColumns => self.show_columns(&table).await,
+            ShowPartitions => self.show_partitions(&table).await,
+            ShowProperties { key } => self.show_properties(&table, key).await,
+            ShowCreate => self.show_create(&table).await,
+            ShowExtended { pattern } => self.show_extended(table.to_name(), pattern).await,
+            CreateView(view) => self.create_permanent_view(plan, &table, view, request).await,
+        }
+    }
+
+    /// Finds the Delta table that a statement is about, also behind a location or a temporary view of all its rows.
+    pub(crate) async fn delta_table(&self, table: &TableAddress) -> Result<DeltaTable> {
+        let mut table = self.behind_view(table)?;
+        loop {
+            let (folder, name) = (self.folder_of(&table)?, table.to_name());
+            return match (self.entry(&folder).await?, &table) {
+                (StoredEntry::Delta(description), _) => Ok(DeltaTable { folder, description }),
+                (StoredEntry::Missing, TableAddress::Name(_)) => Err(not_found(&name)),
+                (StoredEntry::Defined(StoredDefinition::External(it)), TableAddress::Name(_)) if it.is_delta() => {
+                    table = TableAddress::Path(it.path);
+                    continue;
+                }
+                (StoredEntry::Defined(StoredDefinition::View { .. }), _) => Err(is_view(&name)),
+                _ => Err(no_delta_table(&folder)),
+            };
+        }
+    }
+
+    fn behind_view(&self, table: &TableAddress) -> Result<TableAddress> {
+        let (name, mut bound) = (table.to_name(), Plan::default());
+        if !self.session.is_view(&name) {
+            return Ok(table.clone());
+        }
+        let mut at = bound.add(RelationKind::Table { name: name.clone(), options: Default::default() })?;
+        self.session.bind(&mut bound)?;
+        let mut within = &bound;
+        loop {
+            match &within[at].kind {
+                RelationKind::View { plan, root, .. } => (within, at) = (plan, *root),
+                RelationKind::Same { input } | RelationKind::Alias { input, .. } => at = *input,
+                RelationKind::Table { name, options } if options.is_empty() => {
+                    return Ok(TableAddress::of(name.clone()));
+                }
+                RelationKind::Read(read)
+                    if let [path] = &read.paths[..]
+                        && *read == ExternalTable::delta(path.clone()).reader(&Default::default()) =>
+                {
+                    return Ok(TableAddress::Path(path.clone()));
+                }
+                _ => return Err(is_view(&name)),
+            }
+        }
+    }
+
+    fn folder_of(&self, table: &TableAddress) -> Result<String> {
+        match table {
+            TableAddress::Name(name) => {
+                self.stored_name(name).and_then(|(database, it)| catalog_folder(&database, &it))
+            }
+            TableAddress::Path(path) => Ok(folder_at(path)),
+        }
+    }
+
+    async fn entry(&self, folder: &str) -> Result<StoredEntry> {
+        Ok(match self.facts(folder, 0).await? {
+            EntryFacts::Missing => StoredEntry::Missing,
+            EntryFacts::Table { description, .. } => StoredEntry::Delta(description),
+            EntryFacts::View { foreign: Some(text), .. } => {
+                StoredEntry::Defined(serde_json::from_str(&text).map_err(|error| {
+                    Error::invalid(
+                        format!("the definition of '{folder}' cannot be read: {error}"),
+                        "drop it, and create it anew",
+                    )
+                })?)
+            }
+            EntryFacts::View { .. } | EntryFacts::Live => StoredEntry::Other,
+        })
+    }
+
+    async fn facts(&self, folder: &str, commits: usize) -> Result<EntryFacts> {
+        self.look_up_entry(EntryLookup { folder: folder.into(), commits, changes: None }).await
+    }
+
+    async fn look_up_entry(&self, lookup: EntryLookup) -> Result<EntryFacts> {
+        let source = lookup.to_source()?;
+        EntryLookup::facts_in(&self.peer.describe_source(source, DescriptionDetail::Columns).await?)
+    }
+}
+
+fn folder_at(path: &str) -> String {
+    plain_path(path).trim_end_matches('/').into()
+}
+
+fn is_view(name: &[String]) -> Error {
+    let what = format!("`{}` is a view, and this needs a table.", name.join("."));
+    spark_error("EXPECT_TABLE_NOT_VIEW.NO_ALTERNATIVE", what)
+}
+
+fn no_delta_table(folder: &str) -> Error {
+    spark_error("DELTA_MISSING_DELTA_TABLE", format_args!("`{}` is not a Delta table.", shown_url(folder)))
+}
+
+fn already_exists(name: &[String]) -> Error {
+    spark_error(
+        "TABLE_OR_VIEW_ALREADY_EXISTS",
+        format_args!("The table or view `{}` already exists.", name.join("`.`")),
+    )
+}

@@ -1,0 +1,216 @@
+//! Finds where the rows of a write go: into the folder of a name, or to the location that it stands for.
+
+use arrow::array::{AsArray, RecordBatch};
+use arrow::datatypes::Int64Type;
+use shoal_spark_plan::table_option::{COMMENT, PROPERTY};
+use shoal_spark_plan::{
+    Expression, ExternalTable, Plan, Query, RelationId, RelationKind, SaveMode, StoredDefinition, TableAddress, Write,
+    WriteTarget, spark_error, unsupported,
+};
+use shoal_types::{RequestId, Result, shown_url};
+
+use super::json_rows::counts;
+use super::settings::add_delta_settings;
+use super::{PROVIDER, StoredEntry, already_exists, folder_at, is_view};
+use crate::command::CommandOutcome;
+use crate::runner::PlanRunner;
+
+/// The option by which the resolver takes another folder for a name.
+pub(super) const PATH: &str = "path";
+
+impl PlanRunner {
+    /// Runs a write. A change of rows answers with their counts.
+    pub(crate) async fn write_rows(
+        &self,
+        plan: Plan,
+        input: RelationId,
+        write: Write,
+        request: RequestId,
+    ) -> Result<CommandOutcome> {
+        if let (WriteTarget::Table { name, must_exist: false }, Some(path)) = (&write.target, write.options.get(PATH)) {
+            let (table, path) = (TableAddress::of(name.clone()), folder_at(path));
+            let folder = self.folder_of(&table)?;
+            let is_plain = |entry: &StoredEntry| matches!(entry, StoredEntry::Defined(StoredDefinition::External(it)) if !it.is_delta());
+            match (self.entry(&folder).await?, write.mode) {
+                _ if matches!(table, TableAddress::Path(_)) => {}
+                (StoredEntry::Missing, _) => {
+                    return self.write_external((plan, input), write, (&folder, path), request).await;
+                }
+                (entry, SaveMode::Overwrite) if is_plain(&entry) => {
+                    return self.write_external((plan, input), write, (&folder, path), request).await;
+                }
+                (_, SaveMode::Ignore) => return Ok(CommandOutcome::Done),
+                (_, SaveMode::ErrorIfExists) => return Err(already_exists(name)),
+                _ => {}
+            }
+        }
+        let operation = if let WriteTarget::Change(change) = &write.target { change.operation() } else { "" };
+        let summary = self.run(&self.writing(plan, input, write).await?, Some(request)).await?.collect().await?;
+        let [inserted, updated, deleted] = ["inserted", "updated", "deleted"].map(|name| number_in(&summary, name));
+        let all = [
+            ("num_affected_rows", inserted + updated + deleted),
+            ("num_updated_rows", updated),
+            ("num_deleted_rows", deleted),
+            ("num_inserted_rows", inserted),
+        ];
+        match operation {
+            "" => Ok(CommandOutcome::Done),
+            "MERGE" => counts(&all).map(CommandOutcome::Rows),
+            _ => counts(&all[..1]).map(CommandOutcome::Rows),
+        }
+    }
+
+    /// Makes the query of a write, with the location of its table and the session's settings for Delta.
+    pub(crate) async fn writing(&self, mut plan: Plan, mut input: RelationId, mut write: Write) -> Result<Query> {
+        match &write.target {
+            // A temporary view hides the table of its name, except from a statement that creates one.
+            WriteTarget::Insert { name, .. } | WriteTarget::Table { name, must_exist: true }
+                if self.session.is_view(name) =>
+            {
+                let message = format!("`{}` is a temporary view, and only a table can be changed.", name.join("."));
+                return Err(spark_error("EXPECT_TABLE_NOT_VIEW.NO_ALTERNATIVE", message));
+            }
+            WriteTarget::Insert { name, .. } | WriteTarget::Table { name, .. } => {
+                if let Some(files) = self.locate(name.clone(), &mut write).await? {
+                    input = Box::pin(self.fit_to_files(&mut plan, input, &mut write, files)).await?;
+                }
+            }
+            WriteTarget::Change(change) => {
+                write.options.insert(PATH.into(), self.delta_table(&change.target.table).await?.folder);
+            }
+            WriteTarget::Path(_) | WriteTarget::Unnamed => {}
+        }
+        if self.format_of(&write) == "delta" {
+            add_delta_settings(&mut write.options, &self.session.state().config);
+        }
+        self.query(plan, input, Some(write)).await
+    }
+
+    pub(super) fn format_of(&self, write: &Write) -> String {
+        write.format.clone().unwrap_or_else(|| self.session.settings().default_format)
+    }
+
+    /// Gives a write the format and the path of its table. Returns that table if it is plain files.
+    async fn locate(&self, name: Vec<String>, write: &mut Write) -> Result<Option<ExternalTable>> {
+        let (table, given) = (TableAddress::of(name.clone()), write.options.remove(PATH).map(|path| folder_at(&path)));
+        let Ok(folder) = self.folder_of(&table) else { return Ok(None) };
+        let only_creates = matches!(write.mode, SaveMode::ErrorIfExists | SaveMode::Ignore);
+        let replaces =
+            write.mode == SaveMode::Overwrite && matches!(write.target, WriteTarget::Table { must_exist: false, .. });
+        let location = match self.entry(&folder).await? {
+            _ if matches!(table, TableAddress::Path(_)) => ExternalTable::delta(folder),
+            StoredEntry::Defined(StoredDefinition::External(it)) if !only_creates => it,
+            StoredEntry::Defined(_) if !only_creates => return Err(is_view(&name)),
+            entry => {
+                if let Some(path) = given
+                    && !self.is_same_table(&entry, &path).await?
+                {
+                    return Err(other_location(&folder));
+                }
+                if matches!(entry, StoredEntry::Delta(it) if it["configuration"][PROVIDER].is_null() && !replaces) {
+                    write.format.get_or_insert_with(|| "delta".into());
+                }
+                let format = self.format_of(write);
+                if ["parquet", "orc", "avro", "csv", "json", "hive"].contains(&format.as_str()) {
+                    write.options.insert(format!("{PROPERTY}{PROVIDER}"), format);
+                    write.format = Some("parquet".into());
+                }
+                return Ok(None);
+            }
+        };
+        if given.is_some_and(|path| path != location.path) {
+            return Err(other_location(&location.path));
+        }
+        if *write.format.get_or_insert_with(|| location.format.clone()) != location.format {
+            let what = format!("The table `{}` has the format {}.", name.join("."), location.format);
+            return Err(spark_error("INVALID_OPTIONS", what));
+        }
+        if location.is_delta() {
+            write.options.insert(PATH.into(), location.path);
+            return Ok(None);
+        }
+        if replaces {
+            let remedy = "give the option path, or drop the table first";
+            return Err(unsupported("replacing a table that has a location by one that has none", remedy));
+        }
+        Ok(Some(location))
+    }
+
+    /// Turns a write to a table of plain files into one to their folder, of the table's columns.
+    async fn fit_to_files(
+        &self,
+        plan: &mut Plan,
+        mut input: RelationId,
+        write: &mut Write,
+        table: ExternalTable,
+    ) -> Result<RelationId> {
+        let (schema, settings) = (table.schema.unwrap_or_default(), self.session.settings());
+        let given = self.fields(&self.query(plan.clone(), input, None).await?).await?;
+        let mut names: Vec<_> = given.into_iter().map(|field| field.name).collect();
+        let mut needed = schema.len();
+        if let WriteTarget::Insert { columns, partition, .. } = &write.target {
+            if !partition.is_empty() && write.mode != SaveMode::Append {
+                let remedy = "select its value as a column, and set partitionOverwriteMode to dynamic";
+                return Err(unsupported("overwriting a named partition of plain files", remedy));
+            }
+            let is_open = |name: &String| !partition.iter().any(|(fixed, _)| settings.same_name(fixed, name));
+            let open = schema.iter().map(|field| field.name.clone()).filter(is_open);
+            needed = names.len() + partition.len();
+            names = if columns.is_empty() { open.collect() } else { columns.clone() };
+            input = plan.add(RelationKind::ToDf { input, names: names.clone() })?;
+            for (name, value) in partition {
+                let column = schema.iter().find(|field| settings.same_name(&field.name, name));
+                let aliases =
+                    Vec::from_iter(column.map(|it| Expression::cast(value.clone(), it.data_type.clone()).alias(name)));
+                input = plan.add(RelationKind::WithColumns { input, aliases })?;
+                names.push(name.clone());
+            }
+        }
+        if names.len() != needed || !names.iter().all(|name| schema.iter().any(|it| settings.same_name(&it.name, name)))
+        {
+            let what = format!("The data does not have the table's columns: {}.", crate::schema_text::ddl(&schema));
+            return Err(spark_error("INSERT_COLUMN_ARITY_MISMATCH", what));
+        }
+        (write.target, write.partition_by) = (WriteTarget::Path(table.path), table.partition_by);
+        write.options.extend(table.options);
+        plan.add(RelationKind::ToSchema { input, schema })
+    }
+
+    /// Writes rows to a path, and then gives it a name.
+    async fn write_external(
+        &self,
+        (plan, input): (Plan, RelationId),
+        mut write: Write,
+        (folder, path): (&str, String),
+        request: RequestId,
+    ) -> Result<CommandOutcome> {
+        self.peer.caller().check_write(folder)?;
+        let (comment, replaces) = (write.options.get(COMMENT).cloned(), write.mode == SaveMode::Overwrite);
+        let mut table = self.external_table(&mut write, path)?;
+        if !table.is_delta() {
+            if table.path == folder {
+                return Err(unsupported("plain files in the folder of their own name", "choose another name or path"));
+            }
+            table.schema = Some(self.fields(&self.query(plan.clone(), input, None).await?).await?);
+        }
+        self.run(&self.writing(plan, input, write).await?, Some(request)).await?.collect().await?;
+        Box::pin(self.name_location(folder, table, comment, replaces)).await.map(|()| CommandOutcome::Done)
+    }
+
+    /// Whether a path is another way to the Delta table of an entry.
+    pub(super) async fn is_same_table(&self, entry: &StoredEntry, path: &str) -> Result<bool> {
+        let StoredEntry::Delta(named) = entry else { return Ok(false) };
+        Ok(matches!(self.entry(path).await?, StoredEntry::Delta(found) if found == *named))
+    }
+}
+
+/// Returns a number in the engine's answer to a write.
+pub(super) fn number_in(summary: &[RecordBatch], column: &str) -> i64 {
+    let columns = summary.iter().filter_map(|batch| batch.column_by_name(column)?.as_primitive_opt::<Int64Type>());
+    columns.flatten().flatten().sum()
+}
+
+fn other_location(own: &str) -> shoal_types::Error {
+    let what = format!("The location of the table is {}, and not the given path.", shown_url(own));
+    spark_error("DELTA_TABLE_LOCATION_MISMATCH", what)
+}
