@@ -11,6 +11,7 @@ use std::sync::Arc;
 use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{DataFusionError, Result};
+use datafusion::functions::core::expr_fn::coalesce;
 use datafusion::functions_aggregate::expr_fn::{count, grouping};
 use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{Aggregate, Expr, GroupingSet, LogicalPlan, LogicalPlanBuilder, cast, lit};
@@ -182,7 +183,9 @@ impl PendingAggregate {
             let call = grouping(reference(&self.keys[at].0));
             cast(self.reference_to(resolver, call), DataType::Int64)
         });
-        Ok(bits.reduce(|higher, bit| higher * lit(2_i64) + bit).unwrap_or_default())
+        let number = bits.reduce(|higher, bit| higher * lit(2_i64) + bit).unwrap_or_default();
+        // It is never NULL, and Spark declares it so.
+        Ok(coalesce(vec![number, lit(0_i64)]))
     }
 
     fn not_grouped(&self, id: &str) -> DataFusionError {
