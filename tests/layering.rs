@@ -109,6 +109,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "shoal-spark",
         &[
             "shoal-types",
+            "shoal-ports",
             "shoal-spark-plan",
             "shoal-spark-sql",
             "shoal-spark-protocol",

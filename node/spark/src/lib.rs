@@ -27,6 +27,7 @@ mod schema_text;
 mod service;
 mod session;
 mod show;
+mod streaming;
 mod tables;
 mod title;
 
@@ -49,6 +50,17 @@ pub const SPARK_VERSION: &str = "4.3.0";
 /// Serves Spark Connect. `peer` is the owner's handle.
 pub fn router(peer: Peer, loopback: LoopbackAccess) -> Router {
     Router::new().fallback(service::handle).with_state(ConnectService::start(peer, loopback))
+}
+
+/// Like [`router`]. Streaming queries reach Kafka through `connector`.
+pub fn router_with_connector(
+    peer: Peer,
+    loopback: LoopbackAccess,
+    connector: std::sync::Arc<dyn shoal_ports::Connector>,
+) -> Router {
+    let service = ConnectService::start(peer, loopback);
+    service.connector.get_or_init(|| connector);
+    Router::new().fallback(service::handle).with_state(service)
 }
 
 /// The limits for its listener. A program may compute for long between two rows of `toLocalIterator`.

@@ -8,6 +8,7 @@ pub(crate) mod artifacts;
 pub(crate) mod config;
 pub(crate) mod errors;
 pub(crate) mod execute;
+pub(crate) mod streaming;
 
 use prost::Message;
 

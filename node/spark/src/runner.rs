@@ -107,6 +107,8 @@ impl PlanRunner {
         query: &Query,
         detail: DescriptionDetail,
     ) -> Result<SourceDescription> {
+        let batch = crate::streaming::as_batch_query(query)?;
+        let query = batch.as_ref().unwrap_or(query);
         self.peer.describe_source(self.source_of(query)?, detail).await
     }
 

@@ -14,6 +14,7 @@ use axum::extract::{Extension, Request, State};
 use axum::response::Response;
 use http::header::USER_AGENT;
 use shoal_listener::Connection;
+use shoal_ports::Connector;
 use shoal_runtime::Peer;
 use shoal_spark_plan::unsupported;
 use shoal_types::Result;
@@ -25,6 +26,7 @@ use crate::messages::errors::{FetchErrorDetailsRequest, FetchErrorDetailsRespons
 use crate::messages::{ReleaseSessionRequest, ReleaseSessionResponse, UserContext};
 use crate::runner::PlanRunner;
 use crate::session::{Session, SessionAddress, SessionRegistry};
+use crate::streaming::WorkerAccess;
 
 const PATH_PREFIX: &str = "/spark.connect.SparkConnectService/";
 
@@ -36,6 +38,7 @@ pub(crate) struct ConnectService {
     loopback: LoopbackAccess,
     sessions: SessionRegistry,
     long_errors: Arc<LongErrors>,
+    pub connector: std::sync::OnceLock<Arc<dyn Connector>>,
 }
 
 /// The service as the sender of one call may use it.
@@ -46,7 +49,13 @@ struct CallerService {
 
 impl ConnectService {
     pub(crate) fn start(owner: Peer, loopback: LoopbackAccess) -> Arc<Self> {
-        let service = Arc::new(Self { owner, loopback, sessions: SessionRegistry::new(), long_errors: Arc::default() });
+        let service = Arc::new(Self {
+            owner,
+            loopback,
+            sessions: SessionRegistry::new(),
+            long_errors: Arc::default(),
+            connector: Default::default(),
+        });
         tokio::spawn(sweep(Arc::downgrade(&service)));
         service
     }
@@ -66,7 +75,12 @@ pub(crate) async fn handle(
     let headers = request.headers().clone();
     let agent = headers.get(USER_AGENT).and_then(|agent| agent.to_str().ok()).unwrap_or_default();
     let reporter = ErrorReporter { long_errors: service.long_errors.clone(), is_jvm: agent.contains("grpc-java") };
-    let client = match admit(&service.owner, service.loopback, &connection, &headers).await {
+    let worker = request.extensions().get::<WorkerAccess>().cloned();
+    let admitted = match worker {
+        Some(worker) => worker.admit(&headers).await,
+        None => admit(&service.owner, service.loopback, &connection, &headers).await,
+    };
+    let client = match admitted {
         Ok(peer) => CallerService { service, peer },
         Err(error) => return reporter.status(error).into_http(),
     };

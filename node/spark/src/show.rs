@@ -2,6 +2,12 @@
 
 use std::fmt::Write;
 
+use arrow::array::{AsArray, RecordBatch};
+use arrow::compute::cast;
+use arrow::datatypes::DataType;
+use shoal_spark_plan::StructField;
+use shoal_types::{Error, Result};
+
 /// The narrowest column.
 const WIDTH_MIN: usize = 3;
 
@@ -15,6 +21,21 @@ pub(crate) struct ShowFormat {
 }
 
 impl ShowFormat {
+    /// Draws an answer whose columns are text.
+    pub(crate) fn draw_batches(&self, batches: &[RecordBatch], fields: &[StructField]) -> Result<String> {
+        let mut columns = Vec::new();
+        for batch in batches {
+            let texts = batch.columns().iter().take(fields.len()).map(|column| cast(column, &DataType::Utf8View));
+            let texts = texts.collect::<Result<Vec<_>, _>>().map_err(|error| Error::bug(error.to_string()))?;
+            columns.push((batch.num_rows(), texts));
+        }
+        let cells = columns.iter().flat_map(|(rows, texts)| {
+            (0..*rows).map(|row| texts.iter().map(|text| text.as_string_view().value(row)).collect())
+        });
+        let names: Vec<_> = fields.iter().map(|field| field.name.as_str()).collect();
+        Ok(self.draw(&names, &cells.collect::<Vec<_>>()))
+    }
+
     /// Draws the first rows. One more than are shown tells that there are more.
     pub(crate) fn draw(&self, names: &[&str], rows: &[Vec<&str>]) -> String {
         let names: Vec<_> = names.iter().map(|name| escape(name)).collect();

@@ -34,6 +34,7 @@ fn step(kind: &RelationKind) -> Option<String> {
         Table { name, .. } | View { name, .. } => return Some(named("read", &name.join("."))),
         Read(read) => return Some(named("read", &read.paths.first().map(|path| shown_url(path)).unwrap_or_default())),
         TableFunction { name, .. } => return Some(cut(name)),
+        Stream(shoal_spark_plan::StreamStep::Source(reader)) => return step(reader),
         Local { .. } | Values(_) => "local rows",
         Range { .. } => "range",
         Project { .. } | WithColumns { .. } | Drop { .. } | ToSchema { .. } => "select",

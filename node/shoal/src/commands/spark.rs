@@ -82,7 +82,11 @@ impl SparkArgs {
         let listener = self.bind(if launch.command.is_empty() { USUAL_PORT } else { 0 }).await?;
         let url = format!("sc://{}", listener.address());
         let embedded = Embedded::start().await?;
-        let router = shoal_spark::router(embedded.running.peer.clone(), loopback_access());
+        let router = shoal_spark::router_with_connector(
+            embedded.running.peer.clone(),
+            loopback_access(),
+            embedded.running.connector(),
+        );
         let _serving = listener.serve_over(Protocol::Http2, router, shoal_spark::limits());
         launch.environment.push(("SHOAL_SPARK_LOCAL", url.clone()));
         launch.run(url, &mut interrupts).await

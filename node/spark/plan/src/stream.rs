@@ -28,3 +28,8 @@ pub enum StreamStep {
         columns: Option<Vec<String>>,
     },
 }
+
+impl StreamStep {
+    /// The option by which the service narrows a Delta table to the files of one micro-batch. Its value is JSON.
+    pub const DELTA_SLICE_OPTION: &str = "#slice";
+}

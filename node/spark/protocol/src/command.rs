@@ -8,7 +8,7 @@ use shoal_spark_plan::{
 use shoal_spark_sql::parse_name;
 use shoal_types::Result;
 
-use crate::decoder::{PlanDecoder, decode, missing, no_jvm, no_streaming, options};
+use crate::decoder::{PlanDecoder, decode, missing, no_jvm, options};
 use crate::delta::{delta_command, property_options};
 use crate::expression::python_function;
 use crate::messages::commands::{self as messages, CommandKind as Kind, SaveKind};
@@ -40,7 +40,9 @@ impl PlanDecoder<'_> {
             Kind::WriteStreamOperationStart(_)
             | Kind::StreamingQueryCommand(_)
             | Kind::StreamingQueryManagerCommand(_)
-            | Kind::StreamingQueryListenerBusCommand(_) => return Err(no_streaming()),
+            | Kind::StreamingQueryListenerBusCommand(_) => {
+                return Err(crate::decoder::invalid("a command of streaming is malformed"));
+            }
             Kind::GetResourcesCommand(_) | Kind::CreateResourceProfileCommand(_) => {
                 return Err(unsupported("resource profiles", ""));
             }

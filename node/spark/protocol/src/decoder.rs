@@ -104,10 +104,6 @@ pub(crate) fn too_large(what: String, hint: &str) -> Error {
     Error::invalid(format!("[PLAN_TOO_LARGE] {what}"), hint)
 }
 
-pub(crate) fn no_streaming() -> Error {
-    unsupported("Structured Streaming", "use Shoal's sources and materialized views: see docs/streams.md")
-}
-
 pub(crate) fn no_jvm(what: &str) -> Error {
     let remedy = "no JVM runs on the peers. Use Column expressions, run your program on the data with `shoal run`, \
                   or run Spark itself on Shoal's storage over WebHDFS (docs/hadoop.md)";

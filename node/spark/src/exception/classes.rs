@@ -16,6 +16,7 @@ pub(super) enum Exception {
     NoSuchElement,
     Runtime,
     Python,
+    Streaming,
     Spark,
 }
 
@@ -83,6 +84,7 @@ const CLASSES: &[(&str, Exception, &str)] = &[
     ("SCHEMA_NOT_EMPTY", Analysis, "2BP01"),
     ("SCHEMA_NOT_FOUND", Analysis, "42704"),
     ("SQL_CONF_NOT_FOUND", NoSuchElement, "42K0I"),
+    ("STREAM_FAILED", Streaming, "XXKST"),
     ("TABLE_OR_VIEW_ALREADY_EXISTS", Analysis, "42P07"),
     ("TABLE_OR_VIEW_NOT_FOUND", Analysis, "42P01"),
     ("TEMP_TABLE_OR_VIEW_ALREADY_EXISTS", Analysis, "42P07"),
@@ -93,6 +95,7 @@ const CLASSES: &[(&str, Exception, &str)] = &[
     ("UNSUPPORTED_FEATURE", Analysis, "0A000"),
     ("USER_RAISED_EXCEPTION", Runtime, "P0001"),
     ("WRONG_NUM_ARGS", Analysis, "42605"),
+    ("_LEGACY_ERROR_TEMP_2048", IllegalArgument, "22023"),
     ("_LEGACY_ERROR_TEMP_2128", Runtime, "22023"),
     ("_LEGACY_ERROR_TEMP_3242", IllegalArgument, "22023"),
     ("_LEGACY_ERROR_TEMP_3243", IllegalArgument, "22023"),
@@ -120,6 +123,7 @@ impl Exception {
             NoSuchElement => &["org.apache.spark.SparkNoSuchElementException", "java.util.NoSuchElementException"],
             Runtime => &["org.apache.spark.SparkRuntimeException"],
             Python => &["org.apache.spark.api.python.PythonException", "org.apache.spark.SparkException"],
+            Streaming => &["org.apache.spark.sql.streaming.StreamingQueryException"],
             Spark => &["org.apache.spark.SparkException"],
         }
     }

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use prost::Message;
 
+use super::streaming::{ListenerEvents, ManagerResult, QueryInstance, QueryResult};
 use super::{Empty, Encoded, Text, UserContext};
 
 #[derive(Clone, Message)]
@@ -39,6 +40,14 @@ pub(crate) struct ExecutePlanResponse {
     pub observed_metrics: Vec<ObservedMetrics>,
     #[prost(bytes = "bytes", optional, tag = "7")]
     pub schema: Option<Bytes>,
+    #[prost(message, optional, tag = "8")]
+    pub stream_start_result: Option<QueryInstance>,
+    #[prost(message, optional, tag = "9")]
+    pub stream_query_result: Option<QueryResult>,
+    #[prost(message, optional, tag = "11")]
+    pub stream_manager_result: Option<ManagerResult>,
+    #[prost(message, optional, tag = "16")]
+    pub stream_events: Option<ListenerEvents>,
     #[prost(message, optional, tag = "14")]
     pub result_complete: Option<Empty>,
     #[prost(message, optional, tag = "19")]

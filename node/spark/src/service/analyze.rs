@@ -34,7 +34,9 @@ impl CallerService {
             let is_set = matches!(plan[root].kind, RelationKind::Local { .. } | RelationKind::Uploaded { .. });
             response.is_local = Some(Flag { is_set });
         } else if let Some(plan) = request.is_streaming {
-            response.is_streaming = Some(runner.relation(plan.bytes).await.map(|_| Flag { is_set: false })?);
+            let (mut plan, _) = runner.relation(plan.bytes).await?;
+            session.bind(&mut plan)?;
+            response.is_streaming = Some(Flag { is_set: crate::streaming::is_streaming(&plan)? });
         } else if let Some(plan) = request.input_files {
             let description = runner.describe(&runner.query_of(plan.bytes).await?, DescriptionDetail::Files).await?;
             response.input_files = Some(Texts { texts: description.files });

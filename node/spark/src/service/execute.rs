@@ -1,8 +1,5 @@
 //! `ExecutePlan`: runs a query or a command, and sends its answer.
 
-use arrow::array::AsArray;
-use arrow::compute::cast;
-use arrow::datatypes::DataType;
 use bytes::Bytes;
 use prost::Message;
 use shoal_spark_plan::{Plan, RelationId, RelationKind, SparkType, Statement, StructField, spark_error};
@@ -22,6 +19,7 @@ use crate::messages::{Encoded, Text};
 use crate::operation::{Operation, Responder};
 use crate::runner::PlanRunner;
 use crate::show::ShowFormat;
+use crate::streaming::{StreamHost, stream_command};
 
 /// An operation's id and tags are kept with it, up to this size in all.
 const LABEL_BYTES_MAX: usize = 8 << 10;
@@ -33,10 +31,16 @@ impl CallerService {
         if tags.iter().chain([&id]).map(|label| label.len() + size_of::<String>()).sum::<usize>() > LABEL_BYTES_MAX {
             return Err(spark_error("INVALID_HANDLE.FORMAT", "The operation's id and tags are longer than 8 KiB."));
         }
+        let host = StreamHost { service: self.service.clone(), user: user_context.clone().unwrap_or_default().user_id };
         let runner = self.runner(address(session_id, user_context, observed_session_id))?;
         let session = runner.session.clone();
         let origin = CommandOrigin { request_id: request_id(&session.id, &id), is_sql: is_sql_command(plan.clone()) };
-        let work = |client| async move { Execution { runner, client }.run(plan, origin).await };
+        let work = |client| async move {
+            match stream_command(plan.clone()) {
+                Some(command) => command.perform(runner, host, client).await,
+                None => Execution { runner, client }.run(plan, origin).await,
+            }
+        };
         let operation = session.operations.find_or_start(&id, || Operation::start(id.clone(), tags, work))?;
         responses(&session, &operation, None)
     }
@@ -56,7 +60,7 @@ fn request_id(session: &str, operation: &str) -> RequestId {
 
 impl PlanRunner {
     /// Decodes a plan on a thread that may block: a large one takes a while.
-    pub(super) async fn decode(&self, bytes: Bytes) -> Result<(Plan, Statement)> {
+    pub(crate) async fn decode(&self, bytes: Bytes) -> Result<(Plan, Statement)> {
         let session = self.session.clone();
         let decoded = tokio::task::spawn_blocking(move || {
             let (mut plan, variables) =
@@ -128,17 +132,7 @@ impl Execution {
         let root = plan.add(RelationKind::AsText { input })?;
         let mut rows = self.runner.run(&self.runner.query(plan, root, None).await?, None).await?;
         let (batches, fields) = (rows.collect().await?, rows.fields()?);
-        let mut columns = Vec::new();
-        for batch in &batches {
-            let texts = batch.columns().iter().take(fields.len()).map(|column| cast(column, &DataType::Utf8View));
-            let texts = texts.collect::<Result<Vec<_>, _>>().map_err(|error| Error::bug(error.to_string()))?;
-            columns.push((batch.num_rows(), texts));
-        }
-        let cells = columns.iter().flat_map(|(rows, texts)| {
-            (0..*rows).map(|row| texts.iter().map(|text| text.as_string_view().value(row)).collect())
-        });
-        let names: Vec<_> = fields.iter().map(|field| field.name.as_str()).collect();
-        let text = show.draw(&names, &cells.collect::<Vec<_>>());
+        let text = show.draw_batches(&batches, &fields)?;
         CatalogListing::of_one_row().text(if show.is_html { "html_string" } else { "show_string" }, [text]).table()
     }
 

@@ -13,14 +13,18 @@ const RUNNING_MAX: usize = 256;
 /// Ended operations whose short answers are kept.
 const REMEMBERED_MAX: usize = 256;
 
-/// The oldest first.
 #[derive(Default)]
-pub(crate) struct Operations(Mutex<Vec<Arc<Operation>>>);
+pub(crate) struct Operations {
+    /// The oldest first.
+    all: Mutex<Vec<Arc<Operation>>>,
+    /// They go on after the operations that have started them.
+    pub streams: crate::streaming::StreamRegistry,
+}
 
 impl Operations {
     /// Returns the operation of this id, and starts it unless the request has come before.
     pub(crate) fn find_or_start(&self, id: &str, start: impl FnOnce() -> Arc<Operation>) -> Result<Arc<Operation>> {
-        let mut all = lock(&self.0);
+        let mut all = lock(&self.all);
         all.retain(|operation| !operation.is_forgotten());
         if let Some(earlier) = all.iter().find(|operation| operation.id == id) {
             return Ok(earlier.clone());
@@ -38,16 +42,16 @@ impl Operations {
     }
 
     pub(crate) fn find(&self, id: &str) -> Option<Arc<Operation>> {
-        lock(&self.0).iter().find(|operation| operation.id == id && !operation.is_forgotten()).cloned()
+        lock(&self.all).iter().find(|operation| operation.id == id && !operation.is_forgotten()).cloned()
     }
 
     /// Interrupts the chosen operations, and returns the ids of those that were under way.
     pub(crate) fn interrupt(&self, is_chosen: impl Fn(&Operation) -> bool) -> Vec<String> {
-        let all = lock(&self.0);
+        let all = lock(&self.all);
         all.iter().filter(|it| is_chosen(it) && it.interrupt()).map(|operation| operation.id.clone()).collect()
     }
 
     pub(super) fn is_busy(&self) -> bool {
-        lock(&self.0).iter().any(|operation| operation.is_under_way())
+        lock(&self.all).iter().any(|operation| operation.is_under_way())
     }
 }

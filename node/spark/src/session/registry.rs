@@ -78,11 +78,14 @@ impl SessionRegistry {
     pub(crate) fn release(&self, caller: &Caller, address: &SessionAddress) {
         if let Some(session) = lock(&self.all).remove(&session_key(caller, address)) {
             session.operations.interrupt(|_| true);
+            session.operations.streams.stop_all();
         }
     }
 
     pub(crate) fn end_expired(&self) {
-        lock(&self.all).retain(|_, session| !session.has_expired());
+        lock(&self.all)
+            .extract_if(.., |_, session| session.has_expired())
+            .for_each(|(_, it)| it.operations.streams.stop_all());
         lock(&self.global_views).retain(|_, views| views.strong_count() > 0);
     }
 
@@ -96,7 +99,7 @@ impl SessionRegistry {
 
 impl Session {
     fn idle_time(&self) -> Duration {
-        if self.operations.is_busy() {
+        if self.operations.is_busy() || self.operations.streams.is_busy() {
             self.state().last_used = Instant::now();
         }
         self.state().last_used.elapsed()
@@ -119,7 +122,9 @@ fn evict(all: &mut BTreeMap<SessionKey, Arc<Session>>, newcomer: Option<KeyId>) 
         let what = format!("this peer has {SESSIONS_MAX} sessions of Spark in use");
         return Err(Error::invalid(what, "end sessions with spark.stop(), or connect to another peer"));
     };
-    all.remove(&key.clone());
+    if let Some(session) = all.remove(&key.clone()) {
+        session.operations.streams.stop_all();
+    }
     Ok(())
 }
 

@@ -76,8 +76,10 @@ struct Face {
     name: &'static str,
     address: Option<SocketAddr>,
     always_tls: bool,
-    serve: Box<dyn FnOnce(Listener, Peer) -> Serving>,
+    serve: Serve,
 }
+
+type Serve = Box<dyn FnOnce(Listener, &RunningPeer) -> Serving>;
 
 impl FaceArgs {
     /// One row for each face.
@@ -88,21 +90,25 @@ impl FaceArgs {
                 name: "https",
                 address: self.https,
                 always_tls: true,
-                serve: Box::new(move |listener, peer| listener.serve(api.router(peer), Api::limits())),
+                serve: Box::new(move |listener, running| {
+                    listener.serve(api.router(running.peer.clone()), Api::limits())
+                }),
             },
             Face {
                 name: "s3",
                 address: self.s3,
                 always_tls: false,
-                serve: Box::new(move |listener, peer| {
-                    listener.serve(shoal_s3::router_for_hosts(peer, &own_names), Limits::default())
+                serve: Box::new(move |listener, running| {
+                    listener.serve(shoal_s3::router_for_hosts(running.peer.clone(), &own_names), Limits::default())
                 }),
             },
             Face {
                 name: "webhdfs",
                 address: self.webhdfs,
                 always_tls: false,
-                serve: Box::new(|listener, peer| listener.serve(shoal_webhdfs::router(peer), shoal_webhdfs::limits())),
+                serve: Box::new(|listener, running| {
+                    listener.serve(shoal_webhdfs::router(running.peer.clone()), shoal_webhdfs::limits())
+                }),
             },
             #[cfg(feature = "spark")]
             Face {
@@ -114,8 +120,9 @@ impl FaceArgs {
                         LocalAccess::All => shoal_spark::LoopbackAccess::All,
                         LocalAccess::Owner => shoal_spark::LoopbackAccess::Owner,
                     };
-                    Box::new(move |listener, peer| {
-                        let router = shoal_spark::router(peer, access);
+                    Box::new(move |listener, running| {
+                        let router =
+                            shoal_spark::router_with_connector(running.peer.clone(), access, running.connector());
                         listener.serve_over(shoal_listener::Protocol::Http2, router, shoal_spark::limits())
                     })
                 },
@@ -128,7 +135,7 @@ impl FaceArgs {
                 serve: {
                     let mut options = shoal_postgres::ServerOptions::default();
                     options.is_owner_only = matches!(self.local_access, LocalAccess::Owner);
-                    Box::new(move |listener, peer| shoal_postgres::serve(listener, peer, options))
+                    Box::new(move |listener, running| shoal_postgres::serve(listener, running.peer.clone(), options))
                 },
             },
         ]
@@ -183,7 +190,7 @@ impl BoundFaces {
         for (face, listener) in self.faces {
             let (address, is_tls) = (listener.address(), listener.is_tls());
             endpoints.push(Endpoint { name: face.name, address, is_tls });
-            servings.push((face.serve)(listener, running.peer.clone()));
+            servings.push((face.serve)(listener, running));
         }
         let (certified, hosts) = watch::channel(urls_and_hosts(&endpoints, &self.public_hosts, &running.addresses).1);
         match (self.tls, self.files) {

@@ -67,7 +67,7 @@ messages! {
     RepartitionByExpression { 1 input: bytes, 2 partition_exprs: [bytes], 3 num_partitions: (int32) }
     CollectMetrics { 1 input: bytes, 2 name: string, 3 metrics: [bytes] }
     Hint { 1 input: bytes, 2 name: string, 3 parameters: [bytes] }
-    WithWatermark { 1 input: bytes }
+    WithWatermark { 1 input: bytes, 2 event_time: string, 3 delay_threshold: string }
 
     SubqueryAlias { 1 input: bytes, 2 alias: string }
     ToDf { 1 input: bytes, 2 column_names: [string] }

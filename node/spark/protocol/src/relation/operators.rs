@@ -3,13 +3,13 @@
 use bytes::Bytes;
 use shoal_spark_plan::{
     Aggregate, Expression, Grouping, Join, JoinType, Pivot, RelationKind, SetOperation, SetOperator, Statistic,
-    Unpivot, unsupported,
+    StreamStep, Unpivot, unsupported,
 };
 use shoal_types::Result;
 
 use super::sources::{local, partitions, read};
 use crate::data_type::decode_schema;
-use crate::decoder::{PlanDecoder, count, decode, invalid, missing, no_jvm, no_streaming, options, text_pairs};
+use crate::decoder::{PlanDecoder, count, decode, invalid, missing, no_jvm, options, text_pairs};
 use crate::expression::python_function;
 use crate::messages::relations::{self as messages, RelationKind as Kind};
 use crate::table_function::table_function;
@@ -76,10 +76,13 @@ impl PlanDecoder<'_> {
             Kind::Limit(it) => R::Limit { input: self.relation(it.input)?, rows: count(it.limit, "limit")?.into() },
             Kind::Offset(it) => R::Offset { input: self.relation(it.input)?, rows: count(it.offset, "offset")?.into() },
             Kind::Tail(it) => R::Tail { input: self.relation(it.input)?, rows: count(it.limit, "tail")?.into() },
-            Kind::Deduplicate(it) if it.within_watermark => return Err(no_streaming()),
             Kind::Deduplicate(it) if !it.all_columns_as_keys && it.column_names.is_empty() => {
                 return Err(invalid("dropDuplicates has an empty list of columns"));
             }
+            Kind::Deduplicate(it) if it.within_watermark => R::Stream(StreamStep::DeduplicateWithinWatermark {
+                input: self.relation(it.input)?,
+                columns: (!it.all_columns_as_keys).then_some(it.column_names),
+            }),
             Kind::Deduplicate(it) => R::Deduplicate {
                 input: self.relation(it.input)?,
                 columns: (!it.all_columns_as_keys).then_some(it.column_names),
@@ -109,8 +112,11 @@ impl PlanDecoder<'_> {
             Kind::Hint(it) => {
                 R::Hint { input: self.relation(it.input)?, name: it.name, parameters: self.expressions(it.parameters)? }
             }
-            // A watermark means nothing outside a stream, in Spark too.
-            Kind::WithWatermark(it) => R::Same { input: self.relation(it.input)? },
+            Kind::WithWatermark(it) => R::Stream(StreamStep::Watermark {
+                input: self.relation(it.input)?,
+                column: it.event_time,
+                delay: it.delay_threshold,
+            }),
 
             Kind::SubqueryAlias(it) => R::Alias { input: self.relation(it.input)?, alias: it.alias },
             Kind::ToDf(it) => R::ToDf { input: self.relation(it.input)?, names: it.column_names },
@@ -202,7 +208,9 @@ impl PlanDecoder<'_> {
             Kind::CollectMetrics(it) => {
                 R::Observed { input: self.relation(it.input)?, name: it.name, metrics: self.expressions(it.metrics)? }
             }
-            Kind::ApplyInPandasWithState(_) => return Err(no_streaming()),
+            Kind::ApplyInPandasWithState(_) => {
+                return Err(unsupported("applyInPandasWithState", "keep the state in a table, by foreachBatch"));
+            }
             Kind::CachedLocalRelation(_) => return Err(unsupported("large local data of clients before 4.1", "")),
             Kind::CommonInlineUserDefinedTableFunction(it) => {
                 let (function, arguments) = table_function(it)?;

@@ -4,12 +4,13 @@ use shoal_spark_plan::{Read, RelationKind, spark_error, unsupported};
 use shoal_spark_sql::{parse_name, parse_schema};
 use shoal_types::Result;
 
-use crate::decoder::{missing, no_streaming, options};
+use crate::decoder::{missing, options};
 use crate::messages::relations::{self as messages, ReadKind};
 
 pub(super) fn read(read: messages::Read) -> Result<RelationKind> {
     if read.is_streaming {
-        return Err(no_streaming());
+        let reader = self::read(messages::Read { is_streaming: false, ..read })?;
+        return Ok(RelationKind::Stream(shoal_spark_plan::StreamStep::Source(reader.into())));
     }
     Ok(match read.kind.ok_or_else(|| missing("read"))? {
         ReadKind::NamedTable(table) => {

@@ -223,6 +223,7 @@ pub fn table_version(options: FormatOptions, settings: &Settings) -> shoal_types
 
 /// Reads the options of a table, which can only choose a version.
 fn only_version(mut options: OptionList, settings: &Settings) -> Result<Option<TableVersion>> {
+    options.text(shoal_spark_plan::StreamStep::DELTA_SLICE_OPTION);
     let number = options.text("versionasof").or_else(|| options.text("snapshot-id"));
     let version = match (number, options.text("timestampasof")) {
         (None, None) => None,

@@ -86,9 +86,21 @@ pub(crate) fn table_requests(query: &Query) -> Result<Vec<TableRequest>> {
     };
     let with_names = query.plan.all_expressions().map_err(external)?.any(asks);
     for reader in distinct_readers(&query.plan) {
-        requests.extend(ReadSource::of(reader.kind, &query.settings)?.request(table_name(reader.number), with_names)?);
+        let request = ReadSource::of(reader.kind, &query.settings)?.request(table_name(reader.number), with_names)?;
+        requests.extend(request.map(|request| of_micro_batch(request, reader.kind)).transpose()?);
     }
     Ok(requests)
+}
+
+/// Narrows a request to the slice that a stream has put among a reader's options.
+fn of_micro_batch(request: TableRequest, reader: &RelationKind) -> Result<TableRequest> {
+    if let RelationKind::Table { options, .. } | RelationKind::Read(shoal_spark_plan::Read { options, .. }) = reader
+        && let Some(slice) = options.get(shoal_spark_plan::StreamStep::DELTA_SLICE_OPTION)
+    {
+        let invalid = |why: serde_json::Error| shoal_spark_functions::error("INVALID_OPTIONS", why.to_string());
+        return Ok(request.with_slice(serde_json::from_str(slice).map_err(invalid)?));
+    }
+    Ok(request)
 }
 
 impl OpenedTables {
