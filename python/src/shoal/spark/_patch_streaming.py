@@ -1,0 +1,89 @@
+"""Runs `foreachBatch` and the console sink in the program itself, as classic Spark does.
+
+So the function may change the program's variables, and needs no pickle and no peer that runs programs.
+"""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import json
+import threading
+import traceback
+from collections.abc import Callable
+from typing import Any
+
+from ._imports import after_import
+
+#: The key of field 1000 of a `StreamingQueryCommand`, which is Shoal's own.
+NEXT_BATCH = b"\xc2\x3e"
+IN_CLIENT = "shoal.inClient"
+ERROR_CHARS_MAX = 6000
+
+
+def apply() -> None:
+    after_import("pyspark.sql.connect.streaming.readwriter", _patch_writer)
+
+
+def _patch_writer() -> None:
+    from pyspark.sql.connect.streaming import readwriter
+
+    writer: Any = readwriter.DataStreamWriter
+    start = writer._start_internal
+    sessions: set[Any] = set()
+
+    def foreach_batch(self: Any, func: Callable[[Any, int], None]) -> Any:
+        self._write_proto.foreach_batch.python_function.SetInParent()
+        self._batch_function = func
+        return self
+
+    def start_with_thread(self: Any, **arguments: Any) -> Any:
+        function = getattr(self, "_batch_function", None)
+        is_here = function is not None or (arguments.get("format") or self._write_proto.format).lower() == "console"
+        query = start(self.option(IN_CLIENT, is_here), **arguments)
+        if self._session not in sessions:
+            sessions.add(self._session)
+            atexit.register(_stop_queries, self._session)
+        if is_here:
+            threading.Thread(target=_take_batches, args=(query, function), name="foreachBatch", daemon=True).start()
+        return query
+
+    foreach_batch.__doc__ = writer.foreachBatch.__doc__
+    writer.foreachBatch, writer._start_internal = foreach_batch, start_with_thread
+
+
+def _take_batches(query: Any, function: Any) -> None:
+    spark, done, error = query._session, "", ""
+    type(spark)._set_default_and_active_session(spark)
+    while batch := _next_batch(query, done, error):
+        done = batch["id"]
+        try:
+            if function is None:
+                print(batch["text"], end="", flush=True)
+            else:
+                function(spark._create_remote_dataframe(done), batch["batch"])
+        except BaseException:  # noqa: BLE001
+            error = traceback.format_exc()[-ERROR_CHARS_MAX:].encode(errors="replace").decode()
+
+
+def _next_batch(query: Any, done: str, error: str) -> Any:
+    """Reports on a batch, and waits for the next. Returns `None` once the query has ended."""
+    from pyspark.sql.connect import proto
+
+    report = proto.StreamingQueryCommand(query_id=proto.StreamingQueryInstanceId(id=done, run_id=error))
+    command = proto.StreamingQueryCommand.FromString(NEXT_BATCH + report.SerializeToString()[1:])
+    try:
+        return json.loads(query._execute_streaming_query_cmd(command).explain.result)
+    except Exception:  # noqa: BLE001
+        # The session is gone, or its calls were interrupted. No query may wait for this thread.
+        with contextlib.suppress(Exception):
+            query.stop()
+        return None
+
+
+def _stop_queries(spark: Any) -> None:
+    """Queries end with their program, as they do with a driver."""
+    with contextlib.suppress(Exception):
+        if not spark.is_stopped:
+            spark.client.set_retry_policies([])
+            spark.client.release_session()
