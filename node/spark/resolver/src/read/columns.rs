@@ -91,7 +91,7 @@ impl Resolver<'_> {
         let schema = DFSchema::try_from(Schema::new(columns.iter().enumerate().map(field).collect::<Vec<_>>()))?;
         let values = schema.columns().into_iter().map(Expr::Column);
         let plan = LogicalPlan::EmptyRelation(EmptyRelation { produce_one_row: false, schema: Arc::new(schema) });
-        self.with_columns_of(plan, columns.into_iter().zip(values).collect())
+        self.with_file_name(plan, columns.into_iter().zip(values).collect())
     }
 
     pub(super) fn with_columns_of(

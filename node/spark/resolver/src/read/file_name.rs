@@ -1,7 +1,7 @@
 //! `input_file_name()` and `_metadata`: a hidden column of the files that a query reads.
 
-use datafusion::common::Result;
-use datafusion::logical_expr::{Expr, LogicalPlan};
+use datafusion::common::{Result, ScalarValue};
+use datafusion::logical_expr::{Expr, LogicalPlan, lit};
 use shoal_engine::ReadOptions;
 use shoal_spark_functions::{TypedExpr, refusal};
 use shoal_spark_plan::{Expression, Literal, SparkType, StructField};
@@ -27,6 +27,9 @@ impl Resolver<'_> {
         let (field, shown) = (format!("{}filename", ReadOptions::PATH_PREFIX), columns.len());
         if plan.schema().has_column_with_unqualified_name(&field) {
             columns.push((StructField::new(HIDDEN_COLUMN, SparkType::String), reference(&field)));
+        } else if matches!(plan, LogicalPlan::EmptyRelation(_)) {
+            let name = lit(ScalarValue::Utf8View(Some(String::new())));
+            columns.push((StructField::new(HIDDEN_COLUMN, SparkType::String), name));
         }
         let mut rows = self.with_columns_of(plan, columns)?;
         rows.columns.iter_mut().skip(shown).for_each(|column| column.visibility = Visibility::Hidden);
