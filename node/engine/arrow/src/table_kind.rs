@@ -15,6 +15,7 @@ pub enum TableKind {
     Lines,
     Words,
     Workbook,
+    Orc,
 }
 
 impl TableKind {
@@ -23,6 +24,7 @@ impl TableKind {
         Some(match name {
             "read_parquet" | "parquet_scan" => Self::Parquet,
             "read_avro" => Self::Avro,
+            "read_orc" => Self::Orc,
             "read_csv" | "read_csv_auto" => Self::Csv,
             "read_json" | "read_json_auto" | "read_ndjson" | "read_ndjson_auto" => Self::Json,
             "read_xlsx" | "read_excel" | "read_xls" | "read_ods" => Self::Workbook,

@@ -14,7 +14,7 @@ const SCALAR: [(&str, &str); 7] = [
     ("unnest_outer(list)", "A row for each element, and one of NULL for an empty list."),
 ];
 
-const TABLES: [(&str, &str); 18] = [
+const TABLES: [(&str, &str); 19] = [
     ("delta_scan(folder)", "Reads a Delta table."),
     ("generate_series(start, end, step)", "A series with its end."),
     ("hop(table, time, slide, size)", "Adds overlapping windows of time."),
@@ -23,6 +23,7 @@ const TABLES: [(&str, &str); 18] = [
     ("lines(files)", "A row for each line."),
     ("range(start, end, step)", "A series without its end."),
     ("read_avro(files, …)", "Reads Avro."),
+    ("read_orc(files, …)", "Reads ORC."),
     ("read_csv(files, …)", "Reads CSV."),
     ("read_delta(folder)", "Reads a Delta table."),
     ("read_iceberg(table, …)", "Reads an Iceberg table."),

@@ -14,7 +14,7 @@
 //! - [`chunker`] cuts an object into chunks at the boundaries of its format.
 //! - [`snapshot`] fixes the version of each file and reads its bytes.
 //! - [`table`] opens a table and plans its scans. Start at [`table::open_table`].
-//! - [`scan`] decodes CSV, JSON, text, Avro and Arrow.
+//! - [`scan`] decodes CSV, JSON, text, Avro, ORC and Arrow.
 //! - [`parquet_scan`] reads Parquet through a cache of decoded columns.
 //! - [`delta_scan`] reads Delta tables with column mapping or deletion vectors.
 //! - [`csv`], [`json`] and [`workbook`] parse those formats and infer their types.

@@ -1,4 +1,4 @@
-//! Scans record-oriented files: CSV, JSON, lines, words, Avro, Arrow and workbooks.
+//! Scans record-oriented files: CSV, JSON, lines, words, Avro, ORC, Arrow and workbooks.
 //!
 //! A partition consists of byte ranges that start and end at record boundaries, as chunks do, so it reads nothing of
 //! its neighbours. Parquet uses DataFusion's reader instead.
@@ -16,6 +16,7 @@ mod implied;
 mod ipc;
 mod json;
 mod locate;
+mod orc;
 mod paths;
 mod pieces;
 mod records;
@@ -33,6 +34,7 @@ pub use exec::RecordScanExec;
 pub(crate) use implied::implied_bytes;
 pub use ipc::{arrow_batches, arrow_schema};
 pub(crate) use locate::lines_before;
+pub(crate) use orc::orc_tail;
 pub use records::{RecordEnd, RecordSyntax};
 pub use shoal_formats::encoding::Encoding;
 pub(crate) use shoal_formats::encoding::encoding_hint;
@@ -79,6 +81,10 @@ pub enum RecordFormat {
     },
     /// A row per record, unparsed.
     Records(RecordSyntax),
+    /// With `has_instants`, a `TIMESTAMP` is the instant that was written, and not what the writer's clock showed.
+    Orc {
+        has_instants: bool,
+    },
 }
 
 /// A file of the scan.

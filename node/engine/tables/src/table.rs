@@ -18,6 +18,7 @@ mod json;
 mod nested;
 mod open;
 mod options;
+mod orc;
 mod parquet;
 mod provider;
 mod records;

@@ -18,7 +18,7 @@ use super::{Insert, InsertColumns};
 use crate::script::copy_options;
 use crate::session::SqlDialect;
 
-const FORMATS: &str = "say FORMAT csv, json, parquet, avro or xlsx";
+const FORMATS: &str = "say FORMAT csv, json, parquet, avro, orc or xlsx";
 
 /// The options that tell how values are spelled. With one of them, the reader converts the values.
 const SPELLINGS: [&str; 6] =
@@ -58,7 +58,7 @@ impl StatementParser {
             }
             (None, None) => "csv".to_owned(),
         };
-        if !["csv", "json", "parquet", "avro", "xlsx"].contains(&format.as_str()) {
+        if !["csv", "json", "parquet", "avro", "orc", "xlsx"].contains(&format.as_str()) {
             return refuse(format!("COPY does not read files of the FORMAT {format}"), FORMATS);
         }
         // It only repeats the default. To the reader it would mean that `""` is NULL too.
@@ -133,6 +133,7 @@ fn format_of(path: &str) -> Option<&'static str> {
         Format::Parquet => Some("parquet"),
         Format::Avro => Some("avro"),
         Format::Arrow => Some("arrow"),
+        _ if name.ends_with(".orc") => Some("orc"),
         _ => name.ends_with(".xlsx").then_some("xlsx"),
     }
 }

@@ -148,7 +148,7 @@ impl StatementParser {
         }
         let Some(location) = location else { return refuse("an external table needs a LOCATION", EXTERNAL) };
         let files = match format {
-            Some(format) if ["csv", "parquet", "json", "avro", "xlsx"].contains(&format.as_str()) => {
+            Some(format) if ["csv", "parquet", "json", "avro", "orc", "xlsx"].contains(&format.as_str()) => {
                 let arguments = [argument(text(Some(&location)))].into_iter().chain(options).collect();
                 table(ObjectName::from(vec![Ident::new(format!("read_{format}"))]), Some(arguments), None)
             }
@@ -196,7 +196,7 @@ impl StatementParser {
 }
 
 const EXTERNAL: &str = "for example: CREATE EXTERNAL TABLE raw.orders STORED AS CSV LOCATION 'raw/orders/*.csv' \
-                        OPTIONS (delim => ';'); the formats are CSV, PARQUET, JSON, AVRO and XLSX";
+                        OPTIONS (delim => ';'); the formats are CSV, PARQUET, JSON, AVRO, ORC and XLSX";
 
 /// Reads `'delta.appendOnly'`, or the same without quotes.
 pub(super) fn property_key(parser: &mut Parser<'_>) -> Result<String, ParserError> {

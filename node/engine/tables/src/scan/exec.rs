@@ -23,6 +23,7 @@ use super::csv::CsvDecode;
 use super::ipc::ArrowDecode;
 use super::json::JsonDecode;
 use super::locate::located;
+use super::orc::read_stripes;
 use super::paths::PathValues;
 use super::pieces::PiecesDecode;
 use super::records::RecordsDecode;
@@ -69,6 +70,7 @@ impl DisplayAs for RecordScanExec {
             RecordFormat::Words => "words",
             RecordFormat::Avro => "avro",
             RecordFormat::Arrow => "arrow",
+            RecordFormat::Orc { .. } => "orc",
             RecordFormat::Workbook => "workbook",
             RecordFormat::Pieces { .. } => "bytes",
             RecordFormat::Records(_) => "records",
@@ -154,6 +156,10 @@ fn read_slice(
         let schema = Arc::new(table.project(&in_files.projection)?);
         return Ok(with_paths(read_region(store, snapshot, region.clone(), schema), paths));
     }
+    if let RecordFormat::Orc { has_instants } = scan.reader {
+        let schema = Arc::new(table.project(&in_files.projection)?);
+        return Ok(with_paths(read_stripes(store, snapshot, slice, schema, has_instants), paths));
+    }
     let decoder = decoder(in_files, &table, slice, file, &snapshot)?;
     let range = slice.start..slice.end;
     let bytes = match scan.reader {
@@ -230,6 +236,7 @@ fn decoder(
         RecordFormat::Words => Box::new(TextDecode::new(table, &scan.projection, None, true)?),
         RecordFormat::Avro => avro_decoder(table, &scan.projection)?,
         RecordFormat::Arrow => Box::new(ArrowDecode::new(table, &scan.projection)?),
+        RecordFormat::Orc { .. } => return internal_err!("an ORC file is not read from start to end"),
         RecordFormat::Workbook => return internal_err!("the scan of a workbook has no region"),
         RecordFormat::Pieces { .. } => Box::new(PiecesDecode::new(snapshot.name.clone())),
         RecordFormat::Records(syntax) => Box::new(RecordsDecode::new(syntax, &scan.projection, slice.start == 0)),

@@ -134,6 +134,7 @@ fn hint(reader: RecordFormat) -> &'static str {
         RecordFormat::Lines { .. }
         | RecordFormat::Words
         | RecordFormat::Workbook
+        | RecordFormat::Orc { .. }
         | RecordFormat::Pieces { .. }
         | RecordFormat::Records(_) => "",
     }

@@ -107,6 +107,7 @@ impl ArchiveEntry {
         match (kind, format) {
             (TableKind::ByName | TableKind::Workbook, _) if workbook::is_named(&self.name) => 2,
             (TableKind::Text | TableKind::Lines | TableKind::Words, Format::Text) => 2,
+            (TableKind::ByName | TableKind::Orc, _) if super::orc::is_named(&self.name) => 2,
             (_, Format::Text) => 1,
             (_, Format::Bytes) => 0,
             (TableKind::ByName, _)

@@ -47,6 +47,19 @@ pub(super) async fn open(table: &TableSnapshot, reader: RecordFormat, store: &Ar
     let names = table.snapshots.iter().map(|snapshot| snapshot.name.as_str());
     let schema = Arc::new(unite_schemas(names.zip(files.iter().map(|file| &file.schema)))?);
     let splits = files.iter().enumerate().map(|(file, its)| Split { file, start: its.start, end: its.end }).collect();
+    let computed = ComputedColumns::of_files(&schema, files.iter().map(|file| &file.schema))
+        .with_uuids(files.iter().flat_map(|file| file.uuids.clone()));
+    Ok(table_of(table, reader, schema, splits, computed))
+}
+
+/// Describes a table of files that carry their schemas.
+pub(super) fn table_of(
+    table: &TableSnapshot,
+    reader: RecordFormat,
+    schema: SchemaRef,
+    splits: Vec<Split>,
+    computed: ComputedColumns,
+) -> OpenTable {
     let scanned = |snapshot: &FileSnapshot| ScanFile {
         key: snapshot.key.clone(),
         columns: Vec::new(),
@@ -58,11 +71,9 @@ pub(super) async fn open(table: &TableSnapshot, reader: RecordFormat, store: &Ar
     };
     let scan_format = ScanFormat::Records { reader, files: table.snapshots.iter().map(scanned).collect() };
     let statistics = Statistics::new_unknown(&schema);
-    let computed = ComputedColumns::of_files(&schema, files.iter().map(|file| &file.schema))
-        .with_uuids(files.iter().flat_map(|file| file.uuids.clone()));
     let guesses = TypeGuesses { computed, ..TypeGuesses::default() };
     let (snapshots, paths) = (table.snapshots.clone(), PathColumns::default());
-    Ok(OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths })
+    OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths }
 }
 
 async fn file(snapshot: &Arc<FileSnapshot>, reader: RecordFormat, store: &Arc<SnapshotStore>) -> Result<BlockFile> {
@@ -100,7 +111,7 @@ fn avro(head: &[u8]) -> Result<Option<SchemaRef>, ArrowError> {
 }
 
 /// Converts a file's schema to table types, with a name of its own for each column.
-fn columns(file: &Schema) -> Result<Schema, ArrowError> {
+pub(super) fn columns(file: &Schema) -> Result<Schema, ArrowError> {
     let column = |(field, name): (&FieldRef, String)| {
         let data_type = flatten_unions(&new_empty_array(field.data_type()))?.data_type().clone();
         Ok(Field::new(name, table_type(&data_type), true))

@@ -6,7 +6,7 @@ use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use shoal_arrow::table_kind::TableKind;
 use shoal_types::{Error, Format, Result};
 
-use super::{OpenTable, ScanFormat, TableSnapshot, blocks, delta, format_of, parquet, records, workbooks};
+use super::{OpenTable, ScanFormat, TableSnapshot, blocks, delta, format_of, orc, parquet, records, workbooks};
 use crate::scan::RecordFormat;
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 use crate::workbook;
@@ -21,6 +21,7 @@ pub async fn open_table(
     if let Some(log) = &table.delta {
         return delta::open(table, log, footers);
     }
+    let as_orc = RecordFormat::Orc { has_instants: table.reference.options.is_as_in_spark };
     let reader = match table.reference.kind {
         TableKind::Parquet => return parquet::open(table, store, footers).await,
         TableKind::Avro => RecordFormat::Avro,
@@ -32,6 +33,8 @@ pub async fn open_table(
         TableKind::Lines => RecordFormat::Lines { with_file: true },
         TableKind::Words => RecordFormat::Words,
         TableKind::Workbook => RecordFormat::Workbook,
+        TableKind::Orc => as_orc,
+        TableKind::ByName if orc::is_orc(table, store).await? => as_orc,
         TableKind::ByName if has_workbooks(table, store).await? => RecordFormat::Workbook,
         TableKind::ByName => match common_format(table)? {
             (_, Format::Parquet) => return parquet::open(table, store, footers).await,
@@ -50,6 +53,7 @@ pub async fn open_table(
     };
     let open = match reader {
         RecordFormat::Avro | RecordFormat::Arrow => blocks::open(table, reader, store).await?,
+        RecordFormat::Orc { has_instants } => orc::open(table, has_instants, store).await?,
         RecordFormat::Workbook => workbooks::open(table, store).await?,
         _ => records::open(table, reader, store, split_bytes).await?,
     };
@@ -58,7 +62,12 @@ pub async fn open_table(
             files.iter().map(|file| file.columns.clone()).collect()
         }
         ScanFormat::Records {
-            reader: RecordFormat::Json | RecordFormat::Avro | RecordFormat::Arrow | RecordFormat::Workbook,
+            reader:
+                RecordFormat::Json
+                | RecordFormat::Avro
+                | RecordFormat::Arrow
+                | RecordFormat::Workbook
+                | RecordFormat::Orc { .. },
             ..
         } => {
             vec![open.schema.fields().iter().map(|field| field.name().clone()).collect()]

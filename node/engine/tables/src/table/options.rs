@@ -142,14 +142,22 @@ impl ReadOptions {
         let option = NamedOption { function, name: &name, value };
         let has_columns = matches!(
             kind,
-            TableKind::Csv | TableKind::Json | TableKind::Parquet | TableKind::Avro | TableKind::Workbook
+            TableKind::Csv
+                | TableKind::Json
+                | TableKind::Parquet
+                | TableKind::Avro
+                | TableKind::Orc
+                | TableKind::Workbook
         );
         match name.to_ascii_lowercase().as_str() {
             "hive_partitioning" if has_columns => self.no_paths = !option.truth()?,
             "filename" if has_columns => self.with_names = option.truth()?,
             // Columns are always matched by name.
-            "union_by_name" if matches!(kind, TableKind::Parquet | TableKind::Avro) && option.truth()? => {}
-            _ if matches!(kind, TableKind::Parquet | TableKind::Avro) => return Err(option.unknown(PARQUET)),
+            "union_by_name"
+                if matches!(kind, TableKind::Parquet | TableKind::Avro | TableKind::Orc) && option.truth()? => {}
+            _ if matches!(kind, TableKind::Parquet | TableKind::Avro | TableKind::Orc) => {
+                return Err(option.unknown(PARQUET));
+            }
             lower if kind == TableKind::Workbook => self.workbook(lower, &option)?,
             "encoding" => self.encoding = Some(Encoding::named(&option.text()?)?),
             "compression" => self.compression = option.compression()?,

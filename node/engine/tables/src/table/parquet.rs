@@ -4,7 +4,7 @@ mod checksums;
 mod memory;
 mod row_count;
 mod sanitize_statistics;
-mod shared_fields;
+pub(super) mod shared_fields;
 mod statistics;
 
 use std::sync::Arc;

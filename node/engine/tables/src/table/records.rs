@@ -133,6 +133,7 @@ pub(super) async fn open(
         | RecordFormat::Avro
         | RecordFormat::Arrow
         | RecordFormat::Workbook
+        | RecordFormat::Orc { .. }
         | RecordFormat::Pieces { .. } => text_columns(&["word"]),
     };
     if schema.fields().is_empty() {
@@ -239,6 +240,7 @@ impl TableOpener<'_> {
             | RecordFormat::Avro
             | RecordFormat::Arrow
             | RecordFormat::Workbook
+            | RecordFormat::Orc { .. }
             | RecordFormat::Pieces { .. } => opened.sampled_rows += rows.len() / 6,
         }
         Ok(())

@@ -32,6 +32,7 @@ pub(super) enum PipeFormat {
     Parquet,
     Avro,
     Arrow,
+    Orc,
 }
 
 impl PipeFormat {
@@ -44,6 +45,7 @@ impl PipeFormat {
             Self::Parquet => "parquet",
             Self::Avro => "avro",
             Self::Arrow => "arrow",
+            Self::Orc => "orc",
         }
     }
 }
@@ -172,6 +174,8 @@ fn guess_extension(head: &[u8], declared: Option<PipeFormat>) -> String {
         Some(Format::Parquet) => PipeFormat::Parquet,
         Some(Format::Avro) => PipeFormat::Avro,
         Some(Format::Arrow) => PipeFormat::Arrow,
+        // Text may begin with these letters too.
+        _ if head.starts_with(b"ORC") && head.contains(&0) => PipeFormat::Orc,
         // The command line cannot decompress bzip2, so assume CSV, the most common format.
         Some(Format::Bzip2) => PipeFormat::Csv,
         magic => text_format(&decompress_head(magic, head)),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, FieldRef, Fields};
 
 /// Returns those of the fields that `first` has, also inside structs and lists. They keep their own names and types.
-pub(super) fn shared_fields(fields: &Fields, first: &Fields, is_case_sensitive: bool) -> Fields {
+pub(in crate::table) fn shared_fields(fields: &Fields, first: &Fields, is_case_sensitive: bool) -> Fields {
     if fields == first {
         return fields.clone();
     }

@@ -1,0 +1,108 @@
+"""ORC files of Spark and pyarrow give their rows, to Spark's clients and in SQL."""
+
+from __future__ import annotations
+
+import random
+from decimal import Decimal
+
+import orc_samples
+import pyarrow as pa
+import pytest
+from orc_samples import COMPRESSIONS, FOLDER
+from pyarrow import orc
+from server import owner, session
+
+
+def sql(folder, query):
+    return owner(folder).run("sql", "--local", "--format", "csv", query).splitlines()[1:]
+
+
+def drawn_table(seed, rows):
+    """Runs of all kinds and widths, with NULLs."""
+    draw, numbers = random.Random(seed), []
+    while len(numbers) < rows:
+        bits, length, kind = draw.randrange(1, 54), draw.choice([1, 4, 30, 600]), draw.randrange(4)
+        run = [draw.getrandbits(bits + 9 * (draw.random() < 0.03)) - 2 ** (bits - 1) for _ in range(length)]
+        numbers += [run, sorted(run), sorted(run, reverse=True), run[:1] * length][kind]
+
+    def column(convert, kind=None):
+        return pa.array([None if draw.random() < 0.1 else convert(n) for n in numbers[:rows]], kind)
+
+    return pa.table(
+        {
+            "id": range(rows),
+            "number": column(int),
+            "flag": column(lambda n: n % 2 == 0),
+            "text": column(str),
+            "word": column(lambda n: "é" * (n % 7)),
+            "price": column(lambda n: Decimal(n).scaleb(-3), pa.decimal128(25, 3)),
+            "day": column(lambda n: n % 1_400_000 - 700_000, pa.date32()),
+            "instant": column(lambda n: n // 1000, pa.timestamp("us", "UTC")),
+            "items": column(lambda n: [{"a": n / 3}, None][: n % 3]),
+        }
+    )
+
+
+@pytest.mark.parametrize("name", [*COMPRESSIONS, "version-0"])
+def test_a_file_of_spark_has_the_rows_that_were_written(spark, name):
+    read, written = spark.read.orc(str(FOLDER / f"{name}.orc")), orc_samples.rows(spark)
+    assert read.dtypes == written.dtypes
+    assert read.toArrow().to_pylist() == written.toArrow().to_pylist()
+
+
+@pytest.mark.parametrize(("seed", "version", "compression"), [(1, "0.11", "zlib"), (2, "0.12", "lz4")])
+def test_a_file_of_pyarrow_has_the_rows_that_were_written(spark, tmp_path, seed, version, compression):
+    table, path = drawn_table(seed, 20_000), str(tmp_path / "t.orc")
+    layout = {"stripe_size": 1 << 16, "batch_size": 9000, "dictionary_key_size_threshold": 0.3}
+    orc.write_table(table, path, file_version=version, compression=compression, **layout)
+    assert orc.ORCFile(path).nstripes > 1
+    assert spark.read.orc(path).toArrow().cast(table.schema).sort_by("id").equals(table)
+
+
+def test_spark_gets_the_instant_and_sql_the_clock_of_the_writer(spark, tmp_path):
+    path = FOLDER / "local-times.orc"
+    assert spark.sql(f"SELECT * FROM orc.`{path}`").collect() == orc_samples.local_times(spark).collect()
+    times = ", ".join(f"TIMESTAMP '{time}'" for time in orc_samples.LOCAL_TIMES)
+    assert sql(tmp_path, f"SELECT count(*) FROM '{path}' WHERE col1 IN ({times})") == ["3"]
+
+
+def test_a_folder_of_hive_is_a_table(spark, tmp_path):
+    for year, columns in [(2025, {"_col0": [1]}), (2026, {"_col0": [2], "_col1": ["b"]})]:
+        folder = tmp_path / f"t/year={year}"
+        folder.mkdir(parents=True)
+        (folder / "000000_0").touch()
+        orc.write_table(pa.table(columns), folder / "000001_0")
+    assert sql(tmp_path, "FROM 't/' ORDER BY 1") == ["1,,2025", "2,b,2026"]
+    assert sql(tmp_path, "SELECT _col1 FROM read_orc('t/') WHERE year = 2026") == ["b"]
+    assert sql(tmp_path, "CREATE EXTERNAL TABLE s.e STORED AS ORC LOCATION 't/'; SELECT count(*) FROM s.e")[-1] == "2"
+    path = str(tmp_path / "t")
+    assert spark.read.orc(path).columns == ["_col0", "year"]
+    assert spark.read.orc(path, mergeSchema=True).columns == ["_col0", "_col1", "year"]
+    assert sorted(spark.read.schema("id long, name string").orc(path).collect()) == [(1, None, 2025), (2, "b", 2026)]
+
+
+def test_a_union_is_a_struct_of_its_tag_and_branches(tmp_path):
+    union = pa.UnionArray.from_sparse(pa.array([0, 1], pa.int8()), [pa.array([5, 6]), pa.array(["a", "b"])])
+    orc.write_table(pa.table({"u": union}), tmp_path / "u.orc")
+    assert sql(tmp_path, "SELECT u.tag, u.field0, u.field1 FROM 'u.orc'") == ["0,5,", "1,,b"]
+
+
+def test_only_a_query_that_wants_a_damaged_column_fails(spark, tmp_path):
+    path = tmp_path / "t.orc"
+    orc.write_table(pa.table({"id": range(9000), "text": [str(n**3) for n in range(9000)]}), path, compression="snappy")
+    whole = path.read_bytes()
+    path.write_bytes(whole[:5000] + b"\xff" * 500 + whole[5500:])
+    assert spark.read.orc(str(path)).selectExpr("max(id)").first()[0] == 8999
+    with pytest.raises(Exception, match=r"t\.orc.*no valid ORC file"):
+        spark.read.orc(str(path)).collect()
+
+
+def test_the_stripes_of_an_object_are_read_by_several_tasks(mesh, tmp_path):
+    draw, path = random.Random(3), tmp_path / "t.orc"
+    table = pa.table({"id": range(8000), "filler": [draw.randbytes(1000) for _ in range(8000)]})
+    orc.write_table(table, path, stripe_size=1 << 19)
+    mesh.run("put", str(path), "orc/t.orc")
+    with session(mesh.remote) as spark:
+        rows = spark.read.orc("orc/t.orc").selectExpr("id", "spark_partition_id()").collect()
+    assert sorted(row[0] for row in rows) == list(range(8000))
+    assert len({row[1] for row in rows}) > 1
