@@ -69,8 +69,8 @@ impl<'a> Resolver<'a> {
             |column: &&StructField| partitions.iter().all(|(it, _)| !settings.same_name(&it.name, &column.name));
         let given: Option<Vec<_>> = files.schema.map(|schema| schema.iter().filter(is_data).cloned().collect());
         let (plan, mut columns) = match &files.format {
-            SourceFormat::Typed(_) => {
-                let columns = self.typed_columns(&scan, given.as_deref())?;
+            SourceFormat::Typed(kind) => {
+                let columns = self.typed_columns(&scan, *kind, given.as_deref())?;
                 (scan, columns)
             }
             SourceFormat::Text => (scan, records::text_column(given)?),

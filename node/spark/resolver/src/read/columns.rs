@@ -8,6 +8,7 @@ use datafusion::common::{DFSchema, DataFusionError, Result, ScalarValue};
 use datafusion::logical_expr::expr_rewriter::normalize_col;
 use datafusion::logical_expr::{EmptyRelation, Expr, LogicalPlan, lit};
 use shoal_arrow::error::external;
+use shoal_arrow::table_kind::TableKind;
 use shoal_engine::ReadOptions;
 use shoal_spark_functions::{cast_by_name, error, nullable};
 use shoal_spark_plan::{Settings, SparkType, StructField};
@@ -39,6 +40,7 @@ impl Resolver<'_> {
     pub(super) fn typed_columns(
         &self,
         scan: &LogicalPlan,
+        kind: TableKind,
         given: Option<&[StructField]>,
     ) -> Result<Vec<(StructField, Expr)>> {
         let fields = scan.schema().fields().iter().filter(|field| !field.name().starts_with(ReadOptions::PATH_PREFIX));
@@ -61,9 +63,12 @@ impl Resolver<'_> {
         let own = |field: &FieldRef| {
             read(field, None).map(|(data_type, value)| (StructField::new(field.name(), data_type), value))
         };
-        let wanted = |column: &StructField| {
+        // Hive 1 keeps the names of columns in its metastore, and only their positions in ORC files.
+        let is_by_position = kind == TableKind::Orc && fields.clone().all(|field| field.name().starts_with("_col"));
+        let wanted = |(at, column): (usize, &StructField)| {
+            let name = if is_by_position { &format!("_col{at}") } else { &column.name };
             let to = nullable(&column.data_type);
-            let mut namesakes = fields.clone().filter(|field| self.settings.same_name(field.name(), &column.name));
+            let mut namesakes = fields.clone().filter(|field| self.settings.same_name(field.name(), name));
             check_distinct(namesakes.clone().map(|field| field.name().as_str()), self.settings)?;
             let Some(field) = namesakes.next() else {
                 return Ok((column.clone(), lit(ScalarValue::try_from(to.to_arrow())?)));
@@ -72,7 +77,7 @@ impl Resolver<'_> {
         };
         match given {
             None => fields.clone().map(own).collect(),
-            Some(given) => given.iter().map(wanted).collect(),
+            Some(given) => given.iter().enumerate().map(wanted).collect(),
         }
     }
 

@@ -98,8 +98,8 @@ pub(crate) fn format_of(format: Option<&str>, settings: &Settings) -> Result<Str
         "com.databricks.spark.csv" | "org.apache.spark.sql.csv" => Ok("csv".into()),
         "org.apache.spark.sql.json" => Ok("json".into()),
         "org.apache.spark.sql.parquet" => Ok("parquet".into()),
-        "parquet" | "csv" | "json" | "text" | "delta" | "avro" | "iceberg" | "jdbc" | "noop" => Ok(format),
-        "orc" | "xml" | "binaryfile" | "image" | "libsvm" | "kafka" | "hive" => {
+        "parquet" | "csv" | "json" | "text" | "delta" | "avro" | "orc" | "iceberg" | "jdbc" | "noop" => Ok(format),
+        "xml" | "binaryfile" | "image" | "libsvm" | "kafka" | "hive" => {
             Err(refusal(format!("the format {format}"), "it has parquet, csv, json, text and delta"))
         }
         _ => Err(error("DATA_SOURCE_NOT_FOUND", format!("Failed to find the data source: {format}."))),
@@ -150,13 +150,14 @@ impl<'a> ReadSource<'a> {
         let mut reading = ReadOptions::default();
         reading.is_as_in_spark = true;
         reading.is_case_sensitive = settings.is_case_sensitive;
-        let merges = options.flag("mergeschema")?.unwrap_or(settings.merges_schemas);
+        let merges = options.flag("mergeschema")?.unwrap_or(settings.merges_schemas && name != "orc");
         reading.has_columns_of_first = !merges && read.schema.is_none();
         // The ending of a file tells its compression, and inference reads all records.
         options.without_effect(&["compression", "samplingratio"]);
         let format = match name.as_str() {
             "parquet" => options.finish(&name).map(|()| SourceFormat::Typed(TableKind::Parquet))?,
             "avro" => options.finish(&name).map(|()| SourceFormat::Typed(TableKind::Avro))?,
+            "orc" => options.finish(&name).map(|()| SourceFormat::Typed(TableKind::Orc))?,
             "noop" => return Err(refusal("reading the format noop", "")),
             _ => text_format(&name, options, &mut reading, settings)?,
         };
