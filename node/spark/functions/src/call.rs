@@ -106,6 +106,17 @@ impl<'a> FunctionCall<'a> {
         error("DATATYPE_MISMATCH.NON_FOLDABLE_INPUT", what)
     }
 
+    /// Whether bad input gives NULL, for a function that fails only in ANSI mode and without `try_`.
+    pub(crate) fn is_lenient(&self) -> bool {
+        self.name.starts_with("try_") || !self.context.is_ansi()
+    }
+
+    /// Adds a last argument for [`crate::KernelArguments::is_lenient`], if the call is.
+    pub(crate) fn with_leniency(&self, mut arguments: Vec<Expr>) -> Vec<Expr> {
+        arguments.extend(self.is_lenient().then(|| datafusion::logical_expr::lit(true)));
+        arguments
+    }
+
     /// Returns the session's time zone as a literal, for a kernel.
     pub fn time_zone(&self) -> Expr {
         datafusion::logical_expr::lit(self.context.settings.time_zone.as_str())

@@ -4,6 +4,7 @@
 //! other calls the kernel of `arrays`.
 
 mod arrays;
+mod legacy;
 mod numbers;
 mod parse;
 mod print;
@@ -15,6 +16,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable, cast as native_cast, lit};
 use shoal_spark_plan::SparkType;
 
 pub use arrays::cast_array;
+pub(crate) use legacy::wrap;
 pub(crate) use numbers::{out_of_range, power_of_ten, rescale};
 pub(crate) use parse::{parse_decimal, parse_double};
 pub(crate) use print::{decimal_text, double_text, float_text, hex_text};
@@ -40,12 +42,13 @@ pub(crate) const FAMILIES: &[FunctionFamily] = &[FunctionFamily {
         SparkFunction::scalar(&["date"], |call| cast_argument(call, SparkType::Date)),
         SparkFunction::scalar(&["timestamp"], |call| cast_argument(call, SparkType::Timestamp)),
     ],
-    kernels: &[CAST, CAST_OR_FAIL, TRY_CAST, SHOW],
+    kernels: &[CAST, CAST_OR_FAIL, TRY_CAST, LEGACY_CAST, SHOW],
 }];
 
 const CAST: Kernel = Kernel { name: "spark_ansi_cast", run: |arguments| run(arguments, CastMode::Ansi) };
 const CAST_OR_FAIL: Kernel = Kernel { name: "spark_cast_or_fail", ..CAST };
 const TRY_CAST: Kernel = Kernel { name: "spark_try_cast", run: |arguments| run(arguments, CastMode::Try) };
+const LEGACY_CAST: Kernel = Kernel { name: "spark_legacy_cast", run: |arguments| run(arguments, CastMode::Legacy) };
 const SHOW: Kernel = Kernel {
     name: "spark_show",
     run: |arguments| print::shown(&arguments.array(0)?, SparkTimeZone::named(arguments.constant_text(1)?)?),
@@ -57,9 +60,9 @@ pub fn cast(value: TypedExpr, to: &SparkType, mode: CastMode, context: ExprConte
         && decimal_shape(to).is_some()
         && let Some(count) = count_difference(&value, !to.is_integral(), context)?
     {
-        return cast(count, to, mode, context);
+        return cast(count, to, mode.for_intervals(), context);
     }
-    rules::check(&value, to)?;
+    rules::check(&value, to, mode)?;
     let (from, zone) = (&value.data_type, context.settings.time_zone.as_str());
     let to = &if mode == CastMode::Try { rules::with_nulls(from, to) } else { to.clone() };
     let target = to.to_arrow();
@@ -75,7 +78,11 @@ pub fn cast(value: TypedExpr, to: &SparkType, mode: CastMode, context: ExprConte
         ScalarValue::try_from_array(&cast_array(&constant.to_array()?, &target, mode, zone)?, 0)
     };
     let can_fail = *from == SparkType::String || decimal_shape(to).is_some();
-    let kernel = if can_fail { CAST_OR_FAIL } else { CAST };
+    let kernel = match mode {
+        CastMode::Legacy => LEGACY_CAST,
+        _ if can_fail => CAST_OR_FAIL,
+        _ => CAST,
+    };
     let expr = match value.constant().map(fold) {
         Some(Ok(constant)) => lit(constant),
         None if rules::is_native(from, to) => native_cast(value.expr, target),
@@ -95,7 +102,7 @@ pub fn shown_text(value: TypedExpr, context: ExprContext<'_>) -> Result<TypedExp
 fn cast_argument(call: &mut FunctionCall<'_>, to: SparkType) -> Result<Expr> {
     call.expect(1..=1)?;
     call.shown = Some(call.arguments[0].name.clone());
-    Ok(cast(call.arguments[0].clone(), &to, CastMode::Ansi, call.context)?.expr)
+    Ok(cast(call.arguments[0].clone(), &to, call.context.cast_mode(), call.context)?.expr)
 }
 
 fn run(arguments: &KernelArguments<'_>, mode: CastMode) -> Result<ArrayRef> {

@@ -1,29 +1,35 @@
-//! Spark's implicit casts, in ANSI mode.
+//! Spark's implicit casts. Beside another type, text is parsed in ANSI mode; otherwise the other value is printed.
 
 use datafusion::common::Result;
 use shoal_spark_plan::SparkType::{self, *};
 use shoal_spark_plan::StructField;
 
 use crate::cast::decimal_shape;
-use crate::{CastMode, ExprContext, TypedExpr, cast, error};
+use crate::{ExprContext, TypedExpr, cast, error};
 
 /// Returns the narrowest type to which both are widened, as for `UNION` and `coalesce`.
 pub fn common_type(one: &SparkType, other: &SparkType, context: ExprContext<'_>) -> Option<SparkType> {
-    widen(one, other, &|one, other| context.settings.same_name(one, other))
+    widen(one, other, context.is_ansi(), &|one, other| context.settings.same_name(one, other))
 }
 
 /// Like [`common_type`], but the fields of structs match by position.
-pub(crate) fn compared_type(one: &SparkType, other: &SparkType) -> Option<SparkType> {
-    widen(one, other, &|_, _| true)
+pub(crate) fn compared_type(one: &SparkType, other: &SparkType, context: ExprContext<'_>) -> Option<SparkType> {
+    widen(one, other, context.is_ansi(), &|_, _| true)
+}
+
+/// Returns the type from which the common type of many is sought. With ANSI mode off, text is taken first.
+pub(crate) fn first_type<'a>(mut types: impl Iterator<Item = &'a SparkType>, context: ExprContext<'_>) -> SparkType {
+    if !context.is_ansi() && types.any(|of| *of == String) { String } else { Null }
 }
 
 /// Casts values to their common type, and to one Arrow layout. `call` names them in the error.
 pub fn coerce_all(values: Vec<TypedExpr>, call: &str, context: ExprContext<'_>) -> Result<Vec<TypedExpr>> {
-    let Some(common) = values.iter().try_fold(Null, |common, value| common_type(&common, &value.data_type, context))
+    let first = first_type(values.iter().map(|value| &value.data_type), context);
+    let Some(common) = values.iter().try_fold(first, |common, value| common_type(&common, &value.data_type, context))
     else {
         return Err(different_types(&values, call));
     };
-    values.into_iter().map(|value| cast(value, &common, CastMode::Ansi, context)).collect()
+    values.into_iter().map(|value| cast(value, &common, context.cast_mode(), context)).collect()
 }
 
 pub(crate) fn different_types(values: &[TypedExpr], call: &str) -> datafusion::common::DataFusionError {
@@ -55,8 +61,13 @@ fn is_assignable(from: &SparkType, to: &SparkType) -> bool {
     if *from == String { *to == String } else { casts_implicitly(from, to) }
 }
 
-fn widen(one: &SparkType, other: &SparkType, same_name: &dyn Fn(&str, &str) -> bool) -> Option<SparkType> {
-    let inner = |one, other| widen(one, other, same_name);
+fn widen(
+    one: &SparkType,
+    other: &SparkType,
+    is_ansi: bool,
+    same_name: &dyn Fn(&str, &str) -> bool,
+) -> Option<SparkType> {
+    let inner = |one, other| widen(one, other, is_ansi, same_name);
     Some(match (one, other) {
         _ if one == other => one.clone(),
         (Null, only) | (only, Null) => only.clone(),
@@ -73,7 +84,7 @@ fn widen(one: &SparkType, other: &SparkType, same_name: &dyn Fn(&str, &str) -> b
         }
         (Struct(fields), Struct(others)) if fields.len() == others.len() => {
             let field = |(one, other): (&StructField, &StructField)| {
-                let common = widen(&one.data_type, &other.data_type, same_name)?;
+                let common = widen(&one.data_type, &other.data_type, is_ansi, same_name)?;
                 let is_nullable =
                     one.is_nullable || other.is_nullable || parses(&one.data_type, &other.data_type, &common);
                 same_name(&one.name, &other.name)
@@ -81,6 +92,11 @@ fn widen(one: &SparkType, other: &SparkType, same_name: &dyn Fn(&str, &str) -> b
             };
             Struct(fields.iter().zip(others).map(field).collect::<Option<_>>()?)
         }
+        (String, other) | (other, String) if !is_ansi => match other {
+            Boolean | Binary | CalendarInterval | Array { .. } | Map { .. } | Struct(_) => return None,
+            _ => String,
+        },
+        (Float, whole) | (whole, Float) if !is_ansi && whole.is_integral() => Float,
         (String, other) | (other, String) => match other {
             _ if other.is_integral() => Long,
             _ if other.is_numeric() => Double,

@@ -11,14 +11,14 @@ use arrow::compute::{is_not_null, nullif};
 use arrow::datatypes::Float64Type;
 use datafusion::common::{Result, ScalarValue};
 use datafusion::functions::core;
-use datafusion::logical_expr::{Case, Expr, ScalarUDF, lit};
+use datafusion::logical_expr::{Case, Expr, Operator, ScalarUDF, lit};
 use datafusion::physical_expr_common::datum::compare_with_eq;
 use shoal_spark_plan::{Literal, SparkType};
 
 use crate::cast::cast_array;
 use crate::collections::keys::keys;
 use crate::function::{FunctionFamily, SparkFunction};
-use crate::operators::{check_is_ordered, comparable};
+use crate::operators::{check_is_ordered, comparable_pair};
 use crate::{CastMode, FunctionCall, Kernel, KernelArguments, TypedExpr, coerce_all, coercion, error};
 
 pub(crate) const FAMILIES: &[FunctionFamily] = &[FAMILY, pinned::FAMILY, session::FAMILY];
@@ -158,17 +158,19 @@ fn with_zero<'a, 'b>(call: &'a mut FunctionCall<'b>) -> Result<&'a FunctionCall<
 }
 
 fn null_if(call: &FunctionCall<'_>) -> Result<Expr> {
-    let Some(mut operands) = comparable(call.arguments.clone(), call)? else {
+    let Some(mut operands) = comparable_pair(call, 1, Operator::Eq)? else {
         let what = format!("Cannot resolve \"{}\": its arguments cannot be compared.", call.column_name());
         return Err(error("DATATYPE_MISMATCH.BINARY_OP_DIFF_TYPES", what));
     };
     let value = &call.arguments[0];
-    Ok(NULL_IF.call(vec![value.expr.clone(), operands.remove(1), call.time_zone()], &value.data_type))
+    Ok(NULL_IF
+        .call(call.with_leniency(vec![value.expr.clone(), operands.remove(1), call.time_zone()]), &value.data_type))
 }
 
 fn run_null_if(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (values, others) = (arguments.array(0)?, arguments.array(1)?);
-    let alike = cast_array(&values, others.data_type(), CastMode::Ansi, arguments.constant_text(2)?)?;
+    let mode = if arguments.is_lenient() { CastMode::Legacy } else { CastMode::Ansi };
+    let alike = cast_array(&values, others.data_type(), mode, arguments.constant_text(2)?)?;
     let is_equal = if others.data_type().is_floating() {
         let doubles = |array| cast_array(array, &SparkType::Double.to_arrow(), CastMode::Ansi, "UTC");
         let (alike, others) = (doubles(&alike)?, doubles(&others)?);
@@ -202,8 +204,10 @@ fn extreme(call: &FunctionCall<'_>, function: &ScalarUDF) -> Result<Expr> {
     call.expect(2..=usize::MAX)?;
     let values = coerce_all(call.arguments.clone(), &call.column_name(), call.context)?;
     let of = &values[0].data_type;
-    // Here text is not parsed.
-    if *of != SparkType::String && call.arguments.iter().any(|argument| argument.data_type == SparkType::String) {
+    // Here text is neither parsed nor printed.
+    let is_text = |of: &SparkType| *of == SparkType::String;
+    if call.arguments.iter().any(|given| given.data_type != SparkType::Null && is_text(&given.data_type) != is_text(of))
+    {
         return Err(coercion::different_types(&call.arguments, &call.column_name()));
     }
     check_is_ordered(of, call)?;

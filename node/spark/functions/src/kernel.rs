@@ -93,6 +93,11 @@ impl KernelArguments<'_> {
         }
     }
 
+    /// Whether the last argument is the constant `true`, by which a call says that ANSI mode is off.
+    pub(crate) fn is_lenient(&self) -> bool {
+        matches!(self.values.last(), Some(ColumnarValue::Scalar(ScalarValue::Boolean(Some(true)))))
+    }
+
     /// Returns an argument that its caller has given as a literal text.
     pub fn constant_text(&self, index: usize) -> Result<&str> {
         let text = self.constant(index).and_then(|value| value.try_as_str()?);

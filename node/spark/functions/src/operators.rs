@@ -8,7 +8,7 @@ mod kernels;
 mod logic;
 mod operands;
 
-pub(crate) use comparison::{check_is_ordered, comparable};
+pub(crate) use comparison::{check_is_ordered, comparable_pair};
 
 use crate::function::FunctionFamily;
 

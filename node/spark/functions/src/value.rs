@@ -11,7 +11,9 @@ use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext
 use datafusion::logical_expr::{Expr, ExprSchemable, Volatility, lit};
 use datafusion::physical_expr::create_physical_expr;
 use shoal_arrow::error::external;
-use shoal_spark_plan::{Settings, SparkType, spark_error, unsupported};
+use shoal_spark_plan::{AnsiMode, Settings, SparkType, spark_error, unsupported};
+
+use crate::CastMode;
 
 /// An expression with its type.
 #[derive(Debug, Clone, PartialEq)]
@@ -32,6 +34,15 @@ pub struct ExprContext<'a> {
 }
 
 impl ExprContext<'_> {
+    pub(crate) fn is_ansi(&self) -> bool {
+        self.settings.ansi == AnsiMode::On
+    }
+
+    /// Returns the mode of the session's casts and operators. Stores into tables do not follow it.
+    pub fn cast_mode(&self) -> CastMode {
+        if self.is_ansi() { CastMode::Ansi } else { CastMode::Legacy }
+    }
+
     /// Finds the type of an expression.
     pub fn value(&self, expr: Expr, name: impl Into<String>) -> Result<TypedExpr> {
         let (_, field) = expr.to_field(self.schema)?;

@@ -97,7 +97,7 @@ impl Resolver<'_> {
             Cast { child, data_type, is_try } => {
                 let value = self.expression(child, scope)?;
                 let name = cast_name(&value.name, data_type, *is_try);
-                let mode = if *is_try { CastMode::Try } else { CastMode::Ansi };
+                let mode = if *is_try { CastMode::Try } else { self.context(&scope.schema).cast_mode() };
                 Ok(TypedExpr { name, ..cast(value, data_type, mode, self.context(&scope.schema))? })
             }
             Extract { child, key } => {

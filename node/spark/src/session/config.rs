@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use shoal_spark_functions::SparkTimeZone;
-use shoal_spark_plan::{Settings, spark_error, unsupported};
+use shoal_spark_plan::{AnsiMode, Settings, spark_error, unsupported};
 use shoal_types::{Error, Result};
 
 use self::keys::{CASE_SENSITIVE, DEFAULT_FORMAT, IDLE_TIME, KEYS, OVERWRITE_MODE, TIME_ZONE, ValueRule};
@@ -57,6 +57,11 @@ impl SessionConfig {
             overwrites_partitions: get(OVERWRITE_MODE).eq_ignore_ascii_case("dynamic"),
             merges_schemas: get(keys::MERGE_SCHEMA).eq_ignore_ascii_case("true"),
             file_rows_max: get(keys::FILE_ROWS).parse().unwrap_or(0),
+            ansi: match [keys::ANSI, keys::SIZE_OF_NULL].map(|key| get(key).eq_ignore_ascii_case("true")) {
+                [true, _] => AnsiMode::On,
+                [false, true] => AnsiMode::Off,
+                [false, false] => AnsiMode::OffWithNullSize,
+            },
             ..Settings::default()
         }
     }
@@ -108,9 +113,6 @@ fn check(key: &str, value: &str) -> Result<()> {
     };
     match rule {
         ValueRule::Fixed if is_among(&[default]) => Ok(()),
-        ValueRule::Fixed if key == keys::ANSI => {
-            Err(refused("try_cast, try_divide and try_element_at give NULL for errors"))
-        }
         ValueRule::Fixed => Err(refused(&format!("it is always {default}"))),
         ValueRule::Boolean if !is_among(&["true", "false"]) => Err(invalid("TYPE_MISMATCH", "true or false")),
         ValueRule::Number if value.parse::<i64>().is_err() => Err(invalid("TYPE_MISMATCH", "a whole number")),

@@ -18,7 +18,7 @@ use super::method::{AggregateDefinition, AggregateMethod, AggregateSetup, put_wo
 use super::quantile_summary::QuantileSummary;
 use super::totals::{integer_type, relabel};
 use crate::function::FunctionFamily;
-use crate::{CastMode, FunctionCall, TypedExpr, error};
+use crate::{FunctionCall, TypedExpr, error};
 
 const DEFAULT_ACCURACY: i32 = 10_000;
 
@@ -98,7 +98,7 @@ fn measure(call: &FunctionCall<'_>, value: &TypedExpr) -> Result<Expr> {
     match &value.data_type {
         SparkType::YearMonthInterval | SparkType::DayTimeInterval => Ok(value.expr.clone()),
         of if of.is_numeric() || matches!(of, SparkType::String | SparkType::Null) => {
-            Ok(crate::cast(value.clone(), &SparkType::Double, CastMode::Ansi, call.context)?.expr)
+            Ok(crate::cast(value.clone(), &SparkType::Double, call.context.cast_mode(), call.context)?.expr)
         }
         _ => Err(call.mismatch(0, "\"NUMERIC\" or \"ANSI INTERVAL\"")),
     }

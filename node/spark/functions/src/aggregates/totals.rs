@@ -30,9 +30,9 @@ pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
         aggregate(&["count"], count),
         aggregate(&["count_if"], count_if),
-        aggregate(&["sum"], |call| sum(call, CastMode::Ansi)),
+        aggregate(&["sum"], |call| sum(call, call.context.cast_mode())),
         aggregate(&["try_sum"], |call| sum(call, CastMode::Try)),
-        aggregate(&["avg", "mean"], |call| avg(call, CastMode::Ansi)),
+        aggregate(&["avg", "mean"], |call| avg(call, call.context.cast_mode())),
         aggregate(&["try_avg"], |call| avg(call, CastMode::Try)),
         aggregate(&["min", "max"], extreme),
         aggregate(&["bool_and", "every"], |call| logical(call, "bool_and")),
@@ -99,7 +99,7 @@ fn regr_avg(call: &FunctionCall<'_>, index: usize) -> Result<Expr> {
     expect_plain(call, 2..=2)?;
     call.arguments_as([SparkType::Double, SparkType::Double])?;
     let value = summand(call, index)?;
-    average(TypedExpr { expr: if_complete(value.expr.clone(), call)?, ..value }, CastMode::Ansi, call)
+    average(TypedExpr { expr: if_complete(value.expr.clone(), call)?, ..value }, call.context.cast_mode(), call)
 }
 
 fn extreme(call: &mut FunctionCall<'_>) -> Result<Expr> {
@@ -125,7 +125,7 @@ fn summand(call: &FunctionCall<'_>, index: usize) -> Result<TypedExpr> {
     let given = call.arguments[index].clone();
     match given.data_type {
         Byte | Short | Integer | Long | Double | Decimal { .. } | YearMonthInterval | DayTimeInterval => Ok(given),
-        Float | String | Null | Timestamp => crate::cast(given, &Double, CastMode::Ansi, call.context),
+        Float | String | Null | Timestamp => crate::cast(given, &Double, call.context.cast_mode(), call.context),
         _ => Err(call.mismatch(index, "\"NUMERIC\" or \"ANSI INTERVAL\"")),
     }
 }
@@ -136,7 +136,7 @@ fn sum(call: &FunctionCall<'_>, mode: CastMode) -> Result<Expr> {
     let is_try = mode == CastMode::Try;
     match data_type {
         SparkType::Double => engine("sum", expr, call),
-        SparkType::Decimal { precision, scale } if is_try && precision + SUM_DIGITS > PRECISION_MAX => {
+        SparkType::Decimal { precision, scale } if mode != CastMode::Ansi && precision + SUM_DIGITS > PRECISION_MAX => {
             let total = engine("sum", cast(expr, DataType::Decimal256(precision, scale)), call)?;
             Ok(try_cast(total, DataType::Decimal128(PRECISION_MAX, scale)))
         }
@@ -145,6 +145,10 @@ fn sum(call: &FunctionCall<'_>, mode: CastMode) -> Result<Expr> {
             over_interval(expr, &data_type, mode, |whole| engine("sum", whole, call))
         }
         _ if is_try => Ok(try_cast(engine("sum", cast(expr, WHOLE_NUMBER), call)?, DataType::Int64)),
+        SparkType::Long if mode == CastMode::Legacy => {
+            let total = call.context.value(engine("sum", cast(expr, WHOLE_NUMBER), call)?, "")?;
+            Ok(crate::cast(total, &SparkType::Long, mode, call.context)?.expr)
+        }
         SparkType::Long => engine("sum", expr, call),
         _ => engine("sum", cast(expr, DataType::Int64), call),
     }
@@ -157,13 +161,13 @@ fn avg(call: &FunctionCall<'_>, mode: CastMode) -> Result<Expr> {
 
 fn average(value: TypedExpr, mode: CastMode, call: &FunctionCall<'_>) -> Result<Expr> {
     let mean = |summed: Expr, counted: Expr, returns| {
-        let kernel = if mode == CastMode::Try { TRY_MEAN } else { MEAN };
+        let kernel = if mode == CastMode::Ansi { MEAN } else { TRY_MEAN };
         Ok(kernel.call_passing_nulls(vec![engine("sum", summed, call)?, count_of(counted, call)], &returns))
     };
     let TypedExpr { expr, data_type, .. } = value;
     match data_type {
         SparkType::Decimal { precision, scale } => {
-            let may_overflow = mode == CastMode::Try && precision + SUM_DIGITS > PRECISION_MAX;
+            let may_overflow = mode != CastMode::Ansi && precision + SUM_DIGITS > PRECISION_MAX;
             let summed =
                 if may_overflow { cast(expr.clone(), DataType::Decimal256(precision, scale)) } else { expr.clone() };
             let precision = (precision + AVERAGE_DIGITS).min(PRECISION_MAX);

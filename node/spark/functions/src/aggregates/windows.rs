@@ -18,7 +18,7 @@ use super::calls::{
     constant_integer, evaluate, expect_plain, out_of_range, refuse_within_group, take_flag, unsupported_clause,
 };
 use crate::function::FunctionFamily;
-use crate::{CastMode, FunctionCall, FunctionKind, SparkFunction};
+use crate::{FunctionCall, FunctionKind, SparkFunction};
 
 pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
@@ -32,6 +32,8 @@ pub(super) const FAMILY: FunctionFamily = FunctionFamily {
         window(&["nth_value"], nth_value),
         // The client sends it for `zipWithIndex`, without a window. The resolver gives it the order of the rows.
         SparkFunction::scalar(&["distributed_sequence_id"], |call| {
+            // The pandas API says whether Spark should cache the rows for it.
+            call.arguments.clear();
             Ok(cast(position(call, row_number_udwf())?, DataType::Int64) - lit(1_i64))
         }),
     ],
@@ -99,7 +101,8 @@ fn shift(call: &mut FunctionCall<'_>) -> Result<Expr> {
     }
     let (value, default) = (call.arguments[0].clone(), call.arguments[2].clone());
     let of = if value.data_type == SparkType::Null { default.data_type } else { value.data_type.clone() };
-    let (value, default) = (crate::cast(value, &of, CastMode::Ansi, call.context)?.expr, call.argument(2, &of)?);
+    let (value, default) =
+        (crate::cast(value, &of, call.context.cast_mode(), call.context)?.expr, call.argument(2, &of)?);
     let function = if (call.name == "lag") == (offset >= 0) { lag_udwf } else { lead_udwf };
     let shifted = |value, default: Option<ScalarValue>| {
         over(function(), [value, lit(offset.abs())].into_iter().chain(default.map(lit)).collect(), call)

@@ -4,7 +4,7 @@ use datafusion::common::Result;
 use datafusion::logical_expr::Expr;
 use shoal_spark_plan::{Literal, SparkType};
 
-use crate::{CastMode, FunctionCall, TypedExpr, cast, coercion, literal};
+use crate::{FunctionCall, TypedExpr, cast, coercion, literal};
 
 impl FunctionCall<'_> {
     /// Adds an argument at `index` if it is the first that is missing. It shows in the name: `round(x, 0)`.
@@ -22,7 +22,7 @@ impl FunctionCall<'_> {
         if !coercion::casts_implicitly(&given.data_type, wanted) {
             return Err(self.mismatch(index, &format!("\"{}\"", wanted.sql())));
         }
-        Ok(cast(given.clone(), wanted, CastMode::Ansi, self.context)?.expr)
+        Ok(cast(given.clone(), wanted, self.context.cast_mode(), self.context)?.expr)
     }
 
     /// Returns a numeric argument as it is. Text and NULL become doubles.
@@ -30,7 +30,9 @@ impl FunctionCall<'_> {
         self.expect(index + 1..=usize::MAX)?;
         let given = self.arguments[index].clone();
         match given.data_type {
-            SparkType::Null | SparkType::String => cast(given, &SparkType::Double, CastMode::Ansi, self.context),
+            SparkType::Null | SparkType::String => {
+                cast(given, &SparkType::Double, self.context.cast_mode(), self.context)
+            }
             _ if given.data_type.is_numeric() => Ok(given),
             _ => Err(self.mismatch(index, "\"NUMERIC\"")),
         }

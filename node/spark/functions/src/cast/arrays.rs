@@ -10,7 +10,7 @@ use datafusion::common::{DataFusionError, Result, internal_err};
 use shoal_arrow::error::external;
 use shoal_spark_plan::SparkType;
 
-use super::{CastMode, numbers, parse, print};
+use super::{CastMode, legacy, numbers, parse, print};
 use crate::datetime::{self, MICROS_PER_DAY, SparkTimeZone};
 use crate::error;
 
@@ -30,6 +30,12 @@ pub fn cast_array(array: &ArrayRef, to: &DataType, mode: CastMode, zone: &str) -
         | (SparkType::Map { .. }, SparkType::Map { .. })
         | (SparkType::Struct(_), SparkType::Struct(_)) => step.nested(&array, to)?,
         (from, to) if from == to => array,
+        (from, to)
+            if mode == CastMode::Legacy
+                && let Some(result) = legacy::cast(&array, from, to, zone)? =>
+        {
+            result
+        }
         (_, SparkType::String) => print::texts(&array, SparkTimeZone::named(zone)?)?,
         (SparkType::String, _) => step.parse(array.as_string_view())?,
         (from, to) if from.is_numeric() || to.is_numeric() => numbers::cast(&array, &step)?,

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use super::power_of_ten;
 
-fn trim(text: &str) -> &str {
+pub(super) fn trim(text: &str) -> &str {
     text.trim_matches(|letter: char| letter == ' ' || letter.is_ascii_control())
 }
 

@@ -12,12 +12,21 @@ pub enum CastMode {
     Ansi,
     /// It becomes NULL.
     Try,
+    /// ANSI mode is off: an integer wraps around, and most other values become NULL.
+    Legacy,
 }
 
-/// Fails if ANSI mode has no such cast.
-pub(super) fn check(value: &TypedExpr, to: &SparkType) -> Result<()> {
+impl CastMode {
+    /// Intervals fail on overflow even with ANSI mode off.
+    pub(crate) fn for_intervals(self) -> Self {
+        if self == Self::Legacy { Self::Ansi } else { self }
+    }
+}
+
+/// Fails if the mode has no such cast.
+pub(super) fn check(value: &TypedExpr, to: &SparkType, mode: CastMode) -> Result<()> {
     let from = &value.data_type;
-    if exists(from, to) {
+    if exists(from, to, mode) {
         return Ok(());
     }
     let is_interval = |of: &SparkType| matches!(of, YearMonthInterval | DayTimeInterval);
@@ -40,8 +49,10 @@ pub(super) fn check(value: &TypedExpr, to: &SparkType) -> Result<()> {
     Err(error(&format!("DATATYPE_MISMATCH.{class}"), what))
 }
 
-fn exists(from: &SparkType, to: &SparkType) -> bool {
+fn exists(from: &SparkType, to: &SparkType, mode: CastMode) -> bool {
+    let exists = |from: &SparkType, to: &SparkType| exists(from, to, mode);
     match (from, to) {
+        _ if mode == CastMode::Legacy && super::legacy::is_added(from, to) => true,
         (Null, _) | (_, String) => true,
         (Array { element: from, .. }, Array { element: to, .. }) => exists(from, to),
         (Map { key, value, .. }, Map { key: to_key, value: to_value, .. }) => {
@@ -87,7 +98,9 @@ pub(super) fn is_native(from: &SparkType, to: &SparkType) -> bool {
 /// Whether Spark declares the result nullable even if the operand is not.
 pub(super) fn is_nullable(from: &SparkType, to: &SparkType) -> bool {
     match (from, to) {
-        (_, String) | (String, Binary) | (Timestamp, Date) | (Boolean, Decimal { .. }) => false,
+        (_, String) | (String, Binary) | (Timestamp, Date) => false,
+        (Boolean, Decimal { precision, scale }) => *precision as i8 == *scale,
+        (Date, to) if to.is_numeric() || *to == Boolean => true,
         (String, _) | (Float | Double, Timestamp) | (Timestamp, Byte | Short | Integer) | (_, Date) => true,
         (_, Decimal { .. }) => !is_native(from, to),
         (Float | Double | Decimal { .. }, to) => to.is_integral(),

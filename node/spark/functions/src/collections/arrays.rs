@@ -7,7 +7,7 @@ use arrow::array::{Array, ArrayRef, Int32Array, StringViewBuilder};
 use arrow::datatypes::{DataType, Int32Type};
 use datafusion::common::Result;
 use datafusion::logical_expr::Expr;
-use shoal_spark_plan::SparkType;
+use shoal_spark_plan::{AnsiMode, SparkType};
 
 use super::layout::{pool, relayout, structs};
 use super::limit::check_elements;
@@ -144,7 +144,12 @@ fn size(call: &mut FunctionCall<'_>) -> Result<Expr> {
     if call.name == "array_size" || !matches!(call.arguments[0].data_type, SparkType::Map { .. }) {
         elements(call, 0)?;
     }
-    Ok(SIZE.call_strict(exprs(call), &SparkType::Integer))
+    let size = SIZE.call_strict(exprs(call), &SparkType::Integer);
+    if call.name == "array_size" || call.context.settings.ansi != AnsiMode::Off {
+        return Ok(size);
+    }
+    let sizes = [size, datafusion::logical_expr::lit(-1)].into_iter().map(|size| call.context.value(size, ""));
+    Ok(call.context.call("coalesce", sizes.collect::<Result<_>>()?)?.expr)
 }
 
 fn repeat(call: &mut FunctionCall<'_>) -> Result<Expr> {

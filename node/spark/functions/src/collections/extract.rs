@@ -15,8 +15,9 @@ use crate::{ExprContext, FunctionCall, Kernel, KernelArguments, SparkFunction, T
 
 pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
-        SparkFunction::scalar(&["element_at"], |call| element_at(call, &ELEMENT_AT)),
-        SparkFunction::scalar(&["try_element_at"], |call| element_at(call, &TRY_ELEMENT_AT)),
+        SparkFunction::scalar(&["element_at", "try_element_at"], |call| {
+            element_at(call, if call.is_lenient() { &TRY_ELEMENT_AT } else { &ELEMENT_AT })
+        }),
         SparkFunction::scalar(&["get"], |call| by_index(call, &GET)),
     ],
     kernels: &[FIELD, FIELDS, ITEM, GET, ELEMENT_AT, TRY_ELEMENT_AT, LOOKUP],
@@ -99,7 +100,7 @@ pub fn extract(child: TypedExpr, key: TypedExpr, context: ExprContext<'_>) -> Re
                     let key = call.argument(1, &key.data_type)?;
                     LOOKUP.call(vec![call.arguments.swap_remove(0).expr, key], &value.data_type)
                 }
-                false => by_index(&mut call, &ITEM)?,
+                false => by_index(&mut call, if context.is_ansi() { &ITEM } else { &GET })?,
             };
             context.value(expr, name)
         }

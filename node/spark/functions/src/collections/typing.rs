@@ -4,7 +4,7 @@ use datafusion::common::{DataFusionError, Result, ScalarValue};
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::{SparkType, StructField};
 
-use crate::{CastMode, ExprContext, FunctionCall, Kernel, TypedExpr, cast, common_type, error};
+use crate::{ExprContext, FunctionCall, Kernel, TypedExpr, cast, common_type, error};
 
 /// The type of the elements of an array, or of the keys or values of a map.
 #[derive(Clone)]
@@ -77,7 +77,7 @@ pub(super) fn widen(value: &TypedExpr, to: &SparkType, context: ExprContext<'_>)
     if super::layout::nullable(&value.data_type) == super::layout::nullable(to) {
         return Ok(value.expr.clone());
     }
-    Ok(cast(value.clone(), to, CastMode::Ansi, context)?.expr)
+    Ok(cast(value.clone(), to, context.cast_mode(), context)?.expr)
 }
 
 /// Returns an argument as an array of this type.
@@ -98,7 +98,9 @@ pub(super) fn compared_type(one: &SparkType, other: &SparkType, context: ExprCon
 
 /// Returns the type to which all are widened.
 pub(super) fn widest<'a>(call: &FunctionCall<'_>, types: impl IntoIterator<Item = &'a SparkType>) -> Option<SparkType> {
-    types.into_iter().try_fold(SparkType::Null, |widest, next| common_type(&widest, next, call.context))
+    let types: Vec<_> = types.into_iter().collect();
+    let first = crate::coercion::first_type(types.iter().copied(), call.context);
+    types.into_iter().try_fold(first, |widest, next| common_type(&widest, next, call.context))
 }
 
 pub(super) fn has_map(data_type: &SparkType) -> bool {

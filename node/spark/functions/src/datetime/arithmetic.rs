@@ -56,6 +56,9 @@ pub(crate) fn arithmetic(call: &mut FunctionCall<'_>, operator: &str, mode: Cast
         "*" | "/" => intervals::scale(call, operator == "/", is_try),
         _ if is_shifted(left, right) => shift(call, 0, operator == "-", mode),
         "+" if is_shifted(right, left) => shift(call, 1, false, mode),
+        "-" if left.data_type == Date && right.data_type == String && !call.context.is_ansi() => {
+            Err(call.mismatch(1, "\"INT\" or \"DATE\""))
+        }
         "-" if is_time(left) && is_time(right) => {
             let has = |wanted: &SparkType| left.data_type == *wanted || right.data_type == *wanted;
             let common = [SparkType::Timestamp, SparkType::TimestampNtz].into_iter().find(has).unwrap_or(Date);
@@ -103,7 +106,7 @@ fn shift(call: &mut FunctionCall<'_>, index: usize, subtracts: bool, mode: CastM
     use SparkType::{Date, DayTimeInterval, Null, String, Timestamp};
     let (point, step) = (&call.arguments[index], &call.arguments[1 - index]);
     let is_days = point.data_type == Date && step.data_type == DayTimeInterval && is_interval_day(step, call)?;
-    if mode == CastMode::Ansi {
+    if mode != CastMode::Try {
         let (from, by) = (&point.name, &step.name);
         call.shown = Some(match (is_days, subtracts) {
             (true, false) => format!("date_add({from}, extractansiintervaldays({by}))"),
@@ -117,8 +120,10 @@ fn shift(call: &mut FunctionCall<'_>, index: usize, subtracts: bool, mode: CastM
     let returns = match (&point.data_type, &step.data_type) {
         (Date, DayTimeInterval | Null) if !is_days => Timestamp,
         (String, _) => Timestamp,
+        (Date, SparkType::CalendarInterval) if mode == CastMode::Legacy => Timestamp,
         (same, _) => same.clone(),
     };
+    let keeps_type = point.data_type == String || step.data_type == SparkType::CalendarInterval;
     let start = cast(point.clone(), &returns, mode, call.context)?.expr;
     let step = if step.data_type == Null { lit(ScalarValue::DurationMicrosecond(None)) } else { step.expr.clone() };
     let mut arguments = vec![start, step, lit(subtracts), lit(mode == CastMode::Try)];
@@ -127,7 +132,7 @@ fn shift(call: &mut FunctionCall<'_>, index: usize, subtracts: bool, mode: CastM
     }
     arguments.push(zone_of(call, &returns));
     let shifted = call.context.value(call_in_mode(&SHIFT_TIMESTAMP, arguments, &returns, mode), "")?;
-    Ok(if point.data_type == String { cast(shifted, &String, mode, call.context)?.expr } else { shifted.expr })
+    Ok(if keeps_type { cast(shifted, &point.data_type, mode, call.context)?.expr } else { shifted.expr })
 }
 
 /// Whether Spark's type of an interval is INTERVAL DAY, with which a date stays a date.
@@ -156,7 +161,7 @@ fn is_interval_day(step: &TypedExpr, call: &FunctionCall<'_>) -> Result<bool> {
 
 fn call_in_mode(kernel: &Kernel, arguments: Vec<Expr>, returns: &SparkType, mode: CastMode) -> Expr {
     match mode {
-        CastMode::Ansi => kernel.call_strict(arguments, returns),
+        CastMode::Ansi | CastMode::Legacy => kernel.call_strict(arguments, returns),
         CastMode::Try => kernel.call(arguments, returns),
     }
 }

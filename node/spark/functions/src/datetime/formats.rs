@@ -6,7 +6,7 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::{Literal, SparkType};
 
-use super::arguments::{flag_at, is_try, temporal_by_row, zone_at, zone_of};
+use super::arguments::{flag_at, temporal_by_row, zone_at, zone_of};
 use super::epoch::{from_count, to_count};
 use super::text::split_local;
 use super::{DatetimePattern, MICROS_PER_SECOND};
@@ -56,15 +56,14 @@ fn convert(call: &FunctionCall<'_>, to: &SparkType) -> Result<Expr> {
     call.expect(1..=2)?;
     let (given, has_pattern) = (&call.arguments[0], call.arguments.len() == 2);
     let is_seconds = *to == Timestamp && given.data_type.is_numeric() && !has_pattern;
-    let mode = if call.name.starts_with("try_") { CastMode::Try } else { CastMode::Ansi };
+    let mode = if call.name.starts_with("try_") { CastMode::Try } else { call.context.cast_mode() };
     if is_seconds || matches!(given.data_type, Date | Timestamp | TimestampNtz) {
         return Ok(cast(given.clone(), to, mode, call.context)?.expr);
     }
     let text = call.argument(0, &TEXT)?;
     match has_pattern {
-        true => {
-            Ok(PARSE.call(vec![text, call.argument(1, &TEXT)?, zone_of(call, to), is_try(call), lit(call.name)], to))
-        }
+        true => Ok(PARSE
+            .call(vec![text, call.argument(1, &TEXT)?, zone_of(call, to), lit(call.is_lenient()), lit(call.name)], to)),
         false => Ok(cast(call.context.value(text, "")?, to, mode, call.context)?.expr),
     }
 }

@@ -9,7 +9,7 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::{Literal, SparkType};
 
-use super::arguments::{flag_at, interval_overflow, is_try, temporal_by_row};
+use super::arguments::{flag_at, interval_overflow, temporal_by_row};
 use super::arithmetic::is_interval;
 use super::calendar::{MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE};
 use crate::function::FunctionFamily;
@@ -87,12 +87,9 @@ fn make(call: &mut FunctionCall<'_>, count: usize, returns: SparkType) -> Result
         call.default(index, zero.clone())?;
         arguments.push(call.argument(index, &zero.data_type())?);
     }
-    arguments.push(is_try(call));
-    Ok(if call.name.starts_with("try_") {
-        MAKE.call(arguments, &returns)
-    } else {
-        MAKE.call_strict(arguments, &returns)
-    })
+    let is_lenient = returns == SparkType::CalendarInterval && call.is_lenient();
+    arguments.push(lit(is_lenient));
+    Ok(if is_lenient { MAKE.call(arguments, &returns) } else { MAKE.call_strict(arguments, &returns) })
 }
 
 fn fits<T>(result: Option<T>) -> Result<Option<T>> {

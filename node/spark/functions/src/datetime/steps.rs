@@ -34,7 +34,9 @@ pub(super) const FAMILY: FunctionFamily = FunctionFamily {
             Ok(MONTHS_BETWEEN.call_strict(vec![end, start, rounds, call.time_zone()], &SparkType::Double))
         }),
         SparkFunction::scalar(&["last_day"], |call| Ok(LAST_DAY.call_strict(call.arguments_as([DATE])?.into(), &DATE))),
-        SparkFunction::scalar(&["next_day"], |call| Ok(NEXT_DAY.call(call.arguments_as([DATE, TEXT])?.into(), &DATE))),
+        SparkFunction::scalar(&["next_day"], |call| {
+            Ok(NEXT_DAY.call(call.with_leniency(call.arguments_as([DATE, TEXT])?.into()), &DATE))
+        }),
         SparkFunction::scalar(&["trunc"], |call| Ok(TRUNC.call(call.arguments_as([DATE, TEXT])?.into(), &DATE))),
         SparkFunction::scalar(&["date_trunc"], |call| {
             let [unit, instant] = call.arguments_as([TEXT, Timestamp])?;
@@ -181,7 +183,7 @@ fn months_between(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
 
 fn next_day(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (days, names) = (arguments.counts(0)?, arguments.text(1)?);
-    temporal_by_row(arguments, false, |row| {
+    temporal_by_row(arguments, arguments.is_lenient(), |row| {
         let (day, name) = (days.value(row), names.value(row));
         let is_named = |full: &&str| [&full[..2], &full[..3], full].iter().any(|form| form.eq_ignore_ascii_case(name));
         let illegal = || error("ILLEGAL_DAY_OF_WEEK", format!("Illegal input for day of week: {name}."));

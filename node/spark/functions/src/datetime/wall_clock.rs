@@ -18,7 +18,9 @@ use SparkType::{Integer, String as TEXT, Timestamp, TimestampNtz};
 pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
         SparkFunction::scalar(&["make_date"], |call| {
-            Ok(MAKE_DATE.call_strict(call.arguments_as([Integer, Integer, Integer])?.into(), &SparkType::Date))
+            let parts = call.with_leniency(call.arguments_as([Integer, Integer, Integer])?.into());
+            let make = if call.is_lenient() { Kernel::call } else { Kernel::call_strict };
+            Ok(make(&MAKE_DATE, parts, &SparkType::Date))
         }),
         SparkFunction::scalar(
             &["make_timestamp", "make_timestamp_ltz", "try_make_timestamp", "try_make_timestamp_ltz"],
@@ -49,7 +51,7 @@ const MAKE_DATE: Kernel = Kernel {
     name: "spark_make_date_or_fail",
     run: |arguments| {
         let days = days(arguments)?;
-        temporal_by_row(arguments, false, |row| days(row).map(Some))
+        temporal_by_row(arguments, arguments.is_lenient(), |row| days(row).map(Some))
     },
 };
 const MAKE_TIMESTAMP: Kernel = Kernel { name: "spark_make_timestamp", run: make_timestamps };
@@ -82,7 +84,11 @@ fn make_timestamp(call: &mut FunctionCall<'_>, returns: &SparkType) -> Result<Ex
     }
     let mut arguments = (0..5).map(|index| call.argument(index, &Integer)).collect::<Result<Vec<_>>>()?;
     let zone = if call.arguments.len() == 7 { call.argument(6, &TEXT)? } else { zone_of(call, returns) };
-    arguments.extend([call.argument(5, &SparkType::Decimal { precision: 16, scale: 6 })?, zone, is_try(call)]);
+    arguments.extend([
+        call.argument(5, &SparkType::Decimal { precision: 16, scale: 6 })?,
+        zone,
+        lit(call.is_lenient()),
+    ]);
     if call.name == "try_make_timestamp" {
         // Spark leaves the zone out of this name.
         let names: Vec<_> = call.arguments.iter().take(6).map(|argument| argument.name.as_str()).collect();

@@ -23,7 +23,7 @@ pub(super) const FAMILY: FunctionFamily = FunctionFamily {
         }),
         SparkFunction::scalar(&["conv"], |call| {
             let arguments = call.arguments_as([SparkType::String, SparkType::Integer, SparkType::Integer])?;
-            Ok(CONVERT.call(arguments.into(), &SparkType::String))
+            Ok(CONVERT.call(call.with_leniency(arguments.into()), &SparkType::String))
         }),
     ],
     kernels: &[BIN, HEX_OF_LONG, HEX_OF_BYTES, UNHEX, CONVERT],
@@ -75,20 +75,21 @@ fn run_convert(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (texts, froms, tos) =
         (arguments.text(0)?, arguments.primitive::<Int32Type>(1)?, arguments.primitive::<Int32Type>(2)?);
     let converted = texts.iter().zip(&froms).zip(&tos).map(|row| match row {
-        ((Some(text), Some(from)), Some(to)) => convert(text.trim_matches(' '), from, to),
+        ((Some(text), Some(from)), Some(to)) => convert(text.trim_matches(' '), from, to, arguments.is_lenient()),
         _ => Ok(None),
     });
     Ok(Arc::new(converted.collect::<Result<StringViewArray>>()?))
 }
 
 /// Reads digits up to the first that is none, as 64 bits. They are printed with a sign only if `to` is negative.
-fn convert(text: &str, from: i32, to: i32) -> Result<Option<String>> {
+fn convert(text: &str, from: i32, to: i32, saturates: bool) -> Result<Option<String>> {
     let (from, base) = (from.max(0) as u32, to.unsigned_abs());
     if text.is_empty() || !(2..=36).contains(&from) || !(2..=36).contains(&base) {
         return Ok(None);
     }
     let mut digits = text.strip_prefix('-').unwrap_or(text).chars().map_while(|digit| digit.to_digit(from));
     let bits = digits.try_fold(0_u64, |sum, digit| sum.checked_mul(from.into())?.checked_add(digit.into()));
+    let bits = bits.or(saturates.then_some(u64::MAX));
     let bits = bits.ok_or_else(|| error("ARITHMETIC_OVERFLOW", "A number for `conv` has more than 64 bits."))?;
     let (is_large, has_sign) = ((bits as i64) < 0, text.starts_with('-'));
     let bits = match to > 0 {

@@ -10,9 +10,9 @@ use datafusion::logical_expr::{Expr, lit};
 use shoal_spark_plan::{Literal, SparkType};
 
 use super::names::name_in_capitals;
-use crate::cast::{decimal_shape, decimal_text, double_text, out_of_range, power_of_ten};
+use crate::cast::{decimal_shape, decimal_text, double_text, out_of_range, power_of_ten, wrap};
 use crate::function::{FunctionFamily, SparkFunction};
-use crate::{CastMode, FunctionCall, Kernel, KernelArguments, TypedExpr, cast, error};
+use crate::{FunctionCall, Kernel, KernelArguments, TypedExpr, cast, error};
 
 pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
@@ -44,7 +44,7 @@ fn bound(call: &mut FunctionCall<'_>) -> Result<Expr> {
             ref other => decimal_shape(other).unwrap_or((38, 18)),
         };
         let decimal = SparkType::Decimal { precision: precision as u8, scale: scale as i8 };
-        return to_scale(call, cast(call.arguments[0].clone(), &decimal, CastMode::Ansi, call.context)?);
+        return to_scale(call, cast(call.arguments[0].clone(), &decimal, call.context.cast_mode(), call.context)?);
     }
     if call.name != "ceiling" {
         name_in_capitals(call);
@@ -55,7 +55,7 @@ fn bound(call: &mut FunctionCall<'_>) -> Result<Expr> {
         SparkType::Float | SparkType::Double => SparkType::Long,
         _ => return call.argument(0, &SparkType::Long),
     };
-    Ok(ROUND.call(vec![number.expr, lit(0), lit(call.name)], &returns))
+    Ok(ROUND.call(call.with_leniency(vec![number.expr, lit(0), lit(call.name)]), &returns))
 }
 
 fn to_scale(call: &FunctionCall<'_>, number: TypedExpr) -> Result<Expr> {
@@ -64,7 +64,10 @@ fn to_scale(call: &FunctionCall<'_>, number: TypedExpr) -> Result<Expr> {
     let Some(scale) = scale.map(|scale| scale.clamp(-SCALE_MAX, SCALE_MAX)) else {
         return Ok(lit(ScalarValue::try_new_null(&result_type(&number.data_type, 0).to_arrow())?));
     };
-    Ok(ROUND.call(vec![number.expr, lit(scale), lit(call.name)], &result_type(&number.data_type, scale)))
+    Ok(ROUND.call(
+        call.with_leniency(vec![number.expr, lit(scale), lit(call.name)]),
+        &result_type(&number.data_type, scale),
+    ))
 }
 
 fn result_type(of: &SparkType, wanted: i32) -> SparkType {
@@ -154,6 +157,7 @@ fn run(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
             }
             let whole =
                 |value: f64| match if matches!(direction, Direction::Floor) { value.floor() } else { value.ceil() } {
+                    whole if arguments.is_lenient() => Ok(whole as i64),
                     whole if whole < i64::MIN as f64 || whole >= i64::MAX as f64 => Err(overflow(double_text(value))),
                     whole => Ok(whole as i64),
                 };
@@ -162,8 +166,12 @@ fn run(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
         (from, _) => {
             let most = (1_i128 << (from.primitive_width().unwrap_or(8) * 8 - 1)) - 1;
             let round = |value: i64| {
-                let rounded =
-                    direction.round_exact(value.into(), 0, to).filter(|rounded| (-most - 1..=most).contains(rounded));
+                let wrapped =
+                    |rounded| if arguments.is_lenient() { wrap(rounded as i64, from).into() } else { rounded };
+                let rounded = direction
+                    .round_exact(value.into(), 0, to)
+                    .map(wrapped)
+                    .filter(|rounded| (-most - 1..=most).contains(rounded));
                 rounded.map(|rounded| rounded as i64).ok_or_else(|| overflow(value.to_string()))
             };
             Arc::new(

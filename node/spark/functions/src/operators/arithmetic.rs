@@ -24,8 +24,8 @@ pub(super) const FAMILY: FunctionFamily = FunctionFamily {
         SparkFunction::scalar(&["/"], |call| infix(call, ArithmeticOperation::Divide)),
         SparkFunction::scalar(&["%"], |call| infix(call, ArithmeticOperation::Remainder)),
         SparkFunction::scalar(&["div"], |call| infix(call, ArithmeticOperation::Quotient)),
-        SparkFunction::scalar(&["mod"], |call| binary(call, ArithmeticOperation::Remainder, CastMode::Ansi)),
-        SparkFunction::scalar(&["pmod"], |call| binary(call, ArithmeticOperation::Modulus, CastMode::Ansi)),
+        SparkFunction::scalar(&["mod"], |call| binary(call, ArithmeticOperation::Remainder, call.context.cast_mode())),
+        SparkFunction::scalar(&["pmod"], |call| binary(call, ArithmeticOperation::Modulus, call.context.cast_mode())),
         SparkFunction::scalar(&["try_add"], |call| binary(call, ArithmeticOperation::Add, CastMode::Try)),
         SparkFunction::scalar(&["try_subtract"], |call| binary(call, ArithmeticOperation::Subtract, CastMode::Try)),
         SparkFunction::scalar(&["try_multiply"], |call| binary(call, ArithmeticOperation::Multiply, CastMode::Try)),
@@ -35,12 +35,19 @@ pub(super) const FAMILY: FunctionFamily = FunctionFamily {
         SparkFunction::scalar(&["positive"], positive),
         SparkFunction::scalar(&["abs"], absolute),
     ],
-    kernels: &[kernels::ARITHMETIC, kernels::DIVISION, kernels::TRY_ARITHMETIC, kernels::NEGATIVE, kernels::ABSOLUTE],
+    kernels: &[
+        kernels::ARITHMETIC,
+        kernels::DIVISION,
+        kernels::TRY_ARITHMETIC,
+        kernels::LEGACY_ARITHMETIC,
+        kernels::NEGATIVE,
+        kernels::ABSOLUTE,
+    ],
 };
 
 fn infix(call: &mut FunctionCall<'_>, operation: ArithmeticOperation) -> Result<Expr> {
     name_infix(call, operation.symbol())?;
-    binary(call, operation, CastMode::Ansi)
+    binary(call, operation, call.context.cast_mode())
 }
 
 fn binary(call: &mut FunctionCall<'_>, operation: ArithmeticOperation, mode: CastMode) -> Result<Expr> {
@@ -54,6 +61,11 @@ fn binary(call: &mut FunctionCall<'_>, operation: ArithmeticOperation, mode: Cas
     );
     if is_basic && is_temporal(call) {
         return datetime::arithmetic(call, operation.symbol(), mode);
+    }
+    if !call.context.is_ansi() {
+        for operand in call.arguments.iter_mut().filter(|operand| operand.data_type == SparkType::String) {
+            *operand = cast(operand.clone(), &SparkType::Double, CastMode::Legacy, call.context)?;
+        }
     }
     let common = operand_type(call, operation)?;
     let (left, right) = (call.arguments[0].clone(), call.arguments[1].clone());
@@ -78,6 +90,7 @@ fn binary(call: &mut FunctionCall<'_>, operation: ArithmeticOperation, mode: Cas
     };
     // DataFusion would fold constants that overflow, even in a branch that no row takes.
     let is_constant = operands.iter().all(|operand| !operand.expr.any_column_refs());
+    let is_nullable = operands.iter().any(|operand| operand.is_nullable);
     let is_safe_divisor = operands[1].constant().is_some_and(|divisor| !is_zero(divisor));
     let [left, right] = operands.map(|operand| operand.expr);
     let native = match operation {
@@ -87,8 +100,16 @@ fn binary(call: &mut FunctionCall<'_>, operation: ArithmeticOperation, mode: Cas
         _ => None,
     };
     let arguments = |left, right| vec![left, right, lit(operation.symbol())];
+    // With ANSI mode off, Spark declares each decimal result nullable.
+    let adds_nulls = native.is_none() || (matches!(returns, SparkType::Decimal { .. }) && !(is_native && is_nullable));
     Ok(match native {
         _ if mode == CastMode::Try => kernels::TRY_ARITHMETIC.call(arguments(left, right), &returns),
+        Some(_) if mode == CastMode::Legacy && returns.is_integral() => {
+            kernels::LEGACY_ARITHMETIC.call_strict(arguments(left, right), &returns)
+        }
+        _ if mode == CastMode::Legacy && adds_nulls => {
+            kernels::LEGACY_ARITHMETIC.call(arguments(left, right), &returns)
+        }
         Some(operator) if is_native && !is_constant => binary_expr(left, operator, right),
         Some(_) => kernels::ARITHMETIC.call_strict(arguments(left, right), &returns),
         None if is_safe_divisor => kernels::ARITHMETIC.call(arguments(left, right), &returns),
@@ -134,7 +155,7 @@ fn negative(call: &mut FunctionCall<'_>) -> Result<Expr> {
         return datetime::arithmetic(call, "negative", CastMode::Ansi);
     }
     let number = call.number(0)?;
-    Ok(kernels::NEGATIVE.call_strict(vec![number.expr], &number.data_type))
+    Ok(kernels::NEGATIVE.call_strict(call.with_leniency(vec![number.expr]), &number.data_type))
 }
 
 fn positive(call: &mut FunctionCall<'_>) -> Result<Expr> {
@@ -154,5 +175,5 @@ fn absolute(call: &mut FunctionCall<'_>) -> Result<Expr> {
         return datetime::arithmetic(call, "abs", CastMode::Ansi);
     }
     let number = call.number(0)?;
-    Ok(kernels::ABSOLUTE.call_strict(vec![number.expr], &number.data_type))
+    Ok(kernels::ABSOLUTE.call_strict(call.with_leniency(vec![number.expr]), &number.data_type))
 }

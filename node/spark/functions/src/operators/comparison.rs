@@ -6,7 +6,7 @@ use shoal_spark_plan::SparkType;
 
 use super::operands::{different_operands, name_infix};
 use crate::cast::decimal_shape;
-use crate::coercion::{compared_type, different_types};
+use crate::coercion::{compared_type, different_types, first_type};
 use crate::function::{FunctionFamily, SparkFunction};
 use crate::{CastMode, ExprContext, FunctionCall, TypedExpr, cast, error};
 
@@ -28,7 +28,22 @@ pub(super) const FAMILY: FunctionFamily = FunctionFamily {
 
 fn infix(call: &mut FunctionCall<'_>, symbol: &str, operator: Operator) -> Result<Expr> {
     name_infix(call, symbol)?;
+    if let "=" | "<=>" = symbol {
+        call.shown = truth_test_name(&call.arguments, symbol).filter(|_| !call.context.is_ansi()).or(call.shown.take());
+    }
     compare(call, operator)
+}
+
+/// With ANSI mode off, Spark names `flag = 1` as `flag`, and `flag = 0` as its negation.
+fn truth_test_name(operands: &[TypedExpr], symbol: &str) -> Option<String> {
+    let flag = &operands.iter().find(|operand| operand.data_type == SparkType::Boolean)?.name;
+    let number = operands.iter().find(|operand| operand.data_type.is_numeric())?.constant()?;
+    let test = match f64::try_from(number.cast_to(&SparkType::Double.to_arrow()).ok()?).ok()? {
+        1.0 => flag.clone(),
+        0.0 => format!("(NOT {flag})"),
+        _ => return None,
+    };
+    Some(if symbol == "=" { test } else { format!("(({flag} IS NOT NULL) AND {test})") })
 }
 
 fn not_equal(call: &mut FunctionCall<'_>) -> Result<Expr> {
@@ -39,14 +54,34 @@ fn not_equal(call: &mut FunctionCall<'_>) -> Result<Expr> {
 
 fn compare(call: &FunctionCall<'_>, operator: Operator) -> Result<Expr> {
     call.expect(2..=2)?;
-    let [left, right] = pair(call, 1)?;
+    let [left, right] = pair(call, 1, operator)?;
     Ok(binary_expr(left, operator, right))
 }
 
 /// Returns the first argument and another, as one type.
-fn pair(call: &FunctionCall<'_>, other: usize) -> Result<[Expr; 2]> {
-    let operands = comparable(vec![call.arguments[0].clone(), call.arguments[other].clone()], call)?;
+fn pair(call: &FunctionCall<'_>, other: usize, operator: Operator) -> Result<[Expr; 2]> {
+    let operands = comparable_pair(call, other, operator)?;
     operands.and_then(|operands| operands.try_into().ok()).ok_or_else(|| different_operands(call))
+}
+
+/// Like [`comparable`], for the first argument and another. With ANSI mode off, text takes the type of the other side,
+/// and a boolean may equal a number.
+pub(crate) fn comparable_pair(call: &FunctionCall<'_>, other: usize, operator: Operator) -> Result<Option<Vec<Expr>>> {
+    use SparkType::{Array, Boolean, CalendarInterval, Decimal, Double, Map, Null, String, Struct};
+    let is_equality = matches!(operator, Operator::Eq | Operator::NotEq | Operator::IsNotDistinctFrom);
+    let operand = |own: usize, other: usize| {
+        let value = call.arguments[own].clone();
+        let to = match (&value.data_type, &call.arguments[other].data_type) {
+            _ if call.context.is_ansi() => return Ok(value),
+            (_, Null | String | CalendarInterval | Array { .. } | Map { .. } | Struct(_)) => return Ok(value),
+            (String, Decimal { .. }) => &Double,
+            (String, to) => to,
+            (Boolean, to) if is_equality && to.is_numeric() => to,
+            _ => return Ok(value),
+        };
+        cast(value, to, CastMode::Legacy, call.context)
+    };
+    comparable(vec![operand(0, other)?, operand(other, 0)?], call)
 }
 
 fn is_in(call: &mut FunctionCall<'_>) -> Result<Expr> {
@@ -62,13 +97,14 @@ fn is_in(call: &mut FunctionCall<'_>) -> Result<Expr> {
 fn between(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(3..=3)?;
     call.check_can_repeat(0)?;
-    let ([value, low], [again, high]) = (pair(call, 1)?, pair(call, 2)?);
+    let ([value, low], [again, high]) = (pair(call, 1, Operator::GtEq)?, pair(call, 2, Operator::LtEq)?);
     Ok(if value == again { value.between(low, high) } else { value.gt_eq(low).and(again.lt_eq(high)) })
 }
 
 /// Casts values to the type in which they are compared. Returns `None` if there is none.
-pub(crate) fn comparable(values: Vec<TypedExpr>, call: &FunctionCall<'_>) -> Result<Option<Vec<Expr>>> {
-    let common = values.iter().try_fold(SparkType::Null, |common, value| compared_type(&common, &value.data_type));
+fn comparable(values: Vec<TypedExpr>, call: &FunctionCall<'_>) -> Result<Option<Vec<Expr>>> {
+    let first = first_type(values.iter().map(|value| &value.data_type), call.context);
+    let common = values.iter().try_fold(first, |common, value| compared_type(&common, &value.data_type, call.context));
     let Some(mut common) = common else { return Ok(None) };
     check_is_ordered(&common, call)?;
     if common == SparkType::Null {
@@ -78,7 +114,7 @@ pub(crate) fn comparable(values: Vec<TypedExpr>, call: &FunctionCall<'_>) -> Res
     if let Some(narrow) = in_type_of_column(&values, &common, call.context) {
         return Ok(exprs(narrow));
     }
-    let wide = values.into_iter().map(|value| cast(value, &common, CastMode::Ansi, call.context));
+    let wide = values.into_iter().map(|value| cast(value, &common, call.context.cast_mode(), call.context));
     Ok(exprs(wide.collect::<Result<_>>()?))
 }
 

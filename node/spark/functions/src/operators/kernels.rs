@@ -19,6 +19,8 @@ pub(super) const ARITHMETIC: Kernel =
 pub(super) const DIVISION: Kernel = Kernel { name: "spark_divide_or_fail", ..ARITHMETIC };
 pub(super) const TRY_ARITHMETIC: Kernel =
     Kernel { name: "spark_try_arithmetic", run: |arguments| run(arguments, CastMode::Try) };
+pub(super) const LEGACY_ARITHMETIC: Kernel =
+    Kernel { name: "spark_legacy_arithmetic", run: |arguments| run(arguments, CastMode::Legacy) };
 pub(super) const NEGATIVE: Kernel = Kernel { name: "spark_negate", run: |arguments| change_signs(arguments, false) };
 pub(super) const ABSOLUTE: Kernel = Kernel { name: "spark_absolute", run: |arguments| change_signs(arguments, true) };
 
@@ -65,6 +67,17 @@ impl ArithmeticOperation {
                 rest if rest < T::ZERO => Some(rest.add_wrapping(right).mod_wrapping(right)),
                 rest => Some(rest),
             },
+        }
+    }
+
+    /// Returns `None` only for a zero divisor.
+    fn compute_wrapping<T: ArrowNativeTypeOp>(self, left: T, right: T) -> Option<T> {
+        match self {
+            Self::Add => Some(left.add_wrapping(right)),
+            Self::Subtract => Some(left.sub_wrapping(right)),
+            Self::Multiply => Some(left.mul_wrapping(right)),
+            Self::Quotient if !right.is_zero() => Some(left.div_wrapping(right)),
+            _ => self.compute(left, right),
         }
     }
 
@@ -119,14 +132,21 @@ struct Operands {
 impl Operands {
     fn plain<T: ArrowPrimitiveType>(&self) -> Result<ArrayRef> {
         let failure = |left, right| overflow::<T>(format!("{left:?} {} {right:?}", self.operation.symbol()));
+        if self.mode == CastMode::Legacy {
+            return Ok(Arc::new(
+                self.each::<T, T>(|left, right| self.operation.compute_wrapping(left, right), failure)?,
+            ));
+        }
         Ok(Arc::new(self.each::<T, T>(|left, right| self.operation.compute(left, right), failure)?))
     }
 
     fn decimal(&self, left: i8, right: i8, returns: &DataType) -> Result<ArrayRef> {
         let text = |a, b| format!("{} {} {}", decimal_text(a, left), self.operation.symbol(), decimal_text(b, right));
         let DataType::Decimal128(precision, result) = *returns else {
-            let compute =
-                |a, b| DecimalScales { left, right, result: 0 }.compute(self.operation, a, b)?.try_into().ok();
+            let compute = |a, b| {
+                let whole = DecimalScales { left, right, result: 0 }.compute(self.operation, a, b)?;
+                if self.mode == CastMode::Legacy { Some(whole as i64) } else { whole.try_into().ok() }
+            };
             let failure = |a, b| overflow::<Int64Type>(text(a, b));
             return Ok(Arc::new(self.each::<Decimal128Type, Int64Type>(compute, failure)?));
         };
@@ -192,25 +212,26 @@ fn overflow<T: ArrowPrimitiveType>(what: String) -> DataFusionError {
 }
 
 fn change_signs(arguments: &KernelArguments<'_>, keeps_positive: bool) -> Result<ArrayRef> {
-    fn change<T: ArrowPrimitiveType>(array: &ArrayRef, keeps_positive: bool) -> Result<ArrayRef> {
+    fn change<T: ArrowPrimitiveType>(array: &ArrayRef, keeps_positive: bool, wraps: bool) -> Result<ArrayRef> {
         // In this order -0.0 is below zero.
         let one = |value: T::Native| match keeps_positive && value.is_ge(T::Native::ZERO) {
             true => Ok(value),
+            false if wraps => Ok(value.neg_wrapping()),
             false => value
                 .neg_checked()
                 .map_err(|_| error("ARITHMETIC_OVERFLOW", format!("-({value:?}) causes an overflow."))),
         };
         Ok(Arc::new(array.as_primitive::<T>().try_unary::<_, T, _>(one)?.with_data_type(array.data_type().clone())))
     }
-    let array = arguments.array(0)?;
+    let (array, wraps) = (arguments.array(0)?, arguments.is_lenient());
     match array.data_type() {
-        DataType::Int8 => change::<Int8Type>(&array, keeps_positive),
-        DataType::Int16 => change::<Int16Type>(&array, keeps_positive),
-        DataType::Int32 => change::<Int32Type>(&array, keeps_positive),
-        DataType::Int64 => change::<Int64Type>(&array, keeps_positive),
-        DataType::Float32 => change::<Float32Type>(&array, keeps_positive),
-        DataType::Float64 => change::<Float64Type>(&array, keeps_positive),
-        DataType::Decimal128(..) => change::<Decimal128Type>(&array, keeps_positive),
+        DataType::Int8 => change::<Int8Type>(&array, keeps_positive, wraps),
+        DataType::Int16 => change::<Int16Type>(&array, keeps_positive, wraps),
+        DataType::Int32 => change::<Int32Type>(&array, keeps_positive, wraps),
+        DataType::Int64 => change::<Int64Type>(&array, keeps_positive, wraps),
+        DataType::Float32 => change::<Float32Type>(&array, keeps_positive, wraps),
+        DataType::Float64 => change::<Float64Type>(&array, keeps_positive, wraps),
+        DataType::Decimal128(..) => change::<Decimal128Type>(&array, keeps_positive, wraps),
         other => internal_err!("{other} has no sign"),
     }
 }

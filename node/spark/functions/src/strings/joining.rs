@@ -12,7 +12,7 @@ use super::calls::{TEXT, apply, text_or_binary};
 use super::positions::PositionUnit;
 use crate::by_row::{add_to_batch, check_value_size, text_of_rows};
 use crate::function::FunctionFamily;
-use crate::{CastMode, FunctionCall, Kernel, KernelArguments, SparkFunction, collections, error};
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, collections, error};
 
 pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
@@ -23,7 +23,7 @@ pub(super) const FAMILY: FunctionFamily = FunctionFamily {
             let kind = text_or_binary(call, 1..call.arguments.len());
             let arguments =
                 (0..call.arguments.len()).map(|at| call.argument(at, if at == 0 { &Integer } else { &kind }));
-            Ok(ELT.call(arguments.collect::<Result<_>>()?, &kind))
+            Ok(ELT.call(call.with_leniency(arguments.collect::<Result<_>>()?), &kind))
         }),
         SparkFunction::scalar(&["lpad", "rpad"], |call| {
             let kind = text_or_binary(call, [0, 2]);
@@ -65,7 +65,7 @@ fn concat_ws(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(1..=usize::MAX)?;
     let arguments = call.arguments.iter().enumerate().map(|(index, given)| match given.data_type {
         SparkType::Array { .. } if index > 0 => {
-            Ok(crate::cast(given.clone(), &SparkType::array(TEXT), CastMode::Ansi, call.context)?.expr)
+            Ok(crate::cast(given.clone(), &SparkType::array(TEXT), call.context.cast_mode(), call.context)?.expr)
         }
         _ => call.argument(index, &TEXT),
     });
@@ -113,10 +113,14 @@ fn join_with_separator(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
 }
 
 fn choose(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
-    let choices = (1..arguments.values.len()).map(|index| arguments.byte_views(index)).collect::<Result<Vec<_>>>()?;
+    let end = arguments.values.len() - usize::from(arguments.is_lenient());
+    let choices = (1..end).map(|index| arguments.byte_views(index)).collect::<Result<Vec<_>>>()?;
     let (positions, count) = (arguments.counts(0)?, choices.len());
     KernelArguments { values: &arguments.values[..1], ..*arguments }.bytes_by_row(|row, out| {
         let position = positions.value(row);
+        if arguments.is_lenient() && !(1..=count as i64).contains(&position) {
+            return Ok(false);
+        }
         let chosen = usize::try_from(position - 1).ok().and_then(|index| choices.get(index)).ok_or_else(|| {
             error("INVALID_ARRAY_INDEX", format!("The index {position} is out of bounds. There are {count} values."))
         })?;

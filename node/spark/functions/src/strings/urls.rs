@@ -24,7 +24,7 @@ pub(super) const FAMILY: FunctionFamily = FunctionFamily {
         SparkFunction::scalar(&["parse_url", "try_parse_url"], |call| {
             call.expect(2..=3)?;
             let texts = (0..call.arguments.len()).map(|index| call.argument(index, &TEXT));
-            let is_try = Ok(lit(call.name.starts_with("try_")));
+            let is_try = Ok(lit(call.is_lenient()));
             Ok(PARSE.call([is_try].into_iter().chain(texts).collect::<Result<_>>()?, &TEXT))
         }),
     ],

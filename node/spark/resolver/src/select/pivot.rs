@@ -100,7 +100,7 @@ impl Resolver<'_> {
             let what = format!("Literal expressions required for pivot values, found \"{}\".", value.name);
             return Err(error("NON_LITERAL_PIVOT_VALUES", what));
         };
-        Ok(TypedExpr { name, ..cast(value, data_type, CastMode::Ansi, context)? })
+        Ok(TypedExpr { name, ..cast(value, data_type, context.cast_mode(), context)? })
     }
 }
 

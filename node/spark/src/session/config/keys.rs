@@ -9,6 +9,7 @@ pub(super) const FILE_ROWS: &str = "spark.sql.files.maxRecordsPerFile";
 pub(super) const IDLE_TIME: &str = "spark.connect.session.manager.defaultSessionTimeout";
 pub(super) const MERGE_SCHEMA: &str = "spark.sql.parquet.mergeSchema";
 pub(super) const OVERWRITE_MODE: &str = "spark.sql.sources.partitionOverwriteMode";
+pub(super) const SIZE_OF_NULL: &str = "spark.sql.legacy.sizeOfNull";
 pub(super) const TIME_ZONE: &str = "spark.sql.session.timeZone";
 
 /// The values that a key takes.
@@ -27,19 +28,20 @@ pub(super) enum ValueRule {
 /// Keys with their defaults.
 pub(super) const KEYS: &[(&str, &str, ValueRule)] = &[
     // These are followed.
+    (ANSI, "true", Boolean),
     (CASE_SENSITIVE, "false", Boolean),
     (DEFAULT_FORMAT, "parquet", Any),
     (FILE_ROWS, "0", Number),
     (IDLE_TIME, "60m", IdleTime),
     (MERGE_SCHEMA, "false", Boolean),
     (OVERWRITE_MODE, "STATIC", OneOf(&["STATIC", "DYNAMIC"])),
+    (SIZE_OF_NULL, "true", Boolean),
     (TIME_ZONE, "UTC", Zone),
     ("spark.databricks.delta.properties.defaults.appendOnly", "false", Boolean),
     ("spark.databricks.delta.properties.defaults.enableChangeDataFeed", "false", Boolean),
     ("spark.databricks.delta.schema.autoMerge.enabled", "false", Boolean),
     ("spark.sql.variable.substitute", "true", Boolean),
     // These would change answers.
-    (ANSI, "true", Fixed),
     ("spark.hadoop.mapreduce.fileoutputcommitter.marksuccessfuljobs", "true", Fixed),
     ("spark.sql.analyzer.failAmbiguousSelfJoin", "true", Fixed),
     ("spark.sql.ansi.doubleQuotedIdentifiers", "false", Fixed),
@@ -67,6 +69,7 @@ pub(super) const KEYS: &[(&str, &str, ValueRule)] = &[
     ("spark.sql.legacy.literal.pickMinimumPrecision", "true", Fixed),
     ("spark.sql.legacy.timeParserPolicy", "CORRECTED", Fixed),
     ("spark.sql.mapKeyDedupPolicy", "EXCEPTION", Fixed),
+    ("spark.sql.orc.mergeSchema", "false", Fixed),
     ("spark.sql.orderByOrdinal", "true", Fixed),
     ("spark.sql.parquet.binaryAsString", "false", Fixed),
     ("spark.sql.parquet.fieldId.read.enabled", "false", Fixed),
