@@ -15,10 +15,12 @@ mod lists;
 mod method;
 mod mode;
 mod moments;
+mod pandas;
 mod percentiles;
 mod picks;
 mod quantile_summary;
 mod row_format;
+mod running;
 mod sketches;
 mod totals;
 mod windows;
@@ -37,11 +39,13 @@ pub(crate) const FAMILIES: &[FunctionFamily] = &[
     lists::FAMILY,
     mode::FAMILY,
     moments::FAMILY,
+    pandas::FAMILY,
     percentiles::FAMILY,
     picks::FAMILY,
     sketches::quantiles::FAMILY,
     sketches::set_aggregates::FAMILY,
     sketches::sets::FAMILY,
+    running::FAMILY,
     totals::FAMILY,
     windows::FAMILY,
 ];
@@ -56,6 +60,7 @@ pub(crate) fn implementations() -> Vec<Arc<AggregateUDF>> {
         moments::DEFINITIONS,
         percentiles::DEFINITIONS,
         picks::DEFINITIONS,
+        running::DEFINITIONS,
         sketches::quantiles::DEFINITIONS,
         sketches::set_aggregates::DEFINITIONS,
     ];

@@ -24,9 +24,11 @@ pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     kernels: &[],
 };
 
-pub(super) const DEFINITIONS: &[AggregateDefinition] = &[PRODUCT, AND, OR, XOR];
+pub(super) const DEFINITIONS: &[AggregateDefinition] = &[PRODUCT, WRAPPED_PRODUCT, AND, OR, XOR];
 
 const PRODUCT: AggregateDefinition = AggregateDefinition::new::<Fold>("spark_product", |_| DataType::Float64);
+pub(super) const WRAPPED_PRODUCT: AggregateDefinition =
+    AggregateDefinition::new::<Fold>("spark_wrapped_product", |_| DataType::Int64);
 const AND: AggregateDefinition = AggregateDefinition::new::<Fold>("spark_bit_and", |types| types[0].clone());
 const OR: AggregateDefinition = AggregateDefinition::new::<Fold>("spark_bit_or", |types| types[0].clone());
 const XOR: AggregateDefinition = AggregateDefinition::new::<Fold>("spark_bit_xor", |types| types[0].clone());
@@ -68,6 +70,7 @@ impl AggregateMethod for Fold {
             name if name == AND.name => |one, other| one & other,
             name if name == OR.name => |one, other| one | other,
             name if name == XOR.name => |one, other| one ^ other,
+            name if name == WRAPPED_PRODUCT.name => u64::wrapping_mul,
             _ => |one, other| (f64::from_bits(one) * f64::from_bits(other)).to_bits(),
         };
         Ok(Self { operator, returns: setup.returns.clone() })

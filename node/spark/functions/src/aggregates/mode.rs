@@ -17,14 +17,23 @@ use crate::function::FunctionFamily;
 use crate::{FunctionCall, error};
 
 pub(super) const FAMILY: FunctionFamily = FunctionFamily {
-    functions: &[aggregate(&["mode"], mode), aggregate(&["collect_frequent_items"], frequent_items)],
+    functions: &[
+        aggregate(&["mode"], mode),
+        aggregate(&["pandas_mode"], all_modes),
+        aggregate(&["collect_frequent_items"], frequent_items),
+    ],
     kernels: &[],
 };
 
-pub(super) const DEFINITIONS: &[AggregateDefinition] = &[MODE, FREQUENT];
+pub(super) const DEFINITIONS: &[AggregateDefinition] = &[MODE, ALL_MODES, FREQUENT];
 
 /// Its second argument says whether the greatest value wins a tie.
 const MODE: AggregateDefinition = AggregateDefinition::new::<Mode>("spark_mode", |types| types[0].clone());
+
+/// Its second argument says whether it skips NULL.
+const ALL_MODES: AggregateDefinition =
+    AggregateDefinition::new::<Mode>("spark_all_modes", |types| DataType::new_list(types[0].clone(), true))
+        .never_null();
 
 /// Its second argument is the number of values that it keeps.
 const FREQUENT: AggregateDefinition = AggregateDefinition::new::<FrequentItems>("spark_frequent_items", |types| {
@@ -35,6 +44,12 @@ const FREQUENT: AggregateDefinition = AggregateDefinition::new::<FrequentItems>(
 fn frequent_items(call: &mut FunctionCall<'_>) -> Result<Expr> {
     expect_plain(call, 2..=2)?;
     Ok(FREQUENT.call(vec![call.arguments[0].expr.clone(), lit(constant_integer(call, 1)?.max(1) as u64)], call))
+}
+
+fn all_modes(call: &mut FunctionCall<'_>) -> Result<Expr> {
+    expect_plain(call, 2..=2)?;
+    let skips_nulls = take_flag(call, 1)?;
+    Ok(ALL_MODES.call(vec![call.arguments[0].expr.clone(), lit(skips_nulls)], call))
 }
 
 fn mode(call: &mut FunctionCall<'_>) -> Result<Expr> {
@@ -63,7 +78,15 @@ fn mode(call: &mut FunctionCall<'_>) -> Result<Expr> {
 #[derive(Debug)]
 struct Mode {
     format: RowFormat,
-    prefers_greatest: bool,
+    choice: ModeChoice,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum ModeChoice {
+    Least,
+    Greatest,
+    All,
+    AllWithNull,
 }
 
 impl AggregateMethod for Mode {
@@ -71,7 +94,17 @@ impl AggregateMethod for Mode {
     type Batch = Rows;
 
     fn new(setup: &AggregateSetup) -> Result<Self> {
-        Ok(Self { format: RowFormat::new(&setup.types[..1])?, prefers_greatest: setup.flag(1)? })
+        let choice = match (setup.definition.name == ALL_MODES.name, setup.flag(1)?) {
+            (false, false) => ModeChoice::Least,
+            (false, true) => ModeChoice::Greatest,
+            (true, true) => ModeChoice::All,
+            (true, false) => ModeChoice::AllWithNull,
+        };
+        Ok(Self { format: RowFormat::new(&setup.types[..1])?, choice })
+    }
+
+    fn counted(&self, columns: &[ArrayRef]) -> Option<NullBuffer> {
+        columns[0].logical_nulls().filter(|_| self.choice != ModeChoice::AllWithNull)
     }
 
     fn read(&self, columns: &[ArrayRef]) -> Result<Rows> {
@@ -91,9 +124,16 @@ impl AggregateMethod for Mode {
     }
 
     fn finish(&self, states: &mut [RowCounts]) -> Result<ArrayRef> {
+        if matches!(self.choice, ModeChoice::All | ModeChoice::AllWithNull) {
+            let modes = states.iter().map(|state| {
+                let most = state.of.values().max();
+                state.of.iter().filter(|(_, count)| Some(*count) == most).map(|(value, _)| &**value).collect()
+            });
+            return lists(&self.format, modes.collect());
+        }
         let modes = states.iter().map(|state| {
             // The last of equal maxima wins.
-            let most = match self.prefers_greatest {
+            let most = match self.choice == ModeChoice::Greatest {
                 true => state.of.iter().max_by_key(|(_, count)| **count),
                 false => state.of.iter().rev().max_by_key(|(_, count)| **count),
             };
@@ -159,14 +199,18 @@ impl AggregateMethod for FrequentItems {
     }
 
     fn finish(&self, states: &mut [RowCounts]) -> Result<ArrayRef> {
-        let values =
-            self.format.columns(states.iter().flat_map(|state| state.of.keys()).map(|row| &**row))?.swap_remove(0);
-        let item = Arc::new(Field::new_list_field(values.data_type().clone(), true));
-        let offsets = OffsetBuffer::from_lengths(states.iter().map(|state| state.of.len()));
-        Ok(Arc::new(ListArray::try_new(item, offsets, values, None)?))
+        lists(&self.format, states.iter().map(|state| state.of.keys().map(|row| &**row).collect()).collect())
     }
 
     fn heap_bytes(state: &RowCounts) -> usize {
         state.heap_bytes
     }
+}
+
+/// Returns an array of values for each group.
+fn lists(format: &RowFormat, groups: Vec<Vec<&[u8]>>) -> Result<ArrayRef> {
+    let offsets = OffsetBuffer::from_lengths(groups.iter().map(Vec::len));
+    let values = format.columns(groups.into_iter().flatten())?.swap_remove(0);
+    let item = Arc::new(Field::new_list_field(values.data_type().clone(), true));
+    Ok(Arc::new(ListArray::try_new(item, offsets, values, None)?))
 }

@@ -23,6 +23,7 @@ pub(super) const FAMILY: FunctionFamily = FunctionFamily {
         aggregate(&["stddev_samp", "stddev", "std"], |call| statistic(call, "stddev_samp", 1)),
         aggregate(&["var_samp", "variance"], |call| statistic(call, "var_samp", 1)),
         aggregate(&["stddev_pop", "var_pop", "skewness", "kurtosis"], |call| statistic(call, call.name, 1)),
+        aggregate(&["pandas_skew", "pandas_kurt"], |call| statistic(call, call.name, 1)),
         aggregate(&["corr", "covar_samp", "covar_pop"], |call| statistic(call, call.name, 2)),
         aggregate(&["regr_slope", "regr_intercept", "regr_r2"], |call| statistic(call, call.name, 2)),
         aggregate(&["regr_sxx", "regr_sxy", "regr_syy"], |call| statistic(call, call.name, 2)),
@@ -37,6 +38,8 @@ pub(super) const DEFINITIONS: &[AggregateDefinition] = &[
     define::<Moments>("spark_var_pop"),
     define::<Moments>("spark_skewness"),
     define::<Moments>("spark_kurtosis"),
+    define::<Moments>("spark_pandas_skew"),
+    define::<Moments>("spark_pandas_kurt"),
     define::<PairStatistic>("spark_corr"),
     define::<PairStatistic>("spark_covar_samp"),
     define::<PairStatistic>("spark_covar_pop"),
@@ -63,7 +66,7 @@ fn statistic(call: &FunctionCall<'_>, name: &str, count: usize) -> Result<Expr> 
     Ok(definition.ok_or_else(|| internal_datafusion_err!("there is no statistic {name}"))?.call(arguments, call))
 }
 
-fn decode<const N: usize>(encoded: &[u8]) -> [f64; N] {
+pub(super) fn decode<const N: usize>(encoded: &[u8]) -> [f64; N] {
     let mut words = words(encoded);
     std::array::from_fn(|_| words.next().map_or(0.0, f64::from_bits))
 }
@@ -83,6 +86,8 @@ impl AggregateMethod for Moments {
             "spark_var_samp" => |[n, _, m2, ..]| moment_ratio(m2, n - 1.0),
             "spark_var_pop" => |[n, _, m2, ..]| moment_ratio(m2, n),
             "spark_skewness" => |[n, _, m2, m3, _]| moment_ratio(n.sqrt() * m3, (m2 * m2 * m2).sqrt()),
+            "spark_pandas_skew" => sample_skewness,
+            "spark_pandas_kurt" => sample_kurtosis,
             _ => |[n, _, m2, _, m4]| moment_ratio(n * m4, m2 * m2).map(|kurtosis| kurtosis - 3.0),
         }))
     }
@@ -127,6 +132,22 @@ impl AggregateMethod for Moments {
     fn finish(&self, states: &mut [[f64; 5]]) -> Result<ArrayRef> {
         Ok(Arc::new(states.iter().copied().map(self.0).collect::<Float64Array>()))
     }
+}
+
+fn sample_skewness([n, _, m2, m3, _]: [f64; 5]) -> Option<f64> {
+    let [m2, m3] = [m2, m3].map(without_noise);
+    (n >= 3.0).then(|| moment_ratio((n - 1.0).sqrt() * (n / (n - 2.0)) * m3, (m2 * m2 * m2).sqrt()).unwrap_or(0.0))
+}
+
+fn sample_kurtosis([n, _, m2, _, m4]: [f64; 5]) -> Option<f64> {
+    let [above, below] = [n * (n + 1.0) * (n - 1.0) * m4, (n - 2.0) * (n - 3.0) * m2 * m2].map(without_noise);
+    let of_normal = (n - 1.0) / (n - 2.0) * ((n - 1.0) / (n - 3.0)) * 3.0;
+    (n >= 4.0).then(|| moment_ratio(above, below).map_or(0.0, |kurtosis| kurtosis - of_normal))
+}
+
+/// pandas takes so small a sum for a rounding error.
+fn without_noise(sum: f64) -> f64 {
+    if sum.abs() < 1e-14 { 0.0 } else { sum }
 }
 
 /// A statistic of pairs `(x, y)`.

@@ -32,6 +32,10 @@ pub(super) const FAMILY: FunctionFamily = FunctionFamily {
             Ok(FROM_COUNT.call_strict(vec![days, lit(1_i64)], &Date))
         }),
         SparkFunction::scalar(&["unix_seconds"], |call| count(call, MICROS_PER_SECOND)),
+        SparkFunction::scalar(&["timestamp_ntz_to_long"], |call| {
+            let [local] = call.arguments_as([SparkType::TimestampNtz])?;
+            Ok(to_count(local, MICROS_PER_SECOND, true))
+        }),
         SparkFunction::scalar(&["unix_millis"], |call| count(call, 1000)),
         SparkFunction::scalar(&["unix_micros"], |call| count(call, 1)),
         SparkFunction::scalar(&["timestamp_seconds"], |call| timestamp(call, MICROS_PER_SECOND)),

@@ -30,7 +30,7 @@ pub(super) const FAMILY: FunctionFamily = FunctionFamily {
             call.shown = Some("uuid()".into());
             Ok(UUID.call_not_null(source(call, 0)?, &SparkType::String))
         }),
-        SparkFunction::scalar(&["monotonically_increasing_id"], |call| {
+        SparkFunction::scalar(&["monotonically_increasing_id", "distributed_id"], |call| {
             call.expect(0..=0)?;
             Ok(ROW_ID.call_not_null(vec![row_position()], &SparkType::Long))
         }),
