@@ -36,7 +36,7 @@ pub(crate) struct Resolver<'a> {
     ids: Cell<usize>,
     depth: usize,
     /// A relation with several readers is resolved for each, so this may grow faster than the plan.
-    relations: usize,
+    pub relations: usize,
 }
 
 impl<'a> Resolver<'a> {

@@ -165,7 +165,9 @@ impl<'a> Resolver<'a> {
             clauses.order = self.sort_keys(select.order, &Vec::from_iter(&columns), &mut scope)?;
         }
         clauses.time_window = scope.time_window;
-        self.build(input, clauses)
+        let mut resolved = self.build(input, clauses)?;
+        select.plan_ids.iter().for_each(|plan_id| tag(&mut resolved.columns, *plan_id, self.relations as u32));
+        Ok(resolved)
     }
 
     /// `HAVING` and `ORDER BY` may name the column of `window(…)`, also if the select list leaves it out.
