@@ -25,7 +25,7 @@ use datafusion::logical_expr::builder::unnest_with_options;
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder};
 use shoal_arrow::error::external;
 use shoal_spark_functions::{
-    CastMode, ExprContext, FunctionCall, TypedExpr, cast, common_type, error, function, literal, shown_text,
+    ExprContext, FunctionCall, TypedExpr, cast, common_type, error, function, literal, shown_text,
 };
 use shoal_spark_plan::{Expression, Literal, RelationId, SparkType};
 
@@ -82,7 +82,7 @@ fn attributes(resolver: &mut Resolver<'_>, names: &[String], input: &ResolvedRel
 }
 
 fn convert(value: TypedExpr, to: &SparkType, context: ExprContext<'_>) -> Result<TypedExpr> {
-    cast(value, to, CastMode::Ansi, context)
+    cast(value, to, context.cast_mode(), context)
 }
 
 fn constant(value: Literal, context: ExprContext<'_>) -> Result<TypedExpr> {
