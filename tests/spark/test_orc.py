@@ -47,7 +47,7 @@ def drawn_table(seed, rows):
 def test_a_file_of_spark_has_the_rows_that_were_written(spark, name):
     read, written = spark.read.orc(str(FOLDER / f"{name}.orc")), orc_samples.rows(spark)
     assert read.dtypes == written.dtypes
-    assert read.toArrow().to_pylist() == written.toArrow().to_pylist()
+    assert read.collect() == written.collect()
 
 
 @pytest.mark.parametrize(("seed", "version", "compression"), [(1, "0.11", "zlib"), (2, "0.12", "lz4")])
