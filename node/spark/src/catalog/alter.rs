@@ -20,6 +20,7 @@ impl PlanRunner {
         };
         let change = match change {
             TableChange::Rename(to) => {
+                self.forget_cached(name);
                 let (other, table) = self.stored_name(&to)?;
                 format!(
                     "RENAME TO {}",

@@ -157,6 +157,10 @@ impl PlanRunner {
         let (mode, partition_by, options) = (SaveMode::Overwrite, Vec::new(), FormatOptions::new());
         let write = Write { target, format: None, mode, partition_by, options };
         let mut query = self.writing(plan, input, write).await?;
+        if matches!(query.write, Some(Write { target: WriteTarget::Path(_), .. })) {
+            let what = "TRUNCATE TABLE is not allowed on the plain files of an external table.";
+            return Err(spark_error("UNSUPPORTED_FEATURE.TABLE_OPERATION", what));
+        }
         query.settings.overwrites_partitions = false;
         self.run(&query, Some(request)).await?.collect().await.map(drop)
     }

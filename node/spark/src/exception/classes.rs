@@ -39,6 +39,7 @@ const CLASSES: &[(&str, Exception, &str)] = &[
     ("DATETIME_FIELD_OUT_OF_BOUNDS", DateTime, "22023"),
     ("DATETIME_OVERFLOW", Arithmetic, "22008"),
     ("DECIMAL_PRECISION_EXCEEDS_MAX_PRECISION", Arithmetic, "22003"),
+    ("DELTA_VACUUM_RETENTION_PERIOD_TOO_SHORT", IllegalArgument, "22003"),
     ("DIVIDE_BY_ZERO", Arithmetic, "22012"),
     ("DUPLICATED_CTE_NAMES", Parse, "42602"),
     ("DUPLICATED_MAP_KEY", Runtime, "23505"),

@@ -16,7 +16,8 @@ const COMMITS_MAX: u64 = 20_000;
 
 const HISTORY: &str = "version bigint, timestamp timestamp, userId string, userName string, operation string, \
     operationParameters map<string, string>, \
-    job struct<jobId: string, jobName: string, jobRunId: string, runId: string, jobOwnerId: string, triggerType: string>, \
+    job struct<jobId: string, jobName: string, jobRunId: string, runId: string, jobOwnerId: string, \
+    triggerType: string>, \
     notebook struct<notebookId: string>, clusterId string, readVersion bigint, isolationLevel string, \
     isBlindAppend boolean, operationMetrics map<string, string>, userMetadata string, engineInfo string";
 

@@ -162,7 +162,6 @@ impl PlanRunner {
         let (it, (database, name)) = (self.outline(table).await?, self.stored_name(&table.to_name())?);
         let properties: Vec<_> = it.properties.iter().map(|(key, value)| format!("{key}={value}")).collect();
         let lines = [
-            ("Name", Some(format!("{CATALOG}.{database}.{name}"))),
             ("Catalog", Some(CATALOG.into())),
             ("Database", Some(database)),
             ("Table", Some(name)),
