@@ -1,7 +1,8 @@
-"""Makes the `DeltaTable` of delta-spark behave over Spark Connect as it does in classic Spark."""
+"""Makes `DeltaTable` and `catalog.createTable` behave over Spark Connect as they do in classic Spark."""
 
 from __future__ import annotations
 
+import functools
 import importlib
 from typing import Any
 
@@ -10,6 +11,20 @@ from ._imports import after_import
 
 def apply() -> None:
     after_import("delta.connect.tables", _patch_tables)
+    after_import("pyspark.sql.connect.catalog", _patch_catalog)
+
+
+def _patch_catalog() -> None:
+    catalog = importlib.import_module("pyspark.sql.connect.catalog").Catalog
+    create = catalog.createTable
+
+    @functools.wraps(create)
+    def create_table(self: Any, tableName: str, *arguments: Any, **options: Any) -> Any:
+        # The client's own answer would create the table again with each action.
+        create(self, tableName, *arguments, **options)
+        return self._sparkSession.table(tableName)
+
+    catalog.createTable = create_table
 
 
 def _patch_tables() -> None:
