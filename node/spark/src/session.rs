@@ -2,6 +2,7 @@
 
 mod config;
 mod findings;
+mod first_views;
 mod memory;
 mod operations;
 mod registry;
@@ -20,6 +21,7 @@ use uuid::Uuid;
 pub(crate) use self::config::SessionConfig;
 use self::findings::Findings;
 pub(crate) use self::findings::{Finding, FindingKey};
+use self::first_views::FirstViews;
 pub(crate) use self::memory::ChargedValue;
 use self::memory::SessionMemory;
 use self::operations::Operations;
@@ -56,6 +58,7 @@ pub(crate) struct SessionState {
     /// The values that `pivot` and its kin have made columns of.
     pub column_values: Findings<Vec<RecordBatch>>,
     views: TemporaryViews,
+    first_views: FirstViews,
     uploads: Uploads,
     last_used: Instant,
 }
@@ -71,6 +74,7 @@ impl Session {
             listings: Findings::new(),
             column_values: Findings::new(),
             views: TemporaryViews::new(),
+            first_views: FirstViews::new(),
             uploads: Uploads::default(),
             last_used: Instant::now(),
         });

@@ -1,6 +1,7 @@
 //! What a job of the front end for Spark carries.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU32;
 
 use serde::{Deserialize, Serialize};
 use shoal_types::{KeyId, QuerySource, Result, wire};
@@ -49,6 +50,9 @@ pub struct Settings {
     /// [`Query::to_source`] encodes it apart.
     #[serde(skip)]
     pub ansi: AnsiMode,
+    /// `spark.sql.execution.arrow.maxRecordsPerBatch`, if it is set. It too is encoded apart.
+    #[serde(skip)]
+    pub python_batch_rows: Option<NonZeroU32>,
 }
 
 /// `spark.sql.ansi.enabled`.
@@ -65,6 +69,9 @@ pub enum AnsiMode {
 /// The byte before a query that is not in ANSI mode. Releases without that mode refuse it as an unknown version.
 const MODE_MARKS: [(AnsiMode, u8); 2] = [(AnsiMode::Off, 0xff), (AnsiMode::OffWithNullSize, 0xfe)];
 
+/// The byte before [`Settings::python_batch_rows`], which comes before all else.
+const BATCH_ROWS_MARK: u8 = 0xe0;
+
 impl Default for Settings {
     fn default() -> Self {
         Self {
@@ -79,6 +86,7 @@ impl Default for Settings {
             key: None,
             functions: BTreeMap::new(),
             ansi: AnsiMode::On,
+            python_batch_rows: None,
         }
     }
 }
@@ -107,15 +115,21 @@ impl Query {
         if let Some((_, mark)) = MODE_MARKS.iter().find(|(mode, _)| *mode == self.settings.ansi) {
             bytes = std::iter::once(*mark).chain(bytes).collect();
         }
+        if let Some(rows) = self.settings.python_batch_rows {
+            bytes = [&[BATCH_ROWS_MARK][..], &rows.get().to_le_bytes(), &bytes].concat().into();
+        }
         Ok(QuerySource { front_end: Self::FRONT_END.into(), bytes })
     }
 
     /// Decodes what [`Query::to_source`] has made. Clients cannot send such bytes: their depth is not checked.
     pub fn decode(bytes: &[u8]) -> Result<Self> {
+        let rows = bytes.strip_prefix(&[BATCH_ROWS_MARK]).and_then(<[u8]>::split_first_chunk);
+        let (rows, bytes) = rows.map_or((0, bytes), |(rows, rest)| (u32::from_le_bytes(*rows), rest));
         let marked = MODE_MARKS.iter().find_map(|(mode, mark)| Some((*mode, bytes.strip_prefix(&[*mark])?)));
         let (ansi, bytes) = marked.unwrap_or((AnsiMode::On, bytes));
         let mut query: Self = stacker::grow(STACK_BYTES, || wire::decode(bytes))?;
         query.settings.ansi = ansi;
+        query.settings.python_batch_rows = NonZeroU32::new(rows);
         Ok(query)
     }
 }

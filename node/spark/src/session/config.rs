@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use shoal_spark_functions::SparkTimeZone;
-use shoal_spark_plan::{AnsiMode, Settings, spark_error, unsupported};
+use shoal_spark_plan::{AnsiMode, Settings, Write, WriteTarget, spark_error, unsupported};
 use shoal_types::{Error, Result};
 
 use self::keys::{CASE_SENSITIVE, DEFAULT_FORMAT, IDLE_TIME, KEYS, OVERWRITE_MODE, TIME_ZONE, ValueRule};
@@ -62,6 +62,7 @@ impl SessionConfig {
                 [false, true] => AnsiMode::Off,
                 [false, false] => AnsiMode::OffWithNullSize,
             },
+            python_batch_rows: self.given(keys::PYTHON_BATCH_ROWS).and_then(|rows| rows.trim().parse().ok()),
             ..Settings::default()
         }
     }
@@ -71,6 +72,19 @@ impl SessionConfig {
         let is_off = |key| self.get(key).is_some_and(|value| value.trim().eq_ignore_ascii_case("false"));
         let is_fixed = is_off("spark.sql.adaptive.enabled") || is_off("spark.sql.adaptive.coalescePartitions.enabled");
         self.get("spark.sql.shuffle.partitions")?.trim().parse().ok().filter(|count| is_fixed && *count > 0)
+    }
+
+    /// Gives a writer of Parquet files the session's codec, unless it has one of its own.
+    pub(crate) fn with_codec(&self, mut write: Write) -> Write {
+        let format = write.format.as_deref().or(self.get(DEFAULT_FORMAT)).unwrap_or_default();
+        if let (Some(codec), WriteTarget::Path(_) | WriteTarget::Unnamed) =
+            (self.given(keys::PARQUET_CODEC), &write.target)
+            && format.eq_ignore_ascii_case("parquet")
+            && !write.options.contains_key("codec")
+        {
+            write.options.entry("compression".into()).or_insert_with(|| codec.trim().into());
+        }
+        write
     }
 
     pub(super) fn idle_time_max(&self) -> Duration {

@@ -50,7 +50,8 @@ impl Session {
     pub(crate) fn hold<T: Clone>(&self, value: T, bytes: usize) -> Result<ChargedValue<T>> {
         loop {
             let held = self.memory.hold(value.clone(), bytes);
-            if held.is_ok() || !self.state().uploads.evict() {
+            let mut state = self.state();
+            if held.is_ok() || !(state.first_views.evict() || state.uploads.evict()) {
                 return held;
             }
         }

@@ -62,7 +62,10 @@ impl Session {
 
     /// Returns whether there was such a view.
     pub(crate) fn drop_view(&self, name: &ViewName) -> bool {
-        self.with_views(name.is_global, |views| views.remove(&name.key).is_some())
+        let dropped = self.with_views(name.is_global, |views| views.remove(&name.key));
+        let was_there = dropped.is_some();
+        self.state().first_views.retire(dropped);
+        was_there
     }
 
     /// Adds a view, whose bound plan is `query`.
@@ -75,14 +78,15 @@ impl Session {
             return Err(nested_too_deep());
         }
         let view = self.hold(view, query.to_source()?.bytes.len())?;
-        self.with_views(name.is_global, |views| {
+        let replaced = self.with_views(name.is_global, |views| {
             if !replaces && views.contains_key(&name.key) {
                 let message = format!("Cannot create the temporary view `{}` because it already exists.", name.key);
                 return Err(spark_error("TEMP_TABLE_OR_VIEW_ALREADY_EXISTS", message));
             }
-            views.insert(name.key, view);
-            Ok(())
-        })
+            Ok(views.insert(name.key, view))
+        })?;
+        self.state().first_views.retire(replaced);
+        Ok(())
     }
 
     /// Puts the session's views, uploads and checkpoints into a plan, which then stands by itself.
@@ -110,17 +114,20 @@ impl Session {
 
 struct ViewBinder<'a> {
     session: &'a Session,
-    /// Each late view is bound once, however often it is named.
-    bound: BTreeMap<ViewName, Arc<Plan>>,
+    /// Each late view is bound once, however often it is named. The address of its plan tells it from its namesakes.
+    bound: BTreeMap<(ViewName, usize), Arc<Plan>>,
     /// The views that are being bound.
     open: Vec<ViewName>,
 }
 
 impl ViewBinder<'_> {
     fn bind(&mut self, plan: &mut Plan) -> Result<()> {
-        for (_, relation) in plan.relations_mut() {
+        let tables =
+            plan.relations().filter(|(_, it)| matches!(it.kind, RelationKind::Table { .. }) && self.open.is_empty());
+        let frames: BTreeMap<_, _> = tables.filter_map(|(id, _)| Some((id, plan.client_id_of(id)?))).collect();
+        for (id, relation) in plan.relations_mut() {
             relation.kind = match &relation.kind {
-                RelationKind::Table { name, options } => match self.view(name)? {
+                RelationKind::Table { name, options } => match self.view(name, frames.get(&id).copied())? {
                     Some(_) if !options.is_empty() => return Err(unsupported("options for a temporary view", "")),
                     Some(view) => view,
                     None => continue,
@@ -142,22 +149,28 @@ impl ViewBinder<'_> {
         Ok(())
     }
 
-    fn view(&mut self, written: &[String]) -> Result<Option<RelationKind>> {
+    /// `frame` is the client's id of the DataFrame that names it.
+    fn view(&mut self, written: &[String], frame: Option<i64>) -> Result<Option<RelationKind>> {
         let Some(name) = ViewName::of(written) else { return Ok(None) };
         if self.open.contains(&name) {
             return Err(spark_error("RECURSIVE_VIEW", format_args!("The view `{}` would read itself.", name.key)));
         }
-        let Some(TemporaryView { mut plan, root, is_late }) = self.session.view(&name) else { return Ok(None) };
-        if let Some(bound) = self.bound.get(&name) {
+        let view = match (frame, self.session.view(&name)) {
+            (Some(frame), present) => self.session.view_for(frame, &written.join("."), present)?,
+            (None, present) => present,
+        };
+        let Some(TemporaryView { mut plan, root, is_late }) = view else { return Ok(None) };
+        let version = (name.clone(), Arc::as_ptr(&plan).addr());
+        if let Some(bound) = self.bound.get(&version) {
             plan = bound.clone();
         } else if is_late {
             if self.open.len() >= NESTING_MAX {
                 return Err(nested_too_deep());
             }
-            self.open.push(name.clone());
+            self.open.push(name);
             with_stack(|| self.bind(Arc::make_mut(&mut plan)))?;
             self.open.pop();
-            self.bound.insert(name, plan.clone());
+            self.bound.insert(version, plan.clone());
         }
         Ok(Some(RelationKind::View { name: written.to_vec(), plan, root }))
     }

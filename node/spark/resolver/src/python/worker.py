@@ -398,6 +398,22 @@ def use_time_zone(name: str) -> None:
     time.tzset()
 
 
+def pieces_of(batches: Iterator[Any], rows: int | None) -> Iterator[Any]:
+    return (batch.slice(at, rows) for batch in batches for at in range(0, len(batch), rows)) if rows else batches
+
+
+def columns_by_pieces(function: Function, batches: Iterator[Any], rows: int | None) -> Iterator[Any]:
+    """Yields the results for each batch, of a function that gets at most so many rows at once."""
+    if not rows:
+        yield from function.columns(batches)
+        return
+    asked, given = itertools.tee(batches)
+    results = function.columns(pieces_of(given, rows))
+    for batch in asked:
+        yield pa.concat_arrays([next(results) for _ in range(0, len(batch), rows)])
+    yield from results
+
+
 def answer(request: dict[str, Any], source: BinaryIO, sink: BinaryIO) -> None:
     use_time_zone(request["time_zone"])
     functions = [Function(description, source, request["time_zone"]) for description in request["functions"]]
@@ -412,12 +428,13 @@ def answer(request: dict[str, Any], source: BinaryIO, sink: BinaryIO) -> None:
     send(schema.serialize())
     batches = iter(pa.ipc.open_stream(source))
     if gives_rows:
-        for rows in first.frames(batches):
+        for rows in first.frames(pieces_of(batches, request["batch_rows"])):
             for start in range(0, len(rows), BATCH_ROWS_MAX):
                 send(pa.RecordBatch.from_struct_array(rows[start : start + BATCH_ROWS_MAX]).serialize())
     else:
         copies = itertools.tee(batches, len(functions))
-        for columns in itertools.zip_longest(*[function.columns(copy) for function, copy in zip(functions, copies)]):
+        results = [columns_by_pieces(it, copy, request["batch_rows"]) for it, copy in zip(functions, copies)]
+        for columns in itertools.zip_longest(*results):
             send(pa.RecordBatch.from_arrays(list(columns), schema=schema).serialize())
     # What is left unread would be taken for the next request.
     for _ in batches:

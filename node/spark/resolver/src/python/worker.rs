@@ -32,7 +32,9 @@ pub(super) fn pipe(
         json!({ "kind": eval_type, "python": python_version, "bytes": command.len(), "inputs": inputs })
     };
     let functions: Vec<_> = calls.iter().map(describe).collect();
-    let mut request = format!("{}\n", json!({ "time_zone": settings.time_zone, "functions": functions })).into_bytes();
+    let batch_rows = settings.python_batch_rows;
+    let request = json!({ "time_zone": settings.time_zone, "batch_rows": batch_rows, "functions": functions });
+    let mut request = format!("{request}\n").into_bytes();
     calls.iter().for_each(|(function, _)| request.extend_from_slice(&function.command));
     let names: Vec<_> = calls.iter().map(|(function, _)| function.name.as_str()).collect();
     // A function can leave anything behind in its process. Only equal commands share one, so each key has its own.

@@ -10,6 +10,8 @@ pub(super) const IDLE_TIME: &str = "spark.connect.session.manager.defaultSession
 pub(super) const MERGE_SCHEMA: &str = "spark.sql.parquet.mergeSchema";
 pub(super) const OVERWRITE_MODE: &str = "spark.sql.sources.partitionOverwriteMode";
 pub(super) const SIZE_OF_NULL: &str = "spark.sql.legacy.sizeOfNull";
+pub(super) const PARQUET_CODEC: &str = "spark.sql.parquet.compression.codec";
+pub(super) const PYTHON_BATCH_ROWS: &str = "spark.sql.execution.arrow.maxRecordsPerBatch";
 pub(super) const TIME_ZONE: &str = "spark.sql.session.timeZone";
 
 /// The values that a key takes.
@@ -36,6 +38,8 @@ pub(super) const KEYS: &[(&str, &str, ValueRule)] = &[
     (MERGE_SCHEMA, "false", Boolean),
     (OVERWRITE_MODE, "STATIC", OneOf(&["STATIC", "DYNAMIC"])),
     (SIZE_OF_NULL, "true", Boolean),
+    (PARQUET_CODEC, "snappy", Any),
+    (PYTHON_BATCH_ROWS, "10000", Number),
     (TIME_ZONE, "UTC", Zone),
     ("spark.databricks.delta.properties.defaults.appendOnly", "false", Boolean),
     ("spark.databricks.delta.properties.defaults.enableChangeDataFeed", "false", Boolean),
@@ -96,7 +100,6 @@ pub(super) const KEYS: &[(&str, &str, ValueRule)] = &[
     // Clients act on these by themselves.
     ("spark.sql.connect.serverStacktrace.enabled", "false", Boolean),
     ("spark.sql.datetime.java8API.enabled", "false", Boolean),
-    ("spark.sql.execution.arrow.maxRecordsPerBatch", "10000", Number),
     ("spark.sql.execution.arrow.pyspark.enabled", "true", Boolean),
     ("spark.sql.execution.arrow.pyspark.fallback.enabled", "true", Boolean),
     ("spark.sql.execution.arrow.pyspark.selfDestruct.enabled", "false", Boolean),
@@ -128,6 +131,5 @@ pub(super) const OTHER_WAYS: &[(&str, &str)] = &[
     ("spark.hadoop.fs.", "the peers reach other stores with what `shoal credentials add` has given them"),
     ("fs.", "the peers reach other stores with what `shoal credentials add` has given them"),
     ("spark.jars", "it runs no JVM, and reads Delta, Parquet, CSV and JSON by itself"),
-    ("spark.sql.parquet.compression.codec", "give the writer the option compression"),
     ("spark.sql.warehouse.dir", "the table d.t is the folder d/t"),
 ];

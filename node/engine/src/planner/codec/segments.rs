@@ -1,0 +1,79 @@
+//! Encodes a deep plan in segments. Protobuf's decoder follows 100 levels of messages, and a node takes two.
+
+use std::sync::Arc;
+
+use arrow::datatypes::Schema;
+use bytes::Bytes;
+use datafusion::common::{Result as DfResult, plan_err};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion_proto::physical_plan::{
+    DeduplicatingProtoConverter, PhysicalExtensionCodec, PhysicalPlanDecodeContext, PhysicalPlanNodeExt,
+    PhysicalProtoConverterExtension,
+};
+use datafusion_proto::protobuf::physical_plan_node::PhysicalPlanType;
+use datafusion_proto::protobuf::{PhysicalExprNode, PhysicalExtensionNode, PhysicalPlanNode};
+use prost::Message;
+use shoal_arrow::error::external;
+use shoal_types::wire;
+
+use super::{EncodedNode, ShoalCodec};
+
+/// This leaves most levels to the expressions of a segment's last node.
+const SEGMENT_DEPTH: usize = 8;
+
+/// Each task decodes all nodes, recursively.
+const DEPTH_MAX: usize = 256;
+
+pub(in crate::planner) fn encode_in_segments(plan: &Arc<dyn ExecutionPlan>, codec: &ShoalCodec) -> DfResult<Bytes> {
+    Ok(SegmentEncoder { depth: 1 }.execution_plan_to_proto(plan, codec)?.encode_to_vec().into())
+}
+
+struct SegmentEncoder {
+    depth: usize,
+}
+
+impl PhysicalProtoConverterExtension for SegmentEncoder {
+    fn execution_plan_to_proto(
+        &self,
+        plan: &Arc<dyn ExecutionPlan>,
+        codec: &dyn PhysicalExtensionCodec,
+    ) -> DfResult<PhysicalPlanNode> {
+        if self.depth > DEPTH_MAX {
+            return plan_err!("a stage has a chain of more than {DEPTH_MAX} operators");
+        }
+        let below = Self { depth: self.depth + 1 };
+        let node = PhysicalPlanNode::try_from_physical_plan_with_converter(Arc::clone(plan), codec, &below)?;
+        if !self.depth.is_multiple_of(SEGMENT_DEPTH) {
+            return Ok(node);
+        }
+        let node = wire::encode(&EncodedNode::Segment(node.encode_to_vec().into())).map_err(external)?.into();
+        let segment = PhysicalExtensionNode { node, ..Default::default() };
+        Ok(PhysicalPlanNode { physical_plan_type: Some(PhysicalPlanType::Extension(segment)) })
+    }
+
+    fn physical_expr_to_proto(
+        &self,
+        expr: &Arc<dyn PhysicalExpr>,
+        codec: &dyn PhysicalExtensionCodec,
+    ) -> DfResult<PhysicalExprNode> {
+        DeduplicatingProtoConverter {}.physical_expr_to_proto(expr, codec)
+    }
+
+    fn proto_to_execution_plan(
+        &self,
+        proto: &PhysicalPlanNode,
+        context: &PhysicalPlanDecodeContext<'_>,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        self.default_proto_to_execution_plan(proto, context)
+    }
+
+    fn proto_to_physical_expr(
+        &self,
+        proto: &PhysicalExprNode,
+        schema: &Schema,
+        context: &PhysicalPlanDecodeContext<'_>,
+    ) -> DfResult<Arc<dyn PhysicalExpr>> {
+        self.default_proto_to_physical_expr(proto, schema, context)
+    }
+}
