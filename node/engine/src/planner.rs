@@ -237,11 +237,13 @@ impl PlanningContext<'_> {
 
     fn encode_job(&self, drafts: Vec<StageDraft>) -> Result<PlannedJob, Fallback> {
         let last = drafts.len() - 1;
+        let has_arrangements =
+            drafts.iter().any(|it| it.plan.exists(|node| Ok(node.is::<arrange::ArrangeExec>())).unwrap_or(false));
         let (mut distinct, mut displays) = (ReusedStages::default(), Vec::with_capacity(drafts.len()));
         for (at, draft) in drafts.into_iter().enumerate() {
             check_cancelled()?;
             let draft = distinct.redirect_inputs(draft)?;
-            if distinct.add(fragment::stage_plan(&draft, self, at == last)?) {
+            if distinct.add(fragment::stage_plan(&draft, self, at == last, has_arrangements)?) {
                 displays.push(draft.display());
             }
         }

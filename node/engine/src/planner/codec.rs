@@ -1,5 +1,7 @@
 //! Encodes and decodes plans: DataFusion's encoding, extended for Shoal's own nodes.
 
+mod segments;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -33,6 +35,7 @@ use shoal_tables::snapshot::SnapshotStore;
 use shoal_tables::table::with_sanitized_statistics;
 use shoal_types::{StageId, TaskId, wire};
 
+pub(super) use self::segments::encode_in_segments;
 use super::arrange::{ArrangeExec, Arrangement};
 use super::equivalences::{EncodedEquivalences, EncodedOrdering};
 use super::state::Planner;
@@ -161,6 +164,7 @@ enum EncodedNode {
     DatabaseWrite(Arc<PlannedWrite>),
     OrderedCoalesce { fetch: Option<usize> },
     FixedPartitions,
+    Segment(Bytes),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -255,6 +259,7 @@ impl PhysicalExtensionCodec for ShoalCodec {
                 [input] => Ok(ArrangeExec::over(Arc::clone(input), Arrangement::Fixed)),
                 _ => internal_err!("ArrangeExec has one input"),
             },
+            EncodedNode::Segment(plan) => physical_plan_from_bytes_with_proto_converter(&plan, context, self, proto),
             EncodedNode::Rollup => match inputs.first().and_then(RollupExec::over) {
                 Some(rollup) => Ok(Arc::new(rollup)),
                 None => internal_err!("RollupExec has one input, an aggregate of grouping sets"),

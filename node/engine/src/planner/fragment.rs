@@ -12,7 +12,7 @@ use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::TableSnapshot;
 use shoal_types::{Error, JobPlan, QuerySource, StagePlan, wire};
 
-use super::codec::{ShoalCodec, decode_plan, encode_plan};
+use super::codec::{ShoalCodec, decode_plan, encode_in_segments, encode_plan};
 use super::context::PlanningContext;
 use super::fallback::Fallback;
 use super::optional_table::ViewSnapshot;
@@ -26,6 +26,9 @@ use crate::session;
 
 /// With fewer tasks, joining an oversized broadcast side in each costs less than starting again.
 const REFUTING_TASKS_MIN: u32 = 16;
+
+/// No deeper plan can be decoded, and encoding it would take time in the square of its depth.
+const PLAIN_DEPTH_MAX: usize = 50;
 
 /// A stage in the form that is sent to its tasks.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -105,6 +108,7 @@ pub(super) fn stage_plan(
     draft: &StageDraft,
     context: &PlanningContext<'_>,
     answer: bool,
+    has_arrangements: bool,
 ) -> Result<EncodedStage, Fallback> {
     let whole = |what: String| Fallback::SingleTask(what);
     let root: Arc<dyn ExecutionPlan> = match &draft.partitioning {
@@ -115,7 +119,12 @@ pub(super) fn stage_plan(
         None => Arc::clone(&draft.plan),
     };
     let codec = ShoalCodec::for_planning(Arc::clone(&context.store)).with_functions_of(context.planner);
-    let plan = encode_plan(&root, &codec).map_err(|error| whole(error.strip_backtrace()))?;
+    // A deep plan is cheaper in one task, but would lose the partitions that its query asks for.
+    if !has_arrangements && is_deeper(&root, PLAIN_DEPTH_MAX) {
+        return Err(whole(format!("a stage has a chain of more than {PLAIN_DEPTH_MAX} operators")));
+    }
+    let encode = if has_arrangements { encode_in_segments } else { encode_plan };
+    let plan = encode(&root, &codec).map_err(|error| whole(error.strip_backtrace()))?;
     // Planning's own session lacks the functions that only a finished plan calls.
     let of_task = TaskContext::from(session::functions()).with_runtime(Arc::clone(context.state.runtime_env()));
     let again = decode_plan(&plan, &of_task, &codec).map_err(|error| whole(error.strip_backtrace()))?;
@@ -157,6 +166,10 @@ pub(super) fn stage_plan(
     let title = distributable::title(draft.plan.as_ref());
     let stage = StagePlan { title, fragment, partitions, buckets, inputs: draft.inputs.clone(), chunks };
     Ok(EncodedStage { stage, is_repeatable: codec.is_repeatable() })
+}
+
+fn is_deeper(plan: &Arc<dyn ExecutionPlan>, depth: usize) -> bool {
+    depth == 0 || plan.children().into_iter().any(|child| is_deeper(child, depth - 1))
 }
 
 fn root_partitions(draft: &StageDraft) -> usize {

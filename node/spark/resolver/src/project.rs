@@ -102,6 +102,11 @@ impl Resolver<'_> {
         mut input: ResolvedRelation,
         exprs: &mut [Expr],
     ) -> Result<ResolvedRelation> {
+        let is_partition_id =
+            |part: &Expr| matches!(part, Expr::ScalarFunction(call) if call.name() == "spark_partition_of_row");
+        if !input.order.is_empty() && exprs.iter().any(|expr| has(expr, is_partition_id)) {
+            input = self.in_sorted_partitions(input)?;
+        }
         if !input.order.is_empty() {
             exprs.iter_mut().try_for_each(number_rows_in_order)?;
         }

@@ -4,6 +4,7 @@ mod arrow_rows;
 mod deduplicate;
 mod join;
 mod limit;
+mod long_unions;
 mod missing;
 mod range;
 mod rename;

@@ -59,7 +59,8 @@ fn question(query: &Query, reader: &ReadingRelation<'_>, known: &Inference, ques
     let (mut plan, root, inference) = match reader.kind {
         RelationKind::Read(read) => {
             let (mut plan, mut read) = (Plan::default(), read.clone());
-            if question == Question::FirstRecord {
+            let is_multi_line = read.options.get("multiline").is_some_and(|it| it.eq_ignore_ascii_case("true"));
+            if question == Question::FirstRecord && !is_multi_line {
                 read.options.insert(LARGEST_FIRST.into(), String::new());
             }
             let root = plan.add(RelationKind::Read(read)).map_err(external)?;

@@ -16,7 +16,7 @@ use super::{OptionList, plain_path};
 const LISTED_FILES: &str = "LISTED FILES";
 const NAMES_ONLY: &str = "NAMES ONLY";
 
-/// Spark takes the header of CSV from the largest file.
+/// Spark takes the header of CSV from the largest file, unless it is `multiLine`.
 pub(super) const LARGEST_FIRST: &str = "LARGEST FIRST";
 
 /// Returns a reader that finds the same files and opens none, if `read` is one of plain files.

@@ -18,7 +18,11 @@ const RANGE_ROWS_MAX: i128 = 10_000;
 
 impl ResolvedRelation {
     pub(super) fn gathered_if_long(self) -> Result<Self> {
-        if count_local_nodes(&self.plan).is_some_and(|nodes| nodes >= NODES_MAX) { self.in_one_partition() } else { Ok(self) }
+        if count_local_nodes(&self.plan).is_some_and(|nodes| nodes >= NODES_MAX) {
+            self.in_one_partition()
+        } else {
+            Ok(self)
+        }
     }
 }
 
@@ -28,7 +32,9 @@ fn count_local_nodes(plan: &LogicalPlan) -> Option<usize> {
     while let Some(node) = pending.pop() {
         nodes += 1;
         match node {
-            LogicalPlan::Projection(_) | LogicalPlan::Filter(_) | LogicalPlan::Union(_) => pending.extend(node.inputs()),
+            LogicalPlan::Projection(_) | LogicalPlan::Filter(_) | LogicalPlan::Union(_) => {
+                pending.extend(node.inputs())
+            }
             LogicalPlan::Values(_) | LogicalPlan::EmptyRelation(_) => {}
             // The first branch may be what was gathered before.
             LogicalPlan::Limit(_) if pending.is_empty() => {}

@@ -92,10 +92,10 @@ impl Resolver<'_> {
 
 /// Unlike DataFusion's series it declares no order, by which the partitions of a union would be interleaved.
 #[derive(Debug)]
-struct Range {
+pub(super) struct Range {
     start: i64,
     step: i64,
-    rows: i128,
+    pub rows: i128,
     partitions: i128,
 }
 

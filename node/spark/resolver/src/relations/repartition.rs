@@ -172,7 +172,7 @@ impl Resolver<'_> {
 
 impl ResolvedRelation {
     /// A limit makes one partition, and keeps the order.
-    fn in_one_partition(self) -> Result<Self> {
+    pub(super) fn in_one_partition(self) -> Result<Self> {
         self.slice(0, Some(u64::MAX))
     }
 }

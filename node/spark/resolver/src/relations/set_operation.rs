@@ -53,7 +53,11 @@ impl Resolver<'_> {
         }
         let plan = union([select(left.plan, left_fields, &ids)?, select(right.plan, right_fields, &ids)?])?;
         let united = ResolvedRelation { plan, columns, order };
-        if operation.is_all { Ok(united) } else { self.distinct(united) }
+        match operation.is_all {
+            true if self.outer.is_empty() => united.gathered_if_long(),
+            true => Ok(united),
+            false => self.distinct(united),
+        }
     }
 
     fn pairs_by_name(
