@@ -1,10 +1,12 @@
 //! Relations that take rows by position: `limit`, `offset` and `tail`.
 
 use datafusion::common::Result;
-use datafusion::logical_expr::{LogicalPlanBuilder, SortExpr};
-use shoal_functions::volatile::row_position;
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, SortExpr};
+use shoal_engine::Arrangement;
+use shoal_functions::volatile::{depends_on_position, row_position};
 use shoal_spark_plan::RelationId;
 
+use super::repartition::is_correlated;
 use crate::column::reference;
 use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
@@ -14,7 +16,11 @@ const ROWS_MAX: u64 = 1 << 48;
 
 impl ResolvedRelation {
     /// Skips some rows, and keeps at most `rows` of the others.
-    pub(crate) fn slice(self, skipped: u64, rows: Option<u64>) -> Result<Self> {
+    pub(crate) fn slice(mut self, skipped: u64, rows: Option<u64>) -> Result<Self> {
+        // A limit gathers rows. Moved below a projection, it would change the partitions and positions that this sees.
+        if self.order.is_empty() && computes_positions(&self.plan) && !is_correlated(&self) {
+            self.plan = Arrangement::Fixed.of(self.plan);
+        }
         let (sorted, count) = (self.sorted(), |rows: u64| rows.min(ROWS_MAX) as usize);
         let plan = LogicalPlanBuilder::from(sorted.plan).limit(count(skipped), rows.map(count))?.build()?;
         Ok(Self { plan, ..sorted })
@@ -31,4 +37,17 @@ impl Resolver<'_> {
         let order = std::mem::replace(&mut input.order, reversed);
         Ok(ResolvedRelation { order, ..input.slice(0, Some(rows))? })
     }
+}
+
+/// Whether a projection that a limit could reach uses the positions of rows.
+fn computes_positions(plan: &LogicalPlan) -> bool {
+    let mut pending = vec![plan];
+    while let Some(node) = pending.pop() {
+        match node {
+            LogicalPlan::Projection(it) if it.expr.iter().any(depends_on_position) => return true,
+            LogicalPlan::Limit(_) | LogicalPlan::Aggregate(_) => {}
+            _ => pending.extend(node.inputs()),
+        }
+    }
+    false
 }

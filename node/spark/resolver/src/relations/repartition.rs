@@ -189,7 +189,7 @@ fn has_one_partition(rows: &ResolvedRelation) -> bool {
     }
 }
 
-fn is_correlated(rows: &ResolvedRelation) -> bool {
+pub(super) fn is_correlated(rows: &ResolvedRelation) -> bool {
     !rows.plan.all_out_ref_exprs().is_empty()
 }
 
