@@ -41,7 +41,6 @@ impl PlanRunner {
     pub(crate) async fn query(&self, mut plan: Plan, root: RelationId, write: Option<Write>) -> Result<Query> {
         self.session.bind(&mut plan)?;
         self.expand_stored(&mut plan).await?;
-        let write = write.map(|write| self.session.state().config.with_codec(write));
         let title = title(self.session.state().config.given("spark.app.name"), &plan, write.as_ref());
         let (functions, key) = (self.session.functions_of(&plan)?, self.peer.caller().key().map(|key| key.id));
         let settings = Settings { functions, key, ..self.session.settings() };

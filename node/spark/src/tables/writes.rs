@@ -83,6 +83,7 @@ impl PlanRunner {
         if self.format_of(&write) == "delta" {
             add_delta_settings(&mut write.options, &self.session.state().config);
         }
+        let write = self.session.state().config.with_codec(write);
         self.query(plan, input, Some(write)).await
     }
 
