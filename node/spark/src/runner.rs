@@ -107,7 +107,10 @@ impl PlanRunner {
         query: &Query,
         detail: DescriptionDetail,
     ) -> Result<SourceDescription> {
-        let batch = crate::streaming::as_batch_query(query)?;
+        let mut batch = crate::streaming::as_batch_query(query)?;
+        if let Some(batch) = &mut batch {
+            self.expand_stored(&mut batch.plan).await?;
+        }
         let query = batch.as_ref().unwrap_or(query);
         self.peer.describe_source(self.source_of(query)?, detail).await
     }

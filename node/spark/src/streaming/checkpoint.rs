@@ -77,7 +77,7 @@ impl Checkpoint {
         self.number += 1;
         match context.ask(StreamRequest::AppendEntry { folder, number: self.number, entry, kept }).await? {
             true => Ok(()),
-            false => Err(spark_error("CONCURRENT_STREAM_LOG_UPDATE", "Another query has taken over the checkpoint.")),
+            false => Err(spark_error("CONCURRENT_STREAM_LOG_UPDATE", "Another run is using the checkpoint.")),
         }
     }
 

@@ -94,7 +94,7 @@ impl SourceSpec {
     /// Returns a step with the source's columns.
     pub(super) fn as_batch(&self) -> RelationKind {
         match self {
-            Self::Files(source) => RelationKind::Read(source.read.clone()),
+            Self::Files(source) => source.as_batch(),
             Self::Delta(source) => source.reader.clone(),
             Self::Rate(_) => rate::no_rows(),
             Self::Kafka(source) => source.rows(Vec::new()),

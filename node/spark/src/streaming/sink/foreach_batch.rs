@@ -115,7 +115,9 @@ impl Worker {
         let serving =
             listener.serve_over(Protocol::Http2, router.with_state(context.host.service.clone()), crate::limits());
         let mut process = Command::new(std::env::var_os("PYSPARK_PYTHON").unwrap_or_else(|| "python3".into()))
-            .args(["-u", "-c", include_str!("foreach_batch.py")])
+            // PySpark takes a program without a file for one of its doctests.
+            .args(["-u", "-c", "import sys; __file__ = '<worker>'; exec(sys.argv.pop())"])
+            .arg(include_str!("foreach_batch.py"))
             .env_clear()
             .envs(INHERITED.iter().filter_map(|name| Some((name, std::env::var_os(name)?))))
             .stdin(Stdio::piped())

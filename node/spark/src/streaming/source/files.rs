@@ -21,7 +21,7 @@ const WILDCARDS: [char; 4] = ['*', '?', '[', '{'];
 
 pub(in crate::streaming) struct FileSource {
     /// Of the whole folder. Once it is open, the schema has all columns.
-    pub(super) read: Read,
+    read: Read,
     path: String,
     limit: BatchLimit,
     is_latest_first: bool,
@@ -50,6 +50,15 @@ impl FileSource {
             has_listed: false,
             unread: VecDeque::new(),
         })
+    }
+
+    /// A glob need not match anything yet.
+    pub(super) fn as_batch(&self) -> RelationKind {
+        let mut read = self.read.clone();
+        if read.schema.is_some() && self.path.contains(WILDCARDS) && !read.options.contains_key("basepath") {
+            read.paths.clear();
+        }
+        RelationKind::Read(read)
     }
 
     pub(super) async fn open(
