@@ -47,7 +47,9 @@ def main() -> None:
         try:
             own = f"{sys.version_info.major}.{sys.version_info.minor}"
             if own != request["python"]:
-                raise RuntimeError(f"The client has Python {request['python']}, and the peer's PYSPARK_PYTHON is {own}.")
+                raise RuntimeError(
+                    f"The client has Python {request['python']}, and the peer's PYSPARK_PYTHON is {own}."
+                )
             function = function or pickle.loads(pickled)
             function(spark._create_remote_dataframe(done), batch["batch"])
         except BaseException:  # noqa: BLE001
