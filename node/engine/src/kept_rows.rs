@@ -132,8 +132,8 @@ impl Catalog<'_> {
             // Such a key has stored nothing.
             _ if self.planning.caller().check_write(&folder).is_err() => {}
             Upkeep::Delete => {
-                delete_scratch(&store, &folder).await?;
-                delete_expired_scratch(&store, &self.kept_root()).await?;
+                delete_scratch(store, &folder).await?;
+                delete_expired_scratch(store, &self.kept_root()).await?;
             }
             Upkeep::DeleteWhenExpired => self.planning.schedule_purge(&folder, SCRATCH_LIFETIME_MS).await?,
         }

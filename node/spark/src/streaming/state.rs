@@ -35,7 +35,7 @@ pub(super) struct StatefulStep {
 
 enum Operator {
     Aggregate(Box<StreamAggregate>),
-    Deduplicate(StreamDeduplicate),
+    Deduplicate(Box<StreamDeduplicate>),
 }
 
 /// A row of state is dropped once the watermark has reached `time` plus the delay.

@@ -48,7 +48,7 @@ impl StreamDeduplicate {
         let (kept, types) = kept.into_iter().map(|field| (field.name.clone(), field.data_type.clone())).unzip();
         let (meaning, event_time) =
             (format!("distinct {}", keys.join(", ")), event_time.map(|(it, _)| it.name.clone()));
-        Ok((Operator::Deduplicate(Self { input, keys, kept, event_time, expiry, meaning }), types))
+        Ok((Operator::Deduplicate(Box::new(Self { input, keys, kept, event_time, expiry, meaning })), types))
     }
 
     /// Makes the step `id` give only rows with new keys, and returns the next state.
