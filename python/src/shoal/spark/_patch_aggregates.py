@@ -8,6 +8,8 @@ from typing import Any
 from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.group import GroupedData
 
+from ._patch_classic import is_classic
+
 _SYNONYMS = {"mean": "avg", "average": "avg", "std": "stddev", "size": "count"}
 
 
@@ -21,7 +23,8 @@ def _patch_agg(owner: Any) -> None:
 
     @functools.wraps(agg)
     def agg_with_synonyms(self: Any, *exprs: Any) -> Any:
-        if len(exprs) == 1 and isinstance(exprs[0], dict):
+        frame = self._df if owner is GroupedData else self
+        if len(exprs) == 1 and isinstance(exprs[0], dict) and is_classic(frame.sparkSession):
             exprs = ({column: _SYNONYMS.get(name.lower(), name) for column, name in exprs[0].items()},)
         return agg(self, *exprs)
 

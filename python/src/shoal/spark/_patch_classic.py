@@ -46,6 +46,12 @@ def apply() -> None:
         _patch_reader(name)
 
 
+def is_classic(session: Any) -> bool:
+    """Whether the program cannot be one for Spark Connect, which has other results for a few calls."""
+    has_master = "spark.master" in vars(session).get("_options", ())
+    return has_master or "_has_used_context" in vars(session) or "SHOAL_SPARK_CONF" in os.environ
+
+
 def _patch_settings(submitted: dict[str, str]) -> None:
     """The options of `shoal spark submit` are the defaults of each `SparkConf`."""
     SparkContext._defaults.update(submitted)
@@ -119,12 +125,16 @@ def _patch_session() -> None:
             SparkContext._active_spark_context = None
             _shipping.forget_added()
 
+    def context(self: Any) -> SparkContext:
+        self._has_used_context = True
+        return SparkContext._of(self)
+
     def new_session(self: Any) -> Any:
         return ClassicSession.builder.config(map=vars(self).get("_options", {})).create()
 
     SparkSession.createDataFrame, SparkSession.stop = create_from_any, stop_with_context
     SparkSession.newSession, SparkSession.range = new_session, range_by_master
-    SparkSession.sparkContext = SparkSession._sc = property(SparkContext._of)
+    SparkSession.sparkContext = SparkSession._sc = property(context)
     SparkSession._jvm = property(lambda self: self.sparkContext._jvm)
     SparkSession._jsc = property(lambda self: self.sparkContext._jsc)
     ClassicSession.__new__ = lambda cls, sparkContext, *_, **__: sparkContext._session
@@ -138,8 +148,7 @@ def _patch_frames() -> None:
 
     def to_json(self: Any, use_unicode: bool = True) -> Any:
         texts = self.selectExpr("to_json(struct(*)) AS value")
-        # A program that names a server is written for Spark Connect, where this is a DataFrame.
-        if "spark.remote" in vars(self.sparkSession).get("_options", ["spark.remote"]):
+        if not is_classic(self.sparkSession):
             return texts
         lines: RDD[str] = RDD(self.sparkSession.sparkContext, from_frames.Rows(texts, is_text=True))
         return lines if use_unicode else lines.map(str.encode)
