@@ -5,7 +5,7 @@
 
 use datafusion::common::Result;
 use datafusion::datasource::{MemTable, source_as_provider};
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::logical_expr::{LogicalPlan, lit};
 
 use super::range::Range;
 use crate::resolved::ResolvedRelation;
@@ -16,10 +16,13 @@ const NODES_MAX: usize = 32;
 /// A longer range is worth tasks of its own.
 const RANGE_ROWS_MAX: i128 = 10_000;
 
+/// The largest limit that a stage can encode. A plan has far fewer local rows.
+const ALL_ROWS: u32 = u32::MAX;
+
 impl ResolvedRelation {
     pub(super) fn gathered_if_long(self) -> Result<Self> {
         if count_local_nodes(&self.plan).is_some_and(|nodes| nodes >= NODES_MAX) {
-            self.in_one_partition()
+            self.slice(0, Some(ALL_ROWS.into()))
         } else {
             Ok(self)
         }
@@ -37,7 +40,8 @@ fn count_local_nodes(plan: &LogicalPlan) -> Option<usize> {
             }
             LogicalPlan::Values(_) | LogicalPlan::EmptyRelation(_) => {}
             // The first branch may be what was gathered before.
-            LogicalPlan::Limit(_) if pending.is_empty() => {}
+            LogicalPlan::Limit(limit)
+                if pending.is_empty() && limit.fetch.as_deref() == Some(&lit(i64::from(ALL_ROWS))) => {}
             LogicalPlan::TableScan(scan) => {
                 let table = source_as_provider(&scan.source).ok()?;
                 let is_short = table.downcast_ref::<Range>().is_some_and(|range| range.rows <= RANGE_ROWS_MAX);

@@ -171,8 +171,11 @@ impl Resolver<'_> {
 }
 
 impl ResolvedRelation {
-    /// A limit makes one partition, and keeps the order.
-    pub(super) fn in_one_partition(self) -> Result<Self> {
+    fn in_one_partition(self) -> Result<Self> {
+        if self.order.is_empty() && !is_correlated(&self) {
+            return Ok(Self::new(Arrangement::Coalesced { count: 1 }.of(self.plan), self.columns));
+        }
+        // A limit makes one partition, and keeps the order.
         self.slice(0, Some(u64::MAX))
     }
 }
