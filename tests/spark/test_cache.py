@@ -62,6 +62,14 @@ def test_a_key_that_may_not_write_caches_in_its_session(mesh: Server) -> None:
         assert kept_files(mesh) == 0
 
 
+def test_no_bucket_gets_the_cached_rows_of_another(mesh: Server) -> None:
+    key = mesh.new_key("caching-writer", "--bucket", "open", "--bucket", "secret")
+    with session(f"{mesh.remote}/;x-shoal={key}") as spark:
+        cached = drawn(spark).cache()
+        assert digest(cached) == digest(cached)
+        assert b".arrows" not in mesh.attempt("ls", "open/_shoal-pending/").stdout
+
+
 def test_a_loop_may_stack_empty_caches(spark: Any) -> None:
     frame = spark.range(1)
     for _ in range(20):

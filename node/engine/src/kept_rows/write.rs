@@ -44,7 +44,11 @@ pub(crate) struct KeepStep {
 
 impl KeepStep {
     pub(crate) fn new(catalog: &Catalog<'_>, id: &KeptId) -> Self {
-        let may_write = |folder: &String| catalog.planning.caller().check_write(folder).is_ok();
+        let caller = catalog.planning.caller();
+        // The folder would be in one of them, whose readers would see rows of the others.
+        let has_several_buckets =
+            caller.key().and_then(|key| key.rights.buckets.as_ref()).is_some_and(|it| it.len() > 1);
+        let may_write = |folder: &String| !has_several_buckets && caller.check_write(folder).is_ok();
         Self { folder: Some(catalog.kept_folder(id)).filter(may_write), is_fixed: false }
     }
 
@@ -73,10 +77,10 @@ impl KeepStep {
             _ if encoder.has_ended => KeptStream::Inline(first),
             Some(folder) => KeptStream::File(store(runner, folder, first, &mut encoder).await?),
             None => {
-                let what = format!("a key that may not write keeps at most {} MiB of rows", inline_max >> 20);
+                let what = format!("this key keeps at most {} MiB of rows", inline_max >> 20);
                 return Err(external(Error::invalid(
                     what,
-                    "leave the cache or checkpoint out, or use a key that writes",
+                    "leave the cache or checkpoint out, or use a key that writes to one bucket or to all",
                 )));
             }
         };
