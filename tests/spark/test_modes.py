@@ -1,5 +1,6 @@
 """ANSI mode and the pandas API where they meet tables, sorts and several peers."""
 
+# mypy: allow-untyped-defs, allow-untyped-calls
 from __future__ import annotations
 
 import pytest
