@@ -1,5 +1,6 @@
 """ORC files of Spark and pyarrow give their rows, to Spark's clients and in SQL."""
 
+# mypy: allow-untyped-defs, allow-untyped-calls
 from __future__ import annotations
 
 import random
@@ -19,7 +20,8 @@ def sql(folder, query):
 
 def drawn_table(seed, rows):
     """Runs of all kinds and widths, with NULLs."""
-    draw, numbers = random.Random(seed), []
+    draw = random.Random(seed)
+    numbers: list[int] = []
     while len(numbers) < rows:
         bits, length, kind = draw.randrange(1, 54), draw.choice([1, 4, 30, 600]), draw.randrange(4)
         run = [draw.getrandbits(bits + 9 * (draw.random() < 0.03)) - 2 ** (bits - 1) for _ in range(length)]
