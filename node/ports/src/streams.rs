@@ -102,7 +102,7 @@ pub trait LiveCompute: Send + Sync {
     }
 
     /// For each segment that is cleaned, its rows that are neither overwritten nor deleted in any of them,
-    /// with the hidden columns. `None` where there are none.
+    /// and the deletes that stay, with the hidden columns. `None` where there are none.
     fn clean(&self, _cleaning: Cleaning, _io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Vec<Option<Block>>>> {
         Box::pin(async { Err(no_primary_keys()) })
     }

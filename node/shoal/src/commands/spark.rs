@@ -62,7 +62,7 @@ struct Launch {
     /// Further entries of `PYTHONPATH`.
     libraries: Vec<String>,
     environment: Vec<(&'static str, String)>,
-    /// What the user is told first.
+    /// Messages to print before the program starts.
     notes: Vec<String>,
 }
 

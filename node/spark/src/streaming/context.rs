@@ -17,7 +17,7 @@ use crate::runner::PlanRunner;
 use crate::service::ConnectService;
 use crate::session::LOCAL_BYTES_MAX;
 
-/// The service at which a query was started, and the user by whom its session is found there.
+/// The service that runs a query, and the user who owns the query's session.
 pub(crate) struct StreamHost {
     pub service: Arc<ConnectService>,
     pub user: String,

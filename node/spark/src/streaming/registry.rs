@@ -82,7 +82,7 @@ impl StreamRegistry {
             EventKind::Terminated,
             &query.event(json!({ "exception": exception, "errorClassOnException": null })),
         );
-        // Whoever is woken by one of the two sees the other.
+        // The query and the registry record the end under one lock, so a waiter sees both.
         self.last_end.send_modify(|last| {
             if last.is_none() || outcome.is_err() {
                 *last = Some(outcome.clone());

@@ -8,7 +8,7 @@ use crate::session::SessionConfig;
 const PREFIX: &str = "spark.databricks.delta.";
 const DEFAULTS: &str = "properties.defaults.";
 
-/// The settings that stand in for an option.
+/// Session settings of Delta, each with the write option that it sets.
 const OPTIONS: [(&str, &str); 4] = [
     ("commitInfo.userMetadata", "usermetadata"),
     ("schema.autoMerge.enabled", "mergeschema"),
