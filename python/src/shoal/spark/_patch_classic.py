@@ -27,10 +27,13 @@ from ._sql_context import SQLContext
 
 
 class _Session(SparkSession):  # type: ignore[misc]
-    """Passes `isinstance(spark, pyspark.sql.SparkSession)` too."""
+    """Passes `isinstance(spark, pyspark.sql.SparkSession)` too, and prints as that class."""
 
     __class__ = ClassicSession
-    __module__ = SparkSession.__module__
+    __module__, __qualname__ = ClassicSession.__module__, ClassicSession.__qualname__
+
+
+_Session.__name__ = ClassicSession.__name__
 
 
 def apply() -> None:
