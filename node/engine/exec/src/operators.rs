@@ -15,6 +15,7 @@ mod rollup;
 mod sort;
 mod streamed_input;
 mod window;
+mod yielding;
 
 pub use aggregate::with_hash_aggregates;
 pub use cancellation::{CancelOnDrop, Cancellation, with_cancellation};

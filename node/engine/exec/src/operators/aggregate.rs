@@ -31,9 +31,7 @@ use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::aggregates::{
     AggregateExec, AggregateInputMode, AggregateMode, AggregateOutputMode, GroupClusteringMode,
 };
-use datafusion::physical_plan::coop::make_cooperative;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
-use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::batches::BatchStream;
@@ -43,6 +41,7 @@ use shoal_arrow::replacing_plan_methods;
 use self::partial::aggregate_partially;
 use self::table::GroupTable;
 use super::streamed_input::StreamedInput;
+use super::yielding::yielding;
 use crate::exchange::{BucketWriter, SpillDir, TaskOutputs, read_local};
 
 /// Replaces aggregates by integers, decimals, times and texts. Those with grouping sets, a limit or sorted input stay.
@@ -169,6 +168,6 @@ impl ExecutionPlan for HashAggregateExec {
                 stream::once(self.clone().aggregate_fully(input, context)).try_flatten().boxed()
             }
         };
-        Ok(make_cooperative(Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows))))
+        Ok(yielding(self.schema(), rows))
     }
 }

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! before                           after
-//! NestedLoopJoinExec: a.x < b.y    CooperativeExec
+//! NestedLoopJoinExec: a.x < b.y    YieldingExec
 //!                                    NestedLoopJoinExec: CancellableExpr(a.x < b.y)
 //! ```
 
@@ -21,13 +21,14 @@ use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::logical_expr::ColumnarValue;
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::coop::CooperativeExec;
 use datafusion::physical_plan::joins::utils::JoinFilter;
 use datafusion::physical_plan::joins::{
     CrossJoinExec, HashJoinExec, NestedLoopJoinExec, NestedLoopJoinExecBuilder, SortMergeJoinExec,
 };
 use shoal_arrow::error::external;
 use shoal_types::Error;
+
+use super::yielding::YieldingExec;
 
 /// A flag that is set when a task is cancelled.
 #[derive(Debug, Clone, Default)]
@@ -76,7 +77,7 @@ pub fn with_cancellation(
         } else {
             return Ok(Transformed::no(node));
         };
-        Ok(Transformed::yes(Arc::new(CooperativeExec::new(join)) as Arc<dyn ExecutionPlan>))
+        Ok(Transformed::yes(Arc::new(YieldingExec { input: join }) as Arc<dyn ExecutionPlan>))
     })
     .data()
 }

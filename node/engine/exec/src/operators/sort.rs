@@ -21,7 +21,6 @@ use datafusion::common::{DataFusionError, Result as DfResult, resources_err};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryPool, UnboundedMemoryPool, human_readable_size};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::LexOrdering;
-use datafusion::physical_plan::coop::make_cooperative;
 use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet};
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::streaming_merge::StreamingMergeBuilder;
@@ -36,6 +35,7 @@ pub use self::buffer::SORTED_ROW_BYTES;
 pub(super) use self::buffer::sort_fields;
 
 use self::buffer::SortBuffer;
+use super::yielding::yielding;
 use crate::exchange::{BATCH_BYTES_TARGET, BucketWriter, SpillDir, TaskOutputs, read_local, row_bytes};
 
 /// The memory that a merge holds for each run: two batches and their keys.
@@ -196,6 +196,6 @@ impl ExecutionPlan for StableSortExec {
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         let input = self.input.execute(partition, Arc::clone(&context))?;
         let rows = stream::once(self.clone().sort_rows(input, context)).try_flatten().boxed();
-        Ok(make_cooperative(Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows))))
+        Ok(yielding(self.schema(), rows))
     }
 }

@@ -23,8 +23,6 @@ use arrow::datatypes::SchemaRef;
 use datafusion::common::Result as DfResult;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
-use datafusion::physical_plan::coop::make_cooperative;
-use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::single_input_plan_methods;
@@ -36,6 +34,7 @@ pub use self::values::FrameValue;
 use self::frames::{KeyRuns, RowPlaces};
 use self::functions::WindowEvaluator;
 use self::waiting::WaitingRows;
+use super::yielding::yielding;
 use crate::exchange::{SpillDir, TaskOutputs};
 
 /// Adds a column for each window function. The input is sorted by the partition keys, and then by the order keys.
@@ -156,6 +155,6 @@ impl ExecutionPlan for WindowExec {
         let rows = stream::try_unfold(window, async |mut window| {
             DfResult::Ok(window.next_batch().await?.map(|batch| (batch, window)))
         });
-        Ok(make_cooperative(Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows.boxed()))))
+        Ok(yielding(self.schema(), rows.boxed()))
     }
 }
