@@ -1,6 +1,7 @@
 //! Encodes and decodes plans: DataFusion's encoding, extended for Shoal's own nodes.
 
 mod segments;
+mod wide_union;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -20,6 +21,7 @@ use datafusion_proto::physical_plan::{
     DeduplicatingProtoConverter, PhysicalExtensionCodec, PhysicalPlanDecodeContext, PhysicalProtoConverterExtension,
 };
 use datafusion_proto::protobuf;
+use datafusion_proto::protobuf::physical_plan_node::PhysicalPlanType;
 use prost::Message;
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
@@ -36,6 +38,7 @@ use shoal_tables::table::with_sanitized_statistics;
 use shoal_types::{StageId, TaskId, wire};
 
 pub(super) use self::segments::encode_in_segments;
+pub(super) use self::wide_union::WideUnion;
 use super::arrange::{ArrangeExec, Arrangement};
 use super::equivalences::{EncodedEquivalences, EncodedOrdering};
 use super::state::Planner;
@@ -104,21 +107,34 @@ pub(super) fn encode_plan(plan: &Arc<dyn ExecutionPlan>, codec: &ShoalCodec) -> 
 }
 
 /// Decodes a plan, and binds its leaves to the resources of `codec`.
-pub(crate) fn decode_plan(bytes: &[u8], context: &TaskContext, codec: &ShoalCodec) -> DfResult<Arc<dyn ExecutionPlan>> {
-    let plan = physical_plan_from_bytes_with_proto_converter(bytes, context, codec, &CheckedArithmeticDecoder)?;
+pub(crate) fn decode_plan(
+    bytes: &[u8],
+    union: Option<&WideUnion>,
+    context: &TaskContext,
+    codec: &ShoalCodec,
+) -> DfResult<Arc<dyn ExecutionPlan>> {
+    let decoder = StageDecoder { union, partition: codec.partition as usize };
+    let plan = physical_plan_from_bytes_with_proto_converter(bytes, context, codec, &decoder)?;
     with_sanitized_statistics(plan, context)
 }
 
-/// Makes decoded arithmetic fail on overflow, since the encoding loses that flag.
-struct CheckedArithmeticDecoder;
+/// Makes decoded arithmetic fail on overflow, since the encoding loses that flag. Skips the branches of other tasks.
+struct StageDecoder<'a> {
+    union: Option<&'a WideUnion>,
+    partition: usize,
+}
 
-impl PhysicalProtoConverterExtension for CheckedArithmeticDecoder {
+impl PhysicalProtoConverterExtension for StageDecoder<'_> {
     fn proto_to_execution_plan(
         &self,
         proto: &protobuf::PhysicalPlanNode,
         context: &PhysicalPlanDecodeContext<'_>,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
-        self.default_proto_to_execution_plan(proto, context)
+        let decode = |node: &_| self.default_proto_to_execution_plan(node, context);
+        match (self.union, &proto.physical_plan_type) {
+            (Some(union), Some(PhysicalPlanType::Union(node))) => union.decode(self.partition, &node.inputs, decode),
+            _ => decode(proto),
+        }
     }
 
     fn execution_plan_to_proto(

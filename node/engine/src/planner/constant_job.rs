@@ -27,6 +27,7 @@ impl Planner {
         let plan = MemorySourceConfig::try_new_exec(&[vec![rows.clone()]], rows.schema(), None)
             .map_err(|error| failed(error.to_string()))?;
         let fragment = StageFragment {
+            union: None,
             plan: encode_plan(&(plan as _), &codec).map_err(|error| failed(error.to_string()))?,
             is_partitioned: false,
             join_keys: JoinKeys::Unused,

@@ -12,7 +12,7 @@ use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::TableSnapshot;
 use shoal_types::{Error, JobPlan, QuerySource, StagePlan, wire};
 
-use super::codec::{ShoalCodec, decode_plan, encode_in_segments, encode_plan};
+use super::codec::{ShoalCodec, WideUnion, decode_plan, encode_in_segments, encode_plan};
 use super::context::PlanningContext;
 use super::fallback::Fallback;
 use super::optional_table::ViewSnapshot;
@@ -78,6 +78,7 @@ pub(crate) struct StageFragment {
     /// Whether its rows are the answer.
     pub answer: bool,
     pub snapshots: Vec<FileSnapshot>,
+    pub union: Option<WideUnion>,
 }
 
 /// A stage's role in a semi-join reduction. The join keys are its partitioning keys.
@@ -127,7 +128,7 @@ pub(super) fn stage_plan(
     let plan = encode(&root, &codec).map_err(|error| whole(error.strip_backtrace()))?;
     // Planning's own session lacks the functions that only a finished plan calls.
     let of_task = TaskContext::from(session::functions()).with_runtime(Arc::clone(context.state.runtime_env()));
-    let again = decode_plan(&plan, &of_task, &codec).map_err(|error| whole(error.strip_backtrace()))?;
+    let again = decode_plan(&plan, None, &of_task, &codec).map_err(|error| whole(error.strip_backtrace()))?;
     if let Some(what) = find_difference(&root, &again) {
         return Err(whole(format!("its encoding loses something: {what}")));
     }
@@ -161,6 +162,7 @@ pub(super) fn stage_plan(
         buckets,
         answer,
         snapshots: snapshots.into_values().collect(),
+        union: WideUnion::of(&draft.plan),
     });
     let fragment = wire::encode(&Fragment::new(&context.planner.version, part))?;
     let title = distributable::title(draft.plan.as_ref());
