@@ -52,6 +52,28 @@ def test_500_calls_of_any_usual_kind_work(spark: Any, kinds: str) -> None:
     check_chain(spark, [*(kinds.split() * 499)[:499], "filter"])
 
 
+def test_a_column_is_cleaned_by_hundreds_of_calls(spark: Any) -> None:
+    chain = spark.createDataFrame([(1, "<0>"), (2, "<7>"), (3, None), (4, "<x>")], "k int, text string")
+    for at in range(200):
+        chain = chain.withColumn("text", F.regexp_replace("text", f"<{at}>", f"<{at + 1}>"))
+    assert chain.filter("k > 1 AND text <> '<x>'").collect() == [(2, "<200>")]
+
+
+def test_more_joins_in_a_task_than_it_has_turns_before_it_yields(spark: Any) -> None:
+    chain = spark.range(3)
+    for _ in range(130):
+        chain = chain.join(spark.range(1, 9), "id", "semi")
+    assert sorted(chain.collect()) == [(1,), (2,)]
+
+
+def test_each_task_of_a_wide_union_reads_its_own_branch(spark: Any) -> None:
+    union = spark.range(0, 20_000, 1, 3).select(F.lit(0).alias("branch"), "id")
+    for at in range(1, 10):
+        union = union.union(spark.range(0, 20_000 + at, 1, 1 + at % 2).select(F.lit(at if at < 9 else None), "id"))
+    counts = dict(union.groupBy("branch").count().collect())
+    assert counts == {at if at < 9 else None: 20_000 + at for at in range(10)}
+
+
 def test_a_comparison_with_a_correlated_average_needs_no_outer_join(spark: Any) -> None:
     spark.range(9).selectExpr("id % 3 AS k", "CAST(nullif(id, 4) AS DECIMAL(9, 2)) AS x").createTempView("t")
     below = spark.sql("SELECT x FROM t a WHERE x < (SELECT 0.9 * avg(x) FROM t b WHERE b.k = a.k + 1)")

@@ -73,11 +73,11 @@ pub use front_end::{
 #[doc(hidden)]
 pub use kept_rows::{KeptId, KeptRows};
 #[doc(hidden)]
-pub use planner::Arrangement;
-#[doc(hidden)]
 pub use planner::stored_csv_options;
 #[doc(hidden)]
 pub use planner::stream_request::{DeltaHead, NewFileInfo, STREAM_FOLDER, StreamRequest};
+#[doc(hidden)]
+pub use planner::{Arrangement, is_deep_expression, split_deep_projections};
 pub use planner::{lines_above_rows, pipe_through};
 pub use session::{PlainSession, plain_query, plain_session};
 pub use shoal_arrow::answer_reader::{AnswerReader, read_frames};

@@ -80,6 +80,7 @@ pub(crate) use context::PlannedJob;
 pub(crate) use delta_table::FileSelection;
 pub(crate) use fragment::{Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment, with_answer_metadata};
 pub(crate) use logical_plan::TableOpener;
+pub use long_chains::{is_deep_expression, split_deep_projections};
 pub(crate) use oversized_broadcasts::PlanIdentity;
 pub(crate) use pipe::PipePlanner;
 pub use pipe::pipe_through;

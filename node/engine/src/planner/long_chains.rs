@@ -12,29 +12,51 @@
 //! `b` equals `a + 1`, and carries all such facts from below. Both stop at a
 //! [`ClearEquivalencesExec`](shoal_exec::operators::ClearEquivalencesExec).
 
+use std::collections::HashSet;
 use std::fmt;
 use std::iter::successors;
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{DFSchemaRef, Result as DfResult, internal_err};
 use datafusion::logical_expr::{Expr, Extension, LogicalPlan, UserDefinedLogicalNodeCore};
 
 /// Shorter chains stay whole, since a join above a split does not know how many rows it gets.
 const STEPS_MAX: usize = 32;
 
+/// Finding the type of nested calls takes time in the cube of their depth.
+const MERGED_DEPTH_MAX: usize = 24;
+
+/// Whether an expression is too deep to be merged into another.
+pub fn is_deep_expression(expr: &Expr) -> bool {
+    fn visit(expr: &Expr, levels: usize) -> DfResult<TreeNodeRecursion> {
+        if levels == 0 { Ok(TreeNodeRecursion::Stop) } else { expr.apply_children(|child| visit(child, levels - 1)) }
+    }
+    matches!(visit(expr, MERGED_DEPTH_MAX), Ok(TreeNodeRecursion::Stop))
+}
+
+/// Keeps the optimizer from merging two projections that both have deep expressions.
+pub fn split_deep_projections(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+    let is_deep =
+        |node: &LogicalPlan| matches!(node, LogicalPlan::Projection(it) if it.expr.iter().any(is_deep_expression));
+    let split = |input| Ok(if is_deep(&input) { split_above(input) } else { Transformed::no(input) });
+    plan.transform_up(|node| if is_deep(&node) { node.map_children(split) } else { Ok(Transformed::no(node)) }).data()
+}
+
 /// Splits the chains of an optimized plan.
 pub(super) fn split_long_chains(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    let split = |input: LogicalPlan| {
-        if !has_steps(&input, STEPS_MAX) || may_be_sorted(&input) {
-            return Ok(Transformed::no(input));
-        }
-        Ok(Transformed::yes(LogicalPlan::Extension(Extension { node: Arc::new(ClearEquivalencesNode { input }) })))
-    };
+    let split = |input| Ok(if has_steps(&input, STEPS_MAX) { split_above(input) } else { Transformed::no(input) });
     plan.transform_up(|node| {
         if has_steps(&node, STEPS_MAX + 1) { node.map_children(split) } else { Ok(Transformed::no(node)) }
     })
     .data()
+}
+
+fn split_above(input: LogicalPlan) -> Transformed<LogicalPlan> {
+    if may_be_sorted(&input) {
+        return Transformed::no(input);
+    }
+    Transformed::yes(LogicalPlan::Extension(Extension { node: Arc::new(ClearEquivalencesNode { input }) }))
 }
 
 /// Whether a chain of at least this many steps ends at `plan`.
@@ -79,6 +101,17 @@ impl UserDefinedLogicalNodeCore for ClearEquivalencesNode {
 
     fn expressions(&self) -> Vec<Expr> {
         Vec::new()
+    }
+
+    fn prevent_predicate_push_down_columns(&self) -> HashSet<String> {
+        let is_passed =
+            |at: usize| matches!(&self.input, LogicalPlan::Projection(it) if it.expr[at].try_as_col().is_some());
+        let computed = self.input.schema().fields().iter().enumerate().filter(|(at, _)| !is_passed(*at));
+        computed.map(|(_, field)| field.name().clone()).collect()
+    }
+
+    fn necessary_children_exprs(&self, outputs: &[usize]) -> Option<Vec<Vec<usize>>> {
+        Some(vec![outputs.to_vec()])
     }
 
     fn fmt_for_explain(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -7,7 +7,7 @@ use datafusion::logical_expr::LogicalPlan;
 use shoal_arrow::error::planning_error;
 use shoal_engine::{
     DatabaseWrite, Evaluator, FrontEnd, FrontEndFunctions, KeptId, ParsedQuery, QueryPart, TableOptions, TableRequest,
-    TargetDefinition, WriteRequest,
+    TargetDefinition, WriteRequest, split_deep_projections,
 };
 use shoal_functions::volatile;
 use shoal_optimizer::analyze_without_dialect;
@@ -119,7 +119,7 @@ impl ParsedQuery for SparkQuery {
                 }
                 (None, None) => crate::answer::plan(resolver.relation(self.query.root)?)?,
             };
-            analyze_without_dialect(volatile::seed_calls(plan, session)?)
+            analyze_without_dialect(volatile::seed_calls(plan, session)?).and_then(split_deep_projections)
         })
     }
 }

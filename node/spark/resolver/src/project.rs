@@ -12,6 +12,7 @@ use datafusion::logical_expr::{
     Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Projection, WindowFrameUnits, WindowFunctionDefinition, cast,
     lit,
 };
+use shoal_engine::is_deep_expression;
 use shoal_functions::volatile::depends_on_position;
 use shoal_spark_functions::{barrier, depends_on_order};
 
@@ -238,7 +239,9 @@ fn definitions<'p>(lower: &'p Projection, upper: &[ComputedField]) -> Option<BTr
         Expr::ScalarSubquery(_) | Expr::Exists(_) | Expr::InSubquery(_) => true,
         Expr::Column(field) => match definitions.get_key_value(field.name.as_str()) {
             Some((_, Expr::Column(_) | Expr::Literal(..))) => false,
-            Some((name, definition)) => !used.insert(*name) || (!is_whole && is_pinned(definition)),
+            Some((name, definition)) => {
+                !used.insert(*name) || (!is_whole && (is_pinned(definition) || is_deep_expression(definition)))
+            }
             None => true,
         },
         _ => false,
