@@ -129,8 +129,6 @@ impl Catalog<'_> {
         let (id, upkeep) = wire::decode(&source.bytes)?;
         let (folder, store) = (self.kept_folder(&id), self.store()?);
         match upkeep {
-            // Such a key has stored nothing.
-            _ if self.planning.caller().check_write(&folder).is_err() => {}
             Upkeep::Delete => {
                 delete_scratch(store, &folder).await?;
                 delete_expired_scratch(store, &self.kept_root()).await?;

@@ -5,6 +5,7 @@
 
 pub(crate) mod audit;
 mod penalty;
+pub(crate) mod scratch;
 mod store;
 
 use std::net::IpAddr;

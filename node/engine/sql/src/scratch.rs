@@ -13,8 +13,16 @@ pub fn scratch_id(now_ms: u64, random: u128) -> String {
     format!("{}-{random:032x}", now_ms + SCRATCH_LIFETIME_MS)
 }
 
-/// Returns the folder that holds those of temporary tables. A key that reaches only some buckets uses the first.
+/// Returns the folder that holds those of temporary tables and caches.
+///
+/// For a limited key it lies in the runtime's `scratch_folder`, which names the bucket whose quota it counts against.
 pub fn temporary_root(caller: &Caller) -> String {
-    let bucket = caller.key().and_then(|key| key.rights.buckets.as_ref()?.first());
-    bucket.map_or_else(|| SCRATCH_FOLDER.to_owned(), |bucket| format!("{bucket}/{SCRATCH_FOLDER}"))
+    let of_key = caller.key().and_then(|key| {
+        let payer = match key.rights.is_read_only {
+            true => format!("_shoal-reader-{}", key.id),
+            false => key.rights.buckets.as_ref()?.first()?.to_string(),
+        };
+        Some(format!("_shoal-scratch/{payer}/{}/{SCRATCH_FOLDER}", key.id))
+    });
+    of_key.unwrap_or_else(|| SCRATCH_FOLDER.to_owned())
 }

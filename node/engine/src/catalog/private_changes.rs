@@ -28,10 +28,9 @@ impl Catalog<'_> {
     pub(crate) fn check_write(&self, folder: &str) -> Result<()> {
         let caller = self.planning.caller();
         if self.temporary_name(folder).is_some() {
-            caller.check_write(&temporary_root(&caller))?;
-        } else {
-            self.planning.check_write(folder)?;
+            return self.planning.check_write(&self.find_home(folder).unwrap_or_else(|| temporary_root(&caller)));
         }
+        self.planning.check_write(folder)?;
         self.find_home(folder).map_or(Ok(()), |home| caller.check_write(&home))
     }
 

@@ -28,28 +28,19 @@ use crate::writer::{WriteExec, WriteStep, gather};
 /// The streams in an answer have at most so many bytes together. They become part of the plans that read them.
 const INLINE_BYTES_MAX: usize = 1 << 20;
 
-/// The same for each stream of a caller that may store no file.
-const READ_ONLY_BYTES_MAX: usize = 96 << 20;
-
 /// A larger batch is split, so that a small peer can read it.
 const BATCH_BYTES_MAX: usize = 4 << 20;
 
 /// How the tasks of a query keep their rows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KeepStep {
-    /// `None` if the caller may not write there.
-    folder: Option<String>,
+    folder: String,
     is_fixed: bool,
 }
 
 impl KeepStep {
     pub(crate) fn new(catalog: &Catalog<'_>, id: &KeptId) -> Self {
-        let caller = catalog.planning.caller();
-        // The folder would be in one of them, whose readers would see rows of the others.
-        let has_several_buckets =
-            caller.key().and_then(|key| key.rights.buckets.as_ref()).is_some_and(|it| it.len() > 1);
-        let may_write = |folder: &String| !has_several_buckets && caller.check_write(folder).is_ok();
-        Self { folder: Some(catalog.kept_folder(id)).filter(may_write), is_fixed: false }
+        Self { folder: catalog.kept_folder(id), is_fixed: false }
     }
 
     /// Puts the step on top of a plan. Two attempts name their files differently, so one task gathers the answer.
@@ -70,19 +61,11 @@ impl KeepStep {
         input: SendableRecordBatchStream,
     ) -> DfResult<Bytes> {
         let mut encoder = StreamEncoder::new(input)?;
-        let inline_max = if self.folder.is_some() { INLINE_BYTES_MAX / partitions } else { READ_ONLY_BYTES_MAX };
-        let first = encoder.next_bytes(inline_max).await?;
-        let stream = match &self.folder {
-            _ if encoder.rows == 0 => KeptStream::Inline(Bytes::new()),
+        let first = encoder.next_bytes(INLINE_BYTES_MAX / partitions).await?;
+        let stream = match encoder.rows {
+            0 => KeptStream::Inline(Bytes::new()),
             _ if encoder.has_ended => KeptStream::Inline(first),
-            Some(folder) => KeptStream::File(store(runner, folder, first, &mut encoder).await?),
-            None => {
-                let what = format!("this key keeps at most {} MiB of rows", inline_max >> 20);
-                return Err(external(Error::invalid(
-                    what,
-                    "leave the cache or checkpoint out, or use a key that writes to one bucket or to all",
-                )));
-            }
+            _ => KeptStream::File(store(runner, &self.folder, first, &mut encoder).await?),
         };
         let StreamEncoder { rows, bytes, .. } = encoder;
         wire::encode(&KeptPartition { rows, bytes, is_fixed: self.is_fixed, stream }).map_err(external)

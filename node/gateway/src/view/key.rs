@@ -18,6 +18,9 @@ pub struct KeyView {
     pub created_ms: u64,
     /// From when on it is refused; `null` for never.
     pub expires_ms: Option<u64>,
+    /// The folder for its temporary rows; `null` if it writes all buckets.
+    #[serde(default)]
+    pub scratch_folder: Option<String>,
 }
 
 /// A key that was just made. No other answer has its secret.
@@ -52,6 +55,7 @@ impl From<&Key> for KeyView {
             admin: rights.is_admin,
             created_ms: key.created_ms,
             expires_ms: key.expires_ms,
+            scratch_folder: shoal_runtime::scratch_folder(key),
         }
     }
 }

@@ -13,6 +13,7 @@ use shoal_types::{Caller, Error, JobId, Manifest, ObjectEntry, Result};
 
 use crate::jobs::Jobs;
 use crate::jobs::tables::PlannedJob;
+use crate::keys::scratch::{caller_at, is_own_scratch};
 
 impl Jobs {
     /// Like [`Jobs::list`], within the caller's buckets.
@@ -65,7 +66,7 @@ fn check_read(caller: &Caller, place: &str) -> Result<()> {
 impl PlannedJob {
     /// Refuses a place that the caller may not read, or that lies beyond the job's reach.
     pub(super) fn check_read(&self, place: &str) -> Result<()> {
-        check_read(&self.caller, place).and_then(|()| self.reach.check(place))
+        check_read(&caller_at(&self.caller, place), place).and_then(|()| self.reach.check(place))
     }
 
     /// Also refuses a live name that a log gives as a file: its rows may come from other buckets.
@@ -92,7 +93,7 @@ pub(super) struct GuardedStore {
 
 impl GuardedStore {
     fn begin_write(&self, name: &str) -> Result<()> {
-        self.job.caller.check_write(name)?;
+        caller_at(&self.job.caller, name).check_write(name)?;
         self.job.reach.check(name).map(|()| self.has_written.store(true, SeqCst))
     }
 }
@@ -128,7 +129,7 @@ impl TableStore for GuardedStore {
     }
 
     fn check_create(&self, name: &str) -> BoxFuture<'static, Result<()>> {
-        when(self.job.caller.check_write(name), || self.store.check_create(name))
+        when(caller_at(&self.job.caller, name).check_write(name), || self.store.check_create(name))
     }
 
     fn replace(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<()>> {
@@ -141,7 +142,13 @@ impl TableStore for GuardedStore {
     }
 
     fn remove(&self, file: &StoredFile) -> BoxFuture<'static, Result<()>> {
-        when(self.begin_write(place_of(&file.file)), || self.store.remove(file))
+        // A read-only key removes the files of its caches too.
+        let place = place_of(&file.file);
+        let is_own = is_own_scratch(&self.job.caller, place);
+        when(
+            self.begin_write(place).or_else(|refusal| if is_own { self.job.reach.check(place) } else { Err(refusal) }),
+            || self.store.remove(file),
+        )
     }
 
     fn publish(&self, job: JobId, folder: &str, name: &str, content: Manifest) -> BoxFuture<'static, Result<()>> {

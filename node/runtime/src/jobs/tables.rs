@@ -20,6 +20,7 @@ use crate::jobs::remote::RemoteFiles;
 use crate::jobs::rights::{GuardedStore, check_pattern};
 use crate::jobs::{self, Jobs};
 use crate::keys::audit;
+use crate::keys::scratch::caller_at;
 
 /// Objects listed in one page.
 const PAGE: u32 = 1_000;
@@ -98,7 +99,7 @@ impl Tables {
             if let Some(files) = jobs.ports.files.clone() {
                 return jobs.blocking(move || files.resolve(&table)).await;
             }
-            let found = jobs.resolve_table(&caller, &table).await?;
+            let found = jobs.resolve_table(&caller_at(&caller, &table), &table).await?;
             found.iter().try_for_each(|file| reach.check(&file.name))?;
             jobs.retain_files(&found, &known).await?;
             Ok(found)
@@ -185,7 +186,11 @@ impl Planning for Tables {
     }
 
     fn check_write(&self, folder: &str) -> Result<()> {
-        audit::check_write(&self.planned.caller, &format!("write in job {}", self.planned.id), folder)
+        audit::check_write(
+            &caller_at(&self.planned.caller, folder),
+            &format!("write in job {}", self.planned.id),
+            folder,
+        )
     }
 
     fn table_store(&self) -> Option<Arc<dyn TableStore>> {

@@ -21,6 +21,15 @@ use crate::objects::Objects;
 /// The folder of stored answers, in the mesh's own bucket. One whose name ends in `@BUCKET` counts for that bucket.
 pub const ANSWERS: &str = "answers/";
 
+/// The bucket of the keys' scratch folders. What lies in its folder `BUCKET/` counts for that bucket.
+pub const SCRATCH_BUCKET: &str = "_shoal-scratch";
+
+/// A read-only key must not use up the quota of writers. Its folder counts for an empty bucket whose name begins so.
+pub const READER_PREFIX: &str = "_shoal-reader-";
+
+/// The quota of such a bucket, unless another is set.
+const READER_QUOTA_BYTES: u64 = 16 << 30;
+
 /// How long a quota is used after it was read.
 const FRESH: Duration = Duration::from_secs(5);
 
@@ -106,7 +115,8 @@ impl Objects {
         Box::pin(async move {
             let Some(bucket) = payer_of(name) else { return Ok(None) };
             let account = self.account(&bucket);
-            let Some(quota) = self.limits_in(&account, &bucket).await?.quota_bytes else { return Ok(None) };
+            let default = bucket.as_str().starts_with(READER_PREFIX).then_some(READER_QUOTA_BYTES);
+            let Some(quota) = self.limits_in(&account, &bucket).await?.quota_bytes.or(default) else { return Ok(None) };
             let (objects, replaces, began) = (self.clone(), is_replaced.then(|| name.clone()), self.ports.clock.now());
             let (none, replaced_bytes) = (AtomicU64::new(0), AtomicU64::new(0));
             let charge = Charge { objects, bucket, account, quota, replaces, began, bytes: none, replaced_bytes };
@@ -149,7 +159,7 @@ impl Objects {
             // In the order in which bytes move, so that none is missed.
             let mut bytes = self.bytes_of_uploads(bucket).await?;
             let (root, answers) = (format!("{bucket}/"), format!("{}/{ANSWERS}", BucketName::SYSTEM));
-            for prefix in [&root, &answers] {
+            for prefix in [&root, &answers, &format!("{SCRATCH_BUCKET}/{root}")] {
                 let (mut after, mut more) = (None::<String>, true);
                 while more {
                     let (objects, has_more) = self.metadata.list_stored(prefix, after.as_deref(), PAGE).await?;
@@ -267,12 +277,13 @@ impl Charge {
 
     fn refusal(&self, used: u64) -> Error {
         let (bucket, used, quota) = (&self.bucket, units::bytes(used), units::bytes(self.quota));
+        let remedy = match bucket.as_str().starts_with(READER_PREFIX) {
+            true => "unpersist other DataFrames of this key",
+            false => "remove objects, old versions, dropped tables, unfinished uploads or stored answers",
+        };
         Error::invalid(
             format!("{}: the bucket '{bucket}' holds {used} of {quota}, and this does not fit", Error::OVER_QUOTA),
-            format!(
-                "remove objects, old versions, dropped tables, unfinished uploads or stored answers; or raise it: \
-                 shoal bucket set {bucket} --quota SIZE"
-            ),
+            format!("{remedy}; or raise it: shoal bucket set {bucket} --quota SIZE"),
         )
     }
 }
@@ -291,6 +302,9 @@ impl Measurement {
 
 /// The bucket whose quota a name counts against.
 fn payer_of(name: &ObjectName) -> Option<BucketName> {
+    if name.bucket() == SCRATCH_BUCKET {
+        return name.key().split('/').next()?.parse().ok();
+    }
     if name.bucket() != BucketName::SYSTEM {
         return Some(name.bucket_name());
     }

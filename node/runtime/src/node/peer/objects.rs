@@ -14,6 +14,7 @@ use shoal_types::{
 };
 
 use super::Peer;
+use crate::keys::scratch::caller_at;
 
 impl Peer {
     /// Stores `body` under `name`. Returns when every live owner has each chunk synced
@@ -163,8 +164,9 @@ impl Peer {
     /// whether there may be more. A key sees only its buckets.
     pub async fn list(&self, prefix: String, after: Option<String>, limit: u32) -> Result<(Vec<ObjectEntry>, bool)> {
         let _request = ClientRequest::begin(&self.services.node);
-        self.caller.prefixes_to_list(&prefix).inspect_err(|_| self.log_refusal("list", &prefix))?;
-        self.services.jobs.list_for(&self.caller, &prefix, after.as_deref(), limit).await
+        let caller = caller_at(&self.caller, &prefix);
+        caller.prefixes_to_list(&prefix).inspect_err(|_| self.log_refusal("list", &prefix))?;
+        self.services.jobs.list_for(&caller, &prefix, after.as_deref(), limit).await
     }
 
     /// Removes a name; returns whether it existed, or was removed by this very request.

@@ -12,6 +12,7 @@ use shoal_types::{Caller, Error, KeyId, Result, SecretText};
 
 use super::Peer;
 use crate::keys::audit;
+use crate::keys::scratch::caller_at;
 
 impl Peer {
     /// Who this handle acts for. That of [`Peer::start`] is the owner's.
@@ -58,13 +59,15 @@ impl Peer {
     /// Checks that the caller may read a place: a bucket, a name or prefix in one, or a URL.
     pub fn check_read(&self, place: &str) -> Result<()> {
         self.noting(
-            self.caller.check_read(place).or_else(|error| audit::log(&self.caller, "read", Some(place), Err(error))),
+            caller_at(&self.caller, place)
+                .check_read(place)
+                .or_else(|error| audit::log(&self.caller, "read", Some(place), Err(error))),
         )
     }
 
     /// Checks that the caller may change a place, and writes the audit log. `action` is a verb, such as `put`.
     pub fn check_write(&self, action: &str, place: &str) -> Result<()> {
-        self.noting(audit::check_write(&self.caller, action, place))
+        self.noting(audit::check_write(&caller_at(&self.caller, place), action, place))
     }
 
     /// Checks that the caller may change the mesh, and writes the audit log. `action` completes "may not …".

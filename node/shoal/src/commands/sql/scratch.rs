@@ -77,13 +77,14 @@ pub(super) struct MeshScratch {
 }
 
 impl MeshScratch {
-    /// A key that reaches only some buckets uses the first of them.
+    /// A key that reaches only some buckets uses its scratch folder, or at a peer of 0.3.0 the first of them.
     pub(super) async fn open(mesh: &Failover) -> Result<Self, Failure> {
         let key = mesh.ask(async |client| client.own_key().await).await?;
-        let (is_read_only, buckets) =
-            key.map(|key| (key.read_only, key.buckets.unwrap_or_default())).unwrap_or_default();
-        let folder = match buckets.first().filter(|_| buckets.iter().all(|bucket| bucket != BUCKET)) {
-            Some(first) => format!("{first}/_{BUCKET}/"),
+        let (is_read_only, buckets, own) =
+            key.map(|key| (key.read_only, key.buckets.unwrap_or_default(), key.scratch_folder)).unwrap_or_default();
+        let first = buckets.first().filter(|_| buckets.iter().all(|bucket| bucket != BUCKET));
+        let folder = match own.as_ref().or(first) {
+            Some(parent) => format!("{parent}/_{BUCKET}/"),
             None => format!("{BUCKET}/"),
         };
         Ok(Self { mesh: mesh.clone(), folder, is_read_only })
