@@ -22,6 +22,7 @@ mod removal;
 mod rights;
 mod script;
 pub(crate) mod serve;
+pub(crate) mod session_record;
 mod shared_pins;
 mod standby;
 mod steps;

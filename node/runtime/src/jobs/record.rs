@@ -31,7 +31,7 @@ pub(super) const RECORDS: &str = "jobs/";
 pub(super) const KEY_BYTES: usize = 7;
 
 /// The ETag of an ended job's record ends in this and its expiry, so a listing tells both.
-const UNTIL: &str = "-until-";
+pub(super) const UNTIL: &str = "-until-";
 
 /// It comes before that if the record leaves a tombstone.
 const REMEMBERED: &str = "-remembered";

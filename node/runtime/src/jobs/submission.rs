@@ -99,6 +99,14 @@ impl Jobs {
         })
     }
 
+    /// Follows the job that a request of this caller has started, whatever its work was.
+    pub(crate) async fn rejoin(self: &Arc<Self>, caller: &Caller, request: RequestId) -> Result<Option<Answer>> {
+        let found = self.read_record(self.new_job_id(Some(caller.scoped(request)))).await?;
+        let key_of = |caller: &Caller| caller.key().map(|key| key.id);
+        let own = found.filter(|(earlier, _)| key_of(&earlier.caller) == key_of(caller));
+        Ok(own.map(|(earlier, _)| self.join(earlier.job, &earlier)))
+    }
+
     /// Describes a query as its planner would see it for this caller.
     pub(crate) async fn describe(
         self: &Arc<Self>,

@@ -39,6 +39,7 @@ impl Jobs {
     pub(crate) async fn run_sweeps(self: Arc<Self>) {
         let (mut due, mut orphans) = (None, BTreeSet::new());
         let mut tombstones_due = self.ports.clock.now() + SWEEP_EVERY;
+        let mut sessions_due = tombstones_due;
         while self.keeps_records() {
             let (seen, now) = (self.members.version(), self.ports.clock.now());
             due = self.is_sweeper().then(|| due.unwrap_or(now + SETTLE));
@@ -53,6 +54,9 @@ impl Jobs {
                 };
                 if pause == SWEEP_EVERY && tombstones_due <= now && self.sweep_tombstones().await.is_ok() {
                     tombstones_due = now + TOMBSTONES_EVERY;
+                }
+                if sessions_due <= now && self.sweep_sessions().await.is_ok() {
+                    sessions_due = now + SWEEP_EVERY;
                 }
                 due = Some(self.ports.clock.now() + pause);
                 continue;

@@ -9,12 +9,13 @@ use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{DescriptionDetail, SourceDescription};
 use shoal_types::{
     JobDetails, JobGraph, JobId, JobOptions, JobSummary, JobWork, KeyLabel, KeyName, ObjectName, PeerId, ProgramJob,
-    ProgramLog, ProgramOptions, ProgramReport, Query, QuerySource, Request, Response, Result,
+    ProgramLog, ProgramOptions, ProgramReport, Query, QuerySource, Request, RequestId, Response, Result,
 };
 
 use super::Peer;
 use crate::jobs::answer::Answer;
 use crate::jobs::lookup::no_such_job;
+use crate::jobs::session_record::SessionRecord;
 use crate::keys::audit;
 
 /// Which jobs [`Peer::list_jobs`] lists. By default it lists all.
@@ -63,6 +64,19 @@ impl Peer {
         }
         self.services.require_layout()?;
         self.services.jobs.submit(self.caller.clone(), work, options, files).await
+    }
+
+    /// Follows the job that the caller has submitted under this id, if it has a record.
+    #[doc(hidden)]
+    pub async fn rejoin(&self, request: RequestId) -> Result<Option<Answer>> {
+        self.services.require_layout()?;
+        self.services.jobs.rejoin(&self.caller, request).await
+    }
+
+    /// Returns the place of the caller's session of this name. Without a mesh there is none.
+    #[doc(hidden)]
+    pub fn session_record(&self, name: &[&str]) -> Result<Option<SessionRecord>> {
+        self.services.jobs.session_record(&self.caller, name)
     }
 
     /// Runs a query. This peer coordinates it.
