@@ -9,6 +9,7 @@
 mod fill;
 mod keep;
 mod shape;
+mod stored;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,6 +21,7 @@ use tokio::sync::OnceCell;
 
 pub(crate) use self::fill::CacheUse;
 pub(crate) use self::shape::{Fingerprint, PlanShape};
+pub(crate) use self::stored::{AdoptedRows, RowsClaim, StoredCache};
 use crate::listings::{Listings, Place};
 use crate::runner::PlanRunner;
 use crate::session::{ChargedValue, Session};
@@ -35,7 +37,7 @@ pub(crate) struct CacheEntry {
     /// What its plan reads.
     places: Vec<Place>,
     /// They are not forgotten while it holds them, since the files may be gone.
-    _listings: Listings,
+    listings: Listings,
     rows: CachedRows,
 }
 
@@ -52,7 +54,7 @@ impl PlanRunner {
         let key = self.shape_of(query, &listings, &places).await?.of_rows(&query.plan, query.root);
         let bytes = level.as_ref().map_or(0, Bytes::len);
         let level = self.session.hold(level, bytes)?;
-        let entry = CacheEntry { level, places, _listings: listings, rows: Arc::default() };
+        let entry = CacheEntry { level, places, listings, rows: Arc::default() };
         self.session.state().caches.entry(key).or_insert(entry);
         Ok(())
     }

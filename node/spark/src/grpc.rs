@@ -66,13 +66,14 @@ impl GrpcCall {
         self.streaming(|requests| stream::once(answer(requests)))
     }
 
-    pub(crate) fn server_streaming<In, Out, S>(self, answer: impl FnOnce(In) -> Result<S> + Send + 'static) -> Reply
+    pub(crate) fn server_streaming<In, Out, F, S>(self, answer: impl FnOnce(In) -> F + Send + 'static) -> Reply
     where
         In: Message + Default + 'static,
         Out: Message + 'static,
+        F: Future<Output = Result<S>> + Send + 'static,
         S: Stream<Item = Result<Out>> + Send + 'static,
     {
-        self.streaming(|mut requests| async move { answer(requests.first().await?) }.try_flatten_stream())
+        self.streaming(|mut requests| async move { answer(requests.first().await?).await }.try_flatten_stream())
     }
 
     fn streaming<In, Out, S>(self, answer: impl FnOnce(RequestStream<In>) -> S + Send + 'static) -> Reply

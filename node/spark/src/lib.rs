@@ -5,8 +5,8 @@
 //! ```
 //!
 //! A request carries its whole plan. Only settings, temporary views, uploads and functions are state: they live in a
-//! session, in the memory of the peer that the client talks to. [`router`] is served over HTTP/2 by a listener of
-//! `shoal-listener`.
+//! session, at the peer that the client talks to, with a copy in the mesh. [`router`] is served over HTTP/2 by a
+//! listener of `shoal-listener`.
 //!
 //! This crate is internal to Shoal: any release may change its items.
 
@@ -17,11 +17,13 @@ mod answer;
 mod cache;
 mod catalog;
 mod command;
+mod cursor;
 mod exception;
 mod grpc;
 mod listings;
 mod messages;
 mod operation;
+mod repeats;
 mod runner;
 mod schema_text;
 mod service;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
+use serde::{Deserialize, Serialize};
 use shoal_runtime::DescriptionDetail;
 use shoal_spark_plan::{Plan, Query, Read, RelationId, RelationKind, Settings, StructField, WriteTarget, with_stack};
 use shoal_spark_resolver::{listing_read, plain_path, with_listed_files};
@@ -13,20 +14,21 @@ use shoal_types::{Result, wire};
 use crate::runner::{PlanRunner, described_fields};
 use crate::session::{Finding, FindingKey};
 
-#[derive(Clone)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Listing {
     /// The reader, with the names of its files.
     read: Read,
     /// Found only where a cache needs them.
+    #[serde(with = "once_as_option")]
     columns: OnceLock<Vec<StructField>>,
 }
 
 /// The listings of one query.
 #[derive(Default)]
-pub(crate) struct Listings(BTreeMap<FindingKey, Finding<Listing>>);
+pub(crate) struct Listings(pub BTreeMap<FindingKey, Finding<Listing>>);
 
 /// A path or a table's folder, in one spelling.
-#[derive(Clone)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Place(PathBuf);
 
 impl PlanRunner {
@@ -91,6 +93,10 @@ fn key_of(plan: &Plan, id: RelationId) -> Option<FindingKey> {
 }
 
 impl Listing {
+    pub(crate) fn has_columns(&self) -> bool {
+        self.columns.get().is_some()
+    }
+
     pub(crate) fn reads(&self, place: &Place) -> bool {
         Place::of_read(&self.read).any(|own| own.is_within(place))
     }
@@ -166,4 +172,20 @@ pub(crate) fn table_folder(name: &[String], settings: &Settings) -> String {
         _ => name.join("/"),
     }
     .to_lowercase()
+}
+
+mod once_as_option {
+    use std::sync::OnceLock;
+
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    pub(super) fn serialize<T: Serialize, S: Serializer>(value: &OnceLock<T>, to: S) -> Result<S::Ok, S::Error> {
+        value.get().serialize(to)
+    }
+
+    pub(super) fn deserialize<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
+        from: D,
+    ) -> Result<OnceLock<T>, D::Error> {
+        Ok(Option::<T>::deserialize(from)?.map(OnceLock::from).unwrap_or_default())
+    }
 }

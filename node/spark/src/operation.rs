@@ -19,9 +19,10 @@ use shoal_types::{Error, Result};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
+use crate::cursor::{Cursor, add_request};
 use crate::lock;
 use crate::messages::Empty;
-use crate::messages::execute::ExecutePlanResponse;
+use crate::messages::execute::{ExecutePlanRequest, ExecutePlanResponse};
 
 /// How long a client has to reattach after its connection has broken.
 const REATTACH_TIME_MAX: Duration = Duration::from_secs(5);
@@ -49,6 +50,10 @@ struct OperationState {
     sent_bytes: usize,
     /// The number of the first response in `sent`.
     first: u64,
+    /// After the last response in `sent`.
+    cursor: Cursor,
+    /// What another peer needs to make the answer again.
+    request: Option<ExecutePlanRequest>,
     /// Whether the last response has been sent.
     is_over: bool,
     is_released: bool,
@@ -57,26 +62,52 @@ struct OperationState {
 }
 
 /// Takes the responses of an operation's work.
-pub(crate) struct Responder(mpsc::Sender<Response>);
+pub(crate) struct Responder {
+    sender: mpsc::Sender<Response>,
+    /// What the client has from an earlier run, and how much of that this run has made.
+    received: Cursor,
+    skipped: Arc<Mutex<Cursor>>,
+}
+
+/// How an operation goes on from another peer, and at one.
+pub(crate) struct Resumption {
+    pub received: Cursor,
+    /// `None` if it must not run again.
+    pub request: Option<ExecutePlanRequest>,
+}
 
 impl Responder {
     /// Waits until the client has room.
     pub(crate) async fn send(&self, response: ExecutePlanResponse) -> Result<()> {
-        self.0.send(Ok(response)).await.map_err(|_| Error::Cancelled)
+        if *lock(&self.skipped) != self.received {
+            let mut skipped = lock(&self.skipped);
+            skipped.advance(&response);
+            let may_match = skipped.responses < self.received.responses || *skipped == self.received;
+            return if may_match { Ok(()) } else { Err(answer_changed()) };
+        }
+        self.sender.send(Ok(response)).await.map_err(|_| Error::Cancelled)
     }
 }
 
 impl Operation {
     /// Starts the work. Interrupting drops it, which cancels its job.
-    pub(crate) fn start<F>(id: String, tags: Vec<String>, work: impl FnOnce(Responder) -> F) -> Arc<Self>
+    pub(crate) fn start<F>(
+        id: String,
+        tags: Vec<String>,
+        resumption: Resumption,
+        work: impl FnOnce(Responder) -> F,
+    ) -> Arc<Self>
     where
         F: Future<Output = Result<()>> + Send + 'static,
     {
         let ((sender, receiver), interrupted) = (mpsc::channel(1), CancellationToken::new());
-        let work = AssertUnwindSafe(work(Responder(sender.clone()))).catch_unwind();
+        let (Resumption { received, request }, skipped) = (resumption, Arc::<Mutex<Cursor>>::default());
+        let client = Responder { sender: sender.clone(), received, skipped: skipped.clone() };
+        let work = AssertUnwindSafe(work(client)).catch_unwind();
         let work = interrupted.clone().run_until_cancelled_owned(work);
         tokio::spawn(async move {
             let outcome = match work.await {
+                Some(Ok(Ok(()))) if *lock(&skipped) != received => Err(answer_changed()),
                 Some(Ok(outcome)) => outcome,
                 Some(Err(_)) => Err(Error::bug("a request of Spark broke off")),
                 None => Err(Error::Cancelled),
@@ -85,13 +116,14 @@ impl Operation {
             // It fails only if nobody can read any more.
             let _ = sender.send(outcome.map(complete)).await;
         });
-        Arc::new(Self { id, tags, interrupted, unsent: receiver.into(), state: Mutex::default() })
+        let state = OperationState { first: received.responses, cursor: received, request, ..Default::default() };
+        Arc::new(Self { id, tags, interrupted, unsent: receiver.into(), state: state.into() })
     }
 
     /// Reads the responses after the one of this id, or all. An earlier reader ends.
     pub(crate) fn read(self: &Arc<Self>, after: Option<&str>) -> Result<BoxStream<'static, Response>> {
         let mut state = lock(&self.state);
-        let next = after.map_or(Some(0), |id| id.parse::<u64>().ok()?.checked_add(1));
+        let next = after.map_or(Some(0), |id| Some(Cursor::after(id)?.responses));
         let next = next.filter(|next| (state.first..=state.end()).contains(next)).ok_or_else(position_lost)?;
         std::mem::take(&mut state.reader).cancel();
         let reader = ResponseReader { operation: self.clone(), replaced: state.reader.clone(), next };
@@ -112,7 +144,8 @@ impl Operation {
     /// Forgets the responses up to the one of this id.
     pub(crate) fn release_until(&self, id: &str) {
         let mut state = lock(&self.state);
-        while !state.is_remembered() && id.parse().is_ok_and(|last| state.first <= last) && state.forget_first() {}
+        let received = Cursor::after(id).unwrap_or_default().responses;
+        while !state.is_remembered() && state.first < received && state.forget_first() {}
     }
 
     /// Ends the work, and forgets all but a short answer. That may be one which no reader has seen.
@@ -123,7 +156,7 @@ impl Operation {
             lock(&self.state).push(response);
         }
         let mut state = lock(&self.state);
-        state.is_released = true;
+        (state.is_released, state.request) = (true, None);
         while !state.is_remembered() && state.forget_first() {}
     }
 
@@ -149,7 +182,10 @@ impl OperationState {
 
     fn push(&mut self, response: Response) {
         self.is_over = response.as_ref().map_or(true, |response| response.result_complete.is_some());
-        let response = response.map(|response| ExecutePlanResponse { response_id: self.end().to_string(), ..response });
+        let response = response.map(|response| {
+            self.cursor.advance(&response);
+            ExecutePlanResponse { response_id: self.cursor.to_string(), ..response }
+        });
         while self.sent_bytes > SENT_BYTES_MAX && self.forget_first() {}
         self.sent_bytes += size(&response);
         self.sent.push_back(response);
@@ -178,7 +214,10 @@ impl ResponseReader {
             lock(state).push(response);
         }
         let state = lock(state);
-        let response = self.next.checked_sub(state.first).and_then(|at| state.sent.get(at as usize)).cloned();
+        let mut response = self.next.checked_sub(state.first).and_then(|at| state.sent.get(at as usize)).cloned();
+        if let (Some(Ok(response)), Some(request)) = (&mut response, &state.request) {
+            add_request(response, request);
+        }
         self.next += 1;
         Some(response.unwrap_or_else(|| Err(position_lost())))
     }
@@ -207,7 +246,13 @@ fn size(response: &Response) -> usize {
     response.as_ref().map_or_else(|error| error.to_string().len(), Message::encoded_len)
 }
 
-fn position_lost() -> Error {
+fn answer_changed() -> Error {
+    let message = "The connection broke, and the query now gives other rows than those that have arrived. Run the \
+                   action again; cache a DataFrame whose rows change.";
+    spark_error("INVALID_CURSOR.POSITION_NOT_AVAILABLE", message)
+}
+
+pub(crate) fn position_lost() -> Error {
     let message = "The connection broke, and the part of the answer that was lost is not kept. Run the action again.";
     spark_error("INVALID_CURSOR.POSITION_NOT_AVAILABLE", message)
 }

@@ -15,6 +15,7 @@ use shoal_types::{Error, JobOptions, JobWork, QuerySource, RequestId, Result};
 
 use crate::cache::{CacheUse, PlanShape};
 use crate::listings::{Listings, written_folder};
+use crate::repeats::RunningCommand;
 use crate::session::{LOCAL_BYTES_MAX, Session};
 use crate::title::title;
 
@@ -23,6 +24,8 @@ use crate::title::title;
 pub(crate) struct PlanRunner {
     pub peer: Peer,
     pub session: Arc<Session>,
+    /// Set while it performs a command of a stored session.
+    pub command: Option<RunningCommand>,
 }
 
 /// The answer of a job, as it comes. Dropping it cancels the job.
@@ -86,16 +89,6 @@ impl PlanRunner {
         source_with_sealed_passwords(query, &self.peer.secrets().1.current)
     }
 
-    /// Starts a job of any front end, once the queue has room.
-    pub(crate) async fn submit(
-        &self,
-        source: QuerySource,
-        title: &str,
-        request_id: Option<RequestId>,
-    ) -> Result<JobRows> {
-        JobRows::start(&self.peer, source, title, request_id).await
-    }
-
     /// Plans a query without running it.
     pub(crate) async fn describe(&self, query: &Query, detail: DescriptionDetail) -> Result<SourceDescription> {
         let caching = if matches!(detail, DescriptionDetail::Files) { CacheUse::Ignore } else { CacheUse::Read };
@@ -144,6 +137,10 @@ fn without_request_id(error: Error) -> Error {
 }
 
 impl JobRows {
+    pub(crate) fn of(answer: Answer) -> Self {
+        Self { answer, reader: AnswerReader::new(), read_bytes: 0, inputs: Vec::new(), output: None }
+    }
+
     pub(crate) async fn start(
         peer: &Peer,
         source: QuerySource,
@@ -157,15 +154,7 @@ impl JobRows {
                 Err(Error::Busy { retry_after_ms, .. }) => {
                     tokio::time::sleep(Duration::from_millis(retry_after_ms)).await
                 }
-                answer => {
-                    return Ok(Self {
-                        answer: answer?,
-                        reader: AnswerReader::new(),
-                        read_bytes: 0,
-                        inputs: Vec::new(),
-                        output: None,
-                    });
-                }
+                answer => return answer.map(Self::of),
             }
         }
     }

@@ -6,8 +6,9 @@ mod config;
 mod execute;
 mod observe;
 mod operations;
+mod other_peers;
 
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use axum::extract::{Extension, Request, State};
@@ -38,13 +39,15 @@ pub(crate) struct ConnectService {
     loopback: LoopbackAccess,
     sessions: SessionRegistry,
     long_errors: Arc<LongErrors>,
-    pub connector: std::sync::OnceLock<Arc<dyn Connector>>,
+    pub connector: OnceLock<Arc<dyn Connector>>,
 }
 
 /// The service as the sender of one call may use it.
 struct CallerService {
     service: Arc<ConnectService>,
     peer: Peer,
+    /// The session that the call has opened.
+    opened: Arc<OnceLock<Arc<Session>>>,
 }
 
 impl ConnectService {
@@ -62,7 +65,9 @@ impl ConnectService {
 }
 
 async fn sweep(service: Weak<ConnectService>) {
-    while service.upgrade().map(|service| service.sessions.end_expired()).is_some() {
+    while let Some(service) = service.upgrade() {
+        service.sessions.sweep().await;
+        drop(service);
         tokio::time::sleep(SWEEP_INTERVAL).await;
     }
 }
@@ -81,19 +86,19 @@ pub(crate) async fn handle(
         None => admit(&service.owner, service.loopback, &connection, &headers).await,
     };
     let client = match admitted {
-        Ok(peer) => CallerService { service, peer },
+        Ok(peer) => CallerService { service, peer, opened: Arc::default() },
         Err(error) => return reporter.status(error).into_http(),
     };
     let path = request.uri().path().to_owned();
     let call = GrpcCall { request, reporter };
     match path.strip_prefix(PATH_PREFIX).unwrap_or(&path) {
-        "ExecutePlan" => call.server_streaming(|request| client.execute(request)).await,
+        "ExecutePlan" => call.server_streaming(|request| client.execute(request, None)).await,
         "ReattachExecute" => call.server_streaming(|request| client.reattach(request)).await,
         "ReleaseExecute" => call.unary(|request| client.release_execute(request)).await,
         "Interrupt" => call.unary(|request| client.interrupt(request)).await,
-        "AnalyzePlan" => call.unary(|request| client.analyze(request)).await,
-        "Config" => call.unary(|request| client.config(request)).await,
-        "AddArtifacts" => call.client_streaming(|requests| client.add_artifacts(requests)).await,
+        "AnalyzePlan" => call.unary(|request| client.saving(|it| it.analyze(request))).await,
+        "Config" => call.unary(|request| client.saving(|it| it.config(request))).await,
+        "AddArtifacts" => call.client_streaming(|requests| client.saving(|it| it.add_artifacts(requests))).await,
         "ArtifactStatus" => call.unary(|request| client.artifact_status(request)).await,
         "ReleaseSession" => call.unary(|request| client.release_session(request)).await,
         "FetchErrorDetails" => call.unary(|request| client.error_details(request)).await,
@@ -106,17 +111,29 @@ fn address(id: String, user: Option<UserContext>, observed_id: Option<String>) -
 }
 
 impl CallerService {
-    fn session(&self, address: SessionAddress) -> Result<Arc<Session>> {
-        self.service.sessions.open(self.peer.caller(), address)
+    async fn session(&self, address: SessionAddress) -> Result<Arc<Session>> {
+        let session = self.service.sessions.open(&self.peer, &address).await?;
+        self.opened.get_or_init(|| session.clone());
+        Ok(session)
     }
 
-    fn runner(self, address: SessionAddress) -> Result<PlanRunner> {
-        Ok(PlanRunner { session: self.session(address)?, peer: self.peer })
+    async fn runner(self, address: SessionAddress) -> Result<PlanRunner> {
+        Ok(PlanRunner { session: self.session(address).await?, peer: self.peer, command: None })
+    }
+
+    /// Answers a call once its changes of the session are stored.
+    async fn saving<T, F: Future<Output = Result<T>>>(self, answer: impl FnOnce(Self) -> F) -> Result<T> {
+        let opened = self.opened.clone();
+        let answer = answer(self).await;
+        if let Some(session) = opened.get() {
+            session.save().await?;
+        }
+        answer
     }
 
     async fn release_session(self, request: ReleaseSessionRequest) -> Result<ReleaseSessionResponse> {
         let address = address(request.session_id, request.user_context, None);
-        self.service.sessions.release(self.peer.caller(), &address);
+        self.service.sessions.release(&self.peer, &address).await?;
         Ok(ReleaseSessionResponse { session_id: address.id })
     }
 

@@ -6,6 +6,7 @@ mod first_views;
 mod memory;
 mod operations;
 mod registry;
+mod store;
 mod uploads;
 mod views;
 
@@ -26,6 +27,8 @@ pub(crate) use self::memory::ChargedValue;
 use self::memory::SessionMemory;
 use self::operations::Operations;
 pub(crate) use self::registry::{SessionAddress, SessionRegistry};
+use self::store::SessionStore;
+pub(crate) use self::store::{DeletionFence, Entry, EntryKey, EntryKind, Snapshot, StoredRows};
 pub(crate) use self::uploads::LOCAL_BYTES_MAX;
 use self::uploads::Uploads;
 use self::views::TemporaryViews;
@@ -33,11 +36,12 @@ pub(crate) use self::views::{GLOBAL_DATABASE, TemporaryView, ViewName};
 use crate::cache::Caches;
 use crate::listings::Listing;
 use crate::lock;
+use crate::repeats::Commands;
 
 pub(crate) struct Session {
     /// Chosen by the client.
     pub id: String,
-    /// Chosen here. By it a client notices that its session was lost.
+    /// Chosen by its first peer. By it a client notices that its session was lost.
     pub server_id: String,
     user: String,
     pub memory: SessionMemory,
@@ -45,6 +49,8 @@ pub(crate) struct Session {
     /// Shared by the sessions of one key.
     global_views: Arc<Mutex<TemporaryViews>>,
     state: Mutex<SessionState>,
+    /// `None` without a mesh.
+    store: Option<SessionStore>,
 }
 
 pub(crate) struct SessionState {
@@ -57,6 +63,7 @@ pub(crate) struct SessionState {
     pub listings: Findings<Listing>,
     /// The values that `pivot` and its kin have made columns of.
     pub column_values: Findings<Vec<RecordBatch>>,
+    pub commands: Commands,
     views: TemporaryViews,
     first_views: FirstViews,
     uploads: Uploads,
@@ -73,13 +80,14 @@ impl Session {
             caches: Caches::new(),
             listings: Findings::new(),
             column_values: Findings::new(),
+            commands: Commands::default(),
             views: TemporaryViews::new(),
             first_views: FirstViews::new(),
             uploads: Uploads::default(),
             last_used: Instant::now(),
         });
         let (server_id, operations) = (Uuid::new_v4().to_string(), Operations::default());
-        Self { id, server_id, user, memory, operations, global_views, state }
+        Self { id, server_id, user, memory, operations, global_views, state, store: None }
     }
 
     pub(crate) fn state(&self) -> MutexGuard<'_, SessionState> {

@@ -12,6 +12,7 @@ mod commands;
 mod context;
 mod handle;
 mod kafka;
+mod lost;
 mod micro_batch;
 mod options;
 mod plan_edits;
@@ -26,6 +27,7 @@ mod watermark;
 
 pub(crate) use self::commands::stream_command;
 pub(crate) use self::context::StreamHost;
+pub(crate) use self::lost::StoredQuery;
 pub(crate) use self::plan_edits::{as_batch_query, is_streaming};
 pub(crate) use self::registry::StreamRegistry;
 pub(crate) use self::sink::WorkerAccess;

@@ -10,15 +10,16 @@ use shoal_types::{Result, wire};
 
 use super::CacheUse;
 use crate::runner::{JobRows, PlanRunner, described_fields};
-use crate::session::ChargedValue;
+use crate::session::{ChargedValue, DeletionFence};
 
 /// Deletes the files of kept rows when it is dropped.
-struct RowsOwner {
-    peer: Peer,
-    id: KeptId,
+pub(super) struct RowsOwner {
+    pub peer: Peer,
+    pub fence: DeletionFence,
+    pub id: KeptId,
     /// A job that has failed may have left some.
-    may_have_files: bool,
-    _memory: Option<ChargedValue<()>>,
+    pub may_have_files: bool,
+    pub memory: Option<ChargedValue<()>>,
 }
 
 impl PlanRunner {
@@ -30,7 +31,13 @@ impl PlanRunner {
             kept_columns(described_fields(self.describe_as_it_is(&query, DescriptionDetail::Columns).await?)?)?;
 
         let id = KeptId::unique();
-        let mut owner = RowsOwner { peer: self.peer.clone(), id: id.clone(), may_have_files: true, _memory: None };
+        let mut owner = RowsOwner {
+            peer: self.peer.clone(),
+            fence: self.session.deletion_fence(),
+            id: id.clone(),
+            may_have_files: true,
+            memory: None,
+        };
         query.root = query.plan.add(RelationKind::Keep { input, id: Some(wire::encode(&id)?) })?;
         let rows = KeptRows::of_answer(id, &self.run_as_it_is(&query, None).await?.collect().await?)?;
         owner.may_have_files = rows.has_files();
@@ -39,7 +46,7 @@ impl PlanRunner {
         }
         let rows = wire::encode(&rows)?;
         let name_bytes: usize = columns.iter().map(|column| size_of_val(&column.places[..])).sum();
-        owner._memory = Some(self.session.hold((), rows.len() + name_bytes)?);
+        owner.memory = Some(self.session.hold((), rows.len() + name_bytes)?);
         Ok(KeptRelation { rows, columns, owner: Some(Arc::new(owner)) })
     }
 }
@@ -53,7 +60,11 @@ impl Drop for RowsOwner {
     fn drop(&mut self) {
         let (true, Ok(runtime)) = (self.may_have_files, tokio::runtime::Handle::try_current()) else { return };
         let (peer, id) = (self.peer.clone(), self.id.clone());
+        let fence = self.fence.clone();
         runtime.spawn(async move {
+            if !fence.pass().await {
+                return;
+            }
             let deleted =
                 async { JobRows::start(&peer, id.deletion()?, "Spark: drop cached rows", None).await?.collect().await };
             if let Err(error) = deleted.await {

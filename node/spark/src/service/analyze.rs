@@ -16,7 +16,8 @@ use crate::{SPARK_VERSION, schema_text};
 
 impl CallerService {
     pub(super) async fn analyze(self, request: AnalyzePlanRequest) -> Result<AnalyzePlanResponse> {
-        let runner = self.runner(address(request.session_id, request.user_context, request.observed_session_id))?;
+        let runner =
+            self.runner(address(request.session_id, request.user_context, request.observed_session_id)).await?;
         let session = &runner.session;
         let (session_id, server_side_session_id) = (session.id.clone(), session.server_id.clone());
         let mut response = AnalyzePlanResponse { session_id, server_side_session_id, ..Default::default() };

@@ -30,7 +30,8 @@ struct Upload {
 
 impl CallerService {
     pub(super) async fn artifact_status(self, request: ArtifactStatusesRequest) -> Result<ArtifactStatusesResponse> {
-        let session = self.session(address(request.session_id, request.user_context, request.observed_session_id))?;
+        let session =
+            self.session(address(request.session_id, request.user_context, request.observed_session_id)).await?;
         let status = |name: String| {
             let is_set = name.strip_prefix(ROWS_PREFIX).is_some_and(|hash| session.has_upload(hash));
             (name, Flag { is_set })
@@ -47,7 +48,7 @@ impl CallerService {
         let mut response = AddArtifactsResponse::default();
         while let Some(request) = requests.next().await? {
             let session =
-                self.session(address(request.session_id, request.user_context, request.observed_session_id))?;
+                self.session(address(request.session_id, request.user_context, request.observed_session_id)).await?;
             (response.session_id, response.server_side_session_id) = (session.id.clone(), session.server_id.clone());
             for artifact in request.batch.unwrap_or_default().artifacts {
                 let mut upload = Upload::begin(&artifact.name)?;

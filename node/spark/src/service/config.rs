@@ -2,6 +2,7 @@
 
 use shoal_types::{Health, Result};
 
+use super::other_peers::OTHER_PEERS;
 use super::{CallerService, address};
 use crate::messages::config::{ConfigRequest, ConfigResponse, KeyValue};
 use crate::session::SessionConfig;
@@ -11,7 +12,8 @@ const SLOTS: &str = "spark.shoal.slots";
 
 impl CallerService {
     pub(super) async fn config(self, request: ConfigRequest) -> Result<ConfigResponse> {
-        let session = self.session(address(request.session_id, request.user_context, request.observed_session_id))?;
+        let session =
+            self.session(address(request.session_id, request.user_context, request.observed_session_id)).await?;
         let operation = request.operation.unwrap_or_default();
         let (mut pairs, mut warnings) = (Vec::new(), Vec::new());
         // A builder asks for silence about its options. A program that went on without one would mean something else.
@@ -22,6 +24,9 @@ impl CallerService {
         if let Some(asked) = defaults.iter_mut().find(|pair| pair.key == SLOTS) {
             let live = self.peer.status().await?.members.into_iter().filter(|member| member.health == Health::Alive);
             asked.value = Some(live.map(|member| u64::from(member.info.slots)).sum::<u64>().to_string());
+        }
+        if let Some(asked) = defaults.iter_mut().find(|pair| pair.key == OTHER_PEERS) {
+            asked.value = Some(self.other_peers().await?);
         }
         let config = &mut session.state().config;
         for key in operation.unset.unwrap_or_default().texts {

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use prost::Message;
 use shoal_spark_plan::{Plan, RelationId, RelationKind, SparkType, Statement, StructField, spark_error};
 use shoal_spark_protocol::{decode_plan, encode_local_relation, encode_type, is_sql_command};
-use shoal_types::{Error, RequestId, Result};
+use shoal_types::{Error, Result};
 use uuid::Uuid;
 
 use super::operations::{ResponseStream, responses};
@@ -12,11 +12,13 @@ use super::{CallerService, address};
 use crate::answer::{ArrowStreamEncoder, LocalTable};
 use crate::catalog::CatalogListing;
 use crate::command::{CommandOrigin, CommandOutcome};
+use crate::cursor::Cursor;
 use crate::messages::execute::{
     ArrowBatch, CheckpointCommandResult, CommandPlan, ExecutePlanRequest, ExecutePlanResponse, SqlCommand, SqlRelation,
 };
 use crate::messages::{Encoded, Text};
-use crate::operation::{Operation, Responder};
+use crate::operation::{Operation, Responder, Resumption, position_lost};
+use crate::repeats::request_id;
 use crate::runner::PlanRunner;
 use crate::show::ShowFormat;
 use crate::streaming::{StreamHost, stream_command};
@@ -25,37 +27,41 @@ use crate::streaming::{StreamHost, stream_command};
 const LABEL_BYTES_MAX: usize = 8 << 10;
 
 impl CallerService {
-    pub(super) fn execute(self, request: ExecutePlanRequest) -> Result<ResponseStream> {
+    /// Leaves out the responses up to the one whose id is `after`.
+    pub(super) async fn execute(self, request: ExecutePlanRequest, after: Option<String>) -> Result<ResponseStream> {
         let ExecutePlanRequest { session_id, user_context, observed_session_id, plan, operation_id, tags } = request;
         let id = operation_id.unwrap_or_else(|| Uuid::new_v4().to_string());
         if tags.iter().chain([&id]).map(|label| label.len() + size_of::<String>()).sum::<usize>() > LABEL_BYTES_MAX {
             return Err(spark_error("INVALID_HANDLE.FORMAT", "The operation's id and tags are longer than 8 KiB."));
         }
         let host = StreamHost { service: self.service.clone(), user: user_context.clone().unwrap_or_default().user_id };
-        let runner = self.runner(address(session_id, user_context, observed_session_id))?;
+        let runner = self.runner(address(session_id, user_context, observed_session_id)).await?;
         let session = runner.session.clone();
-        let origin = CommandOrigin { request_id: request_id(&session.id, &id), is_sql: is_sql_command(plan.clone()) };
+        let origin = CommandOrigin {
+            request_id: request_id(session.id.as_bytes(), id.as_bytes()),
+            is_sql: is_sql_command(plan.clone()),
+        };
+        let stream_command = stream_command(plan.clone());
+        let may_run_again =
+            session.is_stored() && stream_command.as_ref().is_none_or(|it| it.query.is_some() || it.manager.is_some());
+        let resumption = Resumption {
+            received: after.as_deref().map_or(Some(Cursor::default()), Cursor::after).ok_or_else(position_lost)?,
+            request: may_run_again.then(|| ExecutePlanRequest {
+                plan: plan.clone(),
+                tags: tags.clone(),
+                ..Default::default()
+            }),
+        };
         let work = |client| async move {
-            match stream_command(plan.clone()) {
+            match stream_command {
                 Some(command) => command.perform(runner, host, client).await,
                 None => Execution { runner, client }.run(plan, origin).await,
             }
         };
-        let operation = session.operations.find_or_start(&id, || Operation::start(id.clone(), tags, work))?;
-        responses(&session, &operation, None)
+        let operation =
+            session.operations.find_or_start(&id, || Operation::start(id.clone(), tags, resumption, work))?;
+        responses(&session, &operation, after.as_deref())
     }
-}
-
-/// It is the same at every peer, so a write is made once wherever it is sent again.
-fn request_id(session: &str, operation: &str) -> RequestId {
-    let mut id = [0; 8];
-    blake3::Hasher::new()
-        .update(session.as_bytes())
-        .update(b"/")
-        .update(operation.as_bytes())
-        .finalize_xof()
-        .fill(&mut id);
-    RequestId::drawn(u64::from_le_bytes(id))
 }
 
 impl PlanRunner {
@@ -94,31 +100,27 @@ impl Execution {
             // `spark.sql` only checks a query. It comes again as a relation, with each action.
             Statement::Query(root) if origin.is_sql => {
                 self.runner.fields(&self.runner.query(plan, root, None).await?).await?;
-                return self.send_relation(sql_relation(bytes)?).await;
+                return self.client.send(relation_response(sql_relation(bytes)?)).await;
             }
             Statement::Query(root) => return self.answer(plan, root).await,
         };
-        match self.runner.perform(plan, command, origin).await? {
-            CommandOutcome::Done if origin.is_sql => self.send_relation(local_relation(&LocalTable::default())?).await,
-            CommandOutcome::Done => Ok(()),
-            CommandOutcome::Rows(table) if origin.is_sql => self.send_relation(local_relation(&table)?).await,
-            CommandOutcome::Rows(table) => self.send_table(&table).await,
-            CommandOutcome::Checkpoint(id) => {
-                let checkpoint_command_result = Some(CheckpointCommandResult { relation: Some(Text { text: id }) });
-                self.client.send(ExecutePlanResponse { checkpoint_command_result, ..Default::default() }).await
-            }
-        }
+        let perform = |runner: PlanRunner| async move {
+            responses_of(Box::pin(runner.perform(plan, command, origin)).await?, origin)
+        };
+        let responses = self.runner.once(origin.request_id, perform).await?;
+        self.send_all(responses.map_or_else(|| responses_of(CommandOutcome::Rows(LocalTable::default()), origin), Ok)?)
+            .await
     }
 
     async fn answer(&self, plan: Plan, root: RelationId) -> Result<()> {
         if let RelationKind::Show { input, rows, truncate, is_vertical, is_html } = plan[root].kind {
             let show = ShowFormat { rows: rows as usize, truncate: truncate as usize, is_vertical, is_html };
-            return self.send_table(&self.show(plan, input, show).await?).await;
+            return self.send_all(table_responses(&self.show(plan, input, show).await?)?).await;
         }
         let mut rows = self.runner.run(&self.runner.query(plan, root, None).await?, None).await?;
         let mut next = rows.next().await?;
         let fields = rows.fields()?;
-        self.send_schema(&fields).await?;
+        self.client.send(schema_response(&fields)).await?;
         let mut encoder = ArrowStreamEncoder::new(&fields);
         while let Some(batch) = next {
             self.send_rows(encoder.push(&batch)?).await?;
@@ -136,27 +138,45 @@ impl Execution {
         CatalogListing::of_one_row().text(if show.is_html { "html_string" } else { "show_string" }, [text]).table()
     }
 
-    async fn send_table(&self, table: &LocalTable) -> Result<()> {
-        self.send_schema(&table.fields).await?;
-        self.send_rows(table.encode()?).await
-    }
-
-    async fn send_schema(&self, fields: &[StructField]) -> Result<()> {
-        let schema = Some(encode_type(&SparkType::Struct(fields.to_vec())));
-        self.client.send(ExecutePlanResponse { schema, ..Default::default() }).await
-    }
-
-    async fn send_rows(&self, streams: Vec<ArrowBatch>) -> Result<()> {
-        for stream in streams {
-            self.client.send(ExecutePlanResponse { arrow_batch: Some(stream), ..Default::default() }).await?;
+    async fn send_all(&self, responses: Vec<ExecutePlanResponse>) -> Result<()> {
+        for response in responses {
+            self.client.send(response).await?;
         }
         Ok(())
     }
 
-    async fn send_relation(&self, relation: Bytes) -> Result<()> {
-        let sql_command_result = Some(Encoded { bytes: relation });
-        self.client.send(ExecutePlanResponse { sql_command_result, ..Default::default() }).await
+    async fn send_rows(&self, streams: Vec<ArrowBatch>) -> Result<()> {
+        self.send_all(streams.into_iter().map(rows_response).collect()).await
     }
+}
+
+fn responses_of(outcome: CommandOutcome, origin: CommandOrigin) -> Result<Vec<ExecutePlanResponse>> {
+    Ok(match outcome {
+        CommandOutcome::Done if origin.is_sql => vec![relation_response(local_relation(&LocalTable::default())?)],
+        CommandOutcome::Done => Vec::new(),
+        CommandOutcome::Rows(table) if origin.is_sql => vec![relation_response(local_relation(&table)?)],
+        CommandOutcome::Rows(table) => table_responses(&table)?,
+        CommandOutcome::Checkpoint(id) => {
+            let checkpoint_command_result = Some(CheckpointCommandResult { relation: Some(Text { text: id }) });
+            vec![ExecutePlanResponse { checkpoint_command_result, ..Default::default() }]
+        }
+    })
+}
+
+fn table_responses(table: &LocalTable) -> Result<Vec<ExecutePlanResponse>> {
+    Ok([schema_response(&table.fields)].into_iter().chain(table.encode()?.into_iter().map(rows_response)).collect())
+}
+
+fn schema_response(fields: &[StructField]) -> ExecutePlanResponse {
+    ExecutePlanResponse { schema: Some(encode_type(&SparkType::Struct(fields.to_vec()))), ..Default::default() }
+}
+
+fn rows_response(stream: ArrowBatch) -> ExecutePlanResponse {
+    ExecutePlanResponse { arrow_batch: Some(stream), ..Default::default() }
+}
+
+fn relation_response(relation: Bytes) -> ExecutePlanResponse {
+    ExecutePlanResponse { sql_command_result: Some(Encoded { bytes: relation }), ..Default::default() }
 }
 
 fn local_relation(table: &LocalTable) -> Result<Bytes> {

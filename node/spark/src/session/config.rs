@@ -18,7 +18,7 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The values that the client has set.
 #[derive(Default)]
-pub(crate) struct SessionConfig(BTreeMap<String, ChargedValue<String>>);
+pub(crate) struct SessionConfig(pub(super) BTreeMap<String, ChargedValue<String>>);
 
 impl SessionConfig {
     /// Returns the value that was set.

@@ -52,6 +52,10 @@ impl<T> Findings<T> {
         finding
     }
 
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&FindingKey, &ChargedValue<T>)> {
+        self.all.iter().map(|(key, it)| (key, &*it.finding))
+    }
+
     pub(crate) fn retain(&mut self, stays: impl Fn(&T) -> bool) {
         self.all.retain(|_, it| stays(&it.finding));
     }

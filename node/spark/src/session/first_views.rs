@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 
-use shoal_spark_plan::{Plan, RelationId};
+use shoal_spark_plan::{Plan, RelationId, RelationKind};
 use shoal_types::{Error, Result};
 
 use super::findings::Findings;
@@ -16,15 +16,27 @@ const RETIRED_VIEWS_MAX: usize = 200;
 
 pub(super) struct FirstViews {
     /// `None` where a name was that of a table.
-    found: Findings<Option<FoundView>>,
-    retired: VecDeque<ChargedValue<TemporaryView>>,
+    pub found: Findings<Option<FoundView>>,
+    pub retired: VecDeque<ChargedValue<TemporaryView>>,
 }
 
 #[derive(Clone)]
-struct FoundView {
-    plan: Weak<Plan>,
+pub(super) struct FoundView {
+    pub plan: Weak<Plan>,
     root: RelationId,
     is_late: bool,
+}
+
+impl FoundView {
+    fn of(view: &TemporaryView) -> Self {
+        Self { plan: Arc::downgrade(&view.plan), root: view.root, is_late: view.is_late }
+    }
+
+    /// `None` is a view that is no longer kept.
+    pub(super) fn of_any(view: Option<&TemporaryView>) -> Result<Self> {
+        let gone = Self { plan: Weak::new(), root: Plan::default().add(RelationKind::OneRow)?, is_late: false };
+        Ok(view.map_or(gone, Self::of))
+    }
 }
 
 impl FirstViews {
@@ -65,8 +77,7 @@ impl Session {
             let plan = first.plan.upgrade().ok_or_else(|| Error::invalid(what(), "make the DataFrame again"))?;
             return Ok(Some(TemporaryView { plan, root: first.root, is_late: first.is_late }));
         }
-        let found =
-            present.as_ref().map(|it| FoundView { plan: Arc::downgrade(&it.plan), root: it.root, is_late: it.is_late });
+        let found = present.as_ref().map(FoundView::of);
         let found = self.hold(found, 0)?;
         self.state().first_views.found.add(key, found, 0);
         Ok(present)

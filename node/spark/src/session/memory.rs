@@ -2,6 +2,7 @@
 
 use std::ops::Deref;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use shoal_types::{Error, Result};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -14,12 +15,15 @@ const PEER_KIB_MAX: usize = 2 << 20;
 pub(crate) struct SessionMemory {
     session: Arc<Semaphore>,
     peer: Arc<Semaphore>,
+    last_stamp: AtomicU64,
 }
 
 /// A value that counts against the allowance until it is dropped.
 pub(crate) struct ChargedValue<T> {
     value: T,
-    _permits: [OwnedSemaphorePermit; 2],
+    /// Tells it from all other values, also at the session's next peer.
+    pub stamp: u64,
+    permits: [OwnedSemaphorePermit; 2],
 }
 
 impl SessionMemory {
@@ -28,10 +32,20 @@ impl SessionMemory {
     }
 
     pub(super) fn within(peer: &Arc<Semaphore>) -> Self {
-        Self { session: Arc::new(Semaphore::new(SESSION_KIB_MAX)), peer: peer.clone() }
+        let last_stamp = AtomicU64::new(uuid::Uuid::new_v4().as_u64_pair().1);
+        Self { session: Arc::new(Semaphore::new(SESSION_KIB_MAX)), peer: peer.clone(), last_stamp }
     }
 
     pub(crate) fn hold<T>(&self, value: T, bytes: usize) -> Result<ChargedValue<T>> {
+        self.hold_as(self.last_stamp.fetch_add(1, Ordering::Relaxed), value, bytes)
+    }
+
+    pub(super) fn holds<T>(&self, value: &ChargedValue<T>) -> bool {
+        Arc::ptr_eq(value.permits[0].semaphore(), &self.session)
+    }
+
+    /// Holds a value that was stored with this stamp.
+    pub(crate) fn hold_as<T>(&self, stamp: u64, value: T, bytes: usize) -> Result<ChargedValue<T>> {
         let kib = u32::try_from(bytes / 1024 + 1).unwrap_or(u32::MAX);
         let take = |allowance: &Arc<Semaphore>, whose: &str, kib_max: usize| {
             allowance.clone().try_acquire_many_owned(kib).map_err(|_| {
@@ -40,7 +54,11 @@ impl SessionMemory {
             })
         };
         let session = take(&self.session, "this session", SESSION_KIB_MAX)?;
-        Ok(ChargedValue { value, _permits: [session, take(&self.peer, "all sessions of this peer", PEER_KIB_MAX)?] })
+        Ok(ChargedValue {
+            value,
+            stamp,
+            permits: [session, take(&self.peer, "all sessions of this peer", PEER_KIB_MAX)?],
+        })
     }
 }
 

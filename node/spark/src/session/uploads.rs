@@ -19,6 +19,15 @@ pub(super) struct Uploads {
 }
 
 impl Uploads {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&String, &ChargedValue<Bytes>)> {
+        self.by_hash.iter().map(|(hash, (_, bytes))| (hash, bytes))
+    }
+
+    pub(super) fn insert(&mut self, hash: String, bytes: ChargedValue<Bytes>) {
+        self.uses += 1;
+        self.by_hash.insert(hash, (self.uses, bytes));
+    }
+
     fn get(&mut self, hash: &str) -> Option<Bytes> {
         let (used, bytes) = self.by_hash.get_mut(hash)?;
         self.uses += 1;
@@ -40,9 +49,7 @@ impl Session {
     pub(crate) fn add_upload(&self, hash: &str, bytes: Bytes) -> Result<()> {
         let size = bytes.len();
         let held = self.hold(bytes, size)?;
-        let uploads = &mut self.state().uploads;
-        uploads.uses += 1;
-        uploads.by_hash.insert(hash.into(), (uploads.uses, held));
+        self.state().uploads.insert(hash.into(), held);
         Ok(())
     }
 
