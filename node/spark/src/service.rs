@@ -92,7 +92,7 @@ pub(crate) async fn handle(
     let path = request.uri().path().to_owned();
     let call = GrpcCall { request, reporter };
     match path.strip_prefix(PATH_PREFIX).unwrap_or(&path) {
-        "ExecutePlan" => call.server_streaming(|request| client.execute(request, None)).await,
+        "ExecutePlan" => call.server_streaming(|request| client.execute(request)).await,
         "ReattachExecute" => call.server_streaming(|request| client.reattach(request)).await,
         "ReleaseExecute" => call.unary(|request| client.release_execute(request)).await,
         "Interrupt" => call.unary(|request| client.interrupt(request)).await,

@@ -1,5 +1,7 @@
 //! `ExecutePlan`: runs a query or a command, and sends its answer.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use prost::Message;
 use shoal_spark_plan::{Plan, RelationId, RelationKind, SparkType, Statement, StructField, spark_error};
@@ -20,6 +22,7 @@ use crate::messages::{Encoded, Text};
 use crate::operation::{Operation, Responder, Resumption, position_lost};
 use crate::repeats::request_id;
 use crate::runner::PlanRunner;
+use crate::session::Session;
 use crate::show::ShowFormat;
 use crate::streaming::{StreamHost, stream_command};
 
@@ -27,16 +30,27 @@ use crate::streaming::{StreamHost, stream_command};
 const LABEL_BYTES_MAX: usize = 8 << 10;
 
 impl CallerService {
+    pub(super) async fn execute(self, request: ExecutePlanRequest) -> Result<ResponseStream> {
+        let (id, user, observed_id) =
+            (request.session_id.clone(), request.user_context.clone(), request.observed_session_id.clone());
+        let session = self.session(address(id, user, observed_id)).await?;
+        self.start(session, request, None)
+    }
+
     /// Leaves out the responses up to the one whose id is `after`.
-    pub(super) async fn execute(self, request: ExecutePlanRequest, after: Option<String>) -> Result<ResponseStream> {
-        let ExecutePlanRequest { session_id, user_context, observed_session_id, plan, operation_id, tags } = request;
+    pub(super) fn start(
+        self,
+        session: Arc<Session>,
+        request: ExecutePlanRequest,
+        after: Option<&str>,
+    ) -> Result<ResponseStream> {
+        let ExecutePlanRequest { user_context, plan, operation_id, tags, .. } = request;
         let id = operation_id.unwrap_or_else(|| Uuid::new_v4().to_string());
         if tags.iter().chain([&id]).map(|label| label.len() + size_of::<String>()).sum::<usize>() > LABEL_BYTES_MAX {
             return Err(spark_error("INVALID_HANDLE.FORMAT", "The operation's id and tags are longer than 8 KiB."));
         }
-        let host = StreamHost { service: self.service.clone(), user: user_context.clone().unwrap_or_default().user_id };
-        let runner = self.runner(address(session_id, user_context, observed_session_id)).await?;
-        let session = runner.session.clone();
+        let host = StreamHost { service: self.service.clone(), user: user_context.unwrap_or_default().user_id };
+        let runner = PlanRunner { peer: self.peer, session: session.clone(), command: None };
         let origin = CommandOrigin {
             request_id: request_id(session.id.as_bytes(), id.as_bytes()),
             is_sql: is_sql_command(plan.clone()),
@@ -45,7 +59,7 @@ impl CallerService {
         let may_run_again =
             session.is_stored() && stream_command.as_ref().is_none_or(|it| it.query.is_some() || it.manager.is_some());
         let resumption = Resumption {
-            received: after.as_deref().map_or(Some(Cursor::default()), Cursor::after).ok_or_else(position_lost)?,
+            received: after.map_or(Some(Cursor::default()), Cursor::after).ok_or_else(position_lost)?,
             request: may_run_again.then(|| ExecutePlanRequest {
                 plan: plan.clone(),
                 tags: tags.clone(),
@@ -60,7 +74,7 @@ impl CallerService {
         };
         let operation =
             session.operations.find_or_start(&id, || Operation::start(id.clone(), tags, resumption, work))?;
-        responses(&session, &operation, after.as_deref())
+        responses(&session, &operation, after)
     }
 }
 

@@ -41,7 +41,7 @@ impl CallerService {
     pub(super) async fn reattach(self, request: ReattachExecuteRequest) -> Result<ResponseStream> {
         let ReattachExecuteRequest { session_id, user_context, observed_session_id, operation_id, last_response_id } =
             request;
-        let session = self.session(address(session_id.clone(), user_context.clone(), observed_session_id)).await?;
+        let session = self.session(address(session_id, user_context.clone(), observed_session_id)).await?;
         if let Some(operation) = session.operations.find(&operation_id) {
             return responses(&session, &operation, last_response_id.as_deref());
         }
@@ -49,9 +49,7 @@ impl CallerService {
         let unknown = || spark_error("INVALID_HANDLE.OPERATION_NOT_FOUND", "This session has no such operation.");
         let last = last_response_id.ok_or_else(unknown)?;
         let first = request_in(&last).ok_or_else(position_lost)?;
-        let (operation_id, observed_session_id) = (Some(operation_id), Some(session.server_id.clone()));
-        let again = ExecutePlanRequest { session_id, user_context, observed_session_id, operation_id, ..first };
-        self.execute(again, Some(last)).await
+        self.start(session, ExecutePlanRequest { user_context, operation_id: Some(operation_id), ..first }, Some(&last))
     }
 
     pub(super) async fn release_execute(self, request: ReleaseExecuteRequest) -> Result<ReleaseExecuteResponse> {
