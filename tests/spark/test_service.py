@@ -172,12 +172,12 @@ def test_a_write_that_is_sent_again_is_made_once(mesh: Server, spark: Any, remot
         for _ in range(2):
             assert list(at.client._stub.ExecutePlan(sent))[-1].HasField("result_complete")
         assert at.table("once.t").count() == 5
-    # Another peer knows nothing of the session.
+    # Another peer takes the session over. The end of this block ends it for both clients.
     with session(mesh.variables["SHOAL_DEV_SPARK"].split(",")[1] + f"/;session_id={remote.session_id}") as other:
         other.conf.set("spark.app.name", remote.conf.get("spark.app.name"))
         sent.ClearField("client_observed_server_side_session_id")
         assert list(other.client._stub.ExecutePlan(sent))[-1].HasField("result_complete")
-    assert remote.table("once.t").count() == 5
+        assert remote.table("once.t").count() == 5
 
 
 def test_an_idle_session_ends_and_its_client_is_told(spark: Any) -> None:
