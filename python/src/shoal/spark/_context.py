@@ -19,8 +19,9 @@ from pyspark.errors import PySparkRuntimeError
 from pyspark.sql import SparkSession
 from pyspark.util import _parse_memory
 
-from . import _java, _shipping
-from ._rdd import from_frames, lineage, local_items, stages
+from . import _java, _shipping, _submitted
+from ._class_names import NamedAsInSpark
+from ._rdd import files, from_frames, lineage, local_items, stages
 from ._rdd.rdd import RDD
 from ._refusals import HADOOP_FORMATS, refused
 from ._shared import Broadcast
@@ -34,7 +35,7 @@ _GROUP_TAG = "job-group-"
 _accumulator_ids = itertools.count()
 
 
-class SparkContext:
+class SparkContext(metaclass=NamedAsInSpark):
     """Makes RDDs, broadcasts and accumulators. Its methods are those of PySpark's class."""
 
     _active_spark_context: ClassVar[SparkContext | None] = None
@@ -92,6 +93,7 @@ class SparkContext:
         self.master, self.appName = options["spark.master"], options["spark.app.name"]
         self._memory_mib: int = _parse_memory(options.get("spark.python.worker.memory", "512m"))
         self.environment = _shipping.environment
+        _shipping.inherited_environment()
         self.listFiles: list[str] = []
         self.listArchives: list[str] = []
         adders: dict[str, Callable[[str], None]] = {
@@ -154,7 +156,11 @@ class SparkContext:
 
     @classmethod
     def getSystemProperty(cls, key: str) -> str | None:
-        return cls._defaults.get(key)
+        return cls._default_settings().get(key)
+
+    @classmethod
+    def _default_settings(cls) -> dict[str, str]:
+        return {**_submitted.settings(), **cls._defaults}
 
     def setLogLevel(self, logLevel: str) -> None:
         _java.logger("").setLevel(logLevel)
@@ -187,19 +193,15 @@ class SparkContext:
         return (lines if use_unicode else lines.map(str.encode)).setName(name)
 
     def wholeTextFiles(self, path: str, minPartitions: int | None = None, use_unicode: bool = True) -> RDD[Any]:
-        texts = self._session.read.text(from_frames.split_paths(path), wholetext=True)
-        files = self._files(texts.selectExpr("input_file_name()", "value"), minPartitions)
-        return files if use_unicode else files.map(lambda file: (file[0].encode(), file[1].encode()))
+        rows: RDD[Any] = RDD(self, from_frames.Rows(files.whole_texts(self._session, path), slices=minPartitions))
+        texts = rows.map(lambda row: (files.url_of(row[0]), row[1])) if _shipping.is_local() else rows.map(tuple)
+        return texts if use_unicode else texts.map(lambda file: (file[0].encode(), file[1].encode()))
 
     def binaryFiles(self, path: str, minPartitions: int | None = None) -> RDD[tuple[str, bytes]]:
-        files = self._session.read.format("binaryFile").load(from_frames.split_paths(path))
-        return self._files(files.select("path", "content"), minPartitions)
+        return files.read_binaries(self, path, minPartitions or self.defaultParallelism)
 
-    def _files(self, frame: Any, count: int | None) -> RDD[tuple[str, Any]]:
-        rows: RDD[Any] = RDD(self, from_frames.Rows(frame, slices=count))
-        if not _shipping.is_local():
-            return rows.map(tuple)
-        return rows.map(lambda row: (row[0] if ":/" in row[0] else f"file:{os.path.abspath(row[0])}", row[1]))
+    def pickleFile(self, name: str, minPartitions: int | None = None) -> RDD[Any]:
+        return RDD(self, files.SavedPickles(self._session, name))
 
     def union(self, rdds: Sequence[RDD[T]]) -> RDD[T]:
         rdds = [rdd for rdd in rdds if rdd.getNumPartitions()]
@@ -218,8 +220,8 @@ class SparkContext:
     ) -> list[U]:
         return list(stages.fetch(self._session, rdd.mapPartitions(partitionFunc)._node, partitions))
 
-    pickleFile = sequenceFile = binaryRecords = refused("Hadoop's input formats", HADOOP_FORMATS)
-    hadoopFile = hadoopRDD = newAPIHadoopFile = newAPIHadoopRDD = pickleFile
+    sequenceFile = binaryRecords = refused("Hadoop's input formats", HADOOP_FORMATS)
+    hadoopFile = hadoopRDD = newAPIHadoopFile = newAPIHadoopRDD = sequenceFile
 
     # What functions share
 

@@ -10,8 +10,9 @@ import pyspark
 import pyspark.sql.context
 
 from ._context import SparkContext
-from ._rdd.partitioners import Partitioner, portable_hash
-from ._rdd.rdd import RDD
+from ._rdd.hashing import portable_hash
+from ._rdd.partitioners import Partitioner
+from ._rdd.rdd import RDD, PipelinedRDD
 from ._shared import Broadcast, SparkFiles
 from ._sql_context import SQLContext
 
@@ -19,7 +20,7 @@ from ._sql_context import SQLContext
 def publish() -> None:
     modules: dict[str, dict[str, Any]] = {
         "context": {"SparkContext": SparkContext, "SparkConf": pyspark.SparkConf},
-        "rdd": {"RDD": RDD, "PipelinedRDD": RDD, "Partitioner": Partitioner, "portable_hash": portable_hash},
+        "rdd": {"RDD": RDD, "PipelinedRDD": PipelinedRDD, "Partitioner": Partitioner, "portable_hash": portable_hash},
         "broadcast": {"Broadcast": Broadcast},
         "files": {"SparkFiles": SparkFiles},
     }

@@ -5,7 +5,6 @@ from __future__ import annotations
 import atexit
 import copy
 import functools
-import json
 import os
 import sys
 import weakref
@@ -38,7 +37,7 @@ _Session.__name__ = ClassicSession.__name__
 
 def apply() -> None:
     _names.publish()
-    _patch_settings(json.loads(os.environ.get("SHOAL_SPARK_CONF", "{}")))
+    _patch_settings()
     _patch_builder()
     _patch_session()
     _patch_frames()
@@ -55,12 +54,11 @@ def is_classic(session: Any) -> bool:
     return has_master or "_has_used_context" in vars(session) or "SHOAL_SPARK_CONF" in os.environ
 
 
-def _patch_settings(submitted: dict[str, str]) -> None:
+def _patch_settings() -> None:
     """The options of `shoal spark submit` are the defaults of each `SparkConf`."""
-    SparkContext._defaults.update(submitted)
 
     def initialize(self: Any, loadDefaults: bool = True, _jvm: None = None, _jconf: None = None) -> None:
-        self._jconf, self._conf = None, dict(SparkContext._defaults if loadDefaults else {})
+        self._jconf, self._conf = None, SparkContext._default_settings() if loadDefaults else {}
 
     SparkConf.__init__ = initialize
 
@@ -68,7 +66,7 @@ def _patch_settings(submitted: dict[str, str]) -> None:
 def _patch_builder() -> None:
     def create(self: Any) -> Any:
         name = os.path.basename(sys.argv[0]) if "SHOAL_SPARK_CONF" in os.environ else None
-        options = {**({"spark.app.name": name} if name else {}), **SparkContext._defaults, **self._options}
+        options = {**({"spark.app.name": name} if name else {}), **SparkContext._default_settings(), **self._options}
         remote = options.get("spark.remote", "")
         if not remote.startswith("sc://"):
             remote = os.environ["SPARK_REMOTE"]

@@ -9,6 +9,7 @@ import zlib
 from typing import Any, Generic, TypeVar
 
 from . import _shipping
+from ._class_names import NamedAsInSpark
 
 T = TypeVar("T")
 
@@ -17,7 +18,7 @@ _RECEIVED_MAX = 8
 _received: dict[str, Broadcast[Any]] = {}
 
 
-class Broadcast(Generic[T]):
+class Broadcast(Generic[T], metaclass=NamedAsInSpark):
     """A value that is pickled once, and unpickled once in each process that reads it."""
 
     _value: T

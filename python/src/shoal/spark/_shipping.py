@@ -7,6 +7,7 @@ import functools
 import importlib
 import io
 import os
+import pickle
 import shutil
 import sys
 import tempfile
@@ -27,6 +28,8 @@ PARCEL_BYTES_MAX = 96 << 20
 
 _PACKAGE = __name__.partition(".")[0]
 _PROGRAM = uuid.uuid4().hex
+#: A worker has its own values of these variables, or must have none.
+_NOT_INHERITED = {"PYTHONHASHSEED", "PYTHONPATH", "SPARK_CONNECT_MODE_ENABLED", "SPARK_REMOTE", "TMPDIR", "TZ"}
 
 #: The variables that functions get.
 environment: dict[str, str] = {}
@@ -83,8 +86,8 @@ class Parcel:
         if len(function.data) + sum(map(len, archives.values())) > PARCEL_BYTES_MAX:
             what = f"a function of more than {PARCEL_BYTES_MAX >> 20} MiB with its broadcasts and added files"
             refuse(what, "Join with the data, or install it on the peers.")
-        folder = os.getcwd() if is_local() else None
-        self._arguments = (_PROGRAM, archives, list(_libraries), dict(environment), folder, function.data)
+        folder, inherited = (os.getcwd(), inherited_environment()) if is_local() else (None, None)
+        self._arguments = (_PROGRAM, archives, list(_libraries), dict(environment), inherited, folder, function.data)
 
     def __reduce__(self) -> tuple[Any, ...]:
         return _unpacker(), self._arguments
@@ -95,9 +98,21 @@ def is_local() -> bool:
     return os.environ.get("SHOAL_SPARK_LOCAL", "") == os.environ.get("SPARK_REMOTE")
 
 
-def pickle_data(value: object) -> Pickled:
+@functools.cache
+def inherited_environment() -> str | None:
+    """Returns a private file of the driver's variables, for local workers. They hold secrets, so no plan has them."""
+    if not is_local():
+        return None
+    descriptor, path = tempfile.mkstemp(prefix="shoal-spark-environment-")
+    atexit.register(Path(path).unlink, missing_ok=True)
+    with os.fdopen(descriptor, "wb") as file:
+        pickle.dump({name: value for name, value in os.environ.items() if name not in _NOT_INHERITED}, file)
+    return path
+
+
+def pickle_data(value: object, pickler: type[Pickled] = Pickled) -> Pickled:
     """Pickles a value whose classes later stages may meet."""
-    pickled = Pickled(value)
+    pickled = pickler(value)
     _modules_of_data.update(pickled.modules)
     return pickled
 
@@ -116,7 +131,7 @@ def add(location: str, *, is_library: bool = False, is_archive: bool = False, re
     copy = os.path.join(added_folder(), name)
     if is_archive:
         shutil.unpack_archive(path, copy, "zip" if path.suffix == ".jar" else None)
-    elif recursive and path.is_dir():
+    elif (recursive or is_library) and path.is_dir():
         shutil.copytree(path, copy, dirs_exist_ok=True)
     else:
         shutil.copy(path, copy)

@@ -17,8 +17,10 @@ from typing import Any, BinaryIO
 
 from pyspark import accumulators, cloudpickle
 
+from ._class_names import NamedAsInSpark
 
-class Accumulator(accumulators.Accumulator):  # type: ignore[misc]
+
+class Accumulator(accumulators.Accumulator, metaclass=NamedAsInSpark):  # type: ignore[misc]
     """The driver's side."""
 
     _path: str | None = None

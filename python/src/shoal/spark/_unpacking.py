@@ -8,6 +8,7 @@ def unpack(
     archives: dict[str, bytes],
     libraries: list[str],
     environment: dict[str, str],
+    inherited: str | None,
     folder: str | None,
     function: bytes,
 ) -> object:
@@ -34,6 +35,9 @@ def unpack(
         os.makedirs(root)
         known.clear()
         state["program"] = program
+    if inherited and os.path.exists(inherited):
+        with open(inherited, "rb") as variables:
+            environment = {**pickle.load(variables), **environment}
     for name, before in state["environment"].items():
         os.environ.pop(name, None)
         os.environ.update({} if before is None else {name: before})

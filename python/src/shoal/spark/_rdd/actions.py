@@ -11,12 +11,10 @@ import random
 import sys
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from .._refusals import HADOOP_FORMATS, refuse, refused
-from .._shipping import is_local
-from . import combining, stages, to_frames
+from .._refusals import HADOOP_FORMATS, refused
+from . import combining, files, stages
 from .from_frames import Lines, Rows
 
 if TYPE_CHECKING:
@@ -30,12 +28,10 @@ TAKE_GROWTH = 4
 #: `treeAggregate` merges on the peers if there are more partitions.
 TREE_PARTITIONS_MIN = 16
 
-_CODECS = {"": "none", "GzipCodec": "gzip", "ZStandardCodec": "zstd"}
-
 
 class Actions:
     def collect(self: RDD[T]) -> list[T]:
-        items = None if self._node.is_kept else self._node.items(None)
+        items = self._source.items(None) if self._plain_source else None
         return list(self.toLocalIterator()) if items is None else items
 
     def toLocalIterator(self: RDD[T], prefetchPartitions: bool = False) -> Iterator[T]:
@@ -48,7 +44,7 @@ class Actions:
         return self.filter(lambda pair: pair[0] == key).values().collect()
 
     def take(self: RDD[T], num: int) -> list[T]:
-        items = None if self._node.is_kept or num <= 0 else self._node.items(num)
+        items = self._source.items(num) if self._plain_source and num > 0 else None
         if items is not None:
             return items
         items, done = [], 0
@@ -95,8 +91,8 @@ class Actions:
         self.mapPartitions(lambda items: result if isinstance(result := f(items), Iterable) else ()).count()
 
     def count(self: RDD[T]) -> int:
-        if isinstance(self._node, (Lines, Rows)) and not self._node.is_kept:
-            return int(self._node.frame.count())
+        if isinstance(source := self._plain_source, (Lines, Rows)):
+            return int(source.frame.count())
         return sum(self._sizes())
 
     def _sizes(self: RDD[T]) -> list[int]:
@@ -148,29 +144,13 @@ class Actions:
         return table
 
     def saveAsTextFile(self: RDD[T], path: str, compressionCodecClass: str | None = None) -> None:
-        codec = (compressionCodecClass or "").rpartition(".")[2]
-        if codec not in _CODECS:
-            refuse(f"writing with {codec}", "Use GzipCodec or ZStandardCodec.")
-        folder = Path(str(path).removeprefix("file:"))
-        # After a chdir, the name may be that of other files here than at the server.
-        is_new_here = is_local() and not folder.exists()
-        to_frames.lines_of(self.mapPartitions(iter)).write.text(str(path), compression=_CODECS[codec])
-        if is_new_here:
-            _name_as_hadoop(folder, self.getNumPartitions() if not codec else 0)
+        files.save_lines(self, str(path), compressionCodecClass or "")
 
-    saveAsPickleFile = saveAsSequenceFile = refused("Hadoop's output formats", HADOOP_FORMATS)
-    saveAsHadoopFile = saveAsHadoopDataset = saveAsNewAPIHadoopFile = saveAsNewAPIHadoopDataset = saveAsPickleFile
+    def saveAsPickleFile(self: RDD[T], path: str, batchSize: int = 10) -> None:
+        files.save_pickles(self, str(path))
 
-
-def _name_as_hadoop(folder: Path, count: int) -> None:
-    """Renames `part-00000-….txt` to `part-00000` if each partition has one file, and adds those of empty ones."""
-    files = list(folder.glob("part-*-*.txt*"))
-    names = [f"part-{file.name.split('-')[1]}{file.name.partition('.txt')[2]}" for file in files]
-    if files and len(set(names)) == len(names):
-        for file, name in zip(files, names):
-            file.rename(folder / name)
-        for index in range(count if count <= stages.TASKS_MAX else 0):
-            (folder / f"part-{index:05}").touch()
+    saveAsSequenceFile = refused("Hadoop's output formats", HADOOP_FORMATS)
+    saveAsHadoopFile = saveAsHadoopDataset = saveAsNewAPIHadoopFile = saveAsNewAPIHadoopDataset = saveAsSequenceFile
 
 
 def _head(count: int, items: Iterator[T]) -> Iterator[T]:

@@ -13,8 +13,9 @@ from pyspark.rddsampler import RDDStratifiedSampler
 from pyspark.resultiterable import ResultIterable
 
 from . import combining
-from .lineage import Shuffle, positive
-from .partitioners import Partitioner, portable_hash
+from .hashing import portable_hash
+from .lineage import positive
+from .partitioners import Partitioner
 
 if TYPE_CHECKING:
     from .rdd import RDD
@@ -58,9 +59,7 @@ class Pairs:
         partitioner = Partitioner(self._reducers(numPartitions), partitionFunc)
         if partitioner == self.partitioner:
             return self
-        return type(self)(
-            self.context, Shuffle(self._node, partitioner.numPartitions, partitioner.scatter), partitioner
-        )
+        return self._shuffled(partitioner.numPartitions, partitioner.scatter, partitioner)
 
     def _reducers(self: RDD[Any], count: int | None) -> int:
         if count is not None:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import itertools
 import struct
-import sys
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
 from . import blocks
+from .hashing import PLAIN, portable_hash
 
 #: What a task holds of a shuffle before it sends blocks.
 BUFFER_BYTES_TARGET = 8 << 20
@@ -19,16 +19,6 @@ BUFFER_ITEMS_MAX = 200_000
 DEALT_ITEMS = 10
 
 _32, _64 = (1 << 32) - 1, (1 << 64) - 1
-
-
-def portable_hash(key: Any) -> int:
-    """Python's hash, but the same in each worker for `None`. Tuples are hashed as in Python 2."""
-    if not isinstance(key, tuple):
-        return 0 if key is None else hash(key)
-    state = 0x345678
-    for member in key:
-        state = (state ^ portable_hash(member)) * 1_000_003 & sys.maxsize
-    return state ^ len(key)
 
 
 @dataclass(frozen=True)
@@ -41,7 +31,7 @@ class Partitioner:
 
     def scatter(self, _: int, pairs: Iterator[Any]) -> Iterator[tuple[int, bytes]]:
         count, place = self.numPartitions, self.partitionFunc
-        plain = (int, str) if place is portable_hash else ()
+        plain = PLAIN if place is portable_hash else ()
 
         def fill(buckets: dict[int, list[Any]], some: Iterable[Any]) -> None:
             for key, value in some:

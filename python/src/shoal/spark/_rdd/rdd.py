@@ -13,12 +13,15 @@ from pyspark import StorageLevel
 from pyspark.errors import PySparkRuntimeError
 from pyspark.rddsampler import RDDRangeSampler, RDDSampler
 
+from .._class_names import NamedAsInSpark
 from .._refusals import refused
 from . import lineage, partitioners, streams, to_frames
 from .actions import Actions
-from .lineage import Narrow, Node, Shuffle
+from .hashing import portable_hash
+from .lineage import Narrow, Node, Scatter, Shuffle
 from .pairs import Pairs
 from .partitioners import Partitioner
+from .snapshots import snapshot
 from .statistics import Statistics
 
 if TYPE_CHECKING:
@@ -26,19 +29,35 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 U = TypeVar("U")
+Transform = Callable[[int, Iterator[Any]], Iterable[Any]]
 
 _ids = itertools.count()
 
 
-class RDD(Actions, Pairs, Statistics, Generic[T]):
+class RDD(Actions, Pairs, Statistics, Generic[T], metaclass=NamedAsInSpark):
     """A partitioned collection of Python objects. Its methods are those of PySpark's class."""
+
+    #: Each partition of the source goes through these.
+    _functions: tuple[Transform, ...] = ()
 
     def __init__(self, context: SparkContext, node: Node, partitioner: Partitioner | None = None) -> None:
         self.context = self.ctx = context
-        self.partitioner, self._node, self._id = partitioner, node, next(_ids)
+        self.partitioner, self._source, self._id = partitioner, node, next(_ids)
         self.is_cached = self.is_checkpointed = self._is_local_checkpoint = False
         self._level = StorageLevel.NONE
         self._name: str | None = None
+
+    @functools.cached_property
+    def _node(self) -> Node:
+        """Its first use fixes what the functions have captured, as that of `_jrdd` does in PySpark."""
+        if not self._functions:
+            return self._source
+        return Narrow([self._source], snapshot(functools.partial(_pipeline, self._functions)))
+
+    @property
+    def _plain_source(self) -> Node | None:
+        """The source, if this RDD neither changes nor keeps it."""
+        return None if self._functions or self._source.is_kept else self._source
 
     def id(self) -> int:
         return self._id
@@ -51,7 +70,7 @@ class RDD(Actions, Pairs, Statistics, Generic[T]):
         return self
 
     def getNumPartitions(self) -> int:
-        return self._node.count
+        return self._source.count
 
     def toDebugString(self) -> bytes:
         nodes = reversed(lineage.ancestry(self._node))
@@ -88,6 +107,7 @@ class RDD(Actions, Pairs, Statistics, Generic[T]):
 
     def checkpoint(self) -> None:
         self.is_checkpointed = self._node.is_kept = self._node.is_final = True
+        self._source, self._functions = self._node, ()
 
     def localCheckpoint(self) -> None:
         self.checkpoint()
@@ -107,8 +127,10 @@ class RDD(Actions, Pairs, Statistics, Generic[T]):
     def mapPartitionsWithIndex(
         self, f: Callable[[int, Iterator[T]], Iterable[U]], preservesPartitioning: bool = False
     ) -> RDD[U]:
-        node = Narrow([self._node], lambda index, inputs: f(index, next(inputs)))
-        return RDD(self.context, node, self.partitioner if preservesPartitioning else None)
+        source, before = (self._node, ()) if self.is_cached else (self._source, self._functions)
+        rdd: RDD[U] = PipelinedRDD(self.context, source, self.partitioner if preservesPartitioning else None)
+        rdd._functions = (*before, f)
+        return rdd
 
     mapPartitionsWithSplit = mapPartitionsWithIndex
 
@@ -181,7 +203,10 @@ class RDD(Actions, Pairs, Statistics, Generic[T]):
 
     def repartition(self, numPartitions: int) -> RDD[T]:
         count = lineage.positive(numPartitions)
-        return RDD(self.context, Shuffle(self._node, count, functools.partial(partitioners.deal, count)))
+        return self._shuffled(count, functools.partial(partitioners.deal, count))
+
+    def _shuffled(self, count: int, scatter: Scatter, partitioner: Partitioner | None = None) -> RDD[T]:
+        return RDD(self.context, Shuffle(self.mapPartitions(iter)._node, count, snapshot(scatter)), partitioner)
 
     def coalesce(self, numPartitions: int, shuffle: bool = False) -> RDD[T]:
         if shuffle:
@@ -192,7 +217,7 @@ class RDD(Actions, Pairs, Statistics, Generic[T]):
         return RDD(self.context, lineage.concatenate([self._node], reads))
 
     def distinct(self, numPartitions: int | None = None) -> RDD[T]:
-        return self._as_keys()._combine(dict.update, lambda *_: None, numPartitions, partitioners.portable_hash).keys()
+        return self._as_keys()._combine(dict.update, lambda *_: None, numPartitions, portable_hash).keys()
 
     def intersection(self, other: RDD[T]) -> RDD[T]:
         return self._as_keys().cogroup(other._as_keys()).filter(lambda pair: all(pair[1])).keys()
@@ -207,9 +232,20 @@ class RDD(Actions, Pairs, Statistics, Generic[T]):
         self,
         f: Callable[[T], U],
         numPartitions: int | None = None,
-        partitionFunc: Callable[[U], int] = partitioners.portable_hash,
+        partitionFunc: Callable[[U], int] = portable_hash,
     ) -> RDD[tuple[U, Iterable[T]]]:
         return self.keyBy(f).groupByKey(numPartitions, partitionFunc)
 
     def sortBy(self, keyfunc: Callable[[T], Any], ascending: bool = True, numPartitions: int | None = None) -> RDD[T]:
         return self.keyBy(keyfunc).sortByKey(ascending, numPartitions).values()
+
+
+class PipelinedRDD(RDD[T]):
+    """The result of a transformation within partitions."""
+
+
+def _pipeline(functions: Sequence[Transform], index: int, inputs: Iterator[Iterator[Any]]) -> Iterator[Any]:
+    items = next(inputs)
+    for function in functions:
+        items = iter(function(index, items))
+    return items

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import itertools
 import json
+import os
 import pickle
 import sys
 import threading
@@ -20,7 +21,7 @@ from pyspark.accumulators import _accumulatorRegistry
 from pyspark.sql import functions as F
 from pyspark.sql.types import StructType
 
-from .._shipping import pickle_data
+from .._shipping import environment, pickle_data
 from . import blocks
 from .lineage import Narrow, Node, Shuffle, ancestry, share
 from .task import START, Step, Task
@@ -110,6 +111,12 @@ def _apply_reports(reports: Iterable[bytes]) -> None:
                 _accumulatorRegistry[key].add(term)
 
 
+def _time_zone() -> str:
+    """Returns the driver's, so that a row has the same datetimes in a function as after `collect`."""
+    of_machine = os.path.realpath("/etc/localtime").rpartition("/zoneinfo/")[2]
+    return environment.get("TZ", os.environ.get("TZ", of_machine))
+
+
 class _Stage:
     def __init__(self, session: Any, last: Node, finish: Finish, partitions: Sequence[int]) -> None:
         self.session, self.nodes = session, ancestry(last)
@@ -133,7 +140,7 @@ class _Stage:
 
     def _run(self, method: Callable[[Task, Iterator[Any]], Iterator[Any]], schema: Any, is_reporting: bool) -> Any:
         properties = dict(vars(self.session.sparkContext._properties))
-        task = Task(self.code.data, self.shares, next(_stage_ids), properties, is_reporting)
+        task = Task(self.code.data, self.shares, next(_stage_ids), properties, _time_zone(), is_reporting)
 
         def rdd_stage(batches: Any) -> Any:
             return method(task, batches)

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import gc
 import io
+import os
 import pickle
 import sys
+import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager, nullcontext, redirect_stdout
 from dataclasses import dataclass
@@ -46,6 +48,8 @@ class Task:
     shares: list[Sequence[int]]
     stage: int
     properties: dict[str, str]
+    #: That of naive datetimes. The worker sets the session's again for its next task.
+    time_zone: str
     is_reporting: bool
 
     def to_batches(self, batches: Iterator[Any]) -> Iterator[Any]:
@@ -92,6 +96,8 @@ class Task:
 
     @contextmanager
     def _surroundings(self, index: int) -> Iterator[None]:
+        os.environ["TZ"] = self.time_zone
+        time.tzset()
         _accumulatorRegistry.clear()
         context = TaskContext._getOrCreate()
         context._partitionId, context._stageId, context._taskAttemptId = index, self.stage, self.stage << 32 | index

@@ -31,7 +31,8 @@ def frame_of(rdd: RDD[Any], schema: Any, ratio: float | None, is_verified: bool)
         to_tuple = types._create_converter(types.StructType.fromJson(inferred.jsonValue()))
         for at, name in enumerate(names or ()):
             inferred.fields[at].name = inferred.names[at] = name
-        return _convert(rdd, inferred, _with_nulls(to_tuple, inferred))
+        fit = _or_null(inferred)
+        return _convert(rdd, inferred, lambda item: fit(to_tuple(item)))
     verify = types._make_type_verifier(schema) if is_verified else lambda _: None
     is_struct = isinstance(schema, types.StructType)
 
@@ -44,8 +45,8 @@ def frame_of(rdd: RDD[Any], schema: Any, ratio: float | None, is_verified: bool)
 
 def lines_of(rdd: RDD[Any]) -> Any:
     """Returns the items as a column of texts."""
-    node = rdd._node
-    if not node.is_kept and (isinstance(node, Lines) or (isinstance(node, Rows) and node.is_text)):
+    node = rdd._plain_source
+    if isinstance(node, Lines) or (isinstance(node, Rows) and node.is_text):
         return node.frame.select("value")
     schema = types.StructType().add("value", "string")
     return _convert(rdd, schema, lambda item: (item.decode() if isinstance(item, bytes) else str(item),))
@@ -65,23 +66,27 @@ def _infer(rdd: RDD[Any], ratio: float | None, names: list[str] | None) -> Any:
     raise PySparkValueError(errorClass="CANNOT_DETERMINE_TYPE", messageParameters={})
 
 
-def _with_nulls(to_tuple: Callable[[Any], Any], schema: Any) -> Callable[[Any], Any]:
-    """In a column that was inferred as a number or a boolean, Spark takes a value of another type as NULL."""
-    classes = {types.LongType: int, types.DoubleType: float, types.BooleanType: bool}
-    checks = [(at, its) for at, field in enumerate(schema) if (its := classes.get(type(field.dataType)))]
-
-    def to_row(item: Any) -> Any:
-        row = to_tuple(item)
-        for at, wanted in checks if row and len(row) == len(schema) else ():
-            if not isinstance(row[at], wanted):
-                row = (*row[:at], None, *row[at + 1 :])
-        return row
-
-    return to_row
+def _or_null(kind: Any) -> Callable[[Any], Any]:
+    """Where it has inferred a number or a boolean, Spark takes a value of another type as NULL."""
+    if isinstance(kind, types.LongType):
+        return lambda it: it if isinstance(it, int) and type(it) is not bool and -(1 << 63) <= it < 1 << 63 else None
+    if isinstance(kind, (types.DoubleType, types.BooleanType)):
+        wanted = float if isinstance(kind, types.DoubleType) else bool
+        return lambda it: it if isinstance(it, wanted) else None
+    if isinstance(kind, types.ArrayType):
+        fit = _or_null(kind.elementType)
+        return lambda it: list(map(fit, it)) if isinstance(it, (list, tuple)) else it
+    if isinstance(kind, types.MapType):
+        fit = _or_null(kind.valueType)
+        return lambda it: dict(zip(it, map(fit, it.values()))) if isinstance(it, dict) else it
+    if isinstance(kind, types.StructType):
+        fits = [_or_null(field.dataType) for field in kind]
+        return lambda it: tuple([fit(its) for fit, its in zip(fits, it)]) if it and len(it) == len(fits) else it
+    return lambda it: it
 
 
 def _convert(rdd: RDD[Any], schema: Any, to_row: Callable[[Any], Any]) -> Any:
-    session, node = rdd.context._session, rdd._node
+    session, node = rdd.context._session, rdd._plain_source or rdd.mapPartitions(iter)._node
     if not node.count:
         return session.createDataFrame([], schema)
     if isinstance(node, LocalItems) and node.is_small and node.count == rdd.context.defaultParallelism:
