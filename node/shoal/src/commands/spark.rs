@@ -3,6 +3,7 @@ mod submit;
 
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use shoal_cli::commands::{DevArgs, run_spark_program};
@@ -13,7 +14,7 @@ use shoal_host::Embedded;
 use shoal_listener::{Listener, Protocol, can_identify_accounts};
 use shoal_spark::LoopbackAccess;
 
-use self::classic::{ClassicPackage, share_python};
+use self::classic::{ClassicPackage, share_python, use_python};
 use self::submit::SubmitArgs;
 use super::up::ports;
 
@@ -59,6 +60,8 @@ struct Launch {
     command: Vec<String>,
     /// The address of a peer. Without one, this process serves local files.
     remote: Option<String>,
+    /// The Python of the workers, if a setting names it.
+    worker_python: Option<PathBuf>,
     /// Further entries of `PYTHONPATH`.
     libraries: Vec<String>,
     environment: Vec<(&'static str, String)>,
@@ -75,7 +78,9 @@ impl SparkArgs {
         if let Some(remote) = launch.remote.take() {
             return launch.run(remote, &mut Interrupts::listen()?).await;
         }
-        if let Some(program) = launch.command.first() {
+        if let Some(python) = &launch.worker_python {
+            use_python(python)?;
+        } else if let Some(program) = launch.command.first() {
             share_python(program)?;
         }
         let mut interrupts = Interrupts::listen()?;

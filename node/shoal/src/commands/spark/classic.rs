@@ -43,11 +43,16 @@ impl ClassicPackage {
 }
 
 /// Makes the workers use the Python of `program`, unless the user has named one.
-///
-/// A process with threads cannot safely set its own variables, so this one starts anew.
 pub(super) fn share_python(program: &str) -> Result<(), Failure> {
-    let Some(python) = python_of(program).filter(|_| env::var_os(PYTHON_VAR).is_none()) else { return Ok(()) };
-    let restart = |binary| Command::new(binary).args(env::args_os().skip(1)).env(PYTHON_VAR, &python).exec();
+    python_of(program).filter(|_| env::var_os(PYTHON_VAR).is_none()).map_or(Ok(()), |python| use_python(&python))
+}
+
+/// Makes the workers use this Python. A process with threads cannot safely set its variables, so this one starts anew.
+pub(super) fn use_python(python: &Path) -> Result<(), Failure> {
+    if env::var_os(PYTHON_VAR).is_some_and(|named| named == python) {
+        return Ok(());
+    }
+    let restart = |binary| Command::new(binary).args(env::args_os().skip(1)).env(PYTHON_VAR, python).exec();
     let error = env::current_exe().map_or_else(|error| error, restart);
     Err(Failure::request(format!("cannot start again: {error}"), format!("set {PYTHON_VAR}={}", python.display())))
 }

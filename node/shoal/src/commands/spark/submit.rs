@@ -76,14 +76,23 @@ pub(super) struct SubmitArgs {
 
 impl SubmitArgs {
     pub(super) fn launch(self) -> Result<Launch, Failure> {
-        self.check()?;
-        let mut settings = self.settings()?;
+        let defaults = default_properties().filter(|_| self.properties_file.is_none());
+        let mut settings = self.settings(self.properties_file.as_deref().or(defaults.as_deref()))?;
+        self.check(&settings)?;
         let remote = take_remote(&mut settings)?;
         let named = ["spark.pyspark.driver.python", "spark.pyspark.python"].map(|key| settings.get(key).cloned());
         let python = named.into_iter().chain(["PYSPARK_DRIVER_PYTHON", PYTHON_VAR].map(variable)).flatten().next();
         let command = [vec![python.unwrap_or_else(|| "python3".into())], self.program].concat();
-        let mut notes = Vec::new();
-        if !self.for_jvm.is_empty() {
+        let mut notes = Vec::from_iter(defaults.map(|path| format!("note: using the settings of {}", path.display())));
+        // Workers start in other directories.
+        let worker_python = settings.get("spark.pyspark.python").map(|python| match python.contains('/') {
+            true => env::current_dir().unwrap_or_default().join(python),
+            false => python.into(),
+        });
+        if worker_python.is_some() && remote.is_some() {
+            notes.push(format!("note: spark.pyspark.python is only the driver's: each peer has its own {PYTHON_VAR}"));
+        }
+        if !self.for_jvm.is_empty() || settings.keys().any(|key| key.starts_with("spark.jars")) {
             notes.push("note: options for jars, memory, cores and queues have no effect: Shoal runs no JVM".into());
         }
         if self.verbose {
@@ -92,30 +101,32 @@ impl SubmitArgs {
         let files = settings.get("spark.submit.pyFiles").into_iter().flat_map(|files| files.split_terminator(','));
         let libraries = files.map(library).collect::<Result<_, _>>()?;
         let mut environment = vec![("SHOAL_SPARK_CONF", serde_json::json!(settings).to_string())];
+        // The driver hashes texts as the workers do.
+        environment.push(("PYTHONHASHSEED", "0".into()));
         if let (Some(_), Some(token)) = (&remote, variable("SPARK_CONNECT_AUTHENTICATE_TOKEN")) {
             environment.push(("SPARK_CONNECT_AUTHENTICATE_TOKEN", token));
         }
-        Ok(Launch { command, remote, libraries, environment, notes })
+        Ok(Launch { command, remote, worker_python, libraries, environment, notes })
     }
 
-    fn check(&self) -> Result<(), Failure> {
+    fn check(&self, settings: &BTreeMap<String, String>) -> Result<(), Failure> {
         if self.class.is_some() || self.program.first().is_some_and(|program| program.ends_with(".jar")) {
             let hint = "build it with Spark's Connect client, then: shoal spark -- java -jar job.jar";
             return Err(Failure::usage("shoal spark submit runs only Python programs", hint));
         }
-        if self.deploy_mode.as_deref() == Some("cluster") {
+        if settings.get("spark.submit.deployMode").is_some_and(|mode| mode == "cluster") {
             return Err(Failure::usage(
                 "the driver cannot run on a peer",
-                "leave --deploy-mode out: it then runs here",
+                "give --deploy-mode client: it then runs here",
             ));
         }
         Ok(())
     }
 
     /// Options outrank `--conf`, which outranks the file.
-    fn settings(&self) -> Result<BTreeMap<String, String>, Failure> {
+    fn settings(&self, file: Option<&Path>) -> Result<BTreeMap<String, String>, Failure> {
         let mut settings = BTreeMap::new();
-        if let Some(path) = &self.properties_file {
+        if let Some(path) = file {
             let text = fs::read_to_string(path)
                 .map_err(|error| Failure::usage(format!("cannot read '{}': {error}", path.display()), ""))?;
             for line in text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with(['#', '!'])) {
@@ -134,12 +145,19 @@ impl SubmitArgs {
             ("spark.master", &self.master),
             ("spark.app.name", &self.name),
             ("spark.submit.pyFiles", &self.py_files),
+            ("spark.submit.deployMode", &self.deploy_mode),
             ("spark.files", &self.files),
             ("spark.archives", &self.archives),
         ];
         settings.extend(options.into_iter().filter_map(|(key, value)| Some((key.into(), value.clone()?))));
         Ok(settings)
     }
+}
+
+/// Returns the file that `spark-submit` reads when none is named, if it exists.
+fn default_properties() -> Option<PathBuf> {
+    let folder = variable("SPARK_CONF_DIR").or_else(|| Some(format!("{}/conf", variable("SPARK_HOME")?)))?;
+    Some(Path::new(&folder).join("spark-defaults.conf")).filter(|path| path.exists())
 }
 
 /// A program that was meant for a cluster must not write to local files instead.
