@@ -27,7 +27,9 @@ from test_service import reattach, request
 def move(spark: Any, mesh: Server, peer: int) -> None:
     """Sends the next calls to another peer, as a balancer does."""
     address = mesh.variables["SHOAL_DEV_SPARK"].split(",")[peer].removeprefix("sc://")
-    spark.client._stub = SparkConnectServiceStub(grpc.insecure_channel(address, [("grpc.max_receive_message_length", -1)]))
+    spark.client._stub = SparkConnectServiceStub(
+        grpc.insecure_channel(address, [("grpc.max_receive_message_length", -1)])
+    )
 
 
 def statement(spark: Any, text: str) -> Any:
@@ -83,7 +85,9 @@ def test_an_answer_goes_on_unless_its_rows_have_changed(mesh: Server, spark: Any
         call.cancel()
         move(spark, mesh, second)
         responses += reattach(spark, first, last_response_id=responses[-1].response_id)
-        return [n for it in responses[1:-1] for n in pyarrow.ipc.open_stream(it.arrow_batch.data).read_all()[0].to_numpy()]
+        return [
+            n for it in responses[1:-1] for n in pyarrow.ipc.open_stream(it.arrow_batch.data).read_all()[0].to_numpy()
+        ]
 
     assert read_at_two_peers(spark.range(600_000), 1) == list(range(600_000))
     with pytest.raises(grpc.RpcError, match="gives other rows"):
@@ -167,7 +171,9 @@ print(spark.table("struck.t").count(), drawn.collect() == before, ids + [row.id 
 def test_a_program_finds_another_peer_in_the_middle_of_a_write(tmp_path: Path, blow: str) -> None:
     (tmp_path / "job.py").write_text(PROGRAM)
     with dev(tmp_path, "--allow-exec") as mesh:
-        printed = mesh.given(PYSPARK_DRIVER_PYTHON=sys.executable).run("spark", "submit", "job.py", str(pid_of(mesh, "peer-1")), blow)
+        printed = mesh.given(PYSPARK_DRIVER_PYTHON=sys.executable).run(
+            "spark", "submit", "job.py", str(pid_of(mesh, "peer-1")), blow
+        )
     assert printed.split() == ["10", "True", "True"]
 
 

@@ -88,7 +88,9 @@ class _FailoverChannel:
             except grpc.RpcError as error:
                 self._note_failure(moves, error)
                 raise
-            return _Responses(answer, functools.partial(self._note_failure, moves)) if kind == "unary_stream" else answer
+            return (
+                _Responses(answer, functools.partial(self._note_failure, moves)) if kind == "unary_stream" else answer
+            )
 
         return call
 
