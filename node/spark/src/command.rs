@@ -84,6 +84,11 @@ impl PlanRunner {
 
     async fn create_view(&self, mut plan: Plan, view: CreateView, is_sql: bool) -> Result<()> {
         let CreateView { input: root, name, is_global, replaces } = view;
+        // Another request may have stored the session between this change and its answer.
+        let stamp = self.command.map(|command| command.stamp());
+        if stamp.is_some_and(|stamp| self.session.has_stamped_view(&ViewName::new(&name, is_global), stamp)) {
+            return Ok(());
+        }
         self.session.qualify_tables(&mut plan, &self.session.settings().database);
         let late_plan = is_sql.then(|| plan.clone());
         let query = self.query(plan, root, None).await?;
@@ -91,11 +96,12 @@ impl PlanRunner {
         let plan = Arc::new(late_plan.unwrap_or_else(|| query.plan.clone()));
         let written: Vec<_> = is_global.then(|| GLOBAL_DATABASE.to_owned()).into_iter().chain([name.clone()]).collect();
         let cache = self.cache_of_view(&written).await;
-        self.session.add_view(
+        self.session.add_stamped_view(
             ViewName::new(&name, is_global),
             TemporaryView { plan, root, is_late: is_sql },
             &query,
             replaces,
+            stamp,
         )?;
         self.release_cache_of_view(&written, cache).await;
         Ok(())

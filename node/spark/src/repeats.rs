@@ -41,6 +41,12 @@ pub(crate) struct RunningCommand {
     is_repeat: bool,
 }
 
+impl RunningCommand {
+    pub(crate) fn stamp(self) -> u64 {
+        EntryKey::hashed(EntryKind::Value, self.request.as_bytes()).1
+    }
+}
+
 impl Commands {
     pub(crate) fn note(&mut self, request: RequestId, progress: CommandProgress) {
         self.forget(request);

@@ -70,6 +70,22 @@ impl Session {
 
     /// Adds a view, whose bound plan is `query`.
     pub(crate) fn add_view(&self, name: ViewName, view: TemporaryView, query: &Query, replaces: bool) -> Result<()> {
+        self.add_stamped_view(name, view, query, replaces, None)
+    }
+
+    pub(crate) fn has_stamped_view(&self, name: &ViewName, stamp: u64) -> bool {
+        self.with_views(name.is_global, |views| views.get(&name.key).is_some_and(|view| view.stamp == stamp))
+    }
+
+    /// By the stamp, a repeated command knows the view that it has made.
+    pub(crate) fn add_stamped_view(
+        &self,
+        name: ViewName,
+        view: TemporaryView,
+        query: &Query,
+        replaces: bool,
+        stamp: Option<u64>,
+    ) -> Result<()> {
         if view.is_late {
             ViewBinder { session: self, bound: BTreeMap::new(), open: vec![name.clone()] }
                 .bind(&mut (*view.plan).clone())?;
@@ -77,7 +93,8 @@ impl Session {
         if nesting(&query.plan) >= NESTING_MAX {
             return Err(nested_too_deep());
         }
-        let view = self.hold(view, query.to_source()?.bytes.len())?;
+        let mut view = self.hold(view, query.to_source()?.bytes.len())?;
+        view.stamp = stamp.unwrap_or(view.stamp);
         let replaced = self.with_views(name.is_global, |views| {
             if !replaces && views.contains_key(&name.key) {
                 let message = format!("Cannot create the temporary view `{}` because it already exists.", name.key);
