@@ -204,7 +204,7 @@ impl<'a> Catalog<'a> {
         }
     }
 
-    /// Returns what a name stands for if it is a view.
+    /// Returns what a name stands for if it is a view of SQL.
     pub(crate) async fn view_body(&self, folder: &str) -> Result<Option<ViewBody>> {
         if folder.split_once('/') == Some((INFORMATION_SCHEMA, "functions")) {
             return Box::pin(function_list::rows(self)).await.map(Some);
@@ -213,8 +213,8 @@ impl<'a> Catalog<'a> {
             return Box::pin(information_schema::rows(self, table)).await.map(Some);
         }
         Ok(match self.entry(folder).await? {
-            Some(CatalogEntry::View(view, _)) => Some(view.body()?),
-            Some(CatalogEntry::Table(_) | CatalogEntry::Live(_)) | None => None,
+            Some(CatalogEntry::View(view, _)) if !view.is_opaque => Some(view.body()?),
+            Some(CatalogEntry::View(..) | CatalogEntry::Table(_) | CatalogEntry::Live(_)) | None => None,
         })
     }
 

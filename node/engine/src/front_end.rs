@@ -47,6 +47,12 @@ pub trait FrontEnd: Send + Sync {
     /// [`Error::Invalid`] if the bytes are no query.
     fn parse(&self, bytes: &[u8]) -> Result<Box<dyn ParsedQuery>>;
 
+    /// Returns the query of a name that it has defined, given the content of its definition.
+    #[doc(hidden)]
+    fn stored_query(&self, _: &str) -> Option<Result<QuerySource>> {
+        None
+    }
+
     /// Returns the functions that its plans call and the engine lacks. It is asked once.
     fn functions(&self) -> FrontEndFunctions {
         FrontEndFunctions::default()

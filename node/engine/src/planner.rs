@@ -59,6 +59,7 @@ pub(crate) mod stream_request;
 mod text_columns;
 mod top_k_threshold;
 mod uncommitted_files;
+mod view_snapshot;
 
 use std::sync::Arc;
 

@@ -26,7 +26,7 @@ use shoal_tables::snapshot::STORE_URL;
 use crate::config::EngineConfig;
 use crate::planner::{CancellableRule, PipePlanner};
 use crate::task::TaskMemory;
-use crate::writer::{assign_function, single_match_function};
+use crate::writer::{assign_function, single_match_function, z_order_function};
 
 /// A join's build side up to this size is broadcast instead of shuffling both sides. Each peer builds its hash table
 /// once.
@@ -173,7 +173,7 @@ pub(crate) fn functions() -> &'static SessionState {
 fn register_functions(state: &mut SessionState) {
     shoal_optimizer::register(state);
     crate::postgres::register(state);
-    for function in shoal_tables::functions().chain([assign_function(), single_match_function()]) {
+    for function in shoal_tables::functions().chain([assign_function(), single_match_function(), z_order_function()]) {
         // Registering fails only where functions cannot be registered at all.
         let _ = state.register_udf(function);
     }

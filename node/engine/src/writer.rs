@@ -30,6 +30,7 @@ mod rule_evaluator;
 mod rules_step;
 mod single_match;
 mod text_length;
+mod z_order;
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -43,7 +44,7 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use serde::{Deserialize, Serialize};
-use shoal_delta::Transaction;
+use shoal_delta::{FileTuning, Transaction};
 use shoal_exec::programs::ProgramRunner;
 
 pub(crate) use self::assign::{assign, assign_function};
@@ -56,6 +57,7 @@ pub(crate) use self::row_rules::{RowRule, RowRules};
 pub(crate) use self::rules_step::JudgedRows;
 use self::rules_step::RulesStep;
 pub(crate) use self::single_match::{several_matches, single_match_function};
+pub(crate) use self::z_order::z_order_function;
 use crate::planner::has_fixed_partitions;
 
 /// The rows of a partitioned table are spread over at most this many tasks.
@@ -70,6 +72,8 @@ pub(crate) struct WritePlan {
     pub is_gathered: bool,
     pub rules: RowRules,
     pub judged: JudgedRows,
+    /// The query's column that orders the rows of each partition. Only a write without rules has one.
+    pub order: Option<usize>,
 }
 
 /// How rows become files.
@@ -94,6 +98,7 @@ pub(crate) struct FileLayout {
     pub records_changes: bool,
     /// For each column of a table, the length up to which its texts get spaces.
     pub padded_lengths: Vec<Option<u32>>,
+    pub tuning: FileTuning,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -131,7 +136,7 @@ pub(crate) enum WriteDestination {
 impl WritePlan {
     /// A write without rules.
     pub(crate) fn new(files: FileLayout, destination: WriteDestination, is_gathered: bool) -> Self {
-        Self { files, destination, is_gathered, rules: RowRules::default(), judged: JudgedRows::New }
+        Self { files, destination, is_gathered, rules: RowRules::default(), judged: JudgedRows::New, order: None }
     }
 
     /// Says that the write of a table depends only on these of its partitions.
@@ -158,11 +163,13 @@ impl WritePlan {
         }
         let (schema, partitions) = (plan.schema(), plan.output_partitioning().partition_count());
         let sources = files.partition_columns.iter().filter_map(|at| files.sources[*at]);
-        let keys: Vec<_> =
-            sources.map(|at| Arc::new(Column::new(schema.field(at).name(), at)) as Arc<dyn PhysicalExpr>).collect();
-        let sorts = keys.iter().map(|key| PhysicalSortExpr::new(Arc::clone(key), SortOptions::default()));
-        if let Some(ordering) = LexOrdering::new(sorts) {
-            if partitions > 1 && !is_fixed {
+        let column = |at| Arc::new(Column::new(schema.field(at).name(), at)) as Arc<dyn PhysicalExpr>;
+        let keys: Vec<_> = sources.map(column).collect();
+        let sorts = keys.iter().cloned().chain(self.order.map(column));
+        if let Some(ordering) = LexOrdering::new(sorts.map(|key| PhysicalSortExpr::new(key, SortOptions::default()))) {
+            if keys.is_empty() {
+                plan = gather(plan);
+            } else if partitions > 1 && !is_fixed {
                 let by_value = Partitioning::Hash(keys, partitions.min(PARTITIONED_WRITERS_MAX));
                 plan = Arc::new(RepartitionExec::try_new(plan, by_value)?);
             }

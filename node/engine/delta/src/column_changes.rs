@@ -4,10 +4,8 @@ use arrow::datatypes::Field;
 use shoal_types::{Error, Result};
 
 use crate::TableMetadata;
+use crate::file_tuning::STATISTICS_COLUMNS;
 use crate::schema::DeltaField;
-
-/// The property that lists the columns with statistics. Spark refuses to write if it names one that is gone.
-const STATISTICS_COLUMNS: &str = "delta.dataSkippingStatsColumns";
 
 /// The field metadata that describes values of the old type.
 const OF_OLD_TYPE: [&str; 2] = ["shoal.spelling", "delta.typeChanges"];

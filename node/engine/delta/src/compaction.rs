@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::{DataFile, Snapshot};
 
-/// A file of this size is left alone.
+/// A file of this size is left alone: an eighth of the size that writers aim at.
 const SMALL_FILE_BYTES: u64 = 16 << 20;
 
 /// Compaction is due when it would take this many files.
@@ -40,7 +40,8 @@ impl Snapshot {
 
     fn small_by_partition(&self) -> impl Iterator<Item = Vec<&DataFile>> {
         let mut partitions = BTreeMap::<_, Vec<_>>::new();
-        for file in self.files.iter().filter(|file| file.bytes < SMALL_FILE_BYTES) {
+        let small_bytes = self.metadata.file_bytes_target().map_or(SMALL_FILE_BYTES, |bytes| bytes / 8);
+        for file in self.files.iter().filter(|file| file.bytes < small_bytes) {
             partitions.entry(&file.partition_values).or_default().push(file);
         }
         partitions.into_values()

@@ -18,6 +18,21 @@ pub(crate) const RENAMED: &str = "renamedByShoal";
 
 const TIMESTAMP_NTZ: &str = "timestampNtz";
 
+pub(crate) const READER_VERSION: &str = "delta.minReaderVersion";
+pub(crate) const WRITER_VERSION: &str = "delta.minWriterVersion";
+
+/// The properties that ask for a feature. Like the two above, they raise the protocol and are not stored.
+pub(crate) const FEATURE_PROPERTIES: [&str; 8] = [
+    "delta.feature.allowColumnDefaults",
+    "delta.feature.appendOnly",
+    "delta.feature.changeDataFeed",
+    "delta.feature.checkConstraints",
+    "delta.feature.columnMapping",
+    "delta.feature.generatedColumns",
+    "delta.feature.invariants",
+    "delta.feature.timestampNtz",
+];
+
 /// The features that writer versions below 7 imply, each with the first version that does.
 const LEGACY_FEATURES: [(u32, &str); 7] = [
     (2, "appendOnly"),
@@ -104,6 +119,18 @@ impl Protocol {
         ];
         let needed = needs.into_iter().filter(|(_, is_needed)| *is_needed);
         Ok(needed.fold(self.clone(), |protocol, (feature, _)| protocol.with_feature(feature)))
+    }
+
+    /// Takes the properties that ask for a protocol out of a definition, and raises this one by them. Writer
+    /// version 7 implies no feature, and so changes nothing by itself.
+    pub(crate) fn raised_on_request(self, metadata: &mut TableMetadata) -> Self {
+        let mut version = |key| metadata.properties.remove(key).and_then(|it| it.parse::<u32>().ok());
+        let (reader, writer) = (version(READER_VERSION), version(WRITER_VERSION).filter(|it| *it < 7));
+        let maps_columns = reader.unwrap_or(self.min_reader_version) >= 2 || writer == Some(6);
+        let implied = LEGACY_FEATURES.into_iter().filter(|(since, _)| Some(*since) <= writer).map(|(_, it)| it);
+        let named = FEATURE_PROPERTIES.into_iter().filter(|key| metadata.properties.remove(*key).is_some());
+        let named = named.filter_map(|key| key.rsplit('.').next());
+        implied.filter(|it| maps_columns || *it != "columnMapping").chain(named).fold(self, Self::with_feature)
     }
 
     /// Raises the protocol until it has all features of another.

@@ -6,6 +6,8 @@ use arrow::compute::kernels::cast_utils::parse_interval_month_day_nano;
 use shoal_types::{Error, Result};
 
 use crate::TableMetadata;
+use crate::file_tuning::{INDEXED_COLUMNS, STATISTICS_COLUMNS, TARGET_FILE_SIZE, parse_size};
+use crate::protocol::{FEATURE_PROPERTIES, READER_VERSION, WRITER_VERSION};
 
 pub(crate) const APPEND_ONLY: &str = "delta.appendOnly";
 pub(crate) const CHANGE_DATA_FEED: &str = "delta.enableChangeDataFeed";
@@ -19,12 +21,14 @@ pub const FILE_RETENTION: &str = "delta.deletedFileRetentionDuration";
 pub const DROP_RETENTION: &str = "shoal.droppedTableRetentionDuration";
 
 const AUTO_COMPACT: &str = "delta.autoOptimize.autoCompact";
+const OPTIMIZE_WRITE: &str = "delta.autoOptimize.optimizeWrite";
+const DELETION_VECTORS: &str = "delta.enableDeletionVectors";
 const AUTO_VACUUM: &str = "shoal.autoVacuum";
 const LOG_CLEANUP: &str = "delta.enableExpiredLogCleanup";
 const LOG_RETENTION: &str = "delta.logRetentionDuration";
 
 /// The properties that can be set. Delta's others need features that Shoal does not write.
-const SETTABLE: [&str; 10] = [
+const SETTABLE: [&str; 17] = [
     APPEND_ONLY,
     AUTO_COMPACT,
     CHANGE_DATA_FEED,
@@ -33,6 +37,13 @@ const SETTABLE: [&str; 10] = [
     FILE_RETENTION,
     LOG_CLEANUP,
     LOG_RETENTION,
+    OPTIMIZE_WRITE,
+    DELETION_VECTORS,
+    INDEXED_COLUMNS,
+    STATISTICS_COLUMNS,
+    TARGET_FILE_SIZE,
+    READER_VERSION,
+    WRITER_VERSION,
     AUTO_VACUUM,
     DROP_RETENTION,
 ];
@@ -154,6 +165,7 @@ pub fn checked_properties(given: &BTreeMap<String, String>) -> Result<BTreeMap<S
     let mut checked = BTreeMap::new();
     for (key, value) in given {
         let (key, value) = match settable(key)? {
+            Some(STATISTICS_COLUMNS) => (STATISTICS_COLUMNS, value.clone()),
             Some(key) => (key, checked_value(key, value.trim().to_ascii_lowercase())?),
             None => (key.as_str(), value.clone()),
         };
@@ -166,7 +178,7 @@ pub fn checked_properties(given: &BTreeMap<String, String>) -> Result<BTreeMap<S
 
 /// The usual spelling of a setting; `None` for a property of the user's own.
 fn settable(key: &str) -> Result<Option<&'static str>> {
-    let known = SETTABLE.into_iter().find(|known| known.eq_ignore_ascii_case(key));
+    let known = SETTABLE.into_iter().chain(FEATURE_PROPERTIES).find(|known| known.eq_ignore_ascii_case(key));
     if known.is_none() && is_reserved(key) {
         let hint = format!("of Delta's properties and its own it writes: {}", SETTABLE.join(", "));
         return Err(Error::invalid(format!("Shoal does not write tables with the property {key}"), hint));
@@ -184,8 +196,29 @@ pub(crate) fn behind_prefix<'a>(key: &'a str, prefix: &str) -> Option<&'a str> {
 
 fn checked_value(key: &str, value: String) -> Result<String> {
     match key {
-        APPEND_ONLY | AUTO_COMPACT | AUTO_VACUUM | CHANGE_DATA_FEED | LOG_CLEANUP if value.parse::<bool>().is_err() => {
+        APPEND_ONLY | AUTO_COMPACT | AUTO_VACUUM | CHANGE_DATA_FEED | LOG_CLEANUP | OPTIMIZE_WRITE
+            if value.parse::<bool>().is_err() =>
+        {
             Err(not_understood(key, &value, "write 'true' or 'false'"))
+        }
+        DELETION_VECTORS if value != "false" => Err(Error::invalid(
+            "Shoal does not write deletion vectors",
+            format!("set {key} to 'false', or leave it out"),
+        )),
+        INDEXED_COLUMNS if !matches!(value.parse::<i32>(), Ok(-1..)) => {
+            Err(not_understood(key, &value, "write a number of columns, or '-1' for all"))
+        }
+        TARGET_FILE_SIZE if parse_size(&value).is_none() => {
+            Err(not_understood(key, &value, "write a size, such as '256mb'"))
+        }
+        READER_VERSION if !matches!(value.parse::<u32>(), Ok(1..=3)) => {
+            Err(not_understood(key, &value, "write 1 to 3"))
+        }
+        WRITER_VERSION if !matches!(value.parse::<u32>(), Ok(1..=7)) => {
+            Err(not_understood(key, &value, "write 1 to 7"))
+        }
+        _ if FEATURE_PROPERTIES.contains(&key) && !matches!(value.as_str(), "supported" | "enabled") => {
+            Err(not_understood(key, &value, "write 'supported'"))
         }
         CHECKPOINT_INTERVAL if !value.parse::<i32>().is_ok_and(|versions| versions > 0) => {
             Err(not_understood(key, &value, "write a number of commits, such as '100'"))

@@ -30,9 +30,19 @@ enum BoundSide {
 ///
 /// Bounds are true or absent: times are rounded outwards, and a column with NaN has none.
 pub fn file_statistics(footer: &ParquetMetaData, schema: &Schema) -> String {
+    statistics_of_columns(footer, schema, None)
+}
+
+/// Like [`file_statistics`], for the columns at these positions if any are given.
+pub fn statistics_of_columns(footer: &ParquetMetaData, schema: &Schema, chosen: Option<&[usize]>) -> String {
     let (groups, file) = (footer.row_groups(), footer.file_metadata());
     let (mut minimums, mut maximums, mut null_counts) = (Vec::new(), Vec::new(), Vec::new());
-    for field in schema.fields().iter().filter(|field| !field.data_type().is_nested()).take(COLUMNS_MAX) {
+    let fields = schema
+        .fields()
+        .iter()
+        .enumerate()
+        .filter(|(at, field)| !field.data_type().is_nested() && chosen.is_none_or(|chosen| chosen.contains(at)));
+    for (_, field) in fields.take(chosen.map_or(COLUMNS_MAX, <[_]>::len)) {
         let Ok(column) = StatisticsConverter::try_new(field.name(), schema, file.schema_descr()) else { continue };
         let column =
             column.with_missing_null_counts_as_zero(false).with_column_orders(file.column_orders().map(|all| &all[..]));

@@ -175,6 +175,8 @@ impl Transaction {
             let old = self.read.as_ref().map(|read| &read.protocol);
             let least = old.unwrap_or(&Protocol::BASIC);
             let protocol = least.covering(self.inherited_protocol.as_ref().unwrap_or(least)).raised_for(metadata)?;
+            let mut metadata = metadata.clone();
+            let protocol = protocol.raised_on_request(&mut metadata);
             if old != Some(&protocol) {
                 lines.push(json!({ "protocol": protocol.to_action() }));
             }

@@ -29,8 +29,6 @@ const CLAUSES: &[(&str, &str, &str, &str)] = &[
     ("", "SYSTEM_TIME", "this form of FOR SYSTEM_TIME", TEMPORAL),
     ("TRUNCATE", ",", "TRUNCATE of several tables", "empty each by a statement of its own"),
     ("TRUNCATE", "PARTITION", "TRUNCATE … PARTITION", "use DELETE FROM … WHERE"),
-    ("OPTIMIZE", "ZORDER", "ZORDER BY", "leave it out; or store the rows in order: INSERT OVERWRITE shop.t FROM shop.t ORDER BY day"),
-    ("OPTIMIZE", "WHERE", "OPTIMIZE … WHERE", "leave it out: only partitions with small files are rewritten"),
     ("OPTIMIZE", "FULL", "OPTIMIZE … FULL", "leave it out"),
     ("VACUUM", "FULL", "VACUUM … FULL", "leave it out"),
     ("VACUUM", "LITE", "VACUUM … LITE", "leave it out"),

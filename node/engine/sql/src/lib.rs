@@ -109,8 +109,8 @@ pub use table_refs::{TableRef, changed_appends, table_refs};
 pub use table_statement::{
     AlterSource, AlterTable, AssignedColumn, CloneTable, ColumnSource, CopyTo, CreateLive, CreateTable, CreateView,
     DeclaredCheck, DeclaredColumns, DeclaredRules, Dependents, DropKind, DropNames, IfExists, Insert, InsertColumns,
-    LiveBody, MatchHandling, PartitionClause, QueryPart, Rename, RowAction, RowChange, TARGET_TABLE, TableAction,
-    TableChange, TableStatement, TargetColumn, TargetDefinition, may_write, parse_table_statement,
+    LiveBody, MatchHandling, Optimize, PartitionClause, QueryPart, Rename, RowAction, RowChange, TARGET_TABLE,
+    TableAction, TableChange, TableStatement, TargetColumn, TargetDefinition, may_write, parse_table_statement,
 };
 pub use time_travel::TableVersion;
 pub use views::{ViewBody, Views, inline_views};

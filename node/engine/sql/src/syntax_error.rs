@@ -106,7 +106,7 @@ mod tests {
             ("TRUNCATE s.t, s.u", "several tables"),
             ("LOAD DATA INFILE 'a.csv' INTO TABLE s.t", "LOAD DATA"),
             ("SELECT CAST(x AS STRUCT(a BIGINT))", "STRUCT(…)"),
-            ("OPTIMIZE s.t ZORDER BY (a)", "ZORDER BY"),
+            ("OPTIMIZE s.t FULL", "OPTIMIZE … FULL"),
             ("CREATE TABLE s.t (a INT) CLUSTER BY (a)", "CLUSTER BY"),
             ("INSERT OR REPLACE INTO s.t VALUES (1)", "INSERT OR REPLACE"),
             ("CREATE TABLE s.t (a INT) PARTITIONED BY (b INT)", "PARTITIONED BY"),

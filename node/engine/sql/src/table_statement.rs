@@ -14,6 +14,7 @@ mod live;
 mod maintenance;
 mod may_write;
 mod new_values;
+mod optimize;
 mod parser;
 mod partition_clause;
 mod qualifiers;
@@ -40,6 +41,7 @@ pub use self::declared_rules::{DeclaredCheck, DeclaredRules};
 pub use self::live::{AlterSource, CreateLive, LiveBody};
 pub use self::may_write::may_write;
 pub use self::new_values::AssignedColumn;
+pub use self::optimize::Optimize;
 pub(crate) use self::parser::is_for_script;
 pub use self::parser::parse_table_statement;
 pub use self::partition_clause::PartitionClause;
@@ -97,7 +99,7 @@ pub enum TableAction {
     Repair {
         is_dry_run: bool,
     },
-    Optimize,
+    Optimize(Box<Optimize>),
     Vacuum {
         retain_ms: Option<u64>,
         /// Whether the retention may be shorter than the table's.
@@ -244,7 +246,7 @@ pub enum QueryPart {
     AlteredRows(Vec<ColumnSource>, Vec<Option<AssignedColumn>>),
     /// How often each of these columns of [`TARGET_TABLE`] is NULL.
     NullCounts(Vec<String>),
-    /// For each row of [`TARGET_TABLE`], whether it is in a partition that an INSERT replaces.
+    /// For each row of [`TARGET_TABLE`], whether it is in a partition that an INSERT or OPTIMIZE replaces.
     IsReplaced,
     /// [`Self::TouchedFiles`], of the rows that a MERGE would change if they had no match.
     UnmatchedFiles,
@@ -253,6 +255,8 @@ pub enum QueryPart {
     /// The rows of [`TARGET_TABLE`] and the [`Self::AssignedRows`] that replace some; then a [`RowAction`]. Each column
     /// of the table has the position of its new value.
     ReplacedRows(Vec<(String, Option<usize>)>, Vec<Option<AssignedColumn>>),
+    /// The rows of an OPTIMIZE; then the key that puts each partition into the Z-order of `columns`.
+    OrderedRows { partition_by: Vec<String>, columns: Vec<String> },
 }
 
 impl TableStatement {
@@ -289,7 +293,11 @@ impl TableStatement {
             (TableAction::ChangeRows(change), QueryPart::Columns) => change.source_rows(),
             (TableAction::ChangeRows(change), QueryPart::UnmatchedFiles) => change.unmatched_files(),
             (TableAction::Copy(copy), QueryPart::Rows) => Some(copy.query.clone()),
-            (TableAction::Optimize, QueryPart::Rows) => Some(row_queries::all_rows()),
+            (TableAction::Optimize(optimize), QueryPart::IsReplaced) => optimize.is_chosen(&self.name),
+            (TableAction::Optimize(_), QueryPart::OrderedRows { partition_by, columns }) => {
+                Some(optimize::ordered_rows(&self.name, partition_by, columns))
+            }
+            (TableAction::Optimize(_), QueryPart::Rows) => Some(row_queries::all_rows()),
             (TableAction::ChangeRows(change), QueryPart::TouchedFiles) => Some(change.touched_files(true)),
             (TableAction::ChangeRows(change), QueryPart::MatchedFiles) => Some(change.touched_files(false)),
             (TableAction::ChangeRows(change), QueryPart::ChangedRows(columns)) => {

@@ -93,8 +93,7 @@ async fn columns_of(catalog: &Catalog<'_>, entry: &CatalogEntry) -> Result<Schem
             Err(Error::invalid("a view of information_schema", ""))
         }
         CatalogEntry::View(view, _) => {
-            let source = view.source()?;
-            let (query, _) = catalog.prepare_sql(&source, QueryDerivation::columns(), None).await?;
+            let query = catalog.prepare_view(view, QueryDerivation::columns()).await?;
             catalog.schema_of(&query).await
         }
     }

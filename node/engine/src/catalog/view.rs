@@ -27,7 +27,7 @@ pub(crate) struct ViewDefinition {
     /// What the front end that has defined it keeps of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub foreign: Option<String>,
-    /// Whether only that front end can read it.
+    /// Whether only that front end can plan it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_opaque: bool,
 }
@@ -36,7 +36,7 @@ impl ViewDefinition {
     /// Returns the CREATE statement with its settings.
     pub(crate) fn source(&self) -> Result<QuerySource> {
         if self.is_opaque {
-            let what = format!("only Spark reads a name that is defined in its SQL: {:.120}", self.statement);
+            let what = format!("this needs a view of Shoal's SQL, and not one of Spark's: {:.120}", self.statement);
             return Err(Error::invalid(what, "define another with CREATE VIEW here, or let Spark save it as a table"));
         }
         match &self.settings {
@@ -47,8 +47,8 @@ impl ViewDefinition {
 
     pub(super) fn body(&self) -> Result<ViewBody> {
         match self.settings {
-            None if !self.is_opaque => Ok(ViewBody::Definition(self.statement.clone())),
-            _ => self.source().map(ViewBody::InSession),
+            None => Ok(ViewBody::Definition(self.statement.clone())),
+            Some(_) => self.source().map(ViewBody::InSession),
         }
     }
 

@@ -22,6 +22,10 @@ impl FrontEnds {
         Self { all: sql.into_iter().chain(others).collect(), functions: Arc::new(functions) }
     }
 
+    pub(crate) fn stored_query(&self, definition: &str) -> Option<Result<QuerySource>> {
+        self.all.iter().find_map(|front_end| front_end.stored_query(definition))
+    }
+
     pub(crate) fn parse(&self, source: &QuerySource) -> Result<Box<dyn ParsedQuery>> {
         let Some(front_end) = self.all.iter().find(|front_end| front_end.name() == source.front_end) else {
             let names: Vec<&str> = self.all.iter().map(|front_end| front_end.name()).collect();

@@ -54,7 +54,10 @@ impl Catalog<'_> {
 impl PreparedQuery {
     /// Returns the tables of databases that it reads.
     pub(crate) fn database_tables(&self) -> Result<Vec<DatabaseTable>> {
-        let tables = self.tables.iter().chain(self.views.iter().flat_map(|view| &view.tables));
+        let tables = self
+            .tables
+            .iter()
+            .chain(self.views.iter().flat_map(|view| view.with_nested()).flat_map(|view| &view.tables));
         tables.filter_map(|table| table.database.as_ref()).map(|table| wire::decode(table)).collect()
     }
 }

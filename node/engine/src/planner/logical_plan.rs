@@ -16,11 +16,11 @@ use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
 use shoal_tables::table::{IpcStreamFile, MeshTable, OpenTable, TableSnapshot, open_streams, open_table};
 use shoal_types::{Error, Result, wire};
 
-use super::optional_table::ViewSnapshot;
 use super::prepared_query::several_at_once;
 use super::session_pool::{PooledSession, register, settle_types};
 use super::state::Planner;
 use super::text_columns::{TextColumns, TextFindings};
+use super::view_snapshot::ViewSnapshot;
 use super::{PreparedQuery, infer_missing_columns, shuffle_partitions};
 use crate::front_end::{DeclaredSchemas, ParsedQuery, SqlQuery, TableFiles};
 use crate::kept_rows::{KeptFiles, is_kept};
@@ -108,19 +108,7 @@ impl Planner {
         state.config_mut().set_extension(Arc::new(TableBytes(file_bytes)));
         state.config_mut().set_extension(Arc::clone(&self.databases));
         let opener = TableOpener { planner: self, store: &store, whole, unseen };
-        state.config_mut().set_extension(Arc::new(TableFiles::of(tables)));
-        state.config_mut().set_extension(Arc::new(DeclaredSchemas::of(tables)));
-        state.config_mut().set_extension(Arc::new(KeptFiles::of(tables, &store)));
-        let mut planned_views = Vec::with_capacity(views.len());
-        for view in views {
-            let (query, _) = SqlQuery::derive(&view.source, &view.derivation)?;
-            let plan = opener.plan_apart(&mut state, query.as_ref(), &view.tables, &view.live).await?;
-            planned_views.push(LiveRows::of_view(plan).map_err(planning_error)?);
-        }
-        let (texts, has_unseen, bytes) = opener.register(&mut state, tables, live).await?;
-        for (view, rows) in views.iter().zip(planned_views) {
-            register(&state, view.reference.table_reference(), Arc::new(rows)).map_err(planning_error)?;
-        }
+        let (texts, has_unseen, bytes) = opener.register_with_views(&mut state, tables, live, views).await?;
         if !whole {
             let partitions = shuffle_partitions(bytes + live_bytes, self.config.shuffle_bytes_target);
             state.config_mut().options_mut().execution.target_partitions = partitions;
@@ -149,10 +137,46 @@ impl TableOpener<'_> {
         tables: &[TableSnapshot],
         live: &[LiveSnapshot],
     ) -> Result<LogicalPlan> {
-        let (mut texts, ..) = Box::pin(self.register(state, tables, live)).await?;
+        let (texts, ..) = Box::pin(self.register(state, tables, live)).await?;
+        Self::plan_and_clear(state, query, texts).await
+    }
+
+    async fn plan_and_clear(
+        state: &mut SessionState,
+        query: &dyn ParsedQuery,
+        mut texts: TextColumns,
+    ) -> Result<LogicalPlan> {
         let plan = Box::pin(texts.plan(query, state)).await.map_err(planning_error)?;
         state.register_catalog_list(Arc::new(MemoryCatalogProviderList::new()));
         settle_types(state, plan)
+    }
+
+    /// Like [`Self::register`], with the views of other front ends. Each is planned apart first.
+    async fn register_with_views(
+        &self,
+        state: &mut SessionState,
+        tables: &[TableSnapshot],
+        live: &[LiveSnapshot],
+        views: &[ViewSnapshot],
+    ) -> Result<(TextColumns, bool, u64)> {
+        let mut plans = Vec::with_capacity(views.len());
+        for view in views {
+            let query: Box<dyn ParsedQuery> = match SqlQuery::FRONT_ENDS.contains(&view.source.front_end.as_str()) {
+                true => SqlQuery::derive(&view.source, &view.derivation)?.0,
+                false => self.planner.front_ends.parse(&view.source)?,
+            };
+            let (texts, ..) = Box::pin(self.register_with_views(state, &view.tables, &view.live, &view.views)).await?;
+            plans.push(Self::plan_and_clear(state, query.as_ref(), texts).await?);
+        }
+        state.config_mut().set_extension(Arc::new(TableFiles::of(tables)));
+        state.config_mut().set_extension(Arc::new(DeclaredSchemas::of(tables)));
+        state.config_mut().set_extension(Arc::new(KeptFiles::of(tables, self.store)));
+        let registered = self.register(state, tables, live).await?;
+        for (view, plan) in views.iter().zip(plans) {
+            let rows = LiveRows::of_view(plan).map_err(planning_error)?;
+            register(state, view.reference.table_reference(), Arc::new(rows)).map_err(planning_error)?;
+        }
+        Ok(registered)
     }
 
     /// Opens segments or runs as one table.

@@ -1,32 +1,14 @@
 //! Finds the tables of other front ends, which word the error for a missing one themselves.
 
-use serde::{Deserialize, Serialize};
 use shoal_ports::TableFile;
 use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::{PathReference, TableSnapshot};
-use shoal_types::{Error, QuerySource, Result, is_remote_url, is_web_url};
+use shoal_types::{Error, Result, is_remote_url, is_web_url};
 
 use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder};
 use super::prepared_query::check_file_count;
-use crate::catalog::{Catalog, CatalogEntry, CatalogTable};
-use crate::front_end::{FileChooser, OptionalTable, QueryDerivation, TableRequest};
-use crate::live::LiveSnapshot;
-
-/// A view of SQL as the query of another front end reads it.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct ViewSnapshot {
-    pub reference: PathReference,
-    pub source: QuerySource,
-    pub derivation: QueryDerivation,
-    pub tables: Vec<TableSnapshot>,
-    pub live: Vec<LiveSnapshot>,
-}
-
-impl ViewSnapshot {
-    pub(super) fn files(&self) -> impl Iterator<Item = &FileSnapshot> {
-        self.tables.iter().flat_map(|table| &table.snapshots).chain(self.live.iter().flat_map(LiveSnapshot::files))
-    }
-}
+use crate::catalog::{Catalog, CatalogTable};
+use crate::front_end::{FileChooser, OptionalTable, TableRequest};
 
 impl Catalog<'_> {
     pub(super) async fn optional_table(
@@ -48,17 +30,6 @@ impl Catalog<'_> {
         };
         let files = FileSelection { only, with_row_ids: false };
         delta_table_snapshot(&log, &snapshot, request.reference.clone(), files, self.planning).await.map(Some)
-    }
-
-    /// Returns what a request reads if it names a view.
-    pub(super) async fn optional_view(&self, request: &TableRequest) -> Result<Option<ViewSnapshot>> {
-        let may_be_view = matches!(request.optional, Some(OptionalTable::Stored)) && !request.is_delta;
-        let Some(folder) = request.folder.as_ref().filter(|_| may_be_view) else { return Ok(None) };
-        let Some(CatalogEntry::View(view, _)) = self.entry(folder).await? else { return Ok(None) };
-        let source = view.source()?;
-        let (query, _) = self.prepare_sql(&source, QueryDerivation::rows(), None).await?;
-        let (reference, derivation) = (request.reference.clone(), query.derivation);
-        Ok(Some(ViewSnapshot { reference, source, derivation, tables: query.tables, live: query.live }))
     }
 
     async fn listed_files(

@@ -18,9 +18,9 @@ use shoal_tables::table::{
 use shoal_types::{Error, Format, FragmentId, QuerySource, Result, wire};
 
 use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder};
-use super::optional_table::ViewSnapshot;
 use super::session_pool::settle_types;
 use super::stored_options::apply_stored_options;
+use super::view_snapshot::ViewSnapshot;
 use crate::catalog::{Catalog, CatalogEntry, CatalogTable, no_table};
 use crate::front_end::{ParsedQuery, QueryDerivation, SqlQuery, TableRequest};
 use crate::live::{LiveLookup, LiveSnapshot};
@@ -37,7 +37,7 @@ pub(crate) struct PreparedQuery {
     pub tables: Vec<TableSnapshot>,
     /// The sources and materialized views among its tables.
     pub live: Vec<LiveSnapshot>,
-    /// The views of SQL among the tables of another front end.
+    /// The views of other front ends among its tables.
     pub views: Vec<ViewSnapshot>,
     /// The value of `now()`, in µs since the epoch.
     pub now_us: i64,
@@ -141,9 +141,10 @@ impl Catalog<'_> {
         let lookup = LiveLookup::new(self.planner.corrections.of(&Session::default().adopt(source)?));
         let lookups = parsed.tables().iter().map(|request| Box::pin(self.live_table(request, &lookup))).collect();
         let live = several_at_once(lookups).await?;
+        let views = self.views_among(parsed.tables()).await?;
         let mut lookups = Vec::with_capacity(parsed.tables().len());
         for (request, live) in parsed.tables().iter().zip(&live) {
-            if live.is_some() {
+            if live.is_some() || views.iter().any(|view| view.reference.path == request.reference.path) {
                 continue;
             }
             let target = target.take_if(|_| request.reference.path == [TARGET_TABLE]);
@@ -159,7 +160,6 @@ impl Catalog<'_> {
             });
         }
         let tables = several_at_once(lookups).await?.into_iter().flatten().collect();
-        let views = self.views_among(parsed.tables()).await?;
         let (source, derivation) = (source.clone(), QueryDerivation::default());
         let (live, now_us) = (live.into_iter().flatten().collect(), self.now_us());
         let mut query = PreparedQuery { source, derivation, parsed, tables, live, views, now_us };
@@ -168,7 +168,7 @@ impl Catalog<'_> {
     }
 
     fn views_among<'a>(&'a self, requests: &'a [TableRequest]) -> BoxFuture<'a, Result<Vec<ViewSnapshot>>> {
-        let lookups = requests.iter().map(|request| self.optional_view(request)).collect();
+        let lookups = requests.iter().map(|request| self.view_snapshot(request)).collect();
         async { Ok(several_at_once(lookups).await?.into_iter().flatten().collect()) }.boxed()
     }
 

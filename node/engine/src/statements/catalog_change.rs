@@ -36,14 +36,20 @@ impl CatalogChange {
 }
 
 /// Returns the source of a job that fails unless a [`CatalogChange`] may drop all that a schema has. It changes nothing.
+///
+/// Given the folder of a table, it checks that table alone.
 pub fn schema_drop_check(schema: &str) -> QuerySource {
     QuerySource { front_end: DROP_CHECK.into(), bytes: schema.to_owned().into() }
 }
 
 pub(super) async fn plan_drop_check(catalog: &Catalog<'_>, source: &QuerySource) -> Result<JobPlan> {
     let schema = String::from_utf8_lossy(&source.bytes);
-    for (name, _) in catalog.entries_in(&schema).await? {
-        check_droppable(catalog, &TableName::of_folder(&format!("{schema}/{name}"))).await?;
+    if schema.contains('/') {
+        check_droppable(catalog, &TableName::of_folder(&schema)).await?;
+    } else {
+        for (name, _) in catalog.entries_in(&schema).await? {
+            check_droppable(catalog, &TableName::of_folder(&format!("{schema}/{name}"))).await?;
+        }
     }
     let answer = change_summary(&schema, None, RowCounts::default())?;
     catalog.planner.constant_job(&format!("check DROP SCHEMA {schema}"), &answer, catalog.planning)

@@ -62,6 +62,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, copy: &CopyTo) -> Resul
         physical_schema: None,
         records_changes: false,
         padded_lengths: Vec::new(),
+        tuning: Default::default(),
     };
     let write = WritePlan::new(files, WriteDestination::Files { overwrites }, is_one_file);
     request.job(&query, Sink::Write(write.into())).await

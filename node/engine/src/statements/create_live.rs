@@ -109,6 +109,11 @@ async fn view(
     if query.derivation.views.values().any(|body| matches!(body, ViewBody::Rows { .. })) {
         return Err(Error::invalid("a materialized view cannot read information_schema", "use CREATE VIEW"));
     }
+    if let Some(other) = query.views.first() {
+        let what =
+            format!("a materialized view cannot read {}, which Spark has defined", other.reference.path.join("."));
+        return Err(Error::invalid(what, "read its tables, or define it with CREATE VIEW here"));
+    }
     Box::pin(define_view(request.catalog, &query, emits_on_close, primary_key.as_deref(), view)).await
 }
 

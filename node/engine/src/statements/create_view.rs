@@ -33,7 +33,9 @@ pub(super) async fn view(request: &StatementRequest<'_>, create: &CreateView) ->
         (None, _) => claim_folder(request).await?,
     }
     let query = request.prepare(QueryPart::Rows, None).await?;
-    if query.derivation.views.keys().any(|path| table_folder(path).as_ref() == Some(&name.folder)) {
+    let apart = || query.views.iter().flat_map(|view| view.with_nested());
+    let paths = apart().flat_map(|view| view.derivation.views.keys().chain([&view.reference.patterns]));
+    if paths.chain(query.derivation.views.keys()).any(|path| table_folder(path).as_ref() == Some(&name.folder)) {
         return Err(Error::invalid(
             format!("the view {name} would read itself"),
             "define it over tables or other views",

@@ -17,7 +17,7 @@ pub struct ForeignDefinition {
     pub folder: String,
     /// What follows the name in its `CREATE` statement.
     pub clauses: String,
-    /// Whether those are in another language, so that SQL cannot read the name.
+    /// Whether those are in another language, so that its front end must plan the name.
     pub is_opaque: bool,
     pub is_external: bool,
     pub comment: Option<String>,

@@ -51,7 +51,12 @@ pub(super) async fn narrow(
     }
     let no_files = FileSelection { only: Some(&[]), with_row_ids: false };
     let query = request.prepare_like(rows, QueryPart::IsReplaced, Some((table, no_files))).await?;
-    let (condition, is_on_partitions) = condition_of(request, &table.snapshot, &query).await?;
+    if *request.schema_of(&query).await?.field(0).data_type() != DataType::Boolean {
+        return Err(Error::invalid("REPLACE WHERE needs a condition", "for example: REPLACE WHERE day = '2026-03-01'"));
+    }
+    let Some((condition, is_on_partitions)) = condition_of(request, &table.snapshot, &query).await? else {
+        return Err(Error::invalid("only their columns and constants can tell which rows are replaced", OTHER_ROWS));
+    };
     if !is_on_partitions {
         write.rules.rules.push(RowRule::Replaces(condition));
         return Box::pin(replace_rows(request, table, rows, write)).await;
@@ -102,26 +107,22 @@ async fn replace_rows(
 }
 
 /// Takes the condition out of the plan of `SELECT condition FROM table`, and tells whether partitions decide it.
-async fn condition_of(
+/// Returns `None` if it depends on more than a row.
+pub(super) async fn condition_of(
     request: &StatementRequest<'_>,
     table: &Snapshot,
     query: &PreparedQuery,
-) -> Result<(PartitionCondition, bool)> {
-    if *request.schema_of(query).await?.field(0).data_type() != DataType::Boolean {
-        return Err(Error::invalid("REPLACE WHERE needs a condition", "for example: REPLACE WHERE day = '2026-03-01'"));
-    }
+) -> Result<Option<(PartitionCondition, bool)>> {
     let source = ByteSource::Planning(Arc::clone(request.catalog.planning));
     let (state, _, plan) = Box::pin(request.catalog.planner.logical_plan(query, source, None)).await?;
     let found = state.optimize(&plan).and_then(|plan| over_scan(&plan)).map_err(planning_error)?;
-    let Some((condition, scanned)) = found else {
-        return Err(Error::invalid("only their columns and constants can tell which rows are replaced", OTHER_ROWS));
-    };
+    let Some((condition, scanned)) = found else { return Ok(None) };
     let used: BTreeSet<String> = condition.column_refs().iter().map(|column| column.name.clone()).collect();
     let is_on_partitions = used.iter().all(|name| check_column(request, &table.metadata, name).is_ok());
     let fields: Vec<_> = scanned.fields().iter().filter(|field| used.contains(field.name())).cloned().collect();
     let condition =
         PartitionCondition::new(&Schema::new(fields), &unnormalize_col(condition)).map_err(planning_error)?;
-    Ok((condition.in_table(table)?, is_on_partitions))
+    Ok(Some((condition.in_table(table)?, is_on_partitions)))
 }
 
 /// Returns a plan's first column in terms of the columns of its scan, if it depends on nothing else.

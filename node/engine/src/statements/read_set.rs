@@ -56,8 +56,9 @@ impl StatementRequest<'_> {
             return Ok(ReadPartitions::NONE);
         };
         let snapshot = &table.snapshot;
-        let mut indirect: Vec<&TableSnapshot> = query.views.iter().flat_map(|view| &view.tables).collect();
-        add_followed(query.live.iter().chain(query.views.iter().flat_map(|view| &view.live)).collect(), &mut indirect);
+        let views = || query.views.iter().flat_map(|view| view.with_nested());
+        let mut indirect: Vec<&TableSnapshot> = views().flat_map(|view| &view.tables).collect();
+        add_followed(query.live.iter().chain(views().flat_map(|view| &view.live)).collect(), &mut indirect);
         if indirect.into_iter().any(|read| is_of(read, snapshot)) {
             return Ok(ReadPartitions::All);
         }

@@ -110,7 +110,7 @@ fn commits(action: &TableAction) -> bool {
             | TableAction::CloneTable(_)
             | TableAction::Alter(_)
             | TableAction::Comment { .. }
-            | TableAction::Optimize
+            | TableAction::Optimize(_)
             | TableAction::Restore(_)
             | TableAction::Undrop { .. }
     )

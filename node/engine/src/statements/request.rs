@@ -150,6 +150,7 @@ impl<'a> StatementRequest<'a> {
             rows_max: None,
             records_changes: false,
             padded_lengths: metadata.column_rules()?.iter().map(ColumnRules::padded_length).collect(),
+            tuning: metadata.file_tuning()?,
         };
         let destination = WriteDestination::Table {
             name: self.name.shown.clone(),

@@ -102,6 +102,7 @@ async fn plan_files(
         physical_schema: None,
         records_changes: false,
         padded_lengths: Vec::new(),
+        tuning: Default::default(),
     };
     let write = WritePlan::new(files, WriteDestination::Folder(mode), write.is_gathered);
     request.job(query, Sink::Write(write.into())).await

@@ -18,8 +18,7 @@ impl StatementRequest<'_> {
         let mut query = match first.parsed.change_query(&part, None)? {
             Some(source) => {
                 let parsed = self.catalog.planner.front_ends.parse(&source)?;
-                let query = Box::pin(self.catalog.prepare(&source, parsed, target)).await?;
-                PreparedQuery { views: first.views.clone(), ..query }
+                Box::pin(self.catalog.prepare(&source, parsed, target)).await?
             }
             None => {
                 let derivation = QueryDerivation { part: Some(part), ..first.derivation.clone() };
@@ -36,6 +35,11 @@ impl StatementRequest<'_> {
         for live in &mut query.live {
             if let Some(known) = first.live.iter().find(|known| known.reference.path == live.reference.path) {
                 live.clone_from(known);
+            }
+        }
+        for view in &mut query.views {
+            if let Some(known) = first.views.iter().find(|known| known.reference.path == view.reference.path) {
+                view.clone_from(known);
             }
         }
         Ok(PreparedQuery { now_us: first.now_us, ..query })

@@ -64,7 +64,7 @@ pub(super) async fn plan(
         TableAction::ShowDropped => Box::pin(undrop::show(request)).await,
         TableAction::Restore(version) => Box::pin(restore::restore(request, *version)).await,
         TableAction::Repair { is_dry_run } => Box::pin(restore::repair(request, *is_dry_run)).await,
-        TableAction::Optimize => Box::pin(optimize::plan(request)).await,
+        TableAction::Optimize(clauses) => Box::pin(optimize::plan(request, clauses)).await,
         TableAction::Vacuum { retain_ms, is_forced, is_dry_run } => {
             Box::pin(vacuum::plan(request, *retain_ms, *is_forced, *is_dry_run)).await
         }

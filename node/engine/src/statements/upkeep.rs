@@ -127,7 +127,7 @@ async fn compact(
     });
     let (source, id) = (&QuerySource::sql(COMPACTION), String::new());
     let request = StatementRequest { catalog, source, text: COMPACTION, name, task_memory_bytes, id, progress: None };
-    run_round(&request, table, files).await
+    run_round(&request, table, files, &[]).await
 }
 
 /// Returns whether nothing is left to delete.

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_arrow::schema_codec::decode_schema;
 use shoal_delta::{
-    CHANGE_DATA_FOLDER, NewFile, file_statistics, partition_folder, partition_value, plain_partition_value,
+    CHANGE_DATA_FOLDER, NewFile, partition_folder, partition_value, plain_partition_value, statistics_of_columns,
 };
 use shoal_exec::programs::ProgramRunner;
 use shoal_formats::hive::FolderEscapes;
@@ -33,7 +33,7 @@ use super::physical_names::with_physical_names;
 use super::text_length::pad;
 use super::{FileLayout, FileNames, in_place};
 
-/// A file is closed once it has this many bytes.
+/// A file is closed once it has this many bytes, unless its table says otherwise.
 const FILE_BYTES_TARGET: u64 = 128 << 20;
 
 /// A task whose rows take less memory than this hands them to the committing task, which writes those of all
@@ -259,8 +259,9 @@ impl<'a> FileWriter<'a> {
     async fn write_run(&mut self, partition_values: Vec<Option<String>>, rows: &RecordBatch) -> DfResult<()> {
         let may_split = !matches!(self.layout.names, FileNames::One(_));
         let rows_max = self.layout.rows_max.map_or(u64::MAX, NonZeroU64::get);
+        let bytes_target = self.layout.tuning.bytes_target.unwrap_or(FILE_BYTES_TARGET);
         let is_over = |open: &OpenFile| {
-            open.partition_values != partition_values || open.bytes >= FILE_BYTES_TARGET || open.rows >= rows_max
+            open.partition_values != partition_values || open.bytes >= bytes_target || open.rows >= rows_max
         };
         let mut done = 0;
         loop {
@@ -349,7 +350,8 @@ impl<'a> FileWriter<'a> {
         drop(body);
         let content = stored.join_unwind().await.unwrap_or(Err(Error::Cancelled)).map_err(external)?;
         let footer = footer.filter(|_| self.has_log() && !self.is_change_data);
-        let statistics = footer.map(|footer| file_statistics(&footer, &schema)).unwrap_or_default();
+        let indexed = self.layout.tuning.indexed_columns.as_deref();
+        let statistics = footer.map(|footer| statistics_of_columns(&footer, &schema, indexed)).unwrap_or_default();
         let partition_values = self.partition_names().into_iter().zip(partition_values).collect();
         let file = NewFile { path, bytes: content.bytes, partition_values, statistics };
         self.finished.push(WrittenFile { file, rows, content });

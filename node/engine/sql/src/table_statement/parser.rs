@@ -156,7 +156,7 @@ impl StatementParser {
             "ALTER" => self.alter()?,
             "COMMENT" => self.comment()?,
             "DROP" => self.drop()?,
-            "OPTIMIZE" => (self.table_name()?, TableAction::Optimize),
+            "OPTIMIZE" => self.optimize()?,
             "VACUUM" => self.vacuum()?,
             "COPY" => self.copy()?,
             word @ ("BEGIN" | "START" | "COMMIT" | "ROLLBACK") => {

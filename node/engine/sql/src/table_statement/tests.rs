@@ -78,7 +78,7 @@ fn a_clause_without_effect_is_refused_by_name() {
         ("INSERT INTO s.t VALUES (1) ON CONFLICT DO NOTHING", "ON CONFLICT"),
         ("DELETE FROM s.t WHERE a LIMIT 1", "LIMIT"),
         ("UPDATE s.t SET a = 1 RETURNING a", "RETURNING"),
-        ("OPTIMIZE s.t ZORDER BY (a)", "ZORDER"),
+        ("OPTIMIZE s.t FULL", "FULL"),
         ("INSERT INTO t VALUES (1)", "no schema"),
         ("DROP TABLE \"..\".t", "cannot be written"),
         ("DROP TABLE 's/*'", "cannot be written"),

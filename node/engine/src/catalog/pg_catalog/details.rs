@@ -98,7 +98,7 @@ impl Catalog<'_> {
         let session = self.with_session(|session| session.clone().into());
         let apart = Catalog { session, ..Catalog::new(self.planner, self.planning) };
         let catalog = if self.is_in_transaction() { &apart } else { self };
-        let (query, _) = catalog.prepare_sql(&view.source()?, QueryDerivation::columns(), None).await?;
+        let query = catalog.prepare_view(view, QueryDerivation::columns()).await?;
         let version = BuildHasherDefault::<DefaultHasher>::default().hash_one(query.cache_key(0)?);
         self.remembered(folder, version, async { Ok(with_columns(&*catalog.schema_of(&query).await?)) }).await
     }

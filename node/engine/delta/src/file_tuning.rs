@@ -1,0 +1,52 @@
+//! The properties that say how large a table's files are, and which columns have statistics in its log.
+
+use arrow::datatypes::Schema;
+use serde::{Deserialize, Serialize};
+use shoal_types::Result;
+
+use crate::TableMetadata;
+
+pub(crate) const INDEXED_COLUMNS: &str = "delta.dataSkippingNumIndexedCols";
+/// Spark refuses to write if it names a column that is gone.
+pub(crate) const STATISTICS_COLUMNS: &str = "delta.dataSkippingStatsColumns";
+pub(crate) const TARGET_FILE_SIZE: &str = "delta.targetFileSize";
+
+/// What a table asks of its new files. The writer's defaults hold where it says nothing.
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+pub struct FileTuning {
+    pub bytes_target: Option<u64>,
+    /// The positions of the columns with statistics, among those of a file.
+    pub indexed_columns: Option<Vec<usize>>,
+}
+
+impl TableMetadata {
+    pub fn file_tuning(&self) -> Result<FileTuning> {
+        Ok(FileTuning {
+            bytes_target: self.file_bytes_target(),
+            indexed_columns: self.indexed_columns(&*self.schema()?),
+        })
+    }
+
+    pub(crate) fn file_bytes_target(&self) -> Option<u64> {
+        parse_size(&self.setting(TARGET_FILE_SIZE)?)
+    }
+
+    fn indexed_columns(&self, schema: &Schema) -> Option<Vec<usize>> {
+        let stored = schema.fields().iter().filter(|field| !self.partition_columns.contains(field.name())).enumerate();
+        if let Some(list) = self.setting(STATISTICS_COLUMNS) {
+            let is_listed =
+                |name: &str| list.split(',').any(|it| it.trim().trim_matches('`').eq_ignore_ascii_case(name));
+            return Some(stored.filter(|(_, field)| is_listed(field.name())).map(|(at, _)| at).collect());
+        }
+        let count: i32 = self.setting(INDEXED_COLUMNS)?.parse().ok()?;
+        Some(stored.map(|(at, _)| at).take(count.try_into().unwrap_or(usize::MAX)).collect())
+    }
+}
+
+/// Reads `104857600` or `100mb`.
+pub(crate) fn parse_size(text: &str) -> Option<u64> {
+    let text = text.strip_suffix('b').unwrap_or(text);
+    let mut units = [('k', 10), ('m', 20), ('g', 30)].into_iter();
+    let (count, shift) = units.find_map(|(unit, shift)| Some((text.strip_suffix(unit)?, shift))).unwrap_or((text, 0));
+    count.trim().parse::<u64>().ok()?.checked_mul(1 << shift).filter(|bytes| *bytes > 0)
+}
