@@ -16,7 +16,7 @@ use shoal_engine::CatalogChange;
 use shoal_spark_plan::{CatalogOperation, spark_error};
 use shoal_types::{Error, QuerySource, RequestId, Result};
 
-pub(crate) use self::alter::quoted_text;
+pub(crate) use self::alter::{quoted, quoted_text, type_name};
 pub(crate) use self::listing::CatalogListing;
 pub(crate) use self::listing::NamePattern;
 pub(crate) use self::tables::{describe, not_found};

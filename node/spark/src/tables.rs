@@ -7,7 +7,9 @@ mod change_feed;
 mod create;
 mod expand;
 mod json_rows;
+mod load_data;
 mod maintenance;
+mod partitions;
 mod reports;
 mod settings;
 mod show;
@@ -16,11 +18,13 @@ mod writes;
 use serde_json::Value;
 use shoal_engine::{EntryFacts, EntryLookup, catalog_folder};
 use shoal_runtime::DescriptionDetail;
-use shoal_spark_plan::{ExternalTable, Plan, RelationKind, StoredDefinition, TableAddress, TableCommand, spark_error};
+use shoal_spark_plan::{
+    ExternalTable, Plan, RelationKind, StoredDefinition, StructField, TableAddress, TableCommand, spark_error,
+};
 use shoal_spark_resolver::plain_path;
 use shoal_types::{Error, RequestId, Result, shown_url};
 
-pub(crate) use self::settings::{has_effect, is_delta_setting};
+pub(crate) use self::settings::is_delta_setting;
 use crate::answer::LocalTable;
 use crate::catalog::not_found;
 use crate::runner::PlanRunner;
@@ -44,6 +48,14 @@ pub(crate) struct DeltaTable {
 }
 
 impl DeltaTable {
+    fn property(&self, key: &str) -> Option<&str> {
+        self.description["configuration"][key].as_str()
+    }
+
+    fn partition_fields<'f>(&self, all: &'f [StructField]) -> Vec<&'f StructField> {
+        self.partition_columns().iter().filter_map(|key| all.iter().find(|field| field.name == *key)).collect()
+    }
+
     fn partition_columns(&self) -> Vec<String> {
         serde_json::from_value(self.description["partitionColumns"].clone()).unwrap_or_default()
     }
@@ -58,7 +70,13 @@ impl PlanRunner {
     ) -> Result<LocalTable> {
         use TableCommand::*;
         match command {
-            Optimize { columns } => self.optimize(&table, &columns, request).await,
+            Optimize { conditions, z_order } => self.optimize(&table, conditions, &z_order, request).await,
+            LoadData { path, mode, partition } => {
+                self.load_data(plan, (&table, partition), (path, mode), request).await
+            }
+            DeletePartitions { partitions, if_exists } => {
+                self.delete_partitions(table, partitions, if_exists, request).await
+            }
             Vacuum { retain_hours, is_dry_run } => self.vacuum(&table, retain_hours, is_dry_run, request).await,
             Restore { version } => self.restore(&table, version, request).await,
             Clone { source, version, mode, has_rows } => {
@@ -72,6 +90,7 @@ impl PlanRunner {
             ShowProperties { key } => self.show_properties(&table, key).await,
             ShowCreate => self.show_create(&table).await,
             ShowExtended { pattern } => self.show_extended(table.to_name(), pattern).await,
+            RedefineView(view) => self.redefine_view(plan, &table, view, request).await,
             CreateView(view) => self.create_permanent_view(plan, &table, view, request).await,
         }
     }
@@ -92,6 +111,12 @@ impl PlanRunner {
                 _ => Err(no_delta_table(&folder)),
             };
         }
+    }
+
+    /// Whether a name is a view or has a location, even if what it reads is gone.
+    pub(crate) async fn is_defined(&self, name: &[String]) -> bool {
+        let Ok(folder) = self.folder_of(&TableAddress::Name(name.to_vec())) else { return false };
+        matches!(self.facts(&folder, 0).await, Ok(EntryFacts::View { .. }))
     }
 
     fn behind_view(&self, table: &TableAddress) -> Result<TableAddress> {

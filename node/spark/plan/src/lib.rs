@@ -48,9 +48,9 @@ pub use relation::{
     SetOperation, SetOperator, Statistic, Unpivot,
 };
 pub use row_change::{ChangeClause, ChangePart, ChangeTarget, ClauseEffect, ClauseRows, MergeSource, RowChange};
-pub use stored_definition::{ExternalTable, StoredDefinition};
+pub use stored_definition::{ExternalTable, StoredDefinition, ViewSettings};
 pub use stream::{EVENT_TIME_KEY, StreamStep};
-pub use table_command::{PermanentView, TableAddress, TableCommand, TableReport, table_option};
+pub use table_command::{PartitionSpec, PermanentView, TableAddress, TableCommand, TableReport, table_option};
 
 #[deprecated(note = "use `FormatOptions`")]
 pub type Options = FormatOptions;

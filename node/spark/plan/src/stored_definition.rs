@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{FormatOptions, Read, StructField};
+use crate::{AnsiMode, FormatOptions, Read, Settings, SparkType, StructField};
 
 /// It is stored as JSON, so the names of its parts must stay.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -14,8 +14,44 @@ pub enum StoredDefinition {
         database: String,
         /// The columns that the query had when the view was made, and the view's names for them.
         columns: Vec<(String, String)>,
+        /// The types that they had.
+        #[serde(default)]
+        types: Vec<SparkType>,
+        /// Without them, the reader's hold.
+        #[serde(default)]
+        settings: Option<ViewSettings>,
     },
     External(ExternalTable),
+}
+
+/// The settings that a view keeps of its author's session.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ViewSettings {
+    time_zone: String,
+    is_case_sensitive: bool,
+    is_ansi: bool,
+    has_null_size: bool,
+}
+
+impl ViewSettings {
+    pub fn of(author: &Settings) -> Self {
+        Self {
+            time_zone: author.time_zone.clone(),
+            is_case_sensitive: author.is_case_sensitive,
+            is_ansi: author.ansi == AnsiMode::On,
+            has_null_size: author.ansi != AnsiMode::Off,
+        }
+    }
+
+    /// Returns the settings with which a reader resolves the view.
+    pub fn apply_to(self, reader: &Settings) -> Settings {
+        let ansi = match (self.is_ansi, self.has_null_size) {
+            (true, _) => AnsiMode::On,
+            (false, true) => AnsiMode::OffWithNullSize,
+            (false, false) => AnsiMode::Off,
+        };
+        Settings { time_zone: self.time_zone, is_case_sensitive: self.is_case_sensitive, ansi, ..reader.clone() }
+    }
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -29,6 +65,11 @@ pub struct ExternalTable {
 }
 
 impl ExternalTable {
+    /// The format of Hive's delimited text. The next two are its options.
+    pub const HIVE: &str = "hive";
+    pub const FIELD_DELIMITER: &str = "field.delim";
+    pub const NULL_TEXT: &str = "serialization.null.format";
+
     pub fn delta(path: String) -> Self {
         Self { format: "delta".into(), path, ..Self::default() }
     }

@@ -51,9 +51,9 @@ impl TableAddress {
 /// What a statement does with a table.
 #[derive(Debug, Clone, PartialEq)]
 pub enum TableCommand {
-    /// `columns` are those that its clauses name.
     Optimize {
-        columns: Vec<String>,
+        conditions: Vec<Expression>,
+        z_order: Vec<Vec<String>>,
     },
     Vacuum {
         retain_hours: Option<f64>,
@@ -85,7 +85,22 @@ pub enum TableCommand {
         pattern: String,
     },
     CreateView(PermanentView),
+    /// `ALTER VIEW … AS`.
+    RedefineView(PermanentView),
+    LoadData {
+        path: String,
+        mode: SaveMode,
+        partition: PartitionSpec,
+    },
+    /// `DROP PARTITION` and `TRUNCATE TABLE … PARTITION`.
+    DeletePartitions {
+        partitions: Vec<PartitionSpec>,
+        if_exists: bool,
+    },
 }
+
+/// The columns and values of `PARTITION (k = v, …)`.
+pub type PartitionSpec = Vec<(String, Expression)>;
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct PermanentView {

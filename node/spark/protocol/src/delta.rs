@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use prost::Message;
 use shoal_spark_plan::{
-    Command, CreateTable, FormatOptions, Read, RelationKind, SaveMode, Statement, StructField, TableAddress,
-    TableCommand, TableReport, table_option, unsupported,
+    CatalogOperation, Command, CreateTable, FormatOptions, Read, RelationKind, SaveMode, Statement, StructField,
+    TableAddress, TableChange, TableCommand, TableReport, table_option, unsupported,
 };
-use shoal_spark_sql::{comment_metadata, parse_name};
+use shoal_spark_sql::{comment_metadata, parse_expression, parse_name};
 use shoal_types::Result;
 
 use crate::data_type::decode_type;
@@ -36,8 +36,10 @@ impl PlanDecoder<'_> {
                 return command(it.table, TableCommand::Restore { version: version(it.version, it.timestamp) });
             }
             Kind::OptimizeTable(it) => {
-                let columns = it.zorder_columns.iter().map(|name| Ok(parse_name(name)?.swap_remove(0)));
-                return command(it.table, TableCommand::Optimize { columns: columns.collect::<Result<_>>()? });
+                let conditions = it.partition_filters.iter().map(|text| parse_expression(text, self.plan));
+                let conditions = conditions.collect::<Result<_>>()?;
+                let z_order = it.zorder_columns.iter().map(|name| parse_name(name)).collect::<Result<_>>()?;
+                return command(it.table, TableCommand::Optimize { conditions, z_order });
             }
             Kind::ConvertToDelta(_) => {
                 return Err(unsupported("convertToDelta", "read the files, and write them as delta to another path"));
@@ -64,12 +66,21 @@ pub(crate) fn delta_command(bytes: Bytes) -> Result<Command> {
             Ok(Command::Table { table: name_or_path(it.target)?, command })
         }
         CommandKind::Generate(_) => Err(unsupported("generating manifests", "let the other engine read the log")),
-        CommandKind::UpgradeTableProtocol(_)
-        | CommandKind::AddFeatureSupport(_)
-        | CommandKind::DropFeatureSupport(_) => {
-            Err(unsupported("changing a table's protocol", "it follows the features that the table uses"))
+        CommandKind::UpgradeTableProtocol(it) => {
+            let versions =
+                [("delta.minReaderVersion", it.reader_version), ("delta.minWriterVersion", it.writer_version)];
+            set_properties(it.table, versions.map(|(key, version)| (key.into(), version.to_string())).into())
         }
+        CommandKind::AddFeatureSupport(it) => {
+            set_properties(it.table, [(format!("delta.feature.{}", it.feature_name), "supported".into())].into())
+        }
+        CommandKind::DropFeatureSupport(_) => Err(unsupported("dropping a feature", "copy the rows to a new table")),
     }
+}
+
+fn set_properties(table: Bytes, properties: FormatOptions) -> Result<Command> {
+    let (name, change) = (address(table)?.to_name(), TableChange::SetProperties(properties));
+    Ok(Command::CatalogStatement(CatalogOperation::AlterTable { name, change }))
 }
 
 pub(crate) fn relation_kind(bytes: Bytes) -> Result<Kind> {

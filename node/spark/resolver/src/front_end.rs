@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
-use shoal_arrow::error::planning_error;
+use shoal_arrow::error::{external, planning_error};
 use shoal_engine::{
     DatabaseWrite, Evaluator, FrontEnd, FrontEndFunctions, KeptId, ParsedQuery, QueryPart, TableOptions, TableRequest,
     TargetDefinition, WriteRequest, split_deep_projections,
@@ -19,6 +19,7 @@ use crate::jdbc;
 use crate::kept::{kept_id, kept_requests};
 use crate::read::{OpenedTables, settle, table_requests};
 use crate::resolver::Resolver;
+use crate::stored_definition::{is_stored_query, settings_of_views, stored_query};
 use crate::write::{change_query, write_request};
 
 /// DataFusion clones, compares and drops plans recursively. Only the pages that it touches take memory.
@@ -47,6 +48,10 @@ impl FrontEnd for SparkFrontEnd {
         let tables = [table_requests(&query).map_err(planning_error)?, kept_requests(&query)?].concat();
         let database_write = jdbc::database_write(&query).map_err(planning_error)?;
         Ok(Box::new(SparkQuery { kept_id: kept_id(&query)?, query, tables, write, database_write }))
+    }
+
+    fn stored_query(&self, definition: &str) -> Option<Result<QuerySource>> {
+        serde_json::from_str(definition).ok().as_ref().map(stored_query)
     }
 
     fn functions(&self) -> FrontEndFunctions {
@@ -107,8 +112,10 @@ impl ParsedQuery for SparkQuery {
     async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
         let tables = OpenedTables::open(&self.query, session).await?;
         stacker::grow(STACK_BYTES, || {
+            let settings_of_views = settings_of_views(&self.query).map_err(external)?;
             let mut resolver = Resolver::new(session, &self.query.settings, &self.query.plan);
             resolver.tables = tables;
+            resolver.settings_of_views = Some(&settings_of_views);
             let plan = match (self.query.plan.inference.question.clone(), &self.query.write) {
                 (Some(question), _) => resolver.answer_question(question)?,
                 (None, Some(write)) => resolver.written(&self.query, write)?,
@@ -117,6 +124,7 @@ impl ParsedQuery for SparkQuery {
                 {
                     resolver.rows_to_keep(input)?
                 }
+                (None, None) if is_stored_query(&self.query) => resolver.plainly_named(self.query.root)?,
                 (None, None) => crate::answer::plan(resolver.relation(self.query.root)?)?,
             };
             analyze_without_dialect(volatile::seed_calls(plan, session)?).and_then(split_deep_projections)

@@ -16,6 +16,7 @@ use crate::growth::PlanGrowth;
 use crate::read::OpenedTables;
 use crate::resolved::ResolvedRelation;
 use crate::scope::OuterScope;
+use crate::stored_definition::SettingsOfViews;
 use crate::syntax::NamePart;
 
 /// An opaque name begins with at most this much of Spark's name, for the readers of plans.
@@ -25,6 +26,7 @@ const ID_PREFIX_CHARS_MAX: usize = 24;
 pub(crate) struct Resolver<'a> {
     pub session: &'a SessionState,
     pub settings: &'a Settings,
+    pub settings_of_views: Option<&'a SettingsOfViews<'a>>,
     /// The plan that relation ids refer to: the query's, or that of the view that is being resolved.
     pub plan: &'a Plan,
     /// The queries around the subquery that is being resolved, the innermost last.
@@ -44,6 +46,7 @@ impl<'a> Resolver<'a> {
         Self {
             session,
             settings,
+            settings_of_views: None,
             plan,
             outer: Vec::new(),
             wanted: Vec::new(),

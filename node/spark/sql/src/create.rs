@@ -7,18 +7,18 @@ use shoal_spark_plan::{
 use shoal_types::Result;
 
 use crate::from::file_of;
+use crate::hive::settle_hive_format;
 use crate::parser::SqlParser;
 use crate::statement::DATABASE;
 use crate::token::TokenKind;
 
 /// Clauses of `CREATE` that say what Shoal does not keep.
-const REFUSED_CLAUSES: [&str; 10] = [
+const REFUSED_CLAUSES: [&str; 9] = [
     "COMMENT",
     "TBLPROPERTIES",
     "CLUSTERED BY",
     "CLUSTER BY",
     "SKEWED BY",
-    "ROW FORMAT",
     "LIKE",
     "DEFAULT COLLATION",
     "WITH DBPROPERTIES",
@@ -123,6 +123,7 @@ impl SqlParser<'_> {
         let format = file.as_ref().map(|(format, _)| format.clone());
         let mut table = CreateTable { name, schema, format, location, partition_by, options, mode, must_exist };
         while self.table_clause(&mut table)? {}
+        settle_hive_format(&mut table);
         let file = file.filter(|(format, _)| format != "delta");
         if !self.eat("AS") && !self.sees_query(0) {
             let refusal = || unsupported("CREATE TABLE at a path without a query", "give it a name and a LOCATION");
@@ -148,7 +149,10 @@ impl SqlParser<'_> {
             Some("OPTIONS") => table.options.extend(self.options()?),
             Some("COMMENT") => drop(table.options.insert(table_option::COMMENT.into(), self.string()?)),
             Some("TBLPROPERTIES") => {
-                let option = |(key, value)| (format!("{}{key}", table_option::PROPERTY), value);
+                let option = |(key, value): (String, _)| match key.as_str() {
+                    "comment" => (table_option::COMMENT.into(), value),
+                    _ => (format!("{}{key}", table_option::PROPERTY), value),
+                };
                 table.options.extend(self.properties()?.into_iter().map(option));
             }
             Some("LOCATION") => table.location = Some(self.constant_text()?),
@@ -164,6 +168,7 @@ impl SqlParser<'_> {
                 };
                 table.partition_by = self.bracketed_list(column)?;
             }
+            None if self.eat("ROW FORMAT") => self.row_format(table)?,
             None => return self.refuse_clauses().map(|()| false),
         }
         Ok(true)

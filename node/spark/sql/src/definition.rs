@@ -86,6 +86,18 @@ impl SqlParser<'_> {
         Ok(Some(Command::Table { table: TableAddress::of(name.to_vec()), command }))
     }
 
+    /// Parses what follows `ALTER`, if it gives a view another query.
+    pub(crate) fn redefined_view(&mut self) -> Result<Option<Command>> {
+        let start = self.at;
+        let Some(name) = self.after("VIEW", Self::name)?.filter(|_| self.eat("AS")) else {
+            self.at = start;
+            return Ok(None);
+        };
+        let (input, text) = self.with_text(Self::query)?;
+        let view = PermanentView { input, text, columns: Vec::new(), comment: None, mode: SaveMode::Overwrite };
+        Ok(Some(Command::Table { table: TableAddress::Name(name), command: TableCommand::RedefineView(view) }))
+    }
+
     /// Parses what follows `CREATE VIEW`.
     pub(crate) fn permanent_view(&mut self, replaces: bool) -> Result<Command> {
         let (mode, table) = (self.creation_mode(replaces), TableAddress::Name(self.name()?));

@@ -19,6 +19,7 @@ mod definition;
 mod expression;
 mod from;
 mod grouping;
+mod hive;
 mod interval;
 mod json_type;
 mod literal;

@@ -1,6 +1,6 @@
 //! `OPTIMIZE`, `VACUUM`, `RESTORE`, and the statements that describe a stored table.
 
-use shoal_spark_plan::{Command, Expression, RelationId, RelationKind, TableAddress, TableCommand, TableReport};
+use shoal_spark_plan::{Command, RelationId, RelationKind, TableAddress, TableCommand, TableReport};
 use shoal_types::Result;
 
 use crate::parser::SqlParser;
@@ -13,6 +13,9 @@ impl SqlParser<'_> {
         let describes = matches!(verb, "DESCRIBE" | "DESC") && has_kind;
         let (table, command) = match verb {
             "OPTIMIZE" => (self.address()?, self.optimize()?),
+            "LOAD" if self.eat("DATA") => self.load_data()?,
+            "ALTER" if self.sees("VIEW") => return self.redefined_view(),
+            "ALTER" | "TRUNCATE" => return self.deleted_partitions(verb == "TRUNCATE"),
             "VACUUM" => (self.address()?, self.vacuum()?),
             "RESTORE" => {
                 self.eat("TABLE");
@@ -69,17 +72,9 @@ impl SqlParser<'_> {
     }
 
     fn optimize(&mut self) -> Result<TableCommand> {
-        let (condition, mut columns) = (self.after("WHERE", Self::expression)?, Vec::new());
-        let mut pending = Vec::from_iter(&condition);
-        while let Some(part) = pending.pop() {
-            part.push_children(&mut pending);
-            if let Expression::Attribute { name, .. } = part {
-                columns.extend(name.last().cloned());
-            }
-        }
-        let order = self.after("ZORDER BY", |parser| parser.column_list(Self::name))?;
-        columns.extend(order.into_iter().flatten().filter_map(|name| name.into_iter().next()));
-        Ok(TableCommand::Optimize { columns })
+        let conditions = Vec::from_iter(self.after("WHERE", Self::expression)?);
+        let z_order = self.after("ZORDER BY", |parser| parser.column_list(Self::name))?.unwrap_or_default();
+        Ok(TableCommand::Optimize { conditions, z_order })
     }
 
     fn vacuum(&mut self) -> Result<TableCommand> {

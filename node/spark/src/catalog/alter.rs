@@ -1,12 +1,11 @@
 //! `ALTER TABLE`, as the same statement of Shoal's SQL. It holds quoted names and types, and no expression.
 
-use shoal_engine::catalog_folder;
+use shoal_engine::{catalog_folder, schema_drop_check};
 use shoal_spark_plan::{SparkType, StructField, TableAddress, TableChange, unsupported};
-use shoal_types::{RequestId, Result};
+use shoal_types::{Error, RequestId, Result};
 
 use crate::runner::PlanRunner;
 use crate::schema_text::comment;
-use crate::tables::has_effect;
 
 impl PlanRunner {
     pub(super) async fn alter_table(&self, name: &[String], change: TableChange, request: RequestId) -> Result<()> {
@@ -19,7 +18,15 @@ impl PlanRunner {
             _ => self.delta_table(&TableAddress::of(name.to_vec())).await?.folder,
         };
         let change = match change {
+            TableChange::SetProperties(mut all) if all.contains_key("comment") => match all.len() {
+                1 => TableChange::SetComment { column: None, text: all.remove("comment") },
+                _ => return Err(unsupported("the property comment beside others", "set it in a statement of its own")),
+            },
+            other => other,
+        };
+        let change = match change {
             TableChange::Rename(to) => {
+                self.check_movable(&folder).await?;
                 self.forget_cached(name);
                 let (other, table) = self.stored_name(&to)?;
                 format!(
@@ -48,10 +55,7 @@ impl PlanRunner {
                 return self.run_statement("COMMENT ON TABLE", &folder, &clause, request).await.map(drop);
             }
             TableChange::SetProperties(all) => {
-                let all: Vec<_> = all.iter().filter(|(key, value)| has_effect(key, value)).collect();
-                if all.is_empty() {
-                    return Ok(());
-                }
+                let all = Vec::from_iter(all);
                 format!(
                     "SET TBLPROPERTIES ({})",
                     listed(&all, |(key, value)| format!("{} = {}", quoted_text(key), quoted_text(value)))
@@ -65,6 +69,16 @@ impl PlanRunner {
             }
         };
         self.run_statement("ALTER TABLE", &folder, &change, request).await.map(drop)
+    }
+
+    /// A rename moves the files. Spark never moves those that a program has saved by their path.
+    async fn check_movable(&self, folder: &str) -> Result<()> {
+        let check =
+            async { self.submit(schema_drop_check(folder), "Spark: check a rename", None).await?.collect().await };
+        check.await.map(drop).map_err(|error| match error {
+            Error::Invalid { what, .. } => Error::invalid(what, "if its files are to move, rename it in shoal sql"),
+            other => other,
+        })
     }
 }
 
@@ -97,7 +111,7 @@ fn typed(field: &StructField) -> String {
     format!("{} {}", quoted(&field.name), type_name(&field.data_type))
 }
 
-fn type_name(of: &SparkType) -> String {
+pub(crate) fn type_name(of: &SparkType) -> String {
     match of {
         SparkType::Float => "REAL".into(),
         SparkType::Timestamp => "TIMESTAMPTZ".into(),
@@ -112,7 +126,7 @@ fn listed<T>(items: &[T], show: impl Fn(&T) -> String) -> String {
     items.iter().map(show).collect::<Vec<_>>().join(", ")
 }
 
-fn quoted(name: &str) -> String {
+pub(crate) fn quoted(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 

@@ -81,7 +81,7 @@ impl PlanRunner {
     }
 
     pub(super) async fn has_table(&self, name: &[String]) -> Result<bool> {
-        if self.session.is_view(name) {
+        if self.session.is_view(name) || self.is_defined(name).await {
             return Ok(true);
         }
         match self.table_fields(name).await {

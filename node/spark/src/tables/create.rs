@@ -1,17 +1,19 @@
 //! `CREATE TABLE` without a query, the names of locations, and permanent views.
 
 use serde_json::json;
-use shoal_engine::ForeignDefinition;
+use shoal_engine::{EntryFacts, ForeignDefinition};
 use shoal_runtime::DescriptionDetail;
 use shoal_spark_plan::table_option::{COMMENT, NOT_NULL, OPERATION, PROPERTY, REPLACES, SIZED_TYPE};
 use shoal_spark_plan::{
     CreateTable, ExternalTable, FormatOptions, PermanentView, Plan, Query, RelationKind, SaveMode, StoredDefinition,
-    StructField, TableAddress, Write, WriteTarget, error_class, spark_error, unsupported,
+    StructField, TableAddress, ViewSettings, Write, WriteTarget, error_class, spark_error, unsupported,
 };
+use shoal_spark_resolver::external_rows;
 use shoal_types::{RequestId, Result};
 
+use super::settings::is_about_protocol;
 use super::writes::PATH;
-use super::{DeltaTable, StoredEntry, already_exists, folder_at, has_effect};
+use super::{DeltaTable, StoredEntry, already_exists, folder_at};
 use crate::answer::LocalTable;
 use crate::catalog::{not_found, quoted_text};
 use crate::exception::message;
@@ -83,9 +85,7 @@ impl PlanRunner {
             ("DELTA_CREATE_TABLE_SCHEME_MISMATCH", "columns")
         } else if !table.partition_by.is_empty() && table.partition_by != stored.partition_columns() {
             ("DELTA_CREATE_TABLE_WITH_DIFFERENT_PARTITIONING", "partition columns")
-        } else if properties
-            .any(|(key, value)| has_effect(key, value) && stored.description["configuration"][key] != *value)
-        {
+        } else if properties.any(|(key, value)| !is_about_protocol(key) && stored.property(key) != Some(value)) {
             ("DELTA_CREATE_TABLE_WITH_DIFFERENT_PROPERTY", "properties")
         } else {
             return Ok(Some(table));
@@ -174,7 +174,7 @@ impl PlanRunner {
             _ => return Err(already_exists(&name.to_name())),
         }
         let given = self.fields(&self.query(plan, input, None).await?).await?;
-        let given: Vec<_> = given.into_iter().map(|field| field.name).collect();
+        let (given, types): (Vec<_>, _) = given.into_iter().map(|field| (field.name, field.data_type)).unzip();
         let own = if columns.is_empty() { given.clone() } else { columns };
         if own.len() != given.len() {
             let what = format!("The view has {} columns, and its query {}.", own.len(), given.len());
@@ -188,8 +188,9 @@ impl PlanRunner {
                 return Err(spark_error("COLUMN_ALREADY_EXISTS", what));
             }
         }
-        let (clauses, database) = (format!("AS {text}"), self.session.settings().database);
-        let view = StoredDefinition::View { query: text, database, columns: given.into_iter().zip(own).collect() };
+        let (clauses, author) = (format!("AS {text}"), self.session.settings());
+        let (columns, settings) = (given.into_iter().zip(own).collect(), Some(ViewSettings::of(&author)));
+        let view = StoredDefinition::View { query: text, database: author.database, columns, types, settings };
         // This finds parameters, and a view that would read itself.
         self.expand_definition(&folder, &view, &FormatOptions::new(), &mut Default::default()).await?;
         let content = json!(view).to_string();
@@ -198,9 +199,27 @@ impl PlanRunner {
         self.define(view, Some(request)).await.map(|()| LocalTable::default())
     }
 
+    pub(super) async fn redefine_view(
+        &self,
+        plan: Plan,
+        name: &TableAddress,
+        mut view: PermanentView,
+        request: RequestId,
+    ) -> Result<LocalTable> {
+        if self.session.is_view(&name.to_name()) {
+            return Err(unsupported("ALTER VIEW of a temporary view", "say CREATE OR REPLACE TEMPORARY VIEW"));
+        }
+        match self.facts(&self.folder_of(name)?, 0).await? {
+            EntryFacts::Missing => return Err(not_found(&name.to_name())),
+            EntryFacts::View { comment, is_external: false, .. } => view.comment = comment,
+            _ => return Err(spark_error("EXPECT_VIEW_NOT_TABLE.NO_ALTERNATIVE", "ALTER VIEW needs a view.")),
+        }
+        self.create_permanent_view(plan, name, view, request).await
+    }
+
     async fn reading_location(&self, table: &ExternalTable) -> Result<Query> {
         let mut plan = Plan::default();
-        let root = plan.add(RelationKind::Read(table.reader(&FormatOptions::new())))?;
+        let root = external_rows(table, &FormatOptions::new(), &mut plan)?;
         self.query(plan, root, None).await
     }
 

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use shoal_spark_plan::{
-    Expression, ExternalTable, FormatOptions, Plan, RelationId, RelationKind, Statement, StoredDefinition,
-    TableAddress, TableReport, spark_error, unsupported,
+    Expression, ExternalTable, FormatOptions, Plan, RelationKind, StoredDefinition, TableAddress, TableReport,
+    spark_error,
 };
-use shoal_spark_sql::{SqlBindings, parse_statement};
-use shoal_types::{Error, Result};
+use shoal_spark_resolver::defined_rows;
+use shoal_types::Result;
 
 use super::StoredEntry;
 use super::change_feed::feed_request;
@@ -106,31 +106,13 @@ impl PlanRunner {
             ));
         }
         let mut plan = Plan::default();
-        let root = match definition {
-            StoredDefinition::External(table) => plan.add(RelationKind::Read(table.reader(options)))?,
-            StoredDefinition::View { .. } if !options.is_empty() => return Err(unsupported("options for a view", "")),
-            StoredDefinition::View { query, database, columns } => parse_view(query, database, columns, &mut plan)?,
-        };
+        let root = defined_rows(definition, options, &mut plan)?;
         state.open.push(folder.into());
         self.expand(&mut plan, state).await?;
         state.open.pop();
         let name = [CATALOG].into_iter().chain(folder.split('/')).map(Into::into).collect();
         Ok(RelationKind::View { name, plan: plan.into(), root })
     }
-}
-
-fn parse_view(query: &str, database: &str, columns: &[(String, String)], plan: &mut Plan) -> Result<RelationId> {
-    let Statement::Query(input) = parse_statement(query, &SqlBindings::default(), plan)? else {
-        return Err(Error::invalid("the text of a view is no query", "drop the view, and create it anew"));
-    };
-    for (_, relation) in plan.relations_mut() {
-        match &mut relation.kind {
-            RelationKind::Table { name, .. } if name.len() == 1 => name.insert(0, database.into()),
-            _ => {}
-        }
-    }
-    let expressions = columns.iter().map(|(given, own)| Expression::column(given).alias(own)).collect();
-    plan.add(RelationKind::Project { input, expressions })
 }
 
 fn may_expand(plan: &Plan) -> Result<bool> {

@@ -1,18 +1,21 @@
-//! `OPTIMIZE`, `VACUUM`, `RESTORE` and `CLONE`, as the same statements of Shoal's SQL. They hold no expression.
+//! `OPTIMIZE`, `VACUUM`, `RESTORE` and `CLONE`, as the same statements of Shoal's SQL. They hold only constants.
 
 use arrow::array::{AsArray, RecordBatch};
 use arrow::temporal_conversions::timestamp_ms_to_datetime;
 use serde_json::{Value, json};
 use shoal_engine::TableVersion;
-use shoal_spark_plan::{FormatOptions, SaveMode, TableAddress, spark_error};
+use shoal_spark_plan::{
+    Expression, FormatOptions, SaveMode, StoredDefinition, StructField, TableAddress, spark_error, unsupported,
+};
 use shoal_spark_resolver::table_version;
 use shoal_types::{Error, QuerySource, RequestId, Result, shown_url};
 
-use super::DeltaTable;
 use super::json_rows::{counts, json_rows};
+use super::partitions::{find_key, joined};
 use super::writes::number_in;
+use super::{DeltaTable, StoredEntry};
 use crate::answer::LocalTable;
-use crate::catalog::quoted_text;
+use crate::catalog::{quoted, quoted_text};
 use crate::runner::PlanRunner;
 
 const RETENTION_CHECK: &str = "spark.databricks.delta.retentionDurationCheck.enabled";
@@ -24,18 +27,22 @@ impl PlanRunner {
     pub(super) async fn optimize(
         &self,
         table: &TableAddress,
-        named: &[String],
+        conditions: Vec<Expression>,
+        z_order: &[Vec<String>],
         request: RequestId,
     ) -> Result<LocalTable> {
-        let (DeltaTable { folder, description }, columns) =
-            (self.delta_table(table).await?, self.table_fields(&table.to_name()).await?);
-        if let Some(name) = named.iter().find(|name| !columns.iter().any(|it| it.name.eq_ignore_ascii_case(name))) {
-            return Err(spark_error(
-                "UNRESOLVED_COLUMN.WITHOUT_SUGGESTION",
-                format!("The table has no column `{name}`."),
-            ));
+        let (stored, columns) = (self.delta_table(table).await?, self.table_fields(&table.to_name()).await?);
+        let (keys, mut clauses) = (stored.partition_fields(&columns), String::new());
+        let order = z_order.iter().map(|name| order_column(name, &columns, &keys)).collect::<Result<Vec<_>>>()?;
+        if !conditions.is_empty() {
+            let chosen = self.matching_partitions(table, &keys, joined("and", conditions)).await?;
+            clauses = format!("WHERE {} ", chosen.as_deref().unwrap_or("false"));
         }
-        let summary = self.run_statement("OPTIMIZE", &folder, "", request).await?;
+        if !order.is_empty() {
+            clauses += &format!("ZORDER BY ({})", order.join(", "));
+        }
+        let DeltaTable { folder, description } = stored;
+        let summary = self.run_statement("OPTIMIZE", &folder, &clauses, request).await?;
         let is_new = description["version"] != number_in(&summary, "version");
         let metrics = if is_new { self.metrics_of(&folder, &summary).await? } else { Value::Null };
         let [added, removed] = ["numAddedFiles", "numRemovedFiles"].map(|key| count(&metrics[key]));
@@ -100,7 +107,14 @@ impl PlanRunner {
         };
         let source = quoted_text(&self.delta_table(source).await?.folder);
         let clauses = format!("{} {source} {}", if has_rows { "CLONE" } else { "LIKE" }, self.as_of(version)?);
-        self.run_statement(verb, &self.folder_of(table)?, &clauses, request).await.map(|_| LocalTable::default())
+        let mut folder = self.folder_of(table)?;
+        if let StoredEntry::Defined(StoredDefinition::External(it)) = self.entry(&folder).await?
+            && it.is_delta()
+            && mode == SaveMode::Overwrite
+        {
+            folder = it.path;
+        }
+        self.run_statement(verb, &folder, &clauses, request).await.map(|_| LocalTable::default())
     }
 
     pub(crate) async fn run_statement(
@@ -133,6 +147,16 @@ impl PlanRunner {
         let own = commits.iter().find(|commit| commit["version"] == number_in(summary, "version"));
         Ok(own.map(|commit| commit["operationMetrics"].clone()).unwrap_or_default())
     }
+}
+
+/// Checks a column of `ZORDER BY`, and quotes it.
+fn order_column(name: &[String], columns: &[StructField], keys: &[&StructField]) -> Result<String> {
+    let [name] = name else { return Err(unsupported("ZORDER BY a field within a column", "")) };
+    if find_key(keys, name).is_ok() {
+        return Err(spark_error("DELTA_ZORDERING_ON_PARTITION_COLUMN", format!("`{name}` is a partition column.")));
+    }
+    let missing = || spark_error("DELTA_ZORDERING_COLUMN_DOES_NOT_EXIST", format!("The table has no column `{name}`."));
+    columns.iter().find(|it| it.name.eq_ignore_ascii_case(name)).map(|it| quoted(&it.name)).ok_or_else(missing)
 }
 
 fn count(value: &Value) -> i64 {

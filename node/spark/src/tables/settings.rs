@@ -16,31 +16,16 @@ const OPTIONS: [(&str, &str); 4] = [
     ("write.txnVersion", "txnversion"),
 ];
 
-/// The beginnings of Delta's properties that choose a protocol or tune files. The engine does both by itself.
-const WITHOUT_EFFECT: [&str; 10] = [
-    "autooptimize.optimizewrite",
-    "checkpoint.",
-    "checkpointretentionduration",
-    "dataskipping",
-    "feature.allowcolumndefaults",
-    "feature.timestampntz",
-    "minreaderversion",
-    "minwriterversion",
-    "targetfilesize",
-    "tunefilesizesforrewrites",
-];
-
 /// Whether writes follow a key of the configuration.
 pub(crate) fn is_delta_setting(key: &str) -> bool {
     key.strip_prefix(PREFIX).is_some_and(|name| name.starts_with(DEFAULTS) || OPTIONS.iter().any(|it| it.0 == name))
 }
 
-/// Whether a property goes to the engine, which obeys or refuses it.
-pub(crate) fn has_effect(key: &str, value: &str) -> bool {
-    key.to_lowercase().strip_prefix("delta.").is_none_or(|name| {
-        let is_off = name == "enabledeletionvectors" && value.eq_ignore_ascii_case("false");
-        !is_off && !WITHOUT_EFFECT.iter().any(|start| name.starts_with(start))
-    })
+/// Whether a property asks for a protocol. A table does not store those.
+pub(super) fn is_about_protocol(key: &str) -> bool {
+    ["delta.minreaderversion", "delta.minwriterversion", "delta.feature."]
+        .iter()
+        .any(|it| key.to_lowercase().starts_with(it))
 }
 
 /// Adds what the session says to the options of a write to a Delta table. Its own options win.
@@ -58,5 +43,4 @@ pub(super) fn add_delta_settings(options: &mut FormatOptions, config: &SessionCo
             options.insert(key, value);
         }
     }
-    options.retain(|key, value| key.strip_prefix(PROPERTY).is_none_or(|key| has_effect(key, value)));
 }

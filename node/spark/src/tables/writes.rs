@@ -7,6 +7,7 @@ use shoal_spark_plan::{
     Expression, ExternalTable, Plan, Query, RelationId, RelationKind, SaveMode, StoredDefinition, TableAddress, Write,
     WriteTarget, spark_error, unsupported,
 };
+use shoal_spark_resolver::hive_lines;
 use shoal_types::{RequestId, Result, shown_url};
 
 use super::json_rows::counts;
@@ -113,6 +114,10 @@ impl PlanRunner {
                 }
                 let format = self.format_of(write);
                 if ["parquet", "orc", "avro", "csv", "json", "hive"].contains(&format.as_str()) {
+                    for key in [ExternalTable::FIELD_DELIMITER, ExternalTable::NULL_TEXT] {
+                        let value = write.options.remove(key);
+                        write.options.extend(value.map(|value| (format!("{PROPERTY}{key}"), value)));
+                    }
                     write.options.insert(format!("{PROPERTY}{PROVIDER}"), format);
                     write.format = Some("parquet".into());
                 }
@@ -145,16 +150,24 @@ impl PlanRunner {
         write: &mut Write,
         table: ExternalTable,
     ) -> Result<RelationId> {
-        let (schema, settings) = (table.schema.unwrap_or_default(), self.session.settings());
+        let (schema, settings) = (table.schema.clone().unwrap_or_default(), self.session.settings());
         let given = self.fields(&self.query(plan.clone(), input, None).await?).await?;
         let mut names: Vec<_> = given.into_iter().map(|field| field.name).collect();
         let mut needed = schema.len();
         if let WriteTarget::Insert { columns, partition, .. } = &write.target {
-            if !partition.is_empty() && write.mode != SaveMode::Append {
-                let remedy = "select its value as a column, and set partitionOverwriteMode to dynamic";
-                return Err(unsupported("overwriting a named partition of plain files", remedy));
+            let is_key = |name: &String| table.partition_by.iter().any(|key| settings.same_name(key, name));
+            if let Some((name, _)) = partition.iter().find(|(name, _)| !is_key(name)) {
+                return Err(spark_error("NON_PARTITION_COLUMN", format!("`{name}` is no partition column.")));
             }
             let is_open = |name: &String| !partition.iter().any(|(fixed, _)| settings.same_name(fixed, name));
+            if !partition.is_empty() && write.mode != SaveMode::Append && !settings.overwrites_partitions {
+                // A dynamic overwrite does the same, if it brings rows to the one partition that is named.
+                if table.partition_by.iter().any(is_open) || !self.has_rows(plan.clone(), input).await? {
+                    let what = "overwriting named partitions of plain files that may get no rows";
+                    return Err(unsupported(what, "set partitionOverwriteMode to dynamic, which leaves those alone"));
+                }
+                write.options.insert("partitionoverwritemode".into(), "dynamic".into());
+            }
             let open = schema.iter().map(|field| field.name.clone()).filter(is_open);
             needed = names.len() + partition.len();
             names = if columns.is_empty() { open.collect() } else { columns.clone() };
@@ -172,21 +185,31 @@ impl PlanRunner {
             let what = format!("The data does not have the table's columns: {}.", crate::schema_text::ddl(&schema));
             return Err(spark_error("INSERT_COLUMN_ARITY_MISMATCH", what));
         }
-        (write.target, write.partition_by) = (WriteTarget::Path(table.path), table.partition_by);
-        write.options.extend(table.options);
-        plan.add(RelationKind::ToSchema { input, schema })
+        (write.target, write.partition_by) = (WriteTarget::Path(table.path.clone()), table.partition_by.clone());
+        write.options.extend(table.options.clone());
+        encode_rows(&table, plan.add(RelationKind::ToSchema { input, schema })?, plan, write)
+    }
+
+    async fn has_rows(&self, mut plan: Plan, input: RelationId) -> Result<bool> {
+        let first = plan.add(RelationKind::Limit { input, rows: 1 })?;
+        let rows = self.run(&self.query(plan, first, None).await?, None).await?.collect().await?;
+        Ok(rows.iter().any(|batch| batch.num_rows() > 0))
     }
 
     /// Writes rows to a path, and then gives it a name.
     async fn write_external(
         &self,
-        (plan, input): (Plan, RelationId),
+        (mut plan, input): (Plan, RelationId),
         mut write: Write,
         (folder, path): (&str, String),
         request: RequestId,
     ) -> Result<CommandOutcome> {
         self.peer.caller().check_write(folder)?;
         let (comment, replaces) = (write.options.get(COMMENT).cloned(), write.mode == SaveMode::Overwrite);
+        // The name is free, so rows at the path are not the table that `IF NOT EXISTS` asks about.
+        if write.mode == SaveMode::Ignore {
+            write.mode = SaveMode::ErrorIfExists;
+        }
         let mut table = self.external_table(&mut write, path)?;
         if !table.is_delta() {
             if table.path == folder {
@@ -194,6 +217,7 @@ impl PlanRunner {
             }
             table.schema = Some(self.fields(&self.query(plan.clone(), input, None).await?).await?);
         }
+        let input = encode_rows(&table, input, &mut plan, &mut write)?;
         self.run(&self.writing(plan, input, write).await?, Some(request)).await?.collect().await?;
         Box::pin(self.name_location(folder, table, comment, replaces)).await.map(|()| CommandOutcome::Done)
     }
@@ -203,6 +227,16 @@ impl PlanRunner {
         let StoredEntry::Delta(named) = entry else { return Ok(false) };
         Ok(matches!(self.entry(path).await?, StoredEntry::Delta(found) if found == *named))
     }
+}
+
+/// Makes a write of Hive's text one of lines. The resolver encodes all other formats.
+fn encode_rows(table: &ExternalTable, input: RelationId, plan: &mut Plan, write: &mut Write) -> Result<RelationId> {
+    if table.format != ExternalTable::HIVE {
+        return Ok(input);
+    }
+    write.format = Some("text".into());
+    write.options.retain(|key, _| !table.options.contains_key(key));
+    hive_lines(table, input, plan)
 }
 
 /// Returns a number in the engine's answer to a write.

@@ -25,9 +25,12 @@ impl<'a> Resolver<'a> {
             return Err(too_large(format!("has more than {RELATIONS_MAX} steps, if each use of a step counts")));
         }
         let relation = &self.plan[id];
+        let around = self.settings;
+        self.settings = self.settings_within(&relation.kind);
         self.depth += 1;
         let resolved = with_stack(|| self.relation_of_kind(&relation.kind));
         self.depth -= 1;
+        self.settings = around;
         let mut resolved = resolved?;
         if let Some(plan_id) = relation.plan_id {
             tag(&mut resolved.columns, plan_id, self.relations as u32);

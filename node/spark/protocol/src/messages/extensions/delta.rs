@@ -21,10 +21,13 @@ messages! {
     } }
     UpdateAction { 1 assignments: [bytes] }
     Assignment { 1 field: bytes, 2 value: bytes }
-    OptimizeTable { 1 table: bytes, 3 zorder_columns: [string] }
+    OptimizeTable { 1 table: bytes, 2 partition_filters: [string], 3 zorder_columns: [string] }
+    UpgradeTableProtocol { 1 table: bytes, 2 reader_version: int32, 3 writer_version: int32 }
+    AddFeatureSupport { 1 table: bytes, 2 feature_name: string }
     DeltaCommand { ; CommandKind {
-        1 CloneTable: {CloneTable}, 2 VacuumTable: {VacuumTable}, 3 UpgradeTableProtocol: bytes, 4 Generate: bytes,
-        5 CreateDeltaTable: {CreateDeltaTable}, 6 AddFeatureSupport: bytes, 7 DropFeatureSupport: bytes,
+        1 CloneTable: {CloneTable}, 2 VacuumTable: {VacuumTable}, 3 UpgradeTableProtocol: {UpgradeTableProtocol},
+        4 Generate: bytes, 5 CreateDeltaTable: {CreateDeltaTable}, 6 AddFeatureSupport: {AddFeatureSupport},
+        7 DropFeatureSupport: bytes,
     } }
     CloneTable {
         1 table: bytes, 2 target: string, 3 version: (int32), 4 timestamp: (string), 6 replace: bool,
