@@ -102,7 +102,8 @@ impl PlanRunner {
     }
 
     async fn run_change(&self, source: QuerySource, title: String) -> Result<()> {
-        self.submit(source, &format!("Spark: {title}"), None).await?.collect().await.map(drop)
+        let request = self.request_for(&source);
+        self.submit(source, &format!("Spark: {title}"), request).await?.collect().await.map(drop)
     }
 }
 

@@ -225,6 +225,8 @@ impl PlanRunner {
 
     async fn define(&self, definition: ForeignDefinition, request: Option<RequestId>) -> Result<()> {
         let title = format!("Spark: create {}", definition.folder);
-        self.submit(definition.to_source()?, &title, request).await?.collect().await.map(drop)
+        let source = definition.to_source()?;
+        let request = request.or_else(|| self.request_for(&source));
+        self.submit(source, &title, request).await?.collect().await.map(drop)
     }
 }
