@@ -4,6 +4,7 @@ mod calls;
 mod digests;
 mod digits;
 mod encodings;
+mod encryption;
 mod format_number;
 mod joining;
 mod letters;
@@ -25,6 +26,7 @@ use crate::function::FunctionFamily;
 pub(crate) const FAMILIES: &[FunctionFamily] = &[
     digests::FAMILY,
     encodings::FAMILY,
+    encryption::FAMILY,
     format_number::FAMILY,
     joining::FAMILY,
     letters::FAMILY,
