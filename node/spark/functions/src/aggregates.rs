@@ -42,6 +42,7 @@ pub(crate) const FAMILIES: &[FunctionFamily] = &[
     pandas::FAMILY,
     percentiles::FAMILY,
     picks::FAMILY,
+    sketches::distinct_counts::FAMILY,
     sketches::quantiles::FAMILY,
     sketches::set_aggregates::FAMILY,
     sketches::sets::FAMILY,
@@ -61,6 +62,7 @@ pub(crate) fn implementations() -> Vec<Arc<AggregateUDF>> {
         percentiles::DEFINITIONS,
         picks::DEFINITIONS,
         running::DEFINITIONS,
+        sketches::distinct_counts::DEFINITIONS,
         sketches::quantiles::DEFINITIONS,
         sketches::set_aggregates::DEFINITIONS,
     ];

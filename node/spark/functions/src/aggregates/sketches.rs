@@ -2,6 +2,8 @@
 //!
 //! Their bytes are those of Apache DataSketches, so Spark and Shoal read each other's.
 
+pub(super) mod distinct_counts;
+mod hll;
 mod kll;
 mod kll_text;
 pub(super) mod quantiles;

@@ -123,8 +123,12 @@ impl ThetaSketch {
     }
 }
 
-/// Returns the first 63 bits of the 128 of MurmurHash3, with the seed of DataSketches.
 pub(super) fn hash_key(bytes: &[u8]) -> u64 {
+    murmur3(bytes)[0] >> 1
+}
+
+/// Returns the 128 bits of MurmurHash3, with the seed of DataSketches.
+pub(super) fn murmur3(bytes: &[u8]) -> [u64; 2] {
     const SEED: u64 = 9001;
     const FACTORS: [u64; 2] = [0x87c3_7b91_1142_53d5, 0x4cf5_ad43_2745_937f];
     let scramble = |block: [u8; 16]| {
@@ -144,5 +148,7 @@ pub(super) fn hash_key(bytes: &[u8]) -> u64 {
         let factors = [0xff51_afd7_ed55_8ccd, 0xc4ce_b9fe_1a85_ec53, 1];
         factors.into_iter().fold(word, |word, factor| (word ^ (word >> 33)).wrapping_mul(factor))
     };
-    avalanche(first).wrapping_add(avalanche(second.wrapping_add(first))) >> 1
+    second = avalanche(second.wrapping_add(first));
+    first = avalanche(first).wrapping_add(second);
+    [first, second.wrapping_add(first)]
 }
