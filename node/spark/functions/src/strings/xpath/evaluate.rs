@@ -1,7 +1,7 @@
 //! Evaluates an expression of XPath for one document.
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
 use datafusion::common::Result;
@@ -238,6 +238,14 @@ impl<'a> Evaluator<'a> {
             ("normalize-space", ..=1) => Text(text(0)?.split_ascii_whitespace().collect::<Vec<_>>().join(" ")),
             ("substring-before", 2) => Text(text(0)?.split_once(&text(1)?).unwrap_or_default().0.into()),
             ("substring-after", 2) => Text(text(0)?.split_once(&text(1)?).unwrap_or_default().1.into()),
+            ("translate", 3) => {
+                let (from, to) = (text(1)?, text(2)?);
+                let mut replacements = BTreeMap::new();
+                for (old, new) in from.chars().zip(to.chars().map(Some).chain(std::iter::repeat(None))) {
+                    replacements.entry(old).or_insert(new);
+                }
+                Text(text(0)?.chars().filter_map(|old| *replacements.get(&old).unwrap_or(&Some(old))).collect())
+            }
             ("substring", count @ 2..=3) => {
                 let kept = rounded(1)?..if count == 3 { rounded(1)? + rounded(2)? } else { f64::INFINITY };
                 Text(
