@@ -18,6 +18,7 @@ impl ResolvedRelation {
     /// Skips some rows, and keeps at most `rows` of the others.
     pub(crate) fn slice(mut self, skipped: u64, rows: Option<u64>) -> Result<Self> {
         // A limit gathers rows. Moved below a projection, it would change the partitions and positions that this sees.
+        // Moved below a window, it would replace a stable sort, so that rows that tie would get other numbers.
         if self.order.is_empty() && computes_positions(&self.plan) && !is_correlated(&self) {
             self.plan = Arrangement::Fixed.of(self.plan);
         }
@@ -39,12 +40,13 @@ impl Resolver<'_> {
     }
 }
 
-/// Whether a projection that a limit could reach uses the positions of rows.
+/// Whether a projection or a window that a limit could reach uses the positions of rows.
 fn computes_positions(plan: &LogicalPlan) -> bool {
     let mut pending = vec![plan];
     while let Some(node) = pending.pop() {
         match node {
             LogicalPlan::Projection(it) if it.expr.iter().any(depends_on_position) => return true,
+            LogicalPlan::Window(_) => return true,
             LogicalPlan::Limit(_) | LogicalPlan::Aggregate(_) => {}
             _ => pending.extend(node.inputs()),
         }
