@@ -9,6 +9,7 @@ use shoal_spark_protocol::{decode_plan, encode_local_relation, encode_type, is_s
 use shoal_types::{Error, Result};
 use uuid::Uuid;
 
+use super::observe::ObservedRows;
 use super::operations::{ResponseStream, responses};
 use super::{CallerService, address};
 use crate::answer::{ArrowStreamEncoder, LocalTable};
@@ -100,7 +101,9 @@ struct Execution {
 impl Execution {
     async fn run(self, bytes: Bytes, origin: CommandOrigin) -> Result<()> {
         let (plan, statement) = self.runner.decode(bytes.clone()).await?;
-        let observed_metrics = if origin.is_sql { Vec::new() } else { self.runner.observe(&plan, &statement).await? };
+        let mut kept = ObservedRows::new(&self.runner);
+        let observed_metrics =
+            if origin.is_sql { Vec::new() } else { self.runner.observe(&plan, &statement, &mut kept).await? };
         self.run_statement(plan, statement, bytes, origin).await?;
         if !observed_metrics.is_empty() {
             self.client.send(ExecutePlanResponse { observed_metrics, ..Default::default() }).await?;
