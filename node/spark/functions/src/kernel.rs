@@ -93,7 +93,7 @@ impl KernelArguments<'_> {
         }
     }
 
-    /// Whether the last argument is the constant `true`, by which a call says that ANSI mode is off.
+    /// Whether the last argument is the constant `true`, by which a call says that bad input is no error.
     pub(crate) fn is_lenient(&self) -> bool {
         matches!(self.values.last(), Some(ColumnarValue::Scalar(ScalarValue::Boolean(Some(true)))))
     }

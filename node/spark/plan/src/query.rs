@@ -53,6 +53,9 @@ pub struct Settings {
     /// `spark.sql.execution.arrow.maxRecordsPerBatch`, if it is set. It too is encoded apart.
     #[serde(skip)]
     pub python_batch_rows: Option<NonZeroU32>,
+    /// Whether `spark.sql.mapKeyDedupPolicy` is `LAST_WIN`. It too is encoded apart.
+    #[serde(skip)]
+    pub last_map_key_wins: bool,
 }
 
 /// `spark.sql.ansi.enabled`.
@@ -68,6 +71,9 @@ pub enum AnsiMode {
 
 /// The byte before a query that is not in ANSI mode. Releases without that mode refuse it as an unknown version.
 const MODE_MARKS: [(AnsiMode, u8); 2] = [(AnsiMode::Off, 0xff), (AnsiMode::OffWithNullSize, 0xfe)];
+
+/// The byte for [`Settings::last_map_key_wins`], before that of the mode.
+const LAST_KEY_MARK: u8 = 0xd7;
 
 /// The byte before [`Settings::python_batch_rows`], which comes before all else.
 const BATCH_ROWS_MARK: u8 = 0xe0;
@@ -87,6 +93,7 @@ impl Default for Settings {
             functions: BTreeMap::new(),
             ansi: AnsiMode::On,
             python_batch_rows: None,
+            last_map_key_wins: false,
         }
     }
 }
@@ -115,6 +122,9 @@ impl Query {
         if let Some((_, mark)) = MODE_MARKS.iter().find(|(mode, _)| *mode == self.settings.ansi) {
             bytes = std::iter::once(*mark).chain(bytes).collect();
         }
+        if self.settings.last_map_key_wins {
+            bytes = std::iter::once(LAST_KEY_MARK).chain(bytes).collect();
+        }
         if let Some(rows) = self.settings.python_batch_rows {
             bytes = [&[BATCH_ROWS_MARK][..], &rows.get().to_le_bytes(), &bytes].concat().into();
         }
@@ -125,10 +135,12 @@ impl Query {
     pub fn decode(bytes: &[u8]) -> Result<Self> {
         let rows = bytes.strip_prefix(&[BATCH_ROWS_MARK]).and_then(<[u8]>::split_first_chunk);
         let (rows, bytes) = rows.map_or((0, bytes), |(rows, rest)| (u32::from_le_bytes(*rows), rest));
+        let (last_wins, bytes) = bytes.strip_prefix(&[LAST_KEY_MARK]).map_or((false, bytes), |rest| (true, rest));
         let marked = MODE_MARKS.iter().find_map(|(mode, mark)| Some((*mode, bytes.strip_prefix(&[*mark])?)));
         let (ansi, bytes) = marked.unwrap_or((AnsiMode::On, bytes));
         let mut query: Self = stacker::grow(STACK_BYTES, || wire::decode(bytes))?;
         query.settings.ansi = ansi;
+        query.settings.last_map_key_wins = last_wins;
         query.settings.python_batch_rows = NonZeroU32::new(rows);
         Ok(query)
     }

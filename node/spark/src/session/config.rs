@@ -55,6 +55,7 @@ impl SessionConfig {
             is_case_sensitive: get(CASE_SENSITIVE).eq_ignore_ascii_case("true"),
             default_format: get(DEFAULT_FORMAT).to_lowercase(),
             overwrites_partitions: get(OVERWRITE_MODE).eq_ignore_ascii_case("dynamic"),
+            last_map_key_wins: get(keys::MAP_KEY_POLICY).eq_ignore_ascii_case("last_win"),
             merges_schemas: get(keys::MERGE_SCHEMA).eq_ignore_ascii_case("true"),
             file_rows_max: get(keys::FILE_ROWS).parse().unwrap_or(0),
             ansi: match [keys::ANSI, keys::SIZE_OF_NULL].map(|key| get(key).eq_ignore_ascii_case("true")) {

@@ -1,9 +1,8 @@
 //! Makes maps, and takes them apart.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use arrow::array::{Array, ArrayRef};
-use arrow::datatypes::DataType;
 use arrow::util::display::array_value_to_string;
 use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, lit};
@@ -13,14 +12,14 @@ use super::arrays::{CONCAT, make_array, pad};
 use super::extract::{FIELDS, map_and_key};
 use super::keys::keys;
 use super::layout::structs;
-use super::lists::{ListColumn, null_test};
+use super::lists::{ListColumn, null_test, select};
 use super::search::CONTAINS;
 use super::structs::pairs;
 use super::typing::{
     ElementType, call_kernel, different_types, elements, entries, exprs, has_map, type_error, widen, widest,
 };
 use crate::function::FunctionFamily;
-use crate::{FunctionCall, Kernel, SparkFunction, error};
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error};
 
 pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
@@ -51,7 +50,7 @@ const FROM_ARRAYS: Kernel = Kernel {
             ));
         }
         let both = pad(&[keys, values], arguments.rows)?;
-        make_maps(&both[0], both[1].values.clone(), arguments.returns)
+        make_maps(&both[0], both[1].values.clone(), arguments)
     },
 };
 
@@ -63,27 +62,53 @@ const FROM_ENTRIES: Kernel = Kernel {
         let whole = lists.pick(arguments.rows, &lists.values, |_, range, picks| {
             Ok(!range.clone().any(&is_null) && picks.all(range)?)
         })?;
-        make_maps(&whole.with_values(whole.field(0)?), whole.field(1)?, arguments.returns)
+        make_maps(&whole.with_values(whole.field(0)?), whole.field(1)?, arguments)
     },
 };
 
-/// Returns maps with one value for each key. Keys must be distinct, and not NULL.
-pub(super) fn make_maps(lists: &ListColumn, values: ArrayRef, returns: &DataType) -> Result<ArrayRef> {
+/// Adds a last argument for [`make_maps`], if the session lets keys repeat.
+pub(super) fn with_key_policy(call: &FunctionCall<'_>, mut arguments: Vec<Expr>) -> Vec<Expr> {
+    arguments.extend(call.context.settings.last_map_key_wins.then(|| lit(true)));
+    arguments
+}
+
+/// Returns maps with one value for each key. Keys must not be NULL, and may repeat only by [`with_key_policy`].
+pub(super) fn make_maps(lists: &ListColumn, values: ArrayRef, arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     if lists.values.logical_null_count() > 0 {
         return Err(error("NULL_MAP_KEY", "Cannot use null as map key."));
     }
+    let finish = |lists: &ListColumn, values| {
+        lists
+            .with_values(structs(vec![lists.values.clone(), values], None, lists.values.len())?)
+            .finish(arguments.returns)
+    };
     let keys = keys(&lists.values)?;
+    if arguments.is_lenient() {
+        // A key keeps its first place, and gets its last value.
+        let mut sources = Vec::new();
+        let distinct = lists.pick(arguments.rows, &lists.values, |_, range, picks| {
+            let mut last: HashMap<_, _> = range.clone().map(|at| (keys.row(at), at)).collect();
+            for (at, source) in range.filter_map(|at| Some((at, last.remove(&keys.row(at))?))) {
+                picks.push(Some(at));
+                sources.push(Some(source));
+            }
+            Ok(true)
+        })?;
+        return finish(&distinct, select(&values, sources)?);
+    }
     for mut range in lists.ranges().flatten() {
         let mut seen = HashSet::with_capacity(range.len());
         if let Some(twice) = range.find(|at| !seen.insert(keys.row(*at))) {
             let key = array_value_to_string(&lists.values, twice)?;
             return Err(error(
                 "DUPLICATED_MAP_KEY",
-                format!("Duplicate map key {key} was found, please check the input data."),
+                format!(
+                    "Duplicate map key {key} was found. To keep the last, set spark.sql.mapKeyDedupPolicy to LAST_WIN."
+                ),
             ));
         }
     }
-    lists.with_values(structs(vec![lists.values.clone(), values], None, lists.values.len())?).finish(returns)
+    finish(lists, values)
 }
 
 /// Returns the type of maps, if their keys can be compared.
@@ -103,12 +128,15 @@ fn make(call: &mut FunctionCall<'_>) -> Result<Expr> {
     let (keys, values): (Vec<_>, Vec<_>) = pairs(call)?.iter().map(|[key, value]| (key, value)).unzip();
     let (keys, key) = make_array(call, &keys, "CREATE_MAP_KEY_DIFF_TYPES")?;
     let (values, value) = make_array(call, &values, "CREATE_MAP_VALUE_DIFF_TYPES")?;
-    Ok(FROM_ARRAYS.call_not_null(vec![keys, values], &map_type(call, &key.data_type, &value)?))
+    Ok(FROM_ARRAYS.call_not_null(with_key_policy(call, vec![keys, values]), &map_type(call, &key.data_type, &value)?))
 }
 
 fn from_arrays(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=2)?;
-    Ok(FROM_ARRAYS.call_strict(exprs(call), &map_type(call, &elements(call, 0)?.data_type, &elements(call, 1)?)?))
+    Ok(FROM_ARRAYS.call_strict(
+        with_key_policy(call, exprs(call)),
+        &map_type(call, &elements(call, 0)?.data_type, &elements(call, 1)?)?,
+    ))
 }
 
 fn from_entries(call: &mut FunctionCall<'_>) -> Result<Expr> {
@@ -119,7 +147,7 @@ fn from_entries(call: &mut FunctionCall<'_>) -> Result<Expr> {
     };
     let [key, value] = &fields[..] else { return Err(call.mismatch(0, "\"ARRAY\" of pair \"STRUCT\"")) };
     let returns = map_type(call, &key.data_type, &ElementType::new(value.data_type.clone(), value.is_nullable))?;
-    Ok(call_kernel(&FROM_ENTRIES, exprs(call), &returns, entry.is_nullable || array.is_nullable))
+    Ok(call_kernel(&FROM_ENTRIES, with_key_policy(call, exprs(call)), &returns, entry.is_nullable || array.is_nullable))
 }
 
 fn concat(call: &mut FunctionCall<'_>) -> Result<Expr> {
@@ -138,7 +166,7 @@ fn concat(call: &mut FunctionCall<'_>) -> Result<Expr> {
     let maps = call.arguments.iter().map(|given| widen(given, returns, call.context)).collect::<Result<_>>()?;
     let entries =
         entry_array([ElementType::new((**key).clone(), false), ElementType::new((**value).clone(), *contains_null)]);
-    Ok(FROM_ENTRIES.call_strict(vec![CONCAT.call_strict(maps, &entries)], returns))
+    Ok(FROM_ENTRIES.call_strict(with_key_policy(call, vec![CONCAT.call_strict(maps, &entries)]), returns))
 }
 
 /// Returns the keys or the values.

@@ -8,7 +8,7 @@ use datafusion::logical_expr::Expr;
 use shoal_spark_plan::{Literal, SparkType};
 
 use super::lists::ListColumn;
-use super::maps::make_maps;
+use super::maps::{make_maps, with_key_policy};
 use crate::by_row::LastCompiled;
 use crate::function::FunctionFamily;
 use crate::strings::{RegexMatcher, split};
@@ -23,7 +23,8 @@ fn str_to_map(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.default(1, Literal::String(",".into()))?;
     call.default(2, Literal::String(":".into()))?;
     let arguments = call.arguments_as([SparkType::String, SparkType::String, SparkType::String])?;
-    Ok(STR_TO_MAP.call_strict(arguments.into(), &SparkType::map(SparkType::String, SparkType::String)))
+    Ok(STR_TO_MAP
+        .call_strict(with_key_policy(call, arguments.into()), &SparkType::map(SparkType::String, SparkType::String)))
 }
 
 fn split_texts(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
@@ -51,9 +52,5 @@ fn split_texts(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
         })?;
         lengths.push(Some(length));
     }
-    make_maps(
-        &ListColumn::from_lengths(Arc::new(keys.finish()), &lengths)?,
-        Arc::new(values.finish()),
-        arguments.returns,
-    )
+    make_maps(&ListColumn::from_lengths(Arc::new(keys.finish()), &lengths)?, Arc::new(values.finish()), arguments)
 }

@@ -7,6 +7,7 @@ pub(super) const CASE_SENSITIVE: &str = "spark.sql.caseSensitive";
 pub(super) const DEFAULT_FORMAT: &str = "spark.sql.sources.default";
 pub(super) const FILE_ROWS: &str = "spark.sql.files.maxRecordsPerFile";
 pub(super) const IDLE_TIME: &str = "spark.connect.session.manager.defaultSessionTimeout";
+pub(super) const MAP_KEY_POLICY: &str = "spark.sql.mapKeyDedupPolicy";
 pub(super) const MERGE_SCHEMA: &str = "spark.sql.parquet.mergeSchema";
 pub(super) const OVERWRITE_MODE: &str = "spark.sql.sources.partitionOverwriteMode";
 pub(super) const SIZE_OF_NULL: &str = "spark.sql.legacy.sizeOfNull";
@@ -35,6 +36,7 @@ pub(super) const KEYS: &[(&str, &str, ValueRule)] = &[
     (DEFAULT_FORMAT, "parquet", Any),
     (FILE_ROWS, "0", Number),
     (IDLE_TIME, "60m", IdleTime),
+    (MAP_KEY_POLICY, "EXCEPTION", OneOf(&["EXCEPTION", "LAST_WIN"])),
     (MERGE_SCHEMA, "false", Boolean),
     (OVERWRITE_MODE, "STATIC", OneOf(&["STATIC", "DYNAMIC"])),
     (SIZE_OF_NULL, "true", Boolean),
@@ -72,7 +74,6 @@ pub(super) const KEYS: &[(&str, &str, ValueRule)] = &[
     ("spark.sql.legacy.followThreeValuedLogicInArrayExists", "true", Fixed),
     ("spark.sql.legacy.literal.pickMinimumPrecision", "true", Fixed),
     ("spark.sql.legacy.timeParserPolicy", "CORRECTED", Fixed),
-    ("spark.sql.mapKeyDedupPolicy", "EXCEPTION", Fixed),
     ("spark.sql.orc.mergeSchema", "false", Fixed),
     ("spark.sql.orderByOrdinal", "true", Fixed),
     ("spark.sql.parquet.binaryAsString", "false", Fixed),

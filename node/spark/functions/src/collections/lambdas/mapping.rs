@@ -14,7 +14,7 @@ use crate::collections::arrays::pad;
 use crate::collections::keys::keys;
 use crate::collections::layout::{pool, structs};
 use crate::collections::lists::{ListColumn, select};
-use crate::collections::maps::{make_maps, map_type};
+use crate::collections::maps::{make_maps, map_type, with_key_policy};
 use crate::collections::typing::{ElementType, compared_type, different_types, elements, entries, exprs, widen};
 use crate::{FunctionCall, KernelArguments};
 
@@ -53,7 +53,7 @@ const TRANSFORM_KEYS: HigherOrderKernel = HigherOrderKernel {
     name: "spark_transform_keys",
     run: |arguments, lambdas| {
         let (maps, keys) = for_entries(arguments, &lambdas[0])?;
-        make_maps(&maps.with_values(keys), maps.field(1)?, arguments.returns)
+        make_maps(&maps.with_values(keys), maps.field(1)?, arguments)
     },
 };
 
@@ -101,7 +101,8 @@ pub(super) fn transform_keys(call: &mut FunctionCall<'_>) -> Result<Expr> {
     let entry = key_and_value(call)?;
     let lambda = BoundLambda::new(call, 0, &entry, 0)?;
     let returns = map_type(call, &lambda.body.data_type, &entry[1])?;
-    build_strict(call, &TRANSFORM_KEYS, lambda, returns)
+    let returns = ElementType::new(returns, call.arguments[0].is_nullable);
+    build(call, &TRANSFORM_KEYS, with_key_policy(call, exprs(call)), vec![lambda], returns)
 }
 
 pub(super) fn transform_values(call: &mut FunctionCall<'_>) -> Result<Expr> {
