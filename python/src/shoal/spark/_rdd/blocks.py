@@ -38,6 +38,16 @@ def dumps(value: object) -> bytes:
         return bytes(cloudpickle.dumps(value))
 
 
+class FlatPairs:
+    """Keys and values in turn, which unpickle as an iterator of pairs. Tuples take much longer to pickle."""
+
+    def __init__(self, members: list[Any]) -> None:
+        self._members = members
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return zip, (self._members[::2], self._members[1::2])
+
+
 def pickles_of(items: Iterable[Any], dump: Callable[[Any], bytes] = dumps) -> Iterator[bytes]:
     items, count = iter(items), 8
     while some := list(itertools.islice(items, count)):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import mmap
 import operator
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
@@ -81,8 +82,17 @@ def _spill(kind: Any, table: dict[Any, Any], pairs: Iterator[Any], add: Callable
     yield from merger.items()
 
 
+def _used_mib() -> int:
+    """Gives what PySpark's function does, in a fraction of its time."""
+    try:
+        with open("/proc/self/statm", "rb", buffering=0) as pages:
+            return int(pages.read().split()[1]) * mmap.PAGESIZE >> 20
+    except OSError:
+        return int(shuffle.get_used_memory())
+
+
 def _limit(memory_mib: int) -> int:
-    return max(memory_mib, int(shuffle.get_used_memory()) + memory_mib // 4)
+    return max(memory_mib, _used_mib() + memory_mib // 4)
 
 
 def _fill_memory(table: dict[Any, Any], pairs: Iterator[Any], fill: Fill, memory_mib: int) -> int:
@@ -94,7 +104,7 @@ def _fill_memory(table: dict[Any, Any], pairs: Iterator[Any], fill: Fill, memory
         fill(table, [first])
         fill(table, itertools.islice(pairs, count - 1))
         total += count
-        if shuffle.get_used_memory() > limit:
+        if _used_mib() > limit:
             return total
         count = min(total, CHUNK_ITEMS_MAX)
     return 0

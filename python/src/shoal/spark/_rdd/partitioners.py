@@ -35,9 +35,11 @@ class Partitioner:
 
         def fill(buckets: dict[int, list[Any]], some: Iterable[Any]) -> None:
             for key, value in some:
-                buckets[(hash(key) if type(key) in plain else place(key)) % count].append((key, value))
+                bucket = buckets[(hash(key) if type(key) in plain else place(key)) % count]
+                bucket.append(key)
+                bucket.append(value)
 
-        return _buffer(pairs, fill)
+        return _buffer(pairs, fill, are_pairs=True)
 
 
 def deal(count: int, index: int, items: Iterator[Any]) -> Iterator[tuple[int, bytes]]:
@@ -48,11 +50,11 @@ def deal(count: int, index: int, items: Iterator[Any]) -> Iterator[tuple[int, by
         for item, number in zip(some, numbers):
             buckets[number // DEALT_ITEMS % count].append(item)
 
-    return _buffer(items, fill)
+    return _buffer(items, fill, are_pairs=False)
 
 
 def _buffer(
-    items: Iterator[Any], fill: Callable[[dict[int, list[Any]], Iterable[Any]], None]
+    items: Iterator[Any], fill: Callable[[dict[int, list[Any]], Iterable[Any]], None], are_pairs: bool
 ) -> Iterator[tuple[int, bytes]]:
     count, block_items = 64, 16
     while True:
@@ -60,10 +62,11 @@ def _buffer(
         fill(buckets, itertools.islice(items, count))
         if not buckets:
             return
-        size = 0
+        size, step = 0, block_items * (2 if are_pairs else 1)
         for part, bucket in buckets.items():
-            for start in range(0, len(bucket), block_items):
-                data = blocks.dumps(bucket[start : start + block_items])
+            for start in range(0, len(bucket), step):
+                some = bucket[start : start + step]
+                data = blocks.dumps(blocks.FlatPairs(some) if are_pairs else some)
                 size += len(data)
                 yield int(part), data
         block_items = blocks.next_count(count, size, blocks.BLOCK_BYTES_TARGET, blocks.BLOCK_ITEMS_MAX)
