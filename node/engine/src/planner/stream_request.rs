@@ -42,6 +42,8 @@ pub enum StreamRequest {
     OpenFolder { folder: String },
     /// Moves the files of `STREAM_FOLDER/query/attempt` into the folder. It may be repeated: `()`.
     PublishFiles { folder: String, query: String, attempt: String },
+    /// The last batch that a query has committed to a Delta table: `Option<i64>`.
+    FindProgress { reader: QuerySource, query: String },
 }
 
 impl StreamRequest {
@@ -68,6 +70,7 @@ impl Catalog<'_> {
             CutSlice { reader, slice, limit, checks_columns } => {
                 wire::encode(&self.cut_slice(&reader, slice, limit, checks_columns).await?)
             }
+            FindProgress { reader, query } => wire::encode(&self.last_batch(&reader, &query).await?),
             OpenCheckpoint { folder } => wire::encode(&self.checkpoint(&folder)?.open(self.planning).await?),
             AppendEntry { folder, number, entry, kept } => {
                 wire::encode(&self.checkpoint(&folder)?.append(number, entry, &kept).await?)

@@ -10,7 +10,8 @@ use super::STREAM_FOLDER;
 use crate::catalog::Catalog;
 use crate::statements::OutputChange;
 
-/// Spark keeps JSON in the file `metadata`. It fails on this text, and so does not read everything again.
+/// Spark keeps JSON in the file `metadata`. It fails on a folder of that name, and so does not read everything again.
+/// The folder's one file is hidden, since the checkpoint may lie among a query's input or output.
 const MARK: &[u8] = b"Shoal has written this checkpoint. Spark cannot continue it.\n";
 
 /// The entries before the last that are kept, for a run that has just listed them.
@@ -31,16 +32,18 @@ impl CheckpointFiles<'_> {
     pub(super) async fn open(&self, planning: &Arc<dyn Planning>) -> Result<Option<(u64, Bytes)>> {
         planning.check_write(self.folder)?;
         OutputChange::AddToFolder.check(&self.name("log"), planning).await?;
-        let mark = format!("{}/metadata", self.folder);
-        self.store.check_create(&mark).await?;
+        let metadata = format!("{}/metadata", self.folder);
         let has_offsets = !self.store.list(&format!("{}/offsets", self.folder), None).await?.is_empty();
-        if has_offsets || !self.create(&mark, Bytes::from_static(MARK)).await? {
+        if has_offsets || self.store.find(&metadata).await?.is_some() {
             return Err(Error::invalid(
                 format!("Spark has written the checkpoint '{}', and Shoal cannot continue it", shown_url(self.folder)),
                 "give a new checkpointLocation. The query then reads its sources from their start, unless \
                  startingVersion or startingOffsets says otherwise",
             ));
         }
+        let mark = format!("{metadata}/{STREAM_FOLDER}/README");
+        self.store.check_create(&mark).await?;
+        self.store.create(&mark, Bytes::from_static(MARK)).await?;
         match self.numbered("log").await?.pop() {
             Some((number, _, file)) => Ok(Some((number, self.store.read(&file).await?))),
             None => Ok(None),

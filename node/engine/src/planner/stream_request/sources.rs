@@ -62,6 +62,13 @@ impl Catalog<'_> {
         Ok(DeltaHead { table_id: snapshot.metadata.id.clone(), columns: columns_of(&table)?, next_version })
     }
 
+    pub(super) async fn last_batch(&self, reader: &QuerySource, query: &str) -> Result<Option<i64>> {
+        match self.table_in(&self.only_request(reader)?.folder.unwrap_or_default(), None).await? {
+            Some(table) => table.log.progress(&table.snapshot, query).await,
+            None => Ok(None),
+        }
+    }
+
     pub(super) async fn cut_slice(
         &self,
         reader: &QuerySource,
