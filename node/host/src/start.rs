@@ -78,6 +78,7 @@ pub struct RunningPeer {
     spawner: Arc<TokioSpawner>,
     store: Arc<dyn Store>,
     connector: Arc<dyn shoal_ports::Connector>,
+    programs: Option<Arc<dyn Programs>>,
 }
 
 impl RunningPeer {
@@ -85,6 +86,12 @@ impl RunningPeer {
     #[doc(hidden)]
     pub fn connector(&self) -> Arc<dyn shoal_ports::Connector> {
         self.connector.clone()
+    }
+
+    /// What runs its programs, if its owner allows them. It checks no key.
+    #[doc(hidden)]
+    pub fn programs(&self) -> Option<Arc<dyn Programs>> {
+        self.programs.clone()
     }
 
     /// Starts the peer, which reaches no URLs. What it logs is within a span with its short id.
@@ -177,6 +184,7 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
     let configured = PeerInfo { id, incarnation, ..parts.info };
     let mut info = remembered_role(&*parts.store, configured, &parts.role)?;
     let remote = Remote::new(RemoteConfig { spool_dir: parts.engine.spill_dir.clone(), ..remote })?;
+    let programs = parts.engine.programs.clone();
     let engine = Engine::with_remote(parts.engine, id, front_ends(), Some(remote.clone()))?;
     let databases = GuardedDatabases::new(remote.dialer(), parts.network.secrets());
     let connectors = Arc::new(Connectors::new(remote.dialer(), databases.connector()));
@@ -211,7 +219,7 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
             peer.use_process_meter(move || process_usage(memory_bytes));
             peer.limit_remote_cache(shares.remote_files);
             peer.limit_upload_memory(shares.uploads);
-            Ok(RunningPeer { peer, addresses, transport, spawner, store: parts.store, connector: connectors })
+            Ok(RunningPeer { peer, addresses, transport, spawner, store: parts.store, connector: connectors, programs })
         }
         Err(error) => {
             transport.close().await;

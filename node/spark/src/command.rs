@@ -95,6 +95,7 @@ impl PlanRunner {
         self.fields(&query).await?;
         let plan = Arc::new(late_plan.unwrap_or_else(|| query.plan.clone()));
         let written: Vec<_> = is_global.then(|| GLOBAL_DATABASE.to_owned()).into_iter().chain([name.clone()]).collect();
+        self.session.operations.streams.batch_views.claim(&ViewName::new(&name, is_global), &query.plan).await?;
         let cache = self.cache_of_view(&written).await;
         self.session.add_stamped_view(
             ViewName::new(&name, is_global),

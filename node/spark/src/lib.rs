@@ -54,14 +54,15 @@ pub fn router(peer: Peer, loopback: LoopbackAccess) -> Router {
     Router::new().fallback(service::handle).with_state(ConnectService::start(peer, loopback))
 }
 
-/// Like [`router`]. Streaming queries reach Kafka through `connector`.
-pub fn router_with_connector(
+/// Like [`router`]. Streaming queries reach Kafka through `connector`, and run `foreachBatch` by `programs`.
+pub fn router_with_streams(
     peer: Peer,
     loopback: LoopbackAccess,
     connector: std::sync::Arc<dyn shoal_ports::Connector>,
+    programs: Option<std::sync::Arc<dyn shoal_ports::Programs>>,
 ) -> Router {
     let service = ConnectService::start(peer, loopback);
-    service.connector.get_or_init(|| connector);
+    service.stream_ports.get_or_init(|| streaming::StreamPorts { connector, programs });
     Router::new().fallback(service::handle).with_state(service)
 }
 

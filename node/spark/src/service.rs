@@ -15,7 +15,6 @@ use axum::extract::{Extension, Request, State};
 use axum::response::Response;
 use http::header::USER_AGENT;
 use shoal_listener::Connection;
-use shoal_ports::Connector;
 use shoal_runtime::Peer;
 use shoal_spark_plan::unsupported;
 use shoal_types::Result;
@@ -27,7 +26,7 @@ use crate::messages::errors::{FetchErrorDetailsRequest, FetchErrorDetailsRespons
 use crate::messages::{ReleaseSessionRequest, ReleaseSessionResponse, UserContext};
 use crate::runner::PlanRunner;
 use crate::session::{Session, SessionAddress, SessionRegistry};
-use crate::streaming::WorkerAccess;
+use crate::streaming::{StreamPorts, WorkerAccess};
 
 const PATH_PREFIX: &str = "/spark.connect.SparkConnectService/";
 
@@ -39,7 +38,7 @@ pub(crate) struct ConnectService {
     loopback: LoopbackAccess,
     sessions: SessionRegistry,
     long_errors: Arc<LongErrors>,
-    pub connector: OnceLock<Arc<dyn Connector>>,
+    pub stream_ports: OnceLock<StreamPorts>,
 }
 
 /// The service as the sender of one call may use it.
@@ -57,7 +56,7 @@ impl ConnectService {
             loopback,
             sessions: SessionRegistry::new(),
             long_errors: Arc::default(),
-            connector: Default::default(),
+            stream_ports: Default::default(),
         });
         tokio::spawn(sweep(Arc::downgrade(&service)));
         service

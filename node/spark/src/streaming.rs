@@ -7,6 +7,7 @@
 //! See `docs/design/spark-streaming.md`.
 
 mod analysis;
+mod batch_views;
 mod checkpoint;
 mod commands;
 mod context;
@@ -26,7 +27,7 @@ mod trigger;
 mod watermark;
 
 pub(crate) use self::commands::stream_command;
-pub(crate) use self::context::StreamHost;
+pub(crate) use self::context::{StreamHost, StreamPorts};
 pub(crate) use self::lost::StoredQuery;
 pub(crate) use self::plan_edits::{as_batch_query, is_streaming};
 pub(crate) use self::registry::StreamRegistry;

@@ -87,10 +87,11 @@ impl SparkArgs {
         let listener = self.bind(if launch.command.is_empty() { USUAL_PORT } else { 0 }).await?;
         let url = format!("sc://{}", listener.address());
         let embedded = Embedded::start().await?;
-        let router = shoal_spark::router_with_connector(
+        let router = shoal_spark::router_with_streams(
             embedded.running.peer.clone(),
             loopback_access(),
             embedded.running.connector(),
+            embedded.running.programs(),
         );
         let _serving = listener.serve_over(Protocol::Http2, router, shoal_spark::limits());
         launch.environment.push(("SHOAL_SPARK_LOCAL", url.clone()));

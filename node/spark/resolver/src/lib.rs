@@ -42,6 +42,7 @@ pub use front_end::SparkFrontEnd;
 pub use hive_text::hive_lines;
 pub use jdbc::source_with_sealed_passwords;
 pub use kept::kept_columns;
+pub use python::{STREAM_WRITER, python_command};
 pub use read::table_version;
-pub use stored_definition::{defined_rows, external_rows};
 pub use read::{listing_read, plain_path, with_listed_files};
+pub use stored_definition::{defined_rows, external_rows};

@@ -30,7 +30,9 @@ use shoal_engine::{PipeMode, pipe_through};
 use shoal_spark_functions::{TypedExpr, error, refusal};
 use shoal_spark_plan::{Expression, PythonFunction};
 
+pub use self::map::STREAM_WRITER;
 pub(crate) use self::window::python_over_window;
+pub use self::worker::python_command;
 use crate::column::reference;
 use crate::expression::has;
 use crate::resolver::Resolver;

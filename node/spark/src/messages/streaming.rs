@@ -56,7 +56,7 @@ pub(crate) struct StreamStart {
     #[prost(string, optional, tag = "12")]
     pub table_name: Option<String>,
     #[prost(message, optional, tag = "13")]
-    pub foreach: Option<Empty>,
+    pub foreach: Option<ForeachFunction>,
     #[prost(message, optional, tag = "14")]
     pub foreach_batch: Option<ForeachFunction>,
     #[prost(string, repeated, tag = "15")]

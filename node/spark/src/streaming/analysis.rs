@@ -51,6 +51,8 @@ pub(super) struct StreamSteps {
 enum Flow {
     Static,
     Rows,
+    /// Rows of two streams, whose event times may lie behind the watermark.
+    Joined,
     Groups,
 }
 
@@ -65,8 +67,10 @@ pub(super) fn analyze(plan: &Plan, root: RelationId, mode: OutputMode, settings:
     let mut analysis = Analysis { mode, settings, steps: StreamSteps::default(), visited: BTreeMap::new() };
     match analysis.visit(plan, &[], root)? {
         Flow::Static => Err(spark_error("WRITE_STREAM_NOT_ALLOWED", "`writeStream` needs a streaming DataFrame.")),
-        Flow::Rows if mode == OutputMode::Complete => Err(mode.refusal("OPERATION", "queries without an aggregation")),
-        Flow::Rows | Flow::Groups => Ok(analysis.steps),
+        Flow::Rows | Flow::Joined if mode == OutputMode::Complete => {
+            Err(mode.refusal("OPERATION", "queries without an aggregation"))
+        }
+        Flow::Rows | Flow::Joined | Flow::Groups => Ok(analysis.steps),
     }
 }
 
@@ -124,7 +128,7 @@ impl Analysis<'_> {
             Deduplicate { .. } | Stream(StreamStep::DeduplicateWithinWatermark { .. }) => {
                 return self.stateful(place, flow).map(|()| flow);
             }
-            Stream(_) if flow == Flow::Groups => "withWatermark after an aggregation",
+            Stream(_) if flow > Flow::Rows => "withWatermark after an aggregation or a join of streams",
             Stream(_) => {
                 self.steps.watermarks.push(place);
                 return Ok(flow);
@@ -134,13 +138,22 @@ impl Analysis<'_> {
                 ([_, Flow::Static], _) => return Ok(flow),
                 ([Flow::Static, _], JoinType::Inner | JoinType::Cross | JoinType::Right) => return Ok(flow),
                 ([Flow::Static, _], _) => "an outer, semi or anti join that keeps the static side",
-                _ => return Err(unsupported("a join of two streams", "a materialized view can: see docs/streams.md")),
+                ([Flow::Rows, Flow::Rows], JoinType::Inner) if self.mode == OutputMode::Append && !join.is_lateral => {
+                    return self.stateful(place, flow).map(|()| Flow::Joined);
+                }
+                _ => {
+                    let remedy =
+                        "a query in the mode append may have one inner join of two streams that are not aggregated";
+                    return Err(unsupported("this join of streams", remedy));
+                }
             },
             SetOperation(set) if set.operator != SetOperator::Union || !set.is_all => {
                 "INTERSECT, EXCEPT and UNION DISTINCT"
             }
-            SetOperation(_) if inputs != [Flow::Rows; 2] => "a union with a static or an aggregated DataFrame",
-            Having { .. } if flow == Flow::Rows && has_aggregate => "HAVING without an aggregation",
+            SetOperation(_) if flow == Flow::Groups || inputs.contains(&Flow::Static) => {
+                "a union with a static or an aggregated DataFrame"
+            }
+            Having { .. } if flow != Flow::Groups && has_aggregate => "HAVING without an aggregation",
             Sort { .. } if !is_whole => "sorting, except of aggregates in the mode complete,",
             Limit { .. } if !is_whole => "limit, except of aggregates in the mode complete,",
             Offset { .. } | Tail { .. } => "offset and tail",
@@ -153,8 +166,8 @@ impl Analysis<'_> {
 
     fn stateful(&mut self, place: Place, input: Flow) -> Result<()> {
         self.steps.stateful.push(place);
-        if input == Flow::Groups {
-            Err(refusal("an aggregation or dropDuplicates after an aggregation"))
+        if input > Flow::Rows {
+            Err(refusal("an aggregation or dropDuplicates after an aggregation or a join of streams"))
         } else {
             Ok(())
         }

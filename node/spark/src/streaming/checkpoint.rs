@@ -40,7 +40,10 @@ pub(super) struct PlannedBatch {
 pub(super) struct StoredState {
     /// What its columns mean, and their types.
     pub layout: String,
+    /// The names of an aggregation's keys and calls, or of the columns of a join's side.
+    pub names: Vec<String>,
     pub data: Option<String>,
+    pub rows: i64,
 }
 
 pub(super) struct Checkpoint {
@@ -79,6 +82,26 @@ impl Checkpoint {
             true => Ok(()),
             false => Err(spark_error("CONCURRENT_STREAM_LOG_UPDATE", "Another run is using the checkpoint.")),
         }
+    }
+
+    /// Checks that the stored states are those that the query needs. Their columns may be renamed, but not moved.
+    pub(super) fn adopt_states(&mut self, needed: Vec<StoredState>) -> Result<()> {
+        if self.entry.batch == 0 {
+            self.entry.states = needed;
+            return Ok(());
+        }
+        let [before, now] = [&self.entry.states, &needed].map(|all| Vec::from_iter(all.iter().map(|it| &it.layout)));
+        if before != now {
+            return Err(self.refusal(&format!("has the state {before:?}, and the query needs {now:?}")));
+        }
+        for (at, StoredState { names: now, .. }) in needed.into_iter().enumerate() {
+            let before = &self.entry.states[at].names;
+            if before.iter().zip(&now).any(|(old, new)| old != new && before.contains(new)) {
+                return Err(self.refusal(&format!("has the state {before:?}, and the query has the order {now:?}")));
+            }
+            self.entry.states[at].names = now;
+        }
+        Ok(())
     }
 
     /// Returns a name that no other run or batch uses, since only one run has written the last entry.

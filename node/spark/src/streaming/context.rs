@@ -8,6 +8,7 @@ use arrow::datatypes::Int64Type;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use shoal_engine::StreamRequest;
+use shoal_ports::{Connector, Programs};
 use shoal_runtime::DescriptionDetail;
 use shoal_spark_plan::{Expression, Plan, Query, RelationId, RelationKind, Settings, StructField, Write};
 use shoal_types::{Error, Result, wire};
@@ -16,6 +17,12 @@ use crate::answer::LocalTable;
 use crate::runner::PlanRunner;
 use crate::service::ConnectService;
 use crate::session::LOCAL_BYTES_MAX;
+
+/// What queries use of their machine outside jobs.
+pub(crate) struct StreamPorts {
+    pub connector: Arc<dyn Connector>,
+    pub programs: Option<Arc<dyn Programs>>,
+}
 
 /// The service that runs a query, and the user who owns the query's session.
 pub(crate) struct StreamHost {

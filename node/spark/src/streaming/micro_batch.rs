@@ -16,7 +16,7 @@ use super::plan_edits::{Place, call, kind_mut, long, pin_to_batch};
 use super::progress::BatchReport;
 use super::registry::EventKind;
 use super::sink::{Sink, publish_staged};
-use super::source::{SourceSlice, SourceSpec};
+use super::source::{SourcePosition, SourceSlice, SourceSpec, forget_deleted_files};
 use super::state::StatefulStep;
 use super::trigger::Trigger;
 use super::watermark::EventTime;
@@ -24,6 +24,9 @@ use super::watermark::EventTime;
 /// Spark's defaults: the reports that a query keeps, and how often an idle one makes one.
 const REPORTS_MAX: usize = 100;
 const IDLE_REPORT_INTERVAL: Duration = Duration::from_secs(10);
+
+/// How often a query checks its key during a batch or a pause.
+const KEY_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) struct QueryRun {
     pub context: StreamContext,
@@ -40,7 +43,21 @@ pub(super) struct QueryRun {
 
 impl QueryRun {
     /// Runs until a bounded query is done, or a batch fails. It may be dropped at any point, as by a crash.
-    pub(super) async fn run(mut self) -> Result<()> {
+    pub(super) async fn run(self) -> Result<()> {
+        let peer = self.context.runner.peer.clone();
+        let key_removed = async {
+            loop {
+                tokio::time::sleep(KEY_CHECK_INTERVAL).await;
+                peer.check_key_is_valid().await?;
+            }
+        };
+        tokio::select! {
+            outcome = self.run_batches() => outcome,
+            outcome = key_removed => outcome,
+        }
+    }
+
+    async fn run_batches(mut self) -> Result<()> {
         let (mut last_poll_ms, mut last_batch, mut last_report) = (None, Instant::now(), None::<Instant>);
         let title = self.context.title.clone();
         loop {
@@ -83,13 +100,21 @@ impl QueryRun {
     /// Returns the batch that an earlier run has left, or logs a new one. One without rows only closes windows.
     async fn next_batch(&mut self, may_have_no_rows: bool) -> Result<Option<PlannedBatch>> {
         let Self { context, checkpoint, .. } = self;
-        if let (Some(mut batch), Some(folder)) = (checkpoint.entry.pending.clone(), &checkpoint.folder) {
-            for slice in &mut batch.slices {
-                if let Some(SourceSlice::Records { data, rows }) = slice {
-                    *rows = context.ask(StreamRequest::GetData { folder: folder.clone(), name: data.clone() }).await?;
+        if let (Some(batch), Some(folder)) = (&mut checkpoint.entry.pending, &checkpoint.folder) {
+            for source in batch.slices.iter_mut().zip(&mut checkpoint.entry.positions) {
+                match source {
+                    (Some(SourceSlice::Records { data, rows }), _) => {
+                        *rows =
+                            context.ask(StreamRequest::GetData { folder: folder.clone(), name: data.clone() }).await?;
+                    }
+                    (Some(SourceSlice::Files(names)), SourcePosition::Files { seen, .. }) => {
+                        forget_deleted_files(context, names, seen).await?;
+                    }
+                    _ => {}
                 }
             }
-            return Ok(Some(batch));
+            checkpoint.save(context).await?;
+            return Ok(checkpoint.entry.pending.clone());
         }
         let mut slices = Vec::new();
         for (at, (source, _)) in self.sources.iter_mut().enumerate() {

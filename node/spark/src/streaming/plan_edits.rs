@@ -69,7 +69,7 @@ pub(super) fn pin_to_batch(plan: &mut Plan, time_ms: i64, seed: i64, is_own: imp
     })
 }
 
-fn for_each_plan(plan: &mut Plan, edit: &mut dyn FnMut(&mut Plan) -> Result<()>) -> Result<()> {
+pub(super) fn for_each_plan(plan: &mut Plan, edit: &mut dyn FnMut(&mut Plan) -> Result<()>) -> Result<()> {
     for (_, relation) in plan.relations_mut() {
         if let RelationKind::View { plan, .. } = &mut relation.kind {
             for_each_plan(Arc::make_mut(plan), edit)?;

@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 use shoal_types::{Error, Result};
 use tokio::sync::{mpsc, watch};
 
+use super::batch_views::BatchViews;
 use super::handle::QueryHandle;
 use super::options::illegal_argument;
 use crate::lock;
@@ -30,6 +31,7 @@ pub(crate) struct StreamRegistry {
     queries: Mutex<Vec<Arc<QueryHandle>>>,
     /// How a query has ended since `resetTerminated`. A failure wins.
     pub(super) last_end: watch::Sender<Option<Result<()>>>,
+    pub batch_views: BatchViews,
     listener: Mutex<Option<mpsc::Sender<ListenerEvent>>>,
 }
 

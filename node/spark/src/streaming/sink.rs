@@ -1,21 +1,24 @@
 //! The sinks of a stream.
 
 mod console;
+mod foreach;
 mod foreach_batch;
 mod kafka;
 mod memory;
 mod stored;
+mod worker;
 
 use shoal_spark_plan::{Plan, RelationId, StructField, spark_error, unsupported};
 use shoal_types::Result;
 
 use self::console::ConsoleSink;
+use self::foreach::ForeachSink;
 use self::foreach_batch::ForeachBatchSink;
-pub(crate) use self::foreach_batch::WorkerAccess;
 use self::kafka::KafkaSink;
 use self::memory::MemorySink;
 use self::stored::StoredSink;
 pub(super) use self::stored::publish_staged;
+pub(crate) use self::worker::WorkerAccess;
 use super::analysis::OutputMode;
 use super::checkpoint::Checkpoint;
 use super::context::StreamContext;
@@ -30,6 +33,7 @@ pub(super) enum Sink {
     Stored(StoredSink),
     Memory(MemorySink),
     Console(ConsoleSink),
+    Foreach(ForeachSink),
     ForeachBatch(Box<ForeachBatchSink>),
     Kafka(KafkaSink),
 }
@@ -43,19 +47,25 @@ impl Sink {
         mode: OutputMode,
         has_checkpoint: bool,
     ) -> Result<Self> {
-        if start.foreach.is_some() {
-            return Err(unsupported("writeStream.foreach", "use foreachBatch"));
-        }
         if !start.cluster_by.is_empty() {
             return Err(unsupported("clusterBy", "leave it out, or use partitionBy"));
         }
         let is_in_client = options.flag(IN_CLIENT)?;
-        if let Some(function) = start.foreach_batch {
+        if let Some(function) = start.foreach_batch.as_ref().or(start.foreach.as_ref()) {
             if !start.partition_by.is_empty() {
-                return Err(unsupported("partitionBy with foreachBatch", "partition the write in the function"));
+                return Err(unsupported(
+                    "partitionBy with foreach or foreachBatch",
+                    "partition the write in the function",
+                ));
             }
-            // Other options mean nothing to this sink, in Spark too.
-            return Ok(Self::ForeachBatch(ForeachBatchSink::new(function, is_in_client)?.into()));
+            let no_jvm =
+                || unsupported("foreach and foreachBatch in Java or Scala", "no JVM runs on the peers: use Python");
+            let function = function.python.clone().ok_or_else(no_jvm)?;
+            // Other options mean nothing to these sinks, in Spark too.
+            return Ok(match start.foreach_batch {
+                Some(_) => Self::ForeachBatch(ForeachBatchSink::new(function, is_in_client).into()),
+                None => Self::Foreach(ForeachSink::new(function)),
+            });
         }
         let format = start.format.to_lowercase();
         Ok(match format.as_str() {
@@ -76,7 +86,7 @@ impl Sink {
         match self {
             Self::Console(sink) => sink.is_in_client,
             Self::ForeachBatch(sink) => sink.is_in_client(),
-            Self::Stored(_) | Self::Memory(_) | Self::Kafka(_) => false,
+            Self::Stored(_) | Self::Memory(_) | Self::Foreach(_) | Self::Kafka(_) => false,
         }
     }
 
@@ -85,6 +95,7 @@ impl Sink {
             Self::Stored(sink) => sink.description(),
             Self::Memory(_) => "MemorySink",
             Self::Console(_) => "ConsoleSink",
+            Self::Foreach(_) => "ForeachWriterTable",
             Self::ForeachBatch(_) => "ForeachBatchSink",
             Self::Kafka(_) => "KafkaSink",
         }
@@ -101,7 +112,8 @@ impl Sink {
             Self::Stored(sink) => sink.open(context, fields).await,
             Self::Memory(sink) => sink.open(context, checkpoint, fields),
             Self::Console(_) => Ok(()),
-            Self::ForeachBatch(sink) => sink.check_allowed(context).await,
+            Self::Foreach(_) => context.runner.peer.check_exec(),
+            Self::ForeachBatch(sink) => sink.check_allowed(context),
             Self::Kafka(sink) => sink.open(context, checkpoint, &fields),
         }
     }
@@ -120,6 +132,7 @@ impl Sink {
             Self::Stored(sink) => context.write(&plan, root, sink.write_of(checkpoint)).await,
             Self::Memory(sink) => sink.add_batch(context, &plan, root).await,
             Self::Console(sink) => sink.add_batch(context, query, batch, plan, root).await,
+            Self::Foreach(sink) => sink.add_batch(context, batch, plan, root).await,
             Self::ForeachBatch(sink) => sink.add_batch(context, query, batch, plan, root).await,
             Self::Kafka(sink) => sink.add_batch(context, batch, &plan, root).await,
         }

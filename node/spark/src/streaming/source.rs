@@ -3,6 +3,7 @@
 mod delta;
 mod files;
 mod kafka;
+mod located;
 mod rate;
 
 use std::collections::BTreeMap;
@@ -16,7 +17,9 @@ use shoal_types::{Error, Result};
 
 use self::delta::DeltaSource;
 use self::files::FileSource;
+pub(super) use self::files::forget_deleted_files;
 use self::kafka::KafkaSource;
+pub(super) use self::located::with_located_tables;
 use self::rate::RateSource;
 use super::context::StreamContext;
 use super::trigger::Trigger;

@@ -11,7 +11,7 @@ use shoal_types::{Error, Result};
 use uuid::Uuid;
 
 use super::analysis::{OutputMode, StreamSteps, analyze};
-use super::checkpoint::{Checkpoint, StoredState};
+use super::checkpoint::Checkpoint;
 use super::context::{StreamContext, StreamHost, now_ms};
 use super::handle::QueryHandle;
 use super::micro_batch::QueryRun;
@@ -19,7 +19,7 @@ use super::options::{StreamOptions, plain_folder};
 use super::plan_edits::{Place, kind_mut};
 use super::progress::time_text;
 use super::sink::{Sink, publish_staged};
-use super::source::SourceSpec;
+use super::source::{SourceSpec, with_located_tables};
 use super::state::StatefulStep;
 use super::trigger::Trigger;
 use super::watermark::EventTime;
@@ -38,7 +38,8 @@ pub(super) async fn start(runner: PlanRunner, host: StreamHost, request: StreamS
         return Err(spark_error("WRITE_STREAM_NOT_ALLOWED", "`writeStream` needs a streaming DataFrame."));
     };
     let query = runner.query(plan, root, None).await?;
-    let Query { plan, root, settings, title, .. } = query.clone();
+    let plan = with_located_tables(&runner, &query).await?;
+    let Query { root, settings, title, .. } = query.clone();
     let StreamSteps { sources, watermarks, stateful } = analyze(&plan, root, mode, &settings)?;
     let context = StreamContext { runner, host, settings, title };
 
@@ -68,8 +69,7 @@ pub(super) async fn start(runner: PlanRunner, host: StreamHost, request: StreamS
     run.open_sources(sources).await?;
     run.open_states(watermarks, stateful, mode).await?;
     run.open_sink().await?;
-    run.checkpoint.save(&run.context).await?;
-    publish_staged(&run.context, &run.checkpoint).await?;
+    run.take_checkpoint_over().await?;
 
     session.operations.streams.add(handle.clone());
     let started_event = Some(handle.event(json!({ "timestamp": time_text(now_ms()), "jobTags": [] })).to_string());
@@ -125,18 +125,10 @@ impl QueryRun {
             self.event_times.push(EventTime::mark(&self.context, &mut sample, place).await?);
         }
         for (place, kind) in stateful.into_iter().zip(kinds) {
-            self.states.push(StatefulStep::new(&self.context, &mut sample, place, kind, mode).await?);
+            self.states.extend(StatefulStep::analyze(&self.context, &mut sample, place, kind, mode).await?);
         }
-        let (entry, layouts) =
-            (&mut self.checkpoint.entry, Vec::from_iter(self.states.iter().map(StatefulStep::layout)));
-        entry.watermarks.each.resize(self.event_times.len(), 0);
-        let stored = Vec::from_iter(entry.states.iter().map(|state| state.layout.clone()));
-        if entry.batch == 0 {
-            entry.states = layouts.into_iter().map(|layout| StoredState { layout, data: None }).collect();
-        } else if stored != layouts {
-            return Err(self.checkpoint.refusal(&format!("has the state {stored:?}, and the query needs {layouts:?}")));
-        }
-        Ok(())
+        self.checkpoint.entry.watermarks.each.resize(self.event_times.len(), 0);
+        self.checkpoint.adopt_states(self.states.iter().map(StatefulStep::description).collect())
     }
 
     async fn open_sink(&mut self) -> Result<()> {
@@ -149,5 +141,18 @@ impl QueryRun {
         }
         let fields = self.context.fields(&sample, self.root).await?;
         self.sink.open(&self.context, &self.checkpoint, fields).await
+    }
+
+    /// Fences earlier runs, and then checks what they have left.
+    async fn take_checkpoint_over(&mut self) -> Result<()> {
+        let Self { context, checkpoint, .. } = self;
+        checkpoint.save(context).await?;
+        for (at, state) in self.states.iter().enumerate() {
+            state.check_stored(context, checkpoint, at).await?;
+        }
+        if let Sink::Stored(sink) = &self.sink {
+            sink.check_progress(context, checkpoint).await?;
+        }
+        publish_staged(context, checkpoint).await
     }
 }

@@ -2,21 +2,23 @@
 
 mod aggregate;
 mod deduplicate;
+mod join;
 mod partials;
 mod select_list;
 
 use serde_json::{Value as Json, json};
 use shoal_spark_plan::{
-    Expression, FormatOptions, Plan, Read, RelationId, RelationKind, SaveMode, StreamStep, StructField, Write,
-    WriteTarget,
+    Expression, FormatOptions, Plan, Read, RelationId, RelationKind, SaveMode, SparkType, StreamStep, StructField,
+    Write, WriteTarget,
 };
 use shoal_types::Result;
 
 use self::aggregate::StreamAggregate;
 use self::deduplicate::StreamDeduplicate;
+use self::join::JoinSide;
 pub(super) use self::partials::is_aggregate_call;
 use super::analysis::OutputMode;
-use super::checkpoint::Checkpoint;
+use super::checkpoint::{Checkpoint, StoredState};
 use super::context::StreamContext;
 use super::plan_edits::{Place, boolean, call, long};
 use super::watermark::is_after;
@@ -36,6 +38,7 @@ pub(super) struct StatefulStep {
 enum Operator {
     Aggregate(Box<StreamAggregate>),
     Deduplicate(Box<StreamDeduplicate>),
+    Join(Box<JoinSide>),
 }
 
 /// A row of state is dropped once the watermark has reached `time` plus the delay.
@@ -46,16 +49,21 @@ struct Expiry {
 }
 
 impl StatefulStep {
-    /// Analyzes a step of `sample`, whose event times are marked.
-    pub(super) async fn new(
+    /// Analyzes a step of `sample`, whose event times are marked. A join has two states.
+    pub(super) async fn analyze(
         context: &StreamContext,
         sample: &mut Plan,
         place: Place,
         kind: RelationKind,
         mode: OutputMode,
-    ) -> Result<Self> {
+    ) -> Result<Vec<Self>> {
         let plan = place.plan_in(sample)?;
-        let (operator, mut columns) = match kind {
+        let only = match kind {
+            RelationKind::Join(join) => {
+                let left = JoinSide::analyze(context, plan, &join, false).await?;
+                let right = JoinSide::analyze(context, plan, &join, true).await?;
+                return Ok(vec![Self::new(place.clone(), left), Self::new(place, right)]);
+            }
             RelationKind::Deduplicate { input, columns } => {
                 StreamDeduplicate::analyze(context, plan, input, columns, false).await?
             }
@@ -64,26 +72,50 @@ impl StatefulStep {
             }
             _ => StreamAggregate::analyze(context, plan, place.id, mode).await?,
         };
-        columns.push(shoal_spark_plan::SparkType::Boolean);
+        Ok(vec![Self::new(place, only)])
+    }
+
+    fn new(place: Place, (operator, mut columns): (Operator, Vec<SparkType>)) -> Self {
+        columns.push(SparkType::Boolean);
         let name = |at| if at + 1 == columns.len() { IS_CHANGED.into() } else { state_name(at) };
         let columns =
             columns.iter().enumerate().map(|(at, it)| StructField::new(name(at), shoal_spark_functions::nullable(it)));
-        Ok(Self { place, operator, columns: columns.collect(), in_memory: None })
+        Self { place, operator, columns: columns.collect(), in_memory: None }
     }
 
-    /// Describes the state. A checkpoint is continued only with the same description.
-    pub(super) fn layout(&self) -> String {
-        let meaning = match &self.operator {
-            Operator::Aggregate(aggregate) => &aggregate.meaning,
-            Operator::Deduplicate(deduplicate) => &deduplicate.meaning,
+    /// Describes the empty state. A checkpoint is continued only with the same layout.
+    pub(super) fn description(&self) -> StoredState {
+        let (meaning, names) = match &self.operator {
+            Operator::Aggregate(aggregate) => (&*aggregate.meaning, aggregate.names.clone()),
+            Operator::Deduplicate(deduplicate) => (&*deduplicate.meaning, Vec::new()),
+            Operator::Join(side) => ("a side of a join", side.names.clone()),
         };
         let types: Vec<_> = self.columns.iter().map(|column| column.data_type.sql()).collect();
-        format!("{meaning} as {}", types.join(", "))
+        StoredState { layout: format!("{meaning} as {}", types.join(", ")), names, data: None, rows: 0 }
+    }
+
+    /// Refuses a checkpoint from which files of the state were deleted.
+    pub(super) async fn check_stored(
+        &self,
+        context: &StreamContext,
+        checkpoint: &Checkpoint,
+        index: usize,
+    ) -> Result<()> {
+        let (mut plan, rows) = (Plan::default(), checkpoint.entry.states[index].rows);
+        let state = plan.add(self.stored(checkpoint, index))?;
+        if rows > 0 && context.totals(&plan, state, [call("count", [long(1)])]).await? != [Some(rows)] {
+            return Err(checkpoint.refusal("has lost files of its state"));
+        }
+        Ok(())
     }
 
     /// Whether a new watermark is reason enough for a batch.
     pub(super) fn follows_watermark(&self) -> bool {
-        !matches!(&self.operator, Operator::Aggregate(aggregate) if aggregate.mode == OutputMode::Complete)
+        match &self.operator {
+            Operator::Aggregate(aggregate) => aggregate.mode != OutputMode::Complete,
+            Operator::Deduplicate(_) => true,
+            Operator::Join(side) => side.expiry().is_some(),
+        }
     }
 
     /// Rewrites the step for an empty state, and returns the plan's errors without running it.
@@ -124,7 +156,12 @@ impl StatefulStep {
             [self.is_kept(watermarks.closing), Expression::column(IS_CHANGED)].map(|it| call("count_if", [it]));
         let counts = context.totals(plan, state, [call("count", [long(1)]), kept, changed]).await?;
         let [all, kept, changed] = counts.map(Option::unwrap_or_default);
-        let name = if let Operator::Aggregate(_) = self.operator { "stateStoreSave" } else { "dedupe" };
+        checkpoint.entry.states[index].rows = all;
+        let name = match self.operator {
+            Operator::Aggregate(_) => "stateStoreSave",
+            Operator::Deduplicate(_) => "dedupe",
+            Operator::Join(_) => "symmetricHashJoin",
+        };
         // Clients require all of these. What is not measured is -1.
         Ok(json!({
             "operatorName": name, "numRowsTotal": kept, "numRowsUpdated": changed, "numRowsRemoved": all - kept,
@@ -141,6 +178,7 @@ impl StatefulStep {
         let input = match &self.operator {
             Operator::Aggregate(aggregate) => aggregate.merge(plan, old, self.is_kept(late_ms))?,
             Operator::Deduplicate(deduplicate) => deduplicate.filter(plan, self.place.id, old, late_ms)?,
+            Operator::Join(side) => side.extend(plan, old, late_ms)?,
         };
         let input = plan.add(RelationKind::ToDf { input, names })?;
         let typed = |it: &StructField| Expression::column(&it.name).cast(it.data_type.clone()).alias(&it.name);
@@ -151,6 +189,7 @@ impl StatefulStep {
         match &self.operator {
             Operator::Aggregate(aggregate) => aggregate.emit(plan, self.place.id, state, self.is_kept(closing_ms)),
             Operator::Deduplicate(_) => Ok(()),
+            Operator::Join(side) => side.emit(plan, self.place.id, state),
         }
     }
 
@@ -158,6 +197,7 @@ impl StatefulStep {
         match &self.operator {
             Operator::Aggregate(aggregate) => aggregate.expiry.clone(),
             Operator::Deduplicate(deduplicate) => deduplicate.expiry.clone(),
+            Operator::Join(side) => side.expiry(),
         }
     }
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import functools
 import json
 import threading
 import traceback
@@ -18,6 +19,7 @@ from ._imports import after_import
 #: The key of field 1000 of a `StreamingQueryCommand`, which is Shoal's own.
 NEXT_BATCH = b"\xc2\x3e"
 IN_CLIENT = "shoal.inClient"
+THREAD = "foreachBatch "
 ERROR_CHARS_MAX = 6000
 
 
@@ -26,11 +28,30 @@ def apply() -> None:
 
 
 def _patch_writer() -> None:
+    from pyspark import cloudpickle
     from pyspark.sql.connect.streaming import readwriter
+    from pyspark.sql.connect.streaming.query import StreamingQuery
+
+    from ._shipping import Parcel
 
     writer: Any = readwriter.DataStreamWriter
-    start = writer._start_internal
+    start, foreach, stop = writer._start_internal, writer.foreach, StreamingQuery.stop
     sessions: set[Any] = set()
+
+    @functools.wraps(foreach)
+    def foreach_with_modules(self: Any, f: Any) -> Any:
+        parcel = Parcel(readwriter.PySparkDataStreamWriter._construct_foreach_function(f))
+        foreach(self, f)._write_proto.foreach_writer.python_function.command = cloudpickle.dumps((parcel,))
+        return self
+
+    @functools.wraps(stop)
+    def stop_and_wait(self: Any) -> None:
+        """The next run must not repeat a batch while the function still works on it."""
+        stop(self)
+        if not threading.current_thread().name.startswith(THREAD):
+            for thread in threading.enumerate():
+                if thread.name == THREAD + self.runId:
+                    thread.join()
 
     def foreach_batch(self: Any, func: Callable[[Any, int], None]) -> Any:
         self._write_proto.foreach_batch.python_function.SetInParent()
@@ -45,11 +66,12 @@ def _patch_writer() -> None:
             sessions.add(self._session)
             atexit.register(_stop_queries, self._session)
         if is_here:
-            threading.Thread(target=_take_batches, args=(query, function), name="foreachBatch", daemon=True).start()
+            threading.Thread(target=_take_batches, args=(query, function), name=THREAD + query.runId, daemon=True).start()
         return query
 
     foreach_batch.__doc__ = writer.foreachBatch.__doc__
     writer.foreachBatch, writer._start_internal = foreach_batch, start_with_thread
+    writer.foreach, StreamingQuery.stop = foreach_with_modules, stop_and_wait
 
 
 def _take_batches(query: Any, function: Any) -> None:

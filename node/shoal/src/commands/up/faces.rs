@@ -121,8 +121,12 @@ impl FaceArgs {
                         LocalAccess::Owner => shoal_spark::LoopbackAccess::Owner,
                     };
                     Box::new(move |listener, running| {
-                        let router =
-                            shoal_spark::router_with_connector(running.peer.clone(), access, running.connector());
+                        let router = shoal_spark::router_with_streams(
+                            running.peer.clone(),
+                            access,
+                            running.connector(),
+                            running.programs(),
+                        );
                         listener.serve_over(shoal_listener::Protocol::Http2, router, shoal_spark::limits())
                     })
                 },

@@ -15,8 +15,11 @@ use crate::column::reference;
 use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
 
+/// The evaluation type of `writeStream.foreach`. Its input begins with the numbers of the partition and the batch.
+pub const STREAM_WRITER: i32 = 0;
+
 /// The evaluation types of functions of partitions, of groups, and of pairs of groups.
-const OF_PARTITIONS: [i32; 2] = [205, 207];
+const OF_PARTITIONS: [i32; 3] = [205, 207, STREAM_WRITER];
 const OF_GROUPS: [i32; 4] = [201, 209, 215, 216];
 const OF_PAIRS: [i32; 2] = [206, 210];
 

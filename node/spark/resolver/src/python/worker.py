@@ -49,7 +49,8 @@ OF_ARROW = {207, 209, 210, 215, 250, 251, 252, 254}
 OF_ITERATORS = {204, 205, 207, 215, 216, 217, 251, 254}
 AGGREGATES = {202, 217, 252, 254}
 PICKLED_TABLE, TABLES = 300, {300, 301}
-OF_PARTITIONS = {205, 207}
+STREAM_WRITER = 0
+OF_PARTITIONS = {205, 207, STREAM_WRITER}
 OF_GROUPS = {201, 206, 209, 210, 215, 216}
 
 
@@ -66,6 +67,8 @@ class Function:
         loaded = pickle.loads(source.read(description["bytes"]))
         if description["kind"] in TABLES:
             loaded = loaded, T.StructType.fromJson(description["inputs"]["returns"])
+        elif description["kind"] == STREAM_WRITER:
+            loaded = loaded[0], T.StructType().add("nothing", T.LongType())
         self.call, self.returns = loaded
         self.kind: int = description["kind"]
         self.inputs: dict[str, Any] = description["inputs"]
@@ -136,6 +139,9 @@ class Function:
     def frames(self, batches: Iterator[Any]) -> Iterator[Any]:
         """Yields the rows that a function of partitions or groups gives, as arrays of structs."""
         keys, sides = self.inputs["keys"], self.inputs["names"]
+        if self.kind == STREAM_WRITER:
+            self.write_rows(batches, sides[0][2:])
+            return
         if self.kind in OF_PARTITIONS:
             frames = (self.to_frame(batch.rename_columns(sides[0])) for batch in batches)
             yield from map(self.from_frame, self.call(frames))
@@ -153,6 +159,17 @@ class Function:
                 yield from map(self.from_frame, self.call(key, parts) if takes_key else self.call(parts))
             else:
                 yield self.from_frame(self.call(*[key][:takes_key], *map(self.to_frame, tables)))
+
+    def write_rows(self, batches: Iterator[Any], names: list[str]) -> None:
+        """Runs `writeStream.foreach`. Each row begins with the numbers of its partition and its micro-batch."""
+        from pyspark.taskcontext import TaskContext
+
+        rows = (row for batch in batches for row in zip(*map(to_values, batch.columns)))
+        for (partition, epoch), group in itertools.groupby(rows, lambda row: row[:2]):
+            context = TaskContext._getOrCreate()
+            context._partitionId, context._localProperties = partition, {"streaming.sql.batchId": str(epoch)}
+            self.call(partition, (T._create_row(names, row[2:]) for row in group))
+            TaskContext._setTaskContext(None)
 
     def to_vector(self, column: Any) -> Any:
         if self.kind in OF_ARROW:

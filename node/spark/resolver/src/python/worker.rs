@@ -18,6 +18,21 @@ export PYTHONPATH="$PEER_PYTHONPATH" PYTHONUSERBASE="${PEER_PYTHONUSERBASE:-$PEE
 exec "$python" -u -c 'import os; exec(compile(os.environ.pop("WORKER"), "<worker>", "exec"))'
 "#;
 
+const COMMAND: &str = r#"eval "$SPARK_WORKER""#;
+
+/// The variables of the peer that [`START`] reads.
+const INHERITED: [&str; 4] = ["PYSPARK_PYTHON", "PYTHONPATH", "PYTHONUSERBASE", "HOME"];
+
+/// Returns the command and the variables of a program that runs a script in this peer's Python.
+pub fn python_command(script: &str) -> (String, Vec<(String, String)>) {
+    let inherited = INHERITED.iter().filter_map(|name| Some((format!("PEER_{name}"), std::env::var(name).ok()?)));
+    (COMMAND.into(), environment_of(script).into_iter().chain(inherited).collect())
+}
+
+fn environment_of(script: &str) -> Vec<(String, String)> {
+    vec![("SPARK_WORKER".into(), START.into()), ("WORKER".into(), script.into())]
+}
+
 /// Returns the pipe that runs functions over the columns `sent`. Each function comes with where its inputs are.
 ///
 /// The request is a line of JSON, and then the pickle of each function.
@@ -41,9 +56,9 @@ pub(super) fn pipe(
     let caller = settings.key.map_or("the owner".into(), |key| format!("the key {key}"));
     Pipe {
         title: format!("the Python function {}", names.join(", ")),
-        command: format!(r#"eval "$SPARK_WORKER" # for {caller}"#),
-        environment: vec![("SPARK_WORKER".into(), START.into()), ("WORKER".into(), include_str!("worker.py").into())],
-        inherited: ["PYSPARK_PYTHON", "PYTHONPATH", "PYTHONUSERBASE", "HOME"].map(Into::into).into(),
+        command: format!("{COMMAND} # for {caller}"),
+        environment: environment_of(include_str!("worker.py")),
+        inherited: INHERITED.map(Into::into).into(),
         error_mark: ERROR_MARK.into(),
         request: request.into(),
         sent,

@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use bytes::Bytes;
 use serde_json::json;
 use shoal_spark_plan::{Plan, RelationId, RelationKind};
 use shoal_types::{Error, Result};
@@ -41,9 +42,12 @@ impl ConsoleSink {
         if self.is_in_client {
             return query.hand_over(json!({ "id": batch.to_string(), "text": text })).await;
         }
-        let printed = tokio::task::spawn_blocking(move || std::io::stdout().write_all(text.as_bytes())).await;
-        printed
-            .map_err(|_| Error::Cancelled)?
-            .map_err(|error| Error::invalid(format!("cannot print a batch: {error}"), ""))
+        print(text.into()).await
     }
+}
+
+/// Writes to the peer's standard output.
+pub(super) async fn print(text: Bytes) -> Result<()> {
+    let printed = tokio::task::spawn_blocking(move || std::io::stdout().write_all(&text)).await;
+    printed.map_err(|_| Error::Cancelled)?.map_err(|error| Error::invalid(format!("cannot print a batch: {error}"), ""))
 }

@@ -1,7 +1,9 @@
 //! Delta tables and plain files, which get each batch exactly once.
 
 use shoal_engine::{STREAM_FOLDER, StreamRequest};
-use shoal_spark_plan::{Command, Plan, RelationKind, SaveMode, StructField, Write, WriteTarget};
+use shoal_spark_plan::{
+    Command, ExternalTable, FormatOptions, Plan, RelationKind, SaveMode, StructField, Write, WriteTarget,
+};
 use shoal_spark_sql::parse_name;
 use shoal_types::{RequestId, Result};
 use uuid::Uuid;
@@ -94,6 +96,29 @@ impl StoredSink {
         match &self.kind {
             StoredKind::Files { folder } => context.ask(StreamRequest::OpenFolder { folder: folder.clone() }).await,
             StoredKind::Table | StoredKind::Noop => Ok(()),
+        }
+    }
+
+    /// Refuses a checkpoint that is older than its table, which would take new batches for repeats and skip them.
+    pub(in crate::streaming) async fn check_progress(
+        &self,
+        context: &StreamContext,
+        checkpoint: &Checkpoint,
+    ) -> Result<()> {
+        let (entry, options) = (&checkpoint.entry, FormatOptions::new());
+        let table = match (&self.kind, &self.write.target, self.write.options.get("path")) {
+            (StoredKind::Table, WriteTarget::Path(path), _) | (StoredKind::Table, _, Some(path)) => {
+                RelationKind::Read(ExternalTable::delta(path.clone()).reader(&options))
+            }
+            (_, WriteTarget::Table { name, .. }, _) => RelationKind::Table { name: name.clone(), options },
+            _ => return Ok(()),
+        };
+        let reader = context.query_of(&Plan::default(), table)?.to_source()?;
+        match context.ask::<Option<i64>>(StreamRequest::FindProgress { reader, query: entry.query_id.clone() }).await? {
+            Some(last) if last >= entry.batch as i64 + i64::from(entry.pending.is_some()) => {
+                Err(checkpoint.refusal(&format!("is an old copy: the table has batch {last} of its query already")))
+            }
+            _ => Ok(()),
         }
     }
 

@@ -144,6 +144,21 @@ impl FileSource {
     }
 }
 
+/// Takes the files that are gone out of a batch that is repeated. So deleting a bad file lets its query go on.
+pub(in crate::streaming) async fn forget_deleted_files(
+    context: &StreamContext,
+    names: &mut Vec<String>,
+    seen: &mut BTreeMap<String, i64>,
+) -> Result<()> {
+    let found: Vec<NewFileInfo> = context.ask(StreamRequest::FindFiles { names: names.clone() }).await?;
+    let found = BTreeSet::from_iter(found.into_iter().map(|file| file.name));
+    for name in names.extract_if(.., |name| !found.contains(name)) {
+        tracing::warn!(file = shown_url(&name), "a streaming query of Spark repeats a batch without a deleted file");
+        seen.remove(&name);
+    }
+    Ok(())
+}
+
 fn is_missing(error: &Error) -> bool {
     error_class(&error.to_string()) == Some("PATH_NOT_FOUND")
 }

@@ -28,6 +28,7 @@ pub(super) struct StreamAggregate {
     pub mode: OutputMode,
     pub expiry: Option<Expiry>,
     pub meaning: String,
+    pub names: Vec<String>,
 }
 
 impl StreamAggregate {
@@ -73,7 +74,8 @@ impl StreamAggregate {
         }
         let state = context.fields_of(plan, grouped(input, keys.clone(), partials.computed.clone())).await?;
         let meaning = format!("{} by {} keys", partials.functions.join(", "), keys.len());
-        let aggregate = Self { input, keys, partials, results, clauses, mode, expiry, meaning };
+        let names = typed.into_iter().map(|field| field.name).collect();
+        let aggregate = Self { input, keys, partials, results, clauses, mode, expiry, meaning, names };
         Ok((Operator::Aggregate(aggregate.into()), state.into_iter().map(|field| field.data_type).collect()))
     }
 

@@ -1,6 +1,6 @@
 """Runs the function of `foreachBatch` for one query, as a further client of its session.
 
-The peer sends a line of JSON and the function's pickle. The process ends when its standard input is closed.
+The peer sends a line of JSON and the function's pickle.
 """
 
 from __future__ import annotations
@@ -9,14 +9,12 @@ import json
 import os
 import pickle
 import sys
-import threading
 import traceback
 from typing import Any
 from urllib.parse import quote
 
-from pyspark.sql.connect import proto
-from pyspark.sql.connect.session import SparkSession
-from pyspark.sql.connect.streaming.query import StreamingQuery
+# PySpark takes a program without a file for one of its doctests.
+__file__ = "<worker>"
 
 #: The key of field 1000 of a `StreamingQueryCommand`, which is Shoal's own.
 NEXT_BATCH = b"\xc2\x3e"
@@ -24,23 +22,26 @@ ERROR_CHARS_MAX = 6000
 
 
 def next_batch(query: Any, done: str, error: str) -> Any:
+    from pyspark.sql.connect import proto
+
     report = proto.StreamingQueryCommand(query_id=proto.StreamingQueryInstanceId(id=done, run_id=error))
     command = proto.StreamingQueryCommand.FromString(NEXT_BATCH + report.SerializeToString()[1:])
     return json.loads(query._execute_streaming_query_cmd(command).explain.result)
 
 
-def end_with_peer() -> None:
-    os.read(0, 1)
-    os._exit(0)
-
-
 def main() -> None:
-    request = json.loads(sys.stdin.buffer.readline())
-    pickled = sys.stdin.buffer.read(request["bytes"])
-    threading.Thread(target=end_with_peer, daemon=True).start()
+    try:
+        from pyspark.sql.connect.session import SparkSession
+        from pyspark.sql.connect.streaming.query import StreamingQuery
+    except ImportError as missing:
+        sys.exit(f"The peer needs pyspark-client 4 in PYSPARK_PYTHON, and {sys.executable} says: {missing}")
+
+    request, pickled = json.loads(sys.stdin.buffer.readline()), sys.stdin.buffer.read()
     os.environ["SPARK_CONNECT_MODE_ENABLED"] = "1"
     spark = SparkSession.builder.remote(f"{request['remote']};user_id={quote(request['user'], safe='')}").getOrCreate()
     query = StreamingQuery(spark, request["id"], request["run_id"])
+    # The peer prints the standard output, and so also what the function logs.
+    os.dup2(1, 2)
     function, done, error = None, "", ""
     while batch := next_batch(query, done, error):
         done = batch["id"]
