@@ -22,9 +22,9 @@ use tokio::sync::OnceCell;
 pub(crate) use self::fill::CacheUse;
 pub(crate) use self::shape::{Fingerprint, PlanShape};
 pub(crate) use self::stored::{AdoptedRows, RowsClaim, StoredCache};
-use crate::listings::{Listings, Place};
+use crate::listings::{Listing, Listings, Place};
 use crate::runner::PlanRunner;
-use crate::session::{ChargedValue, Session};
+use crate::session::{ChargedValue, Finding, FindingKey, Session};
 
 pub(crate) type Caches = BTreeMap<Fingerprint, CacheEntry>;
 
@@ -44,6 +44,7 @@ pub(crate) struct CacheEntry {
 impl CacheEntry {
     fn reads(&self, changed: &Place) -> bool {
         self.places.iter().any(|place| place.is_within(changed))
+            || self.listings.0.values().any(|listing| listing.reads(changed))
     }
 }
 
@@ -108,6 +109,11 @@ impl Session {
     /// Drops the caches that read a place.
     pub(crate) fn uncache(&self, place: &Place) {
         self.state().caches.retain(|_, entry| !entry.reads(place));
+    }
+
+    /// Returns the listing that a DataFrame had when it was cached.
+    pub(crate) fn cached_listing(&self, key: &FindingKey) -> Option<Finding<Listing>> {
+        self.state().caches.values().find_map(|entry| entry.listings.0.get(key).cloned())
     }
 
     fn cached_places(&self) -> Vec<Place> {

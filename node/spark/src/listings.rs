@@ -1,8 +1,8 @@
 //! A DataFrame lists its files once, at its first request. Later actions read those files, and no others.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
@@ -18,6 +18,8 @@ use crate::session::{Finding, FindingKey};
 pub(crate) struct Listing {
     /// The reader, with the names of its files.
     read: Read,
+    /// The files and folders that its globs stand for. Spark takes these as its paths.
+    glob_matches: BTreeSet<String>,
     /// Found only where a cache needs them.
     #[serde(with = "once_as_option")]
     columns: OnceLock<Vec<StructField>>,
@@ -70,12 +72,28 @@ impl PlanRunner {
     /// Returns `None` if it reads no plain files.
     async fn list(&self, key: FindingKey, read: &Read, settings: &Settings) -> Result<Option<Finding<Listing>>> {
         let Some(names_only) = listing_read(read, settings) else { return Ok(None) };
-        let files = self.describe_as_it_is(&query_of(names_only, settings)?, DescriptionDetail::Files).await?.files;
+        let mut files = self.describe_as_it_is(&query_of(names_only, settings)?, DescriptionDetail::Files).await?.files;
+        let glob_matches = match self.session.cached_listing(&key) {
+            Some(first) => first.glob_matches.clone(),
+            None => files.iter().filter_map(|file| glob_match(read, file)).map(String::from).collect(),
+        };
+        let is_named = |file: &str| Place::of_read(read).any(|path| Place::of(file).is_within(&path));
+        files.retain(|file| {
+            glob_match(read, file).is_none_or(|matched| glob_matches.contains(matched) || is_named(file))
+        });
         let read = with_listed_files(read, &files);
-        let bytes = wire::encode(&read)?.len();
-        let listing = self.session.hold(Listing { read, columns: OnceLock::new() }, bytes)?;
+        let bytes = wire::encode(&(&read, &glob_matches))?.len();
+        let listing = self.session.hold(Listing { read, glob_matches, columns: OnceLock::new() }, bytes)?;
         Ok(Some(self.session.state().listings.add(key, listing, bytes)))
     }
+}
+
+/// Returns the file, or the folder above it, that a glob of the reader has matched. Of several, the deepest counts.
+fn glob_match<'a>(read: &Read, file: &'a str) -> Option<&'a str> {
+    let depth = |path: &str| Place::of(path).0.components().count();
+    let globs = read.paths.iter().chain(read.options.get("path")).filter(|path| path.contains(['*', '?', '[', '{']));
+    let below = globs.filter_map(|glob| depth(file).checked_sub(depth(glob))).min()?;
+    file.rsplitn(below + 1, '/').last()
 }
 
 fn query_of(read: Read, settings: &Settings) -> Result<Query> {
@@ -98,7 +116,8 @@ impl Listing {
     }
 
     pub(crate) fn reads(&self, place: &Place) -> bool {
-        Place::of_read(&self.read).any(|own| own.is_within(place))
+        let matches = self.glob_matches.iter().map(|path| Place::of(path));
+        Place::of_read(&self.read).chain(matches).any(|own| own.is_within(place))
     }
 }
 
@@ -112,6 +131,10 @@ impl Listings {
 
     pub(crate) fn columns_of(&self, plan: &Plan, id: RelationId) -> Option<Vec<StructField>> {
         self.0.get(&key_of(plan, id)?)?.columns.get().cloned()
+    }
+
+    pub(crate) fn glob_matches_of(&self, plan: &Plan, id: RelationId) -> Option<&BTreeSet<String>> {
+        Some(&self.0.get(&key_of(plan, id)?)?.glob_matches)
     }
 
     fn apply(&self, plan: &mut Plan) {
@@ -129,8 +152,13 @@ impl Listings {
 impl Place {
     pub(crate) fn of(path: &str) -> Self {
         let path = plain_path(path).replacen("s3a://", "s3://", 1);
-        let path = Path::new(&path);
-        Self(std::path::absolute(path).unwrap_or_else(|_| path.into()))
+        let (path, mut plain) = (Path::new(&path), PathBuf::new());
+        for part in std::path::absolute(path).unwrap_or_else(|_| path.into()).components() {
+            if part != Component::ParentDir || !plain.pop() {
+                plain.push(part);
+            }
+        }
+        Self(plain)
     }
 
     /// Returns the places that a query reads.

@@ -126,6 +126,11 @@ pub(crate) fn described_fields(description: SourceDescription) -> Result<Vec<Str
     answer_fields(&reader.map_err(|error| Error::bug(format!("a described schema: {error}")))?.schema())
 }
 
+/// Whether this is the answer of a write that has changed nothing, as in the mode `ignore`.
+fn is_skipped_write(answer: &RecordBatch) -> bool {
+    answer.column_by_name("version").is_some_and(|version| version.null_count() > 0)
+}
+
 /// Replaces the advice to repeat a write under its request id, which a Spark program cannot give.
 fn without_request_id(error: Error) -> Error {
     match &error {
@@ -164,6 +169,7 @@ impl JobRows {
         while let Some(frame) = self.answer.next_frame(without_request_id).await? {
             self.read_bytes += frame.len();
             if let Some(batch) = self.reader.push(frame)? {
+                self.output.take_if(|_| is_skipped_write(&batch));
                 return Ok(Some(batch));
             }
         }
@@ -184,10 +190,7 @@ impl JobRows {
         let mut batches = Vec::new();
         while let Some(batch) = self.next().await? {
             if self.read_bytes > LOCAL_BYTES_MAX {
-                let what = format!(
-                    "show, and the cache of a key that may not write, keep at most {} MiB of rows",
-                    LOCAL_BYTES_MAX >> 20
-                );
+                let what = format!("this call keeps at most {} MiB of rows", LOCAL_BYTES_MAX >> 20);
                 return Err(Error::invalid(what, "write the rows to a table or to files, and read those"));
             }
             batches.push(batch);

@@ -33,7 +33,8 @@ struct Substitution<'a> {
     fills: bool,
     /// A write may use relations that the root does not.
     is_write: bool,
-    used: Vec<Fingerprint>,
+    /// Each cache that is read, with the top of its branch: the last step before a join, a union or the end.
+    used: Vec<(Fingerprint, RelationId)>,
     empty: Vec<EmptyCache>,
 }
 
@@ -70,13 +71,24 @@ impl PlanRunner {
                 return Ok(changed);
             }
             // A filter or a sort may name a column that a cached step has dropped. Spark then reads past that cache too.
-            let failed = first_failed.take().unwrap_or(changed);
             if used.is_empty() {
-                return Ok(failed);
+                return Ok(first_failed.unwrap_or(changed));
             }
-            first_failed = Some(failed);
-            caches.retain(|key, _| !used.contains(key));
+            let passed = self.caches_in_the_way(&changed, &used).await;
+            caches.retain(|key, _| !passed.contains(key));
+            first_failed.get_or_insert(changed);
         }
+    }
+
+    /// Returns the caches whose branches cannot be resolved, or all if the fault lies above these.
+    async fn caches_in_the_way(&self, query: &Query, used: &[(Fingerprint, RelationId)]) -> Vec<Fingerprint> {
+        let mut faulty = BTreeSet::new();
+        for root in used.iter().map(|(_, top)| *top).collect::<BTreeSet<_>>() {
+            if used.len() > 1 && !self.is_resolved(&Query { root, write: None, ..query.clone() }).await {
+                faulty.insert(root);
+            }
+        }
+        used.iter().filter(|(_, top)| faulty.is_empty() || faulty.contains(top)).map(|(key, _)| *key).collect()
     }
 
     fn usable_caches(&self, caching: CacheUse) -> BTreeMap<Fingerprint, CachedRows> {
@@ -120,12 +132,16 @@ impl PlanRunner {
 impl Substitution<'_> {
     /// Steps that nothing uses any more become empty, so that their tables are not opened.
     fn apply(&mut self, plan: &Plan, root: RelationId, shape: &PlanShape) -> Plan {
-        let (mut pending, mut reached, mut replaced) = (vec![root], BTreeSet::from([root]), BTreeMap::new());
-        while let Some(id) = pending.pop() {
-            match self.replacement(plan, id, shape) {
-                Some(kind) => drop(replaced.insert(id, kind)),
-                None => pending.extend(shape.0[&id].inputs.iter().filter(|input| reached.insert(**input))),
+        let (mut pending, mut reached, mut replaced) = (vec![(root, root)], BTreeSet::from([root]), BTreeMap::new());
+        while let Some((id, top)) = pending.pop() {
+            let (inputs, used_before) = (&shape.0[&id].inputs, self.used.len());
+            if let Some(kind) = self.replacement(plan, id, shape) {
+                replaced.insert(id, kind);
+                self.used[used_before..].iter_mut().for_each(|(_, branch)| *branch = top);
+                continue;
             }
+            let unseen = inputs.iter().filter(|input| reached.insert(**input));
+            pending.extend(unseen.map(|input| (*input, if inputs.len() == 1 { top } else { *input })));
         }
         let mut changed = plan.clone();
         for (id, relation) in changed.relations_mut() {
@@ -154,7 +170,7 @@ impl Substitution<'_> {
             self.empty.push(EmptyCache { key, plan, root: id, numbers });
             return Some(RelationKind::OneRow);
         };
-        self.used.push(key);
+        self.used.push((key, id));
         Some(RelationKind::Kept(kept.clone().renumbered(|at| *plan_ids.get(at as usize)?)))
     }
 }

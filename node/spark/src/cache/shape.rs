@@ -11,6 +11,9 @@ use crate::listings::Listings;
 
 pub(crate) type Fingerprint = [u8; 32];
 
+/// These hints change neither rows nor partitions.
+const JOIN_HINTS: [&str; 4] = ["broadcast", "merge", "shuffle_hash", "shuffle_replicate_nl"];
+
 /// The relations that the root of a plan depends on.
 #[derive(Default)]
 pub(crate) struct PlanShape(pub(super) BTreeMap<RelationId, RelationShape>);
@@ -36,6 +39,9 @@ impl PlanShape {
         loop {
             match &plan[id].kind {
                 RelationKind::Same { input } | RelationKind::Alias { input, .. } => id = *input,
+                RelationKind::Hint { input, name, .. } if JOIN_HINTS.contains(&name.to_lowercase().as_str()) => {
+                    id = *input
+                }
                 RelationKind::View { plan, root, .. } => return self.0[&id].view.of_rows(plan, *root),
                 _ => return self.0[&id].fingerprint,
             }
@@ -73,7 +79,10 @@ impl PlanShape {
                 hasher.update(&with_stack(|| view.add(&plan, root, settings, listings))?);
             }
             RelationKind::Table { name, .. } => *name = vec![crate::listings::table_folder(name, settings)],
-            RelationKind::Read(read) if read.schema.is_none() => read.schema = listings.columns_of(plan, id),
+            RelationKind::Read(read) => {
+                read.schema = read.schema.take().or_else(|| listings.columns_of(plan, id));
+                read.paths.extend(listings.glob_matches_of(plan, id).into_iter().flatten().cloned());
+            }
             _ => {}
         }
         self.0.insert(id, RelationShape { inputs, view, ..RelationShape::default() });
@@ -100,6 +109,9 @@ impl PlanShape {
             }
             Function { name, .. } if let Some(function) = settings.functions.get(name) => {
                 hasher.update(&function.command);
+            }
+            Function { name, .. } if name == "current_database" || name == "current_schema" => {
+                hasher.update(settings.database.as_bytes());
             }
             // Spark draws a seed for each DataFrame that has such a call.
             Function { name, arguments, .. } if DRAWS.contains(&(name.as_str(), arguments.len())) => {
