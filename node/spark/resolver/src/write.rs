@@ -77,6 +77,8 @@ impl Resolver<'_> {
             WriteLayout::Table(table) => with_comments(self.table_rows(write, &table, plan, values)?, &columns),
             WriteLayout::Files(format) => {
                 let (data, mut partitions) = split_partitions(values, write, self.settings)?;
+                let zone = write.options.get("timezone");
+                partitions.iter().try_for_each(|value| self.check_partition_zone(&value.data_type, zone))?;
                 // Folders are spelled as in `partitionBy`, and those of a table as its columns.
                 partitions.iter_mut().zip(&write.partition_by).for_each(|(value, name)| value.name.clone_from(name));
                 self.file_rows(&format, plan, data, partitions)

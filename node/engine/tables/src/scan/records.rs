@@ -36,6 +36,8 @@ pub enum RecordEnd {
     },
     Byte(u8),
     File,
+    /// `\r\n`, and neither of them alone.
+    ReturnAndFeed,
 }
 
 impl RecordSyntax {
@@ -90,6 +92,10 @@ impl RecordsDecode {
             RecordEnd::Line => return memchr::memchr2(b'\n', b'\r', bytes),
             RecordEnd::Byte(end) => return memchr::memchr(end, bytes),
             RecordEnd::File => return None,
+            RecordEnd::ReturnAndFeed => {
+                let follows_return = |at: &usize| bytes[..*at].last().or(self.tail.last()) == Some(&b'\r');
+                return memchr::memchr_iter(b'\n', bytes).find(follows_return);
+            }
             RecordEnd::LineOutsideQuotes { delimiter, quote, escape } => (delimiter, quote, escape),
         };
         bytes.iter().position(|&byte| {
@@ -148,12 +154,13 @@ impl BatchDecoder for RecordsDecode {
             }
             let Some(end) = self.find_end(bytes) else { break };
             self.has_returns.get_or_insert(bytes[end] == b'\r');
+            let returns = usize::from(self.syntax.end == RecordEnd::ReturnAndFeed);
             if self.tail.is_empty() {
-                self.add(&bytes[..end], out)?;
+                self.add(&bytes[..end - returns], out)?;
             } else {
                 let mut record = std::mem::take(&mut self.tail);
                 record.extend_from_slice(&bytes[..end]);
-                self.add(&record, out)?;
+                self.add(&record[..record.len() - returns], out)?;
             }
             self.is_after_return = bytes[end] == b'\r' && !matches!(self.syntax.end, RecordEnd::Byte(_));
             bytes = &bytes[end + 1..];

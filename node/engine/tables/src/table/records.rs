@@ -347,7 +347,7 @@ impl TableOpener<'_> {
         let whole = || vec![Split { file, start: 0, end: snapshot.bytes }];
         let is_cut_right = match self.reader {
             RecordFormat::Csv => opened.dialect.ends_as_cut(separator),
-            RecordFormat::Records(syntax) => syntax.end == RecordEnd::Line,
+            RecordFormat::Records(syntax) => matches!(syntax.end, RecordEnd::Line | RecordEnd::Byte(b'\n')),
             _ => true,
         };
         let can_be_split = opened.compression == Compression::None && opened.encoding.can_be_split() && is_cut_right;

@@ -7,7 +7,7 @@ use arrow::array::{Array, ArrayRef, StringViewArray};
 use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use shoal_engine::ReadOptions;
-use shoal_spark_functions::{CastMode, cast, cast_array, error};
+use shoal_spark_functions::{CastMode, cast, cast_array, error, refusal};
 use shoal_spark_plan::{SparkType, StructField};
 
 use super::OpenedTable;
@@ -36,11 +36,21 @@ impl Resolver<'_> {
             let given = files.schema.into_iter().flatten().find(|column| self.settings.same_name(&column.name, name));
             let texts = || folders.iter().filter_map(|pairs| pairs[at].1.as_deref()).collect::<BTreeSet<_>>();
             let column = given.cloned().unwrap_or_else(|| StructField::new(name, type_of(&texts())));
+            self.check_partition_zone(&column.data_type, files.zone)?;
             let text = context.value(reference(&format!("{}{name}", ReadOptions::PATH_PREFIX)), name)?;
             let value = cast(text, &column.data_type, CastMode::Ansi, context)?;
             Ok((column, value.expr))
         };
         lists.into_iter().flatten().enumerate().map(column).collect()
+    }
+
+    /// Folders spell timestamps in the session's time zone, where Spark would take that of the option.
+    pub(crate) fn check_partition_zone(&self, column: &SparkType, option: Option<&String>) -> Result<()> {
+        if *column == SparkType::Timestamp && option.is_some_and(|zone| *zone != self.settings.time_zone) {
+            let what = "the option timeZone with a partition column of timestamps";
+            return Err(refusal(what, "set spark.sql.session.timeZone to that zone"));
+        }
+        Ok(())
     }
 }
 

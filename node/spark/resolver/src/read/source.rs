@@ -44,6 +44,8 @@ pub(super) struct SourceFiles<'a> {
     pub format: SourceFormat,
     pub schema: Option<&'a [StructField]>,
     pub listing: FileListing,
+    /// The option `timeZone`.
+    pub zone: Option<&'a String>,
     options: ReadOptions,
 }
 
@@ -154,6 +156,10 @@ impl<'a> ReadSource<'a> {
         reading.has_columns_of_first = !merges && read.schema.is_none();
         // The ending of a file tells its compression, and inference reads all records.
         options.without_effect(&["compression", "samplingratio"]);
+        options.0.retain(|name, value| {
+            !(matches!(name.as_str(), "ignorecorruptfiles" | "ignoremissingfiles")
+                && value.eq_ignore_ascii_case("false"))
+        });
         let format = match name.as_str() {
             "parquet" => options.finish(&name).map(|()| SourceFormat::Typed(TableKind::Parquet))?,
             "avro" => options.finish(&name).map(|()| SourceFormat::Typed(TableKind::Avro))?,
@@ -161,7 +167,8 @@ impl<'a> ReadSource<'a> {
             "noop" => return Err(refusal("reading the format noop", "")),
             _ => text_format(&name, options, &mut reading, settings)?,
         };
-        Ok(Self::Files(Box::new(SourceFiles { format, schema: read.schema.as_deref(), listing, options: reading })))
+        let (schema, zone) = (read.schema.as_deref(), read.options.get("timezone"));
+        Ok(Self::Files(Box::new(SourceFiles { format, schema, listing, zone, options: reading })))
     }
 
     /// Returns the request for the session's table `name`, if it needs one. `with_names` adds the names of files.
@@ -192,7 +199,8 @@ fn text_format(
     let (charset, encoding) = (options.text("charset"), options.text("encoding"));
     reading.encoding = Some(Encoding::named(encoding.or(charset).as_deref().unwrap_or("utf-8")).map_err(external)?);
     let mut end = match options.text("linesep").as_deref().map(str::as_bytes) {
-        None | Some(b"\n" | b"\r\n" | b"\r") => RecordEnd::Line,
+        None => RecordEnd::Line,
+        Some(b"\r\n") => RecordEnd::ReturnAndFeed,
         Some([end]) => RecordEnd::Byte(*end),
         Some(_) => return Err(refusal("a lineSep that is not one ASCII character", "")),
     };
@@ -206,7 +214,9 @@ fn text_format(
     if options.flag("multiline")? == Some(true) {
         end = match format.dialect() {
             None => RecordEnd::File,
-            Some(_) if end != RecordEnd::Line => return Err(refusal("multiLine together with this lineSep", "")),
+            Some(_) if matches!(end, RecordEnd::Byte(end) if end != b'\n' && end != b'\r') => {
+                return Err(refusal("multiLine together with this lineSep", ""));
+            }
             Some(csv) => {
                 RecordEnd::LineOutsideQuotes { delimiter: csv.delimiter, quote: csv.quote, escape: csv.escape }
             }

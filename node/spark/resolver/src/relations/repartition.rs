@@ -82,6 +82,9 @@ impl Resolver<'_> {
         }
         let (count, keys) = match parameters {
             [Expression::Literal(Literal::Integer(count @ 1..)), keys @ ..] => (Some(count.unsigned_abs()), keys),
+            [Expression::Literal(Literal::Integer(_)), ..] => {
+                return Err(illegal_argument("The number of partitions must be positive."));
+            }
             keys => (None, keys),
         };
         if name == "coalesce" {
