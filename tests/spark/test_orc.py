@@ -83,6 +83,56 @@ def test_a_folder_of_hive_is_a_table(spark, tmp_path):
     assert sorted(spark.read.schema("id long, name string").orc(path).collect()) == [(1, None, 2025), (2, "b", 2026)]
 
 
+def write(path, **columns):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    orc.write_table(pa.table(columns), path)
+
+
+def test_files_with_and_without_names_need_a_schema(spark, tmp_path):
+    write(tmp_path / "t/0", id=[1], name=["a"])
+    write(tmp_path / "t/1", _col0=[2], _col1=["b"])
+    path = str(tmp_path / "t")
+    assert sorted(spark.read.schema("id long, name string").orc(path).collect()) == [(1, "a"), (2, "b")]
+    for read in [lambda: spark.read.orc(path).collect(), lambda: sql(tmp_path, "FROM 't/'")]:
+        with pytest.raises(Exception, match="only numbers them"):
+            read()
+
+
+def test_a_transactional_table_is_refused_and_its_base_is_read(spark, tmp_path):
+    ids = {name: [1] for name in ["originalTransaction", "bucket", "rowId", "currentTransaction"]}
+    write(tmp_path / "t/base_0000001/bucket_00000", operation=[0], **ids, row=[{"n": 7}])
+    write(tmp_path / "t/delete_delta_0000002_0000002_0000/bucket_00000", operation=[2], **ids, row=[{"n": 7}])
+    with pytest.raises(Exception, match="transactional Hive table"):
+        sql(tmp_path, "SELECT count(*) FROM 't/'")
+    with pytest.raises(Exception, match="transactional Hive table"):
+        spark.read.orc(str(tmp_path / "t/*")).count()
+    assert sql(tmp_path, "SELECT row.* FROM 't/base_0000001/'") == ["7"]
+
+
+@pytest.mark.parametrize("compacted", ["base_0000002_v0000009", "delta_0000001_0000002"])
+def test_an_insert_only_table_is_refused_while_it_has_rows_twice(tmp_path, compacted):
+    for folder in ["delta_0000001_0000001_0000", "delta_0000001_0000001_0001", "delta_0000002_0000002_0000"]:
+        write(tmp_path / f"t/p=1/{folder}/000000_0", n=[1])
+    write(tmp_path / f"t/p=2/{compacted}/000000_0", n=[1])
+    assert sql(tmp_path, "SELECT sum(n) FROM 't/'") == ["4"]
+    write(tmp_path / f"t/p=1/{compacted}/000000_0", n=[1, 1, 1])
+    with pytest.raises(Exception, match=f"{compacted}.* replaces"):
+        sql(tmp_path, "SELECT sum(n) FROM 't/'")
+
+
+def test_times_beyond_the_listed_rules_of_a_zone_keep_their_hour(tmp_path):
+    times = ", ".join(f"'{time}'" for time in orc_samples.FAR_TIMES)
+    matches = f"strftime(col1, '%Y-%m-%d %H:%M:%S') IN ({times})"
+    assert sql(tmp_path, f"SELECT {matches} FROM '{FOLDER}/far-times.orc'") == ["true"] * 4
+
+
+def test_a_char_equals_its_text_without_the_padding(tmp_path):
+    path, string, char_of_4 = tmp_path / "t.orc", b"\x08\x07\x20\x00", b"\x08\x11\x20\x04"
+    write(path, code=["ab  ", " ab ", None])
+    path.write_bytes(path.read_bytes().replace(string, char_of_4))
+    assert sql(tmp_path, "SELECT count(*) FROM 't.orc' WHERE code = 'ab'") == ["1"]
+
+
 def test_a_union_is_a_struct_of_its_tag_and_branches(tmp_path):
     union = pa.UnionArray.from_sparse(pa.array([0, 1], pa.int8()), [pa.array([5, 6]), pa.array(["a", "b"])])
     orc.write_table(pa.table({"u": union}), tmp_path / "u.orc")

@@ -38,6 +38,7 @@ enum ValueStreams {
     Float(ByteStream),
     Double(ByteStream),
     Text(TextReader),
+    PaddedText(TextReader),
     Decimal { digits: ByteStream, scales: IntegerRuns, precision: u8, scale: i8 },
     Date(IntegerRuns, Calendar),
     Timestamp { seconds: IntegerRuns, nanos: IntegerRuns, clock: WriterClock },
@@ -61,6 +62,7 @@ impl ColumnReader {
             ColumnKind::Float => ValueStreams::Float(data),
             ColumnKind::Double => ValueStreams::Double(data),
             ColumnKind::Text => ValueStreams::Text(TextReader::new(id, stripe)?),
+            ColumnKind::PaddedText => ValueStreams::PaddedText(TextReader::new(id, stripe)?),
             ColumnKind::Decimal { precision, scale } => {
                 ValueStreams::Decimal { digits: data, scales: signed(SECONDARY)?, precision, scale }
             }
@@ -100,6 +102,7 @@ impl ColumnReader {
             ValueStreams::Float(data) => Arc::new(Float32Array::from(floats(data, count, f32::from_le_bytes)?)),
             ValueStreams::Double(data) => Arc::new(Float64Array::from(floats(data, count, f64::from_le_bytes)?)),
             ValueStreams::Text(texts) => texts.read(count, data_type, budget)?,
+            ValueStreams::PaddedText(texts) => texts.read_trimmed(count, budget)?,
             ValueStreams::Decimal { digits, scales, precision, scale } => {
                 let fits = |value: &i128| Decimal128Type::is_valid_decimal_precision(*value, *precision);
                 let decimal = |stored| {

@@ -51,7 +51,10 @@ impl IntegerRuns {
     /// Reads lengths, and charges a byte for each unit of them. Returns their offsets and their sum.
     pub(crate) fn offsets(&mut self, count: usize, budget: &Budget) -> Result<(OffsetBuffer<i32>, usize)> {
         let lengths = self.read(count)?;
-        let lengths = lengths.iter().map(|length| usize::try_from(*length).unwrap_or(usize::MAX));
+        if lengths.iter().any(|length| u32::try_from(*length).is_err()) {
+            return Err(damaged("a length is negative, or has more than 32 bits"));
+        }
+        let lengths = lengths.iter().map(|length| *length as usize);
         let total = lengths.clone().fold(0, usize::saturating_add);
         budget.charge(total, 1)?;
         i32::try_from(total).map_err(damaged)?;

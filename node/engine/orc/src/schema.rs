@@ -26,6 +26,8 @@ pub(crate) enum ColumnKind {
     Float,
     Double,
     Text,
+    /// `CHAR`, with spaces up to its length.
+    PaddedText,
     Decimal {
         precision: u8,
         scale: i8,
@@ -96,8 +98,9 @@ fn arrow_type(stored: &Type, children: &[ColumnType], has_instants: bool) -> Res
         (4, []) => (Integer, DataType::Int64),
         (5, []) => (Float, DataType::Float32),
         (6, []) => (Double, DataType::Float64),
-        // STRING, VARCHAR and CHAR.
-        (7 | 16 | 17, []) => (Text, DataType::Utf8),
+        // STRING and VARCHAR.
+        (7 | 16, []) => (Text, DataType::Utf8),
+        (17, []) => (PaddedText, DataType::Utf8),
         // BINARY, GEOMETRY and GEOGRAPHY.
         (8 | 19 | 20, []) => (Text, DataType::Binary),
         (9, []) => (Timestamp, timestamp(has_instants)),

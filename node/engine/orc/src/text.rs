@@ -44,6 +44,13 @@ impl TextReader {
         Ok(Arc::new(values.iter().map(|bytes| bytes.map(String::from_utf8_lossy)).collect::<StringArray>()))
     }
 
+    /// Drops the spaces at the end of each text, which Hive's comparisons ignore.
+    pub(crate) fn read_trimmed(&mut self, count: usize, budget: &Budget) -> Result<ArrayRef> {
+        let padded = self.read(count, &DataType::Utf8, budget)?;
+        let trimmed = padded.as_string::<i32>().iter().map(|text| Some(text?.trim_end_matches(' ')));
+        Ok(Arc::new(trimmed.collect::<StringArray>()))
+    }
+
     fn read_bytes(&mut self, count: usize, budget: &Budget) -> Result<BinaryArray> {
         match self {
             Self::Direct { lengths, data } => {

@@ -1,6 +1,6 @@
 //! Converts dates and timestamps from the writer's calendar and time zone.
 
-use chrono::{DateTime, FixedOffset, Offset, TimeZone};
+use chrono::{DateTime, Datelike, FixedOffset, NaiveDate, NaiveDateTime, Offset, TimeZone};
 use chrono_tz::Tz;
 
 use crate::error::{OrcError, Result};
@@ -16,6 +16,9 @@ const ZONE_RULES_SECONDS: i64 = -2_208_988_800;
 
 /// 15 October 1582.
 const FIRST_GREGORIAN_DAY: i64 = -141_427;
+
+/// `chrono-tz` lists the changes of clocks up to this year.
+const LAST_LISTED_YEAR: i32 = 2099;
 
 /// The short names of zones that Java has and the tz database lacks, as far as servers are set to them.
 const JAVA_ZONES: [(&str, &str); 6] = [
@@ -57,6 +60,8 @@ pub(crate) struct WriterClock {
     zone: Option<Tz>,
     /// The seconds that it was ahead of UTC at the start of 2015.
     epoch_offset: i64,
+    /// Its offset today, outside summer time. Java uses that before 1900.
+    standard_offset: i64,
     calendar: Calendar,
     gives_instants: bool,
 }
@@ -72,7 +77,8 @@ impl WriterClock {
                 (Some(zone), offset_at(zone, EPOCH_SECONDS).unwrap_or(0))
             }
         };
-        Ok(Self { zone, epoch_offset, calendar, gives_instants })
+        let standard_offset = zone.and_then(standard_offset).unwrap_or(epoch_offset);
+        Ok(Self { zone, epoch_offset, standard_offset, calendar, gives_instants })
     }
 
     /// Returns the microseconds since 1970. The low three bits of `nanos` count zeros that were left off.
@@ -84,7 +90,7 @@ impl WriterClock {
         let instant = instant.checked_sub((instant < 0 && nanos > 999_999).into())?;
         let offset = match self.zone {
             Some(zone) if instant >= ZONE_RULES_SECONDS => offset_at(zone, instant)?,
-            _ => self.epoch_offset,
+            _ => self.standard_offset,
         };
         let local = instant.checked_add(offset)?;
         let day = local.div_euclid(DAY_SECONDS);
@@ -98,7 +104,23 @@ impl WriterClock {
     }
 }
 
+fn standard_offset(zone: Tz) -> Option<i64> {
+    let in_month = |month| {
+        let day = NaiveDate::from_ymd_opt(LAST_LISTED_YEAR, month, 1)?;
+        offset_at(zone, NaiveDateTime::from(day).and_utc().timestamp())
+    };
+    in_month(1).min(in_month(7))
+}
+
 fn offset_at(zone: Tz, instant: i64) -> Option<i64> {
-    let instant = DateTime::from_timestamp(instant, 0)?.naive_utc();
+    let instant = in_listed_year(DateTime::from_timestamp(instant, 0)?.naive_utc())?;
     Some(zone.offset_from_utc_datetime(&instant).fix().local_minus_utc().into())
+}
+
+/// Clocks change by the day of the month and of the week, and any 28 years have all pairs of those.
+fn in_listed_year(time: NaiveDateTime) -> Option<NaiveDateTime> {
+    if time.year() <= LAST_LISTED_YEAR {
+        return Some(time);
+    }
+    (0..28).filter_map(|back| time.with_year(LAST_LISTED_YEAR - back)).find(|other| other.weekday() == time.weekday())
 }

@@ -13,6 +13,7 @@ mod csv;
 mod delta;
 mod group;
 mod hive_partitions;
+mod hive_transactions;
 mod ipc_streams;
 mod json;
 mod nested;

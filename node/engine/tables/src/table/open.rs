@@ -6,7 +6,9 @@ use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use shoal_arrow::table_kind::TableKind;
 use shoal_types::{Error, Format, Result};
 
-use super::{OpenTable, ScanFormat, TableSnapshot, blocks, delta, format_of, orc, parquet, records, workbooks};
+use super::{
+    OpenTable, ScanFormat, TableSnapshot, blocks, delta, format_of, hive_transactions, orc, parquet, records, workbooks,
+};
 use crate::scan::RecordFormat;
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 use crate::workbook;
@@ -21,6 +23,7 @@ pub async fn open_table(
     if let Some(log) = &table.delta {
         return delta::open(table, log, footers);
     }
+    hive_transactions::check_folders(table)?;
     let as_orc = RecordFormat::Orc { has_instants: table.reference.options.is_as_in_spark };
     let reader = match table.reference.kind {
         TableKind::Parquet => return parquet::open(table, store, footers).await,

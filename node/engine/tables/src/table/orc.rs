@@ -12,7 +12,7 @@ use super::group::Split;
 use super::parquet::shared_fields::shared_fields;
 use super::records::bad;
 use super::supertype::unite_schemas;
-use super::{ComputedColumns, OpenTable, TableSnapshot, blocks, format_of};
+use super::{ComputedColumns, OpenTable, TableSnapshot, blocks, format_of, hive_transactions};
 use crate::scan::{RecordFormat, orc_tail};
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 
@@ -47,6 +47,7 @@ pub(super) async fn open(table: &TableSnapshot, has_instants: bool, store: &Arc<
     let (mut schemas, mut splits, mut rows) = (Vec::<(&str, Schema)>::new(), Vec::new(), 0);
     while let Some((file, OrcFile { schema, stripes, .. })) = tails.try_next().await? {
         let snapshot = &table.snapshots[file];
+        hive_transactions::check_columns(table, &snapshot.name, &schema)?;
         let schema = blocks::columns(&schema).map_err(|error| bad(snapshot, error.to_string(), ""))?;
         if !schema.fields().is_empty() && schemas.last().is_none_or(|(_, last)| *last != schema) {
             schemas.push((&snapshot.name, schema));
@@ -62,6 +63,10 @@ pub(super) async fn open(table: &TableSnapshot, has_instants: bool, store: &Arc<
         return Err(Error::invalid("the ORC files are empty, and do not say their columns", "name a file with rows"));
     };
     let told = &table.reference.options;
+    // The front end for Spark matches both kinds of files with a schema that it is given.
+    if !told.is_as_in_spark || told.has_columns_of_first {
+        check_named_alike(&schemas)?;
+    }
     for (_, schema) in schemas.iter_mut().filter(|_| told.has_columns_of_first) {
         *schema = Schema::new(shared_fields(schema.fields(), first.fields(), told.is_case_sensitive));
     }
@@ -70,4 +75,16 @@ pub(super) async fn open(table: &TableSnapshot, has_instants: bool, store: &Arc<
     let mut open = blocks::table_of(table, RecordFormat::Orc { has_instants }, Arc::new(schema), splits, computed);
     open.statistics.num_rows = Precision::Inexact(rows);
     Ok(open)
+}
+
+/// Hive 1 stores no names of columns. Matched by name with later files, its rows would be all NULL.
+fn check_named_alike(schemas: &[(&str, Schema)]) -> Result<()> {
+    let is_nameless = |(_, schema): &&(&str, Schema)| schema.field(0).name() == "_col0";
+    match (schemas.iter().find(is_nameless), schemas.iter().find(|file| !is_nameless(file))) {
+        (Some((old, _)), Some((new, _))) => Err(Error::invalid(
+            format!("{new} names its columns, and {old} only numbers them (_col0, …): no table of both"),
+            "query them apart and put these together with UNION ALL, or give spark.read the table's schema",
+        )),
+        _ => Ok(()),
+    }
 }

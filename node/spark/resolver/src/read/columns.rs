@@ -10,7 +10,7 @@ use datafusion::logical_expr::{EmptyRelation, Expr, LogicalPlan, lit};
 use shoal_arrow::error::external;
 use shoal_arrow::table_kind::TableKind;
 use shoal_engine::ReadOptions;
-use shoal_spark_functions::{cast_by_name, error, nullable};
+use shoal_spark_functions::{cast_by_name, error, nullable, refusal};
 use shoal_spark_plan::{Settings, SparkType, StructField};
 
 use super::OpenedTable;
@@ -52,6 +52,10 @@ impl Resolver<'_> {
             if !is_readable_as(&from, to) {
                 let (name, from, to) = (field.name(), from.sql(), to.sql());
                 let what = format!("The column `{name}` is {from} in the files, and cannot be read as {to}.");
+                if kind == TableKind::Orc {
+                    let what = format!("reading the {from} column `{name}` of ORC files as {to}");
+                    return Err(refusal(what, "give it the type that it has in the files, and cast it"));
+                }
                 return Err(error("FAILED_READ_FILE.PARQUET_COLUMN_DATA_TYPE_MISMATCH", what));
             }
             if from == stored {
@@ -63,17 +67,27 @@ impl Resolver<'_> {
         let own = |field: &FieldRef| {
             read(field, None).map(|(data_type, value)| (StructField::new(field.name(), data_type), value))
         };
-        // Hive 1 keeps the names of columns in its metastore, and only their positions in ORC files.
-        let is_by_position = kind == TableKind::Orc && fields.clone().all(|field| field.name().starts_with("_col"));
-        let wanted = |(at, column): (usize, &StructField)| {
-            let name = if is_by_position { &format!("_col{at}") } else { &column.name };
-            let to = nullable(&column.data_type);
+        let by_name = |name: &str, to: &SparkType| -> Result<Option<Expr>> {
             let mut namesakes = fields.clone().filter(|field| self.settings.same_name(field.name(), name));
             check_distinct(namesakes.clone().map(|field| field.name().as_str()), self.settings)?;
-            let Some(field) = namesakes.next() else {
-                return Ok((column.clone(), lit(ScalarValue::try_from(to.to_arrow())?)));
+            namesakes.next().map(|field| read(field, Some(to)).map(|(_, value)| value)).transpose()
+        };
+        // Hive 1 keeps the names of columns in its metastore, and only their positions in ORC files.
+        let has_positions = kind == TableKind::Orc && fields.clone().any(|field| field.name() == "_col0");
+        let wanted = |(at, column): (usize, &StructField)| {
+            let to = nullable(&column.data_type);
+            let numbered = if has_positions { by_name(&format!("_col{at}"), &to)? } else { None };
+            let named =
+                if has_positions && column.name.starts_with("_col") { None } else { by_name(&column.name, &to)? };
+            let value = match (named, numbered) {
+                // Each file has only one of them.
+                (Some(named), Some(numbered)) => {
+                    context.call("coalesce", vec![context.value(named, "")?, context.value(numbered, "")?])?.expr
+                }
+                (Some(only), None) | (None, Some(only)) => only,
+                (None, None) => lit(ScalarValue::try_from(to.to_arrow())?),
             };
-            read(field, Some(&to)).map(|(_, value)| (column.clone(), value))
+            Ok((column.clone(), value))
         };
         match given {
             None => fields.clone().map(own).collect(),

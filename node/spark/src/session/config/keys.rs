@@ -74,6 +74,8 @@ pub(super) const KEYS: &[(&str, &str, ValueRule)] = &[
     ("spark.sql.legacy.followThreeValuedLogicInArrayExists", "true", Fixed),
     ("spark.sql.legacy.literal.pickMinimumPrecision", "true", Fixed),
     ("spark.sql.legacy.timeParserPolicy", "CORRECTED", Fixed),
+    ("spark.hadoop.orc.force.positional.evolution", "false", Fixed),
+    ("orc.force.positional.evolution", "false", Fixed),
     ("spark.sql.orc.mergeSchema", "false", Fixed),
     ("spark.sql.orderByOrdinal", "true", Fixed),
     ("spark.sql.parquet.binaryAsString", "false", Fixed),
