@@ -185,7 +185,10 @@ impl CastStep<'_> {
                 let DataType::Struct(fields) = entry.data_type() else { return self.impossible() };
                 let (offsets, pairs) = visible(array.as_map().offsets(), nulls.as_ref(), array.as_map().entries())?;
                 // A key cannot become NULL.
-                let keys = inner(pairs.as_struct().column(0), &fields[0], CastMode::Ansi)?;
+                let keys = match inner(pairs.as_struct().column(0), &fields[0], self.mode)? {
+                    keys if keys.null_count() == 0 => keys,
+                    _ => inner(pairs.as_struct().column(0), &fields[0], CastMode::Ansi)?,
+                };
                 let values = inner(pairs.as_struct().column(1), &fields[1], self.mode)?;
                 let pairs = StructArray::try_new(fields.clone(), vec![keys, values], None)?;
                 Arc::new(MapArray::try_new(Arc::clone(entry), offsets, pairs, nulls, *is_sorted)?)

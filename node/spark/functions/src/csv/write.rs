@@ -45,7 +45,8 @@ fn texts(column: &ArrayRef, options: &CsvOptions, time_zone: &str) -> Result<Str
             let bytes = arrow::compute::cast(column, &DataType::BinaryView)?;
             Ok(bytes.as_binary_view().iter().map(|bytes| Some(format!("[{}]", hex_text(bytes?, " ")))).collect())
         }
-        _ => Ok(cast_array(column, &DataType::Utf8View, CastMode::Ansi, time_zone)?.as_string_view().clone()),
+        // In either mode, a decimal below a millionth has an exponent.
+        _ => Ok(cast_array(column, &DataType::Utf8View, CastMode::Legacy, time_zone)?.as_string_view().clone()),
     }
 }
 

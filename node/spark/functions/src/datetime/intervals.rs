@@ -71,8 +71,14 @@ pub(super) fn scale(call: &FunctionCall<'_>, divides: bool, is_try: Expr) -> Res
     if !is_interval(&interval.data_type) {
         return Err(call.mismatch(at, "\"NUMERIC\" or \"INTERVAL\""));
     }
-    let factor =
-        if factor.data_type.is_numeric() { factor.expr.clone() } else { call.argument(1 - at, &SparkType::Double)? };
+    let factor = if divides && interval.data_type == SparkType::CalendarInterval && !call.context.is_ansi() {
+        let divisor = call.context.value(call.argument(1, &SparkType::Double)?, "")?;
+        call.context.call("nullifzero", vec![divisor])?.expr
+    } else if factor.data_type.is_numeric() {
+        factor.expr.clone()
+    } else {
+        call.argument(1 - at, &SparkType::Double)?
+    };
     Ok(SCALE.call(vec![interval.expr.clone(), factor, lit(divides), is_try], &interval.data_type))
 }
 

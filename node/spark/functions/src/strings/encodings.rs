@@ -9,13 +9,13 @@ use shoal_spark_plan::SparkType::{Binary, Boolean};
 use super::calls::{TEXT, apply, text_or_binary};
 use crate::by_row::LastCompiled;
 use crate::function::FunctionFamily;
-use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error, refusal};
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error};
 
 pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
         SparkFunction::scalar(&["encode"], |call| apply(call, &ENCODE, [TEXT; 2], Binary)),
         SparkFunction::scalar(&["decode"], |call| match call.arguments.len() {
-            3.. => Err(refusal("decode with values to search for", "use CASE")),
+            3.. => decode_by_search(call),
             _ => apply(call, &DECODE, [Binary, TEXT], TEXT),
         }),
         SparkFunction::scalar(&["base64"], |call| apply(call, &TO_BASE64, [Binary], TEXT)),
@@ -154,6 +154,15 @@ impl Charset {
 fn check_coding(result: Option<()>, function: &str, charset: &str) -> Result<bool> {
     let message = || format!("Invalid value found when performing `{function}` with {charset}.");
     result.map(|()| true).ok_or_else(|| error("MALFORMED_CHARACTER_CODING", message()))
+}
+
+/// `decode(value, search, result, …, otherwise)` is a `CASE` in which NULL equals NULL.
+fn decode_by_search(call: &FunctionCall<'_>) -> Result<Expr> {
+    let mut branches = call.arguments[1..].to_vec();
+    for [search, _] in branches.as_chunks_mut().0 {
+        *search = call.context.call("<=>", vec![call.arguments[0].clone(), search.clone()])?;
+    }
+    Ok(call.context.call("when", branches)?.expr)
 }
 
 fn to_binary(call: &mut FunctionCall<'_>) -> Result<Expr> {

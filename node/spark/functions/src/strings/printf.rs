@@ -41,7 +41,7 @@ struct Operand {
 }
 
 impl Operand {
-    /// Like Spark, it takes dates and timestamps as the numbers that they store.
+    /// Like Spark, it takes dates and timestamps as the numbers that they store, and prints decimals as Java does.
     fn new(arguments: &KernelArguments<'_>, index: usize) -> Result<Self> {
         let given = arguments.array(index)?;
         let data_type = given.data_type().clone();
@@ -51,7 +51,7 @@ impl Operand {
             _ => given.clone(),
         };
         let shown = if data_type.is_temporal() { &numbers } else { &given };
-        Ok(Self { texts: cast_array(shown, &DataType::Utf8View, CastMode::Ansi, "UTC")?, numbers, data_type })
+        Ok(Self { texts: cast_array(shown, &DataType::Utf8View, CastMode::Legacy, "UTC")?, numbers, data_type })
     }
 }
 
