@@ -38,18 +38,14 @@ COLUMNS = {
 LOCAL_TIMES = ["1960-01-01 10:00:00.25", "2026-01-15 12:00:00", "2026-07-15 12:00:00.5"]
 LOCAL_ZONE = "America/Los_Angeles"
 
-#: Likewise in Sydney, where a year begins in summer time.
-FAR_TIMES = ["0001-01-01 00:00:00", "1899-12-30 00:00:00", "2200-07-01 12:00:00", "9999-12-31 23:59:59"]
-FAR_ZONE = "Australia/Sydney"
-
 
 def rows(spark: Any) -> Any:
     with_nulls = [f"if(id % 11 = 3, NULL, {value}) AS {name}" for name, value in COLUMNS.items()]
     return spark.range(0, 120, 1, 1).selectExpr("id", *with_nulls)
 
 
-def local_times(spark: Any, times: list[str] = LOCAL_TIMES, zone: str = LOCAL_ZONE) -> Any:
-    return spark.sql("VALUES " + ", ".join(f"TIMESTAMP '{time} {zone}'" for time in times)).coalesce(1)
+def local_times(spark: Any) -> Any:
+    return spark.sql("VALUES " + ", ".join(f"TIMESTAMP '{time} {LOCAL_ZONE}'" for time in LOCAL_TIMES)).coalesce(1)
 
 
 def save(frame: Any, name: str, options: dict[str, str]) -> None:
@@ -62,8 +58,6 @@ def write_all(spark: Any) -> None:
     zones = spark.sparkContext._jvm.java.util.TimeZone
     zones.setDefault(zones.getTimeZone(LOCAL_ZONE))
     save(local_times(spark), "local-times", {})
-    zones.setDefault(zones.getTimeZone(FAR_ZONE))
-    save(local_times(spark, FAR_TIMES, FAR_ZONE), "far-times", {})
     zones.setDefault(zones.getTimeZone("UTC"))
     spark.conf.set("spark.sql.session.timeZone", "UTC")
     for compression in COMPRESSIONS:

@@ -121,9 +121,11 @@ def test_an_insert_only_table_is_refused_while_it_has_rows_twice(tmp_path, compa
 
 
 def test_times_beyond_the_listed_rules_of_a_zone_keep_their_hour(tmp_path):
-    times = ", ".join(f"'{time}'" for time in orc_samples.FAR_TIMES)
-    matches = f"strftime(col1, '%Y-%m-%d %H:%M:%S') IN ({times})"
-    assert sql(tmp_path, f"SELECT {matches} FROM '{FOLDER}/far-times.orc'") == ["true"] * 4
+    # Sydney's times count from a day in summer. So in winter, and before 1900, its clocks are an hour behind the count.
+    path, counted = tmp_path / "t.orc", ["1899-12-30 01:00", "2200-01-01 12:00", "2200-07-01 13:00"]
+    write(path, time=pa.array(counted).cast(pa.timestamp("s")))
+    path.write_bytes(path.read_bytes().replace(b"GMT", b"AET").replace(b"UTC", b"AET"))
+    assert sql(tmp_path, "SELECT hour(time) FROM 't.orc' ORDER BY time") == ["0", "12", "12"]
 
 
 def test_a_char_equals_its_text_without_the_padding(tmp_path):

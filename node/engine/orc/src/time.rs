@@ -21,7 +21,9 @@ const FIRST_GREGORIAN_DAY: i64 = -141_427;
 const LAST_LISTED_YEAR: i32 = 2099;
 
 /// The short names of zones that Java has and the tz database lacks, as far as servers are set to them.
-const JAVA_ZONES: [(&str, &str); 6] = [
+const JAVA_ZONES: [(&str, &str); 8] = [
+    ("AET", "Australia/Sydney"),
+    ("BET", "America/Sao_Paulo"),
     ("CST", "America/Chicago"),
     ("CTT", "Asia/Shanghai"),
     ("ECT", "Europe/Paris"),
