@@ -131,6 +131,7 @@ impl PlanRunner {
             match &within[at].kind {
                 RelationKind::View { plan, root, .. } => (within, at) = (plan, *root),
                 RelationKind::Same { input } | RelationKind::Alias { input, .. } => at = *input,
+                RelationKind::Hint { input, .. } => at = *input,
                 RelationKind::Table { name, options } if options.is_empty() => {
                     return Ok(TableAddress::of(name.clone()));
                 }

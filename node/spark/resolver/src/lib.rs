@@ -45,4 +45,4 @@ pub use kept::kept_columns;
 pub use python::{STREAM_WRITER, python_command};
 pub use read::table_version;
 pub use read::{listing_read, plain_path, with_listed_files};
-pub use stored_definition::{defined_rows, external_rows};
+pub use stored_definition::{defined_rows, external_rows, view_settings, with_view_settings};

@@ -25,7 +25,9 @@ const ID_PREFIX_CHARS_MAX: usize = 24;
 /// The state of resolving one query.
 pub(crate) struct Resolver<'a> {
     pub session: &'a SessionState,
+    /// The query's, or those of the view that is being resolved.
     pub settings: &'a Settings,
+    pub query_settings: &'a Settings,
     pub settings_of_views: Option<&'a SettingsOfViews<'a>>,
     /// The plan that relation ids refer to: the query's, or that of the view that is being resolved.
     pub plan: &'a Plan,
@@ -46,6 +48,7 @@ impl<'a> Resolver<'a> {
         Self {
             session,
             settings,
+            query_settings: settings,
             settings_of_views: None,
             plan,
             outer: Vec::new(),

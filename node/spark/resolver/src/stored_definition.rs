@@ -47,7 +47,11 @@ pub fn defined_rows(definition: &StoredDefinition, options: &FormatOptions, plan
     };
     let input =
         plan.add(RelationKind::Project { input, expressions: columns.iter().enumerate().map(column).collect() })?;
-    let Some(settings) = settings else { return Ok(input) };
+    settings.as_ref().map_or(Ok(input), |settings| with_view_settings(settings, input, plan))
+}
+
+/// Adds the root of a view, which computes `input` with the view's settings.
+pub fn with_view_settings(settings: &ViewSettings, input: RelationId, plan: &mut Plan) -> Result<RelationId> {
     let parameters = vec![Literal::String(serde_json::json!(settings).to_string()).into()];
     plan.add(RelationKind::Hint { input, name: SETTINGS_HINT.into(), parameters })
 }
@@ -78,6 +82,11 @@ pub(crate) fn settings_of_views(query: &Query) -> Result<SettingsOfViews<'_>> {
     Ok(texts.filter_map(settings).collect())
 }
 
+/// Returns the settings of a root that [`with_view_settings`] has made.
+pub fn view_settings(kind: &RelationKind) -> Option<ViewSettings> {
+    serde_json::from_str(settings_text(kind)?).ok()
+}
+
 fn settings_text(kind: &RelationKind) -> Option<&str> {
     let RelationKind::Hint { name, parameters, .. } = kind else { return None };
     match &parameters[..] {
@@ -89,6 +98,10 @@ fn settings_text(kind: &RelationKind) -> Option<&str> {
 impl<'a> Resolver<'a> {
     /// Returns the settings that hold for a relation and its inputs.
     pub(crate) fn settings_within(&self, kind: &RelationKind) -> &'a Settings {
+        // Spark parses files when a query runs, and so with its settings, also within a view.
+        if matches!(kind, RelationKind::Read(_)) {
+            return self.query_settings;
+        }
         settings_text(kind).and_then(|text| self.settings_of_views?.get(text)).unwrap_or(self.settings)
     }
 

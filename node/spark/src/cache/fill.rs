@@ -7,7 +7,8 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use shoal_runtime::DescriptionDetail;
-use shoal_spark_plan::{KeptRelation, Plan, Query, RelationId, RelationKind, error_class, with_stack};
+use shoal_spark_plan::{KeptRelation, Plan, Query, RelationId, RelationKind, ViewSettings, error_class, with_stack};
+use shoal_spark_resolver::view_settings;
 use shoal_types::{Error, Result};
 use tokio::task::JoinSet;
 
@@ -42,6 +43,8 @@ struct EmptyCache {
     key: Fingerprint,
     plan: Plan,
     root: RelationId,
+    /// Those of the view that it lies in.
+    settings: Option<ViewSettings>,
     /// The number that each DataFrame of the plan has in the cache.
     numbers: BTreeMap<i64, i64>,
 }
@@ -113,11 +116,12 @@ impl PlanRunner {
     /// It runs as a task of its own, since a loop may have stacked hundreds of empty caches.
     fn fill(
         &self,
-        EmptyCache { key, plan, root, numbers }: EmptyCache,
+        EmptyCache { key, plan, root, settings, numbers }: EmptyCache,
         user: &Query,
     ) -> BoxFuture<'static, Result<KeptRelation>> {
         let title = format!("cache for {}", user.title.trim_start_matches("cache for "));
-        let query = Query { plan, root, settings: user.settings.clone(), write: None, title };
+        let settings = settings.map_or_else(|| user.settings.clone(), |own| own.apply_to(&user.settings));
+        let query = Query { plan, root, settings, write: None, title };
         let (runner, mut task) = (self.clone(), JoinSet::new());
         task.spawn(async move { runner.keep(query, CacheUse::FillBelow(key)).await });
         async move {
@@ -155,7 +159,11 @@ impl Substitution<'_> {
 
     fn replacement(&mut self, plan: &Plan, id: RelationId, shape: &PlanShape) -> Option<RelationKind> {
         if let RelationKind::View { name, plan, root } = &plan[id].kind {
+            let (outside, settings) = (self.empty.len(), view_settings(&plan[*root].kind));
             let plan = Arc::new(with_stack(|| self.apply(plan, *root, &shape.0[&id].view)));
+            for cache in self.empty[outside..].iter_mut().filter(|cache| cache.settings.is_none()) {
+                cache.settings.clone_from(&settings);
+            }
             return Some(RelationKind::View { name: name.clone(), plan, root: *root });
         }
         let key = shape.0[&id].fingerprint;
@@ -167,7 +175,7 @@ impl Substitution<'_> {
             plan.relations_mut()
                 .filter(|(at, _)| !needed.contains(at))
                 .for_each(|(_, it)| it.kind = RelationKind::OneRow);
-            self.empty.push(EmptyCache { key, plan, root: id, numbers });
+            self.empty.push(EmptyCache { key, plan, root: id, settings: None, numbers });
             return Some(RelationKind::OneRow);
         };
         self.used.push((key, id));

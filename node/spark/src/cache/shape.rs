@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use shoal_spark_plan::{DRAWS, Expression, Plan, RelationId, RelationKind, Settings, with_stack};
+use shoal_spark_resolver::view_settings;
 use shoal_types::Result;
 
 use crate::listings::Listings;
@@ -39,6 +40,7 @@ impl PlanShape {
         loop {
             match &plan[id].kind {
                 RelationKind::Same { input } | RelationKind::Alias { input, .. } => id = *input,
+                kind @ RelationKind::Hint { input, .. } if view_settings(kind).is_some() => id = *input,
                 RelationKind::Hint { input, name, .. } if JOIN_HINTS.contains(&name.to_lowercase().as_str()) => {
                     id = *input
                 }

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use shoal_spark_plan::{Plan, Query, RelationId, RelationKind, spark_error, unsupported, with_stack};
+use shoal_spark_plan::{Plan, Query, RelationId, RelationKind, ViewSettings, spark_error, unsupported, with_stack};
+use shoal_spark_resolver::with_view_settings;
 use shoal_types::{Error, Result};
 
 use super::{ChargedValue, Session};
@@ -81,7 +82,7 @@ impl Session {
     pub(crate) fn add_stamped_view(
         &self,
         name: ViewName,
-        view: TemporaryView,
+        mut view: TemporaryView,
         query: &Query,
         replaces: bool,
         stamp: Option<u64>,
@@ -93,6 +94,7 @@ impl Session {
         if nesting(&query.plan) >= NESTING_MAX {
             return Err(nested_too_deep());
         }
+        view.root = with_view_settings(&ViewSettings::of(&query.settings), view.root, Arc::make_mut(&mut view.plan))?;
         let mut view = self.hold(view, query.to_source()?.bytes.len())?;
         view.stamp = stamp.unwrap_or(view.stamp);
         let replaced = self.with_views(name.is_global, |views| {
