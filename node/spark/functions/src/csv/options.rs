@@ -14,6 +14,8 @@ pub(crate) struct CsvOptions {
     pub quote: u8,
     pub escape: u8,
     pub comment: Option<u8>,
+    /// The first character of the `lineSep` of a file that is written.
+    pub line_end: char,
     pub has_header: bool,
     pub is_multi_line: bool,
     pub infers_types: bool,
@@ -45,6 +47,7 @@ impl CsvOptions {
             quote: b'"',
             escape: b'\\',
             comment: None,
+            line_end: '\n',
             has_header: false,
             is_multi_line: false,
             infers_types: false,
@@ -85,6 +88,8 @@ impl CsvOptions {
             ("quote", _) => self.quote = byte()?,
             ("escape", _) => self.escape = byte()?,
             ("comment", _) => self.comment = Some(byte()?).filter(|byte| *byte != 0),
+            // Only the writer gives it, since the options of clients are in lower case.
+            ("LINE END", _) => self.line_end = value.chars().next().unwrap_or('\n'),
             ("header", _) => self.has_header = flag()?,
             ("multiline", _) => self.is_multi_line = flag()?,
             ("inferschema", _) => self.infers_types = flag()?,

@@ -65,7 +65,7 @@ pub(crate) fn join<'a>(fields: impl IntoIterator<Item = Option<&'a str>>, option
             text = text.trim_end_matches(|letter| letter <= ' ');
         }
         let needs_quotes = options.quotes_all
-            || text.contains(['\n', '\r'])
+            || text.contains(['\n', '\r', options.line_end])
             || text.contains(&options.delimiter)
             || text.starts_with(quote)
             || options.escapes_quotes && text.contains(quote)

@@ -171,6 +171,7 @@ fn file_format(format: &str, mut options: OptionList, settings: &Settings) -> Re
     let (ending, has_header, layout) = match format {
         "text" => options.finish(format).map(|()| ("txt", false, FileLayout::Text))?,
         "csv" | "json" => {
+            options.0.extend((format == "csv").then(|| ("LINE END".into(), separator.clone())));
             let records = RecordFormat::new(format == "csv", &options.0, settings)?;
             (format, records.dialect().is_some_and(|dialect| dialect.has_header), FileLayout::Records(records.into()))
         }
