@@ -55,7 +55,7 @@ def test_a_large_cache_keeps_its_order_and_leaves_the_working_directory_alone(sp
     assert not (server.home / "_shoal-pending").exists()
 
 
-def test_a_key_that_may_not_write_caches_in_its_session(mesh: Server) -> None:
+def test_a_key_that_may_not_write_caches_outside_the_common_folder(mesh: Server) -> None:
     with session(f"{mesh.remote}/;x-shoal={mesh.new_key('caching-reader', '--read-only')}") as spark:
         cached = drawn(spark).cache()
         assert digest(cached) == digest(cached)
