@@ -26,12 +26,12 @@ impl Catalog<'_> {
 
     /// Checks that the caller may change a name, and the folder to which its session sends the files.
     pub(crate) fn check_write(&self, folder: &str) -> Result<()> {
-        let caller = self.planning.caller();
         if self.temporary_name(folder).is_some() {
-            return self.planning.check_write(&self.find_home(folder).unwrap_or_else(|| temporary_root(&caller)));
+            let root = || temporary_root(&self.planning.caller());
+            return self.planning.check_write(&self.find_home(folder).unwrap_or_else(root));
         }
         self.planning.check_write(folder)?;
-        self.find_home(folder).map_or(Ok(()), |home| caller.check_write(&home))
+        self.find_home(folder).filter(|home| home != folder).map_or(Ok(()), |home| self.planning.check_write(&home))
     }
 
     /// Like [`Catalog::check_write`], and also refuses what a read-only transaction may not change.
