@@ -296,6 +296,8 @@ class Carrier:
         convert: Callable[[Any], Any] = LocalDataToArrowConversion._create_converter(returns)
 
         def converted(row: Any) -> Any:
+            if self.function.kind != PICKLED_TABLE and len(returns) == 1 and isinstance(row, (int, float, str)):
+                row = (row,)
             row = or_null(row, returns) if self.function.kind == PICKLED_TABLE else row
             return convert(tuple(row) if isinstance(row, (list, tuple)) else row)
 
