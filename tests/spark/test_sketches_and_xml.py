@@ -42,6 +42,8 @@ def test_xml_may_nest_deep_and_a_path_may_not(spark: Any) -> None:
 @pytest.mark.parametrize(
     ("whole", "call"),
     [
+        ("hll_sketch_agg(id, 4)", "hll_sketch_estimate(hll_union(:it, :it))"),
+        ("hll_sketch_agg(id)", "hll_sketch_estimate(hll_union(:it, :it))"),
         ("theta_sketch_agg(id, 4)", "theta_union(:it, :it)"),
         ("tuple_sketch_agg_integer(id, 1, 4)", "tuple_union_integer(:it, :it)"),
         ("kll_sketch_agg_bigint(id, 8)", "kll_sketch_get_quantile_bigint(kll_sketch_merge_bigint(:it, :it), 1.0)"),
@@ -60,3 +62,15 @@ def test_damaged_input_gives_a_value_or_an_error_of_its_class(spark: Any, whole:
             classes.append(error.getCondition())
     assert classes
     assert all("INVALID" in name or "UNSUPPORTED" in name for name in classes)
+
+
+def test_hll_sketches_of_spark_give_its_estimates(spark: Any) -> None:
+    listed = "0201070C03000308CBD7C2042BF2FB06862FF90D0000000000000000000000000000000000000000"
+    hashed = (
+        "0301070C050000090A0000000000000081BC5D0600000000000000000000000000000000862FF90D00000000000000000000"
+        "000000000000CBD7C20400000000000000000000000000000000C1E9170500000000D21673070000000034A2610E75816607"
+        "00000000000000000000000000000000FC2D420A7B65E6082BF2FB06000000000000000000000000"
+    )
+    dense = "0A0107040000000AC65A5653F5BE40400000000000F00E400000000000000000000000000000000004010101030103060303050202020701"
+    estimates = [F.hll_sketch_estimate(F.unhex(F.lit(it))) for it in (listed, hashed, dense)]
+    assert spark.range(1).select(estimates).first() == (3, 10, 33)
