@@ -1,5 +1,7 @@
 """Which plans read a cache, and which writes empty it."""
 
+# mypy: allow-untyped-defs, allow-untyped-calls
+
 from __future__ import annotations
 
 import pytest

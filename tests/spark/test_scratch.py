@@ -22,7 +22,7 @@ def names(mesh: Server, folder: str) -> list[str]:
 
 
 @pytest.mark.parametrize("rights", [BOTH, (*BOTH, "--read-only")], ids=["writer", "reader"])
-def test_a_large_cache_lies_where_a_key_with_the_same_rights_does_not_reach(mesh: Server, rights) -> None:
+def test_no_key_with_the_same_rights_reaches_a_large_cache(mesh: Server, rights: tuple[str, ...]) -> None:
     key, folder = key_and_folder(mesh, f"scratch-{len(rights)}", *rights)
     twin = mesh.given(SHOAL_KEY=mesh.new_key(f"twin-{len(rights)}", *rights))
     with session(f"{mesh.remote}/;x-shoal={key}") as spark:
@@ -51,12 +51,13 @@ def test_the_temporary_table_of_a_script_lies_there(mesh: Server) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("rights", [("--bucket", "narrow"), ("--read-only",)], ids=["writer", "reader"])
-def test_caches_count_against_a_quota(mesh: Server, rights) -> None:
+def test_caches_count_against_a_quota(mesh: Server, rights: tuple[str, ...]) -> None:
     key, folder = key_and_folder(mesh, f"paying-{len(rights)}", *rights)
     payer = folder.split("/")[1]
     mesh.run("bucket", "set", payer, "--quota", "9MiB")
     with session(f"{mesh.remote}/;x-shoal={key}") as spark:
-        first, second = drawn(spark).cache(), drawn(spark).cache()
+        # One peer writes the second: several at once can pass a quota.
+        first, second = drawn(spark).cache(), drawn(spark).coalesce(1).cache()
         count = first.count()
         with pytest.raises(Exception, match=f"shoal bucket set {payer} --quota"):
             second.count()
