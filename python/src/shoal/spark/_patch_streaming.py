@@ -66,7 +66,8 @@ def _patch_writer() -> None:
             sessions.add(self._session)
             atexit.register(_stop_queries, self._session)
         if is_here:
-            threading.Thread(target=_take_batches, args=(query, function), name=THREAD + query.runId, daemon=True).start()
+            name = THREAD + query.runId
+            threading.Thread(target=_take_batches, args=(query, function), name=name, daemon=True).start()
         return query
 
     foreach_batch.__doc__ = writer.foreachBatch.__doc__
