@@ -101,7 +101,8 @@ impl DeltaLog {
         }
         let changed = Snapshot::without_locations(self.apply_pending(base, entries)?);
         transaction.set_files(base, &changed.files);
-        transaction.metadata = Some(changed.metadata.clone()).filter(|metadata| *metadata != base.metadata);
+        transaction.metadata = Some(changed.metadata.clone())
+            .filter(|metadata| *metadata != base.metadata || changed.protocol != base.protocol);
         transaction.inherited_protocol = Some(changed.protocol.clone());
         // A VACUUM takes files that no version lists for orphans.
         if self.find_files(&changed, &transaction.restored).await?.contains(&None) {
