@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AnsiMode, FormatOptions, Read, Settings, SparkType, StructField};
+use crate::{AnsiMode, FormatOptions, Read, Settings, StructField};
 
 /// It is stored as JSON, so the names of its parts must stay.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -14,9 +14,9 @@ pub enum StoredDefinition {
         database: String,
         /// The columns that the query had when the view was made, and the view's names for them.
         columns: Vec<(String, String)>,
-        /// The types that they had.
+        /// The types and comments that they had.
         #[serde(default)]
-        types: Vec<SparkType>,
+        fields: Vec<StructField>,
         /// Without them, the reader's hold.
         #[serde(default)]
         settings: Option<ViewSettings>,

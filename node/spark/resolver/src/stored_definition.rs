@@ -25,11 +25,11 @@ pub(crate) type SettingsOfViews<'a> = BTreeMap<&'a str, Settings>;
 
 /// Adds the rows of a definition to an empty plan. The names in a view stay names.
 pub fn defined_rows(definition: &StoredDefinition, options: &FormatOptions, plan: &mut Plan) -> Result<RelationId> {
-    let (query, database, columns, types, settings) = match definition {
+    let (query, database, columns, fields, settings) = match definition {
         StoredDefinition::External(table) => return external_rows(table, options, plan),
         StoredDefinition::View { .. } if !options.is_empty() => return Err(unsupported("options for a view", "")),
-        StoredDefinition::View { query, database, columns, types, settings } => {
-            (query, database, columns, types, settings)
+        StoredDefinition::View { query, database, columns, fields, settings } => {
+            (query, database, columns, fields, settings)
         }
     };
     let Statement::Query(input) = parse_statement(query, &SqlBindings::default(), plan)? else {
@@ -41,8 +41,12 @@ pub fn defined_rows(definition: &StoredDefinition, options: &FormatOptions, plan
             _ => {}
         }
     }
-    let column = |(at, (given, own)): (usize, &(String, String))| match types.get(at) {
-        Some(data_type) => Expression::column(given).cast(data_type.clone()).alias(own),
+    let column = |(at, (given, own)): (usize, &(String, String))| match fields.get(at) {
+        Some(field) => Expression::Alias {
+            child: Expression::column(given).cast(field.data_type.clone()).into(),
+            names: vec![own.clone()],
+            metadata: field.metadata.clone(),
+        },
         None => Expression::column(given).alias(own),
     };
     let input =

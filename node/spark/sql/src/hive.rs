@@ -23,8 +23,10 @@ impl SqlParser<'_> {
         if self.after("LINES TERMINATED BY", Self::string)?.is_some_and(|end| end != "\n") {
             return Err(unsupported("other ends of lines than '\\n' in ROW FORMAT", REMEDY));
         }
-        let null = self.after("NULL DEFINED AS", Self::string)?;
-        table.options.extend(null.map(|text| (ExternalTable::NULL_TEXT.into(), text)));
+        // Spark takes this clause and ignores it, where Hive obeys.
+        if self.sees("NULL DEFINED AS") {
+            return Err(unsupported("NULL DEFINED AS in ROW FORMAT", REMEDY));
+        }
         Ok(())
     }
 

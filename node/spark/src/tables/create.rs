@@ -173,8 +173,8 @@ impl PlanRunner {
             (_, SaveMode::Ignore) => return Ok(LocalTable::default()),
             _ => return Err(already_exists(&name.to_name())),
         }
-        let given = self.fields(&self.query(plan, input, None).await?).await?;
-        let (given, types): (Vec<_>, _) = given.into_iter().map(|field| (field.name, field.data_type)).unzip();
+        let fields = self.fields(&self.query(plan, input, None).await?).await?;
+        let given: Vec<_> = fields.iter().map(|field| field.name.clone()).collect();
         let own = if columns.is_empty() { given.clone() } else { columns };
         if own.len() != given.len() {
             let what = format!("The view has {} columns, and its query {}.", own.len(), given.len());
@@ -190,7 +190,7 @@ impl PlanRunner {
         }
         let (clauses, author) = (format!("AS {text}"), self.session.settings());
         let (columns, settings) = (given.into_iter().zip(own).collect(), Some(ViewSettings::of(&author)));
-        let view = StoredDefinition::View { query: text, database: author.database, columns, types, settings };
+        let view = StoredDefinition::View { query: text, database: author.database, columns, fields, settings };
         // This finds parameters, and a view that would read itself.
         self.expand_definition(&folder, &view, &FormatOptions::new(), &mut Default::default()).await?;
         let content = json!(view).to_string();
