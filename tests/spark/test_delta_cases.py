@@ -44,6 +44,7 @@ if __name__ == "__main__":
         "spark.sql.extensions": "io.delta.sql.DeltaSparkSessionExtension",
         "spark.sql.catalog.spark_catalog": "org.apache.spark.sql.delta.catalog.DeltaCatalog",
         "spark.sql.warehouse.dir": tempfile.mkdtemp(),
+        "spark.sql.catalogImplementation": "hive" if "hive" in sys.argv else "in-memory",
     }
     builder = configure_spark_with_delta_pip(SparkSession.builder.master("local[1]").config(map=settings))
     for topic in sys.argv[1:]:
