@@ -96,3 +96,17 @@ def test_the_benchmark_gets_the_answers_of_sql(server: Server) -> None:
     engines = json.loads(server.run("bench", "spark", *options))["engines"]
     measured = [(it["engine"], len(it["seconds"]), it["unequal"]) for it in engines]
     assert measured == [("shoal", 1, []), ("sql", 1, [])]
+
+
+@pytest.mark.parametrize("how", ["inner", "left"])
+def test_a_function_gets_the_partitions_of_keys_across_a_join(spark: Any, how: str) -> None:
+    def count_keys(batches: Any) -> Any:
+        import pandas as pd
+
+        if frames := list(batches):
+            assert list(frames[0]) == ["id", "k"]
+            yield pd.concat(frames).groupby("k", as_index=False).count()
+
+    rows = spark.range(0, 60, 1, 4).withColumn("k", F.col("id") % 3).repartition(5, "k").alias("a")
+    joined = rows.join(F.broadcast(spark.range(0, 20_000, 1, 4)), "id", how).select("a.*")
+    assert sorted(joined.mapInPandas(count_keys, "k long, id long").collect()) == [(0, 20), (1, 20), (2, 20)]

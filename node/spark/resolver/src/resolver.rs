@@ -4,6 +4,7 @@ mod dispatch;
 mod stream;
 
 use std::cell::Cell;
+use std::collections::BTreeMap;
 
 use datafusion::common::{DFSchema, Result};
 use datafusion::execution::session_state::SessionState;
@@ -37,6 +38,8 @@ pub(crate) struct Resolver<'a> {
     pub wanted: Vec<NamePart>,
     pub growth: PlanGrowth,
     pub tables: OpenedTables,
+    /// For each hidden column that holds its row's partition, the number of partitions.
+    pub partition_columns: BTreeMap<String, usize>,
     ids: Cell<usize>,
     depth: usize,
     /// A relation with several readers is resolved for each, so this may grow faster than the plan.
@@ -55,6 +58,7 @@ impl<'a> Resolver<'a> {
             wanted: Vec::new(),
             growth: PlanGrowth::default(),
             tables: OpenedTables::default(),
+            partition_columns: BTreeMap::new(),
             ids: Cell::new(0),
             depth: 0,
             relations: 0,

@@ -26,6 +26,12 @@ impl Resolver<'_> {
         }
         let mut right = if join.is_lateral { self.lateral(join, &left)? } else { self.relation(join.right)? };
         right.columns.retain(|column| column.visibility != Visibility::Dropped);
+        if matches!(join.join_type, JoinType::Right | JoinType::Full) {
+            self.forget_partitions(&mut left);
+        }
+        if matches!(join.join_type, JoinType::Left | JoinType::Full) {
+            self.forget_partitions(&mut right);
+        }
 
         let keys = self.using_keys(join, &left, &right)?;
         let mut conditions = Vec::new();
@@ -40,7 +46,8 @@ impl Resolver<'_> {
         if !matches!(join.join_type, JoinType::Semi | JoinType::Anti) {
             left.columns.append(&mut right.columns);
         }
-        self.merge_keys(ResolvedRelation::new(plan, left.columns), keys, join.join_type)
+        let joined = self.in_carried_partitions(ResolvedRelation::new(plan, left.columns));
+        self.merge_keys(joined, keys, join.join_type)
     }
 
     fn lateral(&mut self, join: &Join, left: &ResolvedRelation) -> Result<ResolvedRelation> {

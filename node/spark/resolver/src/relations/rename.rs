@@ -12,7 +12,7 @@ use crate::scope::NameScope;
 impl Resolver<'_> {
     pub(crate) fn alias(&mut self, input: RelationId, alias: &str) -> Result<ResolvedRelation> {
         let mut input = self.relation(input)?;
-        input.columns.retain(SparkColumn::is_visible);
+        input.columns.retain(|column| column.is_visible() || self.partition_columns.contains_key(&column.id));
         for column in &mut input.columns {
             column.qualifier = vec![alias.to_owned()];
         }

@@ -7,10 +7,10 @@ use datafusion::logical_expr::{Expr, SortExpr};
 use shoal_arrow::error::external;
 use shoal_engine::Arrangement;
 use shoal_spark_functions::{ExprContext, TypedExpr, error, refusal};
-use shoal_spark_plan::{Expression, Literal, PARTITION_ID_CALL, RelationId, SortOrder, SparkType};
+use shoal_spark_plan::{Expression, Literal, PARTITION_ID_CALL, RelationId, RelationKind, SortOrder, SparkType};
 
 use super::{attribute, constant, convert, illegal_argument};
-use crate::column::reference;
+use crate::column::{SparkColumn, Visibility, reference};
 use crate::expression::{check_is_plain, sort_key};
 use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
@@ -27,7 +27,8 @@ impl Resolver<'_> {
         keys: &[Expression],
     ) -> Result<ResolvedRelation> {
         // `DISTRIBUTE BY` may name a column that the select list leaves out.
-        let input = self.relation_for(input, keys)?;
+        let mut input = self.relation_for(input, keys)?;
+        self.forget_partitions(&mut input);
         let mut scope = NameScope::new(&[&input])?;
         scope.reveal_dropped(&input);
         let (mut values, mut ranges, mut is_by_id) = (Vec::new(), Vec::new(), false);
@@ -63,7 +64,7 @@ impl Resolver<'_> {
             }
             (false, true) => {
                 let number = partition_number(values, is_by_id, count, self.context(input.plan.schema()))?;
-                self.by_number(input, number, count)
+                self.by_keys(input, number, count)
             }
             (false, false) => Err(illegal_argument("Either all keys of a partitioning have a sort order, or none.")),
         }
@@ -127,12 +128,40 @@ impl Resolver<'_> {
         Ok(self.arranged(input, Arrangement::Sorted { keys }))
     }
 
-    fn coalesce(&mut self, input: ResolvedRelation, count: usize) -> Result<ResolvedRelation> {
+    fn coalesce(&mut self, mut input: ResolvedRelation, count: usize) -> Result<ResolvedRelation> {
+        self.forget_partitions(&mut input);
         if count == 1 {
             return input.in_one_partition();
         }
         let input = self.in_sorted_partitions(input)?;
         Ok(self.arranged(input, Arrangement::Coalesced { count }))
+    }
+
+    /// The engine's joins move rows, where Spark's keep equal keys together. If a function may see that, the rows carry
+    /// their partition along.
+    fn by_keys(&mut self, input: ResolvedRelation, number: Expr, count: usize) -> Result<ResolvedRelation> {
+        let has = |is_kind: fn(&RelationKind) -> bool| self.plan.relations().any(|(_, it)| is_kind(&it.kind));
+        if !has(|it| matches!(it, RelationKind::Join(_))) || !has(|it| matches!(it, RelationKind::MapPartitions { .. }))
+        {
+            return self.by_number(input, number, count);
+        }
+        let carried = SparkColumn { visibility: Visibility::Hidden, ..self.new_column("_partition_of_row") };
+        let mut input = self.extend(input, vec![(carried.id.clone(), number)])?;
+        self.partition_columns.insert(carried.id.clone(), count);
+        input.columns.push(carried);
+        Ok(self.in_carried_partitions(input))
+    }
+
+    /// Moves rows into the partitions that they carry along, if they do.
+    pub(super) fn in_carried_partitions(&self, rows: ResolvedRelation) -> ResolvedRelation {
+        match rows.columns.iter().find_map(|column| self.partition_columns.get_key_value(&column.id)) {
+            Some((column, &count)) => self.arranged(rows, Arrangement::ByNumber { column: column.clone(), count }),
+            None => rows,
+        }
+    }
+
+    pub(super) fn forget_partitions(&self, rows: &mut ResolvedRelation) {
+        rows.columns.retain(|column| !self.partition_columns.contains_key(&column.id));
     }
 
     pub(super) fn by_number(
