@@ -53,6 +53,7 @@ mod sink;
 mod skip_remote_partitions;
 mod small_streams;
 mod stage_draft;
+mod stage_traits;
 mod state;
 mod stored_options;
 pub(crate) mod stream_request;
@@ -61,6 +62,7 @@ mod top_k_threshold;
 mod uncommitted_files;
 mod view_snapshot;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::common::Result as DfResult;
@@ -70,7 +72,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use shoal_arrow::error::planning_error;
 use shoal_ports::Planning;
 use shoal_tables::snapshot::ByteSource;
-use shoal_types::{Error, FragmentId, JobPlan, Result};
+use shoal_types::{Error, FragmentId, JobPlan, ProgramNeeds, Result};
 
 pub use arrange::Arrangement;
 pub(crate) use arrange::has_fixed_partitions;
@@ -154,11 +156,13 @@ impl Planner {
         sink: Sink,
     ) -> Result<PlannedJob> {
         let identity = key.map(|key| PlanIdentity::new(&query.source, key));
-        let planned = match Box::pin(self.plan_stages(query, identity, task_memory_bytes, planning, &sink)).await {
-            Ok(planned) => planned,
-            Err(Fallback::Failed(error)) => return Err(error),
-            Err(Fallback::SingleTask(why)) => self.single_task_job(query, &why, sink)?,
-        };
+        let mut pipes = BTreeSet::new();
+        let planned =
+            match Box::pin(self.plan_stages(query, identity, task_memory_bytes, planning, &sink, &mut pipes)).await {
+                Ok(planned) => planned,
+                Err(Fallback::Failed(error)) => return Err(error),
+                Err(Fallback::SingleTask(why)) => self.single_task_job(query, &why, sink, pipes)?,
+            };
         if planned.job.stages.iter().any(|stage| stage.fragment.len() > FRAGMENT_BYTES_MAX) {
             let what = format!("a stage's plan has more than {} MiB", FRAGMENT_BYTES_MAX >> 20);
             return Err(Error::invalid(what, "rows that come with a query are part of it: put them into a file"));
@@ -166,6 +170,7 @@ impl Planner {
         Ok(planned)
     }
 
+    /// Sets `pipes` also if the plan cannot be cut.
     async fn plan_stages(
         &self,
         query: &PreparedQuery,
@@ -173,11 +178,13 @@ impl Planner {
         task_memory_bytes: u64,
         planning: &Arc<dyn Planning>,
         sink: &Sink,
+        pipes: &mut BTreeSet<ProgramNeeds>,
     ) -> Result<PlannedJob, Fallback> {
         let source = ByteSource::Planning(Arc::clone(planning));
         let (mut state, store, logical) = self.logical_plan(query, source, None).await?;
         check_cancelled()?;
-        let has_pipes = pipe::has_pipes(&logical).map_err(planning_error)?;
+        *pipes = pipe::needs_of_pipes(&logical).map_err(planning_error)?;
+        let has_pipes = !pipes.is_empty();
         if has_pipes {
             // Describing a query submits no job, and may yet run a part of it.
             planning.caller().check_exec()?;

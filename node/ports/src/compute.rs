@@ -6,12 +6,12 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use shoal_types::{
-    Caller, ChunkId, Error, Format, InputPin, JobId, JobPlan, Manifest, ObjectName, OutputId, PeerId, ProgramJob,
-    ProgramLog, ProgramOptions, ProgramOutput, ProgramReport, Query, QuerySource, RemoteFile, Result, TaskReport,
-    TaskSpec, shown_url,
+    Caller, ChunkId, Error, Format, InputPin, JobId, JobPlan, JobTerms, Manifest, ObjectName, OutputId, PeerId,
+    ProgramJob, ProgramLog, ProgramOptions, ProgramOutput, ProgramReport, Query, QuerySource, RemoteFile, Result,
+    ResultKey, StagePlan, StageTraits, TaskReport, TaskSpec, shown_url,
 };
 
-use crate::{ByteStream, LiveCompute, LiveStore, RemoteStores, TableCompute, TableDelivery, TableStore};
+use crate::{ByteStream, LiveCompute, LiveStore, Programs, RemoteStores, TableCompute, TableDelivery, TableStore};
 
 /// The frames of one bucket of an output: an Arrow IPC stream cut at its
 /// messages. The first frame is the schema message; the end-of-stream mark is
@@ -104,6 +104,16 @@ pub trait Compute: Send + Sync {
     /// Whether tasks that run programs may run here.
     fn runs_programs(&self) -> bool {
         false
+    }
+
+    /// What runs programs here; `None` unless the peer's owner allows them.
+    fn programs(&self) -> Option<Arc<dyn Programs>> {
+        None
+    }
+
+    /// The traits of a stage that an engine of this version has planned. It is quick.
+    fn stage_traits(&self, _: &StagePlan) -> Result<StageTraits> {
+        Ok(StageTraits::default())
     }
 
     /// The stores outside the mesh that this engine reads and writes; `None` if it reaches none.
@@ -256,6 +266,11 @@ pub trait Planning: Send + Sync {
     /// The job that is planned. A write derives its transaction's id from it.
     fn job(&self) -> Option<JobId> {
         None
+    }
+
+    /// The terms of the job.
+    fn terms(&self) -> Arc<JobTerms> {
+        Arc::default()
     }
 
     /// Whether an earlier coordinator may have planned this job, and so have made the changes
@@ -415,6 +430,21 @@ pub trait TaskIo: Send + Sync {
     /// Where tables are kept; `None` where there are none.
     fn table_store(&self) -> Option<Arc<dyn TableStore>> {
         None
+    }
+
+    /// The terms of the job.
+    fn terms(&self) -> Arc<JobTerms> {
+        Arc::default()
+    }
+
+    /// The bytes that a task of any job has kept under this key, unless they have expired.
+    fn find_result(&self, _: ResultKey) -> BoxFuture<'static, Result<Option<ByteStream>>> {
+        futures::future::ok(None).boxed()
+    }
+
+    /// Keeps bytes durably under a key, unless it has some. If the stream fails, nothing is kept.
+    fn keep_result(&self, _: ResultKey, _: ByteStream) -> BoxFuture<'static, Result<()>> {
+        futures::future::err(Error::invalid("results cannot be kept here", "run the job without reuse")).boxed()
     }
 
     /// Sends what the task's programs of one role have reported along with its result.

@@ -2,8 +2,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::future::{self, BoxFuture, FutureExt};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
-use shoal_types::{Error, JobId, ProgramFile, ProgramLimits, ProgramLog, ProgramReport, Result};
+use shoal_types::{Error, Fitness, JobId, ProgramFile, ProgramLimits, ProgramLog, ProgramNeeds, ProgramReport, Result};
 
 use crate::TaskIo;
 
@@ -37,6 +38,9 @@ pub trait Programs: fmt::Debug + Send + Sync {
         io: Arc<dyn TaskIo>,
         input: ByteStream,
     ) -> BoxStream<'static, Result<ProgramEvent>> {
+        if !launch.needs.is_empty() {
+            return stream::iter([Err(unmet_needs())]).boxed();
+        }
         if launch.retries > 0 || launch.holds_output || launch.collect.is_some() {
             let error = Error::invalid("programs run without --keep-going, --retries and --collect here", "");
             return stream::iter([Err(error)]).boxed();
@@ -61,8 +65,35 @@ pub trait Programs: fmt::Debug + Send + Sync {
         is_whole: AnswerEnd,
     ) -> ByteStream;
 
+    /// Like [`Programs::ask`], for a program with needs.
+    fn ask_with(
+        &self,
+        program: Program,
+        needs: ProgramNeeds,
+        is_fresh: bool,
+        io: Arc<dyn TaskIo>,
+        input: ByteStream,
+        is_whole: AnswerEnd,
+    ) -> ByteStream {
+        if !needs.is_empty() {
+            return stream::iter([Err(unmet_needs())]).boxed();
+        }
+        self.ask(program, is_fresh, io, input, is_whole)
+    }
+
+    /// Whether this machine meets the needs. It begins to install their packages, which `io` reads, and answers
+    /// within a second.
+    fn fitness(&self, needs: ProgramNeeds, _io: Arc<dyn TaskIo>) -> BoxFuture<'static, Fitness> {
+        let fitness = if needs.is_empty() { Fitness::Ready { processes: None } } else { Fitness::Unfit(unmet_needs()) };
+        future::ready(fitness).boxed()
+    }
+
     /// What processes of a job have written to their standard error, as far as it is kept.
     fn logs(&self, job: JobId) -> Vec<ProgramLog>;
+}
+
+fn unmet_needs() -> Error {
+    Error::invalid("programs get no packages, GPUs, labels or reserved memory here", "")
 }
 
 /// A program as one process runs it.
@@ -93,12 +124,20 @@ pub struct Launch {
     pub holds_output: bool,
     /// A folder in its working directory, or `.`, whose files are output too.
     pub collect: Option<String>,
+    pub needs: ProgramNeeds,
 }
 
 impl Launch {
     /// Runs the program's command once, and passes its output on as it comes.
     pub fn new(program: Program) -> Self {
-        Self { script: program.command.clone(), program, retries: 0, holds_output: false, collect: None }
+        Self {
+            script: program.command.clone(),
+            program,
+            retries: 0,
+            holds_output: false,
+            collect: None,
+            needs: ProgramNeeds::default(),
+        }
     }
 }
 

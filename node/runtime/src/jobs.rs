@@ -4,6 +4,7 @@ pub(crate) mod answer;
 pub(crate) mod coordinator;
 mod exchange;
 pub(crate) mod executors;
+mod fitness;
 mod follower;
 mod graph;
 pub(crate) mod lookup;
@@ -36,6 +37,7 @@ pub(crate) mod tables;
 mod takeover;
 mod title;
 mod tombstone;
+mod user_actors;
 pub(crate) mod worker;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -125,6 +125,10 @@ id!(
     FragmentId, 32, "fragment id", "hex", to_hex, from_hex
 );
 id!(
+    /// A kept result of a program: the hash of all that it depends on.
+    ResultKey, 32, "result key", "hex", to_hex, from_hex
+);
+id!(
     /// A job, drawn by the peer that took it. The first seven bytes follow from the id of its
     /// request, if it has one, and name its record.
     JobId, 10, "job id", "base32", to_base32, from_base32

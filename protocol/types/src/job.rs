@@ -5,6 +5,7 @@ mod graph;
 mod pins;
 mod submission;
 mod takeover;
+mod terms;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,6 +17,7 @@ pub use self::details::{JobDetails, JobWait};
 pub use self::graph::{GraphStage, JobGraph};
 pub use self::submission::{JobOptions, JobWork};
 pub use self::takeover::{JobStanding, Salvage, StandbyNote, Suspect, TaskTerms};
+pub use self::terms::{JobTerms, StageTraits};
 use crate::{ChunkId, Error, FragmentId, JobId, PeerId, StageId, TaskId};
 
 /// A query of a user.

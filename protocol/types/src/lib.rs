@@ -53,11 +53,13 @@ pub use disaster::{RecoveryRecord, Survivor};
 pub use error::{Error, ErrorClass, Result};
 pub use former_names::*;
 pub use hashed::HashedChunk;
-pub use ids::{ChunkId, FragmentId, JobId, KeyId, MeshId, ParseIdError, PeerId, RequestId, StageId, TaskId, UploadId};
+pub use ids::{
+    ChunkId, FragmentId, JobId, KeyId, MeshId, ParseIdError, PeerId, RequestId, ResultKey, StageId, TaskId, UploadId,
+};
 pub use job::{
     Fingerprint, GraphStage, InputPin, JobDetails, JobEvent, JobGraph, JobOptions, JobPlan, JobStanding, JobState,
-    JobSummary, JobWait, JobWork, OutputId, Query, QuerySource, Salvage, StageInput, StagePlan, StageProgress,
-    StandbyNote, Suspect, TaskReport, TaskSpec, TaskTerms,
+    JobSummary, JobTerms, JobWait, JobWork, OutputId, Query, QuerySource, Salvage, StageInput, StagePlan,
+    StageProgress, StageTraits, StandbyNote, Suspect, TaskReport, TaskSpec, TaskTerms,
 };
 pub use key::{Caller, Key, KeyLabel, KeyName, KeyToken, Reach, Rights};
 pub use layout::{Layout, LayoutId, Member};
@@ -67,8 +69,8 @@ pub use object::{ChunkRef, Etag, Format, Manifest, NameValue, ObjectEntry, Objec
 pub use peer::{Faces, Health, MemberStatus, PeerInfo, Status};
 pub use peer_map::{PeerIdHasher, PeerMap};
 pub use program::{
-    ProgramFailure, ProgramFile, ProgramInput, ProgramJob, ProgramLimits, ProgramLog, ProgramOptions, ProgramOutput,
-    ProgramReport,
+    Fitness, ProgramFailure, ProgramFile, ProgramInput, ProgramJob, ProgramLimits, ProgramLog, ProgramNeeds,
+    ProgramOptions, ProgramOutput, ProgramReport,
 };
 pub use recovery::{ClusterRecoveryStats, RecoveryStats};
 pub use register::{

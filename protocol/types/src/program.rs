@@ -1,5 +1,6 @@
 //! Programs that run where the data is, as a client asks for them.
 
+mod needs;
 mod options;
 mod report;
 
@@ -8,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Manifest, Query};
 
+pub use needs::{Fitness, ProgramNeeds};
 pub use options::ProgramOptions;
 pub use report::{ProgramFailure, ProgramReport};
 

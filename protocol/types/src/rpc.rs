@@ -234,6 +234,8 @@ pub enum Request {
     RepairQuota {
         bytes: u32,
     },
+    /// Whether the receiver meets these needs. It begins to install their packages.
+    Fitness(Box<crate::ProgramNeeds>),
 }
 
 /// Where a page of [`Request::ListReferencedChunks`] begins.
@@ -300,6 +302,7 @@ pub enum Response {
     Neighbours(Vec<PeerId>),
     /// In milliseconds; 0 grants the request.
     RetryAfter(u32),
+    Fitness(crate::Fitness),
 }
 
 /// The answer to [`Request::Examine`].
@@ -366,6 +369,11 @@ pub enum FlowHeader {
     /// Deletes the receiver's replicas that nothing refers to, or only counts them. It answers with one
     /// `Result<Garbage, Error>`.
     CollectGarbage { is_dry_run: bool },
+    /// Like `TaskStart`, for a job with terms.
+    TaskStartWith { spec: TaskSpec, terms: TaskTerms, job_terms: Box<crate::JobTerms> },
+    /// Runs a user's actor for as long as the flow lasts. The sender's frames are its program and then its calls,
+    /// and the receiver's are its replies.
+    ActorRun,
 }
 
 /// Whether a peer has its slot for writing a contended register.

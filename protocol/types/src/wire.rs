@@ -34,18 +34,22 @@ pub fn encode<T: Serialize>(value: &T) -> Result<Bytes, Error> {
 
 /// The value in a frame; [`Error::BadFrame`] when it is not one, whole.
 pub fn decode<T: DeserializeOwned>(frame: &[u8]) -> Result<T, Error> {
+    match decode_prefix(frame)? {
+        (value, []) => Ok(value),
+        (_, rest) => {
+            Err(Error::BadFrame { what: format!("{} bytes after a {}", rest.len(), std::any::type_name::<T>()) })
+        }
+    }
+}
+
+/// The value with which a frame begins, and the bytes behind it.
+pub fn decode_prefix<T: DeserializeOwned>(frame: &[u8]) -> Result<(T, &[u8]), Error> {
     let bad = |what: String| Error::BadFrame { what };
     let (version, body) = frame.split_first().ok_or_else(|| bad("an empty frame".into()))?;
     if *version != VERSION {
         return Err(bad(format!("frame version {version}, this build reads {VERSION}")));
     }
-    let (value, rest) = postcard::take_from_bytes(body)
-        .map_err(|error| bad(format!("not a {}: {error}", std::any::type_name::<T>())))?;
-    if rest.is_empty() {
-        Ok(value)
-    } else {
-        Err(bad(format!("{} bytes after a {}", rest.len(), std::any::type_name::<T>())))
-    }
+    postcard::take_from_bytes(body).map_err(|error| bad(format!("not a {}: {error}", std::any::type_name::<T>())))
 }
 
 #[cfg(test)]

@@ -7,19 +7,19 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use shoal_exec::operators::Cancellation;
 use shoal_ports::{
-    CommitSearch, Compute, Cutter, DescriptionDetail, FrameStream, LiveCompute, Planning, RemoteStores,
+    CommitSearch, Compute, Cutter, DescriptionDetail, FrameStream, LiveCompute, Planning, Programs, RemoteStores,
     SourceDescription, TableCompute, TableDelivery, TaskIo,
 };
 use shoal_sql::{ScriptJob, Session, may_write, tables_of};
 use shoal_tables::chunker::{CutLimits, cutter_in, ends_record};
 use shoal_types::{
     Error, Format, JobId, JobPlan, OutputId, ProgramJob, ProgramLog, ProgramOptions, Query, QuerySource, Result,
-    TaskReport, TaskSpec,
+    StagePlan, StageTraits, TaskReport, TaskSpec,
 };
 
 use super::{Engine, version};
 use crate::front_end::SqlQuery;
-use crate::planner::{PlanIdentity, check_reading};
+use crate::planner::{Fragment, PlanIdentity, check_reading};
 use crate::script::{plan_script, planned_source};
 use crate::statements::{
     CatalogChange, MissingTable, find_commit, is_commit, plan_delivery, plan_source, purge_expired,
@@ -134,6 +134,14 @@ impl Compute for Engine {
 
     fn runs_programs(&self) -> bool {
         self.worker.planner.config.programs.is_some()
+    }
+
+    fn programs(&self) -> Option<Arc<dyn Programs>> {
+        self.worker.planner.config.programs.clone()
+    }
+
+    fn stage_traits(&self, stage: &StagePlan) -> Result<StageTraits> {
+        Fragment::traits_of(stage)
     }
 
     fn program_logs(&self, job: JobId) -> Vec<ProgramLog> {

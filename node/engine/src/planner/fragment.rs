@@ -10,7 +10,7 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use serde::{Deserialize, Serialize};
 use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::TableSnapshot;
-use shoal_types::{Error, JobPlan, QuerySource, StagePlan, wire};
+use shoal_types::{Error, JobPlan, QuerySource, StagePlan, StageTraits, wire};
 
 use super::codec::{ShoalCodec, WideUnion, decode_plan, encode_in_segments, encode_plan};
 use super::context::PlanningContext;
@@ -19,7 +19,7 @@ use super::reuse_stages::EncodedStage;
 use super::roundtrip_check::find_difference;
 use super::stage_draft::StageDraft;
 use super::view_snapshot::ViewSnapshot;
-use super::{Balancing, PlanIdentity, Sink, distributable};
+use super::{Balancing, PlanIdentity, Sink, distributable, stage_traits};
 use crate::front_end::QueryDerivation;
 use crate::live::LiveSnapshot;
 use crate::session;
@@ -35,6 +35,8 @@ const PLAIN_DEPTH_MAX: usize = 50;
 pub(crate) struct Fragment {
     /// The version of the engine that planned it. No other version can read it.
     pub engine: String,
+    /// It comes second, so that [`Fragment::traits_of`] need not decode the rest.
+    pub traits: StageTraits,
     pub part: FragmentBody,
     /// What the schema of the answer says beside the columns.
     pub answer_metadata: BTreeMap<String, String>,
@@ -48,7 +50,12 @@ pub(crate) enum FragmentBody {
 
 impl Fragment {
     pub(crate) fn new(engine: &str, part: FragmentBody) -> Self {
-        Self { engine: engine.to_owned(), part, answer_metadata: BTreeMap::new() }
+        Self { engine: engine.to_owned(), traits: StageTraits::default(), part, answer_metadata: BTreeMap::new() }
+    }
+
+    pub(crate) fn traits_of(stage: &StagePlan) -> Result<StageTraits, Error> {
+        let ((_engine, traits), _) = wire::decode_prefix::<(String, StageTraits)>(&stage.fragment)?;
+        Ok(traits)
     }
 }
 
@@ -164,7 +171,8 @@ pub(super) fn stage_plan(
         snapshots: snapshots.into_values().collect(),
         union: WideUnion::of(&draft.plan),
     });
-    let fragment = wire::encode(&Fragment::new(&context.planner.version, part))?;
+    let traits = stage_traits::of_stage(draft.plan.as_ref());
+    let fragment = wire::encode(&Fragment { traits, ..Fragment::new(&context.planner.version, part) })?;
     let title = distributable::title(draft.plan.as_ref());
     let stage = StagePlan { title, fragment, partitions, buckets, inputs: draft.inputs.clone(), chunks };
     Ok(EncodedStage { stage, is_repeatable: codec.is_repeatable() })

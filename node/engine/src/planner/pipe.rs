@@ -1,7 +1,7 @@
 //! The logical node that sends rows through a program, and its planning.
 
 use std::cmp::Ordering;
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -18,6 +18,7 @@ use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, Phy
 use shoal_exec::operators::ClearEquivalencesExec;
 use shoal_exec::programs::{Pipe, PipeExec, PipeMode};
 use shoal_optimizer::{CompareFloats, with_explicit_window_calls};
+use shoal_types::ProgramNeeds;
 
 use super::arrange::{ArrangeExec, ArrangeNode};
 use super::long_chains::{ClearEquivalencesNode, split_long_chains};
@@ -29,13 +30,16 @@ pub fn pipe_through(input: LogicalPlan, pipe: Pipe, answer: SchemaRef) -> DfResu
     Ok(LogicalPlan::Extension(Extension { node: Arc::new(PipeNode::try_new(input, Arc::new(pipe), answer)?) }))
 }
 
-/// Whether a plan sends rows through a program.
-pub(super) fn has_pipes(plan: &LogicalPlan) -> DfResult<bool> {
-    let search = plan.apply_with_subqueries(|node| match node {
-        LogicalPlan::Extension(Extension { node }) if node.as_any().is::<PipeNode>() => Ok(TreeNodeRecursion::Stop),
-        _ => Ok(TreeNodeRecursion::Continue),
-    });
-    Ok(search? == TreeNodeRecursion::Stop)
+/// The needs of the programs through which a plan sends rows; empty if there are none.
+pub(super) fn needs_of_pipes(plan: &LogicalPlan) -> DfResult<BTreeSet<ProgramNeeds>> {
+    let mut needs = BTreeSet::new();
+    plan.apply_with_subqueries(|node| {
+        if let LogicalPlan::Extension(Extension { node }) = node {
+            needs.extend(node.as_any().downcast_ref::<PipeNode>().map(|node| node.pipe.needs.clone()));
+        }
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(needs)
 }
 
 /// DataFusion's physical planner, for plans whose floats compare as SQL's and that may have pipes.

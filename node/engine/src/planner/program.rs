@@ -51,6 +51,9 @@ impl Planner {
         planning: Arc<dyn Planning>,
     ) -> Result<JobPlan> {
         options.check(job)?;
+        if planning.terms().reuse.is_some() || planning.terms().rows_per_task.is_some() {
+            return Err(Error::invalid("this peer takes neither reuse nor rows_per_task", ""));
+        }
         if let Some(output) = &job.output {
             OutputChange::of_folder(output.overwrites).check(&output.folder, &planning).await?;
         }

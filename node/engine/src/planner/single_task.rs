@@ -1,5 +1,6 @@
 //! The fallback for plans that cannot be cut into stages: one task plans and runs the query.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::execution::session_state::SessionState;
@@ -8,29 +9,36 @@ use datafusion::physical_plan::ExecutionPlan;
 use shoal_arrow::error::planning_error;
 use shoal_optimizer::check_arithmetic;
 use shoal_tables::snapshot::{ByteSource, SnapshotStore};
-use shoal_types::{JobPlan, Result, StagePlan, wire};
+use shoal_types::{JobPlan, ProgramNeeds, Result, StagePlan, wire};
 
 use super::context::{PlannedJob, title_of};
 use super::fragment::{Fragment, FragmentBody, SingleTaskFragment};
 use super::session_pool::PooledSession;
 use super::state::Planner;
-use super::{PreparedQuery, Sink, arrange, physical_rules};
+use super::{PreparedQuery, Sink, arrange, physical_rules, stage_traits};
 use crate::front_end::{QueryDerivation, SqlQuery};
 use crate::task::TaskMemory;
 
 impl Planner {
     /// Returns a job of one task, whose fragment carries the query's source. `EXPLAIN` shows `why`.
-    pub(super) fn single_task_job(&self, query: &PreparedQuery, why: &str, sink: Sink) -> Result<PlannedJob> {
+    pub(super) fn single_task_job(
+        &self,
+        query: &PreparedQuery,
+        why: &str,
+        sink: Sink,
+        pipes: BTreeSet<ProgramNeeds>,
+    ) -> Result<PlannedJob> {
         tracing::debug!(why, "query runs whole");
         let mut chunks: Vec<_> = query.snapshots().flat_map(|snapshot| snapshot.chunks(0, snapshot.bytes)).collect();
         chunks.sort_unstable();
         chunks.dedup();
         let (source, derivation, tables) = (query.source.clone(), query.derivation.clone(), query.tables.clone());
         let (live, views, now_us) = (query.live.clone(), query.views.clone(), query.now_us);
+        let traits = stage_traits::of_single_task(&sink, pipes);
         let part = FragmentBody::SingleTask(
             SingleTaskFragment { source, derivation, tables, live, views, now_us, sink }.into(),
         );
-        let fragment = Fragment::new(&self.version, part);
+        let fragment = Fragment { traits, ..Fragment::new(&self.version, part) };
         let stage = StagePlan {
             title: "the whole query".into(),
             fragment: wire::encode(&fragment)?,

@@ -509,6 +509,7 @@ async fn a_task_whose_input_is_gone_names_the_output_and_its_holder() {
 async fn a_fragment_of_another_engine_is_for_another_peer() {
     let mesh = Mesh::new(1);
     let fragment = crate::planner::Fragment {
+        traits: Default::default(),
         answer_metadata: Default::default(),
         engine: "shoal 0.0.0".into(),
         part: crate::planner::FragmentBody::SingleTask(Box::new(crate::planner::SingleTaskFragment {

@@ -1,5 +1,5 @@
 use serde::{Deserialize, Serialize};
-use shoal_types::{JobDetails, JobWait, PeerId};
+use shoal_types::{Fitness, JobDetails, JobWait, PeerId};
 
 use super::{ErrorView, JobView};
 
@@ -146,6 +146,20 @@ impl WaitView {
             JobWait::Slots { stage, tasks } => {
                 let message = format!("slots for {} of stage {stage}: its own tasks fill all", counted(*tasks, "task"));
                 Self { stage: Some(stage.0), count: Some(*tasks), ..words("slots", &message, "") }
+            }
+            JobWait::Needs { stage, peer, fitness } => {
+                let name = name(*peer);
+                let words = match fitness {
+                    Fitness::Unfit(error) => {
+                        let error = ErrorView::from(error);
+                        let message = format!("other peers than {name} for stage {stage}: {}", error.message);
+                        let words = words("unfit", &message, &error.hint);
+                        Self { error: Some(error), ..words }
+                    }
+                    Fitness::Preparing => words("packages", &format!("{name} to install packages"), ""),
+                    _ => words("resources", &format!("GPUs or memory on {name}, for stage {stage}"), ""),
+                };
+                Self { peer: Some(peer.to_string()), ..words }
             }
             JobWait::Client => words("client", "its client to read the answer", ""),
             JobWait::Storing => words("storing", "its answer to be stored", ""),

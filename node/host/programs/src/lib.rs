@@ -16,6 +16,7 @@
 
 mod census;
 mod copies;
+mod environments;
 mod family;
 mod files;
 mod folder;
@@ -28,6 +29,7 @@ mod memory;
 mod messages;
 mod process;
 mod programs;
+mod resources;
 mod run;
 mod running_logs;
 mod spool;

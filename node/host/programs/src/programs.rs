@@ -5,16 +5,18 @@ use std::sync::Arc;
 use close_fds::CloseFdsBuilder;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
-use shoal_ports::{AnswerEnd, ByteStream, Launch, Program, ProgramEvent, Programs, TaskIo};
-use shoal_types::{Error, JobId, ProgramLog, Result};
+use shoal_ports::{AnswerEnd, BoxFuture, ByteStream, Launch, Program, ProgramEvent, Programs, TaskIo};
+use shoal_types::{Error, Fitness, JobId, ProgramLog, ProgramNeeds, Result};
 use tokio::sync::mpsc;
 
+use crate::environments::Environments;
 use crate::family::end_programs;
 use crate::files::Files;
 use crate::folder::{Folder, Folders, remove_tree};
 use crate::launch;
 use crate::logs::Logs;
 use crate::mark::Marks;
+use crate::resources::Resources;
 use crate::running_logs::RunningLogs;
 use crate::waiting::{Worker, WorkerPool};
 use crate::watchdog::Watchdog;
@@ -30,6 +32,8 @@ pub struct LocalPrograms(Arc<ProgramsState>);
 struct ProgramsState {
     folders: Folders,
     files: Files,
+    environments: Environments,
+    resources: Resources,
     waiting: Arc<WorkerPool>,
     machine: Machine,
 }
@@ -64,6 +68,8 @@ impl LocalPrograms {
         Ok(Self(Arc::new(ProgramsState {
             folders: Folders::new(dir.join("tasks"), marks),
             files: Files::new(dir.join("files")),
+            environments: Environments::beside(&dir),
+            resources: Resources::default(),
             waiting: Arc::default(),
             machine: Machine {
                 logs: Logs::default(),
@@ -75,6 +81,18 @@ impl LocalPrograms {
 }
 
 impl ProgramsState {
+    /// Gives a program what it needs.
+    async fn equip(&self, program: &mut Program, needs: &ProgramNeeds, io: &Arc<dyn TaskIo>) -> Result<()> {
+        self.resources.capacity(needs)?;
+        self.environments.enter(program, needs.packages.as_deref(), io).await
+    }
+
+    async fn fitness(&self, needs: &ProgramNeeds, io: &Arc<dyn TaskIo>) -> Result<Fitness> {
+        let processes = self.resources.capacity(needs)?;
+        let is_built = self.environments.prepare(needs.packages.as_deref(), io).await?;
+        Ok(if is_built { Fitness::Ready { processes } } else { Fitness::Preparing })
+    }
+
     /// A folder with the files of a program in it.
     async fn folder(&self, program: &Program, io: &Arc<dyn TaskIo>) -> Result<Folder> {
         let mut folder = self.folders.make()?;
@@ -97,12 +115,13 @@ impl Programs for LocalPrograms {
 
     fn launch(
         &self,
-        launch: Launch,
+        mut launch: Launch,
         io: Arc<dyn TaskIo>,
         input: ByteStream,
     ) -> BoxStream<'static, Result<ProgramEvent>> {
         let this = Arc::clone(&self.0);
         output_of(|events| async move {
+            this.equip(&mut launch.program, &launch.needs, &io).await?;
             let new_folder = || this.folder(&launch.program, &io);
             launch::launch(&launch, new_folder, input, events, this.folders.dir(), &this.machine).await
         })
@@ -116,8 +135,21 @@ impl Programs for LocalPrograms {
         input: ByteStream,
         is_whole: AnswerEnd,
     ) -> ByteStream {
+        self.ask_with(program, ProgramNeeds::default(), is_fresh, io, input, is_whole)
+    }
+
+    fn ask_with(
+        &self,
+        mut program: Program,
+        needs: ProgramNeeds,
+        is_fresh: bool,
+        io: Arc<dyn TaskIo>,
+        input: ByteStream,
+        is_whole: AnswerEnd,
+    ) -> ByteStream {
         let this = Arc::clone(&self.0);
         output_of(|output| async move {
+            this.equip(&mut program, &needs, &io).await?;
             let worker = match this.waiting.take(&program).await.filter(|_| !is_fresh) {
                 Some(mut worker) => {
                     worker.update(&program, &this.files, &io).await?;
@@ -130,6 +162,11 @@ impl Programs for LocalPrograms {
             }
             Ok(())
         })
+    }
+
+    fn fitness(&self, needs: ProgramNeeds, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Fitness> {
+        let this = Arc::clone(&self.0);
+        Box::pin(async move { this.fitness(&needs, &io).await.unwrap_or_else(Fitness::Unfit) })
     }
 
     fn logs(&self, job: JobId) -> Vec<ProgramLog> {

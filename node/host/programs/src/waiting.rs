@@ -13,6 +13,7 @@ use tokio::sync::mpsc::Sender;
 use tokio::task::{AbortHandle, spawn_blocking};
 use tokio::time::Instant;
 
+use crate::environments::environment_of;
 use crate::family::Family;
 use crate::files::Files;
 use crate::folder::Folder;
@@ -37,6 +38,7 @@ const WAITING_MAX: usize = 64;
 /// A program that can be asked.
 pub(crate) struct Worker {
     command: String,
+    environment: Option<String>,
     files: Vec<ProgramFile>,
     /// The job that has asked it last, and the memory that this job allows.
     job: JobId,
@@ -65,7 +67,20 @@ impl Worker {
         let follower = tokio::spawn(async move { followed.follow(stderr).await }).abort_handle();
         let (command, files) = (program.command.clone(), program.files.clone());
         let (job, memory_bytes) = (program.job, program.limits.memory_bytes);
-        Ok(Self { command, files, job, memory_bytes, process, stdin, stdout, tail, follower, is_used: false })
+        let environment = environment_of(program).cloned();
+        Ok(Self {
+            command,
+            environment,
+            files,
+            job,
+            memory_bytes,
+            process,
+            stdin,
+            stdout,
+            tail,
+            follower,
+            is_used: false,
+        })
     }
 
     /// Whether it runs this command with these files, whenever they were sent.
@@ -76,6 +91,7 @@ impl Worker {
                 && (one.is_replaceable || one.content.etag == other.content.etag)
         };
         self.command == program.command
+            && self.environment.as_ref() == environment_of(program)
             && self.files.len() == program.files.len()
             && self.files.iter().zip(&program.files).all(is_same)
     }

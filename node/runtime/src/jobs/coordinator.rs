@@ -12,6 +12,7 @@ mod ending;
 mod guest_losses;
 mod interruption;
 mod locations;
+mod needs;
 mod permissions;
 mod planning;
 mod recording;
@@ -22,6 +23,7 @@ mod stage_log;
 mod summary;
 mod task_placement;
 mod tasks;
+mod verification;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -36,7 +38,7 @@ use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{CommitSearch, TaskHandle};
 use shoal_types::{
     Error, FragmentId, JobDetails, JobEvent, JobGraph, JobPlan, JobSummary, JobWork, OutputId, PeerId, ProgramReport,
-    Result, StageId,
+    Result, StageId, StageTraits,
 };
 
 use self::delivery::Delivery;
@@ -163,6 +165,8 @@ pub(crate) struct CoordinatorState {
     job: Option<Job>,
     /// Per stage, its fragment and the buckets of its outputs.
     stages: Vec<(FragmentId, bytes::Bytes, u32)>,
+    /// Per stage. The needs of its programs include those of the job.
+    stage_traits: Vec<StageTraits>,
     /// The pins that the tasks of a stage share, and the fragment that holds them.
     shared_pins: BTreeMap<StageId, (Arc<PinnedInputs>, FragmentId)>,
     /// The peers that allow the job's programs, if it has any.
@@ -229,6 +233,7 @@ impl Actor for Coordinator {
             planning_failures: 0,
             job: None,
             stages: Vec::new(),
+            stage_traits: Vec::new(),
             shared_pins: BTreeMap::new(),
             permissions: runs_programs.then(Permissions::default),
             program_reports: TaskReports::default(),

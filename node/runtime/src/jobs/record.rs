@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_types::{
-    Caller, Error, Etag, JobDetails, JobGraph, JobId, JobOptions, JobPlan, JobState, JobSummary, JobWait, JobWork, Key,
-    KeyLabel, Manifest, ObjectName, PeerId, ProgramReport, Result, wire,
+    Caller, Error, Etag, JobDetails, JobGraph, JobId, JobOptions, JobPlan, JobState, JobSummary, JobTerms, JobWait,
+    JobWork, Key, KeyLabel, Manifest, ObjectName, PeerId, ProgramReport, Result, wire,
 };
 
 pub(crate) use self::writer::{RecordWriteOutcome, RecordWriter};
@@ -39,6 +39,9 @@ const REMEMBERED: &str = "-remembered";
 /// It comes before that if the job was stopped because its client had left.
 const ABANDONED: &str = "-abandoned";
 
+/// The first byte of a record with terms. No frame begins so, so a peer that knows no terms cannot read it.
+const WITH_TERMS: u8 = 0;
+
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct JobRecord {
     pub(crate) job: JobId,
@@ -60,6 +63,9 @@ pub(crate) struct JobRecord {
     /// The first job of the request, if this one repeats a write whose outcome was unknown. It too is stored behind.
     #[serde(skip)]
     pub(crate) repeats: Option<FirstRun>,
+    /// Stored before the rest, until the job has ended.
+    #[serde(skip)]
+    pub(crate) terms: Arc<JobTerms>,
     /// Whether it is an ended write whose request may be repeated after the record's expiry. The ETag tells it.
     #[serde(skip)]
     pub(crate) is_remembered: bool,
@@ -114,9 +120,23 @@ pub(crate) struct JobEnding {
 }
 
 impl JobRecord {
+    fn encode(&self) -> Result<Bytes> {
+        let rest = self.encode_without_terms()?;
+        if self.terms.is_empty() || self.ending().is_some() {
+            return Ok(rest);
+        }
+        Ok([&[WITH_TERMS][..], &wire::encode(&self.terms)?, &rest].concat().into())
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Self> {
+        let [WITH_TERMS, bytes @ ..] = bytes else { return Self::decode_without_terms(bytes) };
+        let (terms, rest) = wire::decode_prefix(bytes)?;
+        Ok(Self { terms, ..Self::decode_without_terms(rest)? })
+    }
+
     /// A peer of a release without keys cannot read the record of a key's job, and so does not take it over.
     /// The same holds for a job that repeats another.
-    fn encode(&self) -> Result<Bytes> {
+    fn encode_without_terms(&self) -> Result<Bytes> {
         match (self.repeats, self.caller.key()) {
             (None, None) => wire::encode(self),
             (None, Some(key)) => wire::encode(&(self, key)),
@@ -124,7 +144,7 @@ impl JobRecord {
         }
     }
 
-    fn decode(bytes: &[u8]) -> Result<Self> {
+    fn decode_without_terms(bytes: &[u8]) -> Result<Self> {
         let with_key = |(record, key): (Self, Key)| Self { caller: Caller::Key(Arc::new(key)), ..record };
         let repeating = |(record, first, key): (Self, FirstRun, Option<Key>)| {
             let caller = key.map_or(Caller::Owner, |key| Caller::Key(Arc::new(key)));
@@ -286,5 +306,38 @@ impl Jobs {
             stored.content.etag = Etag(format!("{}{mark}{cause}{UNTIL}{until_ms}", stored.content.etag));
         }
         Ok(stored)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use shoal_types::Query;
+
+    use super::*;
+
+    #[test]
+    fn a_successor_reads_the_terms_and_a_peer_without_terms_cannot_read_the_record() {
+        let work = Arc::new(JobWork::Query(Query::new("SELECT 1")));
+        let mut record = JobRecord {
+            job: JobId::from_bytes([1; 10]),
+            options: JobOptions::default(),
+            digest: [0; 32],
+            submitted_ms: 0,
+            is_durable: true,
+            answer_encoding: AnswerEncoding::Compressed,
+            coordinator: PeerId::from_bytes([2; 32]),
+            epoch: 0,
+            progress: JobProgress::Planning { work, tries: 0, began_ms: 0 },
+            caller: Caller::Owner,
+            repeats: None,
+            terms: Arc::default(),
+            is_remembered: false,
+            is_abandoned: false,
+        };
+        assert_eq!(record.encode(), wire::encode(&record));
+        Arc::make_mut(&mut record.terms).verifies = true;
+        let bytes = record.encode().unwrap();
+        assert_eq!(JobRecord::decode(&bytes).unwrap().terms, record.terms);
+        assert!(JobRecord::decode_without_terms(&bytes).is_err());
     }
 }

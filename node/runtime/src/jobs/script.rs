@@ -82,7 +82,14 @@ impl Jobs {
     ) {
         let (mut failures, mut job) = (0, None);
         while !reply.is_canceled() && !self.is_stopping() {
-            let submitted = self.submit_by(Admission::Always, script.caller.clone(), work.clone(), options, Vec::new());
+            let submitted = self.submit_by(
+                Admission::Always,
+                script.caller.clone(),
+                work.clone(),
+                options,
+                script.terms.clone(),
+                Vec::new(),
+            );
             let outcome = match submitted.await.map(|(answer, _)| *job.insert(answer.job)) {
                 Ok(job) => match select(pin!(self.first_frames(job)), reply.cancellation()).await {
                     Either::Left((frames, _)) => frames,

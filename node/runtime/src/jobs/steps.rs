@@ -29,6 +29,7 @@ impl Jobs {
             is_step: true,
             runs_programs: false,
             reach,
+            terms: Arc::default(),
         };
         Arc::new(Tables::of(self, Query::new(title), planned))
     }

@@ -8,8 +8,8 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{DescriptionDetail, SourceDescription};
 use shoal_types::{
-    Caller, Error, ErrorClass, Etag, JobId, JobOptions, JobPlan, JobWork, Query, QuerySource, Reach, RequestId, Result,
-    wire,
+    Caller, Error, ErrorClass, Etag, JobId, JobOptions, JobPlan, JobTerms, JobWork, Query, QuerySource, Reach,
+    RequestId, Result, wire,
 };
 
 use crate::jobs::Jobs;
@@ -37,9 +37,10 @@ impl Jobs {
         caller: Caller,
         work: JobWork,
         options: JobOptions,
+        terms: Arc<JobTerms>,
         files: Vec<UnpublishedObject>,
     ) -> ServiceFuture<'_, Result<(Answer, bool)>> {
-        self.submit_by(Admission::IfRoom, caller, work, options, files)
+        self.submit_by(Admission::IfRoom, caller, work, options, terms, files)
     }
 
     pub(super) fn submit_by(
@@ -48,6 +49,7 @@ impl Jobs {
         caller: Caller,
         work: JobWork,
         mut options: JobOptions,
+        terms: Arc<JobTerms>,
         files: Vec<UnpublishedObject>,
     ) -> ServiceFuture<'_, Result<(Answer, bool)>> {
         Box::pin(async move {
@@ -59,7 +61,7 @@ impl Jobs {
                 options.request_id = None;
             }
             self.check_caller(&caller)?;
-            let mut record = self.new_record(caller, work, options)?;
+            let mut record = self.new_record(caller, work, options, terms)?;
             audit::job(&record.caller, "submit a job", record.job);
             if !record.is_durable
                 && options.is_resent
@@ -113,6 +115,7 @@ impl Jobs {
         caller: Caller,
         source: QuerySource,
         detail: DescriptionDetail,
+        terms: Arc<JobTerms>,
     ) -> Result<SourceDescription> {
         self.check_caller(&caller)?;
         let (id, runs_programs) = (self.new_job_id(None), self.ports.compute.calls_programs(&source));
@@ -124,6 +127,7 @@ impl Jobs {
             is_step: false,
             runs_programs,
             reach: Reach::ALL,
+            terms,
         };
         let query = Query::new(format!("a subquery of the front end {}", source.front_end));
         let described = self.ports.compute.describe_source(source, detail, Arc::new(Tables::of(self, query, planned)));
@@ -151,6 +155,7 @@ impl Jobs {
             epoch: 0,
             progress: JobProgress::Running { work, plan: Arc::new(plan), number: 0, version: String::new() },
             caller: whole.caller.clone(),
+            terms: whole.terms.clone(),
             repeats: None,
             is_remembered: false,
             is_abandoned: false,
@@ -189,7 +194,13 @@ impl Jobs {
         }
     }
 
-    fn new_record(&self, caller: Caller, work: JobWork, options: JobOptions) -> Result<JobRecord> {
+    fn new_record(
+        &self,
+        caller: Caller,
+        work: JobWork,
+        options: JobOptions,
+        terms: Arc<JobTerms>,
+    ) -> Result<JobRecord> {
         let submitted_ms = self.ports.clock.wall_ms();
         let is_durable = self.keeps_records() && (options.is_detached || self.is_write(&work));
         Ok(JobRecord {
@@ -204,6 +215,7 @@ impl Jobs {
             progress: JobProgress::Planning { work: Arc::new(work), tries: 0, began_ms: submitted_ms },
             caller,
             repeats: None,
+            terms,
             is_remembered: false,
             is_abandoned: false,
         })

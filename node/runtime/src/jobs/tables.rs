@@ -12,7 +12,7 @@ use shoal_cluster::common::lock;
 use shoal_objects::gc::holds::Hold;
 use shoal_ports::{BoxFuture, LiveStore, Planning, TableFile, TableSource, TableStore};
 use shoal_types::{
-    Caller, ChunkId, Error, JobId, JobPlan, ObjectName, ProgramReport, Query, QuerySource, Reach, RemoteFile,
+    Caller, ChunkId, Error, JobId, JobPlan, JobTerms, ObjectName, ProgramReport, Query, QuerySource, Reach, RemoteFile,
     ReplicationFactor, Result, is_remote_url,
 };
 
@@ -56,6 +56,7 @@ pub(crate) struct PlannedJob {
     pub(crate) runs_programs: bool,
     /// Where it may read, whatever the caller may.
     pub(crate) reach: Reach,
+    pub(crate) terms: Arc<JobTerms>,
 }
 
 /// What was found out about the tables so far.
@@ -175,6 +176,10 @@ impl Planning for Tables {
 
     fn job(&self) -> Option<JobId> {
         Some(self.planned.id)
+    }
+
+    fn terms(&self) -> Arc<JobTerms> {
+        self.planned.terms.clone()
     }
 
     fn is_repeated(&self) -> bool {

@@ -15,8 +15,8 @@ use futures::future::{Either, select};
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_types::{
-    Error, JobId, JobStanding, OutputId, PeerId, ProgramReport, Request, Response, Result, Salvage, TaskReport,
-    TaskSpec, TaskTerms,
+    Error, JobId, JobStanding, JobTerms, OutputId, PeerId, ProgramReport, Request, Response, Result, Salvage,
+    TaskReport, TaskSpec, TaskTerms,
 };
 
 use crate::jobs::output_retention::{CoordinatorReply, RetainedOutputs, RetentionDecision};
@@ -73,6 +73,7 @@ pub(crate) enum WorkerMsg {
 pub(crate) struct Assignment {
     pub(crate) spec: TaskSpec,
     pub(crate) terms: TaskTerms,
+    pub(crate) job_terms: Arc<JobTerms>,
     /// `None` if it is to be fetched from the coordinator.
     pub(crate) fragment: Option<Bytes>,
     pub(crate) report: ResultSender,
@@ -196,13 +197,17 @@ impl WorkerState {
         self.slots.push(job, task.terms, task);
     }
 
-    fn start(&mut self, myself: &ActorRef<WorkerMsg>, Assignment { spec, terms, fragment, report }: Assignment) {
+    fn start(
+        &mut self,
+        myself: &ActorRef<WorkerMsg>,
+        Assignment { spec, terms, job_terms, fragment, report }: Assignment,
+    ) {
         let (jobs, myself) = (self.jobs.clone(), myself.clone());
         let (output, (cancel, cancelled)) = (spec.output, oneshot::channel::<()>());
         let since = jobs.ports.clock.now();
         self.running.insert(output, RunningTask { terms, since, cancel: Some(cancel), report: Some(report) });
         self.jobs.spawn("task", async move {
-            let result = match select(std::pin::pin!(jobs.run_task(spec, fragment)), cancelled).await {
+            let result = match select(std::pin::pin!(jobs.run_task(spec, job_terms, fragment)), cancelled).await {
                 Either::Left((result, _)) => Some(result),
                 Either::Right(_) => None,
             };
@@ -312,7 +317,12 @@ impl WorkerState {
 }
 
 impl Jobs {
-    async fn run_task(self: &Arc<Self>, mut spec: TaskSpec, fragment: Option<Bytes>) -> Result<TaskResult> {
+    async fn run_task(
+        self: &Arc<Self>,
+        mut spec: TaskSpec,
+        terms: Arc<JobTerms>,
+        fragment: Option<Bytes>,
+    ) -> Result<TaskResult> {
         if shared_pins::is_referring(&spec) {
             let shared = self.fetched_fragments.get(self, &spec).await?;
             spec = shared_pins::complete(spec, &shared)?;
@@ -323,7 +333,7 @@ impl Jobs {
         };
         let output = spec.output;
         tracing::debug!(%output, job = %output.task.job, "runs a task");
-        let io = Arc::new(WorkerIo::new(self.clone()));
+        let io = Arc::new(WorkerIo::new(self.clone()).with_terms(terms));
         let result = self.ports.compute.run(spec, fragment, io.clone()).await;
         if let Err(error) = &result {
             tracing::info!(%output, job = %output.task.job, %error, "a task failed");

@@ -25,7 +25,7 @@ use shoal_cluster::common::config::PeerConfig;
 use shoal_cluster::common::shutdown::StopReason;
 use shoal_cluster::membership::members::MembersMsg;
 use shoal_ports::{Inbound, Ports};
-use shoal_types::{Caller, ChunkId, Layout, PeerId, Result, Secrets};
+use shoal_types::{Caller, ChunkId, JobTerms, Layout, PeerId, Result, Secrets};
 use tokio::sync::{mpsc, watch};
 
 use crate::node::credentials::MeshCredentials;
@@ -41,6 +41,7 @@ use crate::services::Services;
 pub struct Peer {
     pub(crate) services: Arc<Services>,
     caller: Caller,
+    terms: Arc<JobTerms>,
     /// Whether a check of this handle or its clones has logged a refusal.
     has_refused: Arc<AtomicBool>,
     supervisor: ActorRef<Stop>,
@@ -55,7 +56,14 @@ impl Peer {
         let (stop, stopped) = watch::channel(None);
         let start = SupervisorArgs { services: services.clone(), inbound, stopped: stop };
         let supervisor = Supervisor::start(start).await?;
-        Ok(Peer { services, caller: Caller::Owner, has_refused: Arc::default(), supervisor, stopped })
+        Ok(Peer {
+            services,
+            caller: Caller::Owner,
+            terms: Arc::default(),
+            has_refused: Arc::default(),
+            supervisor,
+            stopped,
+        })
     }
 
     pub fn id(&self) -> PeerId {

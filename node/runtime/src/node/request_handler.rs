@@ -112,6 +112,7 @@ impl Services {
             // Boxed, since it calls other peers and would enlarge every answer's future.
             Request::Links => Ok(Response::Links(self.measure_links().boxed().await)),
             Request::RunsPrograms => Ok(Response::Runs(self.ports.compute.runs_programs())),
+            Request::Fitness(needs) => Ok(Response::Fitness(self.jobs.fitness_here(*needs).await)),
             Request::ProgramLogs { job } => Ok(Response::ProgramLogs(self.ports.compute.program_logs(job))),
             Request::ProgramReport { job } => Ok(Response::ProgramReport(self.jobs.program_report(job).map(Box::new))),
             Request::JobDetails { job } => Ok(Response::JobDetails(self.jobs.details(job).await.map(Box::new))),
@@ -160,7 +161,7 @@ impl Services {
                 return told;
             }
         };
-        if matches!(header, FlowHeader::TaskStart { .. }) {
+        if matches!(header, FlowHeader::TaskStart { .. } | FlowHeader::TaskStartWith { .. }) {
             self.await_links_as_guest().await;
         }
         match header {
@@ -181,7 +182,7 @@ impl Services {
             FlowHeader::TaskRun(spec) => {
                 // Its sender does not say whether the task starts processes.
                 let terms = TaskTerms { runs_programs: true, ..TaskTerms::default() };
-                self.jobs.serve_task(from, spec, terms, flow).await
+                self.jobs.serve_task(from, spec, terms, Arc::default(), flow).await
             }
             FlowHeader::OutputGet { output, bucket } => {
                 self.jobs.serve_outputs(from, &[output], bucket, read_end(flow).await?).await
@@ -195,7 +196,13 @@ impl Services {
             FlowHeader::CollectGarbage { is_dry_run } => {
                 self.gc.serve_collection(is_dry_run, read_end(flow).await?).await
             }
-            FlowHeader::TaskStart { spec, terms } => self.jobs.serve_task(from, spec, terms, flow).await,
+            FlowHeader::TaskStart { spec, terms } => {
+                self.jobs.serve_task(from, spec, terms, Arc::default(), flow).await
+            }
+            FlowHeader::TaskStartWith { spec, terms, job_terms } => {
+                self.jobs.serve_task(from, spec, terms, job_terms.into(), flow).await
+            }
+            FlowHeader::ActorRun => self.jobs.serve_actor(flow).await,
             FlowHeader::TaskAwait { output, epoch } => self.jobs.serve_await(output, epoch, flow).await,
             FlowHeader::JobAdopt { job, epoch, plan } => {
                 self.jobs.serve_salvage(from, (job, epoch, plan), read_end(flow).await?).await

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ChunkId, Error, JobOptions, JobSummary, PeerId, StageId, TaskId};
+use crate::{ChunkId, Error, Fitness, JobOptions, JobSummary, PeerId, StageId, TaskId};
 
 /// A job, for `shoal job show` and `why`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,4 +66,10 @@ pub enum JobWait {
     Client,
     /// The answer is complete, and is being stored.
     Storing,
+    /// A peer gets no tasks of a stage, or no more, because of what its programs need.
+    Needs {
+        stage: StageId,
+        peer: PeerId,
+        fitness: Fitness,
+    },
 }

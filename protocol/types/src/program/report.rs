@@ -40,6 +40,12 @@ pub struct ProgramFailure {
 }
 
 impl ProgramReport {
+    /// The group of counters that tell what was reused.
+    pub const REUSED: &str = "reused";
+
+    /// The group of counters that tell what was verified.
+    pub const VERIFIED: &str = "verified";
+
     /// The most counters with different names.
     pub const COUNTERS_MAX: usize = 256;
 

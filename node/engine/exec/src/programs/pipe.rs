@@ -33,6 +33,7 @@ use datafusion::physical_plan::{
 };
 use serde::{Deserialize, Serialize};
 use shoal_arrow::single_input_plan_methods;
+use shoal_types::ProgramNeeds;
 
 use self::conversation::Conversation;
 use super::ProgramRunner;
@@ -57,6 +58,8 @@ pub struct Pipe {
     /// The names of the columns that it reads.
     pub sent: Vec<String>,
     pub mode: PipeMode,
+    /// What it needs beyond what its job asks for.
+    pub needs: ProgramNeeds,
 }
 
 /// How the answer of a program relates to its input.

@@ -62,7 +62,8 @@ async fn ask(
     let program = runner.program(step, partition, &format!("partition {partition}"));
     let mut end = ArrowEnd::default();
     let is_whole = Box::new(move |bytes: &[u8]| end.push(bytes));
-    let mut answer = programs.ask(program, is_fresh, runner.io.clone(), fed, is_whole);
+    let needs = runner.io.terms().needs.clone();
+    let mut answer = programs.ask_with(program, needs, is_fresh, runner.io.clone(), fed, is_whole);
     let read = async {
         let mut sink = RowSink::new(&step.output, partition, out.clone());
         let mut decoder = StreamDecoder::new();

@@ -112,6 +112,7 @@ impl ProgramTask<'_> {
 
     fn launch(&self, reads: &str) -> Launch {
         let mut launch = Launch::new(self.runner.program(self.step, self.partition, reads));
+        launch.needs = self.runner.io.terms().needs.clone();
         launch.retries = self.step.retries;
         launch.holds_output = self.step.keeps_going;
         launch.collect.clone_from(&self.step.collect);

@@ -46,6 +46,8 @@ impl Forwarding {
         let room = match wire::decode(header) {
             Ok(
                 FlowHeader::TaskStart { .. }
+                | FlowHeader::TaskStartWith { .. }
+                | FlowHeader::ActorRun
                 | FlowHeader::TaskAwait { .. }
                 | FlowHeader::JobFollow { .. }
                 | FlowHeader::JobAdopt { .. }

@@ -41,8 +41,12 @@ impl CoordinatorState {
                 self.title.clone_from(&plan.title);
                 return self.schedule(&plan, &KeptCopies::new()).map_or_else(fail, |()| self.members(None));
             }
-            (_, JobProgress::Running { .. }) if !self.jobs.has_injected(InjectedBug::ReplansOnTakeover) => {
-                self.salvage()
+            (_, JobProgress::Running { plan, .. }) if !self.jobs.has_injected(InjectedBug::ReplansOnTakeover) => {
+                let plan = plan.clone();
+                if let Err(error) = self.learn_stages(&plan) {
+                    return fail(error);
+                }
+                self.salvage();
             }
             _ => {
                 self.plans = 1;
@@ -110,6 +114,7 @@ impl CoordinatorState {
             is_step: false,
             runs_programs: self.runs_programs(),
             reach: Reach::ALL,
+            terms: self.record.terms.clone(),
         };
         let tables = Tables::of(&self.jobs, query_of(&self.work), planned);
         Arc::new(tables.noting_writes(self.settlement.planner_wrote.clone()))
@@ -241,6 +246,8 @@ impl CoordinatorState {
 
     /// Makes the scheduler of a plan. It has no peers yet.
     fn schedule(&mut self, plan: &JobPlan, kept: &KeptCopies) -> Result<()> {
+        self.learn_stages(plan)?;
+        self.check_verifiable()?;
         let (jobs, id) = (self.jobs.clone(), self.record.job);
         let layout = jobs.layout();
         let program_peers = if self.runs_programs() { jobs.program_peers.in_turn(id) } else { Vec::new() };

@@ -1,20 +1,29 @@
 //! Runs one attempt on a peer, and waits for its end.
 
 use std::pin::pin;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::channel::oneshot;
 use futures::future::{Either, select};
 use shoal_cluster::common::rpc;
 use shoal_ports::Flow;
-use shoal_types::{Error, FlowHeader, OutputId, PeerId, Result, StandbyNote, TaskReport, TaskSpec, TaskTerms, wire};
+use shoal_types::{
+    Error, FlowHeader, JobTerms, OutputId, PeerId, Result, StandbyNote, TaskReport, TaskSpec, TaskTerms, wire,
+};
 
 use crate::jobs::Jobs;
 use crate::jobs::worker::{Assignment, TaskResult, WorkerMsg};
 
 pub(super) enum TaskOrder {
     /// A task that runs on the coordinator is first noted at a `witness`: it may kill the coordinator.
-    Start { spec: Box<TaskSpec>, terms: TaskTerms, fragment: Bytes, witness: Option<Box<(PeerId, StandbyNote)>> },
+    Start {
+        spec: Box<TaskSpec>,
+        terms: TaskTerms,
+        job_terms: Arc<JobTerms>,
+        fragment: Bytes,
+        witness: Option<Box<(PeerId, StandbyNote)>>,
+    },
     /// An earlier coordinator has started it.
     Await { epoch: u32 },
 }
@@ -59,8 +68,8 @@ impl Jobs {
             self.send_note(*standby, note.clone()).await;
         }
         let message = |report| match order {
-            TaskOrder::Start { spec, terms, fragment, .. } => {
-                WorkerMsg::Run(Box::new(Assignment { spec: *spec, terms, fragment: Some(fragment), report }))
+            TaskOrder::Start { spec, terms, job_terms, fragment, .. } => {
+                WorkerMsg::Run(Box::new(Assignment { spec: *spec, terms, job_terms, fragment: Some(fragment), report }))
             }
             TaskOrder::Await { epoch } => WorkerMsg::Await { output, epoch, report },
         };
@@ -75,6 +84,9 @@ impl Jobs {
         mut stop: oneshot::Receiver<()>,
     ) -> Option<AttemptOutcome> {
         let header = match order {
+            TaskOrder::Start { spec, terms, job_terms, .. } if !job_terms.is_empty() => {
+                FlowHeader::TaskStartWith { spec: *spec, terms, job_terms: Box::new(Arc::unwrap_or_clone(job_terms)) }
+            }
             TaskOrder::Start { spec, terms, .. } => FlowHeader::TaskStart { spec: *spec, terms },
             TaskOrder::Await { epoch } => FlowHeader::TaskAwait { output, epoch },
         };

@@ -171,11 +171,8 @@ impl CoordinatorState {
         let spec = TaskSpec { output, coordinator: self.jobs.me, fragment, buckets, inputs, memory_bytes };
         let spec = self.with_shared_pins(spec, peer)?;
         let witness = if peer == self.jobs.me { self.note_for_witness().map(Box::new) } else { None };
-        self.give(
-            output,
-            peer,
-            TaskOrder::Start { spec: Box::new(spec), terms: self.terms(), fragment: bytes, witness },
-        );
+        let (spec, terms, job_terms) = (Box::new(spec), self.terms(), self.record.terms.clone());
+        self.give(output, peer, TaskOrder::Start { spec, terms, job_terms, fragment: bytes, witness });
         Ok(())
     }
 

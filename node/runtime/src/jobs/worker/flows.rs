@@ -1,24 +1,33 @@
 //! A task between its coordinator and the worker: who waits for it, and what it means when they stop.
 
 use std::future::Future;
+use std::sync::Arc;
 
 use futures::channel::oneshot;
 use futures::future::{Either, select};
 use shoal_ports::{Flow, FlowWriter};
-use shoal_types::{Error, OutputId, PeerId, Result, TaskSpec, TaskTerms, wire};
+use shoal_types::{Error, JobTerms, OutputId, PeerId, Result, TaskSpec, TaskTerms, wire};
 
 use super::{Assignment, ResultSender, TaskResult, WorkerMsg};
 use crate::jobs::Jobs;
 
 impl Jobs {
     /// Runs a task for a coordinator on another peer.
-    pub(crate) async fn serve_task(&self, from: PeerId, spec: TaskSpec, terms: TaskTerms, flow: Flow) -> Result<()> {
+    pub(crate) async fn serve_task(
+        &self,
+        from: PeerId,
+        spec: TaskSpec,
+        terms: TaskTerms,
+        job_terms: Arc<JobTerms>,
+        flow: Flow,
+    ) -> Result<()> {
         if spec.coordinator != from {
             let refusal = Error::BadFrame { what: "a task in another coordinator's name".into() };
             return self.report(flow, Err(refusal)).await;
         }
         let output = spec.output;
-        let order = move |report| WorkerMsg::Run(Box::new(Assignment { spec, terms, fragment: None, report }));
+        let order =
+            move |report| WorkerMsg::Run(Box::new(Assignment { spec, terms, job_terms, fragment: None, report }));
         self.serve_order(output, order, flow).await
     }
 

@@ -9,7 +9,7 @@ use shoal_cluster::common::lock;
 use shoal_ports::{BoxFuture, ByteStream, FrameStream, TableStore, TaskIo};
 use shoal_table_guard::{TableGuard, real_path};
 use shoal_types::{
-    ChunkId, InputPin, JobId, Manifest, OutputId, PeerId, ProgramOutput, ProgramReport, RemoteFile, Result,
+    ChunkId, InputPin, JobId, JobTerms, Manifest, OutputId, PeerId, ProgramOutput, ProgramReport, RemoteFile, Result,
     is_remote_url,
 };
 
@@ -20,13 +20,18 @@ use crate::jobs::remote::RemoteFiles;
 pub(crate) struct WorkerIo {
     jobs: Arc<Jobs>,
     remote: RemoteFiles,
+    terms: Arc<JobTerms>,
     /// What the task's programs have reported, by their role.
     reports: Mutex<BTreeMap<&'static str, ProgramReport>>,
 }
 
 impl WorkerIo {
     pub(crate) fn new(jobs: Arc<Jobs>) -> Self {
-        Self { remote: RemoteFiles::new(&jobs), jobs, reports: Mutex::default() }
+        Self { remote: RemoteFiles::new(&jobs), jobs, terms: Arc::default(), reports: Mutex::default() }
+    }
+
+    pub(crate) fn with_terms(self, terms: Arc<JobTerms>) -> Self {
+        Self { terms, ..self }
     }
 
     /// What the task's programs have reported, and its requests to other stores, unless that is nothing.
@@ -132,6 +137,10 @@ impl TaskIo for WorkerIo {
 
     fn table_store(&self) -> Option<Arc<dyn TableStore>> {
         self.remote.table_store()
+    }
+
+    fn terms(&self) -> Arc<JobTerms> {
+        self.terms.clone()
     }
 
     fn report_programs(&self, role: &'static str, report: ProgramReport) {

@@ -8,8 +8,8 @@ use futures::stream::BoxStream;
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{DescriptionDetail, SourceDescription};
 use shoal_types::{
-    JobDetails, JobGraph, JobId, JobOptions, JobSummary, JobWork, KeyLabel, KeyName, ObjectName, PeerId, ProgramJob,
-    ProgramLog, ProgramOptions, ProgramReport, Query, QuerySource, Request, RequestId, Response, Result,
+    JobDetails, JobGraph, JobId, JobOptions, JobSummary, JobTerms, JobWork, KeyLabel, KeyName, ObjectName, PeerId,
+    ProgramJob, ProgramLog, ProgramOptions, ProgramReport, Query, QuerySource, Request, RequestId, Response, Result,
 };
 
 use super::Peer;
@@ -36,6 +36,12 @@ impl JobListOptions {
 }
 
 impl Peer {
+    /// A handle whose jobs have these terms.
+    #[must_use]
+    pub fn with_terms(&self, terms: JobTerms) -> Self {
+        Self { terms: Arc::new(terms), ..self.clone() }
+    }
+
     /// Submits a job. This peer coordinates it, unless its request has a job already. `files`
     /// are those that go along with programs. A detached job has no updates.
     ///
@@ -55,6 +61,7 @@ impl Peer {
         if self.services.jobs.calls_programs(&work) {
             self.check_exec()?;
         }
+        self.terms.check(&work)?;
         if let JobWork::Program { job, options } = &work {
             options.check(job)?;
             if let Some(output) = &job.output {
@@ -63,7 +70,7 @@ impl Peer {
             self.services.jobs.check_output(job.output.as_ref())?;
         }
         self.services.require_layout()?;
-        self.services.jobs.submit(self.caller.clone(), work, options, files).await
+        self.services.jobs.submit(self.caller.clone(), work, options, self.terms.clone(), files).await
     }
 
     /// Follows the job that the caller has submitted under this id, if it has a record.
@@ -102,7 +109,7 @@ impl Peer {
             self.check_exec()?;
         }
         self.services.require_layout()?;
-        self.services.jobs.describe(self.caller.clone(), source, detail).await
+        self.services.jobs.describe(self.caller.clone(), source, detail, self.terms.clone()).await
     }
 
     /// Runs programs. This peer coordinates it; `files` are those that go along.

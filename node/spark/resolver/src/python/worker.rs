@@ -55,6 +55,7 @@ pub(super) fn pipe(
     // A function can leave anything behind in its process. Only equal commands share one, so each key has its own.
     let caller = settings.key.map_or("the owner".into(), |key| format!("the key {key}"));
     Pipe {
+        needs: Default::default(),
         title: format!("the Python function {}", names.join(", ")),
         command: format!("{COMMAND} # for {caller}"),
         environment: environment_of(include_str!("worker.py")),

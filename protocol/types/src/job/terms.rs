@@ -1,0 +1,58 @@
+//! What a job asks of its tasks, and what the engine tells of their stages.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Error, JobWork, ProgramNeeds, Result};
+
+/// How a job's tasks are run. Its subqueries and statements inherit them. Start from [`Default`], and set fields.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct JobTerms {
+    /// What its programs need, unless they say otherwise.
+    pub needs: ProgramNeeds,
+    /// The number of rows that each task of a function should get.
+    pub rows_per_task: Option<u64>,
+    /// Set if the results of its programs are kept and reused: the user's version of them, which may be empty.
+    pub reuse: Option<String>,
+    /// Whether each task runs on two machines, which must agree.
+    pub verifies: bool,
+}
+
+impl JobTerms {
+    const VERSION_BYTES_MAX: usize = 1024;
+
+    /// Whether it asks for nothing.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Checks that the terms fit each other and the work.
+    pub fn check(&self, work: &JobWork) -> Result<()> {
+        let refuse = |what: &str, hint: &str| Err(Error::invalid(what, hint));
+        if !matches!(work, JobWork::Program { .. }) && (self.reuse.is_some() || self.rows_per_task.is_some()) {
+            return refuse("reuse and rows_per_task are for programs and functions", "leave them out of a query");
+        }
+        if self.reuse.is_some() && self.verifies {
+            return refuse("reuse skips work that verify asks for", "give one of them");
+        }
+        if self.reuse.as_ref().is_some_and(|version| version.len() > Self::VERSION_BYTES_MAX) {
+            return refuse(&format!("the version has more than {} bytes", Self::VERSION_BYTES_MAX), "use its hash");
+        }
+        if self.rows_per_task == Some(0) {
+            return refuse("rows_per_task is 0", "ask for 1 or more");
+        }
+        self.needs.check()
+    }
+}
+
+/// What a coordinator must know of a stage, and only the engine can tell. The default promises nothing.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StageTraits {
+    /// The distinct needs of its programs; empty if it runs none.
+    pub programs: BTreeSet<ProgramNeeds>,
+    /// Whether two attempts at a task may run side by side, and report the same fingerprint.
+    pub is_verifiable: bool,
+}
