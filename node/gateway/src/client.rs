@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use reqwest::Method;
-use shoal_types::{Error, JobOptions, Query, RoleChange};
+use shoal_types::{Error, JobOptions, JobTerms, Query, RoleChange};
 
 use address::Address;
 pub use error::ClientError;
@@ -38,7 +38,7 @@ use route::Route;
 pub use rows::{Rows, SqlUpdate};
 pub use streams::Tail;
 
-use crate::job_options::with_options;
+use crate::job_options::{with_options, with_terms};
 use crate::routes::SqlRequest;
 use crate::view::{ExaminationView, JobDetailsView, JobView, LinkView, ListedJobView, LogView, StatusView, UsageView};
 
@@ -59,6 +59,7 @@ pub struct Client {
     route: Arc<Route>,
     known: Arc<KnownPeers>,
     observers: Observers,
+    terms: Arc<JobTerms>,
     /// The unit in which silence is counted.
     round: Duration,
 }
@@ -81,7 +82,15 @@ impl Client {
 
     fn of(http: reqwest::Client, login: Login, route: Route) -> Self {
         let (login, route) = (Arc::new(login), Arc::new(route));
-        Self { http, login, route, known: Arc::default(), observers: Observers::default(), round: attending::ROUND }
+        Self {
+            http,
+            login,
+            route,
+            known: Arc::default(),
+            observers: Observers::default(),
+            terms: Arc::default(),
+            round: attending::ROUND,
+        }
     }
 
     /// Checks that a key may be sent to an address, and spells it as [`Client::address`] does.
@@ -173,6 +182,12 @@ impl Client {
         self.send(request).await.map(drop)
     }
 
+    /// A client whose jobs have these terms. An older peer [refuses](ClientError::refuses_job_options) them.
+    #[must_use]
+    pub fn with_terms(&self, terms: JobTerms) -> Self {
+        Self { terms: Arc::new(terms), ..self.clone() }
+    }
+
     /// Starts a query. Dropping the rows cancels it.
     pub async fn sql(&self, query: &Query) -> Result<Rows> {
         self.submit_sql(query, &JobOptions::default()).await
@@ -198,7 +213,7 @@ impl Client {
     }
 
     async fn post_sql(&self, body: SqlRequest, options: &JobOptions) -> Result<Rows> {
-        let url = with_options(self.url(&["sql"]), options);
+        let url = with_terms(with_options(self.url(&["sql"]), options), &self.terms);
         let response = self.send(self.request(Method::POST, url).json(&body)).await?;
         Ok(Rows::new(self.clone(), response))
     }

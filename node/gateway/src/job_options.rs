@@ -6,7 +6,7 @@
 use axum::http::HeaderMap;
 use reqwest::Url;
 use serde::Deserialize;
-use shoal_types::{Error, JobOptions, RequestId, Result};
+use shoal_types::{Error, JobOptions, JobTerms, ProgramNeeds, RequestId, Result};
 
 use crate::query::RouteParameters;
 use crate::{REQUEST_ID_HEADER, condition};
@@ -24,6 +24,15 @@ pub(crate) struct JobParameters {
     timeout_s: Option<f64>,
     keep_s: Option<f64>,
     speculate: bool,
+    packages: Option<String>,
+    gpus: Option<String>,
+    reserve_memory: u64,
+    labels: String,
+    concurrency: Option<u32>,
+    rows_per_task: Option<u64>,
+    reuse: bool,
+    reuse_version: Option<String>,
+    verify: bool,
 }
 
 impl RouteParameters for JobParameters {
@@ -35,10 +44,35 @@ impl RouteParameters for JobParameters {
         "timeout_s=SECONDS",
         "keep_s=SECONDS",
         "speculate=true",
+        "packages=LOCK",
+        "gpus=N",
+        "reserve_memory=BYTES",
+        "labels=NAME=VALUE,…",
+        "concurrency=N",
+        "rows_per_task=N",
+        "reuse=true",
+        "reuse_version=TEXT",
+        "verify=true",
     ];
 }
 
 impl JobParameters {
+    pub(crate) fn terms(&self) -> Result<JobTerms> {
+        if self.reuse_version.is_some() && !self.reuse {
+            return Err(Error::invalid("a version is for results that are reused", "ask for reuse too"));
+        }
+        let mut terms = JobTerms::default();
+        terms.needs.packages.clone_from(&self.packages);
+        terms.needs.milli_gpus = self.gpus.as_deref().map_or(Ok(0), ProgramNeeds::parse_gpus)?;
+        terms.needs.memory_bytes = self.reserve_memory;
+        terms.needs.labels = self.labels.split_terminator(',').map(ProgramNeeds::parse_label).collect::<Result<_>>()?;
+        terms.needs.concurrency = self.concurrency;
+        terms.rows_per_task = self.rows_per_task;
+        terms.reuse = self.reuse.then(|| self.reuse_version.clone().unwrap_or_default());
+        terms.verifies = self.verify;
+        Ok(terms)
+    }
+
     /// The request id may also come in the header that has it for objects.
     pub(crate) fn into_options(self, headers: &HeaderMap) -> Result<JobOptions> {
         let named = self.request_id.as_deref().map(parse_request_id).transpose()?;
@@ -88,10 +122,9 @@ pub fn parse_priority(text: &str) -> Result<i32> {
 }
 
 /// Adds the options that are not the default ones.
-pub(crate) fn with_options(mut url: Url, options: &JobOptions) -> Url {
-    let flag = |is_set: bool| is_set.then(|| "true".to_owned());
+pub(crate) fn with_options(url: Url, options: &JobOptions) -> Url {
     let seconds = |ms: u64| format!("{}.{:03}", ms / 1000, ms % 1000);
-    for (name, value) in [
+    let parameters = [
         ("request_id", options.request_id.map(|id| id.to_string())),
         ("resent", flag(options.is_resent)),
         ("detach", flag(options.is_detached)),
@@ -99,7 +132,34 @@ pub(crate) fn with_options(mut url: Url, options: &JobOptions) -> Url {
         ("timeout_s", options.timeout_ms.map(seconds)),
         ("keep_s", options.keep_ms.map(seconds)),
         ("speculate", flag(options.races_programs)),
-    ] {
+    ];
+    with_parameters(url, parameters)
+}
+
+/// Adds the terms that are not the default ones.
+pub(crate) fn with_terms(url: Url, terms: &JobTerms) -> Url {
+    let needs = &terms.needs;
+    let labels: Vec<_> = needs.labels.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    let parameters = [
+        ("packages", needs.packages.clone()),
+        ("gpus", (needs.milli_gpus > 0).then(|| (f64::from(needs.milli_gpus) / 1000.0).to_string())),
+        ("reserve_memory", (needs.memory_bytes > 0).then(|| needs.memory_bytes.to_string())),
+        ("labels", (!labels.is_empty()).then(|| labels.join(","))),
+        ("concurrency", needs.concurrency.map(|tasks| tasks.to_string())),
+        ("rows_per_task", terms.rows_per_task.map(|rows| rows.to_string())),
+        ("reuse", flag(terms.reuse.is_some())),
+        ("reuse_version", terms.reuse.clone().filter(|version| !version.is_empty())),
+        ("verify", flag(terms.verifies)),
+    ];
+    with_parameters(url, parameters)
+}
+
+fn flag(is_set: bool) -> Option<String> {
+    is_set.then(|| "true".to_owned())
+}
+
+fn with_parameters(mut url: Url, parameters: impl IntoIterator<Item = (&'static str, Option<String>)>) -> Url {
+    for (name, value) in parameters {
         if let Some(value) = value {
             url.query_pairs_mut().append_pair(name, &value);
         }
@@ -140,6 +200,19 @@ mod tests {
         assert_eq!(parse(with_options(url, &all).as_str()), Ok(all));
         let named = parse("/?request_id=nightly+load&priority=high").unwrap();
         assert_eq!((named.request_id, named.priority), (all.request_id, 10));
+    }
+
+    #[test]
+    fn terms_arrive_as_they_were_sent_and_impossible_ones_are_refused() {
+        let parse = |url: &str| Query::<JobParameters>::try_from_uri(&url.parse().unwrap()).unwrap().0.terms();
+        let url = Url::parse("http://127.0.0.1:1/v1/run").unwrap();
+        assert_eq!(with_terms(url.clone(), &JobTerms::default()), url);
+        let all = "packages=a.lock&gpus=0.25&reserve_memory=9&labels=a%3D1%2Cb%3D2&concurrency=2&rows_per_task=5\
+                   &reuse=true&reuse_version=v2&verify=true";
+        assert_eq!(with_terms(url, &parse(&format!("/?{all}")).unwrap()).query(), Some(all));
+        for query in ["gpus=1.5", "gpus=-1", "gpus=NaN", "gpus=0.0001", "labels=lab", "reuse_version=2"] {
+            assert!(parse(&format!("/?{query}")).is_err(), "{query}");
+        }
     }
 
     #[test]

@@ -9,7 +9,7 @@ use reqwest::{Body, Method};
 use shoal_types::{Error, JobOptions};
 
 use super::{Client, Result, Rows};
-use crate::job_options::with_options;
+use crate::job_options::{with_options, with_terms};
 use crate::view::{RunOptions, RunReport, RunRequest};
 
 impl Client {
@@ -48,7 +48,7 @@ impl Client {
         let body = stream::iter([Ok(Bytes::from(line))]).chain(files).inspect(move |_| {
             count.fetch_add(1, Ordering::Relaxed);
         });
-        let url = with_options(self.url(&["run"]), job_options);
+        let url = with_terms(with_options(self.url(&["run"]), job_options), &self.terms);
         let sent = self.request(Method::POST, url).body(Body::wrap_stream(body));
         let response = self.send_while(sent, &|| taken.load(Ordering::Relaxed)).await?;
         Ok(Rows::new(self.clone(), response))

@@ -37,6 +37,7 @@ pub(crate) async fn run(
     body: Body,
 ) -> Result<Response, ErrorReply> {
     peer.caller().check_exec()?;
+    let peer = peer.with_terms(parameters.terms()?);
     let job_options = parameters.into_options(&headers)?;
     let mut parts = BodyReader { body: body.into_data_stream(), rest: Bytes::new() };
     let (line, stored_files) = stored_files::split_off(parts.line().await?, &peer).await?;

@@ -96,6 +96,7 @@ pub(crate) async fn sql(
     headers: HeaderMap,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Response, ErrorReply> {
+    let peer = peer.with_terms(parameters.terms()?);
     let options = parameters.into_options(&headers)?;
     let request = parse(body)?;
     let source = source_of(&request)?;

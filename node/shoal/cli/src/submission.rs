@@ -9,7 +9,7 @@ mod request;
 
 use shoal_gateway::view::JobStateView;
 use shoal_gateway::{Client, ClientError, Rows, SqlUpdate};
-use shoal_types::{Error, JobOptions};
+use shoal_types::{Error, JobOptions, JobTerms};
 use tokio::time::{Instant, sleep};
 
 pub use self::flags::{JobFlags, parse_duration_ms};
@@ -46,16 +46,30 @@ pub struct Submission {
 
 impl Submission {
     /// Sends the request. It gets a request id unless `options` has one.
-    pub async fn start(
+    pub async fn start(failover: Failover, request: JobRequest, options: JobOptions) -> Result<Self, SubmissionError> {
+        Self::start_with(failover, request, options, JobTerms::default()).await
+    }
+
+    /// Like [`Submission::start`], for a job with terms.
+    pub async fn start_with(
         failover: Failover,
         request: JobRequest,
         mut options: JobOptions,
+        terms: JobTerms,
     ) -> Result<Self, SubmissionError> {
         let needs_options = options != JobOptions::default();
         options.request_id = Some(options.request_id.map_or_else(random::job_request_id, Ok)?);
         failover.set_write(options.request_id.filter(|_| request.is_write()));
-        let mut sender =
-            Sender { failover, request, options, needs_options, is_unnamed: false, job: None, losses: Vec::new() };
+        let mut sender = Sender {
+            failover,
+            request,
+            options,
+            terms,
+            needs_options,
+            is_unnamed: false,
+            job: None,
+            losses: Vec::new(),
+        };
         let rows = sender.connect().await?;
         if rows.is_repeated() && !sender.options.is_resent {
             say(format_args!("note: job {} has this request id already, so nothing runs again", rows.job()));
@@ -114,6 +128,7 @@ struct Sender {
     failover: Failover,
     request: JobRequest,
     options: JobOptions,
+    terms: JobTerms,
     /// Whether the user has set options, which a peer must understand.
     needs_options: bool,
     /// Whether the request has gone to an older peer without its id.
@@ -156,7 +171,7 @@ impl Sender {
     /// Sends the request once. An older peer gets it without the id, if nothing depends on that.
     async fn send(&mut self, client: &Client) -> Result<Rows, ClientError> {
         if !self.request.is_known_to_refuse_options(client).await {
-            match self.request.send(client, &self.options).await {
+            match self.request.send(&client.with_terms(self.terms.clone()), &self.options).await {
                 Err(error) if error.refuses_job_options() => {}
                 sent => return sent,
             }
@@ -165,6 +180,10 @@ impl Sender {
         if self.options.is_resent && self.is_write() {
             let what = format!("the outcome of the job is unknown: {older}, and cannot continue it");
             return Err(Error::invalid(what, self.remedy()).into());
+        }
+        if !self.terms.is_empty() {
+            let hint = "update the peer; or do without --verify, --reuse, --gpus and the like";
+            return Err(Error::invalid(format!("{older}, and lacks an option of this job"), hint).into());
         }
         if self.needs_options {
             let hint = "update the peer; or do without --detach, --priority, --keep, --request-id and the like";

@@ -2,6 +2,7 @@ mod each;
 mod ended_job;
 mod files;
 mod output;
+mod terms;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use shoal_gateway::ClientError;
 use shoal_gateway::view::{JobView, RunFeed, RunOptions, RunRequest};
 use shoal_host::Embedded;
 use shoal_runtime::Peer;
-use shoal_types::{Error, JobOptions, JobWork, ProgramFile, ProgramJob, ProgramOptions};
+use shoal_types::{Error, JobOptions, JobTerms, JobWork, ProgramFile, ProgramJob, ProgramOptions};
 
 use self::each::EachLines;
 use self::ended_job::EndedJob;
@@ -138,6 +139,9 @@ pub(crate) struct RunArgs {
     json: bool,
 
     #[command(flatten)]
+    terms: terms::TermFlags,
+
+    #[command(flatten)]
     job: JobFlags,
 
     /// Fail the whole job if it has not ended after this time, for example 90s or 2h.
@@ -186,6 +190,10 @@ impl RunArgs {
         interruptible(self.on_mesh(&failover, request), async || failover.cancel_job().await).await
     }
 
+    fn job_terms(&self) -> JobTerms {
+        self.terms.added_to(self.job.terms())
+    }
+
     fn job_options(&self) -> JobOptions {
         JobOptions { races_programs: self.speculate, ..self.job.options(self.job_timeout) }
     }
@@ -222,7 +230,8 @@ impl RunArgs {
 
     async fn on_mesh(&self, failover: &Failover, request: JobRequest) -> Result<(), Failure> {
         let outcome = async {
-            let mut submission = Submission::start(failover.clone(), request, self.job_options()).await?;
+            let mut submission =
+                Submission::start_with(failover.clone(), request, self.job_options(), self.job_terms()).await?;
             if self.job.detach {
                 return print_detached(submission.job(), self.json).map_err(SubmissionError::from);
             }
@@ -254,7 +263,7 @@ impl RunArgs {
             stored.push(content);
         }
         let work = JobWork::Program { job: Arc::new(request.job(along, Bytes::new())?), options: options.into() };
-        let answer = peer.submit(work, self.job_options(), stored).await?;
+        let answer = peer.with_terms(self.job_terms()).submit(work, self.job_options(), stored).await?;
         let mut output = Output::default();
         let received = Source::Here(answer.updates).receive(&mut output).await;
         self.conclude(received, &EndedJob::Here(peer, answer.job), &output).await.map_err(Failure::from)

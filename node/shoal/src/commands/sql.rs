@@ -247,7 +247,8 @@ impl SqlArgs {
         let stopped_peer = self.target.check_no_stopped_peer("add --local").err().filter(|_| client.is_none());
         let session = Session::new(client, self.local, self.task_memory, self.stdin_format, is_stdin_taken);
         let session = session.beside_stopped_peer(stopped_peer);
-        Ok(session.escaping_formulas(self.escape_formulas).with_options(self.job.options(self.timeout)))
+        let terms = self.job.terms();
+        Ok(session.escaping_formulas(self.escape_formulas).with_options(self.job.options(self.timeout), terms))
     }
 
     /// Runs one statement, and writes its answer.
@@ -261,7 +262,7 @@ impl SqlArgs {
         let AnswerSummary { job, origin, .. } =
             answer::write(session, statement, named, shape, self.output.clone()).await?;
         if self.stats {
-            eprint!("{}", stats::format(&job, &origin));
+            eprint!("{}", stats::format(&job, &origin, &session.report(statement, &job.id).await));
         } else if std::io::stderr().is_terminal()
             && let Some(origin) = origin.describe()
         {

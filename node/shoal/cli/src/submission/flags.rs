@@ -1,6 +1,6 @@
 use clap::Args;
 use shoal_gateway::{parse_priority, parse_request_id};
-use shoal_types::{JobOptions, RequestId};
+use shoal_types::{JobOptions, JobTerms, RequestId};
 
 use crate::failure::Failure;
 use crate::timestamps;
@@ -25,6 +25,10 @@ pub struct JobFlags {
     /// detached query while its job is kept.
     #[arg(long, value_name = "TEXT", value_parser = parse_request_id, help_heading = "Job")]
     request_id: Option<RequestId>,
+
+    /// Run each task on two machines, and name a peer whose result differs. Programs must bear running twice.
+    #[arg(long, help_heading = "Job")]
+    verify: bool,
 }
 
 impl JobFlags {
@@ -37,6 +41,12 @@ impl JobFlags {
             keep_ms: self.keep,
             ..JobOptions::default()
         }
+    }
+
+    pub fn terms(&self) -> JobTerms {
+        let mut terms = JobTerms::default();
+        terms.verifies = self.verify;
+        terms
     }
 
     /// Refuses the options that need a mesh, for a job that runs in this process.

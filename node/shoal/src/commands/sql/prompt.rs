@@ -107,7 +107,7 @@ impl PromptState {
         let started = Instant::now();
         let AnswerSummary { job, origin, file } = answer::write(session, statement, &self.named, shape, output).await?;
         if self.has_stats {
-            eprint!("{}", stats::format(&job, &origin));
+            eprint!("{}", stats::format(&job, &origin, &session.report(statement, &job.id).await));
             return Ok(());
         }
         let rows = units::counted(job.rows.unwrap_or_default(), "row", "rows");

@@ -12,7 +12,7 @@ use shoal_engine::{ScriptStatement, SqlSession, TransactionControl};
 use shoal_gateway::view::{EventView, JobView, RunReport};
 use shoal_gateway::{Client, ClientError, parse_request_id};
 use shoal_host::Embedded;
-use shoal_types::{Error, JobOptions, JobWork, Query};
+use shoal_types::{Error, JobOptions, JobTerms, JobWork, Query};
 use tokio::sync::OnceCell;
 
 use super::carried_session::CarriedSession;
@@ -42,6 +42,7 @@ pub(super) struct Session {
     /// The peer that is asked now, from the first statement on the mesh on.
     failover: OnceLock<Failover>,
     options: JobOptions,
+    terms: JobTerms,
     /// How many jobs were submitted.
     jobs: AtomicU64,
 }
@@ -76,6 +77,7 @@ impl Session {
             here: OnceCell::new(),
             failover: OnceLock::new(),
             options: JobOptions::default(),
+            terms: JobTerms::default(),
             jobs: AtomicU64::new(0),
         }
     }
@@ -89,8 +91,8 @@ impl Session {
         Self { stopped_peer, ..self }
     }
 
-    pub(super) fn with_options(self, options: JobOptions) -> Self {
-        Self { options, ..self }
+    pub(super) fn with_options(self, options: JobOptions, terms: JobTerms) -> Self {
+        Self { options, terms, ..self }
     }
 
     pub(super) fn escaping_formulas(self, escapes_formulas: bool) -> Self {
@@ -200,12 +202,17 @@ impl Session {
 
     /// The counters of a finished job's requests to other stores. Empty if there were none, or its peer does not say.
     pub(super) async fn remote_traffic(&self, statement: &ScriptStatement, job: &str) -> BTreeMap<String, i64> {
+        self.report(statement, job).await.counters.remove("remote").unwrap_or_default()
+    }
+
+    /// The report of a finished job. Empty if its peer does not say.
+    pub(super) async fn report(&self, statement: &ScriptStatement, job: &str) -> RunReport {
         let report = match (self.peer_for(statement).and(self.failover.get()), self.here.get(), job.parse()) {
             (Some(failover), ..) => failover.client().run_report(job).await.ok(),
             (None, Some(here), Ok(job)) => here.running.peer.program_report(job).await.ok().map(RunReport::from),
             (None, ..) => None,
         };
-        report.and_then(|mut report| report.counters.remove("remote")).unwrap_or_default()
+        report.unwrap_or_default()
     }
 
     /// Hands a statement to the mesh, and returns its job's id.
@@ -221,7 +228,8 @@ impl Session {
         let are_on_mesh = shoal_engine::statements(script).iter().all(|statement| self.peer_for(statement).is_some());
         let client = self.mesh().filter(|_| are_on_mesh).ok_or_else(|| JobFlags::needs_mesh("--detach"))?;
         let request = JobRequest::Script(Query { task_memory_bytes: self.task_memory, ..Query::new(script) });
-        Ok(Submission::start(Failover::new(client.clone()), request, options).await?.job().to_owned())
+        let failover = Failover::new(client.clone());
+        Ok(Submission::start_with(failover, request, options, self.terms.clone()).await?.job().to_owned())
     }
 
     /// Cancels the running job. A COMMIT goes on.
@@ -262,7 +270,7 @@ impl Session {
             }
             None => JobWork::Query(query),
         };
-        let answer = embedded.running.peer.submit(work, options, Vec::new()).await?;
+        let answer = embedded.running.peer.with_terms(self.terms.clone()).submit(work, options, Vec::new()).await?;
         let (job, next) = Source::Here(answer.updates).receive_in_session(receiver).await?;
         match next {
             Some(next) if is_beside_mesh => self.carried.state().session.settings = next.settings,
@@ -313,7 +321,7 @@ impl Session {
             }
             None => JobRequest::Sql { query, only_reads },
         };
-        Submission::start(failover.clone(), request, options).await
+        Submission::start_with(failover.clone(), request, options, self.terms.clone()).await
     }
 
     fn query(&self, statement: &ScriptStatement, is_on_mesh: bool) -> Query {

@@ -1,0 +1,43 @@
+//! The options of `shoal run` for what its programs need, and for the reuse of their results.
+
+use clap::Args;
+use shoal_cli::units;
+use shoal_types::{JobTerms, ProgramNeeds};
+
+#[derive(Debug, Args)]
+pub(super) struct TermFlags {
+    /// The GPUs of each process: a whole number, or a share of one such as 0.5.
+    #[arg(long, value_name = "N", value_parser = ProgramNeeds::parse_gpus)]
+    gpus: Option<u32>,
+
+    /// Set so much of a peer's memory aside for each process.
+    #[arg(long, value_name = "SIZE", value_parser = units::parse_bytes)]
+    reserve_memory: Option<u64>,
+
+    /// Run only on peers with this label.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = ProgramNeeds::parse_label)]
+    label: Vec<(String, String)>,
+
+    /// Run at most N tasks of a program at once, on all peers together.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    concurrency: Option<u32>,
+
+    /// Keep the output of each process, and use it again where command, files and input are the same.
+    #[arg(long, conflicts_with = "verify")]
+    reuse: bool,
+
+    /// Reuse only what was made under this version. Change it when something else that the program reads has changed.
+    #[arg(long, value_name = "TEXT", requires = "reuse")]
+    reuse_version: Option<String>,
+}
+
+impl TermFlags {
+    pub(super) fn added_to(&self, mut terms: JobTerms) -> JobTerms {
+        terms.needs.milli_gpus = self.gpus.unwrap_or(0);
+        terms.needs.memory_bytes = self.reserve_memory.unwrap_or(0);
+        terms.needs.labels = self.label.iter().cloned().collect();
+        terms.needs.concurrency = self.concurrency;
+        terms.reuse = self.reuse.then(|| self.reuse_version.clone().unwrap_or_default());
+        terms
+    }
+}
