@@ -29,6 +29,7 @@ from ._state import ConnectionState, Transaction, part_of
 from ._statement import Statement
 from ._submission import DEFAULT_OPTIONS, Duration, JobOptions, Priority
 from ._tables import Mode, Target, choose_target
+from ._terms import Terms
 
 if TYPE_CHECKING:
     from concurrent.futures import Executor, Future
@@ -69,6 +70,7 @@ class Session(ABC):
         timeout: Duration | None = None,
         keep: Duration | None = None,
         request_id: str | None = None,
+        verify: bool = False,
     ) -> Answer: ...
 
     @overload
@@ -84,6 +86,7 @@ class Session(ABC):
         timeout: Duration | None = None,
         keep: Duration | None = None,
         request_id: str | None = None,
+        verify: bool = False,
     ) -> JobHandle: ...
 
     def sql(
@@ -98,6 +101,7 @@ class Session(ABC):
         timeout: Duration | None = None,
         keep: Duration | None = None,
         request_id: str | None = None,
+        verify: bool = False,
     ) -> Answer | JobHandle:
         """Runs a query.
 
@@ -113,10 +117,13 @@ class Session(ABC):
         job that is repeated under one ``request_id`` is made once. A detached
         query may be a script of several statements, which answers as its last does.
 
+        With ``verify`` each task runs on two machines, which must agree.
+
         ``SET``, ``USE`` and temporary tables hold for the later statements of this
         connection. ``BEGIN`` opens a transaction for this thread.
         """
-        options = JobOptions(detach, priority, timeout, keep, request_id)
+        terms = Terms(verify=verify)
+        options = JobOptions(detach, priority, timeout, keep, request_id, terms=terms)
         try:
             if detach:
                 return self._detach(query, sys._getframe(1), params, tables, task_memory, options)
@@ -201,6 +208,14 @@ class Session(ABC):
         priority: Priority | None = None,
         timeout: Duration | None = None,
         speculate: bool = False,
+        gpus: float | None = None,
+        memory: int | None = None,
+        labels: Mapping[str, str] | None = None,
+        concurrency: int | None = None,
+        rows_per_task: int | None = None,
+        reuse: bool = False,
+        version: str | None = None,
+        verify: bool = False,
     ) -> Mapped:
         """Gives each batch of a table to a function, on the peers that have it.
 
@@ -210,14 +225,18 @@ class Session(ABC):
         polars, a dict of columns, or ``None``. Nothing runs before the rows are
         asked for, or stored with ``save``.
 
-        ``priority`` and ``timeout`` are those of :meth:`sql`. With ``speculate`` a
+        ``priority``, ``timeout`` and ``verify`` are those of :meth:`sql`. With ``speculate`` a
         slow task is started again on another peer, and the first to end counts.
+
+        Each process gets ``gpus`` and ``memory`` bytes, on a peer with these ``labels``.
+        At most ``concurrency`` tasks run at once, each with about ``rows_per_task`` rows.
+        With ``reuse``, rows that this function and ``version`` have had are not computed again.
         """
         from ._mapped import map_over
 
-        return map_over(
-            self, function, source, sql, JobOptions(priority=priority, timeout=timeout, speculate=speculate)
-        )
+        terms = Terms(None, gpus, memory, labels, concurrency, rows_per_task, reuse, version, verify=verify)
+        options = JobOptions(priority=priority, timeout=timeout, speculate=speculate, terms=terms)
+        return map_over(self, function, source, sql, options)
 
     @overload
     def put(self, source: Any, name: str) -> Object: ...

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Literal, Union
 
 from ._error import Error
 from ._http import Gateway, PeerLost, PeersLost, Tick
+from ._terms import NO_TERMS, Terms
 
 if TYPE_CHECKING:
     from ._session import Session
@@ -41,6 +42,7 @@ class JobOptions:
     keep: Duration | None = None
     request_id: str | None = None
     speculate: bool = False
+    terms: Terms = NO_TERMS
 
     def parameters(self) -> dict[str, object]:
         """The options that are set, as the gateway takes them."""
@@ -51,6 +53,7 @@ class JobOptions:
             "keep_s": seconds_of(self.keep),
             "request_id": self.request_id,
             "speculate": "true" if self.speculate else None,
+            **self.terms.parameters(),
         }
         return {name: value for name, value in every.items() if value is not None}
 
@@ -81,6 +84,7 @@ class Submission:
         self._parameters = options.parameters()
         if not session._is_mesh and (options.detach or options.keep is not None or options.request_id is not None):
             raise Error("detach, keep and request_id need a mesh", "start a peer with: shoal up -d; then connect()")
+        self._terms = options.terms
         self._needs_options = bool(self._parameters)
         if session._is_mesh and body is not None:
             self._parameters.setdefault("request_id", DRAWN_ID_PREFIX + secrets.token_hex(8))
@@ -153,6 +157,8 @@ class Submission:
         older = f"the peer at {self.gateway.address} is older than this package"
         if self._is_resent and self._is_write:
             raise Error(f"the outcome of the job is unknown: {older}, and cannot continue it", self._remedy())
+        if terms := self._terms.parameters():
+            raise Error(f"{older}, and does not take: {', '.join(terms)}", "update the peer")
         if self._needs_options:
             raise Error(f"{older}, and takes no options for jobs", "update the peer")
         self._is_unnamed = True

@@ -1,0 +1,45 @@
+"""What a job asks of its tasks: what they need, and whether they are reused or verified."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from ._error import Error
+
+
+@dataclass(frozen=True)
+class Terms:
+    """See :meth:`shoal.Mesh.map` and :meth:`shoal.Mesh.sql`."""
+
+    #: The name of a stored lock file.
+    packages: str | None = None
+    gpus: float | None = None
+    memory: int | None = None
+    labels: Mapping[str, str] | None = None
+    concurrency: int | None = None
+    rows_per_task: int | None = None
+    reuse: bool = False
+    version: str | None = None
+    verify: bool = False
+
+    def parameters(self) -> dict[str, object]:
+        """The terms that are set, as the gateway takes them."""
+        labels = self.labels or {}
+        if any("=" in name or "," in f"{name}{value}" for name, value in labels.items()):
+            raise Error("a label has no commas, and its name no equals sign", "for example labels={'site': 'lab'}")
+        every = {
+            "packages": self.packages,
+            "gpus": self.gpus,
+            "reserve_memory": self.memory,
+            "labels": ",".join(f"{name}={value}" for name, value in labels.items()) or None,
+            "concurrency": self.concurrency,
+            "rows_per_task": self.rows_per_task,
+            "reuse": "true" if self.reuse else None,
+            "reuse_version": self.version,
+            "verify": "true" if self.verify else None,
+        }
+        return {name: value for name, value in every.items() if value is not None}
+
+
+NO_TERMS = Terms()
