@@ -17,6 +17,7 @@ from ._folder import Folder
 from ._http import CONNECT_SECONDS_MAX, Gateway
 from ._login import CERTIFICATE_BYTES_MAX, Login, checked_key, stored_login, trusting_issuers, trusting_mesh
 from ._mesh import Mesh
+from ._packages import Packages
 
 
 def connect(
@@ -28,6 +29,7 @@ def connect(
     python: str | None = None,
     memory: int | None = None,
     threads: int = 1,
+    packages: Packages | None = None,
 ) -> Mesh | Folder:
     """The mesh of the peer at ``https://HOST:PORT``, or at ``HOST:PORT`` on this machine.
 
@@ -47,13 +49,17 @@ def connect(
     there: by default ``python3``, and without a peer the program's own.
     ``memory`` is how many bytes one process of them may use, by default 4 GiB,
     and ``threads`` how many its numerical libraries start.
+
+    ``packages`` go along: a list such as ``["numpy", "tokenizers>=0.20"]``, or
+    a requirements file. They are pinned and fetched here, and each peer installs
+    them once. Functions then see these, pyarrow and cloudpickle, and no others.
     """
     login = _find(address)
     if login is None:
         if key or pin:
             raise Error("there is a key or a pin, but no peer", 'name one: shoal.connect("https://HOST:PORT", key=…)')
         print(f"no peer runs here: tables are the files of {os.getcwd()}; start one with: shoal up -d", file=sys.stderr)
-        folder, home = Folder(python, memory, threads), _home()
+        folder, home = Folder(python, memory, threads, packages=packages), _home()
         if home and (home / "identity").exists():
             folder._stopped_peer = home
         return folder
@@ -66,6 +72,7 @@ def connect(
     mesh = Mesh(first.address, python, memory, threads, login=replace(login, key=checked_key(key) if key else None))
     # One that is named is meant, and must be there.
     mesh.status()
+    mesh._use_packages(packages)
     return mesh
 
 

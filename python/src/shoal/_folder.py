@@ -6,6 +6,7 @@ import os
 import shutil
 import sys
 import uuid
+from collections.abc import Sequence
 from contextlib import ExitStack
 from datetime import datetime, timezone
 from pathlib import Path
@@ -18,6 +19,7 @@ from ._files import existing_file, is_table, temporary_name, write_arrow, writer
 from ._frames import to_arrow
 from ._http import Gateway
 from ._listing import Job, Listing, Object, Status, job_of, status_of
+from ._packages import Packages
 from ._process import Engine, engine
 from ._python import Python
 from ._session import Session
@@ -31,11 +33,19 @@ class Folder(Session):
     It does what a :class:`Mesh` does, in a process of its own on this machine.
     """
 
-    def __init__(self, python: str | None = None, memory: int | None = None, threads: int = 1) -> None:
+    def __init__(
+        self,
+        python: str | None = None,
+        memory: int | None = None,
+        threads: int = 1,
+        *,
+        packages: Packages | None = None,
+    ) -> None:
         self._state = ConnectionState()
         self._python = Python(python or sys.executable or "python3", memory, threads)
         #: The directory of the peer that `connect` has found to be down.
         self._stopped_peer: Path | None = None
+        self._use_packages(packages)
 
     def __repr__(self) -> str:
         return f"the folder {os.getcwd()}"
@@ -136,6 +146,9 @@ class Folder(Session):
         path = engine(os.getcwd()).scratch.absolute() / f"{uuid.uuid4().hex}.bin"
         path.write_bytes(data)
         return str(path)
+
+    def _store_packages(self, cache: Path, files: Sequence[str]) -> str:
+        return str(cache / files[-1])
 
     def _remove_blob(self, name: str) -> None:
         _unlink(name)

@@ -7,8 +7,9 @@ import os
 import tempfile
 import time
 import uuid
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
+from pathlib import Path
 from typing import IO, Any
 
 import pyarrow as pa
@@ -29,6 +30,8 @@ from ._streams import Appended, Stream, Tail, append, stream_of
 FRAMES_BUCKET = "shoal-frames"
 #: A frame that a program has left behind goes after so many seconds.
 FRAME_SECONDS_MAX = 24 * 3600
+#: Where wheels and their lock files are.
+PACKAGES_BUCKET = "shoal-packages"
 _PIECE = 1 << 20
 
 
@@ -176,6 +179,15 @@ class Mesh(Session):
 
         self._with_failover(put)
         return name
+
+    def _store_packages(self, cache: Path, files: Sequence[str]) -> str:
+        buckets = (self._json("GET", "key") or {}).get("buckets") or [PACKAGES_BUCKET]
+        folder = PACKAGES_BUCKET if PACKAGES_BUCKET in buckets else f"{buckets[0]}/_{PACKAGES_BUCKET}"
+        for file in files:
+            name = f"{folder}/{file}"
+            if not any(found.name == name for found in self.ls(name)):
+                self._put_file(str(cache / file), name, "none")
+        return f"{folder}/{files[-1]}"
 
     def _frames_folder(self) -> str:
         """A key that reaches only some buckets keeps its frames in the first of them."""

@@ -14,6 +14,9 @@ class Python:
     path: str
     memory: int | None = None
     threads: int = 1
+    #: The stored lock file of its environment, and the interpreter from which peers make that.
+    packages: str | None = None
+    base: str | None = None
 
     def __post_init__(self) -> None:
         if not isinstance(self.threads, int) or self.threads < 1:

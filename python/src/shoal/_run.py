@@ -11,7 +11,7 @@ import uuid
 import zipfile
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import ExitStack
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -67,7 +67,8 @@ def run(session: Session, gateway: Gateway, work: Work, printed: Printed) -> Rec
 
     def start() -> Records:
         body = _body_of(work, session._python, store)
-        submission = Submission(session, gateway, "run", body, work.options, is_write="output" in work.head)
+        options = _options_of(work, session._python)
+        submission = Submission(session, gateway, "run", body, options, is_write="output" in work.head)
         return Records(submission, ExitStack(), progress=printed)
 
     # Each blob may have to be stored once more, or to go along.
@@ -85,7 +86,12 @@ def run(session: Session, gateway: Gateway, work: Work, printed: Printed) -> Rec
 def detach_work(session: Session, work: Work) -> JobHandle:
     """Hands a job of the worker to the mesh. Its blobs go along: stored ones are removed when this program ends."""
     body = _body_of(work, session._python, None)
-    return send_detached(Submission(session, session._gateway(), "run", body, work.options))
+    return send_detached(Submission(session, session._gateway(), "run", body, _options_of(work, session._python)))
+
+
+def _options_of(work: Work, python: Python) -> JobOptions:
+    terms = work.options.terms
+    return replace(work.options, terms=replace(terms, packages=terms.packages or python.packages))
 
 
 def _body_of(work: Work, python: Python, store: BlobStore | None) -> bytes:

@@ -6,7 +6,7 @@ import copy
 import os
 import sys
 import threading
-from abc import ABC, abstractmethod
+from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from types import FrameType
@@ -22,6 +22,7 @@ from ._frames import referenced_frames, to_arrow, visible_frames
 from ._http import Gateway, PeerLost, PeersLost
 from ._job import JobHandle
 from ._listing import Job, Listing, Object, Status
+from ._packages import PackageStore
 from ._params import Params, encode_params
 from ._python import Python
 from ._read_only import statements_of
@@ -44,7 +45,7 @@ _Result = TypeVar("_Result")
 _calls_turn = threading.Lock()
 
 
-class Session(ABC):
+class Session(PackageStore):
     """Somewhere to ask."""
 
     #: The Python that runs functions.

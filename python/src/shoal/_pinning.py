@@ -1,0 +1,239 @@
+"""Pins Python packages, and fetches their wheels into a cache on this machine.
+
+The cache and a mesh have one layout: ``HASH.lock`` lists wheels, each of which is ``HASH/FILE``.
+The binary carries this file and runs it as a program, so it uses only the standard library.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import importlib.metadata
+import importlib.util
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import sysconfig
+import tempfile
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+#: Names the platform of the peers, where it is not that of this machine.
+PLATFORM_VAR = "SHOAL_PACKAGES_PLATFORM"
+#: What the cache has not used for so many seconds is removed.
+UNUSED_SECONDS_MAX = 30 * 24 * 3600
+#: The end of pip's output that an error repeats, in lines.
+ERROR_LINES_MAX = 15
+
+_FILE_ENDINGS = (".txt", ".in", ".lock")
+#: A line that may mean something else tomorrow: a path, a URL, or another file.
+_CHANGEABLE = re.compile(r"\.|-[rcef]|--(req|con|edi|find)|[^-].*(/|\.(whl|zip|gz)\b)|/")
+
+
+class PinningError(Exception):
+    """A message and a hint."""
+
+
+def is_lock(name: str) -> bool:
+    """Whether this is the name of packages that are pinned and stored already."""
+    return re.search(r"/[0-9a-f]{64}\.lock$", name) is not None
+
+
+def split(text: str) -> list[str]:
+    """Splits at the commas between requirements, and not at those of ``a[b,c]>=1,<2``."""
+    parts = [text] if os.path.exists(text) else re.split(r",(?!\s*[<>=!~])(?![^\[]*\])", text)
+    return [part.strip() for part in parts if part.strip()]
+
+
+def pin(wanted: Sequence[str], also: Sequence[str] = (), interpreter: str | None = None) -> tuple[Path, list[str]]:
+    """Returns the cache, and the files in it that a peer needs. The last one is the lock file.
+
+    ``wanted`` has requirements, and files of them. ``also`` has plain names. Peers build on ``interpreter``.
+    """
+    for item in wanted:
+        if item.startswith("-"):
+            raise PinningError(f"'{item}' is no package", "options of pip go into a requirements file")
+        if is_lock(item):
+            raise PinningError(f"nothing can be added to '{item}'", "name it alone, or name all packages")
+    if not wanted and not also:
+        raise PinningError("no package is named", "for example: numpy, or requirements.txt")
+    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute() / "shoal" / "packages"
+    try:
+        cache.mkdir(parents=True, exist_ok=True)
+        wheels = _wheels_of(wanted, also, cache)
+        python = "{}.{}".format(*sys.version_info)
+        lock = json.dumps({"format": 1, "python": python, "interpreter": interpreter, "wheels": wheels}, indent=1)
+        name = f"{hashlib.sha256(lock.encode()).hexdigest()}.lock"
+        _write(cache / name, lock)
+    except OSError as error:
+        raise PinningError(f"cannot keep wheels in '{cache}': {error}", "XDG_CACHE_HOME names another place") from None
+    return cache, [*(f"{wheel['sha256']}/{wheel['file']}" for wheel in wheels), name]
+
+
+def _wheels_of(wanted: Sequence[str], also: Sequence[str], cache: Path) -> list[dict[str, Any]]:
+    """The wheels of the last time, unless the request or the installed version of one has changed."""
+    lines, installed = [line for item in wanted for line in _lines_of(item)], _installed_versions()
+    settings = [os.environ.get(its) for its in (PLATFORM_VAR, "PIP_INDEX_URL", "PIP_EXTRA_INDEX_URL", "PIP_FIND_LINKS")]
+    request = json.dumps([sorted(lines), list(also), settings, sys.version, sys.prefix, sysconfig.get_platform()])
+    note = cache / f"{hashlib.sha256(request.encode()).hexdigest()}.pins"
+
+    def installed_of(wheels: list[dict[str, Any]]) -> list[str | None]:
+        return [installed.get(_release_of(wheel["file"])[0]) for wheel in wheels]
+
+    wheels: list[dict[str, Any]]
+    with suppress(OSError, ValueError):
+        wheels, versions = json.loads(note.read_text())
+        is_whole = all((cache / its["sha256"] / its["file"]).stat().st_size == its["bytes"] for its in wheels)
+        if is_whole and versions == installed_of(wheels) and not any(map(_CHANGEABLE.match, lines)):
+            for used in [note, *(cache / wheel["sha256"] for wheel in wheels)]:
+                os.utime(used)
+            return wheels
+    print("pinning packages, and fetching their wheels", file=sys.stderr)
+    with tempfile.TemporaryDirectory(dir=cache) as scratch:
+        _fetch(wanted, also, lines, installed, Path(scratch))
+        wheels = [_keep(path, cache) for path in sorted(Path(scratch).glob("*.whl"))]
+    for name, version in (_release_of(wheel["file"]) for wheel in wheels):
+        if installed.get(name, version) != version:
+            print(f"warning: the peers get {name} {version}, and this Python has {installed[name]}", file=sys.stderr)
+    _write(note, json.dumps([wheels, installed_of(wheels)]))
+    _remove_unused(cache)
+    return wheels
+
+
+def _fetch(
+    wanted: Sequence[str], also: Sequence[str], lines: list[str], installed: Mapping[str, str], into: Path
+) -> None:
+    """Prefers the versions that are installed here, since pickles depend on them."""
+    arguments = [part for item in wanted for part in (["-r", item] if item.endswith(_FILE_ENDINGS) else [item])]
+    required: dict[str, str] = {}
+    if any("--hash" in line for line in lines):
+        # Beside requirements with hashes, pip takes none without.
+        _run_pip(arguments, {}, into)
+        arguments, required = [], dict(_release_of(path.name) for path in into.glob("*.whl"))
+    arguments += [name for name in also if name not in required]
+    if not arguments:
+        return
+    preferred = dict(installed)
+    while True:
+        try:
+            return _run_pip(arguments, {**preferred, **required}, into)
+        except PinningError as error:
+            blamed = {_normal(name) for name in re.findall(r"\(constraint\) ([\w.-]+)", error.args[0])}
+            if not preferred:
+                raise
+            has_culprit = not blamed.isdisjoint(preferred)
+            preferred = {name: its for name, its in preferred.items() if has_culprit and name not in blamed}
+
+
+def _run_pip(arguments: list[str], versions: Mapping[str, str], into: Path) -> None:
+    constraints = into / "constraints.txt"
+    constraints.write_text("".join(f"{name}=={version}\n" for name, version in versions.items()))
+    if platform := os.environ.get(PLATFORM_VAR):
+        action = ["download", "--only-binary=:all:", f"--dest={into}", *(f"--platform={p}" for p in _tags(platform))]
+    else:
+        action = ["wheel", "--prefer-binary", f"--wheel-dir={into}"]
+    done = subprocess.run(
+        [*_pip(), *action, "--disable-pip-version-check", "--no-input", "-c", str(constraints), *arguments],
+        # A wheel that is built here has the same bytes each time.
+        env={"SOURCE_DATE_EPOCH": "315532800", **os.environ},
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        errors="replace",
+        check=False,
+    )
+    if done.returncode:
+        conflict = done.stdout.partition("The conflict is caused by:")[2].strip("\n").partition("\n\n")[0]
+        said = "\n".join([*done.stderr.strip().splitlines()[-ERROR_LINES_MAX:], *conflict.splitlines()])
+        raise PinningError(f"pip cannot fetch the packages:\n{said}", "check their names and versions, and pip's index")
+
+
+def _pip() -> list[str]:
+    """An environment that uv has made has no pip, but its Python brings one."""
+    if importlib.util.find_spec("pip"):
+        return [sys.executable, "-m", "pip"]
+    for folder in (Path(sysconfig.get_path("stdlib"), "ensurepip/_bundled"), Path("/usr/share/python-wheels")):
+        for wheel in folder.glob("pip-*.whl"):
+            return [sys.executable, str(wheel / "pip")]
+    raise PinningError(f"{sys.executable} has no pip, which fetches packages", "install pip there")
+
+
+def _tags(platform: str) -> list[str]:
+    """A platform, and the older ones whose wheels run on it."""
+    found = re.fullmatch(r"manylinux_2_(\d{1,2})_(\w+)", platform)
+    if not found:
+        return [platform]
+    return [*(f"manylinux_2_{minor}_{found[2]}" for minor in range(int(found[1]), 4, -1)), f"manylinux2014_{found[2]}"]
+
+
+def _lines_of(item: str) -> list[str]:
+    if not item.endswith(_FILE_ENDINGS):
+        return [item]
+    try:
+        lines = Path(item).read_text("utf-8-sig", "replace").splitlines()
+    except OSError as error:
+        raise PinningError(f"cannot read '{item}': {error.strerror}", "a requirements file is wanted") from None
+    return [re.sub(r"(^|\s)#.*", "", line).strip() for line in lines]
+
+
+def _installed_versions() -> dict[str, str]:
+    versions: dict[str, str] = {}
+    for found in importlib.metadata.distributions():
+        about = found.metadata
+        # Some packages of Linux distributions have versions that pip refuses.
+        if about and re.fullmatch(r"[\d.]+((a|b|rc|post|dev)[\d.]+)*(\+[\w.]+)?", about["Version"] or ""):
+            versions.setdefault(_normal(about["Name"]), about["Version"])
+    return versions
+
+
+def _release_of(wheel: str) -> tuple[str, str]:
+    name, version, *_ = wheel.split("-")
+    return _normal(name), version
+
+
+def _normal(name: str) -> str:
+    return re.sub(r"[-_.]+", "-", name).lower()
+
+
+def _keep(wheel: Path, cache: Path) -> dict[str, Any]:
+    """Moves a wheel into the cache, and returns its entry for the lock file."""
+    digest, size = hashlib.sha256(), wheel.stat().st_size
+    with wheel.open("rb") as file:
+        while piece := file.read(1 << 20):
+            digest.update(piece)
+    folder = cache / digest.hexdigest()
+    folder.mkdir(exist_ok=True)
+    wheel.replace(folder / wheel.name)
+    return {"file": wheel.name, "sha256": folder.name, "bytes": size}
+
+
+def _write(path: Path, text: str) -> None:
+    with tempfile.NamedTemporaryFile(dir=path.parent, delete=False) as file:
+        file.write(text.encode())
+    os.replace(file.name, path)
+
+
+def _remove_unused(cache: Path) -> None:
+    for path in cache.iterdir():
+        with suppress(OSError):
+            if time.time() - path.stat().st_mtime > UNUSED_SECONDS_MAX:
+                shutil.rmtree(path) if path.is_dir() else path.unlink()
+
+
+def main() -> None:
+    """Prints what :func:`pin` returns for the arguments, or its error, as JSON."""
+    try:
+        cache, files = pin([item for argument in sys.argv[1:] for item in split(argument)])
+        print(json.dumps({"Ok": {"cache": str(cache), "files": files}}))
+    except PinningError as error:
+        print(json.dumps({"Err": error.args}))
+    except KeyboardInterrupt:
+        sys.exit(130)
+
+
+if __name__ == "__main__":
+    main()
