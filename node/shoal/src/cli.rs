@@ -14,7 +14,7 @@ use shoal_cli::interrupt::say;
 use crate::commands::demo;
 #[cfg(feature = "spark")]
 use crate::commands::spark;
-use crate::commands::{completions, job, man, run, serve, sql, up};
+use crate::commands::{completions, job, man, packages, run, serve, sql, up};
 
 /// A leaderless data-processing mesh: SQL over the data of many machines,
 /// with no machine that must not fail.
@@ -56,6 +56,7 @@ pub(crate) enum Command {
     Mesh(MeshCommand),
     Sql(sql::SqlArgs),
     Run(run::RunArgs),
+    Packages(packages::PackagesArgs),
     #[cfg(feature = "spark")]
     Spark(spark::SparkArgs),
     #[command(flatten)]
@@ -122,6 +123,7 @@ impl Command {
             Self::Mesh(command) => command.run().await,
             Self::Sql(args) => args.run().await,
             Self::Run(args) => args.run().await,
+            Self::Packages(args) => args.run().await,
             #[cfg(feature = "spark")]
             Self::Spark(args) => args.run().await,
             Self::Object(command) => {

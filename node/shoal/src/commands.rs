@@ -5,6 +5,7 @@ pub(crate) mod completions;
 pub(crate) mod demo;
 pub(crate) mod job;
 pub(crate) mod man;
+pub(crate) mod packages;
 pub(crate) mod run;
 pub(crate) mod serve;
 #[cfg(feature = "spark")]

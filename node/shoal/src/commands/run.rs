@@ -190,8 +190,8 @@ impl RunArgs {
         interruptible(self.on_mesh(&failover, request), async || failover.cancel_job().await).await
     }
 
-    fn job_terms(&self) -> JobTerms {
-        self.terms.added_to(self.job.terms())
+    async fn job_terms(&self, mesh: Option<&Failover>) -> Result<JobTerms, Failure> {
+        self.terms.added_to(self.job.terms(), mesh).await
     }
 
     fn job_options(&self) -> JobOptions {
@@ -229,9 +229,9 @@ impl RunArgs {
     }
 
     async fn on_mesh(&self, failover: &Failover, request: JobRequest) -> Result<(), Failure> {
+        let terms = self.job_terms(Some(failover)).await?;
         let outcome = async {
-            let mut submission =
-                Submission::start_with(failover.clone(), request, self.job_options(), self.job_terms()).await?;
+            let mut submission = Submission::start_with(failover.clone(), request, self.job_options(), terms).await?;
             if self.job.detach {
                 return print_detached(submission.job(), self.json).map_err(SubmissionError::from);
             }
@@ -263,7 +263,7 @@ impl RunArgs {
             stored.push(content);
         }
         let work = JobWork::Program { job: Arc::new(request.job(along, Bytes::new())?), options: options.into() };
-        let answer = peer.with_terms(self.job_terms()).submit(work, self.job_options(), stored).await?;
+        let answer = peer.with_terms(self.job_terms(None).await?).submit(work, self.job_options(), stored).await?;
         let mut output = Output::default();
         let received = Source::Here(answer.updates).receive(&mut output).await;
         self.conclude(received, &EndedJob::Here(peer, answer.job), &output).await.map_err(Failure::from)

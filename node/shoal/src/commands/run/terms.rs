@@ -1,11 +1,19 @@
 //! The options of `shoal run` for what its programs need, and for the reuse of their results.
 
 use clap::Args;
+use shoal_cli::failover::Failover;
+use shoal_cli::failure::Failure;
 use shoal_cli::units;
 use shoal_types::{JobTerms, ProgramNeeds};
 
+use crate::commands::packages::store_packages;
+
 #[derive(Debug, Args)]
 pub(super) struct TermFlags {
+    /// Python packages that go along, such as numpy,pandas or requirements.txt. The commands' python3 has just these.
+    #[arg(long, value_name = "PACKAGES")]
+    packages: Vec<String>,
+
     /// The GPUs of each process: a whole number, or a share of one such as 0.5.
     #[arg(long, value_name = "N", value_parser = ProgramNeeds::parse_gpus)]
     gpus: Option<u32>,
@@ -32,12 +40,14 @@ pub(super) struct TermFlags {
 }
 
 impl TermFlags {
-    pub(super) fn added_to(&self, mut terms: JobTerms) -> JobTerms {
+    /// Also stores the packages where the job reads them.
+    pub(super) async fn added_to(&self, mut terms: JobTerms, mesh: Option<&Failover>) -> Result<JobTerms, Failure> {
+        terms.needs.packages = store_packages(&self.packages, mesh).await?;
         terms.needs.milli_gpus = self.gpus.unwrap_or(0);
         terms.needs.memory_bytes = self.reserve_memory.unwrap_or(0);
         terms.needs.labels = self.label.iter().cloned().collect();
         terms.needs.concurrency = self.concurrency;
         terms.reuse = self.reuse.then(|| self.reuse_version.clone().unwrap_or_default());
-        terms
+        Ok(terms)
     }
 }

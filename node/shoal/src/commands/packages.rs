@@ -1,0 +1,116 @@
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use clap::Args;
+use serde::Deserialize;
+use shoal_cli::failover::Failover;
+use shoal_cli::failure::Failure;
+use shoal_cli::stdout;
+use shoal_cli::target::Target;
+use shoal_cli::transfer::{self, Source, Upload};
+use shoal_gateway::{Client, ClientError};
+use shoal_runtime::PutCondition;
+use shoal_types::{Error, Format, ObjectName};
+use tokio::process::Command;
+
+/// A link to `python/src/shoal/_pinning.py`.
+const PINNING: &str = include_str!("../../pin-packages");
+
+/// Where wheels and their lock files are. The Python client keeps them there too.
+const BUCKET: &str = "shoal-packages";
+
+/// Pin Python packages, store their wheels in the mesh, and print the name of their lock file.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  shoal packages numpy 'pandas>=2'
+  shoal packages requirements.txt
+
+The name stands for exactly these wheels: in shoal run --packages, in shoal.connect(packages=…), and in Spark's \
+setting spark.shoal.packages. They are pinned for the python3 of this shell, by its pip.")]
+pub(crate) struct PackagesArgs {
+    /// A requirement as pip takes it, or a requirements file.
+    #[arg(value_name = "PACKAGE", required = true)]
+    packages: Vec<String>,
+
+    /// Keep the wheels on this machine, for jobs over local files, whether or not a peer runs.
+    #[arg(long, conflicts_with = "peer")]
+    local: bool,
+
+    #[command(flatten)]
+    target: Target,
+}
+
+/// Files in a cache of this machine. The last one is the lock file.
+#[derive(Deserialize)]
+struct PinnedFiles {
+    cache: PathBuf,
+    files: Vec<String>,
+}
+
+impl PackagesArgs {
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        let client = if self.local { None } else { self.target.client_if_any()? };
+        if client.is_none() && !self.local {
+            self.target.check_no_stopped_peer("add --local")?;
+        }
+        let mesh = client.map(Failover::new);
+        stdout::line(store_packages(&self.packages, mesh.as_ref()).await?.unwrap_or_default())
+    }
+}
+
+/// Pins packages, and stores what the mesh lacks. Returns the name of their lock file: without a mesh, a path.
+pub(super) async fn store_packages(packages: &[String], mesh: Option<&Failover>) -> Result<Option<String>, Failure> {
+    let PinnedFiles { cache, files } = match packages {
+        [] => return Ok(None),
+        [name] if is_lock(name) => return Ok(Some(name.clone())),
+        _ => pin(packages).await?,
+    };
+    let Some(mesh) = mesh else { return Ok(files.last().map(|lock| cache.join(lock).display().to_string())) };
+    let key = mesh.ask(async |client| client.own_key().await).await?;
+    let buckets = key.and_then(|key| key.buckets).unwrap_or_default();
+    let folder = match buckets.first() {
+        Some(first) if buckets.iter().all(|bucket| bucket != BUCKET) => format!("{first}/_{BUCKET}"),
+        _ => BUCKET.to_owned(),
+    };
+    for file in &files {
+        let (object, path) = (ObjectName::new(format!("{folder}/{file}"))?, cache.join(file));
+        mesh.ask(async |client| put_if_missing(&client, &object, &path).await).await?;
+    }
+    Ok(files.last().map(|lock| format!("{folder}/{lock}")))
+}
+
+fn is_lock(name: &str) -> bool {
+    let parts = name.strip_suffix(".lock").and_then(|stem| stem.rsplit_once('/'));
+    parts.is_some_and(|(_, hash)| hash.len() == 64 && hash.bytes().all(|byte| byte.is_ascii_hexdigit()))
+}
+
+async fn pin(packages: &[String]) -> Result<PinnedFiles, Failure> {
+    let failed = |why: String| {
+        Failure::request(format!("python3 cannot pin the packages: {why}"), "this needs Python 3.9 or later, with pip")
+    };
+    let run = async {
+        // Python imports from the folder of its script, so that holds nothing else.
+        let dir = tempfile::Builder::new().prefix("shoal-pinning-").tempdir()?;
+        let script = dir.path().join("pinning.py");
+        std::fs::write(&script, PINNING)?;
+        let mut python = Command::new("python3");
+        python.arg(script).args(packages).stdin(Stdio::null()).stdout(Stdio::piped());
+        python.kill_on_drop(true).spawn()?.wait_with_output().await
+    };
+    let output = run.await.map_err(|error: std::io::Error| failed(error.to_string()))?;
+    let pinned: Result<PinnedFiles, (String, String)> =
+        serde_json::from_slice(&output.stdout).map_err(|_| failed(output.status.to_string()))?;
+    pinned.map_err(|(message, hint)| Failure::request(message, hint))
+}
+
+async fn put_if_missing(client: &Client, object: &ObjectName, file: &Path) -> Result<(), ClientError> {
+    match client.stat(object).await {
+        Err(ClientError::Shoal(Error::NotFound { .. })) => {}
+        found => return found.map(drop),
+    }
+    let progress = transfer::status_line();
+    let body = Upload::new(Source::File(file.to_owned())).open(progress.clone()).await?;
+    let stored = client.put(object, Some(Format::Bytes), &PutCondition::Always, body).await;
+    progress.finish_and_clear();
+    stored.map(drop)
+}
