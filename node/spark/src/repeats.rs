@@ -121,12 +121,13 @@ impl PlanRunner {
 
     /// Starts a job of any front end, once the queue has room. Writes with the same `request` are one job.
     pub(crate) async fn submit(&self, source: QuerySource, title: &str, request: Option<RequestId>) -> Result<JobRows> {
+        let peer = self.peer.with_terms(self.session.state().config.job_terms());
         let Some((command, job)) = self.command.zip(request) else {
-            return JobRows::start(&self.peer, source, title, request).await;
+            return JobRows::start(&peer, source, title, request).await;
         };
         self.session.state().commands.note(command.request, CommandProgress::Submitted(job));
         self.session.save().await?;
-        match JobRows::start(&self.peer, source, title, request).await {
+        match JobRows::start(&peer, source, title, request).await {
             // The plan may differ from the first, which was made before its table was there.
             Err(error @ Error::Invalid { .. }) if command.is_repeat => {
                 self.peer.rejoin(job).await?.map(JobRows::of).ok_or(error)

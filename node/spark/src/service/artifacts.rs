@@ -73,7 +73,7 @@ impl Upload {
         let Some(hash) = name.strip_prefix(ROWS_PREFIX) else {
             let remedy = match name.split('/').next() {
                 Some("jars" | "classes") => "it runs no JVM: let Spark read the mesh over WebHDFS, or use shoal run",
-                _ => "install modules where the peers' Python finds them, or send files along with shoal run",
+                _ => "name packages in spark.shoal.packages, or send files along with shoal run",
             };
             return Err(unsupported(format_args!("the artifact {name}"), remedy));
         };

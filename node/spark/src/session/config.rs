@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use shoal_spark_functions::SparkTimeZone;
 use shoal_spark_plan::{AnsiMode, Settings, Write, WriteTarget, spark_error, unsupported};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, JobTerms, Result};
 
 use self::keys::{CASE_SENSITIVE, DEFAULT_FORMAT, IDLE_TIME, KEYS, OVERWRITE_MODE, TIME_ZONE, ValueRule};
 use super::{ChargedValue, Session};
@@ -46,6 +46,14 @@ impl SessionConfig {
 
     pub(crate) fn is_modifiable(key: &str) -> bool {
         known(key).is_some_and(|(_, rule)| rule != ValueRule::Fixed)
+    }
+
+    /// The terms of the session's jobs.
+    pub(crate) fn job_terms(&self) -> JobTerms {
+        let mut terms = JobTerms::default();
+        terms.needs.packages =
+            self.given(keys::PACKAGES).map(str::trim).filter(|lock| !lock.is_empty()).map(Into::into);
+        terms
     }
 
     pub(super) fn settings(&self) -> Settings {
@@ -136,6 +144,9 @@ fn check(key: &str, value: &str) -> Result<()> {
             Err(invalid("TIME_ZONE", "a zone such as Europe/Paris or +01:00"))
         }
         ValueRule::IdleTime if parse_idle_time(value).is_none() => Err(invalid("REQUIREMENT", "a time from 1s to 24h")),
+        ValueRule::LockFile if !value.is_empty() && !value.ends_with(".lock") => {
+            Err(invalid("REQUIREMENT", "the name that `shoal packages pyspark-client PACKAGE…` prints"))
+        }
         _ => Ok(()),
     }
 }

@@ -11,6 +11,7 @@ pub(super) const MAP_KEY_POLICY: &str = "spark.sql.mapKeyDedupPolicy";
 pub(super) const MERGE_SCHEMA: &str = "spark.sql.parquet.mergeSchema";
 pub(super) const OVERWRITE_MODE: &str = "spark.sql.sources.partitionOverwriteMode";
 pub(super) const SIZE_OF_NULL: &str = "spark.sql.legacy.sizeOfNull";
+pub(super) const PACKAGES: &str = "spark.shoal.packages";
 pub(super) const PARQUET_CODEC: &str = "spark.sql.parquet.compression.codec";
 pub(super) const PYTHON_BATCH_ROWS: &str = "spark.sql.execution.arrow.maxRecordsPerBatch";
 pub(super) const TIME_ZONE: &str = "spark.sql.session.timeZone";
@@ -24,6 +25,8 @@ pub(super) enum ValueRule {
     OneOf(&'static [&'static str]),
     Zone,
     IdleTime,
+    /// The name of a stored lock file, or nothing.
+    LockFile,
     /// Only its default: another value has a meaning that Shoal lacks.
     Fixed,
 }
@@ -40,6 +43,7 @@ pub(super) const KEYS: &[(&str, &str, ValueRule)] = &[
     (MERGE_SCHEMA, "false", Boolean),
     (OVERWRITE_MODE, "STATIC", OneOf(&["STATIC", "DYNAMIC"])),
     (SIZE_OF_NULL, "true", Boolean),
+    (PACKAGES, "", LockFile),
     (PARQUET_CODEC, "snappy", Any),
     (PYTHON_BATCH_ROWS, "10000", Number),
     (TIME_ZONE, "UTC", Zone),
