@@ -9,6 +9,7 @@ const ERROR_MARK: &str = "[PYTHON_EXCEPTION] ";
 
 /// The script that starts the worker. It points Python at the user's packages, since a program gets another `HOME`.
 const START: &str = r#"
+[ -z "$VIRTUAL_ENV" ] || unset PEER_PYSPARK_PYTHON PEER_PYTHONPATH
 python=${PEER_PYSPARK_PYTHON:-python3}
 if ! command -v "$python" >/dev/null; then
     echo "[PYTHON_EXCEPTION] A peer has no $python. Start it with PYSPARK_PYTHON set to a Python with pyspark-client." >&2
