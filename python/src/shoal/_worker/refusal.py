@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import platform
 import sys
 
@@ -24,8 +25,12 @@ class Refusal(Exception):
     def without(cls, missing: ModuleNotFoundError) -> Refusal:
         """A package is not installed."""
         module = missing.name or str(missing)
+        message = f"Python on {platform.node()} has no module '{module}'"
+        if "VIRTUAL_ENV" in os.environ:
+            return cls(message, "add its package to those that go along: shoal.connect(packages=[…])")
         return cls(
-            f"Python on {platform.node()} has no module '{module}'",
+            message,
+            "send its package along with shoal.connect(packages=[…]), "
             f"install it there ({sys.executable} -m pip install {module}), "
             "or name another Python: shoal.connect(python=…)",
         )
