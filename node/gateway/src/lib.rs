@@ -43,6 +43,7 @@
 //!   POST   /v1/appends/NAME             rows into a source (x-shoal-append-id, x-shoal-format)
 //!   GET    /v1/appends/NAME             ?after=&follow=; the rows of a log
 //!   POST   /v1/run                      a job of programs, then the bytes of their files -> as /v1/sql
+//!   POST   /v1/actors?command=          the input of a process -> its output, as it is written
 //! ```
 //!
 //! [`Gateway`] serves a running [`Peer`](shoal_runtime::Peer); [`Client`] is

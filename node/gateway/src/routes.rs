@@ -1,5 +1,6 @@
 //! Which request goes where.
 
+mod actors;
 mod appends;
 mod authority;
 mod buckets;
@@ -137,6 +138,7 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/jobs/{id}/report", get(jobs::report))
         .route("/v1/sql", post(sql::sql).layer(DefaultBodyLimit::max(sql::WITH_SESSION_BYTES_MAX)))
         .route("/v1/run", post(run::run))
+        .route("/v1/actors", post(actors::run))
         .route("/v1/sql/tables", post(sql::tables).layer(DefaultBodyLimit::max(sql::SQL_BYTES_MAX)))
         .route("/v1/sql/watch", post(streams::watch).layer(DefaultBodyLimit::max(sql::SQL_BYTES_MAX)))
         .route("/v1/streams", get(streams::list))

@@ -37,7 +37,7 @@ pub(crate) mod tables;
 mod takeover;
 mod title;
 mod tombstone;
-mod user_actors;
+pub(crate) mod user_actors;
 pub(crate) mod worker;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -130,6 +130,7 @@ pub(crate) struct Jobs {
     /// What tasks here have stored for the output of their jobs.
     stored: StoredOutputs,
     program_peers: ProgramPeers,
+    user_actors: user_actors::UserActors,
     pub(crate) remote_cache: remote::RangeCache,
     block_owners: remote::BlockOwners,
     /// Hears of each job that has ended here.
@@ -172,6 +173,7 @@ impl Jobs {
             waiting_tasks: Level::default(),
             stored: StoredOutputs::default(),
             program_peers: ProgramPeers::default(),
+            user_actors: Default::default(),
             remote_cache: Default::default(),
             block_owners: Default::default(),
             ended: Subscriber::default(),

@@ -1,16 +1,83 @@
 //! Runs the actors of users: processes that keep their state between calls.
+//!
+//! ```text
+//!   client ◀─ request ─▶ its peer ◀─ flow ─▶ host ◀─ stdin, stdout ─▶ process
+//! ```
+//!
+//! An actor is a connection, not a job: it holds no slot, and has no record. If any link breaks, the process ends.
+
+mod host;
+mod placement;
+mod seats;
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use shoal_cluster::common::rpc::send_error;
-use shoal_ports::Flow;
-use shoal_types::{Error, Result};
+use bytes::Bytes;
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
+use serde::{Deserialize, Serialize};
+use shoal_ports::ByteStream;
+use shoal_types::{Error, PeerId, ProgramNeeds, Result};
 
+use self::seats::Seats;
 use crate::jobs::Jobs;
 
+/// How often a host sends an empty piece of output. A broken connection shows only when it is written to.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The actors that this peer takes part in.
+#[derive(Default)]
+pub(crate) struct UserActors {
+    /// The needs of those that run here.
+    hosted: Seats<ProgramNeeds>,
+    /// The hosts of those whose clients are connected here.
+    placed: Seats<PeerId>,
+}
+
+/// An actor to start. It is the first message of its flow.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ActorSpec {
+    /// The peer that its client is connected to.
+    pub(crate) gateway: PeerId,
+    pub(crate) command: String,
+    pub(crate) memory_bytes_max: u64,
+    pub(crate) needs: ProgramNeeds,
+}
+
+/// Why a peer does not host an actor.
+#[derive(Serialize, Deserialize)]
+enum Refusal {
+    /// It is installing the packages.
+    Preparing,
+    /// It may take the actor later.
+    Unavailable(Error),
+    Unfit(Error),
+}
+
+/// A piece of an actor's output, or `None` after its last one.
+type Piece = Result<Option<Bytes>>;
+
 impl Jobs {
-    /// Serves [`shoal_types::FlowHeader::ActorRun`].
-    pub(crate) async fn serve_actor(self: &Arc<Self>, flow: Flow) -> Result<()> {
-        send_error(flow.writer, Error::invalid("this peer runs no actors", "")).await
+    /// Ends when the peer at the other end of a flow is lost, or this one stops.
+    async fn until_parted(self: Arc<Self>, peer: PeerId) -> Error {
+        loop {
+            self.ports.clock.sleep(HEARTBEAT_INTERVAL).await;
+            if self.is_stopping() {
+                return self.not_ready("it is stopping");
+            }
+            if !self.is_live(peer) {
+                return Error::Unreachable { peer, why: "it has stopped answering".into() };
+            }
+        }
     }
+}
+
+/// The output up to its end or first error. `held` is dropped before either is passed on.
+fn output_of(pieces: BoxStream<'static, Piece>, held: impl Send + 'static) -> ByteStream {
+    let output = stream::try_unfold((pieces, held), |(mut pieces, held)| async move {
+        let piece = pieces.try_next().await?.flatten();
+        Ok::<_, Error>(piece.map(|bytes| (bytes, (pieces, held))))
+    });
+    output.boxed()
 }

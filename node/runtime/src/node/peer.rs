@@ -1,5 +1,6 @@
 //! A running peer, as the gateway and the binary hold it.
 
+mod actors;
 mod admin;
 mod buckets;
 mod faces;

@@ -1,0 +1,149 @@
+//! Chooses the host of a client's actor, and connects the two.
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::{pending, select};
+use futures::stream::{self, BoxStream};
+use futures::{FutureExt, StreamExt, TryStreamExt};
+use shoal_cluster::common::rpc::{first_frame, send_frames};
+use shoal_ports::{ByteStream, Flow};
+use shoal_types::{Error, FlowHeader, PeerId, ProgramNeeds, Result, wire};
+
+use super::seats::Seat;
+use super::{ActorSpec, Piece, Refusal, output_of};
+use crate::jobs::{Jobs, messages};
+
+/// The most actors that are connected through one peer: half of a listener's connections.
+const PLACED_MAX: usize = 256;
+
+/// Peers without room are asked so often, with this pause: an actor there may be ending.
+const ROUNDS_MAX: usize = 10;
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+
+/// The most refusals that an error repeats.
+const REFUSALS_SHOWN_MAX: usize = 4;
+
+/// The way to a peer that has admitted an actor.
+enum Host {
+    Local(Seat<ProgramNeeds>),
+    Remote(Flow),
+}
+
+impl Jobs {
+    /// Starts an actor. Returns the name of its host, and its output.
+    pub(crate) async fn run_actor(
+        self: &Arc<Self>,
+        spec: ActorSpec,
+        input: ByteStream,
+    ) -> Result<(String, ByteStream)> {
+        let (seat, host) = self.place_actor(&spec).await?;
+        let peer = *seat;
+        let pieces = match host {
+            Host::Local(hosted) => {
+                self.host_actor(&spec, hosted, input)?.map_ok(Some).chain(stream::iter([Ok(None)])).boxed()
+            }
+            Host::Remote(flow) => forward(flow, peer, input),
+        };
+        let parted = self.clone().until_parted(peer).map(Err).into_stream();
+        Ok((self.host_name(peer), output_of(stream::select(pieces, parted).boxed(), seat)))
+    }
+
+    /// Asks the peers in turn, first the one that has the fewest actors of this peer's clients.
+    async fn place_actor(self: &Arc<Self>, spec: &ActorSpec) -> Result<(Seat<PeerId>, Host)> {
+        let (mut unfit, mut unavailable) = (BTreeMap::new(), BTreeMap::new());
+        for _ in 0..ROUNDS_MAX {
+            let mut candidates = self.same_build();
+            candidates.retain(|peer, _| !unfit.contains_key(peer));
+            unavailable.clear();
+            while !candidates.is_empty() {
+                let (seat, others) = self.user_actors.placed.take(|hosts| {
+                    let load = |peer: PeerId| hosts.iter().filter(|host| **host == peer).count();
+                    let ranks = candidates.iter().map(|(&peer, its)| (its.leaves, load(peer), peer != self.me, peer));
+                    ranks.min().map_or(self.me, |(.., peer)| peer)
+                });
+                if others.len() >= PLACED_MAX {
+                    let what = format!("{PLACED_MAX} actors are connected through this peer, which is the limit");
+                    return Err(Error::invalid(what, "close an actor, or connect to another peer"));
+                }
+                candidates.remove(&*seat);
+                let (refusals, error) = loop {
+                    match self.ask_host(*seat, spec).await {
+                        Ok(host) => return Ok((seat, host)),
+                        Err(Refusal::Preparing) => {}
+                        Err(Refusal::Unavailable(error)) => break (&mut unavailable, error),
+                        Err(Refusal::Unfit(error)) => break (&mut unfit, error),
+                    }
+                    self.ports.clock.sleep(RETRY_PAUSE).await;
+                };
+                refusals.insert(*seat, error);
+            }
+            if unavailable.is_empty() {
+                break;
+            }
+            self.ports.clock.sleep(RETRY_PAUSE).await;
+        }
+        Err(self.no_host(unavailable.into_iter().chain(unfit).collect()))
+    }
+
+    async fn ask_host(self: &Arc<Self>, peer: PeerId, spec: &ActorSpec) -> Result<Host, Refusal> {
+        if peer == self.me {
+            return self.admit_actor(&spec.needs).await.map(Host::Local);
+        }
+        let asked = pin!(self.timeout("the start of an actor", self.config.timing.call, async {
+            let mut flow = self.ports.transport.open(peer, wire::encode(&FlowHeader::ActorRun)?).await?;
+            messages::send(&mut flow.writer, spec).await?;
+            let refusal = messages::receive::<Option<Refusal>>(&mut flow.reader).await?;
+            Ok((flow, refusal.ok_or_else(|| self.unexpected("the start of an actor"))?))
+        }));
+        let parted = pin!(self.clone().until_parted(peer).map(Err));
+        let (flow, refusal) = select(asked, parted).await.factor_first().0.map_err(Refusal::Unavailable)?;
+        refusal.map_or(Ok(Host::Remote(flow)), Err)
+    }
+
+    fn no_host(&self, mut refusals: Vec<(PeerId, Error)>) -> Error {
+        // Peers that run no programs at all explain least.
+        refusals.sort_by_key(|(_, error)| error.hint().contains("--allow-exec"));
+        let mut what = "no peer can run the actor".to_owned();
+        for (peer, error) in refusals.iter().take(REFUSALS_SHOWN_MAX) {
+            what += &format!("\n  {}: {error}", self.host_name(*peer));
+        }
+        if refusals.len() > REFUSALS_SHOWN_MAX {
+            what += &format!("\n  and {} more", refusals.len() - REFUSALS_SHOWN_MAX);
+        }
+        Error::invalid(what, refusals.first().map(|(_, error)| error.hint()).unwrap_or_default())
+    }
+
+    fn host_name(&self, peer: PeerId) -> String {
+        if peer == self.me {
+            return self.info().name.clone();
+        }
+        let name = self.members.look(|table| {
+            let (_, entry) = table.live().find(|(live, _)| *live == peer)?;
+            Some(entry.info.as_ref()?.name.clone())
+        });
+        name.unwrap_or_else(|| peer.to_string())
+    }
+}
+
+/// Sends the input to a host while its output is read.
+fn forward(flow: Flow, host: PeerId, mut input: ByteStream) -> BoxStream<'static, Piece> {
+    let Flow { mut writer, reader } = flow;
+    // If the host takes no more input, its output says why.
+    let fed = async move {
+        while let Some(piece) = input.try_next().await? {
+            if send_frames(&mut writer, piece).await.is_err() {
+                break;
+            }
+        }
+        let _ = writer.finish().await;
+        pending::<Piece>().await
+    };
+    let pieces = stream::unfold(reader, move |mut reader| async move {
+        let piece: Piece = first_frame(&mut reader, host).await;
+        Some((piece, reader))
+    });
+    stream::select(pieces, fed.into_stream()).boxed()
+}

@@ -1,0 +1,39 @@
+//! The actors of users.
+
+use futures::FutureExt;
+use shoal_ports::{BoxFuture, ByteStream};
+use shoal_types::{Error, ProgramLimits, ProgramNeeds, Result};
+
+use super::Peer;
+use crate::jobs::user_actors::ActorSpec;
+
+impl Peer {
+    /// Runs a shell command over `input`, without a time limit, on a peer that meets the needs.
+    ///
+    /// Returns that peer's name, and the standard output as it is written, with an empty piece each second. The
+    /// process ends when the output is dropped, either peer is lost, or the caller's key ends.
+    pub fn run_actor(
+        &self,
+        command: String,
+        memory_bytes_max: Option<u64>,
+        needs: ProgramNeeds,
+        input: ByteStream,
+    ) -> BoxFuture<'_, Result<(String, ByteStream)>> {
+        async move {
+            self.check_exec()?;
+            needs.check()?;
+            if let Some(lock) = &needs.packages {
+                self.check_read(lock)?;
+            }
+            if command.trim().is_empty() {
+                return Err(Error::invalid("the actor has no command", "name one, as in ?command=cat"));
+            }
+            let memory_bytes_max =
+                memory_bytes_max.unwrap_or(ProgramLimits::default().memory_bytes).max(needs.memory_bytes);
+            let spec = ActorSpec { gateway: self.id(), command, memory_bytes_max, needs };
+            let (host, output) = self.services.jobs.run_actor(spec, self.while_key_lasts(input)).await?;
+            Ok((host, self.while_key_lasts(output)))
+        }
+        .boxed()
+    }
+}
