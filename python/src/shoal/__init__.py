@@ -23,6 +23,7 @@ from collections.abc import Mapping
 from concurrent.futures import as_completed
 from typing import Any
 
+from ._actors.handle import Actor, ActorDied
 from ._answer import Answer
 from ._connect import connect
 from ._error import Error
@@ -34,6 +35,8 @@ from ._params import Params
 from ._streams import Appended, Stream, Tail
 
 __all__ = [
+    "Actor",
+    "ActorDied",
     "Answer",
     "Appended",
     "Error",
@@ -55,6 +58,7 @@ __all__ = [
 # Tracebacks and help name them as programs do.
 for _public in (Answer, Appended, Error, Folder, Job, JobHandle, Listing, Member, Mesh, Object, Status, Stream, Tail):
     _public.__module__ = __name__
+Actor.__module__ = ActorDied.__module__ = __name__
 
 #: The connection of :func:`sql`.
 _here = Folder()

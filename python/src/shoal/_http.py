@@ -11,7 +11,7 @@ import socket
 import ssl
 import time
 from collections.abc import Iterable, Mapping
-from typing import IO, Any, Callable, Union
+from typing import IO, Any, Callable, Union, cast
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._error import Error, error_of
@@ -122,6 +122,27 @@ class Gateway:
             with response:
                 raise _refusal(response)
         return response
+
+    def open_duplex(
+        self, path: str, parameters: Mapping[str, object]
+    ) -> tuple[http.client.HTTPResponse, socket.socket, bytes]:
+        """Begins a request whose body is sent while its answer is read. The caller encodes and decodes the chunks.
+
+        Returns the answer, which closes the connection; its socket, which does not block; and its first bytes.
+        """
+        response = self.ask("POST", path, parameters, {"transfer-encoding": "chunked"})
+        try:
+            first = response.fp.read1()
+        except OSError as error:
+            response.close()
+            raise self.lost(error) from error
+        plain = cast(_Reader, response.fp.raw)._plain
+        plain.setblocking(False)
+        return response, plain, first
+
+    @property
+    def liveness(self) -> Liveness | None:
+        return self._liveness
 
     def json(
         self,

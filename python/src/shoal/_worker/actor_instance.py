@@ -1,0 +1,112 @@
+"""The object behind an actor. Unlike a function's call, a method sees all that earlier ones have changed."""
+
+from __future__ import annotations
+
+import faulthandler
+import gc
+import os
+import platform
+import sys
+import types
+import weakref
+from contextlib import suppress
+from typing import Any
+
+from . import classes, log_levels, scope  # noqa: F401, pickles name their hooks
+from .control import Outcome
+from .outcomes import dump, dump_raised
+from .refusal import Refusal
+from .surroundings import Surroundings
+from .wire import Wire, hook
+
+_filled: weakref.WeakSet[type] = weakref.WeakSet()
+
+
+class Instance:
+    """The first call builds the object from its class. The others name a method."""
+
+    def __init__(self) -> None:
+        self.is_built = False
+        self._object: Any = None
+        self._pid = os.getpid()
+        self._scope = scope.Scope({}).__enter__()
+        self._sentinels = self._scope.sentinels
+        self._loop: Any = None
+        self._surroundings = Surroundings(os.path.abspath("work"))
+        hook(fill_class)
+        faulthandler.enable(2)
+
+    def call(self, target: Any, arguments: Wire) -> tuple[Outcome, bytes]:
+        try:
+            value = (self._call_method if self.is_built else self._build)(target, arguments)
+            outcome = Outcome.VALUE, dump(value, self._scope.sentinels)
+        except Refusal as refusal:
+            outcome = Outcome.REFUSED, dump(refusal.args)
+        except BaseException as error:  # noqa: BLE001, it is the outcome
+            outcome = Outcome.RAISED, dump_raised(error)
+        if os.getpid() != self._pid:
+            # A fork that the method has made, and has not ended.
+            os._exit(0)
+        _flush_prints()
+        scope.garbage.collect()
+        return outcome
+
+    def release(self) -> None:
+        """Drops the object, so that its files are flushed."""
+        self._object = None
+        gc.collect()
+        _flush_prints()
+
+    def _build(self, constructor: Wire, arguments: Wire) -> None:
+        args, kwargs = self._load(arguments, "an argument")
+        self._object = self._load(constructor, "the class")(*args, **kwargs)
+        self.is_built = True
+
+    def _call_method(self, name: str, arguments: Wire) -> Any:
+        args, kwargs = self._load_apart(arguments)
+        value = getattr(self._object, name)(*args, **kwargs)
+        if isinstance(value, types.CoroutineType):
+            import asyncio
+
+            # Connections that the object keeps belong to one loop.
+            self._loop = self._loop or asyncio.new_event_loop()
+            return self._loop.run_until_complete(value)
+        return value
+
+    def _load_apart(self, arguments: Wire) -> Any:
+        """Loads arguments with their own copies of the program's modules: the actor's variables are its state."""
+        own, self._scope.modules = self._scope.modules, {}
+        self._scope.sentinels = {key: its for key, its in self._sentinels.items() if not getattr(its, "__dict__", None)}
+        try:
+            return self._load(arguments, "an argument")
+        finally:
+            for name, copy in self._scope.modules.items():
+                kept = own.setdefault(name, copy)
+                for variable in vars(copy).keys() - vars(kept).keys():
+                    vars(kept)[variable] = vars(copy)[variable]
+                if sys.modules.get(name) is copy:
+                    sys.modules[name] = kept
+            self._scope.modules = own
+
+    def _load(self, wire: Wire, what: str) -> Any:
+        try:
+            return self._scope.load(wire)
+        except ModuleNotFoundError as missing:
+            raise Refusal.without(missing) from None
+        except Exception as error:  # noqa: BLE001, a pickle can raise anything
+            message = f"{platform.node()} cannot read {what} of the actor: {type(error).__name__}: {error}"
+            raise Refusal(message, "have the same packages there and here") from None
+
+
+def fill_class(made: type, given: Any) -> None:
+    """Replaces the hook of that name. A class that comes again with an argument keeps its attributes."""
+    if made not in _filled:
+        scope.fill_class(made, given)
+        _filled.add(made)
+
+
+def _flush_prints() -> None:
+    # A method may have closed or replaced them.
+    with suppress(OSError, ValueError, AttributeError):
+        sys.stdout.flush()
+        sys.stderr.flush()
