@@ -8,6 +8,7 @@ mod offload;
 mod races;
 mod shared_pins;
 mod sites;
+mod stage_limits;
 mod task_placement;
 mod waits;
 
@@ -20,6 +21,7 @@ use shoal_types::{
 
 pub use self::failures::FailureTolerance;
 pub use self::sites::{Location, SiteId};
+pub use self::stage_limits::StageLimit;
 use self::task_placement::{EligiblePeers, spread};
 pub use self::task_placement::{SCATTERED_TASKS_MAX, in_runs};
 use crate::graph::{self, GraphError};
@@ -381,7 +383,9 @@ impl Job {
             return;
         }
         self.assign_sites();
-        let ready = self.ready_stages();
+        let (limited, ready): (Vec<usize>, Vec<usize>) =
+            self.ready_stages().into_iter().partition(|at| self.stages[*at].limit.is_some());
+        limited.into_iter().for_each(|at| self.start_limited(at, actions));
         ready.iter().for_each(|&at| self.start_reserved(at, actions));
         // First every task where its data lies, then what is left wherever
         // its site has room: an idle peer that reads from another beats a queue.

@@ -19,7 +19,8 @@ mod task_costs;
 
 pub use graph::GraphError;
 pub use job::{
-    Action, Event, FailureTolerance, Job, JobConfig, Location, PinnedInputs, SCATTERED_TASKS_MAX, SiteId, in_runs,
+    Action, Event, FailureTolerance, Job, JobConfig, Location, PinnedInputs, SCATTERED_TASKS_MAX, SiteId, StageLimit,
+    in_runs,
 };
 pub use relay::Relay;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use shoal_types::{PeerId, StageInput, StagePlan, StageProgress};
 
-use crate::job::{PinnedInputs, SiteId};
+use crate::job::{PinnedInputs, SiteId, StageLimit};
 use crate::task::{Task, TaskState};
 use crate::task_costs::TaskCosts;
 
@@ -45,6 +45,9 @@ pub(crate) struct Stage {
     /// How long the finished attempts took.
     pub(crate) durations: Vec<Duration>,
     pub(crate) costs: TaskCosts,
+    pub(crate) limit: Option<StageLimit>,
+    /// Under a limit, the most tasks that each peer has run at once. It has as many warm processes.
+    pub(crate) processes: BTreeMap<PeerId, u32>,
 }
 
 impl Stage {
@@ -69,6 +72,8 @@ impl Stage {
             shared_pins: None,
             durations: Vec::new(),
             costs: TaskCosts::default(),
+            limit: None,
+            processes: BTreeMap::new(),
         };
         (0..stage.tasks.len()).for_each(|partition| stage.index(partition, true));
         stage

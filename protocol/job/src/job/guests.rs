@@ -23,7 +23,7 @@ impl Job {
 
     /// Whether a peer is a guest whose work a member can do. Its losses then count against no limit.
     pub fn is_dispensable(&self, peer: PeerId) -> bool {
-        self.guests.contains(&peer) && self.members().next().is_some()
+        self.guests.contains(&peer) && self.members().next().is_some() && !self.is_needed_as_guest(peer)
     }
 
     /// Notes that an attempt or an output was lost with `peer`. A stage reserves no more tasks than the members have

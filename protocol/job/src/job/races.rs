@@ -33,7 +33,7 @@ impl Job {
         }
         for at in self.ready_stages() {
             let stage = &self.stages[at];
-            let Some(usual) = stage.usual_duration() else { continue };
+            let Some(usual) = stage.usual_duration().filter(|_| stage.limit.is_none()) else { continue };
             let limit = usual.mul_f64(SLOW_FACTOR).max(SLOW_MIN);
             let alone = stage.running.iter().filter_map(|&partition| match stage.tasks[partition].state {
                 TaskState::Running { attempt, rival: None } if stage.tasks[partition].races == 0 => {

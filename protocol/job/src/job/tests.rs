@@ -1,6 +1,7 @@
 mod guests;
 mod over_time;
 mod sites;
+mod stage_limits;
 
 use bytes::Bytes;
 use shoal_types::{Fingerprint, StageInput, StagePlan};
