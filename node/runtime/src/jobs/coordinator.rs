@@ -9,6 +9,7 @@
 
 mod delivery;
 mod ending;
+mod fit_peers;
 mod guest_losses;
 mod interruption;
 mod locations;
@@ -81,6 +82,8 @@ pub(crate) enum CoordinatorMsg {
         incarnation: u64,
         answer: Result<bool>,
     },
+    /// Whether a peer meets the needs of a program.
+    Fitness(Box<fit_peers::FitnessReply>),
     Follow(FollowerHandle),
     Heard(FollowerId, FollowerReply),
     /// The answer is stored, or could not be.
@@ -171,6 +174,7 @@ pub(crate) struct CoordinatorState {
     shared_pins: BTreeMap<StageId, (Arc<PinnedInputs>, FragmentId)>,
     /// The peers that allow the job's programs, if it has any.
     permissions: Option<Permissions>,
+    fit_peers: fit_peers::FitPeers,
     program_reports: TaskReports,
     planning_report: ProgramReport,
     /// What the present plan was made with, if the engine has a weak reference to it. The engine holds the plan's
@@ -236,6 +240,7 @@ impl Actor for Coordinator {
             stage_traits: Vec::new(),
             shared_pins: BTreeMap::new(),
             permissions: runs_programs.then(Permissions::default),
+            fit_peers: Default::default(),
             program_reports: TaskReports::default(),
             planning_report: ProgramReport::default(),
             planning: None,
@@ -327,6 +332,7 @@ impl CoordinatorState {
             CoordinatorMsg::RunsPrograms { peer, incarnation, answer } => {
                 return self.permission(peer, incarnation, answer);
             }
+            CoordinatorMsg::Fitness(reply) => return self.fitness_heard(*reply),
             CoordinatorMsg::Ended { output, peer, outcome } => return self.task_ended(output, peer, outcome),
             CoordinatorMsg::Heard(follower, reply) => return self.heard(follower, reply),
             CoordinatorMsg::Stored(stored) => return self.delivered(stored.map(Some)),
@@ -373,6 +379,7 @@ impl CoordinatorState {
         actions.extend(self.give_up_on_client());
         actions.extend(self.give_up_on_runners());
         actions.extend(self.locate_if_changed());
+        actions.extend(self.review_needs());
         actions.extend(self.job.as_mut().map(Job::tick).unwrap_or_default());
         actions
     }

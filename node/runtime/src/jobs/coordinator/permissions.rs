@@ -14,7 +14,7 @@ use crate::jobs::coordinator::{CoordinatorMsg, CoordinatorState};
 use crate::jobs::executors::Executor;
 
 /// How long a job with a client waits after the last peer that runs programs has gone.
-const RUNNER_WAIT: Duration = Duration::from_secs(60);
+pub(super) const RUNNER_WAIT: Duration = Duration::from_secs(60);
 
 /// The answers of peers, each by one incarnation.
 #[derive(Debug, Default)]
@@ -75,6 +75,11 @@ impl Permissions {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Whether a peer has yet to answer.
+    pub(super) fn are_awaited(&self) -> bool {
+        self.answers.values().any(|(_, answer)| *answer == Permission::Asked)
     }
 
     /// Takes the answer of a peer. One that could not be asked is asked again.

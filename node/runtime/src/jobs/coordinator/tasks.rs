@@ -46,6 +46,7 @@ impl CoordinatorState {
                 return vec![Action::Failed(error)];
             }
         }
+        self.match_needs(&present);
         if self.awaits_far_permissions() {
             return actions;
         }
@@ -101,7 +102,9 @@ impl CoordinatorState {
                 *is_blameless = *is_blameless || was_silent || !self.guest_losses.note(tasks, present);
             }
         }
-        self.guest_losses.spare_guests(present);
+        if !present.keys().any(|peer| job.is_needed_as_guest(*peer)) {
+            self.guest_losses.spare_guests(present);
+        }
         if slots.is_empty() {
             return vec![];
         }
