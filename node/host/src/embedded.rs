@@ -12,12 +12,12 @@ use std::sync::Arc;
 
 use shoal_engine::EngineConfig;
 use shoal_ports::LocalFiles;
-use shoal_programs::end_programs;
+use shoal_programs::{ProgramOffer, end_programs};
 use shoal_remote::{Allowed, RemoteConfig};
 use shoal_types::{PeerId, PeerInfo, Result, RoleChange};
 use tempfile::TempDir;
 
-use crate::start::{Network, Parts, RunningPeer, engine_config, programs};
+use crate::start::{Network, Parts, RunningPeer, engine_config, programs_with};
 use crate::system::{OsRng, SystemFiles, cores, memory_bytes, this_machine};
 
 use memory_store::MemoryStore;
@@ -70,7 +70,7 @@ impl Embedded {
             PeerInfo { name: "local".into(), zone: "local".into(), weight: 1, replicas: Some(1), ..this_machine(peer) };
         // The user's own programs, on the user's own machine.
         let dir = spill.path().join("programs");
-        let programs = programs(&dir)?;
+        let programs = programs_with(&dir, ProgramOffer::of_user(memory_bytes()))?;
         let parts = Parts {
             network: Network::Alone(peer),
             store: Arc::new(MemoryStore::new(peer)),

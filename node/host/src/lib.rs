@@ -18,9 +18,11 @@ mod system;
 pub use embedded::Embedded;
 pub use memory::slots;
 pub use mesh_peer::MeshPeer;
-pub use shoal_programs::end_programs;
+pub use shoal_programs::{ProgramOffer, end_programs};
 pub use shoal_remote::{Allowed, RemoteConfig};
-pub use start::{DiskOptions, Network, Parts, RunningPeer, engine_config, open_disk, open_store, programs};
+pub use start::{
+    DiskOptions, Network, Parts, RunningPeer, engine_config, open_disk, open_store, programs, programs_with,
+};
 pub use system::{
     OsRng, SystemFiles, cores, end_with_parent, host_name, leave_session, machine, memory_bytes, this_machine,
 };

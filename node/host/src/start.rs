@@ -10,7 +10,7 @@ use shoal_connectors::Connectors;
 use shoal_engine::{Engine, EngineConfig, FrontEnd};
 use shoal_net::{NetConfig, Secret};
 use shoal_ports::{Compute, Disk, Inbound, LocalFiles, Ports, Programs, Spawner, Store, Transport};
-use shoal_programs::LocalPrograms;
+use shoal_programs::{LocalPrograms, ProgramOffer};
 use shoal_remote::{Allowed, Remote, RemoteConfig};
 use shoal_runtime::{Peer, PeerConfig, next_incarnation, remembered_role};
 use shoal_store::{LocalDisk, LocalStore, StoreConfig};
@@ -169,6 +169,11 @@ pub fn engine_config(threads: usize, spill_dir: impl Into<PathBuf>, memory_bytes
 /// [`EngineConfig::programs`], where the owner of the machine allows it.
 pub fn programs(dir: &Path) -> Result<Arc<dyn Programs>> {
     Ok(Arc::new(LocalPrograms::new(dir)?))
+}
+
+/// Like [`programs`], with GPUs, memory and labels for programs that ask for them.
+pub fn programs_with(dir: &Path, offer: ProgramOffer) -> Result<Arc<dyn Programs>> {
+    Ok(Arc::new(LocalPrograms::with_offer(dir, offer)?))
 }
 
 /// Boxed, so that the network and the engine are set up by code of this crate, and not compiled again by each caller.

@@ -14,6 +14,7 @@ use crate::census::Census;
 use crate::copies::{PrivateCopy, SentFile};
 use crate::family::Family;
 use crate::mark::Marks;
+use crate::resources::Share;
 
 /// Makes the folders of one peer's processes.
 #[derive(Debug)]
@@ -30,6 +31,8 @@ pub(crate) struct Folders {
 pub(crate) struct Folder {
     family: Family,
     copies: Vec<PrivateCopy>,
+    /// Given back once all of its processes are killed.
+    pub(crate) share: Option<Arc<Share>>,
 }
 
 impl Folders {
@@ -49,7 +52,7 @@ impl Folders {
             match fs::create_dir(&folder) {
                 Ok(()) => {
                     let family = Family { census: Arc::clone(&self.census), mark, folder, leader: None };
-                    return Ok(Folder { family, copies: Vec::new() });
+                    return Ok(Folder { family, copies: Vec::new(), share: None });
                 }
                 // A program of an earlier start has left something that cannot be removed.
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
@@ -92,11 +95,13 @@ impl Folder {
 impl Drop for Folder {
     fn drop(&mut self) {
         let (family, copies) = (self.family.clone(), std::mem::take(&mut self.copies));
+        let share = self.share.take();
         let clean = move || {
             // A process that is left could still write to a file that it has open.
             if family.kill() {
                 copies.into_iter().for_each(PrivateCopy::give_back);
             }
+            drop(share);
             remove_tree(&family.folder);
         };
         // It may take long, and this may be a thread that others wait for.

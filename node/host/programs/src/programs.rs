@@ -9,14 +9,15 @@ use shoal_ports::{AnswerEnd, BoxFuture, ByteStream, Launch, Program, ProgramEven
 use shoal_types::{Error, Fitness, JobId, ProgramLog, ProgramNeeds, Result};
 use tokio::sync::mpsc;
 
-use crate::environments::Environments;
+use crate::environments::{EnvironmentLease, Environments};
 use crate::family::end_programs;
 use crate::files::Files;
 use crate::folder::{Folder, Folders, remove_tree};
 use crate::launch;
 use crate::logs::Logs;
 use crate::mark::Marks;
-use crate::resources::Resources;
+use crate::offer::ProgramOffer;
+use crate::resources::{Claim, Resources};
 use crate::running_logs::RunningLogs;
 use crate::waiting::{Worker, WorkerPool};
 use crate::watchdog::Watchdog;
@@ -50,6 +51,11 @@ impl LocalPrograms {
     /// Programs that run below `dir`, which is this peer's alone and is emptied. What
     /// an earlier process of the peer has left there is ended.
     pub fn new(dir: &Path) -> Result<Self> {
+        Self::with_offer(dir, ProgramOffer::default())
+    }
+
+    /// Like [`LocalPrograms::new`], with GPUs, memory and labels for programs that ask for them.
+    pub fn with_offer(dir: &Path, offer: ProgramOffer) -> Result<Self> {
         let failed = |error: std::io::Error| {
             let hint = "programs run in there; make room for it, or leave out --allow-exec";
             Error::invalid(format!("cannot make the directory '{}': {error}", dir.display()), hint)
@@ -69,7 +75,7 @@ impl LocalPrograms {
             folders: Folders::new(dir.join("tasks"), marks),
             files: Files::new(dir.join("files")),
             environments: Environments::beside(&dir),
-            resources: Resources::default(),
+            resources: Resources::new(offer),
             waiting: Arc::default(),
             machine: Machine {
                 logs: Logs::default(),
@@ -81,14 +87,25 @@ impl LocalPrograms {
 }
 
 impl ProgramsState {
-    /// Gives a program what it needs.
-    async fn equip(&self, program: &mut Program, needs: &ProgramNeeds, io: &Arc<dyn TaskIo>) -> Result<()> {
-        self.resources.capacity(needs)?;
+    /// Gives a program its variables and packages, and allows it the memory that it sets aside.
+    async fn equip(
+        &self,
+        program: &mut Program,
+        needs: &ProgramNeeds,
+        io: &Arc<dyn TaskIo>,
+    ) -> Result<EnvironmentLease> {
+        self.resources.offer.capacity(needs)?;
+        self.resources.offer.pass_variables(program);
+        program.limits.memory_bytes = program.limits.memory_bytes.max(needs.memory_bytes);
         self.environments.enter(program, needs.packages.as_deref(), io).await
     }
 
+    fn show_gpus(&self, program: &mut Program, claim: Option<&Claim>) {
+        self.resources.offer.show_gpus(program, claim.map(|it| it.share.gpus.as_slice()).unwrap_or_default());
+    }
+
     async fn fitness(&self, needs: &ProgramNeeds, io: &Arc<dyn TaskIo>) -> Result<Fitness> {
-        let processes = self.resources.capacity(needs)?;
+        let processes = self.resources.offer.capacity(needs)?;
         let is_built = self.environments.prepare(needs.packages.as_deref(), io).await?;
         Ok(if is_built { Fitness::Ready { processes } } else { Fitness::Preparing })
     }
@@ -121,7 +138,9 @@ impl Programs for LocalPrograms {
     ) -> BoxStream<'static, Result<ProgramEvent>> {
         let this = Arc::clone(&self.0);
         output_of(|events| async move {
-            this.equip(&mut launch.program, &launch.needs, &io).await?;
+            let _environment = this.equip(&mut launch.program, &launch.needs, &io).await?;
+            let claim = this.resources.claim(&launch.needs, &io, None, &this.waiting).await.map(|(claim, _)| claim);
+            this.show_gpus(&mut launch.program, claim.as_deref());
             let new_folder = || this.folder(&launch.program, &io);
             launch::launch(&launch, new_folder, input, events, this.folders.dir(), &this.machine).await
         })
@@ -149,15 +168,26 @@ impl Programs for LocalPrograms {
     ) -> ByteStream {
         let this = Arc::clone(&self.0);
         output_of(|output| async move {
-            this.equip(&mut program, &needs, &io).await?;
-            let worker = match this.waiting.take(&program).await.filter(|_| !is_fresh) {
+            let _environment = this.equip(&mut program, &needs, &io).await?;
+            let (claim, idle) = match this.resources.claim(&needs, &io, Some(&program), &this.waiting).await {
+                Some((claim, Some(worker))) => (Some(claim), worker.if_clean_for(&program).await),
+                Some((claim, None)) => (Some(claim), None),
+                None => (None, this.waiting.take(&program).await),
+            };
+            this.show_gpus(&mut program, claim.as_deref());
+            let worker = match idle.filter(|_| !is_fresh) {
                 Some(mut worker) => {
                     worker.update(&program, &this.files, &io).await?;
                     worker
                 }
-                None => Worker::start(&program, this.folder(&program, &io).await?, &this.machine)?,
+                None => {
+                    let mut folder = this.folder(&program, &io).await?;
+                    folder.share = claim.as_ref().map(|claim| claim.share.clone());
+                    Worker::start(&program, folder, &this.machine)?
+                }
             };
-            if let Some(worker) = worker.answer(&program, input, is_whole, output, &this.machine).await? {
+            let worker = worker.answer(&program, input, is_whole, output, &io, &this.machine).await?;
+            if let Some(worker) = worker.filter(|_| claim.is_none_or(|claim| !claim.is_borrowed)) {
                 this.waiting.keep(worker);
             }
             Ok(())

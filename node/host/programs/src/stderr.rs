@@ -30,6 +30,10 @@ pub(crate) struct Stderr {
 }
 
 impl Stderr {
+    pub(crate) fn logging_to(tail: Tail) -> Self {
+        Self { tail, ..Self::default() }
+    }
+
     /// Reads to the end, or until it is dropped.
     pub(crate) async fn follow(&mut self, mut pipe: impl AsyncRead + Unpin) {
         let mut piece = [0; 4096];
@@ -61,7 +65,14 @@ impl Stderr {
         self.counters
     }
 
-    fn push(&mut self, bytes: &[u8]) {
+    /// Ends the line and the report of one task. The log goes on.
+    pub(crate) fn take_report(&mut self) -> ProgramReport {
+        self.end_line();
+        let next = Self::logging_to(self.tail.clone());
+        std::mem::replace(self, next).into_report()
+    }
+
+    pub(crate) fn push(&mut self, bytes: &[u8]) {
         let mut logged = Vec::new();
         // As in Hadoop, a carriage return ends a line too. Progress bars write those.
         for part in bytes.split_inclusive(|byte| matches!(*byte, b'\n' | b'\r')) {

@@ -6,21 +6,24 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::{FutureExt, StreamExt};
 use shoal_ports::{AnswerEnd, ByteStream, Program, TaskIo};
-use shoal_types::{Error, JobId, PeerId, ProgramFile, Result};
+use shoal_types::{Error, JobId, PeerId, ProgramFile, ProgramNeeds, Result};
 use tokio::io::AsyncWriteExt;
 use tokio::process::{ChildStdin, ChildStdout};
+use tokio::sync::Notify;
 use tokio::sync::mpsc::Sender;
-use tokio::task::{AbortHandle, spawn_blocking};
+use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
 use crate::environments::environment_of;
 use crate::family::Family;
 use crate::files::Files;
 use crate::folder::Folder;
+use crate::followed_stderr::FollowedStderr;
 use crate::limits::{exceeded, excess};
 use crate::messages::{describe, failed};
 use crate::process::{Pipes, Process, Tail};
 use crate::programs::Machine;
+use crate::resources::Share;
 use crate::run::OutputReader;
 
 /// How long a program waits to be asked again before it is ended.
@@ -47,24 +50,17 @@ pub(crate) struct Worker {
     stdin: ChildStdin,
     stdout: ChildStdout,
     tail: Tail,
-    /// Reads its standard error.
-    follower: AbortHandle,
+    stderr: FollowedStderr,
+    idle_since: Instant,
     /// Whether it has answered before.
     is_used: bool,
-}
-
-impl Drop for Worker {
-    fn drop(&mut self) {
-        self.follower.abort();
-    }
 }
 
 impl Worker {
     pub(crate) fn start(program: &Program, folder: Folder, machine: &Machine) -> Result<Self> {
         let (process, Pipes { stdin, stdout, stderr }) = Process::start(program, folder, &machine.watchdog)?;
         let tail = Tail::default();
-        let followed = tail.clone();
-        let follower = tokio::spawn(async move { followed.follow(stderr).await }).abort_handle();
+        let stderr = FollowedStderr::new(stderr, tail.clone());
         let (command, files) = (program.command.clone(), program.files.clone());
         let (job, memory_bytes) = (program.job, program.limits.memory_bytes);
         let environment = environment_of(program).cloned();
@@ -78,9 +74,15 @@ impl Worker {
             stdin,
             stdout,
             tail,
-            follower,
+            stderr,
+            idle_since: Instant::now(),
             is_used: false,
         })
+    }
+
+    /// The GPUs and memory that are set aside for it.
+    pub(crate) fn share(&self) -> Option<&Arc<Share>> {
+        self.process.folder().share.as_ref()
     }
 
     /// Whether it runs this command with these files, whenever they were sent.
@@ -97,7 +99,7 @@ impl Worker {
     }
 
     /// Returns it if nothing of its earlier tasks can affect this program. Otherwise it is ended.
-    async fn if_clean_for(mut self, program: &Program) -> Option<Self> {
+    pub(crate) async fn if_clean_for(mut self, program: &Program) -> Option<Self> {
         let is_same_job = self.job == program.job;
         (self.job, self.memory_bytes) = (program.job, program.limits.memory_bytes);
         let check = move || {
@@ -134,12 +136,17 @@ impl Worker {
         input: ByteStream,
         mut is_whole: AnswerEnd,
         output: Sender<Result<Bytes>>,
+        io: &Arc<dyn TaskIo>,
         machine: &Machine,
     ) -> Result<Option<Self>> {
         self.tail.clear();
         let _listed = machine.running_logs.list(program, &self.tail);
         let was_used = std::mem::replace(&mut self.is_used, true);
         let ended = self.ask(program, input, &mut is_whole, output).await;
+        let report = self.stderr.take_report();
+        if !report.is_empty() {
+            io.report_programs("function", report);
+        }
         if matches!(ended, Err(_) | Ok(OutputEnd::Answered { .. })) {
             machine.logs.add(program, self.tail.text());
         }
@@ -154,6 +161,7 @@ impl Worker {
             status = self.process.ended() => status?,
             error = exceeded => return Err(error),
         };
+        self.stderr.take_report();
         let last_words = self.tail.last_words();
         machine.logs.add(program, self.tail.text());
         match ended {
@@ -256,7 +264,11 @@ async fn feed(stdin: &mut ChildStdin, mut input: ByteStream) -> Result<bool> {
 
 /// Programs that wait to be asked again.
 #[derive(Default)]
-pub(crate) struct WorkerPool(Mutex<IdleWorkers>);
+pub(crate) struct WorkerPool {
+    idle: Mutex<IdleWorkers>,
+    /// Tells that a program has begun to wait.
+    pub(crate) kept: Notify,
+}
 
 #[derive(Default)]
 struct IdleWorkers {
@@ -268,15 +280,32 @@ impl WorkerPool {
     /// One that runs this command with these files, and is clean. Those that are not are ended.
     pub(crate) async fn take(&self, program: &Program) -> Option<Worker> {
         loop {
-            let worker = self.remove(|_, worker| worker.runs(program))?;
+            let worker = self.remove_for(program, Duration::ZERO, |worker| worker.share().is_none())?;
             if let Some(worker) = worker.if_clean_for(program).await {
                 return Some(worker);
             }
         }
     }
 
+    /// One that runs this program with a share for these needs. It may not be clean.
+    pub(crate) fn take_holder(&self, program: &Program, needs: &ProgramNeeds, grace: Duration) -> Option<Worker> {
+        self.remove_for(program, grace, |worker| worker.share().is_some_and(|share| share.is_for(needs)))
+    }
+
+    /// The shares of those that have waited for `grace`, oldest first.
+    pub(crate) fn idle_shares(&self, grace: Duration) -> Vec<Arc<Share>> {
+        let line = self.line();
+        let idle = line.workers.iter().filter(|(_, worker)| worker.idle_since.elapsed() >= grace);
+        idle.filter_map(|(_, worker)| worker.share().cloned()).collect()
+    }
+
+    pub(crate) fn end_holder(&self, share: &Arc<Share>) {
+        self.remove(|_, worker| worker.share().is_some_and(|its| Arc::ptr_eq(its, share)));
+    }
+
     /// Keeps one for a while.
-    pub(crate) fn keep(self: &Arc<Self>, worker: Worker) {
+    pub(crate) fn keep(self: &Arc<Self>, mut worker: Worker) {
+        worker.idle_since = Instant::now();
         let mut line = self.line();
         line.last += 1;
         let (number, remains) = (line.last, worker.remains());
@@ -285,6 +314,7 @@ impl WorkerPool {
             line.workers.remove(0);
         }
         tokio::spawn(Self::watch(Arc::downgrade(self), number, remains));
+        self.kept.notify_waiters();
     }
 
     /// Ends a waiting program when its time is over, it exceeds its limits, or it has strays.
@@ -306,6 +336,13 @@ impl WorkerPool {
         }
     }
 
+    /// Prefers one of the same job, which has its model. One of another job must have waited for `grace`.
+    fn remove_for(&self, program: &Program, grace: Duration, fits: impl Fn(&Worker) -> bool) -> Option<Worker> {
+        let fits = |worker: &Worker| fits(worker) && worker.runs(program);
+        self.remove(|_, worker| worker.job == program.job && fits(worker))
+            .or_else(|| self.remove(|_, worker| worker.idle_since.elapsed() >= grace && fits(worker)))
+    }
+
     /// Takes the newest program that `is_it` chooses out of the line.
     fn remove(&self, is_it: impl Fn(u64, &Worker) -> bool) -> Option<Worker> {
         let mut line = self.line();
@@ -314,7 +351,7 @@ impl WorkerPool {
     }
 
     fn line(&self) -> MutexGuard<'_, IdleWorkers> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
