@@ -35,6 +35,8 @@ pub struct MeshOptions {
     pub writing: WriteMode,
     /// Whether the peers run programs.
     pub allow_exec: bool,
+    /// The options of `shoal up` for what each peer offers to programs.
+    pub offer: Vec<String>,
     /// Whether only the first peer listens, so that the others talk through it.
     pub is_relayed: bool,
     /// The time limit for forming the mesh. The default grows with the number of peers.
@@ -53,6 +55,7 @@ impl Default for MeshOptions {
             memory_bytes: None,
             writing,
             allow_exec: false,
+            offer: Vec::new(),
             is_relayed: false,
             timeout: None,
         }
@@ -114,6 +117,7 @@ impl LocalMesh {
             memory_bytes: options.memory_bytes.unwrap_or(machine_memory_bytes / u64::from(options.peers.max(1))),
             writing: options.writing,
             allow_exec: options.allow_exec,
+            offer: options.offer.clone(),
             is_guest: false,
             is_relayed: options.is_relayed,
             faces: faces.iter().map(|face| format!("--{face}=127.0.0.1:0")).collect(),

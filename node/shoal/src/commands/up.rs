@@ -3,6 +3,7 @@ mod certificates;
 mod detach;
 mod faces;
 mod kept_options;
+mod offer;
 pub(super) mod ports;
 
 use std::ffi::OsString;
@@ -26,7 +27,7 @@ use shoal_engine::EngineConfig;
 use shoal_gateway::{Gateway, LocalAccess};
 use shoal_host::{
     DiskOptions, Network, Parts, RunningPeer, cores, end_programs, end_with_parent, engine_config, host_name,
-    leave_session, memory_bytes, open_disk, open_store, programs, slots, this_machine,
+    leave_session, memory_bytes, open_disk, open_store, programs_with, slots, this_machine,
 };
 use shoal_remote::{Allowed, RemoteConfig};
 use shoal_runtime::{Peer, StopReason, ready_guest, ready_layout, remembered_name, remembered_secrets};
@@ -73,6 +74,7 @@ const GATEWAY_PORT: u16 = 7480;
   shoal up --https 0.0.0.0:7443                     also serves other machines: see 'shoal login'
   shoal up --s3 127.0.0.1:9000                      also serves S3: see 'shoal key new'
   shoal up --allow-exec --local-access owner        also runs programs: see 'shoal run'
+  shoal up --allow-exec --gpus 2 --label site=lab   for programs that ask for these
   shoal up --allow-remote s3://lake                 also reads and writes that bucket
   shoal up --drain                                  hands its data over before it stops
   shoal up --spot-notice aws                        hands it over when the machine is reclaimed
@@ -218,6 +220,9 @@ pub(crate) struct UpArgs {
     faces: faces::FaceArgs,
 
     #[command(flatten)]
+    offer: offer::OfferArgs,
+
+    #[command(flatten)]
     kept: KeptArgs,
 }
 
@@ -234,10 +239,11 @@ impl UpArgs {
             say("warning: every account of this machine can run programs as this user, and so read the mesh's secret");
             say("hint: --local-access owner asks other accounts for a key");
         }
+        let (home, memory) = (Home::locate(self.dir.as_deref())?, self.memory.unwrap_or_else(memory_bytes));
+        let offer = self.offer.offer(self.allow_exec, &home, memory)?;
         if self.detach {
             return detach::run(&self, options).await;
         }
-        let memory = self.memory.unwrap_or_else(memory_bytes);
         if memory < MEMORY_SHORT_BYTES && std::env::var_os(PURGE_VAR).is_none() {
             let error = restart(std::env::args_os().skip(1), PURGE_VAR, PURGE_MS);
             tracing::warn!(%error, "memory that is free is given back late");
@@ -256,7 +262,6 @@ impl UpArgs {
         // Listen early, so that a signal during the start ends the peer cleanly.
         let mut interrupts = Interrupts::listen()?;
         outlive_terminal()?;
-        let home = Home::locate(self.dir.as_deref())?;
         home.create()?;
         // Open the disk first: its lock ensures that no other process is this peer.
         if self.unsynced {
@@ -282,7 +287,7 @@ impl UpArgs {
         let listen = self.listen.unwrap_or_else(|| ports::first_free(Ipv4Addr::UNSPECIFIED.into(), PEERS_PORT));
         let name = self.name.clone().or(remembered_name(&*store)?).unwrap_or_else(host_name);
         let slots = self.slots.unwrap_or_else(|| slots(cores(), memory));
-        let programs = self.allow_exec.then(|| programs(&home.programs())).transpose()?;
+        let programs = self.allow_exec.then(|| programs_with(&home.programs(), offer)).transpose()?;
         let mut parts = Parts {
             network: Network::Mesh {
                 identity,

@@ -54,6 +54,19 @@ pub struct DevArgs {
     #[arg(long)]
     allow_exec: bool,
 
+    /// The GPUs that each peer offers to programs. All offer the same ones.
+    #[arg(long, value_name = "N", requires = "allow_exec", value_parser = clap::value_parser!(u16).range(0..=1024))]
+    gpus: Option<u16>,
+
+    /// A label of each peer, which programs can ask for.
+    #[arg(long, value_name = "NAME=VALUE", requires = "allow_exec")]
+    #[arg(value_parser = shoal_types::ProgramNeeds::parse_label)]
+    label: Vec<(String, String)>,
+
+    /// A variable that programs get too, such as LD_LIBRARY_PATH.
+    #[arg(long, value_name = "NAME", requires = "allow_exec")]
+    pass_env: Vec<String>,
+
     /// Let the peers serve S3.
     #[arg(long)]
     s3: bool,
@@ -90,12 +103,16 @@ impl DevArgs {
 
     async fn execute(self, machine_memory_bytes: u64) -> Result<(), Failure> {
         let mut interrupts = Interrupts::listen()?;
+        let gpus = self.gpus.iter().map(|gpus| format!("--gpus={gpus}"));
+        let labels = self.label.iter().map(|(name, value)| format!("--label={name}={value}"));
+        let variables = self.pass_env.iter().map(|name| format!("--pass-env={name}"));
         let options = MeshOptions {
             peers: self.peers,
             dir: self.dir.clone(),
             replicas: self.replicas,
             slots: self.slots,
             allow_exec: self.allow_exec,
+            offer: gpus.chain(labels).chain(variables).collect(),
             timeout: self.timeout.map(Duration::from_secs),
             ..MeshOptions::default()
         };

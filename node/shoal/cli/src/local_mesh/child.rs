@@ -30,6 +30,7 @@ pub(crate) struct Options {
     pub(crate) memory_bytes: u64,
     pub(crate) writing: WriteMode,
     pub(crate) allow_exec: bool,
+    pub(crate) offer: Vec<String>,
     pub(crate) is_guest: bool,
     pub(crate) is_relayed: bool,
     /// The options for other protocols than the gateway's.
@@ -89,7 +90,7 @@ impl Child {
             command.arg("--direct-io");
         }
         if options.allow_exec {
-            command.arg("--allow-exec");
+            command.arg("--allow-exec").args(&options.offer);
         }
         if options.is_guest {
             command.arg("--guest");

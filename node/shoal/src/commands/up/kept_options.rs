@@ -38,8 +38,15 @@ const NOT_KEPT: [&str; 17] = [
 ];
 
 /// Forgetting the first of a pair forgets the second, which needs it.
-const NEEDED_BY: [(&str, &str); 3] =
-    [("tls-cert", "tls-key"), ("tls-key", "tls-cert"), ("spot-notice", "spot-notice-url")];
+const NEEDED_BY: [(&str, &str); 7] = [
+    ("tls-cert", "tls-key"),
+    ("tls-key", "tls-cert"),
+    ("spot-notice", "spot-notice-url"),
+    ("allow-exec", "gpus"),
+    ("allow-exec", "label"),
+    ("allow-exec", "pass-env"),
+    ("allow-exec", "program-memory"),
+];
 
 const LOCAL_ACCESS: &str = "local-access";
 
