@@ -5,6 +5,7 @@ mod budget;
 mod build_sides;
 mod join_keys;
 mod memory;
+mod output_digest;
 mod per_stage;
 pub(crate) mod windows;
 
@@ -45,13 +46,14 @@ use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
 use shoal_types::{Error, Query, Result, TaskReport, TaskSpec};
 
 use crate::planner::{
-    Balancing, FragmentBody, JoinKeys, PlanIdentity, Planner, PreparedQuery, ShoalCodec, SingleTaskFragment,
+    Balancing, FragmentBody, JoinKeys, PlanIdentity, Planner, PreparedQuery, ShoalCodec, SingleTaskFragment, Sink,
     StageFragment, decode_plan,
 };
 use crate::session::{SessionResources, runtime_env};
 use budget::MemoryAccount;
 use build_sides::{Built, is_shared, with_build_sides};
 use join_keys::{KeyWriter, in_scan, published};
+use output_digest::OutputDigest;
 
 /// The state that all tasks of an engine share.
 pub(crate) struct WorkerContext {
@@ -222,6 +224,10 @@ impl TaskRunner {
     }
 
     async fn bind_whole(&self, whole: &SingleTaskFragment) -> Result<BoundPlan> {
+        if self.io.terms().verifies && whole.sink.writes() {
+            let what = "this write cannot be verified: its query runs in the one task that commits it";
+            return Err(Error::invalid(what, "verify the query alone, and write without verify; EXPLAIN tells why"));
+        }
         let source = ByteSource::Task(Arc::clone(&self.io));
         let seed = volatile::seed(self.task.output.task);
         let planner = &self.worker.planner;
@@ -332,6 +338,9 @@ impl TaskRunner {
         let tasks = self.take_portion(&bound).await.map_err(failed)?;
         let mut gatherer = Gatherer::for_buckets(bound.buckets);
         let mut fingerprinter = Fingerprinter::default();
+        let verifies = self.io.terms().verifies;
+        let mut digest = OutputDigest::of(bound.plan.as_ref(), bound.answer)
+            .filter(|_| verifies && !Sink::is_writer(bound.plan.as_ref()));
         let keys = bound.partitioner.as_ref().map(Partitioner::keys).unwrap_or_default();
         let (mut key_writer, mut runtime_filter) = (None, None);
         match bound.join_keys {
@@ -361,6 +370,9 @@ impl TaskRunner {
                 if bound.answer {
                     fingerprinter.add(&batch)?;
                 }
+                if let Some(digest) = &mut digest {
+                    digest.add(&batch)?;
+                }
                 match &mut bound.partitioner {
                     None => writer.push(bound.bucket_offset, batch)?,
                     Some(partitioner) => {
@@ -388,6 +400,10 @@ impl TaskRunner {
         }
         if bound.reports_sizes {
             fingerprinter.sum.sum = output.sizes_hash;
+        }
+        if let Some(digest) = digest {
+            let sizes = if bound.reports_sizes { output.sizes_hash } else { 0 };
+            fingerprinter.sum.sum = digest.finish(&rows).wrapping_add(sizes);
         }
         self.worker.outputs.put(self.task.output, output);
         let counters = bound.store.counters();

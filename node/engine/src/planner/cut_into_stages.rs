@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use datafusion::common::DataFusionError;
+use datafusion::common::tree_node::TreeNode;
 use datafusion::physical_expr::Partitioning;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
@@ -24,12 +25,12 @@ use shoal_exec::exchange::{ExchangeReadExec, GatherOrder};
 use shoal_types::{StageId, StageInput};
 
 use super::assign_partitions::{self, AssignedStage, read_whole};
-use super::distributable;
 use super::fragment::JoinKeys;
 use super::partition_counts::partitions;
 use super::range_sort::has_ranges_in_order;
 use super::semi_join_reduction::SemiJoinReduction;
 use super::stage_draft::StageDraft;
+use super::{Sink, distributable};
 
 /// A task merges at most this many producers, since it holds some rows of each in memory.
 const MERGE_WIDTH: usize = 32;
@@ -39,7 +40,19 @@ const MERGE_WIDTH: usize = 32;
 /// The answer is the last stage's partitions, concatenated. Individually sorted partitions are merged first, unless
 /// `is_in_order` says that they already follow each other.
 pub(super) fn stages(plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Vec<StageDraft>, String> {
-    let mut cutter = StageCutter { drafts: Vec::new(), ctes: BTreeMap::new() };
+    cut_plan(StageCutter::default(), plan, is_in_order)
+}
+
+/// Like [`stages`], and also cuts below each writer. So rows can be verified before any of them is stored.
+pub(super) fn with_writers_apart(plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Vec<StageDraft>, String> {
+    cut_plan(StageCutter { sets_writers_apart: true, ..StageCutter::default() }, plan, is_in_order)
+}
+
+fn cut_plan(
+    mut cutter: StageCutter,
+    plan: Arc<dyn ExecutionPlan>,
+    is_in_order: bool,
+) -> Result<Vec<StageDraft>, String> {
     let mut root = cutter.cut(&plan)?;
     if partitions(&root) > 1
         && !is_in_order
@@ -52,7 +65,9 @@ pub(super) fn stages(plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<
     Ok(cutter.drafts)
 }
 
+#[derive(Default)]
 struct StageCutter {
+    sets_writers_apart: bool,
     drafts: Vec<StageDraft>,
     ctes: BTreeMap<u64, CteBody>,
 }
@@ -98,10 +113,27 @@ impl StageCutter {
             let fetch = merge.fetch();
             return self.gather(with_local_limit(child, fetch), gather, fetch, plan.properties());
         }
+        let children = match self.sets_writers_apart && Sink::is_writer(plan.as_ref()) {
+            true => children.into_iter().map(|child| self.cut_below_writer(child)).collect::<Result<_, _>>()?,
+            false => children,
+        };
         let node = replace_children_if_necessary(Arc::clone(plan), children).map_err(error_text)?;
         let node = self.cut_build_sides(node)?;
         distributable::check(node.as_ref())?;
         Ok(node)
+    }
+
+    /// Makes the input of a writer a stage, and returns a reader with the same partitions.
+    fn cut_below_writer(&mut self, rows: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>, String> {
+        if rows.is::<ExchangeReadExec>()
+            || rows.exists(|node| Ok(Sink::is_writer(node.as_ref()))).map_err(error_text)?
+        {
+            return Ok(rows);
+        }
+        let partitioning = Partitioning::UnknownPartitioning(partitions(&rows));
+        let properties = Arc::new(PlanProperties::clone(rows.properties()).with_partitioning(partitioning));
+        let all = reader(self.finish(rows, None)?, GatherOrder::InOrder, None, properties);
+        Ok(Arc::new(ExchangeReadExec { share: Some(1), ..all }))
     }
 
     /// Returns a reader in the place of a CTE's scan. Its partitions divide the outputs of the CTE's stage among them.

@@ -6,11 +6,11 @@ use datafusion::common::Result as DfResult;
 use datafusion::physical_plan::ExecutionPlan;
 use serde::{Deserialize, Serialize};
 use shoal_database::{DatabaseWriteExec, PlannedWrite};
-use shoal_exec::programs::ProgramRunner;
+use shoal_exec::programs::{ProgramExec, ProgramRunner, ProgramWork};
 
 use super::program_chain::ProgramChain;
 use crate::kept_rows::KeepStep;
-use crate::writer::WritePlan;
+use crate::writer::{WriteExec, WritePlan, WriteStep};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Sink {
@@ -23,6 +23,22 @@ pub(crate) enum Sink {
 }
 
 impl Sink {
+    /// Whether it stores rows.
+    pub(crate) fn writes(&self) -> bool {
+        match self {
+            Self::Answer => false,
+            Self::Programs(works) => works.0.iter().any(|work| !matches!(work, ProgramWork::Program(_))),
+            Self::Write(_) | Self::Database(_) | Self::Keep(_) => true,
+        }
+    }
+
+    /// Whether an operator stores rows, or commits what was stored.
+    pub(crate) fn is_writer(node: &dyn ExecutionPlan) -> bool {
+        node.is::<DatabaseWriteExec>()
+            || node.downcast_ref::<WriteExec>().is_some_and(|exec| !matches!(*exec.step, WriteStep::Rules(_)))
+            || node.downcast_ref::<ProgramExec>().is_some_and(|exec| !matches!(*exec.work, ProgramWork::Program(_)))
+    }
+
     /// Puts the sink's operators on top of a plan. `runner` is given where the plan runs as it is, in one task.
     pub(crate) fn over(
         &self,

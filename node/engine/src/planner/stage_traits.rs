@@ -11,7 +11,9 @@ use super::Sink;
 /// The traits of a stage that was cut from a plan.
 pub(super) fn of_stage(plan: &dyn ExecutionPlan) -> StageTraits {
     let (mut traits, mut nodes) = (StageTraits::default(), vec![plan]);
+    traits.is_verifiable = true;
     while let Some(node) = nodes.pop() {
+        traits.is_verifiable &= !Sink::is_writer(node);
         if let Some(exec) = node.downcast_ref::<PipeExec>() {
             traits.programs.insert(exec.pipe.needs.clone());
         } else if node.downcast_ref::<ProgramExec>().is_some_and(|exec| matches!(*exec.work, ProgramWork::Program(_))) {
@@ -26,6 +28,7 @@ pub(super) fn of_stage(plan: &dyn ExecutionPlan) -> StageTraits {
 pub(super) fn of_single_task(sink: &Sink, pipes: BTreeSet<ProgramNeeds>) -> StageTraits {
     let mut traits = StageTraits::default();
     traits.programs = pipes;
+    traits.is_verifiable = !sink.writes();
     traits.programs.extend(matches!(sink, Sink::Programs(_)).then(ProgramNeeds::default));
     traits
 }
