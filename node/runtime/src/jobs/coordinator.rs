@@ -200,6 +200,7 @@ pub(crate) struct CoordinatorState {
     presumed_dead: BTreeMap<PeerId, (Duration, u64)>,
     guest_losses: guest_losses::GuestLosses,
     locations: locations::Locations,
+    verification: verification::Verification,
     /// The peers that may keep outputs of this job, or stand by for it.
     involved: BTreeSet<PeerId>,
     /// Keep the chunks that the job reads from being deleted.
@@ -258,6 +259,7 @@ impl Actor for Coordinator {
             presumed_dead: BTreeMap::new(),
             guest_losses: Default::default(),
             locations: Default::default(),
+            verification: Default::default(),
             involved: BTreeSet::new(),
             holds: Vec::new(),
             _files: files,
@@ -379,6 +381,7 @@ impl CoordinatorState {
         actions.extend(self.give_up_on_client());
         actions.extend(self.give_up_on_runners());
         actions.extend(self.locate_if_changed());
+        actions.extend(self.advance_ballots());
         actions.extend(self.review_needs());
         actions.extend(self.job.as_mut().map(Job::tick).unwrap_or_default());
         actions

@@ -115,6 +115,12 @@ impl CoordinatorState {
         })
     }
 
+    /// Whether a peer has said that it cannot run them.
+    pub(super) fn is_unfit(&self, peer: PeerId, stage: StageId) -> bool {
+        let asked = self.fit_peers.peers.get(&peer).zip(self.stage_traits.get(stage.0 as usize));
+        matches!(asked.and_then(|(answers, traits)| answers.fitness(traits)), Some(Fitness::Unfit(_)))
+    }
+
     /// Adds the peers whose answers hold tasks back.
     pub(super) fn with_unmet_needs(&self, mut waits: Vec<JobWait>) -> Vec<JobWait> {
         let Some(job) = &self.job else { return waits };

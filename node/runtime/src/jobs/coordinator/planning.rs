@@ -212,7 +212,8 @@ impl CoordinatorState {
         salvaged.retain(|_| !self.jobs.has_injected(InjectedBug::AdoptsNothing));
         let Some(mut job) = self.job.take() else { return Vec::new() };
         let (mut actions, mut running, mut notes) = (Vec::new(), Vec::new(), Vec::new());
-        for (peer, executor, salvage) in salvaged {
+        for (peer, executor, mut salvage) in salvaged {
+            salvage.retain(|found| self.may_adopt(found));
             // No slots yet: `members` tells the scheduler of them, or of the peer's death.
             self.workers.insert(peer, executor.without_slots());
             for found in salvage {

@@ -51,6 +51,7 @@ impl CoordinatorState {
             return actions;
         }
         executors::spare_leaving(&mut present);
+        self.verification.spare_outvoted(&mut present);
         let is_lost = |peer: &PeerId, incarnation| present.get(peer).is_none_or(|now| now.incarnation != incarnation);
         let mut lost: Vec<(PeerId, bool)> = (self.workers.iter())
             .filter(|(peer, before)| is_lost(peer, before.incarnation))
@@ -164,7 +165,7 @@ impl CoordinatorState {
     }
 
     pub(super) fn run(&mut self, output: OutputId, peer: PeerId, inputs: PinnedInputs) -> Result<()> {
-        let Some((fragment, bytes, buckets)) = self.stages.get(output.task.stage.0 as usize).cloned() else {
+        let Some(&(fragment, _, buckets)) = self.stages.get(output.task.stage.0 as usize) else {
             return Ok(());
         };
         let memory_bytes = match &*self.work {
@@ -172,6 +173,14 @@ impl CoordinatorState {
             JobWork::Program { job, .. } => job.task_memory_bytes,
         };
         let spec = TaskSpec { output, coordinator: self.jobs.me, fragment, buckets, inputs, memory_bytes };
+        self.first_run_begins(&spec);
+        self.start_at(spec, peer)
+    }
+
+    /// Orders a peer to run an attempt, or to repeat it.
+    pub(super) fn start_at(&mut self, spec: TaskSpec, peer: PeerId) -> Result<()> {
+        let output = spec.output;
+        let Some((_, bytes, _)) = self.stages.get(output.task.stage.0 as usize).cloned() else { return Ok(()) };
         let spec = self.with_shared_pins(spec, peer)?;
         let witness = if peer == self.jobs.me { self.note_for_witness().map(Box::new) } else { None };
         let (spec, terms, job_terms) = (Box::new(spec), self.terms(), self.record.terms.clone());
@@ -213,21 +222,14 @@ impl CoordinatorState {
     }
 
     pub(super) fn task_ended(&mut self, output: OutputId, peer: PeerId, outcome: AttemptOutcome) -> Vec<Action> {
+        if self.verification.is_voting_on(output) {
+            return self.voted(output, peer, outcome.result);
+        }
         self.running.remove(&output);
         self.settlement.attempt_ended(output, &outcome);
         let AttemptOutcome { result, has_reached } = outcome;
         match result {
-            Ok(TaskResult { report, programs }) => {
-                let mut actions = self.report(Event::Finished { output, peer, report });
-                // The late result of an attempt that was given up is not accepted.
-                if actions.iter().any(|action| matches!(action, Action::Happened(JobEvent::Finished { .. }))) {
-                    self.program_reports.record(output, programs.map(|report| *report).unwrap_or_default());
-                    if self.guest_losses.acquit(output.task) {
-                        actions.extend(self.members(None));
-                    }
-                }
-                actions
-            }
+            Ok(result) => self.first_run_finished(output, peer, result),
             Err(error) if is_superseded(&error) => vec![Action::Failed(error)],
             Err(Error::Unreachable { peer: gone, .. }) if gone == peer => self.exclude(peer, output, has_reached),
             // The peer takes the job for ended. A successor may have ended it: writing the record tells.
@@ -237,6 +239,20 @@ impl CoordinatorState {
             }
             Err(error) => self.report(Event::Failed { output, peer, error }),
         }
+    }
+
+    /// Tells the scheduler of a finished attempt.
+    pub(super) fn accept(&mut self, output: OutputId, peer: PeerId, result: TaskResult) -> Vec<Action> {
+        let TaskResult { report, programs } = result;
+        let mut actions = self.report(Event::Finished { output, peer, report });
+        // The late result of an attempt that was given up is not accepted.
+        if actions.iter().any(|action| matches!(action, Action::Happened(JobEvent::Finished { .. }))) {
+            self.program_reports.record(output, programs.map(|report| *report).unwrap_or_default());
+            if self.guest_losses.acquit(output.task) {
+                actions.extend(self.members(None));
+            }
+        }
+        actions
     }
 
     /// Goes on without a peer for a while. All that it ran and held is gone, unless it has come back since `output`.

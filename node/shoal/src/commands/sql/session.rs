@@ -182,6 +182,12 @@ impl Session {
         receiver: &mut impl Receiver,
     ) -> Result<JobView, Failure> {
         match self.receive(statement, receiver).await {
+            Ok(job) if self.terms.verifies => {
+                for warning in self.report(statement, &job.id).await.warnings {
+                    shoal_cli::program_report::tell(&format!("warning: {warning}\n"));
+                }
+                Ok(job)
+            }
             Ok(job) => Ok(job),
             Err(SubmissionError::Here(failure)) => Err(failure),
             Err(SubmissionError::Peer(ClientError::Shoal(Error::Invalid { what, hint })))
