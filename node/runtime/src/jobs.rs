@@ -7,6 +7,7 @@ pub(crate) mod executors;
 mod fitness;
 mod follower;
 mod graph;
+mod kept_results;
 pub(crate) mod lookup;
 mod messages;
 mod outcome;
@@ -129,6 +130,8 @@ pub(crate) struct Jobs {
     waiting_tasks: Level,
     /// What tasks here have stored for the output of their jobs.
     stored: StoredOutputs,
+    /// The bytes of results that tasks here have kept for reuse.
+    kept_result_bytes: AtomicU64,
     program_peers: ProgramPeers,
     user_actors: user_actors::UserActors,
     pub(crate) remote_cache: remote::RangeCache,
@@ -172,6 +175,7 @@ impl Jobs {
             running_tasks: Level::default(),
             waiting_tasks: Level::default(),
             stored: StoredOutputs::default(),
+            kept_result_bytes: AtomicU64::new(0),
             program_peers: ProgramPeers::default(),
             user_actors: Default::default(),
             remote_cache: Default::default(),

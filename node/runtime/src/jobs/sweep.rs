@@ -22,6 +22,9 @@ const SWEEP_EVERY: Duration = Duration::from_secs(300);
 /// The interval of those that list all tombstones too.
 const TOMBSTONES_EVERY: Duration = Duration::from_secs(6 * 3_600);
 
+/// The interval of those that list all kept results too.
+const RESULTS_EVERY: Duration = Duration::from_secs(3_600);
+
 /// A peer sweeps once it has been the sweeper for so long, and again so long after a failure.
 const SETTLE: Duration = Duration::from_secs(2);
 
@@ -40,6 +43,7 @@ impl Jobs {
         let (mut due, mut orphans) = (None, BTreeSet::new());
         let mut tombstones_due = self.ports.clock.now() + SWEEP_EVERY;
         let mut sessions_due = tombstones_due;
+        let mut results_due = self.ports.clock.now() + RESULTS_EVERY;
         while self.keeps_records() {
             let (seen, now) = (self.members.version(), self.ports.clock.now());
             due = self.is_sweeper().then(|| due.unwrap_or(now + SETTLE));
@@ -57,6 +61,9 @@ impl Jobs {
                 }
                 if sessions_due <= now && self.sweep_sessions().await.is_ok() {
                     sessions_due = now + SWEEP_EVERY;
+                }
+                if pause == SWEEP_EVERY && results_due <= now && self.sweep_results().await.is_ok() {
+                    results_due = now + RESULTS_EVERY;
                 }
                 due = Some(self.ports.clock.now() + pause);
                 continue;

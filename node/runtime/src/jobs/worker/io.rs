@@ -10,7 +10,7 @@ use shoal_ports::{BoxFuture, ByteStream, FrameStream, TableStore, TaskIo};
 use shoal_table_guard::{TableGuard, real_path};
 use shoal_types::{
     ChunkId, InputPin, JobId, JobTerms, Manifest, OutputId, PeerId, ProgramOutput, ProgramReport, RemoteFile, Result,
-    is_remote_url,
+    ResultKey, is_remote_url,
 };
 
 use crate::jobs::Jobs;
@@ -143,7 +143,23 @@ impl TaskIo for WorkerIo {
         self.terms.clone()
     }
 
+    fn find_result(&self, key: ResultKey) -> BoxFuture<'static, Result<Option<ByteStream>>> {
+        let jobs = self.jobs.clone();
+        async move { jobs.find_result(key).await }.boxed()
+    }
+
+    fn keep_result(&self, key: ResultKey, body: ByteStream) -> BoxFuture<'static, Result<()>> {
+        let jobs = self.jobs.clone();
+        async move { jobs.keep_result(key, body).await }.boxed()
+    }
+
+    /// The reports of a role that begins with `+` add up: a task may ask its program many times.
     fn report_programs(&self, role: &'static str, report: ProgramReport) {
-        lock(&self.reports).insert(role, report);
+        let mut reports = lock(&self.reports);
+        if role.starts_with('+') {
+            reports.entry(role).or_default().merge(&report);
+        } else {
+            reports.insert(role, report);
+        }
     }
 }

@@ -34,7 +34,8 @@ const JOBS: usize = 16;
 A NAME with [] or {} is a pattern too unless an object has that name; a hint says so.
 
 In a bucket with a history (shoal bucket) what was removed can be read for a while longer; --purge
-takes that away, too. With it, and with --version, names are no patterns.
+takes that away, too. With it, and with --version, names are no patterns. Both also remove the
+results that jobs over the bucket have kept for --reuse.
 
 What -r or a pattern removes is printed, name by name. If one fails, it is reported and the others are removed; the \
 exit code is then 1."

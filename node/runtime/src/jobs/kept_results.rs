@@ -1,0 +1,175 @@
+//! The results that programs keep for reuse: objects in the mesh's own bucket, named by their keys.
+//!
+//! A result's date is renewed when it is used. Sweeps remove the expired ones, and the oldest beyond a budget.
+
+mod local;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_ports::{ByteStream, TableStore};
+use shoal_types::{BucketName, Format, ObjectEntry, ObjectName, Result, ResultKey};
+
+use crate::jobs::Jobs;
+
+const RESULTS: &str = "results/";
+
+const DAY_MS: u64 = 86_400_000;
+
+/// A result that is used gets a new date once it is so old.
+const RENEW_AFTER_MS: u64 = 2 * DAY_MS;
+
+/// So it stays for at least 30 days after its last use.
+const EXPIRE_AFTER_MS: u64 = 30 * DAY_MS + RENEW_AFTER_MS;
+
+/// The quota of this empty bucket is the budget of all results.
+const BUDGET_BUCKET: &str = "_shoal-results";
+const BUDGET_BYTES_DEFAULT: u64 = 16 << 30;
+
+/// A result counts for at least so many bytes, which bounds the number of names.
+const CHARGE_BYTES_MIN: u64 = 16 << 10;
+
+/// A peer sweeps when it has kept this share of the budget.
+const SWEEP_SHARE: u64 = 8;
+
+/// A key begins with so many digits of the hash of the bucket that its job has read, or of `*` for several.
+const SOURCE_DIGITS: usize = 8;
+
+/// Results that are listed in one page, and removed at the same time.
+const PAGE: u32 = 200;
+const REMOVED_AT_ONCE: usize = 16;
+
+impl Jobs {
+    pub(super) async fn find_result(&self, key: ResultKey) -> Result<Option<ByteStream>> {
+        let now_ms = self.ports.clock.wall_ms();
+        if let Some(files) = self.local_results() {
+            return local::find(files.as_ref(), key, now_ms).await;
+        }
+        let name = name_of(key)?;
+        let Some(manifest) = self.metadata.read(&name).await? else { return Ok(None) };
+        let age_ms = now_ms.saturating_sub(manifest.modified_ms);
+        if (RENEW_AFTER_MS..EXPIRE_AFTER_MS).contains(&age_ms) {
+            let (renewed, unchanged) = (self.dated_now(manifest.clone()), PutCondition::IfMatch(manifest.etag.clone()));
+            if let Err(error) = self.objects.name_if(&name, &renewed, unchanged).await {
+                tracing::debug!(%error, %key, "a kept result could not be renewed");
+            }
+        }
+        Ok((age_ms < EXPIRE_AFTER_MS).then(|| self.objects.read(&manifest, None)))
+    }
+
+    /// Replaces what the key has: the caller could not use that.
+    pub(super) async fn keep_result(self: &Arc<Self>, key: ResultKey, body: ByteStream) -> Result<()> {
+        if let Some(files) = self.local_results() {
+            if self.is_result_sweep_due(local::keep(files.as_ref(), key, body).await?, local::BUDGET_BYTES) {
+                local::sweep(files.as_ref(), self.ports.clock.wall_ms()).await?;
+            }
+            return Ok(());
+        }
+        let put =
+            self.objects.put(name_of(key)?, Format::Bytes.into(), None, PutCondition::Always.into(), body).await?;
+        if self.is_result_sweep_due(put.manifest.bytes, self.result_budget().await?) {
+            let jobs = self.clone();
+            self.spawn("sweep results", async move {
+                if let Err(error) = jobs.sweep_results().await {
+                    tracing::debug!(%error, "kept results could not be swept");
+                }
+            });
+        }
+        Ok(())
+    }
+
+    /// Removes the results that may have come from an object: those of all jobs that have read its bucket.
+    pub(crate) async fn purge_results(&self, object: &ObjectName) -> Result<()> {
+        // Sessions purge their temporary objects all the time.
+        if !self.keeps_records() || object.as_str().split('/').any(|part| part.starts_with("_shoal")) {
+            return Ok(());
+        }
+        for source in [object.bucket(), "*"] {
+            let prefix = format!("{RESULTS}{}", &blake3::hash(source.as_bytes()).to_hex()[..SOURCE_DIGITS]);
+            self.remove_results(&prefix, |_| true).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn sweep_results(&self) -> Result<()> {
+        let (now_ms, mut usage) = (self.ports.clock.wall_ms(), Usage::default());
+        self.remove_results(RESULTS, |entry| !usage.admit(entry.manifest.modified_ms, entry.manifest.bytes, now_ms))
+            .await?;
+        match usage.evicted_until_ms(self.result_budget().await?) {
+            Some(until_ms) => self.remove_results(RESULTS, |entry| entry.manifest.modified_ms <= until_ms).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn remove_results(&self, prefix: &str, mut is_unwanted: impl FnMut(&ObjectEntry) -> bool) -> Result<()> {
+        let mut after = None::<String>;
+        loop {
+            let (mut page, more) = self.metadata.list_system(prefix, after.as_deref(), PAGE).await?;
+            after = page.last().map(|entry| entry.name.to_string());
+            page.retain(&mut is_unwanted);
+            let removals: Vec<_> = page.iter().map(|entry| self.remove_listed(entry)).collect();
+            stream::iter(removals).buffer_unordered(REMOVED_AT_ONCE).try_collect::<()>().await?;
+            if !more || after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn result_budget(&self) -> Result<u64> {
+        Ok(self.objects.quota(&BucketName::new(BUDGET_BUCKET)?).await?.unwrap_or(BUDGET_BYTES_DEFAULT))
+    }
+
+    /// Counts a result. Without a mesh nothing sweeps in the background, so a process's first result does.
+    fn is_result_sweep_due(&self, bytes: u64, budget: u64) -> bool {
+        let (bytes, share) = (bytes.max(CHARGE_BYTES_MIN), (budget / SWEEP_SHARE).max(1));
+        let before = self.kept_result_bytes.fetch_add(bytes, Ordering::Relaxed);
+        before == 0 && !self.keeps_records() || before / share != (before + bytes) / share
+    }
+
+    fn local_results(&self) -> Option<Arc<dyn TableStore>> {
+        self.ports.files.as_ref()?.table_store()
+    }
+}
+
+fn name_of(key: ResultKey) -> Result<ObjectName> {
+    ObjectName::system(&format!("{RESULTS}{key}"))
+}
+
+/// The bytes of results, by their date.
+#[derive(Default)]
+struct Usage(BTreeMap<u64, u64>);
+
+impl Usage {
+    /// Counts a result, unless it has expired. Returns whether it did.
+    fn admit(&mut self, modified_ms: u64, bytes: u64, now_ms: u64) -> bool {
+        let is_live = now_ms.saturating_sub(modified_ms) < EXPIRE_AFTER_MS;
+        if is_live {
+            *self.0.entry(modified_ms).or_default() += bytes.max(CHARGE_BYTES_MIN);
+        }
+        is_live
+    }
+
+    /// The date of the newest result that does not fit into the budget.
+    fn evicted_until_ms(&self, budget: u64) -> Option<u64> {
+        let mut total = 0;
+        self.0.iter().rev().find_map(|(modified_ms, bytes)| {
+            total += bytes;
+            (total > budget).then_some(*modified_ms)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn expired_results_go_and_then_the_oldest_beyond_the_budget() {
+        let mut usage = Usage::default();
+        assert_eq!([0, 1, 2, 3].map(|ms| usage.admit(ms, 1, EXPIRE_AFTER_MS)), [false, true, true, true]);
+        assert_eq!([3, 2, 0].map(|room| usage.evicted_until_ms(room * CHARGE_BYTES_MIN)), [None, Some(1), Some(3)]);
+    }
+}
