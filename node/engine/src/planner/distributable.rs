@@ -37,6 +37,7 @@ const KNOWN: &[(&str, &str)] = &[
     ("NestedLoopJoinExec", "join"),
     ("PipeExec", "program"),
     ("PlaceholderRowExec", "one row"),
+    ("PortionExec", ""),
     ("ProgramExec(combine)", "combine"),
     ("ProgramExec(map)", "map"),
     ("ProgramExec(reduce)", "reduce"),

@@ -3,6 +3,7 @@
 mod headers;
 mod input;
 mod resume;
+mod row_tasks;
 mod splits;
 
 use std::sync::Arc;
@@ -21,10 +22,14 @@ use shoal_exec::programs::{
 };
 use shoal_ports::Planning;
 use shoal_sql::StatementKind;
-use shoal_types::{Error, JobPlan, ProgramInput, ProgramJob, ProgramOptions, ProgramReport, QuerySource, Result};
+use shoal_tables::snapshot::FileSnapshot;
+use shoal_types::{
+    Error, JobPlan, JobTerms, ProgramInput, ProgramJob, ProgramOptions, ProgramReport, QuerySource, Result,
+};
 
 use self::input::MapInput;
 use self::resume::ExistingOutput;
+pub(super) use self::row_tasks::divide_rows;
 use super::Sink;
 use super::context::{PlannedJob, PlanningContext, title_of};
 use super::fallback::Fallback;
@@ -35,11 +40,17 @@ use crate::front_end::QueryDerivation;
 use crate::session::SessionResources;
 use crate::statements::OutputChange;
 
+/// The source of a job that may read any bucket.
+const SEVERAL_BUCKETS: &str = "*";
+
 /// A job with its options.
 #[derive(Clone, Copy)]
 struct ProgramRequest<'a> {
     job: &'a ProgramJob,
     options: &'a ProgramOptions,
+    terms: &'a JobTerms,
+    /// See [`ProgramStep::source`]. It is set once the input is known.
+    source: &'a str,
 }
 
 impl Planner {
@@ -51,13 +62,14 @@ impl Planner {
         planning: Arc<dyn Planning>,
     ) -> Result<JobPlan> {
         options.check(job)?;
-        if planning.terms().reuse.is_some() || planning.terms().rows_per_task.is_some() {
-            return Err(Error::invalid("this peer takes neither reuse nor rows_per_task", ""));
+        let terms = planning.terms();
+        if terms.rows_per_task.is_some() && !matches!(job.input, ProgramInput::Query(_) | ProgramInput::Batches(_)) {
+            return Err(Error::invalid("rows_per_task is for programs that read Arrow", "leave it out"));
         }
         if let Some(output) = &job.output {
             OutputChange::of_folder(output.overwrites).check(&output.folder, &planning).await?;
         }
-        let request = ProgramRequest { job, options };
+        let request = ProgramRequest { job, options, terms: &terms, source: "" };
         let existing = ExistingOutput::list(request, &planning).await?;
         let mut planned = match &job.input {
             ProgramInput::Query(sql) => self.over_query(request, sql, planning).await?,
@@ -78,6 +90,8 @@ impl Planner {
         else {
             return Err(Error::invalid("the input of a program is a query", "for example SELECT * FROM 'trips/*.csv'"));
         };
+        let bucket = if query.live.is_empty() { source_of(query.snapshots()) } else { SEVERAL_BUCKETS };
+        let request = ProgramRequest { source: bucket, ..request };
         self.plan_job(&query, request.job.task_memory_bytes, &planning, Sink::Programs(request.map_rows())).await
     }
 
@@ -99,7 +113,8 @@ impl Planner {
         let bytes = snapshots.iter().map(|snapshot| snapshot.bytes).sum();
         let by_size = || super::shuffle_partitions(bytes, self.config.shuffle_bytes_target);
         let reducers = request.job.reducers.map_or_else(by_size, |reducers| reducers.max(1) as usize);
-        let plan = request.steps(input, reducers).map_err(planning_error)?;
+        let source = source_of(snapshots.iter());
+        let plan = ProgramRequest { source, ..request }.steps(input, reducers).map_err(planning_error)?;
         let (title, task_memory_bytes) = (title_of(&request.job.title()), request.job.task_memory_bytes);
         let context = PlanningContext {
             planner: self,
@@ -162,6 +177,7 @@ impl ProgramRequest<'_> {
             collect: None,
             publishes_early: false,
             planner_report: ProgramReport::default(),
+            source: self.source.into(),
         }
     }
 
@@ -183,6 +199,13 @@ impl ProgramRequest<'_> {
     fn ending(&self) -> &str {
         self.job.output.as_ref().map_or("txt", |output| output.ending.as_str())
     }
+}
+
+/// The bucket that these files lie in.
+fn source_of<'a>(files: impl Iterator<Item = &'a FileSnapshot>) -> &'a str {
+    let mut buckets = files.filter_map(|file| Some(file.name.split_once('/')?.0));
+    let first = buckets.next().unwrap_or_default();
+    if buckets.all(|bucket| bucket == first) { first } else { SEVERAL_BUCKETS }
 }
 
 /// Sorts records by key and by value, so that their order does not depend on which task made them.

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::io::Write as _;
 
 use shoal_gateway::view::RunReport;
-use shoal_types::ProgramLog;
+use shoal_types::{ProgramLog, ProgramReport};
 
 use crate::units::{count, counted};
 
@@ -40,6 +40,13 @@ pub fn report_text(report: &RunReport) -> String {
         lines.push(format!("status: {status} ({})", counted(*processes, "process", "processes")));
     }
     for (group, counters) in &report.counters {
+        if let (ProgramReport::REUSED, Some(reused), Some(all), 2) =
+            (group.as_str(), counters.get("processes"), counters.get("processes in all"), counters.len())
+        {
+            let all = counted(all.unsigned_abs(), "process", "processes");
+            lines.push(format!("reused the results of {} of {all}", count(reused.unsigned_abs())));
+            continue;
+        }
         lines.extend(counters.iter().map(|(name, sum)| format!("counter: {group}, {name} = {sum}")));
     }
     if report.skipped > 0 {

@@ -13,7 +13,10 @@ use datafusion::physical_plan::{
 use shoal_arrow::object_pieces::pieces_schema;
 use shoal_arrow::single_input_plan_methods;
 
-use super::{ProgramFeed, ProgramRole, ProgramRunner, ProgramWork, StepOutput, output, records_schema, rows, text};
+use super::reuse::KeptResults;
+use super::{
+    ProgramFeed, ProgramRole, ProgramRunner, ProgramWork, StepOutput, output, portions, records_schema, rows, text,
+};
 
 /// Batches that wait for the next operator.
 const BATCHES_AHEAD: usize = 2;
@@ -31,7 +34,7 @@ pub struct ProgramExec {
 impl ProgramExec {
     pub fn new(work: Arc<ProgramWork>, input: Arc<dyn ExecutionPlan>, runner: Option<Arc<ProgramRunner>>) -> Self {
         let properties = Arc::new(PlanProperties::new(
-            EquivalenceProperties::new(decode_schema(&work)),
+            EquivalenceProperties::new(decode_schema(&work, &input.schema())),
             Partitioning::UnknownPartitioning(input.output_partitioning().partition_count()),
             EmissionType::Incremental,
             Boundedness::Bounded,
@@ -40,7 +43,7 @@ impl ProgramExec {
     }
 }
 
-fn decode_schema(work: &ProgramWork) -> SchemaRef {
+fn decode_schema(work: &ProgramWork, input: &SchemaRef) -> SchemaRef {
     match work {
         ProgramWork::Program(step) => match step.output {
             StepOutput::Records => records_schema(),
@@ -49,6 +52,8 @@ fn decode_schema(work: &ProgramWork) -> SchemaRef {
         },
         ProgramWork::Store { .. } => output::stored_schema(),
         ProgramWork::Publish(_) | ProgramWork::PublishEach { .. } => output::published_schema(),
+        ProgramWork::CountRows => portions::count_schema(),
+        ProgramWork::NumberPortions { .. } => portions::numbered_schema(input),
     }
 }
 
@@ -59,6 +64,8 @@ impl DisplayAs for ProgramExec {
             ProgramWork::Store { folder } => write!(f, "StoreExec: {folder:?}"),
             ProgramWork::Publish(output) => write!(f, "PublishExec: {:?}", output.folder),
             ProgramWork::PublishEach { folder } => write!(f, "PublishExec: each into {folder:?}"),
+            ProgramWork::CountRows => write!(f, "PortionExec: count"),
+            ProgramWork::NumberPortions { rows } => write!(f, "PortionExec: rows={rows}"),
         }
     }
 }
@@ -73,6 +80,7 @@ impl ExecutionPlan for ProgramExec {
             },
             ProgramWork::Store { .. } => "StoreExec",
             ProgramWork::Publish(_) | ProgramWork::PublishEach { .. } => "PublishExec",
+            ProgramWork::CountRows | ProgramWork::NumberPortions { .. } => "PortionExec",
         }
     }
 
@@ -94,10 +102,16 @@ impl ExecutionPlan for ProgramExec {
             let execute = || input.execute(partition, Arc::clone(&context));
             let errors = out.clone();
             let done = match work.as_ref() {
-                ProgramWork::Program(step) if step.feed == ProgramFeed::Rows => {
-                    rows::run(step, &runner, partition, execute, out).await
+                ProgramWork::Program(step) => {
+                    let kept = KeptResults::open(step, &runner, &context).await?;
+                    if step.feed == ProgramFeed::Rows {
+                        rows::run(step, &runner, partition, execute, kept, out).await
+                    } else {
+                        text::run(step, &runner, partition, execute()?, kept, out).await
+                    }
                 }
-                ProgramWork::Program(step) => text::run(step, &runner, partition, execute()?, out).await,
+                ProgramWork::CountRows => portions::count(execute()?, out).await,
+                ProgramWork::NumberPortions { rows } => portions::number(*rows, partition, execute()?, out).await,
                 ProgramWork::Store { folder } => output::store(folder, &runner, execute()?, out).await,
                 ProgramWork::Publish(output) => output::publish(output, &runner, execute()?, out).await,
                 ProgramWork::PublishEach { folder } => output::publish_each(folder, &runner, execute()?, out).await,

@@ -1,26 +1,31 @@
 //! Asks programs that take rows as an Arrow stream and answer with one.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use arrow::array::{BinaryArray, RecordBatch};
 use arrow::buffer::Buffer;
-use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
 use arrow::ipc::reader::StreamDecoder;
 use arrow::ipc::writer::StreamWriter;
 use datafusion::common::{DataFusionError, Result as DfResult};
 use datafusion::execution::SendableRecordBatchStream;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::{StreamExt, TryStreamExt};
 use parquet::arrow::ArrowWriter;
 use parquet::basic::{Compression, ZstdLevel};
 use parquet::file::properties::WriterProperties;
 use shoal_arrow::error::{external, find_mesh_error};
-use shoal_types::{Error, Result};
+use shoal_ports::ByteStream;
+use shoal_types::{Error, ProgramReport, Result};
 use tokio::sync::mpsc;
 
 use super::arrow_end::ArrowEnd;
 use super::pieces::{Out, PieceWriter, channel, column, send};
+use super::portions::without_positions;
+use super::reuse::KeptResults;
 use super::step::part;
-use super::{ProgramRunner, ProgramStep, StepOutput};
+use super::{ProgramRunner, ProgramStep, StepOutput, reused_rows};
 use crate::operators::{plain_batches, plain_schema};
 
 /// Rows of an answer are put together into streams of about this many bytes.
@@ -38,15 +43,57 @@ pub(super) async fn run(
     runner: &ProgramRunner,
     partition: usize,
     input: impl Fn() -> DfResult<SendableRecordBatchStream>,
+    kept: Option<KeptResults<'_>>,
     out: Out,
 ) -> DfResult<()> {
-    match ask(step, runner, partition, input()?, &out, false).await {
-        // The idle process has ended since its last answer.
-        Err(error) if matches!(find_mesh_error(&error), Some(Error::NotReady { .. })) && runner.programs.is_some() => {
-            ask(step, runner, partition, input()?, &out, true).await
+    let (rows_per_task, rows) = (runner.io.terms().rows_per_task, Arc::new(AtomicU64::new(0)));
+    let counted = || input().map(|input| count_rows(input, Arc::clone(&rows)));
+    let mut report = ProgramReport::default();
+    if let Some(mut kept) = kept {
+        reused_rows::run(step, runner, partition, counted()?, &mut kept, out).await?;
+        report = kept.report;
+    } else {
+        let input = || if rows_per_task.is_some() { without_positions(counted()?) } else { input() };
+        match ask(step, runner, partition, input()?, &out, false).await {
+            Err(error) if has_idle_process_ended(&error) && runner.programs.is_some() => {
+                ask(step, runner, partition, input()?, &out, true).await?;
+            }
+            outcome => outcome?,
         }
-        outcome => outcome,
     }
+    if rows_per_task.is_some_and(|wanted| rows.load(Ordering::Relaxed) > wanted.saturating_mul(2)) {
+        report.warn("tasks got more than rows_per_task: there would be too many, or the query runs as one task");
+    }
+    runner.io.report_programs("portions", report);
+    Ok(())
+}
+
+/// Whether a request went to an idle process that has ended since its last answer.
+pub(super) fn has_idle_process_ended(error: &DataFusionError) -> bool {
+    matches!(find_mesh_error(error), Some(Error::NotReady { .. }))
+}
+
+/// Sends one Arrow stream to the program, and returns the one that it answers with.
+pub(super) fn answer_of(
+    step: &ProgramStep,
+    runner: &ProgramRunner,
+    partition: usize,
+    request: ByteStream,
+    is_fresh: bool,
+) -> DfResult<ByteStream> {
+    let program = runner.program(step, partition, &format!("partition {partition}"));
+    let mut end = ArrowEnd::default();
+    let is_whole = Box::new(move |bytes: &[u8]| end.push(bytes));
+    let needs = runner.io.terms().needs.clone();
+    Ok(runner.programs()?.ask_with(program, needs, is_fresh, runner.io.clone(), request, is_whole))
+}
+
+fn count_rows(input: SendableRecordBatchStream, rows: Arc<AtomicU64>) -> SendableRecordBatchStream {
+    rows.store(0, Ordering::Relaxed);
+    let count = move |batch: &RecordBatch| {
+        rows.fetch_add(batch.num_rows() as u64, Ordering::Relaxed);
+    };
+    Box::pin(RecordBatchStreamAdapter::new(input.schema(), input.inspect_ok(count)))
 }
 
 async fn ask(
@@ -57,13 +104,8 @@ async fn ask(
     out: &Out,
     is_fresh: bool,
 ) -> DfResult<()> {
-    let programs = runner.programs()?;
     let (to_program, fed) = channel();
-    let program = runner.program(step, partition, &format!("partition {partition}"));
-    let mut end = ArrowEnd::default();
-    let is_whole = Box::new(move |bytes: &[u8]| end.push(bytes));
-    let needs = runner.io.terms().needs.clone();
-    let mut answer = programs.ask_with(program, needs, is_fresh, runner.io.clone(), fed, is_whole);
+    let mut answer = answer_of(step, runner, partition, fed, is_fresh)?;
     let read = async {
         let mut sink = RowSink::new(&step.output, partition, out.clone());
         let mut decoder = StreamDecoder::new();
@@ -101,24 +143,46 @@ async fn feed(mut input: SendableRecordBatchStream, to_program: mpsc::Sender<Res
 }
 
 /// Where the rows that a program answers with go.
-enum RowSink {
-    Streams { out: Out, writer: Option<StreamWriter<Vec<u8>>>, is_begun: bool },
-    Parquet { pieces: PieceWriter, writer: Option<ArrowWriter<Vec<u8>>>, partition: usize },
+pub(super) enum RowSink {
+    Streams {
+        out: Out,
+        writer: Option<StreamWriter<Vec<u8>>>,
+        is_begun: bool,
+    },
+    Parquet {
+        pieces: PieceWriter,
+        writer: Option<ArrowWriter<Vec<u8>>>,
+        partition: usize,
+        files: usize,
+        fields: Fields,
+    },
 }
 
 impl RowSink {
-    fn new(output: &StepOutput, partition: usize, out: Out) -> Self {
+    pub(super) fn new(output: &StepOutput, partition: usize, out: Out) -> Self {
         match output {
-            StepOutput::Parquet => Self::Parquet { pieces: PieceWriter::new(out), writer: None, partition },
+            StepOutput::Parquet => Self::Parquet {
+                pieces: PieceWriter::new(out),
+                writer: None,
+                partition,
+                files: 0,
+                fields: Fields::empty(),
+            },
             StepOutput::Streams | StepOutput::Records | StepOutput::Pieces(_) => {
                 Self::Streams { out, writer: None, is_begun: false }
             }
         }
     }
 
-    async fn push(&mut self, batch: RecordBatch) -> DfResult<()> {
+    pub(super) async fn push(&mut self, batch: RecordBatch) -> DfResult<()> {
         if batch.num_rows() == 0 {
             return Ok(());
+        }
+        // The answers for two portions may differ in their columns, which one file cannot.
+        if let Self::Parquet { pieces, writer, fields, .. } = self
+            && let Some(writer) = writer.take_if(|_| *fields != *batch.schema_ref().fields())
+        {
+            pieces.push(&writer.into_inner().map_err(parquet_error)?).await?;
         }
         self.begin(&batch.schema()).await?;
         match self {
@@ -137,14 +201,31 @@ impl RowSink {
     async fn begin(&mut self, schema: &SchemaRef) -> DfResult<()> {
         match self {
             Self::Streams { writer: writer @ None, .. } => *writer = Some(StreamWriter::try_new(Vec::new(), schema)?),
-            Self::Parquet { pieces, writer: writer @ None, partition } => {
+            Self::Parquet { pieces, writer: writer @ None, partition, files, fields } => {
                 let properties =
                     WriterProperties::builder().set_compression(Compression::ZSTD(ZstdLevel::default())).build();
-                pieces.begin(&part(*partition, "parquet")).await?;
+                let name = match *files {
+                    0 => part(*partition, "parquet"),
+                    file => format!("part-{partition:05}_{file:05}.parquet"),
+                };
+                pieces.begin(&name).await?;
+                (*files, *fields) = (*files + 1, schema.fields().clone());
                 let made = ArrowWriter::try_new(Vec::new(), Arc::clone(schema), Some(properties));
                 *writer = Some(made.map_err(parquet_error)?);
             }
             Self::Streams { .. } | Self::Parquet { .. } => {}
+        }
+        Ok(())
+    }
+
+    /// Ends one of several answers. Each is a stream of its own, with its columns and metadata.
+    pub(super) async fn end_answer(&mut self, schema: Option<&SchemaRef>) -> DfResult<()> {
+        if let Some(schema) = schema.filter(|_| matches!(self, Self::Streams { is_begun: false, .. })) {
+            self.begin(schema).await?;
+        }
+        self.end_stream().await?;
+        if let Self::Streams { is_begun, .. } = self {
+            *is_begun = false;
         }
         Ok(())
     }
@@ -160,7 +241,7 @@ impl RowSink {
 
     /// Ends the answer. One without rows still tells its columns; of Parquet, only
     /// that of the first task does.
-    async fn finish(mut self, schema: Option<SchemaRef>) -> DfResult<()> {
+    pub(super) async fn finish(mut self, schema: Option<SchemaRef>) -> DfResult<()> {
         let needs_schema = match &self {
             Self::Streams { is_begun, .. } => !is_begun,
             Self::Parquet { partition, .. } => *partition == 0,

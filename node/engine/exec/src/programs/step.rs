@@ -20,6 +20,12 @@ pub enum ProgramWork {
     PublishEach {
         folder: String,
     },
+    /// Counts the rows of each partition.
+    CountRows,
+    /// Adds a column that tells each row's portion, of at most so many rows.
+    NumberPortions {
+        rows: u64,
+    },
 }
 
 /// A program in a plan.
@@ -38,6 +44,8 @@ pub struct ProgramStep {
     pub publishes_early: bool,
     /// What the planner has to report. The first task passes it on.
     pub planner_report: ProgramReport,
+    /// The bucket that the job reads, whose purges remove its kept results: `*` for several, and empty for none.
+    pub source: String,
 }
 
 /// What a program does in its job.

@@ -6,13 +6,16 @@ use datafusion::execution::SendableRecordBatchStream;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_arrow::error::external;
 use shoal_ports::{ByteStream, Launch, ProgramEvent};
-use shoal_types::ProgramReport;
+use shoal_types::{ProgramReport, ResultKey};
 
 use super::line_end::LineEnd;
 use super::pieces::{Out, PieceReader, PieceWriter, channel};
 use super::placeholders::CommandTemplate;
+use super::recording::{Events, record, replay};
 use super::records::{RecordWriter, lines};
-use super::{OutputNames, ProgramFeed, ProgramRunner, ProgramStep, StepOutput};
+use super::reuse::KeptResults;
+use super::spool::Spool;
+use super::{OutputNames, ProgramFeed, ProgramRole, ProgramRunner, ProgramStep, StepOutput};
 
 /// Runs a step over one partition of its input.
 pub(super) async fn run(
@@ -20,6 +23,7 @@ pub(super) async fn run(
     runner: &ProgramRunner,
     partition: usize,
     input: SendableRecordBatchStream,
+    kept: Option<KeptResults<'_>>,
     out: Out,
 ) -> DfResult<()> {
     let sink = match &step.output {
@@ -27,13 +31,16 @@ pub(super) async fn run(
         StepOutput::Records | StepOutput::Streams | StepOutput::Parquet => TextSink::Records(RecordWriter::new(out)),
     };
     let report = if partition == 0 { step.planner_report.clone() } else { ProgramReport::default() };
-    let mut task = ProgramTask { step, runner, partition, processes: 0, sink, report };
+    let mut task = ProgramTask { step, runner, partition, processes: 0, sink, report, kept };
     match &step.feed {
         ProgramFeed::Records => task.over_records(input).await?,
         ProgramFeed::Arguments(template) => task.over_arguments(template, PieceReader::new(input)).await?,
         ProgramFeed::Lines { .. } | ProgramFeed::Objects | ProgramFeed::Rows => {
             task.over_objects(PieceReader::new(input)).await?
         }
+    }
+    if let Some(kept) = &task.kept {
+        task.report.merge(&kept.report);
     }
     runner.io.report_programs(step.role.as_str(), task.report);
     task.sink.flush().await
@@ -48,6 +55,7 @@ struct ProgramTask<'a> {
     processes: usize,
     sink: TextSink<'a>,
     report: ProgramReport,
+    kept: Option<KeptResults<'a>>,
 }
 
 impl ProgramTask<'_> {
@@ -119,13 +127,41 @@ impl ProgramTask<'_> {
         launch
     }
 
-    /// Runs one process over `object`, and passes on all that it makes.
+    /// Runs one process over `object`, unless its result is kept, and passes on all that it makes.
     async fn run_process(&mut self, launch: Launch, object: &str, input: ByteStream) -> DfResult<()> {
+        let (programs, io) = (self.runner.programs()?, self.runner.io.clone());
+        let Some(kept) = &mut self.kept else {
+            return self.pass_on(programs.launch(launch, io, input), object, None).await;
+        };
+        let mut hasher = blake3::Hasher::new();
+        let input = kept.spool().fill(input, |piece| _ = hasher.update(piece)).await?;
+        let key = key_of(kept, self.step.role, &launch, hasher.finalize());
+        let found = kept.find(key).await;
+        kept.count("processes", 1, found.is_some());
+        let recording = Some((key, kept.spool()));
+        match &found {
+            Some(result) => self.pass_on(replay(result.read()?), object, None).await,
+            None => self.pass_on(programs.launch(launch, io, input.read()?), object, recording).await,
+        }
+    }
+
+    /// Passes on the events of one process. A recording of them is kept if it succeeds.
+    async fn pass_on(
+        &mut self,
+        mut events: Events,
+        object: &str,
+        mut recording: Option<(ResultKey, Spool)>,
+    ) -> DfResult<()> {
         let name = self.output_name(object);
-        let mut events = self.runner.programs()?.launch(launch, self.runner.io.clone(), input);
         let mut end = LineEnd::default();
         self.processes += 1;
         while let Some(event) = events.try_next().await.map_err(external)? {
+            if let (Some((key, spool)), Some(kept)) = (&mut recording, &mut self.kept) {
+                record(&event, spool)?;
+                if matches!(event, ProgramEvent::Ended { failure: None, .. }) {
+                    kept.keep(*key, spool).await?;
+                }
+            }
             match event {
                 ProgramEvent::File { path, bytes } => self.sink.push_file(&name, &path, &bytes).await?,
                 ProgramEvent::Output(bytes) => {
@@ -161,6 +197,18 @@ impl ProgramTask<'_> {
             TextSink::Pieces(_, names) => names.of(object, self.partition, self.processes),
         }
     }
+}
+
+/// The key of a process's result. Variables that name its job or task are left out, but for a reducer's number.
+fn key_of(kept: &KeptResults<'_>, role: ProgramRole, launch: &Launch, input: blake3::Hash) -> ResultKey {
+    let reads = if role == ProgramRole::Combine { "" } else { launch.program.reads.as_str() };
+    let mut given: Vec<&[u8]> = vec![input.as_bytes(), launch.script.as_bytes(), reads.as_bytes()];
+    for (name, value) in &launch.program.environment {
+        if name != "SHOAL_JOB" && !name.starts_with("mapreduce_") {
+            given.extend([name.as_bytes(), value.as_bytes()]);
+        }
+    }
+    kept.key(&given)
 }
 
 /// Where the output of programs goes.

@@ -23,7 +23,7 @@ use shoal_types::{Error, ProgramInput, ProgramReport, Result};
 use super::ProgramRequest;
 use super::headers::{repeat_headers, warn_of_headers};
 use super::resume::{ExistingOutput, split_id, split_output};
-use super::splits::{LineSplitter, group_by_count};
+use super::splits::{LineSplitter, TASKS_MAX, group_by_count};
 
 /// The longest line of `--each`. Linux takes no argument or variable of more than 128 KiB.
 const LINE_BYTES_MAX: usize = 127 << 10;
@@ -57,7 +57,9 @@ impl MapInput {
             ProgramInput::Lines(_) => planner.lines(task_bytes_max).await?,
             ProgramInput::Objects(patterns) => planner.objects(patterns)?,
             ProgramInput::Each(lines) => planner.arguments(lines)?,
-            ProgramInput::Batches(table) => (batches(table)?, ProgramFeed::Rows, OutputNames::Parts("parquet".into())),
+            ProgramInput::Batches(table) => {
+                (batches(table, request.terms.rows_per_task)?, ProgramFeed::Rows, OutputNames::Parts("parquet".into()))
+            }
             ProgramInput::Query(_) => return Err(Error::bug("a query is planned as one")),
         };
         Ok(Self { snapshots: planner.snapshots, store: planner.store, leaf, feed, names, report: planner.report })
@@ -76,7 +78,7 @@ type Mapping = (Arc<dyn ExecutionPlan>, ProgramFeed, OutputNames);
 
 impl InputPlanner<'_> {
     async fn lines(&mut self, task_bytes_max: u64) -> Result<Mapping> {
-        let ProgramRequest { job, options } = self.request;
+        let ProgramRequest { job, options, terms, .. } = self.request;
         let splitter = LineSplitter {
             snapshots: &self.snapshots,
             store: &self.store,
@@ -90,6 +92,8 @@ impl InputPlanner<'_> {
         let (tasks, names) = if is_named_by_split {
             let splits = splitter.stable_splits().await?;
             self.missing_splits(splits)?
+        } else if terms.reuse.is_some() {
+            (group_by_count(splitter.stable_splits().await?), OutputNames::Parts(self.request.ending().to_owned()))
         } else {
             (splitter.balanced_tasks().await?, OutputNames::Parts(self.request.ending().to_owned()))
         };
@@ -207,12 +211,21 @@ fn argument(number: u32, line: &str, has_byte_lines: bool) -> Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// The batches of an Arrow IPC stream, a task for each.
-fn batches(table: &[u8]) -> Result<Arc<dyn ExecutionPlan>> {
+/// The batches of an Arrow IPC stream, a task for each. Longer ones than `rows_max` are cut.
+fn batches(table: &[u8], rows_max: Option<u64>) -> Result<Arc<dyn ExecutionPlan>> {
     let broken = |error| Error::invalid(format!("the table is no Arrow IPC stream: {error}"), "");
     let reader = StreamReader::try_new(table, None).map_err(broken)?;
     let schema = reader.schema();
     let mut batches = reader.collect::<Result<Vec<_>, _>>().map_err(broken)?;
+    if let Some(rows) = rows_max {
+        let total: usize = batches.iter().map(RecordBatch::num_rows).sum();
+        // A task cuts its batches again, so a multiple moves no portion's bounds.
+        let rows = total.div_ceil(TASKS_MAX).max(1).next_multiple_of(rows.max(1) as usize);
+        let cut = |batch: RecordBatch| {
+            (0..batch.num_rows()).step_by(rows).map(move |start| batch.slice(start, rows.min(batch.num_rows() - start)))
+        };
+        batches = batches.into_iter().flat_map(cut).collect();
+    }
     if batches.is_empty() {
         batches.push(RecordBatch::new_empty(Arc::clone(&schema)));
     }

@@ -24,7 +24,7 @@ const STABLE_SPLIT_BYTES_MIN: u64 = 4 << 20;
 const START_BYTES: u64 = 1 << 20;
 
 /// The most map tasks. More items than this share tasks.
-const TASKS_MAX: usize = 1024;
+pub(super) const TASKS_MAX: usize = 1024;
 
 /// Cuts files at the ends of lines.
 pub(super) struct LineSplitter<'a> {

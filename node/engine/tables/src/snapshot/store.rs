@@ -58,6 +58,11 @@ impl SnapshotStore {
         Self { snapshots, source, counters, ahead, chunks: Mutex::default(), unpacked: Default::default() }
     }
 
+    /// Whether a job is planned that reuses results. The batches of each file must then not depend on other files.
+    pub(crate) fn needs_stable_scans(&self) -> bool {
+        matches!(&self.source, ByteSource::Planning(planning) if planning.terms().reuse.is_some())
+    }
+
     pub fn counters(&self) -> &Arc<ScanCounters> {
         &self.counters
     }

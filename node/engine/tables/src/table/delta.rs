@@ -23,7 +23,7 @@ use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_types::{Error, Result};
 
 use self::statistics::LogStatistics;
-use super::group::{Split, partitions};
+use super::group::{Split, partitions, stable_partitions};
 use super::parquet::{FOOTERS_AT_ONCE, footer, row_groups};
 use super::types::table_type;
 use super::uuids;
@@ -188,7 +188,9 @@ impl OpenDelta {
         let by_bounds = self.statistics.match_files(session, filters)?;
         let kept: Vec<usize> = (0..table.snapshots.len()).filter(|file| by_values[*file] && by_bounds[*file]).collect();
         let snapshots: Vec<_> = kept.iter().map(|file| table.snapshots[*file].clone()).collect();
-        let partitions = partitions(&self.split(&snapshots, store, target).await.map_err(external)?, target);
+        let splits = self.split(&snapshots, store, target).await.map_err(external)?;
+        let partitions =
+            if store.needs_stable_scans() { stable_partitions(&splits) } else { partitions(&splits, target) };
         let schema = Arc::new(table.schema.project(projection)?);
         if partitions.is_empty() {
             return Ok(Arc::new(EmptyExec::new(schema)));

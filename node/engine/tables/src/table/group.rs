@@ -56,6 +56,11 @@ pub(crate) fn partitions(splits: &[Split], target: u64) -> Vec<Vec<Split>> {
     partitions
 }
 
+/// Gives each split a partition, as far as their number allows, and merges none.
+pub(crate) fn stable_partitions(splits: &[Split]) -> Vec<Vec<Split>> {
+    splits.chunks(splits.len().div_ceil(SCAN_PARTITIONS_MAX as usize).max(1)).map(<[Split]>::to_vec).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -16,7 +16,7 @@ use datafusion::logical_expr::{Expr, TableProviderFilterPushDown};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
 
-use super::group::{Split, partitions, scan_bytes};
+use super::group::{Split, partitions, scan_bytes, stable_partitions};
 use super::parquet::{INT96_READ_AS, SanitizingReaderFactory};
 use super::{OpenTable, ScanFormat, TableSnapshot};
 use crate::json::NewMembers;
@@ -41,7 +41,13 @@ impl MeshTable {
     /// Makes a table with partitions of about `target` bytes, or with one partition if `whole`.
     pub fn new(table: OpenTable, store: Arc<SnapshotStore>, target: u64, whole: bool) -> Self {
         let total = table.splits.iter().map(Split::bytes).sum();
-        let target = if whole { u64::MAX } else { scan_bytes(total, target) };
+        let target = if whole {
+            u64::MAX
+        } else if store.needs_stable_scans() {
+            target
+        } else {
+            scan_bytes(total, target)
+        };
         Self { table, target, store, missing: Vec::new(), path: Vec::new(), skipped: 0 }
     }
 
@@ -96,7 +102,8 @@ impl MeshTable {
             return internal_err!("a scan needs a file that its table has skipped");
         }
         let is_wanted = |split: &&Split| wanted.get(split.file).copied().unwrap_or(true);
-        Ok(partitions(&self.table.splits.iter().filter(is_wanted).copied().collect::<Vec<_>>(), self.target))
+        let splits: Vec<Split> = self.table.splits.iter().filter(is_wanted).copied().collect();
+        Ok(if self.store.needs_stable_scans() { stable_partitions(&splits) } else { partitions(&splits, self.target) })
     }
 
     pub(super) fn parquet(

@@ -153,10 +153,10 @@ impl TaskIo for WorkerIo {
         async move { jobs.keep_result(key, body).await }.boxed()
     }
 
-    /// The reports of a role that begins with `+` add up: a task may ask its program many times.
+    /// The reports of a function add up: a task may ask it many times.
     fn report_programs(&self, role: &'static str, report: ProgramReport) {
         let mut reports = lock(&self.reports);
-        if role.starts_with('+') {
+        if role == "function" {
             reports.entry(role).or_default().merge(&report);
         } else {
             reports.insert(role, report);
