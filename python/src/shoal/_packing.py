@@ -12,7 +12,7 @@ import threading
 import types
 import typing
 import uuid
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import contextmanager
 from typing import Any, NamedTuple
@@ -105,6 +105,25 @@ def pack_value(value: Any, what: str, recent: RecentBlobs, levels: LogLevels = (
                 raise _refusal(value, what, error) from error
             recent.forget_old(but=len(packed.buffers) + 1)
             return packed
+
+
+@contextmanager
+def value_reducer() -> Iterator[Callable[[Any], Any]]:
+    """Gives a function that takes one value apart as packing does, and answers as ``__reduce__``."""
+    packer = _Packer(RecentBlobs())
+
+    def reduce(value: Any) -> Any:
+        reduced = packer.reducer_override(value)
+        if reduced is not NotImplemented:
+            return reduced
+        if type(value) in packer.dispatch_table:
+            return packer.dispatch_table[type(value)](value)
+        if issubclass(type(value), (type, types.FunctionType)):
+            return value.__qualname__
+        return value.__reduce_ex__(pickle.HIGHEST_PROTOCOL)
+
+    with _turn, _own_modules_by_value():
+        yield reduce
 
 
 @contextmanager
