@@ -8,13 +8,14 @@ use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
 use shoal_ports::{Clock, CommitSearch, Compute, Cutter, FrameStream, LiveCompute, Planning, TaskIo};
 use shoal_types::{
-    Error, Format, FragmentId, JobId, JobPlan, OutputId, PeerId, Query, QuerySource, Result, TaskReport, TaskSpec,
+    Error, Format, FragmentId, JobId, JobPlan, OutputId, PeerId, Query, QuerySource, Result, StagePlan, StageTraits,
+    TaskReport, TaskSpec,
 };
 
 use super::cost::Slowness;
 use super::cutter::WordCutter;
 use super::outputs::Outputs;
-use super::plan::{self, Fragment};
+use super::plan::{self, Fragment, Part};
 use super::spec::JobSpec;
 use super::tally::{ComputeCounters, Tally};
 use super::task::TaskRun;
@@ -62,6 +63,8 @@ pub(super) struct Workshop {
     pub(super) clock: Arc<dyn Clock>,
     pub(super) slowness: Slowness,
     pub(super) outputs: Outputs,
+    /// The bits that are wrong in the first row of each task.
+    pub(super) flipped_bits: AtomicU64,
     tally: Arc<Tally>,
 }
 
@@ -70,8 +73,15 @@ impl SimCompute {
     pub fn new(config: ComputeConfig, peer: PeerId, clock: Arc<dyn Clock>, slowness: Slowness) -> Arc<Self> {
         let outputs = Outputs::new(config.mixes_attempts);
         let tally = Arc::new(Tally::new(clock.clone()));
-        let workshop = Arc::new(Workshop { config, peer, clock, slowness, outputs, tally });
+        let workshop =
+            Arc::new(Workshop { config, peer, clock, slowness, outputs, flipped_bits: AtomicU64::new(0), tally });
         Arc::new(Self { workshop, fragments: Mutex::default(), plans: AtomicU64::new(0) })
+    }
+
+    /// Has each task from now on get this bit of its first row wrong, as bad memory would.
+    #[cfg(test)]
+    pub(crate) fn flip_bit(&self, bit: u32) {
+        self.workshop.flipped_bits.store(1 << bit, Relaxed);
     }
 
     /// Tasks that run now, in the order in which they started, and since when.
@@ -140,6 +150,13 @@ impl Compute for SimCompute {
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<CommitSearch>> {
         async move { plan::find_commit(version(), &String::from_utf8_lossy(&source.bytes), planning).await }.boxed()
+    }
+
+    fn stage_traits(&self, stage: &StagePlan) -> Result<StageTraits> {
+        let mut traits = StageTraits::default();
+        traits.is_verifiable = Fragment::decode(&stage.fragment)
+            .is_ok_and(|it| matches!(it.part, Part::Map { .. } | Part::Reduce | Part::Gather { .. }));
+        Ok(traits)
     }
 
     fn run(&self, task: TaskSpec, fragment: Bytes, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Result<TaskReport>> {

@@ -1,4 +1,5 @@
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
 use futures::future::try_join_all;
@@ -38,7 +39,7 @@ impl TaskRun {
         let (clock, slowness) = (workshop.clock.clone(), workshop.slowness.clone());
         let mut meter = Meter::new(clock, slowness, config.bytes_scale, fragment.seconds_per_gb);
         let mut report = TaskReport::default();
-        let rows = match &fragment.part {
+        let mut rows = match &fragment.part {
             Part::Map { groups, splits } => self.map(*groups, splits, &mut meter, &mut report).await?,
             Part::Reduce => {
                 let mut table = Table::default();
@@ -56,6 +57,9 @@ impl TaskRun {
             Part::Committed { rows } => write_answer(*rows),
         };
         meter.settle().await;
+        if let Some(row) = rows.first_mut() {
+            row.xor ^= workshop.flipped_bits.load(Relaxed);
+        }
 
         report.fingerprint = fingerprint(&rows);
         let mut dealt = vec![Vec::new(); fragment.buckets as usize];

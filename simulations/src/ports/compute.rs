@@ -3,7 +3,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use shoal_ports::{CommitSearch, Compute, Cutter, FrameStream, LiveCompute, Planning, TaskIo};
-use shoal_types::{Format, JobId, JobPlan, OutputId, Query, QuerySource, Result, TaskReport, TaskSpec};
+use shoal_types::{
+    Format, JobId, JobPlan, OutputId, Query, QuerySource, Result, StagePlan, StageTraits, TaskReport, TaskSpec,
+};
 
 use crate::compute::SimCompute;
 use crate::host::Incarnation;
@@ -40,6 +42,10 @@ impl Compute for WitnessedCompute {
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<CommitSearch>> {
         self.compute.find_commit(source, since_ms, planning)
+    }
+
+    fn stage_traits(&self, stage: &StagePlan) -> Result<StageTraits> {
+        self.compute.stage_traits(stage)
     }
 
     fn run(&self, task: TaskSpec, fragment: Bytes, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Result<TaskReport>> {

@@ -23,6 +23,7 @@ mod replicas;
 mod requests;
 mod scrubbing;
 mod sites;
+mod verification;
 mod weightless;
 
 use std::time::Duration;

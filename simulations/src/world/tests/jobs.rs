@@ -11,11 +11,11 @@ use crate::compute::{JobSpec, Row, decode_answer, expected};
 use crate::host::Death;
 
 /// An answer of so many rows is too long for its job's record.
-const SPEC: &str = "input = 'b/words'\ngroups = 1000\nreduce = { tasks = 2 }";
+pub(super) const SPEC: &str = "input = 'b/words'\ngroups = 1000\nreduce = { tasks = 2 }";
 
 impl Mesh {
     /// Puts the input of [`SPEC`], and returns the job's rows.
-    async fn put_words(&self) -> Vec<Row> {
+    pub(super) async fn put_words(&self) -> Vec<Row> {
         let mut random = Random::from_seed(1);
         let words: Bytes = (0..16_384).map(|_| random.next_u64() as u8).collect();
         self.put_bytes(0, "b/words", words.clone(), PutCondition::Always).await.unwrap();
@@ -28,7 +28,7 @@ impl Mesh {
         self.ask(async move { peer.submit(work, options, Vec::new()).await.unwrap().job }).await
     }
 
-    async fn result(&self, host: u32, job: JobId) -> Result<Vec<Row>> {
+    pub(super) async fn result(&self, host: u32, job: JobId) -> Result<Vec<Row>> {
         self.ask(result_at(self.peer(host), job)).await
     }
 }
