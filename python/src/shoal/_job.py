@@ -94,6 +94,11 @@ class JobHandle:
         logs: list[dict[str, str]] = self._ask("GET", "/logs")
         return logs
 
+    def report(self) -> dict[str, Any]:
+        """What a job that has ended tells besides its answer, such as ``counters`` by group, and ``warnings``."""
+        report: dict[str, Any] = self._ask("GET", "/report")
+        return report
+
     def _ask(self, method: str, rest: str = "") -> Any:
         return self._session._with_failover(lambda peer: peer.json(method, self._path + rest))
 

@@ -139,6 +139,7 @@ class Records(io.RawIOBase):
         if job["state"] == "cancelled":
             raise Error("the job was cancelled", "", "cancelled", self._query)
         self.job = job
+        self._submission.warn_of_verification()
         self._cleanup.close()
 
     def _read_exactly(self, size: int) -> bytes:

@@ -6,6 +6,7 @@ import http.client
 import secrets
 import sys
 import time
+import warnings
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Literal, Union
@@ -143,6 +144,18 @@ class Submission:
             what = f"two peers were lost under this request, so no other is asked: {'; '.join(self._losses)}"
             hint = "the request may be what ends them: read their logs before you repeat it"
             raise PeersLost(what, f"{hint}; {self._remedy()}" if self._is_write else hint, lost.kind) from None
+
+    def warn_of_verification(self) -> None:
+        """Tells what a verified job has found, once it is done."""
+        if not self._terms.verify:
+            return
+        try:
+            found = self.gateway.json("GET", f"jobs/{self.job}/report").get("warnings", [])
+        except Error as error:
+            found = [f"verify: job {self.job} is verified, but whether a peer differed is not known: {error.message}"]
+        for warning in found:
+            if warning.startswith("verify:"):
+                warnings.warn(warning, RuntimeWarning, stacklevel=2)
 
     def _send(self, tick: Tick) -> http.client.HTTPResponse:
         """Sends the request once. An older peer gets it without the id, if nothing depends on that."""
