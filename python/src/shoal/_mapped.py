@@ -6,6 +6,7 @@ import os
 import pickle
 import re
 import tempfile
+import warnings
 from collections import deque
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -15,6 +16,7 @@ import pyarrow as pa
 
 from ._answer import Answer
 from ._blobs import Blob
+from ._calling import Calling, check_count
 from ._error import Error
 from ._frames import to_arrow
 from ._function import Function, pack
@@ -29,6 +31,7 @@ from ._run import Work, detach_work, run, stream_of, tables_of
 from ._state import part_of
 from ._submission import Duration, JobOptions
 from ._tables import Mode, Target, choose_target
+from ._worker.control import FAILED_ROWS
 from ._worker.tables import Columns
 
 if TYPE_CHECKING:
@@ -49,14 +52,23 @@ class Mapped(Answer):
     """
 
     _session: Session
+    #: The number of rows that ``on_error`` has passed over, once such a job has run.
+    failed_rows: int | None = None
 
     def __init__(
-        self, session: Session, function: Function, options: JobOptions, head: dict[str, Any], table: bytes = b""
+        self,
+        session: Session,
+        function: Function,
+        options: JobOptions,
+        told: dict[str, Any],
+        head: dict[str, Any],
+        table: bytes = b"",
     ) -> None:
         self._function = function
         blobs: dict[Blob, None] = {}
         file = Blob(pickle.dumps(function.packed.wire(blobs), pickle.HIGHEST_PROTOCOL))
-        self._work = Work("tables", head, [*blobs, file], table, {"name": function.name, "function": file.id}, options)
+        told = {"name": function.name, "function": file.id, **told}
+        self._work = Work("tables", head, [*blobs, file], table, told, options)
         super().__init__(lambda: self._ask(self._work, MappedBatches), is_lazy=True, session=session)
 
     @overload  # type: ignore[override]
@@ -127,12 +139,15 @@ class Mapped(Answer):
             raise Error(what, "give it the rows: map(function, mesh.sql(…)); or use another connection")
 
     def _ask(self, work: Work, read: Callable[[Records, Printed], Any]) -> Any:
-        self._check_session()
         """Runs a job, and reads all of its answer. What the function raised is raised here."""
+        self._check_session()
 
         def ask(gateway: Gateway) -> Any:
             with run(self._session, gateway, work, printed) as records:
-                return read(records, printed)
+                answer = read(records, printed)
+            if "on_error" in work.told and records.job is not None:
+                self._count_failed_rows(records.job["id"])
+            return answer
 
         printed = Printed()
         try:
@@ -143,6 +158,17 @@ class Mapped(Answer):
             if raised is None:
                 raised = explained(error, self._function)
         raise raised
+
+    def _count_failed_rows(self, job: str) -> None:
+        try:
+            report = self._session._with_failover(lambda at: at.json("GET", f"jobs/{job}/report"), is_repeatable=True)
+        except Error as error:
+            warnings.warn(f"the job is done, but its count of failed rows is lost: {error.message}", stacklevel=2)
+            return
+        group, name = FAILED_ROWS
+        self.failed_rows = count = report["counters"].get(group, {}).get(name, 0)
+        if count:
+            warnings.warn(f"'{self._function.name}' raised for {count:,} of the rows of job {job}", stacklevel=2)
 
     def _preview(self) -> tuple[pa.Table, bool]:
         return self.arrow(), True
@@ -200,19 +226,27 @@ def _misfit(error: Exception) -> Error:
     return Error(f"the function gives tables that do not fit together: {error}", hint)
 
 
-def map_over(session: Session, function: Any, source: Any, sql: str | None, options: JobOptions) -> Mapped:
+def map_over(
+    session: Session, function: Any, source: Any, sql: str | None, options: JobOptions, calling: Calling
+) -> Mapped:
     """See :meth:`shoal.Mesh.map`."""
     if (source is None) == (sql is None):
         raise Error("a function is mapped over one thing", "map(function, 'events/'), or map(function, sql='SELECT …')")
-    packed = pack(function)
+    terms = options.terms
+    for name in ("concurrency", "rows_per_task"):
+        check_count(name, getattr(terms, name))
+    if options.speculate and (terms.gpus or terms.memory or terms.labels or terms.concurrency):
+        raise Error("tasks with gpus, memory, labels or concurrency are not raced", "leave out speculate")
+    packed, told = pack(calling.bind(function)), calling.told(function)
     packed = Function(packed.name, with_inputs(packed.packed))
     if sql is not None:
-        return Mapped(session, packed, options, {"title": f"{packed.name} over {sql}", "sql": sql})
+        return Mapped(session, packed, options, told, {"title": f"{packed.name} over {sql}", "sql": sql})
     if isinstance(source, str):
-        return Mapped(session, packed, options, {"title": f"{packed.name} over {source}", "input": source})
+        return Mapped(session, packed, options, told, {"title": f"{packed.name} over {source}", "input": source})
     if isinstance(source, (list, tuple, range)) and not (source and isinstance(source[0], dict)):
         raise Error(f"a {type(source).__name__} is no table", "for a call each: [mesh.submit(function, x) for x in …]")
     table = to_arrow(source).combine_chunks()
     rows = max(FRAME_TASK_ROWS_MIN, -(-table.num_rows // FRAME_TASKS_MAX))
+    rows = terms.rows_per_task or rows + -rows % (calling.batch_size or 1)
     batches = table.to_batches(max_chunksize=rows) or [pa.RecordBatch.from_pylist([], table.schema)]
-    return Mapped(session, packed, options, {"title": f"{packed.name} over a frame"}, stream_of(batches))
+    return Mapped(session, packed, options, told, {"title": f"{packed.name} over a frame"}, stream_of(batches))

@@ -16,6 +16,7 @@ import pyarrow as pa
 
 from ._answer import Answer
 from ._blobs import BlobStore
+from ._calling import Calling, OnError
 from ._error import Error
 from ._files import is_meant_as_it_is, target_of
 from ._frames import referenced_frames, to_arrow, visible_frames
@@ -202,13 +203,17 @@ class Session(PackageStore):
 
     def map(
         self,
-        function: Callable[[pa.RecordBatch], Any],
+        function: Callable[[pa.RecordBatch], Any] | type,
         source: Any = None,
         *,
         sql: str | None = None,
         priority: Priority | None = None,
         timeout: Duration | None = None,
         speculate: bool = False,
+        args: Sequence[Any] = (),
+        kwargs: Mapping[str, Any] | None = None,
+        batch_size: int | None = None,
+        on_error: OnError = "raise",
         gpus: float | None = None,
         memory: int | None = None,
         labels: Mapping[str, str] | None = None,
@@ -229,6 +234,10 @@ class Session(PackageStore):
         ``priority``, ``timeout`` and ``verify`` are those of :meth:`sql`. With ``speculate`` a
         slow task is started again on another peer, and the first to end counts.
 
+        A class is built once in each process, with ``args`` and ``kwargs``, and the object is
+        called for each batch of ``batch_size`` rows. A row for which it raises is left out with
+        ``on_error="skip"``; with ``"null"`` it gives nulls, and its exception in the column ``_error``.
+
         Each process gets ``gpus`` and ``memory`` bytes, on a peer with these ``labels``.
         At most ``concurrency`` tasks run at once, each with about ``rows_per_task`` rows.
         With ``reuse``, rows that this function and ``version`` have had are not computed again.
@@ -237,7 +246,7 @@ class Session(PackageStore):
 
         terms = Terms(None, gpus, memory, labels, concurrency, rows_per_task, reuse, version, verify=verify)
         options = JobOptions(priority=priority, timeout=timeout, speculate=speculate, terms=terms)
-        return map_over(self, function, source, sql, options)
+        return map_over(self, function, source, sql, options, Calling(args, kwargs, batch_size, on_error))
 
     @overload
     def put(self, source: Any, name: str) -> Object: ...

@@ -9,6 +9,8 @@ from enum import IntEnum
 
 #: The file that says, as JSON, which program asks and where its large values lie.
 REQUEST_FILE = "shoal-request"
+#: The group and name of the counter for rows that ``on_error`` passes over.
+FAILED_ROWS = ("map", "failed rows")
 
 #: Lines of the supervisor: read and do a task; answer it, with the metadata that follows as JSON.
 TASK, ANSWER = b"t", b"a"

@@ -9,21 +9,24 @@ import mmap
 import os
 import pickle
 import platform
+import sys
 import time
 import types
 from collections.abc import Iterable
+from contextlib import ExitStack, suppress
 from functools import partial
 from typing import Any, Callable
 
 import pyarrow as pa
 
 from . import classes, log_levels  # noqa: F401, pickles name their hooks
+from .batches import BatchCalls, cut
 from .control import ANSWER, BEGUN, DONE, FAILED, OUTCOME_HEAD, REQUEST_FILE, Outcome
 from .outcomes import dump, dump_raised, raised_lines
 from .refusal import Refusal
 from .scope import Scope, garbage
 from .surroundings import Surroundings
-from .tables import as_table, concatenate, without_guessed_types
+from .tables import as_table, concatenate, is_instance, without_guessed_types
 from .wire import BYTES_SCHEMA, Wire, batch_of
 
 #: After so many seconds, the calls that a task has left go back: they take longer than was thought.
@@ -43,6 +46,9 @@ class Runner:
         self._request: dict[str, Any] = {}
         self._paths: dict[str, str] = {}
         self._table: pa.Table | None = None
+        #: The object of a mapped class, and the event loop of its calls.
+        self._instance: Any = None
+        self._loop: Any = None
         self._surroundings = Surroundings(os.path.expanduser("~/work"))
         faulthandler.enable(2)
 
@@ -120,11 +126,9 @@ class Runner:
     def _map_batches(self, batches: Iterable[pa.RecordBatch]) -> bool:
         """Keeps what the function gives for all batches, as one table; or spools its error."""
         failure = None
-        with Scope(self._paths) as scope:
+        with ExitStack() as task:
             try:
-                function = self._load(scope, self._request["name"], scope.wire(self._request["function"]), None)
-                parts = [part for batch in batches if batch.num_rows for part in self._tables_of(function, batch)]
-                self._table, function = concatenate(parts), None
+                self._table = self._table_for(self._function(task), batches)
             except Refusal as refusal:
                 failure = str(refusal)
             except BaseException as error:  # noqa: BLE001, it is told
@@ -132,16 +136,38 @@ class Runner:
         self._tidy()
         if failure is not None:
             self._spool.write(failure.encode(errors="backslashreplace"))
-            self._spool.flush()
+        self._spool.flush()
         return failure is None
 
-    def _tables_of(self, function: Callable[..., Any], batch: pa.RecordBatch) -> list[pa.Table]:
-        value = self._call(partial(function, batch))
-        tables = []
-        for its in value if isinstance(value, types.GeneratorType) else [value]:
-            is_guessed = self._kind == "stored" and type(its).__module__.startswith("pandas")
-            tables.append(without_guessed_types(_table_of(its), batch.schema) if is_guessed else _table_of(its))
-        return tables
+    def _function(self, task: ExitStack) -> Any:
+        """A copy of the function for this task, or the object that serves all tasks of this process."""
+        if self._instance is None:
+            scope = task.enter_context(Scope(self._paths))
+            function = self._load(scope, self._request["name"], scope.wire(self._request["function"]), None)
+            if not self._request.get("is_class"):
+                return function
+            self._instance = self._call(function)
+            # Its modules stay with it.
+            task.pop_all()
+        return self._instance
+
+    def _table_for(self, function: Callable[..., Any], batches: Iterable[pa.RecordBatch]) -> pa.Table:
+        """Also spools the number of failed rows, if there are any."""
+
+        def call(batch: pa.RecordBatch) -> Iterable[Any]:
+            value = self._call(partial(function, batch))
+            return value if isinstance(value, types.GeneratorType) else [value]
+
+        def table_of(value: Any, given: pa.Schema) -> pa.Table:
+            is_guessed = self._kind == "stored" and type(value).__module__.startswith("pandas")
+            return without_guessed_types(_table_of(value), given) if is_guessed else _table_of(value)
+
+        calls = BatchCalls(call, table_of, self._request.get("on_error", "raise"))
+        batches = cut(batches, self._request.get("batch_size"))
+        table = calls.finish(concatenate([part for batch in batches for part in calls.tables_of(batch)]))
+        if calls.failed_rows:
+            self._spool.write(b"%d" % calls.failed_rows)
+        return table
 
     def _load(self, scope: Scope, name: str, function: Wire, arguments: Wire | None) -> Any:
         """A function with its arguments, as a copy that no other call has."""
@@ -160,6 +186,8 @@ class Runner:
             ) from None
 
     def _call(self, function: Callable[[], Any]) -> Any:
+        if self._request.get("is_class"):
+            return self._call_in_place(function)
         self._surroundings.reseed()
         # The context has settings such as the precision of decimals.
         value = contextvars.copy_context().run(function)
@@ -169,10 +197,26 @@ class Runner:
             return asyncio.run(value)
         return value
 
+    def _call_in_place(self, function: Callable[[], Any]) -> Any:
+        """The calls of an object share seeds, context and event loop, to which its connections are tied."""
+        value = function()
+        if isinstance(value, types.CoroutineType):
+            import asyncio
+
+            self._loop = self._loop or asyncio.new_event_loop()
+            return self._loop.run_until_complete(value)
+        return value
+
     def _tidy(self) -> None:
         if os.getpid() != self._pid:
             # A fork that the function has made, and has not ended.
             os._exit(0)
+        if self._instance is not None:
+            # The files and variables that its constructor has made must stay.
+            with suppress(OSError, ValueError):
+                sys.stdout.flush()
+                sys.stderr.flush()
+            return
         self._surroundings.restore()
         garbage.collect()
 
@@ -186,11 +230,21 @@ def _table_of(value: Any) -> pa.Table:
         if rows is None:
             value = [value]
         else:
-            value = {name: its if _is_column(its) else [its] * rows for name, its in value.items()}
+            value = {name: _without_matrix(its) if _is_column(its) else [its] * rows for name, its in value.items()}
     table = as_table(value)
     if table is None:
         raise TypeError(f"the function gave a {type(value).__name__}: a frame or a dict of columns is wanted")
     return table
+
+
+def _without_matrix(column: Any) -> Any:
+    """A NumPy array with several dimensions as a list for each row, which is how models give vectors."""
+    if not is_instance(column, "numpy", "ndarray") or column.ndim < 2:
+        return column
+    rows, width, *rest = column.shape
+    values = sys.modules["numpy"].asarray(column).reshape(rows * width, *rest)
+    values = _without_matrix(values) if rest else pa.array(values)
+    return pa.ListArray.from_arrays(pa.array([row * width for row in range(rows + 1)], pa.int32()), values)
 
 
 def _is_column(value: Any) -> bool:

@@ -16,7 +16,7 @@ import tempfile
 from contextlib import suppress
 from typing import NoReturn
 
-from .control import ANSWER, BEGUN, DONE, FAILED, OUTCOME_HEAD, REQUEST_FILE, TASK, Outcome, outcomes_in
+from .control import ANSWER, BEGUN, DONE, FAILED, FAILED_ROWS, OUTCOME_HEAD, REQUEST_FILE, TASK, Outcome, outcomes_in
 from .prints import Prints
 from .refusal import Refusal
 
@@ -51,13 +51,13 @@ class Supervisor:
                     request = json.load(file)
                 if refusal := Refusal.of_version(request["python"]):
                     sys.exit(str(refusal))
-                self._do_task(request["program"])
+                self._do_task(request["program"], request.get("is_class", False))
         finally:
             for runner in self._runners.values():
                 runner.wait()
 
-    def _do_task(self, program: str) -> None:
-        runner, prints = self._runner_of(program), Prints()
+    def _do_task(self, program: str, is_class: bool) -> None:
+        runner, prints = self._runner_of(program, is_class), Prints()
         said = runner.tell(TASK, prints)
         printed = prints.end()
         if FAILED in said:
@@ -67,10 +67,13 @@ class Supervisor:
                 _end_like(runner.wait())
             self._blame_current_call(runner.wait())
             # The next one answers for it.
-            runner = self._runner_of(program)
+            runner = self._runner_of(program, is_class)
         if self._kind == "calls":
             self._spool.write(OUTCOME_HEAD.pack(Outcome.END, 0, 0))
         metadata = None if self._kind == "stored" else printed
+        if self._kind != "calls" and (count := bytes(self._spooled()).decode()):
+            print(f"reporter:counter:{','.join(FAILED_ROWS)},{count}", file=sys.stderr, flush=True)
+            metadata = {**(metadata or {}), "failed_rows": count}
         if DONE not in runner.tell(ANSWER + json.dumps(metadata).encode(), Prints()):
             _end_like(runner.wait())
         self._spool.truncate(0)
@@ -85,18 +88,23 @@ class Supervisor:
         data = pickle.dumps(status)
         self._spool.write(OUTCOME_HEAD.pack(Outcome.DIED, 0, len(data)) + data)
 
-    def _runner_of(self, program: str) -> RunnerProcess:
+    def _runner_of(self, program: str, is_class: bool) -> RunnerProcess:
         runner = self._runners.pop(program, None)
         if runner is not None and not runner.lives():
             runner.end()
             runner = None
         others = self._runners
-        while len(others) > OTHER_RUNNERS_MAX or (
+        # The others would keep their models on the GPU.
+        others_max = 0 if os.environ.get("CUDA_VISIBLE_DEVICES") else OTHER_RUNNERS_MAX
+        while len(others) > others_max or (
             sum(its.memory_bytes() for its in others.values()) > self._memory_bytes * OTHER_RUNNERS_SHARE_MAX
         ):
             others.pop(next(iter(others))).end()
         if runner is None:
-            runner = RunnerProcess(self._kind, self._source, self._sink, self._spool.fileno())
+            # Hugging Face, PyTorch and others keep their downloads there.
+            cache = os.environ.get("SHOAL_CACHE")
+            defaults = {"XDG_CACHE_HOME": cache} if is_class and cache else {}
+            runner = RunnerProcess(self._kind, defaults, self._source, self._sink, self._spool.fileno())
         self._runners[program] = runner
         return runner
 
@@ -104,7 +112,7 @@ class Supervisor:
 class RunnerProcess:
     """The process that runs the functions of one program, with a home folder of its own."""
 
-    def __init__(self, kind: str, *descriptors: int) -> None:
+    def __init__(self, kind: str, defaults: dict[str, str], *descriptors: int) -> None:
         self._folder = tempfile.mkdtemp(prefix="program-", dir=os.getcwd())
         self._control, its_control = socket.socketpair()
         self._output, its_output = os.pipe()
@@ -117,7 +125,7 @@ class RunnerProcess:
             stdout=its_output,
             stderr=its_output,
             pass_fds=descriptors,
-            env={**os.environ, "HOME": self._folder, "TMPDIR": self._folder},
+            env={**defaults, **os.environ, "HOME": self._folder, "TMPDIR": self._folder},
         )
         its_control.close()
         os.close(its_output)

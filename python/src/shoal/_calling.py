@@ -1,0 +1,65 @@
+"""How ``map`` calls a function or a class."""
+
+from __future__ import annotations
+
+import functools
+import numbers
+import uuid
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Literal, get_args
+
+from ._error import Error
+
+OnError = Literal["raise", "skip", "null"]
+
+
+@dataclass(frozen=True)
+class Calling:
+    """See :meth:`shoal.Mesh.map`."""
+
+    args: Sequence[Any] = ()
+    kwargs: Mapping[str, Any] | None = None
+    batch_size: int | None = None
+    on_error: OnError = "raise"
+
+    def __post_init__(self) -> None:
+        if not isinstance(self.args, (list, tuple)):
+            raise Error(f"args is a {type(self.args).__name__}, and a list is wanted", "for one argument: args=[value]")
+        if self.on_error not in get_args(OnError):
+            raise Error(f"on_error is {self.on_error!r}", "say 'raise', 'skip' or 'null'")
+        check_count("batch_size", self.batch_size)
+
+    def bind(self, function: Any) -> Any:
+        """A class with the arguments of its constructor, or a function as it is."""
+        if not self.args and not self.kwargs:
+            return function
+        if not _is_callable_class(function):
+            what = "args and kwargs are for the constructor of a class with a method __call__(self, batch)"
+            raise Error(what, "give a function its arguments with functools.partial")
+        return functools.partial(function, *self.args, **(self.kwargs or {}))
+
+    def told(self, function: Any) -> dict[str, Any]:
+        """What the worker must know."""
+        told: dict[str, Any] = {}
+        if self.batch_size is not None:
+            told["batch_size"] = int(self.batch_size)
+        if self.on_error != "raise":
+            told["on_error"] = self.on_error
+        if _is_callable_class(function):
+            # Each map has processes of its own: the file that the constructor reads may have changed.
+            told.update(is_class=True, program=uuid.uuid4().hex)
+        return told
+
+
+def check_count(name: str, value: object) -> None:
+    """Refuses an option that is set, and is no whole number from 1."""
+    if value is not None and (isinstance(value, bool) or not isinstance(value, numbers.Integral) or int(value) < 1):
+        raise Error(f"{name} is {value!r}", "give a whole number, 1 or more")
+
+
+def _is_callable_class(function: Any) -> bool:
+    """Any other class, such as ``polars.DataFrame``, is a function of the batch."""
+    if isinstance(function, functools.partial):
+        return _is_callable_class(function.func)
+    return isinstance(function, type) and any("__call__" in vars(base) for base in function.__mro__)
