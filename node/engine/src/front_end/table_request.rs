@@ -54,6 +54,11 @@ pub trait FileChooser: Debug + Send + Sync {
     /// Whether a file is read. It matches `pattern`, or lies at any depth in a folder that does.
     fn selects(&self, pattern: &str, file: &str) -> bool;
 
+    /// Refuses a file that may be neither read nor left out.
+    fn check_file(&self, _pattern: &str, _file: &str) -> Result<()> {
+        Ok(())
+    }
+
     /// Returns the error for a pattern that finds neither a file nor a folder.
     fn missing(&self, pattern: &str, cause: Error) -> Error;
 

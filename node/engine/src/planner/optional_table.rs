@@ -44,6 +44,7 @@ impl Catalog<'_> {
                 Err(cause @ Error::NotFound { .. }) => return Err(listing.missing(pattern, cause)),
                 found => found?,
             };
+            found.iter().try_for_each(|file| listing.check_file(pattern, &file.name))?;
             found.retain(|file| listing.selects(pattern, &file.name));
             refuse_lake_folder(pattern, &found, self.planning).await?;
             files.extend(found);

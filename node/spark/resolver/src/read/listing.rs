@@ -41,6 +41,8 @@ pub(super) struct FileListing {
     /// The folder below which folders are partitions, in the place of `paths`.
     base: Option<String>,
     is_recursive: bool,
+    /// As `textFile` of an RDD does.
+    refuses_subfolders: bool,
     name_filter: Option<GlobMatcher>,
     /// The files that the DataFrame has found at first.
     listed: Option<BTreeSet<String>>,
@@ -66,6 +68,7 @@ impl FileListing {
             opens_files,
             is_largest_first: options.text(LARGEST_FIRST).is_some(),
             is_recursive: options.flag("recursivefilelookup")? == Some(true),
+            refuses_subfolders: options.flag("shoal.refusesubfolders")? == Some(true),
             name_filter,
         })
     }
@@ -90,6 +93,18 @@ impl Listing for FileListing {
         is_reached
             && self.listed.as_ref().is_none_or(|listed| listed.contains(file))
             && self.name_filter.as_ref().is_none_or(|filter| filter.is_match(name))
+    }
+
+    fn check_file(&self, pattern: &str, file: &str) -> shoal_types::Result<()> {
+        if self.refuses_subfolders
+            && self.listed.is_none()
+            && let Some([folder, _, ..]) = below(pattern, file).as_deref()
+        {
+            let what = format!("Not a file: {} has the subfolder {folder}.", shown_url(pattern));
+            let remedy = "name the files by a glob, or use spark.read.text(path, recursiveFileLookup=True)";
+            return Err(Error::invalid(what, remedy));
+        }
+        Ok(())
     }
 
     fn check_found(&self, found: &mut dyn Iterator<Item = &str>) -> shoal_types::Result<()> {

@@ -90,7 +90,8 @@ class Lines(Node):
     """The lines of files, in Hadoop's splits."""
 
     def __init__(self, session: Any, paths: str, count_min: int) -> None:
-        self.frame, self._count_min = session.read.text(split_paths(paths)), count_min
+        reader = session.read.option("shoal.refuseSubfolders", True)
+        self.frame, self._count_min = reader.text(split_paths(paths)), count_min
 
     @property
     def count(self) -> int:
