@@ -91,6 +91,7 @@ impl PlanRunner {
             ShowCreate => self.show_create(&table).await,
             ShowExtended { pattern } => self.show_extended(table.to_name(), pattern).await,
             RedefineView(view) => self.redefine_view(plan, &table, view, request).await,
+            RenameView(to) => self.rename_view(&table, to, request).await,
             CreateView(view) => self.create_permanent_view(plan, &table, view, request).await,
         }
     }

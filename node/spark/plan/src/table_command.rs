@@ -87,6 +87,7 @@ pub enum TableCommand {
     CreateView(PermanentView),
     /// `ALTER VIEW … AS`.
     RedefineView(PermanentView),
+    RenameView(Vec<String>),
     LoadData {
         path: String,
         mode: SaveMode,

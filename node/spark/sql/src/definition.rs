@@ -86,16 +86,18 @@ impl SqlParser<'_> {
         Ok(Some(Command::Table { table: TableAddress::of(name.to_vec()), command }))
     }
 
-    /// Parses what follows `ALTER`, if it gives a view another query.
-    pub(crate) fn redefined_view(&mut self) -> Result<Option<Command>> {
-        let start = self.at;
-        let Some(name) = self.after("VIEW", Self::name)?.filter(|_| self.eat("AS")) else {
-            self.at = start;
-            return Ok(None);
-        };
+    /// Parses what follows `ALTER VIEW`.
+    pub(crate) fn alter_view(&mut self) -> Result<Command> {
+        let table = TableAddress::Name(self.name()?);
+        if self.eat("RENAME TO") {
+            return Ok(Command::Table { table, command: TableCommand::RenameView(self.name()?) });
+        }
+        if !self.eat("AS") {
+            return Err(self.refuse_statement("it can rename a view, or give it another query"));
+        }
         let (input, text) = self.with_text(Self::query)?;
         let view = PermanentView { input, text, columns: Vec::new(), comment: None, mode: SaveMode::Overwrite };
-        Ok(Some(Command::Table { table: TableAddress::Name(name), command: TableCommand::RedefineView(view) }))
+        Ok(Command::Table { table, command: TableCommand::RedefineView(view) })
     }
 
     /// Parses what follows `CREATE VIEW`.

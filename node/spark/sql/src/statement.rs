@@ -53,7 +53,7 @@ impl SqlParser<'_> {
 
     fn catalog_operation(&mut self, verb: &str) -> Result<CatalogOperation> {
         Ok(match verb {
-            "ALTER" if self.eat_any(&["TABLE", "VIEW"]).is_some() => self.alter_table()?,
+            "ALTER" if self.eat("TABLE") => self.alter_table()?,
             "COMMENT" if self.eat("ON TABLE") => self.comment_on_table()?,
             "DROP" => self.drop()?,
             "SHOW" => self.show()?,

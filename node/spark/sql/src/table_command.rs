@@ -14,7 +14,7 @@ impl SqlParser<'_> {
         let (table, command) = match verb {
             "OPTIMIZE" => (self.address()?, self.optimize()?),
             "LOAD" if self.eat("DATA") => self.load_data()?,
-            "ALTER" if self.sees("VIEW") => return self.redefined_view(),
+            "ALTER" if self.eat("VIEW") => return self.alter_view().map(Some),
             "ALTER" | "TRUNCATE" => return self.deleted_partitions(verb == "TRUNCATE"),
             "VACUUM" => (self.address()?, self.vacuum()?),
             "RESTORE" => {

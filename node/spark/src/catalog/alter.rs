@@ -8,7 +8,7 @@ use crate::runner::PlanRunner;
 use crate::schema_text::comment;
 
 impl PlanRunner {
-    pub(super) async fn alter_table(&self, name: &[String], change: TableChange, request: RequestId) -> Result<()> {
+    pub(crate) async fn alter_table(&self, name: &[String], change: TableChange, request: RequestId) -> Result<()> {
         if self.session.is_view(name) {
             return Err(unsupported("ALTER TABLE of a temporary view", "create the view anew"));
         }

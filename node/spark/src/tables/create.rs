@@ -6,7 +6,7 @@ use shoal_runtime::DescriptionDetail;
 use shoal_spark_plan::table_option::{COMMENT, NOT_NULL, OPERATION, PROPERTY, REPLACES, SIZED_TYPE};
 use shoal_spark_plan::{
     CreateTable, ExternalTable, FormatOptions, PermanentView, Plan, Query, RelationKind, SaveMode, StoredDefinition,
-    StructField, TableAddress, ViewSettings, Write, WriteTarget, error_class, spark_error, unsupported,
+    StructField, TableAddress, TableChange, ViewSettings, Write, WriteTarget, error_class, spark_error, unsupported,
 };
 use shoal_spark_resolver::external_rows;
 use shoal_types::{RequestId, Result};
@@ -206,15 +206,33 @@ impl PlanRunner {
         mut view: PermanentView,
         request: RequestId,
     ) -> Result<LocalTable> {
+        view.comment = self.require_stored_view(name).await?;
+        self.create_permanent_view(plan, name, view, request).await
+    }
+
+    pub(super) async fn rename_view(
+        &self,
+        name: &TableAddress,
+        to: Vec<String>,
+        request: RequestId,
+    ) -> Result<LocalTable> {
+        self.require_stored_view(name).await?;
+        self.alter_table(&name.to_name(), TableChange::Rename(to), request).await.map(|()| LocalTable::default())
+    }
+
+    /// Refuses a name that `ALTER VIEW` may not change. Returns the comment of the view.
+    async fn require_stored_view(&self, name: &TableAddress) -> Result<Option<String>> {
         if self.session.is_view(&name.to_name()) {
             return Err(unsupported("ALTER VIEW of a temporary view", "say CREATE OR REPLACE TEMPORARY VIEW"));
         }
         match self.facts(&self.folder_of(name)?, 0).await? {
-            EntryFacts::Missing => return Err(not_found(&name.to_name())),
-            EntryFacts::View { comment, is_external: false, .. } => view.comment = comment,
-            _ => return Err(spark_error("EXPECT_VIEW_NOT_TABLE.NO_ALTERNATIVE", "ALTER VIEW needs a view.")),
+            EntryFacts::Missing => Err(not_found(&name.to_name())),
+            EntryFacts::View { comment, is_external: false, .. } => Ok(comment),
+            _ => Err(spark_error(
+                "EXPECT_VIEW_NOT_TABLE.NO_ALTERNATIVE",
+                "ALTER VIEW needs a view. ALTER TABLE changes a table.",
+            )),
         }
-        self.create_permanent_view(plan, name, view, request).await
     }
 
     async fn reading_location(&self, table: &ExternalTable) -> Result<Query> {
