@@ -15,19 +15,19 @@ pub(super) struct TermFlags {
     packages: Vec<String>,
 
     /// The GPUs of each process: a whole number, or a share of one such as 0.5.
-    #[arg(long, value_name = "N", value_parser = ProgramNeeds::parse_gpus)]
+    #[arg(long, value_name = "N", value_parser = ProgramNeeds::parse_gpus, conflicts_with = "speculate")]
     gpus: Option<u32>,
 
     /// Set so much of a peer's memory aside for each process.
-    #[arg(long, value_name = "SIZE", value_parser = units::parse_bytes)]
+    #[arg(long, value_name = "SIZE", value_parser = units::parse_bytes, conflicts_with = "speculate")]
     reserve_memory: Option<u64>,
 
     /// Run only on peers with this label.
-    #[arg(long, value_name = "NAME=VALUE", value_parser = ProgramNeeds::parse_label)]
+    #[arg(long, value_name = "NAME=VALUE", value_parser = ProgramNeeds::parse_label, conflicts_with = "speculate")]
     label: Vec<(String, String)>,
 
     /// Run at most N tasks of a program at once, on all peers together.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "speculate")]
     concurrency: Option<u32>,
 
     /// Keep the output of each process, and use it again where command, files and input are the same.
