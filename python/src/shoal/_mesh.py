@@ -190,10 +190,12 @@ class Mesh(Session):
         return f"{folder}/{files[-1]}"
 
     def _frames_folder(self) -> str:
-        """A key that reaches only some buckets keeps its frames in the first of them."""
+        """A key that reaches only some buckets uses its scratch folder, or at a peer of 0.3.0 the first of them."""
         if self._frames is None:
-            buckets = self._json("GET", "key")["buckets"] or [FRAMES_BUCKET]
-            self._frames = f"{FRAMES_BUCKET}/" if FRAMES_BUCKET in buckets else f"{buckets[0]}/_{FRAMES_BUCKET}/"
+            key = self._json("GET", "key")
+            buckets = key["buckets"] or [FRAMES_BUCKET]
+            parent = key.get("scratch_folder") or (None if FRAMES_BUCKET in buckets else buckets[0])
+            self._frames = f"{parent}/_{FRAMES_BUCKET}/" if parent else f"{FRAMES_BUCKET}/"
         return self._frames
 
     def _remove_blob(self, name: str) -> None:
