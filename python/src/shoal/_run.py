@@ -25,6 +25,7 @@ from ._http import Gateway
 from ._job import JobHandle, send_detached
 from ._printed import Printed
 from ._records import Records
+from ._reuse import identity_files
 from ._submission import DEFAULT_OPTIONS, JobOptions, Submission
 from ._worker.control import REQUEST_FILE
 
@@ -119,6 +120,7 @@ def _body_of(work: Work, python: Python, store: BlobStore | None) -> bytes:
     }
     fixed = _worker_files()
     files = {**fixed, REQUEST_FILE: json.dumps(told).encode(), **files}
+    files.update(identity_files(work, python))
     arguments = f"{work.kind} {python.threads} {int(python.memory or MEMORY_BYTES_DEFAULT)}"
     request = {
         "map": f"export PYTHONHASHSEED=0; exec {shlex.quote(python.path)} -m {_MODULE} {arguments}",
