@@ -51,6 +51,7 @@ def test_all_state_goes_along_and_the_first_peer_forgets_its_own(mesh: Server, s
     spark.conf.set("spark.sql.session.timeZone", "Asia/Tokyo")
     spark.conf.set("spark.sql.session.localRelationCacheThreshold", "1000")
     spark.udf.register("twice", lambda n: 2 * n, "long")
+    spark.sql("CREATE DATABASE moving")
     spark.range(3).write.parquet("moving/files")
     spark.catalog.setCurrentDatabase("moving")
     spark.read.parquet("moving/files").createTempView("listed")
@@ -167,7 +168,7 @@ print(spark.table("struck.t").count(), drawn.collect() == before, ids + [row.id 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("blow", ["SIGKILL", "SIGSTOP"])
+@pytest.mark.parametrize("blow", ["SIGKILL", "SIGSTOP", "SIGTERM"])
 def test_a_program_finds_another_peer_in_the_middle_of_a_write(tmp_path: Path, blow: str) -> None:
     (tmp_path / "job.py").write_text(PROGRAM)
     with dev(tmp_path, "--allow-exec") as mesh:

@@ -14,7 +14,7 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-import grpc
+import grpc  # type: ignore[import-untyped]
 from pyspark.sql.connect import proto
 from pyspark.sql.connect.client.core import DefaultChannelBuilder, SparkConnectClient
 
