@@ -1,3 +1,4 @@
+# mypy: allow-untyped-defs, allow-untyped-calls
 """How the files of a table are laid out: `OPTIMIZE`, and the properties that tune files or choose a protocol."""
 
 import json

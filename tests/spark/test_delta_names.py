@@ -1,3 +1,4 @@
+# mypy: allow-untyped-defs, allow-untyped-calls
 """The names that Spark defines: how Shoal's SQL reads them, and what they may do to the files behind them."""
 
 import pytest
