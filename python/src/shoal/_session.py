@@ -23,7 +23,7 @@ from ._frames import referenced_frames, to_arrow, visible_frames
 from ._http import Gateway, PeerLost, PeersLost
 from ._job import JobHandle
 from ._listing import Job, Listing, Object, Status
-from ._packages import PackageStore
+from ._packages import Packages, PackageStore
 from ._params import Params, encode_params
 from ._python import Python
 from ._read_only import statements_of
@@ -38,6 +38,7 @@ if TYPE_CHECKING:
 
     from typing_extensions import Self
 
+    from ._actors.handle import Actor
     from ._mapped import Mapped
     from ._submit import Calls
 
@@ -185,6 +186,29 @@ class Session(PackageStore):
                 self._calls = Calls(self)
             calls = self._calls
         return calls.submit(function, args, kwargs)
+
+    def actor(
+        self,
+        cls: Callable[..., Any],
+        /,
+        *args: Any,
+        restarts: int | None = None,
+        packages: Packages | None = None,
+        gpus: float | None = None,
+        memory: int | None = None,
+        labels: Mapping[str, str] | None = None,
+        **kwargs: Any,
+    ) -> Actor:
+        """Builds ``cls(*args, **kwargs)`` on a peer, where it keeps its state: ``actor(Counter).add(1).result()``.
+
+        Its methods run one at a time, in the order of their calls, and return futures as :meth:`submit` does.
+        It holds ``gpus`` and ``memory`` bytes, on a peer with these ``labels``. ``packages`` replace those of the
+        connection. If it dies, its calls raise :class:`ActorDied`, and it is built anew up to ``restarts`` times.
+        """
+        from ._actors.start import start_actor
+
+        options = {"restarts": restarts, "packages": packages, "gpus": gpus, "memory": memory, "labels": labels}
+        return start_actor(self, cls, args, kwargs, **options)
 
     def scatter(self, value: _Result) -> Future[_Result]:
         """Packs a large value once, as it is now, and has each peer fetch it once.
