@@ -58,10 +58,12 @@ def test_an_actor_holds_its_gpu_until_it_is_closed(tmp_path: Path) -> None:
         actors = [mesh.actor(Counter, 0, None, gpus=1, labels={"site": "lab"}) for _ in range(2)]
         devices = [result(its(os.getenv, "CUDA_VISIBLE_DEVICES")) for its in actors]
         assert sorted(devices) == ["0", "1"]
-        with pytest.raises(shoal.Error, match="other actors hold its GPUs"):
+        with pytest.raises(shoal.Error, match="actors hold its GPUs"):
             mesh.actor(Counter, gpus=0.5)
         with pytest.raises(shoal.Error, match="site"):
             mesh.actor(list, labels={"site": "home"})
+        with pytest.raises(shoal.Error, match="actors hold its GPUs"):
+            mesh.map(lambda batch: batch, sql="SELECT 1 AS n", gpus=1).arrow()
         actors[1].close()
         assert result(mesh.actor(Counter, gpus=1)(os.getenv, "CUDA_VISIBLE_DEVICES")) == devices[1]
 

@@ -32,6 +32,8 @@ CHECK_SECONDS = 0.2
 
 def main(calls: BinaryIO, version: str, threads: int) -> None:
     os.environ.update(dict.fromkeys(THREADS_VARS, str(threads)))
+    if cache := os.environ.get("SHOAL_CACHE"):
+        os.environ.setdefault("XDG_CACHE_HOME", cache)
     prints, printer = os.pipe()
     replies = Replies(prints)
     child = os.fork()

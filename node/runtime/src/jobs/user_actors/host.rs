@@ -18,6 +18,8 @@ use crate::jobs::{Jobs, messages};
 /// The most actors that a peer runs: half of the flows that another peer may open to it.
 const HOSTED_MAX: usize = 64;
 
+const MAKE_ROOM: &str = "close an actor, or add a peer";
+
 impl Jobs {
     /// Serves [`shoal_types::FlowHeader::ActorRun`].
     pub(crate) async fn serve_actor(self: &Arc<Self>, flow: Flow) -> Result<()> {
@@ -59,21 +61,42 @@ impl Jobs {
             Fitness::Unfit(error) => return Err(Refusal::Unfit(error)),
             _ => return Err(Refusal::Preparing),
         };
-        let full = |what: String| Refusal::Unavailable(Error::invalid(what, "close an actor, or add a peer"));
         let (seat, others) = self.user_actors.hosted.take(|_| needs.clone());
         if others.len() >= HOSTED_MAX {
-            return Err(full(format!("it runs {HOSTED_MAX} actors, which is the limit")));
+            let what = format!("it runs {HOSTED_MAX} actors, which is the limit");
+            return Err(Refusal::Unavailable(Error::invalid(what, MAKE_ROOM)));
         }
-        let is_as_large =
-            |other: &&ProgramNeeds| other.milli_gpus >= needs.milli_gpus && other.memory_bytes >= needs.memory_bytes;
-        let as_large = others.iter().filter(is_as_large).count();
-        if let Some(processes) = processes
-            && (as_large >= processes as usize
-                || matches!(self.fitness_here(sum_of(needs, &others)).await, Fitness::Unfit(_)))
-        {
-            return Err(full("other actors hold its GPUs or its memory".into()));
+        if let Some(processes) = processes {
+            self.room_beside(needs, processes, &others).await.map_err(Refusal::Unavailable)?;
         }
         Ok(seat)
+    }
+
+    /// This peer's fitness without what actors hold. A task might wait for that for ever.
+    pub(crate) async fn fitness_beside_actors(self: &Arc<Self>, needs: ProgramNeeds) -> Fitness {
+        let (fitness, actors) = (self.fitness_here(needs.clone()).await, self.user_actors.hosted.all());
+        let Fitness::Ready { processes: Some(processes) } = fitness else { return fitness };
+        let room = self.room_beside(&needs, processes, &actors).await;
+        room.map_or_else(Fitness::Unfit, |room| Fitness::Ready { processes: Some(room) })
+    }
+
+    /// Of so many processes that fit on this peer, the most that fit beside these actors. Fails if none does.
+    async fn room_beside(
+        self: &Arc<Self>,
+        needs: &ProgramNeeds,
+        processes: u32,
+        actors: &[ProgramNeeds],
+    ) -> Result<u32> {
+        if actors.is_empty() {
+            return Ok(processes);
+        }
+        let is_as_large =
+            |actor: &&ProgramNeeds| actor.milli_gpus >= needs.milli_gpus && actor.memory_bytes >= needs.memory_bytes;
+        let as_large = actors.iter().filter(is_as_large).count() as u32;
+        if as_large >= processes || matches!(self.fitness_here(sum_of(needs, actors)).await, Fitness::Unfit(_)) {
+            return Err(Error::invalid("actors hold its GPUs or its memory", MAKE_ROOM));
+        }
+        Ok(processes - as_large)
     }
 
     /// Starts the process. Dropping its output ends it.
@@ -120,11 +143,13 @@ async fn send_output(mut output: ByteStream, writer: &mut Box<dyn FlowWriter>) -
     }
 }
 
-/// The memory and the whole GPUs that several processes need together.
+/// The memory and the whole GPUs that several processes need together. Shares of a GPU are spread over the GPUs, so
+/// each keeps a whole one from a first process that needs whole ones.
 fn sum_of(first: &ProgramNeeds, others: &[ProgramNeeds]) -> ProgramNeeds {
     let mut sum = ProgramNeeds::default();
     for needs in others.iter().chain([first]) {
-        sum.milli_gpus = sum.milli_gpus.saturating_add(needs.milli_gpus);
+        let blocks_one = first.milli_gpus >= 1000 && (1..1000).contains(&needs.milli_gpus);
+        sum.milli_gpus = sum.milli_gpus.saturating_add(if blocks_one { 1000 } else { needs.milli_gpus });
         sum.memory_bytes = sum.memory_bytes.saturating_add(needs.memory_bytes);
     }
     sum.milli_gpus = sum.milli_gpus.div_ceil(1000).saturating_mul(1000);

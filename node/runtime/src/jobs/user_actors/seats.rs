@@ -16,6 +16,10 @@ impl<T> Default for Seats<T> {
 }
 
 impl<T: Clone> Seats<T> {
+    pub(super) fn all(&self) -> Vec<T> {
+        lock(&self.0).iter().filter_map(Weak::upgrade).map(Arc::unwrap_or_clone).collect()
+    }
+
     /// Adds the entry that `choose` gives for the present ones, and returns those too.
     pub(super) fn take(&self, choose: impl FnOnce(&[T]) -> T) -> (Seat<T>, Vec<T>) {
         let mut seats = lock(&self.0);
