@@ -102,14 +102,25 @@ fn split_terms(top: &Filter) -> Option<(Expr, LogicalPlan)> {
         filters.push(filter);
         input = &filter.input;
     }
-    let definitions = definitions(input)?;
     let terms = filters.iter().rev().flat_map(|filter| split_conjunction(&filter.predicate));
+    if let LogicalPlan::Extension(extension) = input.as_ref()
+        && filters.iter().any(|filter| can_fail(&filter.predicate))
+    {
+        let blocked = extension.node.prevent_predicate_push_down_columns();
+        let must_stay = |term: &Expr| term.column_refs().iter().any(|column| blocked.contains(&column.name));
+        return split_with_guards(terms.map(|term| (term, must_stay(term))).collect(), input);
+    }
+    let definitions = definitions(input)?;
     let is_computed = |column: &&Column| {
         let definition = input.schema().maybe_index_of_column(column).and_then(|at| definitions.get(at));
         definition.is_some_and(|definition| count_nodes(definition) > 1)
     };
     let must_stay = |term: &Expr| term.column_refs().iter().any(is_computed) && !stays_small(term, input);
-    let terms: Vec<(&Expr, bool)> = terms.map(|term| (term, must_stay(term))).collect();
+    split_with_guards(terms.map(|term| (term, must_stay(term))).collect(), input)
+}
+
+/// Like [`split_terms`], given each term and whether it must stay.
+fn split_with_guards(terms: Vec<(&Expr, bool)>, input: &Arc<LogicalPlan>) -> Option<(Expr, LogicalPlan)> {
     let first = terms.iter().position(|(_, stays)| *stays)?;
     let (mut kept, mut moved) = (Vec::new(), Vec::new());
     for (at, (term, stays)) in terms.into_iter().enumerate() {
