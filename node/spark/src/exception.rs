@@ -21,6 +21,8 @@ const STATUS_MESSAGE_BYTES_MAX: usize = 1_200;
 const KEPT_MAX: usize = 64;
 const KEPT_MESSAGE_BYTES_MAX: usize = 64 << 10;
 
+const MESH_UNAVAILABLE: &str = "MESH_UNAVAILABLE";
+
 /// The latest errors that were too long for a status, by their random ids.
 #[derive(Default)]
 pub(crate) struct LongErrors(Mutex<VecDeque<(String, ErrorDetails)>>);
@@ -47,13 +49,14 @@ pub(crate) struct ErrorReporter {
 
 impl ErrorReporter {
     pub(crate) fn status(&self, error: Error) -> Status {
+        let whole = message(&error);
+        let class = error_class(&whole);
         let code = match error {
             Error::Unauthenticated { .. } => Code::Unauthenticated,
             Error::Forbidden { .. } => Code::PermissionDenied,
+            _ if class == Some(MESH_UNAVAILABLE) => Code::Unavailable,
             _ => Code::Internal,
         };
-        let whole = message(&error);
-        let class = error_class(&whole);
         let (exception, sql_state) = classes::exception_of(class, &whole, &error);
         let hierarchy = exception.hierarchy();
         let mut metadata = BTreeMap::from([("classes".into(), serde_json::Value::from(hierarchy).to_string())]);
@@ -71,6 +74,18 @@ impl ErrorReporter {
         let details = vec![Detail { type_url: "type.googleapis.com/google.rpc.ErrorInfo".into(), value: Some(info) }];
         let status = RpcStatus { code: code.into(), message: message.clone(), details };
         Status::with_details(code, message, status.encode_to_vec().into())
+    }
+}
+
+/// Makes the client repeat its call, here or at another peer, if this peer lacks the rest of its mesh.
+///
+/// It is not for the error of an operation, which each repeat would only get again.
+pub(crate) fn retry_if_cut_off(error: Error) -> Error {
+    match error {
+        Error::NoQuorum { .. } | Error::NotReady { .. } | Error::Timeout { .. } | Error::Unreachable { .. } => {
+            Error::invalid(format!("[{MESH_UNAVAILABLE}] {error}"), error.hint())
+        }
+        other => other,
     }
 }
 

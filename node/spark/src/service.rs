@@ -20,7 +20,7 @@ use shoal_spark_plan::unsupported;
 use shoal_types::Result;
 
 use crate::access::{LoopbackAccess, admit};
-use crate::exception::{ErrorReporter, LongErrors};
+use crate::exception::{ErrorReporter, LongErrors, retry_if_cut_off};
 use crate::grpc::GrpcCall;
 use crate::messages::errors::{FetchErrorDetailsRequest, FetchErrorDetailsResponse};
 use crate::messages::{ReleaseSessionRequest, ReleaseSessionResponse, UserContext};
@@ -86,7 +86,7 @@ pub(crate) async fn handle(
     };
     let client = match admitted {
         Ok(peer) => CallerService { service, peer, opened: Arc::default() },
-        Err(error) => return reporter.status(error).into_http(),
+        Err(error) => return reporter.status(retry_if_cut_off(error)).into_http(),
     };
     let path = request.uri().path().to_owned();
     let call = GrpcCall { request, reporter };
@@ -111,7 +111,10 @@ fn address(id: String, user: Option<UserContext>, observed_id: Option<String>) -
 
 impl CallerService {
     async fn session(&self, address: SessionAddress) -> Result<Arc<Session>> {
-        let session = self.service.sessions.open(&self.peer, &address).await?;
+        let opened = self.service.sessions.open(&self.peer, &address).await;
+        // A program that has not begun has nothing to lose, and is told the cause.
+        let has_begun = address.observed_id.is_some_and(|id| !id.is_empty());
+        let session = if has_begun { opened.map_err(retry_if_cut_off)? } else { opened? };
         self.opened.get_or_init(|| session.clone());
         Ok(session)
     }
@@ -125,7 +128,7 @@ impl CallerService {
         let opened = self.opened.clone();
         let answer = answer(self).await;
         if let Some(session) = opened.get() {
-            session.save().await?;
+            session.save().await.map_err(retry_if_cut_off)?;
         }
         answer
     }

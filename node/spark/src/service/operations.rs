@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use super::{CallerService, address};
 use crate::cursor::request_in;
+use crate::exception::retry_if_cut_off;
 use crate::messages::execute::{
     ExecutePlanRequest, ExecutePlanResponse, InterruptRequest, InterruptResponse, ReattachExecuteRequest,
     ReleaseExecuteRequest, ReleaseExecuteResponse,
@@ -32,7 +33,7 @@ pub(super) fn responses(
     let session = session.clone();
     let after_saving = move |response| {
         let session = session.clone();
-        async move { session.save().await.and(response) }
+        async move { session.save().await.map_err(retry_if_cut_off).and(response) }
     };
     Ok(operation.read(after)?.map_ok(with_ids).then(after_saving).boxed())
 }
