@@ -22,6 +22,7 @@ from ._frames import to_arrow
 from ._function import Function, pack
 from ._futures import with_inputs
 from ._http import Gateway, plain_path
+from ._identity import identity_of
 from ._job import JobHandle
 from ._listing import Listing, Object
 from ._printed import Printed
@@ -54,6 +55,8 @@ class Mapped(Answer):
     _session: Session
     #: The number of rows that ``on_error`` has passed over, once such a job has run.
     failed_rows: int | None = None
+    #: The number of rows whose results were reused, once a job with ``reuse`` has run.
+    reused_rows: int | None = None
 
     def __init__(
         self,
@@ -145,11 +148,11 @@ class Mapped(Answer):
         def ask(gateway: Gateway) -> Any:
             with run(self._session, gateway, work, printed) as records:
                 answer = read(records, printed)
-            if "on_error" in work.told and records.job is not None:
-                self._count_failed_rows(records.job["id"])
+            if ("on_error" in work.told or terms.reuse or terms.rows_per_task) and records.job is not None:
+                self._tell_report(records.job["id"], printed)
             return answer
 
-        printed = Printed()
+        printed, terms = Printed(), work.options.terms
         try:
             return self._session._with_failover(ask, is_repeatable="output" not in work.head)
         except Error as error:
@@ -159,11 +162,19 @@ class Mapped(Answer):
                 raised = explained(error, self._function)
         raise raised
 
-    def _count_failed_rows(self, job: str) -> None:
+    def _tell_report(self, job: str, printed: Printed) -> None:
         try:
             report = self._session._with_failover(lambda at: at.json("GET", f"jobs/{job}/report"), is_repeatable=True)
         except Error as error:
-            warnings.warn(f"the job is done, but its count of failed rows is lost: {error.message}", stacklevel=2)
+            warnings.warn(f"the job is done, but its counts of rows are lost: {error.message}", stacklevel=2)
+            return
+        for warning in report["warnings"]:
+            warnings.warn(warning, stacklevel=2)
+        if reused := report["counters"].get("reused"):
+            self.reused_rows = reused["rows"]
+            if self.reused_rows:
+                printed._write([f"reused the results of {reused['rows']:,} of {reused['rows in all']:,} rows"])
+        if "on_error" not in self._work.told:
             return
         group, name = FAILED_ROWS
         self.failed_rows = count = report["counters"].get(group, {}).get(name, 0)
@@ -235,10 +246,15 @@ def map_over(
     terms = options.terms
     for name in ("concurrency", "rows_per_task"):
         check_count(name, getattr(terms, name))
+    if terms.version is not None and not terms.reuse:
+        raise Error("version names results that are kept", "add reuse=True, or leave it out")
     if options.speculate and (terms.gpus or terms.memory or terms.labels or terms.concurrency):
         raise Error("tasks with gpus, memory, labels or concurrency are not raced", "leave out speculate")
     packed, told = pack(calling.bind(function)), calling.told(function)
     packed = Function(packed.name, with_inputs(packed.packed))
+    if terms.reuse:
+        # Results with failed rows are not kept, so a job that has raised can go on with another `on_error`.
+        told["identity"] = identity_of((calling.bind(function), told.get("batch_size")))
     if sql is not None:
         return Mapped(session, packed, options, told, {"title": f"{packed.name} over {sql}", "sql": sql})
     if isinstance(source, str):
@@ -247,6 +263,9 @@ def map_over(
         raise Error(f"a {type(source).__name__} is no table", "for a call each: [mesh.submit(function, x) for x in …]")
     table = to_arrow(source).combine_chunks()
     rows = max(FRAME_TASK_ROWS_MIN, -(-table.num_rows // FRAME_TASKS_MAX))
+    if terms.reuse:
+        # The bounds of tasks must stay where they are when the frame grows.
+        rows = FRAME_TASK_ROWS_MIN
     rows = terms.rows_per_task or rows + -rows % (calling.batch_size or 1)
     batches = table.to_batches(max_chunksize=rows) or [pa.RecordBatch.from_pylist([], table.schema)]
     return Mapped(session, packed, options, told, {"title": f"{packed.name} over a frame"}, stream_of(batches))
