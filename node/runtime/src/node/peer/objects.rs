@@ -183,17 +183,23 @@ impl Peer {
     /// that others write meanwhile may stay.
     pub async fn purge(&self, name: ObjectName) -> Result<u64> {
         self.check_write("purge", name.as_str())?;
-        self.services.jobs.purge_results(&name).await?;
         let was_there = self.remove_any(&name, &PutCondition::Always.into(), true).await?;
-        Ok(u64::from(was_there) + self.services.metadata.purge_versions(&name, None).await?)
+        let purged = u64::from(was_there) + self.services.metadata.purge_versions(&name, None).await?;
+        if purged > 0 {
+            self.services.jobs.purge_results(&name).await?;
+        }
+        Ok(purged)
     }
 
     /// Deletes the old versions of a name whose ETag begins with `version`; returns how
     /// many. The current version stays.
     pub async fn purge_version(&self, name: ObjectName, version: String) -> Result<u64> {
         self.check_write("purge a version", name.as_str())?;
-        self.services.jobs.purge_results(&name).await?;
-        self.services.metadata.purge_versions(&name, Some(&version)).await
+        let purged = self.services.metadata.purge_versions(&name, Some(&version)).await?;
+        if purged > 0 {
+            self.services.jobs.purge_results(&name).await?;
+        }
+        Ok(purged)
     }
 
     /// The version of a name whose ETag begins with `version`: the current one, or else
