@@ -115,3 +115,23 @@ def test_the_package_starts_a_server_and_large_partitions_spill(tmp_path, call, 
     user = owner(tmp_path, PYTHONPATH=str(Path(__file__).parents[2] / "python/src"), PYTHONDONTWRITEBYTECODE="1")
     printed = user.given(SHOAL=user.binary).run_program(sys.executable, "-c", SPILLING.format(call))
     assert printed.decode() == f"{count} 60000000 True\n"
+
+
+SUBFOLDERS = """
+import pyspark, pytest
+sc = pyspark.SparkContext()
+for path in ("nest/logs", "nest/l*"):
+    with pytest.raises(Exception, match="Not a file.*subfolder old"):
+        sc.textFile(path).count()
+print([sorted(sc.textFile(path).collect()) for path in ("nest/logs/*", "nest/logs/old")])
+"""
+
+
+@pytest.mark.slow
+def test_text_file_fails_on_a_subfolder_unless_it_is_hidden(server, mesh):
+    for name in ("nest/logs/a", "nest/logs/old/b", "nest/logs/old/_temporary/c"):
+        (server.home / name).parent.mkdir(parents=True)
+        (server.home / name).write_text(name[-1])
+        mesh.run("put", str(server.home / name), name)
+    for place in (server, mesh):
+        assert place.run_program(sys.executable, "-c", SUBFOLDERS) == b"[['a', 'b'], ['b']]\n"

@@ -66,3 +66,11 @@ def test_a_location_gets_hives_text_and_keeps_its_partitions(spark, tmp_path):
 def test_a_view_keeps_the_comments_of_its_columns(spark):
     run(spark, "CREATE TABLE noted.t (a INT COMMENT 'why') USING delta", "CREATE VIEW noted.v AS TABLE noted.t")
     assert run(spark, "DESCRIBE noted.v") == [("a", "int", "why")]
+
+
+def test_alter_view_changes_no_table(spark):
+    spark.sql("CREATE TABLE unviewed.t AS SELECT 1 AS n")
+    for change, said in [("RENAME TO u", "EXPECT_VIEW_NOT_TABLE"), ("ADD COLUMN m INT", "it can rename a view")]:
+        with pytest.raises(PySparkException, match=said):
+            spark.sql(f"ALTER VIEW unviewed.t {change}")
+    assert run(spark, "TABLE unviewed.t") == [(1,)]

@@ -208,3 +208,20 @@ def test_a_plain_client_waits_for_its_peer_to_restart(tmp_path: Path) -> None:
             with harness.peer(owner(tmp_path), "only", *options):
                 assert count.result() == 7
         spark.client.set_retry_policies([])
+
+
+@pytest.mark.slow
+def test_a_peer_without_a_majority_lets_its_client_try_again(tmp_path: Path) -> None:
+    with dev(tmp_path) as mesh, session(mesh.remote) as spark:
+        spark.range(7).createTempView("kept")
+        others = [pid_of(mesh, name) for name in ("peer-2", "peer-3")]
+        try:
+            for pid in others:
+                os.kill(pid, signal.SIGSTOP)
+            with pytest.raises(grpc.RpcError) as failure:
+                next(spark.client._stub.ExecutePlan(statement(spark, "SELECT 1")))
+        finally:
+            for pid in others:
+                os.kill(pid, signal.SIGCONT)
+        assert failure.value.code() == grpc.StatusCode.UNAVAILABLE
+        assert spark.table("kept").count() == 7

@@ -110,3 +110,10 @@ def test_a_function_gets_the_partitions_of_keys_across_a_join(spark: Any, how: s
     rows = spark.range(0, 60, 1, 4).withColumn("k", F.col("id") % 3).repartition(5, "k").alias("a")
     joined = rows.join(F.broadcast(spark.range(0, 20_000, 1, 4)), "id", how).select("a.*")
     assert sorted(joined.mapInPandas(count_keys, "k long, id long").collect()) == [(0, 20), (1, 20), (2, 20)]
+
+
+def test_a_filter_on_a_deep_column_guards_a_later_division(spark: Any) -> None:
+    chain = spark.range(4).withColumn("x", F.col("id"))
+    for _ in range(40):
+        chain = chain.withColumn("x", F.abs(F.col("x") + 1))
+    assert chain.filter("x <> 40").filter("6 div id = 3").collect() == [(2, 42)]
