@@ -36,7 +36,12 @@ impl Sink {
     pub(crate) fn is_writer(node: &dyn ExecutionPlan) -> bool {
         node.is::<DatabaseWriteExec>()
             || node.downcast_ref::<WriteExec>().is_some_and(|exec| !matches!(*exec.step, WriteStep::Rules(_)))
-            || node.downcast_ref::<ProgramExec>().is_some_and(|exec| !matches!(*exec.work, ProgramWork::Program(_)))
+            || node.downcast_ref::<ProgramExec>().is_some_and(|exec| {
+                matches!(
+                    *exec.work,
+                    ProgramWork::Store { .. } | ProgramWork::Publish(_) | ProgramWork::PublishEach { .. }
+                )
+            })
     }
 
     /// Puts the sink's operators on top of a plan. `runner` is given where the plan runs as it is, in one task.
