@@ -116,7 +116,8 @@ impl Planner {
         planning: &Arc<dyn Planning>,
     ) -> Result<JobPlan> {
         let key = query.cache_key(task_memory_bytes)?;
-        if let Some(job) = self.plans.get(key) {
+        // A cached plan holds the answers of subqueries, which nobody has verified.
+        if let Some(job) = self.plans.get(key).filter(|_| !planning.terms().verifies) {
             return Ok(job);
         }
         let planned = self.plan_keyed(query, Some(key), task_memory_bytes, planning, Sink::Answer).await?;
@@ -203,6 +204,7 @@ impl Planner {
         let logical = Box::pin(top_k_threshold::with_threshold(&context, logical)).await?;
         let plan = context.physical_plan(logical).await?;
         let plan = Box::pin(range_sort::with_ranged_windows(&context, plan, task_memory_bytes)).await?;
+        let plan = Box::pin(program::divide_rows(&context, plan, sink)).await?;
         if matches!(sink, Sink::Answer)
             && let Some(Ok(planned)) = small_streams::single_stage(query, &plan).map(|it| context.encode_job(vec![it]))
         {
@@ -237,7 +239,9 @@ impl PlanningContext<'_> {
     /// Cuts a physical plan into the stages of a job.
     fn cut_into_job(&self, plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<PlannedJob, Fallback> {
         let may_balance = !balancing::has_programs(&plan);
-        let mut drafts = cut_into_stages::stages(plan, is_in_order).map_err(Fallback::SingleTask)?;
+        let cut =
+            if self.planning.terms().verifies { cut_into_stages::with_writers_apart } else { cut_into_stages::stages };
+        let mut drafts = cut(plan, is_in_order).map_err(Fallback::SingleTask)?;
         if may_balance {
             balancing::balance_stages(&mut drafts, self.planner.config.shuffle_bytes_target);
         }

@@ -197,7 +197,7 @@ impl TaskRunner {
         let context = worker.context(env)?;
         let codec = ShoalCodec::for_task(Arc::clone(&store), Arc::clone(&inputs), self.runner(), self.task.output.task);
         let codec = codec.with_functions_of(&worker.planner);
-        let root = decode_plan(&stage.plan, stage.union.as_ref(), &context, &codec).map_err(unplannable)?;
+        let root = decode_plan(&stage.plan, stage.union.as_deref(), &context, &codec).map_err(unplannable)?;
         let root = with_cached_columns(root, &worker.columns, &store).map_err(unplannable)?;
         let (plan, partitioner) = if stage.is_partitioned { split_off_partitioner(&root)? } else { (root, None) };
         if stage.buckets != self.task.buckets {

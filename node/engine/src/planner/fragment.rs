@@ -85,7 +85,7 @@ pub(crate) struct StageFragment {
     /// Whether its rows are the answer.
     pub answer: bool,
     pub snapshots: Vec<FileSnapshot>,
-    pub union: Option<WideUnion>,
+    pub union: Option<Box<WideUnion>>,
 }
 
 /// A stage's role in a semi-join reduction. The join keys are its partitioning keys.
@@ -169,7 +169,7 @@ pub(super) fn stage_plan(
         buckets,
         answer,
         snapshots: snapshots.into_values().collect(),
-        union: WideUnion::of(&draft.plan),
+        union: WideUnion::of(&draft.plan).map(Box::new),
     });
     let traits = stage_traits::of_stage(draft.plan.as_ref());
     let fragment = wire::encode(&Fragment { traits, ..Fragment::new(&context.planner.version, part) })?;
