@@ -134,11 +134,11 @@ impl CoordinatorState {
                 };
                 holds_back.then_some(JobWait::Needs { stage, peer, fitness })
             });
-            let unmet: Vec<_> = unmet.take(PEERS_NAMED_MAX).collect();
-            if !unmet.is_empty() && !self.workers.keys().any(|peer| self.is_fit(*peer, stage)) {
+            let unmet: Vec<_> = unmet.collect();
+            if !unmet.is_empty() && unmet.len() == self.workers.len() {
                 waits.retain(|wait| !matches!(wait, JobWait::Slots { stage: its, .. } if *its == stage));
             }
-            waits.extend(unmet);
+            waits.extend(unmet.into_iter().take(PEERS_NAMED_MAX));
         }
         waits
     }
