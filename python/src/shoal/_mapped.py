@@ -244,7 +244,7 @@ def map_over(
     if (source is None) == (sql is None):
         raise Error("a function is mapped over one thing", "map(function, 'events/'), or map(function, sql='SELECT …')")
     terms = options.terms
-    for name in ("concurrency", "rows_per_task"):
+    for name in ("concurrency", "memory", "rows_per_task"):
         check_count(name, getattr(terms, name))
     if terms.version is not None and not terms.reuse:
         raise Error("version names results that are kept", "add reuse=True, or leave it out")
