@@ -152,6 +152,7 @@ def test_a_constructor_that_raises_is_no_bad_row(gpus: shoal.Mesh) -> None:
         gpus.map(Probe, ROWS, args=[1, 2, 3], on_error="skip").arrow()
 
 
+@pytest.mark.slow
 def test_without_a_mesh_an_object_keeps_its_event_loop_and_gives_vectors(folder: Path) -> None:
     class Client:
         async def __call__(self, batch: pa.RecordBatch) -> dict[str, Any]:
