@@ -113,15 +113,16 @@ def test_programs_are_reused_until_a_file_changes_or_a_purge(
         assert done.stdout.split() == list(output)
         assert f"reused the results of {reused} processes" in done.stderr
 
-    (folder / "extra").write_text("x\n")
-    workers.put(b"b\n", f"{bucket}/b.txt")
+    for name, line in {"a": "a", "b": "b", "extra": "x"}.items():
+        (folder / name).write_text(f"{line}\n")
+    workers.put(folder / "b", f"{bucket}/b.txt")
     check("bx", "0 of 2")
     check("bx", "2 of 2")
-    workers.put(b"a\n", f"{bucket}/a.txt")
+    workers.put(folder / "a", f"{bucket}/a.txt")
     check("abx", "1 of 3")
     (folder / "extra").write_text("y\n")
     check("aby", "0 of 3")
-    workers.put(b"a\n", f"{bucket}-other/a.txt")
+    workers.put(folder / "a", f"{bucket}-other/a.txt")
     cli(peers, f"rm --purge {bucket}-other/a.txt")
     check("aby", "3 of 3")
     cli(peers, f"rm --purge {bucket}/a.txt")
