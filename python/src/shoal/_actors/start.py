@@ -46,9 +46,9 @@ def start_actor(session: Session, cls: Any, args: Sequence[Any], kwargs: Mapping
     if not isinstance(cls, type):
         raise Error(f"a {type(cls).__name__} is no class", "actor(Class, argument, …); for a function, use submit")
     _refuse_ambiguous(cls, args, kwargs, options)
-    restarts = options["restarts"] or 0
-    if not isinstance(restarts, int) or restarts < 0:
-        raise Error(f"restarts is {restarts!r}", "a whole number from 0 is wanted")
+    for name in ("restarts", "memory"):
+        if options[name] is not None and (type(options[name]) is not int or options[name] < 0):
+            raise Error(f"{name} is {options[name]!r}", "a whole number from 0 is wanted")
     constructor = pack(cls)
     constructor = constructor._replace(packed=with_inputs(constructor.packed))
     arguments = with_inputs(pack_arguments(constructor, args, kwargs))
@@ -58,7 +58,7 @@ def start_actor(session: Session, cls: Any, args: Sequence[Any], kwargs: Mapping
     def connect() -> Connection:
         return session._with_failover(lambda gateway: Connection(gateway, python, terms))
 
-    caller = Caller(Mailbox(connect, constructor, arguments, restarts))
+    caller = Caller(Mailbox(connect, constructor, arguments, options["restarts"] or 0))
     # For tracebacks, and for results that name what the constructor took along.
     known = Packed(b"", codes=constructor.packed.codes, named=(*constructor.packed.all_named(), *arguments.all_named()))
     methods = {name: Function(f"{constructor.name}.{name}", known) for name in _methods_of(cls)}
