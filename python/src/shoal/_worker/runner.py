@@ -27,7 +27,7 @@ from .refusal import Refusal
 from .scope import Scope, garbage
 from .surroundings import Surroundings
 from .tables import as_table, concatenate, is_instance, without_guessed_types
-from .wire import BYTES_SCHEMA, Wire, batch_of
+from .wire import Wire, batch_of
 
 #: After so many seconds, the calls that a task has left go back: they take longer than was thought.
 CALLS_SECONDS_MAX = 1.0
@@ -80,7 +80,7 @@ class Runner:
         if table is None:
             spooled = memoryview(mmap.mmap(self._spool.fileno(), 0, access=mmap.ACCESS_READ))
             pieces = (spooled[at : at + BATCH_BYTES_TARGET] for at in range(0, len(spooled), BATCH_BYTES_TARGET))
-            schema, batches = BYTES_SCHEMA, map(batch_of, pieces)
+            schema, batches = batch_of(b"").schema, map(batch_of, pieces)
         else:
             rows = max(table.num_rows * BATCH_BYTES_TARGET // max(table.nbytes, 1), 1)
             schema, batches = table.schema, table.to_batches(rows)

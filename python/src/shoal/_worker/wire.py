@@ -5,9 +5,10 @@ from __future__ import annotations
 import struct
 import sys
 import types
-from typing import Any, Callable, TypeVar, Union
+from typing import TYPE_CHECKING, Any, Callable, TypeVar, Union
 
-import pyarrow as pa
+if TYPE_CHECKING:
+    import pyarrow as pa
 
 #: Bytes, or the id of a large value that has them.
 Part = Union[bytes, str]
@@ -16,14 +17,14 @@ Wire = Union[bytes, tuple[Part, tuple[Part, ...], tuple["Wire", ...]]]
 #: A module that the program has not imported: its file, its text, and whether it is a package.
 Source = tuple[str, bytes, bool]
 
-#: Tasks of calls and their outcomes are bytes, of which each batch has one piece.
-BYTES_SCHEMA = pa.schema([("bytes", pa.large_binary())])
-
 
 def batch_of(data: bytes | memoryview) -> pa.RecordBatch:
-    """Bytes as a batch. ``pa.array`` would copy them, and import pandas."""
+    """Bytes of calls or outcomes as a batch. ``pa.array`` would copy them, and import pandas."""
+    # Actors import this module, and start faster without Arrow.
+    import pyarrow as pa
+
     buffers = [None, pa.py_buffer(struct.pack("=qq", 0, len(data))), pa.py_buffer(data)]
-    return pa.RecordBatch.from_arrays([pa.Array.from_buffers(pa.large_binary(), 1, buffers)], schema=BYTES_SCHEMA)
+    return pa.RecordBatch.from_arrays([pa.Array.from_buffers(pa.large_binary(), 1, buffers)], names=["bytes"])
 
 
 _Hook = TypeVar("_Hook", bound=Callable[..., Any])
