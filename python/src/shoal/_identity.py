@@ -87,8 +87,9 @@ def _contents_of(value: Any) -> Sequence[Any] | None:
 def _without_ids(value: Any, reduced: Any) -> Sequence[Any]:
     """What a value is rebuilt from, but for what differs between processes."""
     if isinstance(reduced, str):
-        return pickle.whichmodule(value, reduced), reduced
-    make, args, state, items, pairs, fill = (*reduced, *[None] * (6 - len(reduced)))
+        return pickle.whichmodule(value, reduced), reduced  # type: ignore[attr-defined]
+    padded: list[Any] = [*reduced, None, None, None, None]
+    make, args, state, items, pairs, fill = padded[:6]
     if make is scope.sentinel:
         args = args[1:]
     elif make is scope.make_class:
