@@ -7,13 +7,14 @@ import sys
 import sysconfig
 import zipfile
 from pathlib import Path
+from typing import Any
 
 import pytest
 from pyspark.sql.functions import udf
 from server import Server, session
 
 
-def test_the_setting_takes_no_list_of_packages(spark) -> None:
+def test_the_setting_takes_no_list_of_packages(spark: Any) -> None:
     with pytest.raises(Exception, match="shoal packages"):
         spark.conf.set("spark.shoal.packages", "numpy")
 

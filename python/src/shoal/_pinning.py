@@ -92,7 +92,7 @@ def _wheels_of(wanted: Sequence[str], also: Sequence[str], cache: Path) -> list[
         if is_whole and versions == installed_of(wheels) and not any(map(_CHANGEABLE.match, lines)):
             for used in [note, *(cache / wheel["sha256"] for wheel in wheels)]:
                 os.utime(used)
-            return wheels
+            return list(wheels)
     print("pinning packages, and fetching their wheels", file=sys.stderr)
     with tempfile.TemporaryDirectory(dir=cache) as scratch:
         _fetch(wanted, also, lines, installed, Path(scratch))
