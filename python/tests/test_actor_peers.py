@@ -52,6 +52,7 @@ def test_an_actor_whose_peer_is_lost_fails_its_calls_and_starts_anew(
             wait("the end of the first process", lambda: has_ended(pid))
 
 
+@pytest.mark.slow
 def test_an_actor_holds_its_gpu_until_it_is_closed(tmp_path: Path) -> None:
     with start_mesh(tmp_path, ["127.0.0.1"], *EXEC, "--gpus", "2", "--label", "site=lab") as (peer,):
         mesh = shoal.connect(peer.gateway, python=sys.executable)
