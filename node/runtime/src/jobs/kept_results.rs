@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_ports::{ByteStream, TableStore};
@@ -87,11 +88,11 @@ impl Jobs {
         if !self.keeps_records() || object.as_str().split('/').any(|part| part.starts_with("_shoal")) {
             return Ok(());
         }
-        for source in [object.bucket(), "*"] {
+        let removals = [object.bucket(), "*"].map(|source| async move {
             let prefix = format!("{RESULTS}{}", &blake3::hash(source.as_bytes()).to_hex()[..SOURCE_DIGITS]);
-            self.remove_results(&prefix, |_| true).await?;
-        }
-        Ok(())
+            self.remove_results(&prefix, |_| true).await
+        });
+        try_join_all(removals).await.map(drop)
     }
 
     pub(super) async fn sweep_results(&self) -> Result<()> {

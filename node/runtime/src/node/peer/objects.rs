@@ -184,9 +184,16 @@ impl Peer {
     pub async fn purge(&self, name: ObjectName) -> Result<u64> {
         self.check_write("purge", name.as_str())?;
         let was_there = self.remove_any(&name, &PutCondition::Always.into(), true).await?;
-        let purged = u64::from(was_there) + self.services.metadata.purge_versions(&name, None).await?;
+        let versions = self.services.metadata.purge_versions(&name, None);
+        let results = self.services.jobs.purge_results(&name);
+        if was_there {
+            // Side by side, since each listing waits a while for a frozen peer.
+            let (versions, results) = futures::future::join(versions, results).await;
+            return results.and(Ok(1 + versions?));
+        }
+        let purged = versions.await?;
         if purged > 0 {
-            self.services.jobs.purge_results(&name).await?;
+            results.await?;
         }
         Ok(purged)
     }
