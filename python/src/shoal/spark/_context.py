@@ -289,7 +289,7 @@ class SparkContext(metaclass=NamedAsInSpark):
     def cancelAllJobs(self) -> None:
         self._session.interruptAll()
 
-    statusTracker = show_profiles = dump_profiles = refused("Spark's status and profiles", "See `shoal jobs`.")
+    statusTracker = show_profiles = dump_profiles = refused("Spark's status and profiles", "See `shoal job ls`.")
 
 
 def _tag_of(group: str) -> str:
