@@ -41,9 +41,9 @@ pub use admin::doctor::Examination;
 pub use admin::health::{Checkup, CheckupUpdate, MemberCheck};
 pub use jobs::answer::{Answer, Update};
 pub use jobs::remote::RemoteCacheUsage;
-pub use keys::scratch::scratch_folder;
 #[doc(hidden)]
 pub use jobs::session_record::SessionRecord;
+pub use keys::scratch::scratch_folder;
 pub use node::peer::Peer;
 pub use node::peer::jobs::JobListOptions;
 pub use shoal_cluster::common::config::{Bounds, PeerConfig, Timing};
