@@ -32,6 +32,7 @@ pub(crate) struct JobParameters {
     rows_per_task: Option<u64>,
     reuse: bool,
     reuse_version: Option<String>,
+    no_reuse: bool,
     verify: bool,
 }
 
@@ -52,6 +53,7 @@ impl RouteParameters for JobParameters {
         "rows_per_task=N",
         "reuse=true",
         "reuse_version=TEXT",
+        "no_reuse=true",
         "verify=true",
     ];
 }
@@ -69,6 +71,7 @@ impl JobParameters {
         terms.needs.concurrency = self.concurrency;
         terms.rows_per_task = self.rows_per_task;
         terms.reuse = self.reuse.then(|| self.reuse_version.clone().unwrap_or_default());
+        terms.is_fresh = self.no_reuse;
         terms.verifies = self.verify;
         Ok(terms)
     }
@@ -149,6 +152,7 @@ pub(crate) fn with_terms(url: Url, terms: &JobTerms) -> Url {
         ("rows_per_task", terms.rows_per_task.map(|rows| rows.to_string())),
         ("reuse", flag(terms.reuse.is_some())),
         ("reuse_version", terms.reuse.clone().filter(|version| !version.is_empty())),
+        ("no_reuse", flag(terms.is_fresh)),
         ("verify", flag(terms.verifies)),
     ];
     with_parameters(url, parameters)
@@ -208,7 +212,7 @@ mod tests {
         let url = Url::parse("http://127.0.0.1:1/v1/run").unwrap();
         assert_eq!(with_terms(url.clone(), &JobTerms::default()), url);
         let all = "packages=a.lock&gpus=0.25&reserve_memory=9&labels=a%3D1%2Cb%3D2&concurrency=2&rows_per_task=5\
-                   &reuse=true&reuse_version=v2&verify=true";
+                   &reuse=true&reuse_version=v2&no_reuse=true&verify=true";
         assert_eq!(with_terms(url, &parse(&format!("/?{all}")).unwrap()).query(), Some(all));
         for query in ["gpus=1.5", "gpus=-1", "gpus=NaN", "gpus=0.0001", "labels=lab", "reuse_version=2"] {
             assert!(parse(&format!("/?{query}")).is_err(), "{query}");

@@ -116,6 +116,11 @@ pub trait Compute: Send + Sync {
         Ok(StageTraits::default())
     }
 
+    /// A plan that computes nothing, and answers with the frames that `plan` has given before.
+    fn plan_kept_answer(&self, _plan: &JobPlan, _frames: Vec<Bytes>) -> Result<JobPlan> {
+        Err(Error::invalid("this engine reuses no answers", ""))
+    }
+
     /// The stores outside the mesh that this engine reads and writes; `None` if it reaches none.
     fn remote(&self) -> Option<Arc<dyn RemoteStores>> {
         None

@@ -7,6 +7,7 @@ pub(crate) mod executors;
 mod fitness;
 mod follower;
 mod graph;
+mod kept_answers;
 mod kept_results;
 pub(crate) mod lookup;
 mod messages;
@@ -130,6 +131,7 @@ pub(crate) struct Jobs {
     waiting_tasks: Level,
     /// What tasks here have stored for the output of their jobs.
     stored: StoredOutputs,
+    pub(crate) kept_answers: kept_answers::KeptAnswers,
     /// The bytes of results that tasks here have kept for reuse.
     kept_result_bytes: AtomicU64,
     program_peers: ProgramPeers,
@@ -172,6 +174,7 @@ impl Jobs {
             standbys: Standbys::default(),
             is_stopping: AtomicBool::new(false),
             numbers: AtomicU64::new(0),
+            kept_answers: Default::default(),
             running_tasks: Level::default(),
             waiting_tasks: Level::default(),
             stored: StoredOutputs::default(),

@@ -125,7 +125,7 @@ id!(
     FragmentId, 32, "fragment id", "hex", to_hex, from_hex
 );
 id!(
-    /// A kept result of a program: the hash of all that it depends on.
+    /// A kept answer, or a kept result of a program: the hash of all that it depends on.
     ResultKey, 32, "result key", "hex", to_hex, from_hex
 );
 id!(

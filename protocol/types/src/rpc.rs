@@ -236,6 +236,8 @@ pub enum Request {
     },
     /// Whether the receiver meets these needs. It begins to install their packages.
     Fitness(Box<crate::ProgramNeeds>),
+    /// The receiver drops the answers that it keeps. Answered by [`Response::Done`].
+    AnswersForget,
 }
 
 /// Where a page of [`Request::ListReferencedChunks`] begins.
@@ -371,6 +373,8 @@ pub enum FlowHeader {
     CollectGarbage { is_dry_run: bool },
     /// Like `TaskStart`, for a job with terms.
     TaskStartWith { spec: TaskSpec, terms: TaskTerms, job_terms: Box<crate::JobTerms> },
+    /// One request to the keeper of an answer, and its reply.
+    KeptAnswer(crate::ResultKey),
     /// Runs a user's actor for as long as the flow lasts. The sender's frames are its program and then its calls,
     /// and the receiver's are its replies.
     ActorRun,

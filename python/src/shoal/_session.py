@@ -73,6 +73,7 @@ class Session(PackageStore):
         timeout: Duration | None = None,
         keep: Duration | None = None,
         request_id: str | None = None,
+        reuse: bool = True,
         verify: bool = False,
     ) -> Answer: ...
 
@@ -89,6 +90,7 @@ class Session(PackageStore):
         timeout: Duration | None = None,
         keep: Duration | None = None,
         request_id: str | None = None,
+        reuse: bool = True,
         verify: bool = False,
     ) -> JobHandle: ...
 
@@ -104,6 +106,7 @@ class Session(PackageStore):
         timeout: Duration | None = None,
         keep: Duration | None = None,
         request_id: str | None = None,
+        reuse: bool = True,
         verify: bool = False,
     ) -> Answer | JobHandle:
         """Runs a query.
@@ -120,12 +123,13 @@ class Session(PackageStore):
         job that is repeated under one ``request_id`` is made once. A detached
         query may be a script of several statements, which answers as its last does.
 
-        With ``verify`` each task runs on two machines, which must agree.
+        ``reuse=False`` computes an answer that the mesh has kept. With ``verify``
+        each task runs on two machines, which must agree.
 
         ``SET``, ``USE`` and temporary tables hold for the later statements of this
         connection. ``BEGIN`` opens a transaction for this thread.
         """
-        terms = Terms(verify=verify)
+        terms = Terms(no_reuse=not reuse, verify=verify)
         options = JobOptions(detach, priority, timeout, keep, request_id, terms=terms)
         try:
             if detach:

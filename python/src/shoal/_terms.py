@@ -21,6 +21,7 @@ class Terms:
     rows_per_task: int | None = None
     reuse: bool = False
     version: str | None = None
+    no_reuse: bool = False
     verify: bool = False
 
     def parameters(self) -> dict[str, object]:
@@ -37,6 +38,7 @@ class Terms:
             "rows_per_task": self.rows_per_task,
             "reuse": "true" if self.reuse else None,
             "reuse_version": self.version,
+            "no_reuse": "true" if self.no_reuse else None,
             "verify": "true" if self.verify else None,
         }
         return {name: value for name, value in every.items() if value is not None}

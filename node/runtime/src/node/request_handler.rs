@@ -113,6 +113,7 @@ impl Services {
             Request::Links => Ok(Response::Links(self.measure_links().boxed().await)),
             Request::RunsPrograms => Ok(Response::Runs(self.ports.compute.runs_programs())),
             Request::Fitness(needs) => Ok(Response::Fitness(self.jobs.fitness_beside_actors(*needs).await)),
+            Request::AnswersForget => self.jobs.kept_answers.forget().map(|()| Response::Done),
             Request::ProgramLogs { job } => Ok(Response::ProgramLogs(self.ports.compute.program_logs(job))),
             Request::ProgramReport { job } => Ok(Response::ProgramReport(self.jobs.program_report(job).map(Box::new))),
             Request::JobDetails { job } => Ok(Response::JobDetails(self.jobs.details(job).await.map(Box::new))),
@@ -202,6 +203,7 @@ impl Services {
             FlowHeader::TaskStartWith { spec, terms, job_terms } => {
                 self.jobs.serve_task(from, spec, terms, job_terms.into(), flow).await
             }
+            FlowHeader::KeptAnswer(key) => self.jobs.serve_kept_answer(key, flow).await,
             FlowHeader::ActorRun => self.jobs.serve_actor(flow).await,
             FlowHeader::TaskAwait { output, epoch } => self.jobs.serve_await(output, epoch, flow).await,
             FlowHeader::JobAdopt { job, epoch, plan } => {

@@ -182,7 +182,7 @@ impl Sender {
             return Err(Error::invalid(what, self.remedy()).into());
         }
         if !self.terms.is_empty() {
-            let hint = "update the peer; or do without --verify, --reuse, --gpus and the like";
+            let hint = "update the peer; or do without --verify, --reuse, --no-reuse, --gpus and the like";
             return Err(Error::invalid(format!("{older}, and lacks an option of this job"), hint).into());
         }
         if self.needs_options {

@@ -89,6 +89,10 @@ pub(crate) struct SqlArgs {
     #[command(flatten)]
     job: JobFlags,
 
+    /// Compute the answer, even if the mesh has kept it from an equal query over the same data.
+    #[arg(long, help_heading = "Job")]
+    no_reuse: bool,
+
     /// Fail a statement that has not ended after this time, for example 90s or 2h.
     #[arg(long, alias = "job-timeout", value_name = "TIME", value_parser = parse_duration_ms, help_heading = "Job")]
     timeout: Option<u64>,
@@ -247,7 +251,8 @@ impl SqlArgs {
         let stopped_peer = self.target.check_no_stopped_peer("add --local").err().filter(|_| client.is_none());
         let session = Session::new(client, self.local, self.task_memory, self.stdin_format, is_stdin_taken);
         let session = session.beside_stopped_peer(stopped_peer);
-        let terms = self.job.terms();
+        let mut terms = self.job.terms();
+        terms.is_fresh = self.no_reuse;
         Ok(session.escaping_formulas(self.escape_formulas).with_options(self.job.options(self.timeout), terms))
     }
 

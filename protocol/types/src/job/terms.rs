@@ -16,6 +16,8 @@ pub struct JobTerms {
     pub rows_per_task: Option<u64>,
     /// Set if the results of its programs are kept and reused: the user's version of them, which may be empty.
     pub reuse: Option<String>,
+    /// Whether a query is computed even if its answer is kept.
+    pub is_fresh: bool,
     /// Whether each task runs on two machines, which must agree.
     pub verifies: bool,
 }
@@ -34,8 +36,8 @@ impl JobTerms {
         if !matches!(work, JobWork::Program { .. }) && (self.reuse.is_some() || self.rows_per_task.is_some()) {
             return refuse("reuse and rows_per_task are for programs and functions", "leave them out of a query");
         }
-        if self.reuse.is_some() && self.verifies {
-            return refuse("reuse skips work that verify asks for", "give one of them");
+        if self.reuse.is_some() && (self.verifies || self.is_fresh) {
+            return refuse("reuse skips work that verify and no_reuse ask for", "give one of them");
         }
         if self.reuse.as_ref().is_some_and(|version| version.len() > Self::VERSION_BYTES_MAX) {
             return refuse(&format!("the version has more than {} bytes", Self::VERSION_BYTES_MAX), "use its hash");
@@ -53,6 +55,8 @@ impl JobTerms {
 pub struct StageTraits {
     /// The distinct needs of its programs; empty if it runs none.
     pub programs: BTreeSet<ProgramNeeds>,
+    /// Whether it has no effects, and gives the same rows for the same inputs in any job.
+    pub is_reusable: bool,
     /// Whether two attempts at a task may run side by side, and report the same fingerprint.
     pub is_verifiable: bool,
 }

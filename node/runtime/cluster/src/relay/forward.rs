@@ -48,6 +48,7 @@ impl Forwarding {
                 FlowHeader::TaskStart { .. }
                 | FlowHeader::TaskStartWith { .. }
                 | FlowHeader::ActorRun
+                | FlowHeader::KeptAnswer(_)
                 | FlowHeader::TaskAwait { .. }
                 | FlowHeader::JobFollow { .. }
                 | FlowHeader::JobAdopt { .. }
