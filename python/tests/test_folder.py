@@ -90,9 +90,13 @@ def test_the_process_and_its_files_go_with_the_program(folder: Path) -> None:
 
 def test_ctrl_c_ends_a_query_and_the_next_one_is_answered(folder: Path) -> None:
     program = run_python(
-        "import shoal\n"
+        "import shoal, threading, time\n"
         "endless = 'SELECT count(*) FROM generate_series(1, 1000000) a JOIN generate_series(1, 1000000) b'\n"
-        "print('asking', flush=True)\n"
+        "def tell():\n"
+        "    while not shoal.Folder().jobs():\n"
+        "        time.sleep(0.05)\n"
+        "    print('running', flush=True)\n"
+        "threading.Thread(target=tell).start()\n"
         "try:\n"
         "    shoal.sql(endless + ' ON a.value < b.value')\n"
         "except KeyboardInterrupt:\n"
