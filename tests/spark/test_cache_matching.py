@@ -56,3 +56,17 @@ def test_folders_of_timestamps_refuse_another_time_zone(spark, tmp_path):
         writer.option("timeZone", "Asia/Tokyo").csv(str(tmp_path))
     with pytest.raises(Exception, match="the option timeZone"):
         spark.read.option("timeZone", "Asia/Tokyo").csv(str(tmp_path)).collect()
+
+
+def test_a_new_frame_in_another_time_zone_has_a_cache_of_its_own(spark):
+    def hour():
+        return spark.range(1).select(F.hour(F.timestamp_seconds("id")))
+
+    utc = hour().cache()
+    assert values(utc) == [0]
+    spark.conf.set("spark.sql.session.timeZone", "Asia/Tokyo")
+    assert values(hour()) == [9]
+    tokyo = hour().cache()
+    assert (values(utc), values(tokyo)) == ([0], [9])
+    utc.unpersist()
+    assert tokyo.storageLevel.useMemory

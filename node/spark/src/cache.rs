@@ -8,6 +8,7 @@
 
 mod fill;
 mod keep;
+mod origin;
 mod shape;
 mod stored;
 
@@ -20,7 +21,8 @@ use shoal_types::Result;
 use tokio::sync::OnceCell;
 
 pub(crate) use self::fill::CacheUse;
-pub(crate) use self::shape::{Fingerprint, PlanShape};
+use self::origin::{CacheOrigin, CacheOrigins};
+pub(crate) use self::shape::{Fingerprint, PlanShape, SessionFacts};
 pub(crate) use self::stored::{AdoptedRows, RowsClaim, StoredCache};
 use crate::listings::{Listing, Listings, Place};
 use crate::runner::PlanRunner;
@@ -38,6 +40,7 @@ pub(crate) struct CacheEntry {
     places: Vec<Place>,
     /// They are not forgotten while it holds them, since the files may be gone.
     listings: Listings,
+    origin: CacheOrigin,
     rows: CachedRows,
 }
 
@@ -55,7 +58,7 @@ impl PlanRunner {
         let key = self.shape_of(query, &listings, &places).await?.of_rows(&query.plan, query.root);
         let bytes = level.as_ref().map_or(0, Bytes::len);
         let level = self.session.hold(level, bytes)?;
-        let entry = CacheEntry { level, places, listings, rows: Arc::default() };
+        let entry = CacheEntry { level, places, listings, origin: CacheOrigin::of(query), rows: Arc::default() };
         self.session.state().caches.entry(key).or_insert(entry);
         Ok(())
     }
@@ -86,7 +89,12 @@ impl PlanRunner {
     /// Two readers of the same path are the same only if they have found the same columns.
     async fn shape_of(&self, query: &Query, listings: &Listings, cached: &[Place]) -> Result<PlanShape> {
         self.find_columns(listings, cached, &query.settings).await;
-        PlanShape::of(&query.plan, query.root, &query.settings, listings)
+        PlanShape::of(
+            &query.plan,
+            query.root,
+            &query.settings,
+            &SessionFacts { listings, origins: self.session.cache_origins() },
+        )
     }
 }
 
@@ -114,6 +122,10 @@ impl Session {
     /// Returns the listing that a DataFrame had when it was cached.
     pub(crate) fn cached_listing(&self, key: &FindingKey) -> Option<Finding<Listing>> {
         self.state().caches.values().find_map(|entry| entry.listings.0.get(key).cloned())
+    }
+
+    fn cache_origins(&self) -> CacheOrigins {
+        CacheOrigins(self.state().caches.iter().map(|(key, entry)| (*key, entry.origin.clone())).collect())
     }
 
     fn cached_places(&self) -> Vec<Place> {

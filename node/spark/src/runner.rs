@@ -13,7 +13,7 @@ use shoal_spark_plan::{KeptRelation, Plan, Query, RelationId, RelationKind, Sett
 use shoal_spark_resolver::{answer_fields, fill_values, source_with_sealed_passwords, values_query};
 use shoal_types::{Error, JobOptions, JobWork, QuerySource, RequestId, Result};
 
-use crate::cache::{CacheUse, PlanShape};
+use crate::cache::{CacheUse, PlanShape, SessionFacts};
 use crate::listings::{Listings, written_folder};
 use crate::repeats::RunningCommand;
 use crate::session::{LOCAL_BYTES_MAX, Session};
@@ -59,7 +59,8 @@ impl PlanRunner {
     async fn column_values(&self, query: &Query) -> Result<Vec<RecordBatch>> {
         let Query { plan, root, settings, .. } = query;
         let Some(owner) = plan.client_id_of(*root) else { return self.run(query, None).await?.collect().await };
-        let key = (owner, PlanShape::of(plan, *root, settings, &Listings::default())?.of_rows(plan, *root));
+        let facts = SessionFacts { listings: &Listings::default(), origins: Default::default() };
+        let key = (owner, PlanShape::of(plan, *root, settings, &facts)?.of_rows(plan, *root));
         if let Some(known) = self.session.state().column_values.get(&key) {
             return Ok(known.to_vec());
         }

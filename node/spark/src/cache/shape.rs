@@ -8,12 +8,19 @@ use shoal_spark_plan::{DRAWS, Expression, Plan, RelationId, RelationKind, Settin
 use shoal_spark_resolver::view_settings;
 use shoal_types::Result;
 
+use super::CacheOrigins;
 use crate::listings::Listings;
 
 pub(crate) type Fingerprint = [u8; 32];
 
 /// These hints change neither rows nor partitions.
 const JOIN_HINTS: [&str; 4] = ["broadcast", "merge", "shuffle_hash", "shuffle_replicate_nl"];
+
+/// What a fingerprint depends on, beside a plan and its settings.
+pub(crate) struct SessionFacts<'a> {
+    pub listings: &'a Listings,
+    pub origins: CacheOrigins,
+}
 
 /// The relations that the root of a plan depends on.
 #[derive(Default)]
@@ -29,9 +36,9 @@ pub(super) struct RelationShape {
 }
 
 impl PlanShape {
-    pub(crate) fn of(plan: &Plan, root: RelationId, settings: &Settings, listings: &Listings) -> Result<Self> {
+    pub(crate) fn of(plan: &Plan, root: RelationId, settings: &Settings, facts: &SessionFacts<'_>) -> Result<Self> {
         let mut shape = Self::default();
-        shape.add(plan, root, settings, listings)?;
+        shape.add(plan, root, settings, facts)?;
         Ok(shape)
     }
 
@@ -61,7 +68,13 @@ impl PlanShape {
         std::iter::from_fn(next).skip(1)
     }
 
-    fn add(&mut self, plan: &Plan, id: RelationId, settings: &Settings, listings: &Listings) -> Result<Fingerprint> {
+    fn add(
+        &mut self,
+        plan: &Plan,
+        id: RelationId,
+        settings: &Settings,
+        facts: &SessionFacts<'_>,
+    ) -> Result<Fingerprint> {
         if let Some(known) = self.0.get(&id) {
             return Ok(known.fingerprint);
         }
@@ -73,23 +86,27 @@ impl PlanShape {
             }
         });
         for input in &inputs {
-            hasher.update(&with_stack(|| self.add(plan, *input, settings, listings))?);
+            hasher.update(&with_stack(|| self.add(plan, *input, settings, facts))?);
         }
         match &mut kind {
             RelationKind::View { plan, root, .. } => {
                 let (plan, root) = (std::mem::take(plan), std::mem::take(root));
-                hasher.update(&with_stack(|| view.add(&plan, root, settings, listings))?);
+                let own = view_settings(&plan[root].kind).map(|own| own.apply_to(settings));
+                hasher.update(&with_stack(|| view.add(&plan, root, own.as_ref().unwrap_or(settings), facts))?);
             }
             RelationKind::Table { name, .. } => *name = vec![crate::listings::table_folder(name, settings)],
             RelationKind::Read(read) => {
-                read.schema = read.schema.take().or_else(|| listings.columns_of(plan, id));
-                read.paths.extend(listings.glob_matches_of(plan, id).into_iter().flatten().cloned());
+                read.schema = read.schema.take().or_else(|| facts.listings.columns_of(plan, id));
+                read.paths.extend(facts.listings.glob_matches_of(plan, id).into_iter().flatten().cloned());
             }
             _ => {}
         }
         self.0.insert(id, RelationShape { inputs, view, ..RelationShape::default() });
         kind.visit_expressions(|expression| self.generalize(expression, (plan, id), settings, &mut hasher));
-        let fingerprint = hasher.update(&kind.encode()?).finalize().into();
+        let mut fingerprint = hasher.update(&kind.encode()?).finalize().into();
+        if !matches!(kind, RelationKind::Table { .. }) {
+            fingerprint = facts.origins.key(fingerprint, plan.client_id_of(id), settings)?;
+        }
         self.0.entry(id).or_default().fingerprint = fingerprint;
         Ok(fingerprint)
     }

@@ -13,7 +13,7 @@ use shoal_spark_plan::{KeptRelation, RelationKind};
 use shoal_types::Result;
 
 use super::keep::RowsOwner;
-use super::{CacheEntry, Fingerprint};
+use super::{CacheEntry, CacheOrigin, Fingerprint};
 use crate::listings::{Listings, Place};
 use crate::session::{Entry, EntryKey, EntryKind, FindingKey, Session, SessionState, Snapshot, StoredRows};
 
@@ -22,6 +22,7 @@ pub(crate) struct StoredCache {
     level: Option<Bytes>,
     places: Vec<Place>,
     listings: Vec<FindingKey>,
+    origin: CacheOrigin,
 }
 
 /// What is stored of the owner of kept rows.
@@ -43,7 +44,10 @@ impl CacheEntry {
     pub(crate) fn add_to<'a>(&'a self, key: Fingerprint, snapshot: &mut Snapshot<'a>) {
         snapshot.add(EntryKey(EntryKind::Cache, self.level.stamp), move || {
             let (level, listings) = (Option::clone(&self.level), self.listings.0.keys().copied().collect());
-            Ok(Entry::Cache(key, StoredCache { level, places: self.places.clone(), listings }))
+            Ok(Entry::Cache(
+                key,
+                StoredCache { level, places: self.places.clone(), listings, origin: self.origin.clone() },
+            ))
         });
         if let Some(kept) = self.rows.get()
             && let Some(claim) = RowsClaim::of(kept)
@@ -65,7 +69,7 @@ impl StoredCache {
             Listings(self.listings.into_iter().filter_map(|key| Some((key, state.listings.get(&key)?))).collect());
         let bytes = self.level.as_ref().map_or(0, Bytes::len);
         let level = session.memory.hold_as(stamp, self.level, bytes)?;
-        Ok(CacheEntry { level, places: self.places, listings, rows: Arc::default() })
+        Ok(CacheEntry { level, places: self.places, listings, origin: self.origin, rows: Arc::default() })
     }
 }
 
