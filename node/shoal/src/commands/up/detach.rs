@@ -15,7 +15,9 @@ use shoal_cli::stdout;
 use shoal_gateway::Client;
 use shoal_gateway::view::StatusView;
 
-use super::{INVITE_VAR, KeptOptions, UpArgs, read_invite, without_invite};
+use super::given_invite::{INVITE_VAR, read_invite, without_invite};
+use super::greeting::describe_peer;
+use super::{KeptOptions, UpArgs};
 
 /// The interval between checks of the peer.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -64,7 +66,7 @@ pub(super) async fn run(args: &UpArgs, options: &KeptOptions) -> Result<(), Fail
     let client = Client::new(&peer.gateway)?.pinned();
     let joined = interruptible(await_membership(&client), goes_on).await?;
 
-    eprint!("{}  log      {}\nstop it with: shoal down{dir}\n", super::describe_peer(&peer, &home), log.display());
+    eprint!("{}  log      {}\nstop it with: shoal down{dir}\n", describe_peer(&peer, &home), log.display());
     if let Err(why) = joined {
         return Err(Failure::mesh(
             format!("the peer runs, and is in no mesh yet: {why}"),
