@@ -9,6 +9,7 @@ Kill it or the whole mesh at any time, and run it again: finished tasks are not 
 
 from __future__ import annotations
 
+import os
 import sys
 from pathlib import Path
 
@@ -25,6 +26,7 @@ class Embedder:
     """Is built once in each process, and called for each batch. Only the peers import its packages."""
 
     def __init__(self, weights: bytes, vocabulary: bytes) -> None:
+        os.environ["ORT_DISABLE_TELEMETRY"] = "1"
         import onnxruntime
         import tokenizers
 
