@@ -106,10 +106,14 @@ impl Process {
         let group = self.group;
         // It is looked at before its id is given up, which may then be another's.
         let wait = move || waitid(WaitId::Pid(group), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT).map(drop);
+        let failed = |error: std::io::Error| Error::invalid(format!("cannot wait for a program: {error}"), "");
+        // The runtime's blocking threads are few, and serve the disk. Long-lived programs would take them all.
+        let (tell, ended) = tokio::sync::oneshot::channel();
+        std::thread::Builder::new().name("shoal-wait".into()).spawn(move || tell.send(wait())).map_err(failed)?;
         // Whatever fails here, the wait below tells.
-        let _ = tokio::task::spawn_blocking(wait).await;
+        let _ = ended.await;
         self.end();
-        self.child.wait().await.map_err(|error| Error::invalid(format!("cannot wait for a program: {error}"), ""))
+        self.child.wait().await.map_err(failed)
     }
 
     /// Ends what has left the group.
