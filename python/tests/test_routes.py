@@ -90,6 +90,8 @@ ROWS = [
     Row("POST /v1/sql/tables", ANY_KEY, body={"sql": "FROM 'b/x.csv'"}),
     Row("POST /v1/run", EXEC, body={"map": "wc -l", "input": "b/x.csv"}),
     Row("POST /v1/actors", EXEC, "/v1/actors?command=cat", b"x"),
+    Row("GET /v1/actors", ANY_KEY),
+    Row("DELETE /v1/actors/{id}", ANY_KEY, "/v1/actors/$JOB", status=404),
     Row("GET /v1/jobs", ANY_KEY),
     Row("GET /v1/jobs/{id}/result", SUBMITTER, "/v1/jobs/$JOB/result", refusal=404),
     Row("GET /v1/jobs/{id}", SUBMITTER, "/v1/jobs/$JOB", refusal=404),

@@ -1,5 +1,6 @@
 //! The typed client of a gateway.
 
+mod actors;
 mod address;
 mod attending;
 mod credentials;

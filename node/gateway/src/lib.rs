@@ -44,6 +44,7 @@
 //!   GET    /v1/appends/NAME             ?after=&follow=; the rows of a log
 //!   POST   /v1/run                      a job of programs, then the bytes of their files -> as /v1/sql
 //!   POST   /v1/actors?command=          the input of a process -> its output, as it is written
+//!   GET    /v1/actors                   those that run; DELETE /v1/actors/ID kills one
 //! ```
 //!
 //! [`Gateway`] serves a running [`Peer`](shoal_runtime::Peer); [`Client`] is

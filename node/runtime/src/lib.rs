@@ -43,6 +43,7 @@ pub use jobs::answer::{Answer, Update};
 pub use jobs::remote::RemoteCacheUsage;
 #[doc(hidden)]
 pub use jobs::session_record::SessionRecord;
+pub use jobs::user_actors::{ActorList, ActorSummary};
 pub use keys::scratch::scratch_folder;
 pub use node::peer::Peer;
 pub use node::peer::jobs::JobListOptions;

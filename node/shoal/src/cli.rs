@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use clap::error::ErrorKind;
 use clap::{Parser, Subcommand};
 use shoal_cli::commands::{
-    CredentialsArgs, DevArgs, DownArgs, KeyArgs, LoginCommand, MeshCommand, ObjectCommand, SecretArgs,
+    ActorArgs, CredentialsArgs, DevArgs, DownArgs, KeyArgs, LoginCommand, MeshCommand, ObjectCommand, SecretArgs,
 };
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::say;
@@ -62,6 +62,7 @@ pub(crate) enum Command {
     #[command(flatten)]
     Object(ObjectCommand),
     Job(job::JobArgs),
+    Actor(ActorArgs),
     #[cfg(feature = "bench")]
     Bench(shoal_bench::BenchArgs),
     #[cfg(feature = "sim")]
@@ -131,6 +132,7 @@ impl Command {
                 command.run(shoal_cli::commands::EngineParsers { csv_options, json_objects }).await
             }
             Self::Job(args) => args.run().await,
+            Self::Actor(args) => args.run().await,
             #[cfg(feature = "bench")]
             Self::Bench(args) => args.run().await,
             #[cfg(feature = "sim")]

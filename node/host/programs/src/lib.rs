@@ -14,6 +14,7 @@
 //!
 //! This crate is internal to Shoal and may change in any release.
 
+mod actor_shares;
 mod census;
 mod copies;
 mod environments;

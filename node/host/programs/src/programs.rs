@@ -9,6 +9,7 @@ use shoal_ports::{AnswerEnd, BoxFuture, ByteStream, Launch, Program, ProgramEven
 use shoal_types::{Error, Fitness, JobId, ProgramLog, ProgramNeeds, Result};
 use tokio::sync::mpsc;
 
+use crate::actor_shares::{ActorShares, Reservation};
 use crate::environments::{EnvironmentLease, Environments};
 use crate::family::end_programs;
 use crate::files::Files;
@@ -35,6 +36,7 @@ struct ProgramsState {
     files: Files,
     environments: Environments,
     resources: Resources,
+    actors: ActorShares,
     waiting: Arc<WorkerPool>,
     machine: Machine,
 }
@@ -76,6 +78,7 @@ impl LocalPrograms {
             files: Files::new(dir.join("files")),
             environments: Environments::beside(&dir),
             resources: Resources::new(offer),
+            actors: ActorShares::default(),
             waiting: Arc::default(),
             machine: Machine {
                 logs: Logs::default(),
@@ -100,13 +103,46 @@ impl ProgramsState {
         self.environments.enter(program, needs.packages.as_deref(), io).await
     }
 
+    /// Waits for a task's share, unless actors hold it.
+    async fn claim_for_task(
+        &self,
+        needs: &ProgramNeeds,
+        io: &Arc<dyn TaskIo>,
+        reusable: Option<&Program>,
+    ) -> Result<Option<(Arc<Claim>, Option<Worker>)>> {
+        tokio::select! {
+            // An actor that waits comes first.
+            biased;
+            error = self.actors.crowd_out_task(needs, &self.resources) => Err(error),
+            claimed = self.resources.claim(needs, io, reusable, &self.waiting) => Ok(claimed),
+        }
+    }
+
+    async fn claim_for_actor(
+        &self,
+        needs: &ProgramNeeds,
+        io: &Arc<dyn TaskIo>,
+        reservation: &Reservation,
+    ) -> Result<Option<Arc<Claim>>> {
+        let claim = tokio::select! {
+            error = self.actors.crowd_out_actor(needs, &self.resources) => return Err(error),
+            claimed = self.resources.claim(needs, io, None, &self.waiting) => claimed.map(|(claim, _)| claim),
+        };
+        if let Some(claim) = &claim {
+            reservation.share.get_or_init(|| claim.share.clone());
+        }
+        Ok(claim)
+    }
+
     fn show_gpus(&self, program: &mut Program, claim: Option<&Claim>) {
         self.resources.offer.show_gpus(program, claim.map(|it| it.share.gpus.as_slice()).unwrap_or_default());
     }
 
+    /// It is ready for no process if actors hold what the needs take.
     async fn fitness(&self, needs: &ProgramNeeds, io: &Arc<dyn TaskIo>) -> Result<Fitness> {
         let processes = self.resources.offer.capacity(needs)?;
         let is_built = self.environments.prepare(needs.packages.as_deref(), io).await?;
+        let processes = processes.map(|most| self.actors.room(needs, most, &self.resources));
         Ok(if is_built { Fitness::Ready { processes } } else { Fitness::Preparing })
     }
 
@@ -137,9 +173,13 @@ impl Programs for LocalPrograms {
         input: ByteStream,
     ) -> BoxStream<'static, Result<ProgramEvent>> {
         let this = Arc::clone(&self.0);
+        let reservation = this.actors.reserve(&launch);
         output_of(|events| async move {
             let _environment = this.equip(&mut launch.program, &launch.needs, &io).await?;
-            let claim = this.resources.claim(&launch.needs, &io, None, &this.waiting).await.map(|(claim, _)| claim);
+            let claim = match &reservation {
+                Some(reservation) => this.claim_for_actor(&launch.needs, &io, reservation).await?,
+                None => this.claim_for_task(&launch.needs, &io, None).await?.map(|(claim, _)| claim),
+            };
             this.show_gpus(&mut launch.program, claim.as_deref());
             let new_folder = || this.folder(&launch.program, &io);
             launch::launch(&launch, new_folder, input, events, this.folders.dir(), &this.machine).await
@@ -169,7 +209,7 @@ impl Programs for LocalPrograms {
         let this = Arc::clone(&self.0);
         output_of(|output| async move {
             let _environment = this.equip(&mut program, &needs, &io).await?;
-            let (claim, idle) = match this.resources.claim(&needs, &io, Some(&program), &this.waiting).await {
+            let (claim, idle) = match this.claim_for_task(&needs, &io, Some(&program)).await? {
                 Some((claim, Some(worker))) => (Some(claim), worker.if_clean_for(&program).await),
                 Some((claim, None)) => (Some(claim), None),
                 None => (None, this.waiting.take(&program).await),

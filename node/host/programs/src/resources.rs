@@ -148,7 +148,7 @@ impl Resources {
     }
 
     /// A share beside those that are held. Parts of a GPU go to the one with the most room.
-    fn place(&self, needs: &ProgramNeeds, held: &[Arc<Share>]) -> Option<Share> {
+    pub(crate) fn place(&self, needs: &ProgramNeeds, held: &[Arc<Share>]) -> Option<Share> {
         let (milli_gpus, memory_bytes) = (needs.milli_gpus, needs.memory_bytes);
         let (mut free, mut free_bytes) = (vec![WHOLE_GPU; self.offer.gpus.len()], self.offer.memory_bytes);
         for share in held {

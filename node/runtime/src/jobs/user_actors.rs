@@ -7,6 +7,7 @@
 //! An actor is a connection, not a job: it holds no slot, and has no record. If any link breaks, the process ends.
 
 mod host;
+mod listing;
 mod placement;
 mod seats;
 
@@ -14,30 +15,50 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::lock::Mutex;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
 use shoal_ports::ByteStream;
-use shoal_types::{Error, PeerId, ProgramNeeds, Result};
+use shoal_types::{Caller, Error, PeerId, ProgramNeeds, Result};
 
+use self::host::HostedActor;
+use self::listing::ActorQuery;
+pub use self::listing::{ActorList, ActorSummary};
 use self::seats::Seats;
 use crate::jobs::Jobs;
 
 /// How often a host sends an empty piece of output. A broken connection shows only when it is written to.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
+/// A new job or actor waits so long for what actors hold: one of them may be ending.
+pub(super) const ENDING_WAIT: Duration = Duration::from_millis(2500);
+
+const MAKE_ROOM: &str = "close an actor, or add a peer; 'shoal actor ls' lists them";
+
 /// The actors that this peer takes part in.
 #[derive(Default)]
 pub(crate) struct UserActors {
-    /// The needs of those that run here.
-    hosted: Seats<ProgramNeeds>,
+    /// Those that run here.
+    hosted: Seats<HostedActor>,
+    /// Held from the check for room to the launch, which takes that room.
+    admission: Arc<Mutex<()>>,
     /// The hosts of those whose clients are connected here.
     placed: Seats<PeerId>,
 }
 
-/// An actor to start. It is the first message of its flow.
+/// The first message of a flow to a host.
 #[derive(Serialize, Deserialize)]
+enum HostRequest {
+    Run(Box<ActorSpec>),
+    Query(ActorQuery),
+}
+
+/// An actor to start.
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct ActorSpec {
+    pub(crate) name: String,
+    pub(crate) caller: Caller,
     /// The peer that its client is connected to.
     pub(crate) gateway: PeerId,
     pub(crate) command: String,
@@ -71,6 +92,11 @@ impl Jobs {
             }
         }
     }
+}
+
+/// Why a peer is ready for no process.
+pub(super) fn held_by_actors() -> Error {
+    Error::invalid("actors hold its GPUs or its memory", MAKE_ROOM)
 }
 
 /// The output up to its end or first error. `held` is dropped before either is passed on.

@@ -1,5 +1,6 @@
 //! One file per command: its options, its examples, and its code.
 
+mod actor;
 mod append;
 mod bucket;
 mod cat;
@@ -35,6 +36,7 @@ mod zone;
 
 use clap::Subcommand;
 
+pub use self::actor::ActorArgs;
 pub use self::append::EngineParsers;
 pub use self::credentials::CredentialsArgs;
 pub use self::dev::{DevArgs, run_spark_program};

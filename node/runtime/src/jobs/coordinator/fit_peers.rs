@@ -9,6 +9,7 @@ use shoal_types::{Error, Fitness, JobWait, PeerId, ProgramNeeds, Result, StageId
 use super::permissions::{Permissions, RUNNER_WAIT};
 use super::{CoordinatorMsg, CoordinatorState};
 use crate::jobs::executors::Executor;
+use crate::jobs::user_actors::{ENDING_WAIT, held_by_actors};
 
 /// How long the first tasks wait for all answers. The quickest peer would otherwise get them all.
 const ANSWERS_WAIT: Duration = Duration::from_millis(300);
@@ -16,6 +17,9 @@ const ANSWERS_WAIT: Duration = Duration::from_millis(300);
 /// The pause before a peer is asked again: one that installs packages or was not reached, and one that is unfit.
 const PREPARING_PAUSE: Duration = Duration::from_millis(200);
 const UNFIT_PAUSE: Duration = Duration::from_secs(30);
+
+/// The same for a peer with the GPUs or memory: actors take them, and give them back.
+const ROOM_PAUSE: Duration = Duration::from_secs(1);
 
 /// The most peers that `job why` names for a stage, and the most reasons in an error.
 const PEERS_NAMED_MAX: usize = 8;
@@ -37,7 +41,7 @@ struct PeerAnswers {
 
 struct Answer {
     fitness: Option<Fitness>,
-    /// `None` while a question is open, and once the peer is ready.
+    /// `None` while a question is open, and once the answer cannot change.
     ask_at: Option<Duration>,
 }
 
@@ -79,15 +83,19 @@ impl CoordinatorState {
         self.limit_stages();
     }
 
-    pub(super) fn fitness_heard(&mut self, reply: FitnessReply) -> Vec<Action> {
+    pub(super) fn fitness_heard(&mut self, mut reply: FitnessReply) -> Vec<Action> {
         let known = self.fit_peers.peers.get_mut(&reply.peer).filter(|it| it.incarnation == reply.incarnation);
         let Some(answer) = known.and_then(|it| it.by_needs.get_mut(&reply.needs)) else { return Vec::new() };
         let now = self.jobs.ports.clock.now();
         answer.ask_at = match reply.fitness {
-            Some(Fitness::Ready { .. }) => None,
+            Some(Fitness::Ready { processes }) => processes.map(|_| now + ROOM_PAUSE),
             Some(Fitness::Unfit(_)) => Some(now + UNFIT_PAUSE),
             _ => Some(now + PREPARING_PAUSE),
         };
+        if reply.fitness == Some(Fitness::Ready { processes: Some(0) }) {
+            let is_new = answer.fitness.is_none() && now < self.started + ENDING_WAIT;
+            reply.fitness = (!is_new).then(|| Fitness::Unfit(held_by_actors()));
+        }
         if reply.fitness.is_none() || reply.fitness == answer.fitness {
             return Vec::new();
         }

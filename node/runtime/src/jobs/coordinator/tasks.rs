@@ -237,6 +237,10 @@ impl CoordinatorState {
                 self.update_record();
                 self.exclude(peer, output, true)
             }
+            // The host of programs does not know the id of its peer.
+            Err(Error::Busy { peer: named, retry_after_ms }) if named == PeerId::from_bytes([0; 32]) => {
+                self.report(Event::Failed { output, peer, error: Error::Busy { peer, retry_after_ms } })
+            }
             Err(error) => self.report(Event::Failed { output, peer, error }),
         }
     }

@@ -2,44 +2,63 @@
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 
 use bytes::Bytes;
-use futures::future::{Either, select};
-use futures::lock::Mutex;
-use futures::{StreamExt, stream};
+use futures::StreamExt;
+use futures::future::select;
+use futures::lock::{Mutex, OwnedMutexGuard};
+use futures::stream::{self, BoxStream};
+use shoal_cluster::common::lock;
 use shoal_ports::{ByteStream, Flow, FlowWriter, Launch, Program, ProgramEvent};
-use shoal_types::{Error, Fitness, ProgramLimits, ProgramNeeds, Result, wire};
+use shoal_types::{Error, Fitness, JobId, ProgramLimits, ProgramNeeds, Result, wire};
 
-use super::seats::Seat;
-use super::{ActorSpec, HEARTBEAT_INTERVAL, Piece, Refusal, output_of};
+use super::{ActorSpec, HEARTBEAT_INTERVAL, HostRequest, MAKE_ROOM, Piece, Refusal, held_by_actors, output_of};
 use crate::jobs::worker::io::WorkerIo;
 use crate::jobs::{Jobs, messages};
 
 /// The most actors that a peer runs: half of the flows that another peer may open to it.
 const HOSTED_MAX: usize = 64;
 
-const MAKE_ROOM: &str = "close an actor, or add a peer";
+/// The right to start one actor. No other is admitted until it is used or dropped.
+pub(super) type Admission = OwnedMutexGuard<()>;
+
+/// An actor that runs on this peer.
+pub(super) struct HostedActor {
+    pub(super) id: JobId,
+    pub(super) spec: ActorSpec,
+    pub(super) started_ms: u64,
+    /// `None` once it is killed.
+    events: std::sync::Mutex<Option<BoxStream<'static, Result<ProgramEvent>>>>,
+}
+
+impl HostedActor {
+    /// Ends the process, even if its client reads nothing. The client hears of it with the next heartbeat.
+    pub(super) fn kill(&self) {
+        *lock(&self.events) = None;
+    }
+
+    pub(super) fn is_killed(&self) -> bool {
+        lock(&self.events).is_none()
+    }
+}
 
 impl Jobs {
     /// Serves [`shoal_types::FlowHeader::ActorRun`].
     pub(crate) async fn serve_actor(self: &Arc<Self>, flow: Flow) -> Result<()> {
         let Flow { mut writer, mut reader } = flow;
-        let spec = self.timeout("an actor's command", self.config.timing.call, messages::receive(&mut reader)).await?;
-        let spec: ActorSpec = spec.ok_or(Error::Cancelled)?;
-        let admitted = self.admit_actor(&spec.needs).await;
-        messages::send(&mut writer, &admitted.as_ref().err()).await?;
+        let request = messages::receive::<HostRequest>(&mut reader);
+        let request = self.timeout("a request about actors", self.config.timing.call, request).await?;
         // The reader outlives the process: dropped early, it would reset the flow under the last output.
         let reader = Arc::new(Mutex::new(reader));
-        if let Ok(seat) = admitted {
-            let input = stream::try_unfold(reader.clone(), |reader| async move {
-                let frame = reader.lock().await.next().await?;
-                Ok::<_, Error>(frame.map(|frame| (frame, reader)))
-            });
-            let sent = pin!(send_output(self.host_actor(&spec, seat, input.boxed())?, &mut writer));
-            let parted = pin!(self.clone().until_parted(spec.gateway));
-            match select(sent, parted).await {
-                Either::Left((sent, _)) => sent?,
-                Either::Right((error, _)) => return Err(error),
+        match request.ok_or(Error::Cancelled)? {
+            HostRequest::Query(query) => messages::send(&mut writer, &self.query_hosted_actors(&query)).await?,
+            HostRequest::Run(spec) => {
+                let input = stream::try_unfold(reader.clone(), |reader| async move {
+                    let frame = reader.lock().await.next().await?;
+                    Ok::<_, Error>(frame.map(|frame| (frame, reader)))
+                });
+                self.host_for_gateway(&spec, input.boxed(), &mut writer).await?;
             }
         }
         writer.finish().await?;
@@ -51,73 +70,77 @@ impl Jobs {
         self.timeout("the end of a flow", self.config.timing.call, drained).await
     }
 
+    async fn host_for_gateway(
+        self: &Arc<Self>,
+        spec: &ActorSpec,
+        input: ByteStream,
+        writer: &mut Box<dyn FlowWriter>,
+    ) -> Result<()> {
+        let output = match self.admit_actor(&spec.needs).await {
+            Ok(admission) => self.host_actor(spec, admission, input)?,
+            Err(refusal) => return messages::send(writer, &Some(refusal)).await,
+        };
+        messages::send(writer, &None::<Refusal>).await?;
+        let sent = pin!(send_output(output, writer));
+        let parted = pin!(async { Err(self.clone().until_parted(spec.gateway).await) });
+        select(sent, parted).await.factor_first().0
+    }
+
     /// An actor waits for what tasks hold. It is refused what other actors hold, since they may never end.
-    pub(super) async fn admit_actor(self: &Arc<Self>, needs: &ProgramNeeds) -> Result<Seat<ProgramNeeds>, Refusal> {
+    pub(super) async fn admit_actor(self: &Arc<Self>, needs: &ProgramNeeds) -> Result<Admission, Refusal> {
         if self.is_stopping() {
             return Err(Refusal::Unavailable(self.not_ready("it is stopping")));
         }
-        let processes = match self.fitness_here(needs.clone()).await {
-            Fitness::Ready { processes } => processes,
-            Fitness::Unfit(error) => return Err(Refusal::Unfit(error)),
-            _ => return Err(Refusal::Preparing),
-        };
-        let (seat, others) = self.user_actors.hosted.take(|_| needs.clone());
-        if others.len() >= HOSTED_MAX {
+        // Other actors do not wait while its packages are checked.
+        self.require_fitness(needs.clone()).await?;
+        let admission = self.user_actors.admission.clone().lock_owned().await;
+        if self.user_actors.hosted.all().len() >= HOSTED_MAX {
             let what = format!("it runs {HOSTED_MAX} actors, which is the limit");
             return Err(Refusal::Unavailable(Error::invalid(what, MAKE_ROOM)));
         }
-        if let Some(processes) = processes {
-            self.room_beside(needs, processes, &others).await.map_err(Refusal::Unavailable)?;
-        }
-        Ok(seat)
+        let mut room = needs.clone();
+        room.packages = None;
+        self.require_fitness(room).await?;
+        Ok(admission)
     }
 
-    /// This peer's fitness without what actors hold. A task might wait for that for ever.
-    pub(crate) async fn fitness_beside_actors(self: &Arc<Self>, needs: ProgramNeeds) -> Fitness {
-        let (fitness, actors) = (self.fitness_here(needs.clone()).await, self.user_actors.hosted.all());
-        let Fitness::Ready { processes: Some(processes) } = fitness else { return fitness };
-        let room = self.room_beside(&needs, processes, &actors).await;
-        room.map_or_else(Fitness::Unfit, |room| Fitness::Ready { processes: Some(room) })
-    }
-
-    /// Of so many processes that fit on this peer, the most that fit beside these actors. Fails if none does.
-    async fn room_beside(
-        self: &Arc<Self>,
-        needs: &ProgramNeeds,
-        processes: u32,
-        actors: &[ProgramNeeds],
-    ) -> Result<u32> {
-        if actors.is_empty() {
-            return Ok(processes);
+    async fn require_fitness(self: &Arc<Self>, needs: ProgramNeeds) -> Result<(), Refusal> {
+        match self.fitness_here(needs).await {
+            Fitness::Ready { processes: Some(0) } => Err(Refusal::Unavailable(held_by_actors())),
+            Fitness::Ready { .. } => Ok(()),
+            Fitness::Unfit(error) => Err(Refusal::Unfit(error)),
+            _ => Err(Refusal::Preparing),
         }
-        let is_as_large =
-            |actor: &&ProgramNeeds| actor.milli_gpus >= needs.milli_gpus && actor.memory_bytes >= needs.memory_bytes;
-        let as_large = actors.iter().filter(is_as_large).count() as u32;
-        if as_large >= processes || matches!(self.fitness_here(sum_of(needs, actors)).await, Fitness::Unfit(_)) {
-            return Err(Error::invalid("actors hold its GPUs or its memory", MAKE_ROOM));
-        }
-        Ok(processes - as_large)
     }
 
     /// Starts the process. Dropping its output ends it.
     pub(super) fn host_actor(
         self: &Arc<Self>,
         spec: &ActorSpec,
-        seat: Seat<ProgramNeeds>,
+        _admission: Admission,
         input: ByteStream,
     ) -> Result<ByteStream> {
         let programs = self.ports.compute.programs().ok_or_else(|| self.not_ready("it runs no programs"))?;
+        let (id, started_ms) = (self.new_job_id(None), self.ports.clock.wall_ms());
         let mut launch = Launch::new(Program {
-            job: self.new_job_id(None),
+            job: id,
             command: spec.command.clone(),
             files: Vec::new(),
             limits: ProgramLimits { seconds: u64::MAX, memory_bytes: spec.memory_bytes_max, output_bytes: u64::MAX },
             environment: Vec::new(),
+            // By this role the host of programs knows that nothing may wait for its GPUs and memory.
             role: "actor".into(),
             reads: String::new(),
         });
         launch.needs = spec.needs.clone();
         let events = programs.launch(launch, Arc::new(WorkerIo::new(self.clone())), input);
+        let events = std::sync::Mutex::new(Some(events));
+        let actor = self.user_actors.hosted.take(|_| HostedActor { id, spec: spec.clone(), started_ms, events });
+        let events = stream::poll_fn(move |context| match lock(&actor.events).as_mut() {
+            Some(events) => events.poll_next_unpin(context),
+            // Clients do not start an actor anew after this kind of error.
+            None => Poll::Ready(Some(Err(Error::forbidden("it was ended by 'shoal actor kill'", "make another")))),
+        });
         let pieces = events.map(|event| -> Piece {
             match event? {
                 ProgramEvent::Output(bytes) => Ok(Some(bytes)),
@@ -129,7 +152,7 @@ impl Jobs {
             jobs.ports.clock.sleep(HEARTBEAT_INTERVAL).await;
             Some((Ok(Some(Bytes::new())), jobs))
         });
-        Ok(output_of(stream::select(pieces.chain(stream::iter([Err(Error::Cancelled)])), heartbeats).boxed(), seat))
+        Ok(output_of(stream::select(pieces.chain(stream::iter([Err(Error::Cancelled)])), heartbeats).boxed(), ()))
     }
 }
 
@@ -141,17 +164,4 @@ async fn send_output(mut output: ByteStream, writer: &mut Box<dyn FlowWriter>) -
             return Ok(());
         }
     }
-}
-
-/// The memory and the whole GPUs that several processes need together. Shares of a GPU are spread over the GPUs, so
-/// each keeps a whole one from a first process that needs whole ones.
-fn sum_of(first: &ProgramNeeds, others: &[ProgramNeeds]) -> ProgramNeeds {
-    let mut sum = ProgramNeeds::default();
-    for needs in others.iter().chain([first]) {
-        let blocks_one = first.milli_gpus >= 1000 && (1..1000).contains(&needs.milli_gpus);
-        sum.milli_gpus = sum.milli_gpus.saturating_add(if blocks_one { 1000 } else { needs.milli_gpus });
-        sum.memory_bytes = sum.memory_bytes.saturating_add(needs.memory_bytes);
-    }
-    sum.milli_gpus = sum.milli_gpus.div_ceil(1000).saturating_mul(1000);
-    sum
 }

@@ -8,19 +8,20 @@ use std::time::Duration;
 use futures::future::{pending, select};
 use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt, TryStreamExt};
+use serde::de::DeserializeOwned;
 use shoal_cluster::common::rpc::{first_frame, send_frames};
 use shoal_ports::{ByteStream, Flow};
-use shoal_types::{Error, FlowHeader, PeerId, ProgramNeeds, Result, wire};
+use shoal_types::{Error, FlowHeader, PeerId, Result, wire};
 
+use super::host::Admission;
 use super::seats::Seat;
-use super::{ActorSpec, Piece, Refusal, output_of};
+use super::{ActorSpec, ENDING_WAIT, HostRequest, Piece, Refusal, output_of};
 use crate::jobs::{Jobs, messages};
 
 /// The most actors that are connected through one peer: half of a listener's connections.
 const PLACED_MAX: usize = 256;
 
-/// Peers without room are asked so often, with this pause: an actor there may be ending.
-const ROUNDS_MAX: usize = 10;
+/// The pause before a peer is asked again.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 /// The most refusals that an error repeats.
@@ -28,7 +29,7 @@ const REFUSALS_SHOWN_MAX: usize = 4;
 
 /// The way to a peer that has admitted an actor.
 enum Host {
-    Local(Seat<ProgramNeeds>),
+    Local(Admission),
     Remote(Flow),
 }
 
@@ -42,8 +43,8 @@ impl Jobs {
         let (seat, host) = self.place_actor(&spec).await?;
         let peer = *seat;
         let pieces = match host {
-            Host::Local(hosted) => {
-                self.host_actor(&spec, hosted, input)?.map_ok(Some).chain(stream::iter([Ok(None)])).boxed()
+            Host::Local(admission) => {
+                self.host_actor(&spec, admission, input)?.map_ok(Some).chain(stream::iter([Ok(None)])).boxed()
             }
             Host::Remote(flow) => forward(flow, peer, input),
         };
@@ -54,17 +55,17 @@ impl Jobs {
     /// Asks the peers in turn, first the one that has the fewest actors of this peer's clients.
     async fn place_actor(self: &Arc<Self>, spec: &ActorSpec) -> Result<(Seat<PeerId>, Host)> {
         let (mut unfit, mut unavailable) = (BTreeMap::new(), BTreeMap::new());
-        for _ in 0..ROUNDS_MAX {
+        for _ in 0..ENDING_WAIT.as_millis() / RETRY_PAUSE.as_millis() {
             let mut candidates = self.same_build();
             candidates.retain(|peer, _| !unfit.contains_key(peer));
             unavailable.clear();
             while !candidates.is_empty() {
-                let (seat, others) = self.user_actors.placed.take(|hosts| {
-                    let load = |peer: PeerId| hosts.iter().filter(|host| **host == peer).count();
+                let seat = self.user_actors.placed.take(|hosts| {
+                    let load = |peer: PeerId| hosts.iter().filter(|host| ***host == peer).count();
                     let ranks = candidates.iter().map(|(&peer, its)| (its.leaves, load(peer), peer != self.me, peer));
                     ranks.min().map_or(self.me, |(.., peer)| peer)
                 });
-                if others.len() >= PLACED_MAX {
+                if self.user_actors.placed.all().len() > PLACED_MAX {
                     let what = format!("{PLACED_MAX} actors are connected through this peer, which is the limit");
                     return Err(Error::invalid(what, "close an actor, or connect to another peer"));
                 }
@@ -92,15 +93,26 @@ impl Jobs {
         if peer == self.me {
             return self.admit_actor(&spec.needs).await.map(Host::Local);
         }
-        let asked = pin!(self.timeout("the start of an actor", self.config.timing.call, async {
+        let request = HostRequest::Run(Box::new(spec.clone()));
+        let (flow, refusal) = self.call_host::<Option<Refusal>>(peer, request).await.map_err(Refusal::Unavailable)?;
+        refusal.map_or(Ok(Host::Remote(flow)), Err)
+    }
+
+    /// Opens a flow to another peer, and reads its first reply.
+    pub(super) async fn call_host<T: DeserializeOwned>(
+        self: &Arc<Self>,
+        peer: PeerId,
+        request: HostRequest,
+    ) -> Result<(Flow, T)> {
+        const WHAT: &str = "a request about actors";
+        let asked = pin!(self.timeout(WHAT, self.config.timing.call, async {
             let mut flow = self.ports.transport.open(peer, wire::encode(&FlowHeader::ActorRun)?).await?;
-            messages::send(&mut flow.writer, spec).await?;
-            let refusal = messages::receive::<Option<Refusal>>(&mut flow.reader).await?;
-            Ok((flow, refusal.ok_or_else(|| self.unexpected("the start of an actor"))?))
+            messages::send(&mut flow.writer, &request).await?;
+            let reply = messages::receive::<T>(&mut flow.reader).await?;
+            Ok((flow, reply.ok_or_else(|| self.unexpected(WHAT))?))
         }));
         let parted = pin!(self.clone().until_parted(peer).map(Err));
-        let (flow, refusal) = select(asked, parted).await.factor_first().0.map_err(Refusal::Unavailable)?;
-        refusal.map_or(Ok(Host::Remote(flow)), Err)
+        select(asked, parted).await.factor_first().0
     }
 
     fn no_host(&self, mut refusals: Vec<(PeerId, Error)>) -> Error {
@@ -116,7 +128,7 @@ impl Jobs {
         Error::invalid(what, refusals.first().map(|(_, error)| error.hint()).unwrap_or_default())
     }
 
-    fn host_name(&self, peer: PeerId) -> String {
+    pub(super) fn host_name(&self, peer: PeerId) -> String {
         if peer == self.me {
             return self.info().name.clone();
         }

@@ -15,18 +15,18 @@ impl<T> Default for Seats<T> {
     }
 }
 
-impl<T: Clone> Seats<T> {
-    pub(super) fn all(&self) -> Vec<T> {
-        lock(&self.0).iter().filter_map(Weak::upgrade).map(Arc::unwrap_or_clone).collect()
+impl<T> Seats<T> {
+    pub(super) fn all(&self) -> Vec<Seat<T>> {
+        lock(&self.0).iter().filter_map(Weak::upgrade).collect()
     }
 
-    /// Adds the entry that `choose` gives for the present ones, and returns those too.
-    pub(super) fn take(&self, choose: impl FnOnce(&[T]) -> T) -> (Seat<T>, Vec<T>) {
+    /// Adds the entry that `choose` gives for the present ones.
+    pub(super) fn take(&self, choose: impl FnOnce(&[Seat<T>]) -> T) -> Seat<T> {
         let mut seats = lock(&self.0);
         seats.retain(|seat| seat.strong_count() > 0);
-        let others: Vec<T> = seats.iter().filter_map(Weak::upgrade).map(Arc::unwrap_or_clone).collect();
+        let others: Vec<_> = seats.iter().filter_map(Weak::upgrade).collect();
         let seat = Arc::new(choose(&others));
         seats.push(Arc::downgrade(&seat));
-        (seat, others)
+        seat
     }
 }
