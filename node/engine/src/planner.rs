@@ -43,6 +43,7 @@ mod prepared_query;
 mod program;
 mod program_chain;
 mod range_sort;
+mod reusable;
 mod reuse_stages;
 mod roundtrip_check;
 mod scalar_subqueries;
@@ -116,8 +117,9 @@ impl Planner {
         planning: &Arc<dyn Planning>,
     ) -> Result<JobPlan> {
         let key = query.cache_key(task_memory_bytes)?;
-        // A cached plan holds the answers of subqueries, which nobody has verified.
-        if let Some(job) = self.plans.get(key).filter(|_| !planning.terms().verifies) {
+        // A cached plan holds the answers of subqueries, which are neither verified nor fresh.
+        let terms = planning.terms();
+        if let Some(job) = self.plans.get(key).filter(|_| !terms.verifies && !terms.is_fresh) {
             return Ok(job);
         }
         let planned = self.plan_keyed(query, Some(key), task_memory_bytes, planning, Sink::Answer).await?;
@@ -250,13 +252,14 @@ impl PlanningContext<'_> {
 
     fn encode_job(&self, drafts: Vec<StageDraft>) -> Result<PlannedJob, Fallback> {
         let last = drafts.len() - 1;
+        let may_be_reused = reusable::is_candidate(&drafts);
         let has_arrangements =
             drafts.iter().any(|it| it.plan.exists(|node| Ok(node.is::<arrange::ArrangeExec>())).unwrap_or(false));
         let (mut distinct, mut displays) = (ReusedStages::default(), Vec::with_capacity(drafts.len()));
         for (at, draft) in drafts.into_iter().enumerate() {
             check_cancelled()?;
             let draft = distinct.redirect_inputs(draft)?;
-            if distinct.add(fragment::stage_plan(&draft, self, at == last, has_arrangements)?) {
+            if distinct.add(fragment::stage_plan(&draft, self, at == last, has_arrangements, may_be_reused)?) {
                 displays.push(draft.display());
             }
         }

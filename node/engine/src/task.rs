@@ -4,6 +4,7 @@ mod balance;
 mod budget;
 mod build_sides;
 mod join_keys;
+mod kept_answer;
 mod memory;
 mod output_digest;
 mod per_stage;
@@ -143,6 +144,9 @@ enum JoinBuilds {
 impl TaskRunner {
     /// Runs the task and keeps its output.
     pub(crate) async fn run(self, part: &FragmentBody) -> Result<TaskReport> {
+        if let FragmentBody::KeptAnswer(frames) = part {
+            return self.replay(frames);
+        }
         let start = Instant::now();
         let budget = &self.worker.budget;
         let bound = self.bind(part).await?;
@@ -176,6 +180,7 @@ impl TaskRunner {
         match part {
             FragmentBody::Stage(stage) => self.bind_stage(stage),
             FragmentBody::SingleTask(whole) => self.bind_whole(whole).await,
+            FragmentBody::KeptAnswer(_) => Err(Error::bug("a kept answer has no plan to bind")),
         }
     }
 

@@ -140,6 +140,10 @@ impl Compute for Engine {
         self.worker.planner.config.programs.clone()
     }
 
+    fn plan_kept_answer(&self, plan: &JobPlan, frames: Vec<Bytes>) -> Result<JobPlan> {
+        self.worker.planner.kept_answer_job(plan, frames)
+    }
+
     fn stage_traits(&self, stage: &StagePlan) -> Result<StageTraits> {
         Fragment::traits_of(stage)
     }

@@ -12,7 +12,7 @@ use datafusion::common::{Result as DfResult, Statistics, internal_datafusion_err
 use datafusion::execution::{FunctionRegistry, TaskContext};
 use datafusion::functions_window::all_default_window_functions;
 use datafusion::logical_expr::{AggregateUDF, HigherOrderUDF, ScalarUDF, Volatility, WindowUDF};
-use datafusion::physical_expr::{Partitioning, PhysicalExpr};
+use datafusion::physical_expr::{Partitioning, PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion_proto::bytes::{
     physical_plan_from_bytes_with_proto_converter, physical_plan_to_bytes_with_proto_converter,
@@ -41,6 +41,7 @@ pub(super) use self::segments::encode_in_segments;
 pub(super) use self::wide_union::WideUnion;
 use super::arrange::{ArrangeExec, Arrangement};
 use super::equivalences::{EncodedEquivalences, EncodedOrdering};
+use super::reusable;
 use super::state::Planner;
 use crate::front_end::FunctionTables;
 use crate::session;
@@ -61,6 +62,8 @@ pub(crate) struct ShoalCodec {
     calls: AtomicU64,
     /// Whether an encoded plan draws random values or has side effects.
     is_once: AtomicBool,
+    /// Whether all calls that were decoded for planning give the same values on any day.
+    is_timeless: AtomicBool,
     functions: Arc<FunctionTables>,
 }
 
@@ -74,6 +77,7 @@ impl ShoalCodec {
             partition: 0,
             calls: AtomicU64::new(0),
             is_once: AtomicBool::new(false),
+            is_timeless: AtomicBool::new(true),
             functions: Arc::default(),
         }
     }
@@ -92,6 +96,7 @@ impl ShoalCodec {
             partition: task.partition,
             calls: AtomicU64::new(0),
             is_once: AtomicBool::new(false),
+            is_timeless: AtomicBool::new(true),
             functions: Arc::default(),
         }
     }
@@ -113,7 +118,7 @@ pub(crate) fn decode_plan(
     context: &TaskContext,
     codec: &ShoalCodec,
 ) -> DfResult<Arc<dyn ExecutionPlan>> {
-    let decoder = StageDecoder { union, partition: codec.partition as usize };
+    let decoder = StageDecoder { union, codec };
     let plan = physical_plan_from_bytes_with_proto_converter(bytes, context, codec, &decoder)?;
     with_sanitized_statistics(plan, context)
 }
@@ -121,7 +126,7 @@ pub(crate) fn decode_plan(
 /// Makes decoded arithmetic fail on overflow, since the encoding loses that flag. Skips the branches of other tasks.
 struct StageDecoder<'a> {
     union: Option<&'a WideUnion>,
-    partition: usize,
+    codec: &'a ShoalCodec,
 }
 
 impl PhysicalProtoConverterExtension for StageDecoder<'_> {
@@ -132,7 +137,9 @@ impl PhysicalProtoConverterExtension for StageDecoder<'_> {
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         let decode = |node: &_| self.default_proto_to_execution_plan(node, context);
         match (self.union, &proto.physical_plan_type) {
-            (Some(union), Some(PhysicalPlanType::Union(node))) => union.decode(self.partition, &node.inputs, decode),
+            (Some(union), Some(PhysicalPlanType::Union(node))) => {
+                union.decode(self.codec.partition as usize, &node.inputs, decode)
+            }
             _ => decode(proto),
         }
     }
@@ -151,7 +158,14 @@ impl PhysicalProtoConverterExtension for StageDecoder<'_> {
         schema: &Schema,
         context: &PhysicalPlanDecodeContext<'_>,
     ) -> DfResult<Arc<dyn PhysicalExpr>> {
-        Ok(fail_on_overflow(self.default_proto_to_physical_expr(proto, schema, context)?))
+        let expr = self.default_proto_to_physical_expr(proto, schema, context)?;
+        if self.codec.inputs.is_none()
+            && let Some(call) = expr.downcast_ref::<ScalarFunctionExpr>()
+        {
+            let is_of_front_end = self.codec.functions.scalar.encode(call.fun(), &mut Vec::new());
+            self.codec.is_timeless.fetch_and(reusable::is_timeless(call, schema, is_of_front_end), Ordering::Relaxed);
+        }
+        Ok(fail_on_overflow(expr))
     }
 
     fn physical_expr_to_proto(
@@ -386,6 +400,10 @@ impl ShoalCodec {
     /// Whether all encoded plans give the same rows each time and have no side effects.
     pub(super) fn is_repeatable(&self) -> bool {
         !self.is_once.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn is_timeless(&self) -> bool {
+        self.is_timeless.load(Ordering::Relaxed)
     }
 
     /// Whether a decoded plan draws random values.

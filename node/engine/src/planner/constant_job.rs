@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
+use bytes::Bytes;
 use datafusion::datasource::memory::MemorySourceConfig;
 use shoal_ports::Planning;
 use shoal_tables::snapshot::{ByteSource, SnapshotStore};
@@ -39,15 +40,24 @@ impl Planner {
             answer: true,
             snapshots: Vec::new(),
         };
-        let fragment = wire::encode(&Fragment::new(&self.version, FragmentBody::Stage(fragment)))?;
+        self.job_without_inputs(title_of(title), "what is known", FragmentBody::Stage(fragment))
+    }
+
+    /// Returns a job that answers with the frames that `plan` has given before.
+    pub(crate) fn kept_answer_job(&self, plan: &JobPlan, frames: Vec<Bytes>) -> Result<JobPlan> {
+        self.job_without_inputs(plan.title.clone(), "reused answer", FragmentBody::KeptAnswer(frames))
+    }
+
+    fn job_without_inputs(&self, title: String, stage_title: &str, body: FragmentBody) -> Result<JobPlan> {
+        let fragment = wire::encode(&Fragment::new(&self.version, body))?;
         let stage = StagePlan {
-            title: "what is known".into(),
+            title: stage_title.into(),
             fragment,
             partitions: 1,
             buckets: 1,
             inputs: Vec::new(),
             chunks: vec![Vec::new()],
         };
-        Ok(JobPlan { title: title_of(title), stages: vec![stage], engine: self.version.clone() })
+        Ok(JobPlan { title, stages: vec![stage], engine: self.version.clone() })
     }
 }

@@ -19,7 +19,7 @@ use super::reuse_stages::EncodedStage;
 use super::roundtrip_check::find_difference;
 use super::stage_draft::StageDraft;
 use super::view_snapshot::ViewSnapshot;
-use super::{Balancing, PlanIdentity, Sink, distributable, stage_traits};
+use super::{Balancing, PlanIdentity, Sink, distributable, reusable, stage_traits};
 use crate::front_end::QueryDerivation;
 use crate::live::LiveSnapshot;
 use crate::session;
@@ -46,6 +46,8 @@ pub(crate) struct Fragment {
 pub(crate) enum FragmentBody {
     Stage(StageFragment),
     SingleTask(Box<SingleTaskFragment>),
+    /// The frames that an equal plan has given before.
+    KeptAnswer(Vec<Bytes>),
 }
 
 impl Fragment {
@@ -117,6 +119,7 @@ pub(super) fn stage_plan(
     context: &PlanningContext<'_>,
     answer: bool,
     has_arrangements: bool,
+    may_be_reused: bool,
 ) -> Result<EncodedStage, Fallback> {
     let whole = |what: String| Fallback::SingleTask(what);
     let root: Arc<dyn ExecutionPlan> = match &draft.partitioning {
@@ -156,6 +159,11 @@ pub(super) fn stage_plan(
         chunks.push(partition);
     }
 
+    let mut traits = stage_traits::of_stage(draft.plan.as_ref());
+    traits.is_reusable = may_be_reused
+        && codec.is_repeatable()
+        && codec.is_timeless()
+        && snapshots.values().all(reusable::is_named_by_content);
     let narrow = |count: usize| u32::try_from(count).map_err(|_| Error::bug("too many partitions"));
     let (partitions, buckets) = (narrow(root_partitions(draft))?, narrow(draft.buckets)?);
     let part = FragmentBody::Stage(StageFragment {
@@ -171,7 +179,6 @@ pub(super) fn stage_plan(
         snapshots: snapshots.into_values().collect(),
         union: WideUnion::of(&draft.plan).map(Box::new),
     });
-    let traits = stage_traits::of_stage(draft.plan.as_ref());
     let fragment = wire::encode(&Fragment { traits, ..Fragment::new(&context.planner.version, part) })?;
     let title = distributable::title(draft.plan.as_ref());
     let stage = StagePlan { title, fragment, partitions, buckets, inputs: draft.inputs.clone(), chunks };

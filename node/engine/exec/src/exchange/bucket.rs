@@ -143,7 +143,8 @@ impl BucketWriter {
         Ok((output, rows, bytes))
     }
 
-    fn end_batch(&mut self, bucket: usize) -> Result<()> {
+    /// Has the next rows of a bucket begin a new batch.
+    pub fn end_batch(&mut self, bucket: usize) -> Result<()> {
         self.concat_pieces(bucket)?;
         let open = &mut self.buckets[bucket];
         (open.batch_rows, open.batch_bytes, open.is_split) = (0, 0, false);
