@@ -38,6 +38,8 @@ pub(crate) struct MemoryShares {
     pub columns: u64,
     /// Bytes of uploads on their way to their owners. They are part of the quarter, or of [`BASE_BYTES`].
     pub uploads: u64,
+    /// Kept answers of queries. They are counted like uploads.
+    pub answers: u64,
 }
 
 impl MemoryShares {
@@ -51,6 +53,7 @@ impl MemoryShares {
             working: (bytes / 4 * 3).saturating_sub(BASE_BYTES + exchange).max(128 * MIB),
             columns: (bytes / 8).clamp(32 * MIB, 8192 * MIB),
             uploads: (bytes / 8).clamp(128 * MIB, 4096 * MIB),
+            answers: (bytes / 128).min(1024 * MIB),
         }
     }
 
@@ -77,7 +80,7 @@ mod tests {
     #[test]
     fn the_shares_fit_into_any_memory_from_512_mib_on() {
         for bytes in (4..8192).map(|steps| steps * 128 * MIB) {
-            let MemoryShares { own_chunks, remote_chunks, remote_files, exchange, working, columns, uploads } =
+            let MemoryShares { own_chunks, remote_chunks, remote_files, exchange, working, columns, uploads, .. } =
                 MemoryShares::of(bytes);
             assert!(own_chunks + remote_chunks + remote_files + exchange + working + BASE_BYTES <= bytes, "{bytes}");
             assert!(uploads <= bytes / 4, "{bytes}");

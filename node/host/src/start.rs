@@ -223,6 +223,7 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
             let memory_bytes = parts.memory_bytes;
             peer.use_process_meter(move || process_usage(memory_bytes));
             peer.limit_remote_cache(shares.remote_files);
+            peer.limit_answer_cache(shares.answers);
             peer.limit_upload_memory(shares.uploads);
             Ok(RunningPeer { peer, addresses, transport, spawner, store: parts.store, connector: connectors, programs })
         }

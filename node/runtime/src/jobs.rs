@@ -80,6 +80,8 @@ struct RunningJob {
     actor: ActorRef<CoordinatorMsg>,
     fragments: BTreeMap<FragmentId, (Bytes, Relay)>,
     key: Option<KeyLabel>,
+    /// Set if a keeper waits for the answer of the present plan.
+    claim: Option<kept_answers::Claim>,
 }
 
 #[derive(Default)]
@@ -174,10 +176,10 @@ impl Jobs {
             standbys: Standbys::default(),
             is_stopping: AtomicBool::new(false),
             numbers: AtomicU64::new(0),
-            kept_answers: Default::default(),
             running_tasks: Level::default(),
             waiting_tasks: Level::default(),
             stored: StoredOutputs::default(),
+            kept_answers: Default::default(),
             kept_result_bytes: AtomicU64::new(0),
             program_peers: ProgramPeers::default(),
             user_actors: Default::default(),
@@ -345,7 +347,7 @@ impl Jobs {
         let mut inner = lock(&self.inner);
         let (actor, _) = ActorRuntime::spawn_linked_instant(None, Coordinator, (start, submitter), supervisor)
             .map_err(|error| Error::bug(format!("a coordinator does not start: {error}")))?;
-        inner.running.insert(job, RunningJob { actor: actor.clone(), fragments: BTreeMap::new(), key });
+        inner.running.insert(job, RunningJob { actor: actor.clone(), fragments: BTreeMap::new(), key, claim: None });
         let has_room = inner.queue.waiting() < QUEUED_JOBS_MAX;
         if !inner.queue.try_admit(job, self.config.bounds.running_jobs) && may_wait && has_room {
             inner.queue.enqueue(job, priority);

@@ -86,7 +86,7 @@ impl Jobs {
 
     /// The frames of the last stage's outputs, read from their holders. Only the first schema is kept.
     pub(super) fn answer_frames(self: &Arc<Self>, pins: Vec<InputPin>, encoding: AnswerEncoding) -> FrameStream {
-        let jobs = self.clone();
+        let (jobs, job) = (self.clone(), pins.first().map(|pin| pin.output.task.job));
         let open = move |(at, pin): (usize, InputPin)| {
             let jobs = jobs.clone();
             async move {
@@ -97,6 +97,7 @@ impl Jobs {
                 Result::Ok(frames)
             }
         };
-        stream::iter(pins.into_iter().enumerate()).map(open).buffered(OPENED_AHEAD).try_flatten().boxed()
+        let frames = stream::iter(pins.into_iter().enumerate()).map(open).buffered(OPENED_AHEAD).try_flatten().boxed();
+        self.keeping_answer(job, frames)
     }
 }

@@ -88,6 +88,7 @@ impl Jobs {
         if !self.keeps_records() || object.as_str().split('/').any(|part| part.starts_with("_shoal")) {
             return Ok(());
         }
+        self.purge_answers();
         let removals = [object.bucket(), "*"].map(|source| async move {
             let prefix = format!("{RESULTS}{}", &blake3::hash(source.as_bytes()).to_hex()[..SOURCE_DIGITS]);
             self.remove_results(&prefix, |_| true).await

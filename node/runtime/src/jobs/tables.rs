@@ -16,6 +16,7 @@ use shoal_types::{
     ReplicationFactor, Result, is_remote_url,
 };
 
+use crate::jobs::kept_answers::{Claim, Lookup};
 use crate::jobs::remote::RemoteFiles;
 use crate::jobs::rights::{GuardedStore, check_pattern};
 use crate::jobs::{self, Jobs};
@@ -64,8 +65,9 @@ pub(crate) struct PlannedJob {
 struct ResolvedTables {
     kept: KeptCopies,
     holds: Vec<Hold>,
-    /// What the jobs of subqueries have reported.
-    subqueries: ProgramReport,
+    /// What the jobs of subqueries have reported, and what was reused.
+    report: ProgramReport,
+    claim: Option<Claim>,
 }
 
 /// The number of copies of table chunks whose buckets do not have the default.
@@ -108,10 +110,29 @@ impl Tables {
         .boxed()
     }
 
-    /// The requests to other stores that planning and its subqueries have sent.
+    /// Replaces a finished plan by its answer, if the mesh has kept that.
+    pub(super) async fn reuse_answer(&self, plan: JobPlan) -> Result<JobPlan> {
+        match self.jobs.find_answer(&plan, &self.planned, self.query.task_memory_bytes).await {
+            Lookup::Hit(frames) => {
+                lock(&self.known).report.count(ProgramReport::REUSED, "answers", 1);
+                self.jobs.ports.compute.plan_kept_answer(&plan, frames)
+            }
+            Lookup::Miss(claim) => {
+                lock(&self.known).claim = claim;
+                Ok(plan)
+            }
+        }
+    }
+
+    /// The claim on the plan's answer, after a miss.
+    pub(super) fn take_claim(&self) -> Option<Claim> {
+        lock(&self.known).claim.take()
+    }
+
+    /// What planning and its subqueries have reused, and their requests to other stores.
     pub(crate) fn remote_report(&self) -> ProgramReport {
         let mut report = self.remote.report();
-        report.merge(&lock(&self.known).subqueries);
+        report.merge(&lock(&self.known).report);
         report
     }
 
@@ -148,6 +169,13 @@ impl Planning for Tables {
         let (jobs, query, known) = (self.jobs.clone(), self.query.clone(), self.known.clone());
         let whole = self.planned.clone();
         async move {
+            let mut claim = match jobs.find_answer(&plan, &whole, query.task_memory_bytes).await {
+                Lookup::Hit(frames) => {
+                    lock(&known).report.count(ProgramReport::REUSED, "subqueries", 1);
+                    return Ok(frames);
+                }
+                Lookup::Miss(claim) => claim,
+            };
             let bound = jobs.config.bounds.subquery_bytes;
             let jobs::answer::Answer { job, mut updates } = jobs.submit_subquery(plan, query, &whole)?;
             let (mut frames, mut bytes) = (Vec::new(), 0);
@@ -160,11 +188,15 @@ impl Planning for Tables {
                             "add an aggregate or LIMIT 1 to it",
                         ));
                     }
+                    claim = claim.and_then(|claim| claim.record(Some(&frame)));
                     frames.push(frame);
                 }
             }
             let report = jobs.program_report(job).unwrap_or_default();
-            lock(&known).subqueries.merge(&report);
+            lock(&known).report.merge(&report);
+            if let Some(claim) = claim {
+                claim.record(None);
+            }
             Ok(frames)
         }
         .boxed()

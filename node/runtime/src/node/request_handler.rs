@@ -113,7 +113,10 @@ impl Services {
             Request::Links => Ok(Response::Links(self.measure_links().boxed().await)),
             Request::RunsPrograms => Ok(Response::Runs(self.ports.compute.runs_programs())),
             Request::Fitness(needs) => Ok(Response::Fitness(self.jobs.fitness_here(*needs).await)),
-            Request::AnswersForget => self.jobs.kept_answers.forget().map(|()| Response::Done),
+            Request::AnswersForget => {
+                self.jobs.kept_answers.forget();
+                Ok(Response::Done)
+            }
             Request::ProgramLogs { job } => Ok(Response::ProgramLogs(self.ports.compute.program_logs(job))),
             Request::ProgramReport { job } => Ok(Response::ProgramReport(self.jobs.program_report(job).map(Box::new))),
             Request::JobDetails { job } => Ok(Response::JobDetails(self.jobs.details(job).await.map(Box::new))),

@@ -36,6 +36,9 @@ pub const SECRET_VAR: &str = "SHOAL_SECRET";
 /// The environment variable that stands for `shoal up --allow-remote`.
 pub const ALLOW_REMOTE_VAR: &str = "SHOAL_ALLOW_REMOTE";
 
+/// The environment variable with the default of `shoal up --answer-cache`.
+pub const ANSWER_CACHE_VAR: &str = "SHOAL_ANSWER_CACHE";
+
 /// The size limit of a secret file or `peer.json`, in bytes.
 const FILE_BYTES_MAX: u64 = 64 << 10;
 /// How long a gateway on this machine may take to accept a connection.

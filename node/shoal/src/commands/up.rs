@@ -16,9 +16,10 @@ use std::os::unix::process::CommandExt;
 use std::time::Duration;
 
 use shoal_cli::failure::Failure;
-use shoal_cli::home::{Home, PeerFile, SECRET_VAR};
+use shoal_cli::home::{ANSWER_CACHE_VAR, Home, PeerFile, SECRET_VAR};
 use shoal_cli::interrupt::{Interrupts, say};
 use shoal_cli::traces::Collector;
+use shoal_cli::units::parse_bytes;
 use shoal_engine::EngineConfig;
 use shoal_gateway::{Gateway, LocalAccess};
 use shoal_host::{
@@ -65,6 +66,14 @@ impl UpArgs {
         if args.kept.show_options { options.show(&args.kept) } else { args.start(&options).await }
     }
 
+    /// The variable is no option, so that it is not kept: it is often set for one measurement.
+    fn answer_cache(&self) -> Result<Option<u64>, Failure> {
+        let text = std::env::var(ANSWER_CACHE_VAR).ok().filter(|text| !text.is_empty());
+        let default = text.as_deref().map(parse_bytes).transpose();
+        let wrong = |error| Failure::usage(format!("{ANSWER_CACHE_VAR}: {error}"), "give a size such as 64MiB, or 0");
+        Ok(self.answer_cache.or(default.map_err(wrong)?))
+    }
+
     async fn start(self, options: &KeptOptions) -> Result<(), Failure> {
         let allowed = Allowed::parse(&self.allow_remote).map_err(|error| Failure::usage(&error, error.hint()))?;
         if self.allow_exec && self.faces.local_access == LocalAccess::All && self.parent.is_none() {
@@ -73,6 +82,7 @@ impl UpArgs {
         }
         let (home, memory) = (Home::locate(self.dir.as_deref())?, self.memory.unwrap_or_else(memory_bytes));
         let offer = self.offer.offer(self.allow_exec, &home, memory)?;
+        let answer_cache = self.answer_cache()?;
         if self.detach {
             return detach::run(&self, options).await;
         }
@@ -159,6 +169,9 @@ impl UpArgs {
         };
         if self.parent.is_none() {
             options.store(&home);
+        }
+        if let Some(bytes) = answer_cache {
+            running.peer.limit_answer_cache(bytes);
         }
         if let Some(bytes) = self.remote_cache {
             running.peer.limit_remote_cache(bytes);

@@ -82,7 +82,7 @@ impl CoordinatorState {
             };
             let plan = Arc::new(match search {
                 CommitSearch::Found(plan) => plan,
-                CommitSearch::Absent => jobs.plan(&work, query, tables.clone()).await?,
+                CommitSearch::Absent => tables.reuse_answer(jobs.plan(&work, query, tables.clone()).await?).await?,
                 _ => {
                     return Err(Error::unknown_outcome("no log tells what the first run of this request has done", ""));
                 }
@@ -147,6 +147,7 @@ impl CoordinatorState {
             self.update_record();
             self.update_standbys();
         }
+        self.jobs.replace_claim(self.record.job, tables.take_claim());
         self.planning_report = tables.remote_report();
         self.planning = (Arc::weak_count(&tables) > 0).then(|| tables.clone() as _);
         self.schedule(&plan, &tables.kept()).map_or_else(fail, |()| self.members(None))
@@ -185,6 +186,7 @@ impl CoordinatorState {
         let running = std::mem::take(&mut self.running);
         self.cancel_attempts(running.into_values());
         self.jobs.ports.compute.forget(self.record.job);
+        self.jobs.replace_claim(self.record.job, None);
         self.job = None;
         self.planning = None;
         self.workers.clear();

@@ -42,6 +42,12 @@ impl Peer {
         Self { terms: Arc::new(terms), ..self.clone() }
     }
 
+    /// Sets the memory for the answers that this peer keeps, and drops those that it has. With 0 it keeps none, and
+    /// computes each query that it takes.
+    pub fn limit_answer_cache(&self, bytes_max: u64) {
+        self.services.jobs.kept_answers.limit(bytes_max);
+    }
+
     /// Submits a job. This peer coordinates it, unless its request has a job already. `files`
     /// are those that go along with programs. A detached job has no updates.
     ///

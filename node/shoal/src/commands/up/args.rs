@@ -125,6 +125,11 @@ pub(crate) struct UpArgs {
     #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
     pub(super) remote_cache: Option<u64>,
 
+    /// Memory for the answers of repeated queries. With 0 the peer keeps none, and computes each query that it takes
+    /// [default: SHOAL_ANSWER_CACHE, or 1/128 of the memory, up to 1 GiB].
+    #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
+    pub(super) answer_cache: Option<u64>,
+
     /// When asked to stop, leave the mesh first: hand the data over to others. A second signal stops at once.
     #[arg(long)]
     pub(super) drain: bool,

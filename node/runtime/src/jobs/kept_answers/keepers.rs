@@ -1,0 +1,72 @@
+//! Chooses the keeper of an answer, and talks to it: one request and one reply on a flow.
+
+use std::time::Duration;
+
+use shoal_cluster::common::lock;
+use shoal_cluster::common::rpc::read_end;
+use shoal_ports::Flow;
+use shoal_types::{FlowHeader, PeerId, Result, ResultKey, wire};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use super::cache::{KeeperReply, KeeperRequest};
+use crate::jobs::{Jobs, messages};
+
+/// How long a query waits for a keeper's reply.
+const FIND_TIME_MAX: Duration = Duration::from_millis(250);
+
+/// How long a peer is not asked after it has failed to reply, or has said that it keeps nothing.
+const SKIP_TIME: Duration = Duration::from_secs(10);
+
+impl Jobs {
+    /// Serves [`FlowHeader::KeptAnswer`].
+    pub(crate) async fn serve_kept_answer(&self, key: ResultKey, mut flow: Flow) -> Result<()> {
+        let serving = async move {
+            let Some(request) = messages::receive(&mut flow.reader).await? else { return Ok(()) };
+            let mut writer = read_end(flow).await?;
+            messages::send(&mut writer, &self.reply_as_keeper(key, request)).await?;
+            writer.finish().await
+        };
+        self.timeout("serving a kept answer", self.config.timing.call, serving).await
+    }
+
+    /// The first in the key's rank among the live members of this build and site, or else this peer.
+    pub(super) fn answer_keeper(&self, key: ResultKey) -> PeerId {
+        let (now, seed, mut peers) = (self.ports.clock.now(), xxh3_64(key.as_bytes()), self.same_build());
+        peers.retain(|peer, executor| !executor.is_guest && !self.is_far(*peer));
+        let mut skipped = lock(&self.kept_answers.skipped);
+        skipped.retain(|_, until| now < *until);
+        peers.retain(|peer, _| !skipped.contains_key(peer));
+        peers.into_keys().max_by_key(|peer| xxh3_64_with_seed(peer.as_bytes(), seed)).unwrap_or(self.me)
+    }
+
+    pub(super) fn skip_keeper(&self, peer: PeerId) {
+        lock(&self.kept_answers.skipped).insert(peer, self.ports.clock.now() + SKIP_TIME);
+    }
+
+    pub(super) async fn ask_keeper(
+        &self,
+        keeper: PeerId,
+        key: ResultKey,
+        request: KeeperRequest,
+    ) -> Result<KeeperReply> {
+        if keeper == self.me {
+            return Ok(self.reply_as_keeper(key, request));
+        }
+        let limit = if matches!(request, KeeperRequest::Find) { FIND_TIME_MAX } else { self.config.timing.call };
+        let asking = async {
+            let header = wire::encode(&FlowHeader::KeptAnswer(key))?;
+            let Flow { mut writer, mut reader } = self.ports.transport.open(keeper, header).await?;
+            messages::send(&mut writer, &request).await?;
+            writer.finish().await?;
+            let reply = messages::receive(&mut reader).await?;
+            reader.next().await?;
+            reply.ok_or_else(|| self.unexpected("a request for a kept answer"))
+        };
+        self.timeout("asking for a kept answer", limit, asking).await
+    }
+
+    fn reply_as_keeper(&self, key: ResultKey, request: KeeperRequest) -> KeeperReply {
+        let now = self.ports.clock.now();
+        lock(&self.kept_answers.cache).as_mut().map_or(KeeperReply::Off, |cache| cache.handle(key, request, now))
+    }
+}
