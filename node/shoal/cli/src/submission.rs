@@ -170,8 +170,15 @@ impl Sender {
 
     /// Sends the request once. An older peer gets it without the id, if nothing depends on that.
     async fn send(&mut self, client: &Client) -> Result<Rows, ClientError> {
+        // An older peer reuses no answers, and need not be told so.
+        let mut needed = self.terms.clone();
+        needed.is_fresh = false;
         if !self.request.is_known_to_refuse_options(client).await {
-            match self.request.send(&client.with_terms(self.terms.clone()), &self.options).await {
+            let mut sent = self.request.send(&client.with_terms(self.terms.clone()), &self.options).await;
+            if self.terms.is_fresh && sent.as_ref().is_err_and(|error| error.refuses_job_options()) {
+                sent = self.request.send(&client.with_terms(needed.clone()), &self.options).await;
+            }
+            match sent {
                 Err(error) if error.refuses_job_options() => {}
                 sent => return sent,
             }
@@ -181,8 +188,8 @@ impl Sender {
             let what = format!("the outcome of the job is unknown: {older}, and cannot continue it");
             return Err(Error::invalid(what, self.remedy()).into());
         }
-        if !self.terms.is_empty() {
-            let hint = "update the peer; or do without --verify, --reuse, --no-reuse, --gpus and the like";
+        if !needed.is_empty() {
+            let hint = "update the peer; or do without --verify, --reuse, --gpus and the like";
             return Err(Error::invalid(format!("{older}, and lacks an option of this job"), hint).into());
         }
         if self.needs_options {

@@ -12,7 +12,7 @@ use shoal_gateway::view::{EventView, JobView};
 use super::session::{JobRun, Session};
 
 pub(super) async fn run(session: &Session, query: &ScriptStatement, sink: &mut Sink) -> Result<JobView, Failure> {
-    let JobRun { job, events } = session.answer(query, None).await?;
+    let JobRun { job, events } = session.measure(query).await?;
     let rows = table(&job, &events, &session.remote_traffic(query, &job.id).await)?;
     sink.begin(&rows.schema())?;
     sink.write(&rows)?;

@@ -1,7 +1,7 @@
 //! Runs statements on a peer or in this process.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use shoal_cli::answer::Sink;
@@ -43,6 +43,8 @@ pub(super) struct Session {
     failover: OnceLock<Failover>,
     options: JobOptions,
     terms: JobTerms,
+    /// Whether the next job on the mesh is computed even if its answer is kept.
+    is_next_fresh: AtomicBool,
     /// How many jobs were submitted.
     jobs: AtomicU64,
 }
@@ -78,6 +80,7 @@ impl Session {
             failover: OnceLock::new(),
             options: JobOptions::default(),
             terms: JobTerms::default(),
+            is_next_fresh: AtomicBool::new(false),
             jobs: AtomicU64::new(0),
         }
     }
@@ -150,6 +153,12 @@ impl Session {
             None => self.answer_into(statement, &mut events).await?,
         };
         Ok(JobRun { events: events.of(&job), job })
+    }
+
+    /// Computes a statement even if its answer is kept, and discards its rows.
+    pub(super) async fn measure(&self, statement: &ScriptStatement) -> Result<JobRun, Failure> {
+        self.is_next_fresh.store(self.peer_for(statement).is_some(), Ordering::Relaxed);
+        self.answer(statement, None).await
     }
 
     pub(super) fn carried(&self) -> &CarriedSession {
@@ -327,7 +336,9 @@ impl Session {
             }
             None => JobRequest::Sql { query, only_reads },
         };
-        Submission::start_with(failover.clone(), request, options, self.terms.clone()).await
+        let mut terms = self.terms.clone();
+        terms.is_fresh |= self.is_next_fresh.swap(false, Ordering::Relaxed);
+        Submission::start_with(failover.clone(), request, options, terms).await
     }
 
     fn query(&self, statement: &ScriptStatement, is_on_mesh: bool) -> Query {
