@@ -88,6 +88,7 @@ fn small_queries_are_timed_beside_those_of_another_binary() {
     let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();
     let queries = report["queries"].as_array().unwrap();
     assert_eq!(queries.len(), 3);
+    check_above_zero(&report["reused"]["mesh"], &["p50_ms", "p99_ms"]);
     for query in queries {
         let (mesh, versus) = (&query["mesh"], &query["versus"]);
         assert!(number(mesh, "p50_ms") <= number(mesh, "p99_ms"), "{query}");

@@ -1,4 +1,5 @@
 mod postgres;
+mod reused;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -56,6 +57,8 @@ struct Report {
     cores: usize,
     runs: u32,
     queries: Vec<Row>,
+    /// A larger query whose answer is kept.
+    reused: Row,
     /// By PostgreSQL's protocol, where `versus` is PostgreSQL.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     postgres: Vec<Row>,
@@ -106,7 +109,7 @@ impl LatencyArgs {
         let table = generate("nation", 1.0, meshes[0].dir()).await?;
         let mut clients = Vec::new();
         for mesh in meshes {
-            clients.push(put_table(mesh, &table).await?);
+            clients.push(put_table(mesh, "nation", &table).await?);
         }
         let mut queries = Vec::new();
         for (query, sql) in QUERIES {
@@ -123,7 +126,8 @@ impl LatencyArgs {
             queries.push(Row::new(query, latencies[0], latencies.get(1).copied()));
         }
         let postgres = self.measure_with_psql(&meshes[0]).await?;
-        Ok(Report { peers: self.mesh.peers, cores: cores(), runs: self.runs, queries, postgres })
+        let reused = Row::new("reused answer", reused::measure(self.mesh.mesh_options(), self.runs).await?, None);
+        Ok(Report { peers: self.mesh.peers, cores: cores(), runs: self.runs, queries, reused, postgres })
     }
 
     async fn measure_with_psql(&self, mesh: &LocalMesh) -> Result<Vec<Row>, Failure> {
@@ -157,31 +161,33 @@ impl Latency {
 impl Report {
     fn print(&self) -> Result<(), Failure> {
         eprintln!("small queries, one at a time, {} peers, {} cores, {} runs", self.peers, self.cores, self.runs);
-        Self::print_rows(&self.queries)?;
+        Self::print_rows(self.queries.iter().chain([&self.reused]))?;
         if self.postgres.is_empty() {
             return Ok(());
         }
         eprintln!("with psql, versus PostgreSQL");
-        Self::print_rows(&self.postgres)
+        Self::print_rows(self.postgres.iter())
     }
 
-    fn print_rows(rows: &[Row]) -> Result<(), Failure> {
+    fn print_rows<'a>(rows: impl Iterator<Item = &'a Row>) -> Result<(), Failure> {
         let cells = |row: &Row| -> Vec<String> {
             let times = [Some(row.mesh), row.versus].into_iter().flatten().flat_map(|its| [its.p50_ms, its.p99_ms]);
             let figures = times.chain(row.ratio).map(|figure| format!("{figure:.2}"));
             std::iter::once(row.query.to_owned()).chain(figures).collect()
         };
-        let rows: Vec<_> = rows.iter().map(cells).collect();
+        let mut rows: Vec<_> = rows.map(cells).collect();
+        let columns = rows.first().map_or(0, Vec::len);
+        rows.iter_mut().for_each(|row| row.resize(columns, "-".into()));
         let header = ["QUERY", "P50_MS", "P99_MS", "VERSUS_P50_MS", "VERSUS_P99_MS", "RATIO"];
-        stdout::table(&header[..rows.first().map_or(0, Vec::len)], &rows)
+        stdout::table(&header[..columns], &rows)
     }
 }
 
-/// Puts the table `nation` into the mesh, and returns a client.
-async fn put_table(mesh: &LocalMesh, table: &Path) -> Result<Client, Failure> {
+/// Puts a table into the mesh, and returns a client.
+async fn put_table(mesh: &LocalMesh, name: &str, table: &Path) -> Result<Client, Failure> {
     let client = mesh.client(0)?;
     let body = Upload::new(Source::File(table.to_owned())).open(progress(None)).await?;
-    client.put(&ObjectName::new("nation/nation.parquet")?, None, &PutCondition::Always, body).await?;
+    client.put(&ObjectName::new(format!("{name}/{name}.parquet"))?, None, &PutCondition::Always, body).await?;
     Ok(client)
 }
 

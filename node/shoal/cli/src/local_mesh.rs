@@ -32,6 +32,8 @@ pub struct MeshOptions {
     pub slots: Option<u32>,
     /// The memory of each peer. `None` divides the machine's memory equally.
     pub memory_bytes: Option<u64>,
+    /// Each peer's memory for kept answers; `None` leaves it to the peer. By default 0, so that measurements compute.
+    pub answer_cache_bytes: Option<u64>,
     pub writing: WriteMode,
     /// Whether the peers run programs.
     pub allow_exec: bool,
@@ -53,6 +55,7 @@ impl Default for MeshOptions {
             replicas: None,
             slots: None,
             memory_bytes: None,
+            answer_cache_bytes: Some(0),
             writing,
             allow_exec: false,
             offer: Vec::new(),
@@ -115,6 +118,7 @@ impl LocalMesh {
             replicas: options.replicas,
             slots: options.slots.unwrap_or_else(|| options.default_slots()),
             memory_bytes: options.memory_bytes.unwrap_or(machine_memory_bytes / u64::from(options.peers.max(1))),
+            answer_cache_bytes: options.answer_cache_bytes,
             writing: options.writing,
             allow_exec: options.allow_exec,
             offer: options.offer.clone(),

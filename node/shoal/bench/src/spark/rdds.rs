@@ -33,6 +33,7 @@ pub(super) async fn measure(args: &SparkArgs) -> Result<Vec<RddTimes>, Failure> 
     let program = ["-c", PROGRAM, &args.sf.to_string(), &args.runs.to_string()].map(str::to_owned);
     let options = args.mesh.mesh_options();
     let mut dev = Command::new(&binary);
+    dev.env(shoal_cli::home::ANSWER_CACHE_VAR, "0");
     dev.args(["dev", "--spark", "--allow-exec", &format!("--peers={}", options.peers)]);
     dev.args(options.slots.map(|slots| format!("--slots={slots}")));
     dev.args(options.replicas.map(|replicas| format!("--replicas={replicas}")));

@@ -111,6 +111,7 @@ impl DevArgs {
             dir: self.dir.clone(),
             replicas: self.replicas,
             slots: self.slots,
+            answer_cache_bytes: None,
             allow_exec: self.allow_exec,
             offer: gpus.chain(labels).chain(variables).collect(),
             timeout: self.timeout.map(Duration::from_secs),

@@ -12,7 +12,7 @@ use tokio::process::Command;
 
 use super::WriteMode;
 use crate::failure::Failure;
-use crate::home::{ALLOW_REMOTE_VAR, DIR_VAR, Home, PeerFile, SECRET_VAR};
+use crate::home::{ALLOW_REMOTE_VAR, ANSWER_CACHE_VAR, DIR_VAR, Home, PeerFile, SECRET_VAR};
 
 /// How long a child may take to stop before it is killed. It exceeds the peer's own time limit.
 const STOP_TIME_MAX: Duration = Duration::from_secs(20);
@@ -28,6 +28,7 @@ pub(crate) struct Options {
     pub(crate) replicas: Option<u32>,
     pub(crate) slots: u32,
     pub(crate) memory_bytes: u64,
+    pub(crate) answer_cache_bytes: Option<u64>,
     pub(crate) writing: WriteMode,
     pub(crate) allow_exec: bool,
     pub(crate) offer: Vec<String>,
@@ -96,7 +97,8 @@ impl Child {
             command.arg("--guest");
         }
         command.args(&options.faces);
-        // A variable, because not every release has the option.
+        // Variables, because not every release has the options.
+        command.envs(options.answer_cache_bytes.map(|bytes| (ANSWER_CACHE_VAR, bytes.to_string())));
         if std::env::var_os(ALLOW_REMOTE_VAR).is_none() {
             command.env(ALLOW_REMOTE_VAR, "*");
         }
