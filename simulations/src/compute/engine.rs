@@ -1,5 +1,5 @@
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -54,6 +54,8 @@ pub struct SimCompute {
     fragments: Mutex<VecDeque<(FragmentId, Arc<Fragment>)>>,
     /// Plans made so far.
     plans: AtomicU64,
+    /// Whether plans have no stamp, so that equal jobs have equal plans.
+    plans_alike: AtomicBool,
 }
 
 /// What all tasks of an engine share.
@@ -75,13 +77,24 @@ impl SimCompute {
         let tally = Arc::new(Tally::new(clock.clone()));
         let workshop =
             Arc::new(Workshop { config, peer, clock, slowness, outputs, flipped_bits: AtomicU64::new(0), tally });
-        Arc::new(Self { workshop, fragments: Mutex::default(), plans: AtomicU64::new(0) })
+        Arc::new(Self {
+            workshop,
+            fragments: Mutex::default(),
+            plans: AtomicU64::new(0),
+            plans_alike: AtomicBool::new(false),
+        })
     }
 
     /// Has each task from now on get this bit of its first row wrong, as bad memory would.
     #[cfg(test)]
     pub(crate) fn flip_bit(&self, bit: u32) {
         self.workshop.flipped_bits.store(1 << bit, Relaxed);
+    }
+
+    /// Gives equal jobs equal plans from now on, so that their answers can be reused.
+    #[cfg(test)]
+    pub(crate) fn plan_alike(&self) {
+        self.plans_alike.store(true, Relaxed);
     }
 
     /// Tasks that run now, in the order in which they started, and since when.
@@ -132,6 +145,7 @@ impl Compute for SimCompute {
 
     fn plan(&self, query: Query, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
         let stamp = Random::of(self.workshop.config.seed, &[self.plans.fetch_add(1, Relaxed)]).next_u64();
+        let stamp = if self.plans_alike.load(Relaxed) { 0 } else { stamp };
         plan::plan(version(), stamp, self.workshop.clock.clone(), query, planning).boxed()
     }
 
@@ -152,10 +166,15 @@ impl Compute for SimCompute {
         async move { plan::find_commit(version(), &String::from_utf8_lossy(&source.bytes), planning).await }.boxed()
     }
 
+    fn plan_kept_answer(&self, plan: &JobPlan, frames: Vec<Bytes>) -> Result<JobPlan> {
+        plan::known_answer(version(), plan.title.clone(), Part::KeptAnswer(frames))
+    }
+
     fn stage_traits(&self, stage: &StagePlan) -> Result<StageTraits> {
         let mut traits = StageTraits::default();
         traits.is_verifiable = Fragment::decode(&stage.fragment)
             .is_ok_and(|it| matches!(it.part, Part::Map { .. } | Part::Reduce | Part::Gather { .. }));
+        traits.is_reusable = traits.is_verifiable;
         Ok(traits)
     }
 

@@ -37,6 +37,8 @@ pub(super) enum Part {
     Commit { table: String, transaction: u64 },
     /// Answers for a write that the log has already.
     Committed { rows: u64 },
+    /// Answers with the frames of an equal job.
+    KeptAnswer(Vec<Bytes>),
 }
 
 /// What one map task reads.
@@ -65,7 +67,8 @@ impl Fragment {
             | Part::Gather { .. }
             | Part::Write { .. }
             | Part::Commit { .. }
-            | Part::Committed { .. } => Ok(fragment),
+            | Part::Committed { .. }
+            | Part::KeptAnswer(_) => Ok(fragment),
         }
     }
 }
@@ -142,7 +145,11 @@ pub(super) async fn find_commit(engine: String, spec: &str, planning: Arc<dyn Pl
     let Some(rows) = committed_rows(&*store, &table, transaction_of(job)).await? else {
         return Ok(CommitSearch::Absent);
     };
-    let part = Part::Committed { rows };
+    known_answer(engine, spec.title, Part::Committed { rows }).map(CommitSearch::Found)
+}
+
+/// A plan of one task, which reads nothing.
+pub(super) fn known_answer(engine: String, title: String, part: Part) -> Result<JobPlan> {
     let answer = StagePlan {
         title: "what is known".into(),
         fragment: wire::encode(&Fragment { engine: engine.clone(), stamp: 0, buckets: 1, seconds_per_gb: 0.0, part })?,
@@ -151,7 +158,7 @@ pub(super) async fn find_commit(engine: String, spec: &str, planning: Arc<dyn Pl
         inputs: vec![],
         chunks: vec![vec![]],
     };
-    Ok(CommitSearch::Found(JobPlan { title: spec.title, stages: vec![answer], engine }))
+    Ok(JobPlan { title, stages: vec![answer], engine })
 }
 
 /// What the map tasks read, in the order of the objects' names and of their chunks.

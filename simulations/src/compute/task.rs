@@ -55,6 +55,7 @@ impl TaskRun {
             }
             Part::Commit { table, transaction } => self.commit(table, *transaction, &mut meter).await?,
             Part::Committed { rows } => write_answer(*rows),
+            Part::KeptAnswer(frames) => decode_answer(frames)?,
         };
         meter.settle().await;
         if let Some(row) = rows.first_mut() {
@@ -70,6 +71,7 @@ impl TaskRun {
         report.bytes = report.rows.iter().map(|rows| rows * Row::BYTES as u64).collect();
         let buckets = match &fragment.part {
             Part::Write { table } => vec![vec![wire::encode(&self.write(table, dealt.concat()).await?)?]],
+            Part::KeptAnswer(frames) => vec![frames.clone()],
             Part::Gather { ordered: true } | Part::Commit { .. } | Part::Committed { .. } => {
                 dealt.into_iter().map(ordered_frames).collect()
             }

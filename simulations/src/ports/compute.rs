@@ -44,6 +44,10 @@ impl Compute for WitnessedCompute {
         self.compute.find_commit(source, since_ms, planning)
     }
 
+    fn plan_kept_answer(&self, plan: &JobPlan, frames: Vec<Bytes>) -> Result<JobPlan> {
+        self.compute.plan_kept_answer(plan, frames)
+    }
+
     fn stage_traits(&self, stage: &StagePlan) -> Result<StageTraits> {
         self.compute.stage_traits(stage)
     }

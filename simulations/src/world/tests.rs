@@ -1,4 +1,5 @@
 mod absence;
+mod answers;
 mod asking;
 mod collecting;
 mod collecting_now;
