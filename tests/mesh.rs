@@ -215,6 +215,8 @@ pub(crate) fn isolated(program: &str) -> Command {
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"SHOAL_")) {
         command.env_remove(name);
     }
+    // Tests repeat queries to see them computed again, as after a death.
+    command.env("SHOAL_ANSWER_CACHE", "0");
     command.env("XDG_CONFIG_HOME", "/no settings here").env_remove("RUST_LOG");
     command
 }

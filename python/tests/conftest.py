@@ -19,6 +19,9 @@ from shoal._process import command
 #: How long anything may take before a test gives up on it, in seconds.
 PATIENCE_SECONDS = 60.0
 
+# Tests repeat queries to see them computed again, as after a death.
+os.environ["SHOAL_ANSWER_CACHE"] = "0"
+
 
 class LocalMesh:
     """Peers on this machine, which end with it."""

@@ -35,7 +35,8 @@ class Shoal:
 
     @property
     def variables(self) -> dict[str, str]:
-        return {"PATH": os.environ["PATH"], "HOME": str(self.home), **self.environment}
+        # Tests repeat queries to see them computed again, as after a death.
+        return {"PATH": os.environ["PATH"], "HOME": str(self.home), "SHOAL_ANSWER_CACHE": "0", **self.environment}
 
     def attempt_program(self, *command: str | Path, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:
         return subprocess.run(
