@@ -1,3 +1,5 @@
+mod models;
+
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Instant;
@@ -18,6 +20,7 @@ use shoal_runtime::PutCondition;
 use shoal_types::{Format, ObjectName};
 use tokio::process::Command;
 
+use self::models::{ModelOptions, ModelReport};
 use crate::bench_mesh::start_mesh;
 use crate::options::{OutputOptions, PeerOptions};
 use crate::sample_text;
@@ -27,7 +30,8 @@ use crate::statistics::median;
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal bench programs --mb 256
-  shoal bench programs --peers 3 --python venv/bin/python --json")]
+  shoal bench programs --peers 3 --python venv/bin/python --json
+  shoal bench programs --python venv/bin/python --embed 12800 --actors --versus ray")]
 pub(super) struct ProgramsArgs {
     /// Megabytes of text.
     #[arg(long, default_value_t = 256, value_parser = clap::value_parser!(u16).range(1..=16_384))]
@@ -49,6 +53,9 @@ pub(super) struct ProgramsArgs {
     python: Option<PathBuf>,
 
     #[command(flatten)]
+    models: ModelOptions,
+
+    #[command(flatten)]
     output: OutputOptions,
 }
 
@@ -66,6 +73,8 @@ struct Report {
     equal: bool,
     /// Calls per second of a trivial Python function, from one client.
     functions_per_second: Option<f64>,
+    #[serde(flatten)]
+    models: ModelReport,
 }
 
 /// Keeps ASCII letters only, so that both sides split and sort any text alike.
@@ -117,9 +126,12 @@ impl ProgramsArgs {
                 theirs.push(started.elapsed().as_secs_f64());
             }
         }
-        let functions_per_second = match (&self.python, mesh.gateways().first()) {
-            (Some(python), Some(gateway)) => Some(measure_functions(python, gateway).await?),
-            _ => None,
+        let (functions_per_second, models) = match (&self.python, mesh.gateways().first()) {
+            (Some(python), Some(gateway)) => (
+                Some(measure_functions(python, gateway).await?),
+                self.models.measure(python, gateway, self.runs).await?,
+            ),
+            _ => (None, ModelReport::default()),
         };
         let (mesh_seconds, pipeline_seconds) = (median(ours), median(theirs));
         Ok(Report {
@@ -132,6 +144,7 @@ impl ProgramsArgs {
             ratio: mesh_seconds / pipeline_seconds,
             equal,
             functions_per_second,
+            models,
         })
     }
 }
@@ -149,7 +162,8 @@ impl Report {
             vec![who.into(), format!("{seconds:.2}"), format!("{:.2}", seconds / self.pipeline_seconds)]
         };
         let rows = vec![row("mesh", self.mesh_seconds), row("pipeline", self.pipeline_seconds)];
-        stdout::table(&["WHO", "SECONDS", "RATIO"], &rows)
+        stdout::table(&["WHO", "SECONDS", "RATIO"], &rows)?;
+        self.models.print()
     }
 }
 
