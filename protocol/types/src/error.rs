@@ -108,6 +108,11 @@ pub enum ErrorClass {
 }
 
 impl Error {
+    /// The hint of an [`Error::Invalid`] whose task is tried again: its process was killed from outside.
+    /// If all attempts end so, the job fails with that error, which clients do not retry.
+    pub const KILLED_PROCESS_HINT: &str =
+        "the machine may have run out of memory: run fewer tasks at once, or smaller ones";
+
     pub fn invalid(what: impl Into<String>, hint: impl Into<String>) -> Self {
         Self::Invalid { what: what.into(), hint: hint.into() }
     }

@@ -65,6 +65,16 @@ pub(crate) fn failed(program: &Program, status: ExitStatus, stderr: &str) -> Err
     Error::invalid(format!("{} {how}{last_words}", describe(program)), hint)
 }
 
+/// Like [`failed`], for a program that answers requests. If it got SIGKILL or SIGTERM, its task is tried again.
+pub(crate) fn failed_to_answer(program: &Program, status: ExitStatus, stderr: &str) -> Error {
+    let error = failed(program, status, stderr);
+    if matches!(status.signal(), Some(9 | 15)) {
+        Error::invalid(error.to_string(), Error::KILLED_PROCESS_HINT)
+    } else {
+        error
+    }
+}
+
 /// How a program failed, without its command and its standard error: `ended with exit code 1`.
 pub(crate) fn reason(program: &Program, failure: &Error) -> String {
     let message = failure.to_string();

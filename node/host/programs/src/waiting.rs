@@ -20,7 +20,7 @@ use crate::files::Files;
 use crate::folder::Folder;
 use crate::followed_stderr::FollowedStderr;
 use crate::limits::{exceeded, excess};
-use crate::messages::{describe, failed};
+use crate::messages::{describe, failed_to_answer};
 use crate::process::{Pipes, Process, Tail};
 use crate::programs::Machine;
 use crate::resources::Share;
@@ -165,7 +165,7 @@ impl Worker {
         let last_words = self.tail.last_words();
         machine.logs.add(program, self.tail.text());
         match ended {
-            _ if !status.success() => Err(failed(program, status, &last_words)),
+            _ if !status.success() => Err(failed_to_answer(program, status, &last_words)),
             OutputEnd::Before if was_used => {
                 let why = "a program that waited to be asked again has ended";
                 Err(Error::NotReady { peer: PeerId::from_bytes([0; 32]), why: why.into() })

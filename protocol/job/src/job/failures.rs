@@ -66,7 +66,7 @@ impl Job {
                 let pause = if patience == FailureTolerance::None { Duration::ZERO } else { FIRST_PAUSE };
                 let pause = pause * (1 << task.failures.min(4));
                 task.failures += 1;
-                (pause, error.class() != ErrorClass::Retry || task.failures >= config.attempts_max)
+                (pause, !may_pass(&error) || task.failures >= config.attempts_max)
             }
         };
         let attempts = task.attempts();
@@ -120,4 +120,8 @@ impl Job {
         let stages = self.stages.iter().enumerate();
         stages.flat_map(|(at, stage)| stage.delayed.iter().map(move |partition| (at, *partition)))
     }
+}
+
+fn may_pass(error: &Error) -> bool {
+    error.class() == ErrorClass::Retry || error.hint() == Error::KILLED_PROCESS_HINT
 }
