@@ -29,6 +29,7 @@ mod logs;
 mod mark;
 mod memory;
 mod messages;
+mod models;
 mod offer;
 mod process;
 mod programs;

@@ -21,6 +21,7 @@ use crate::folder::Folder;
 use crate::followed_stderr::FollowedStderr;
 use crate::limits::{exceeded, excess};
 use crate::messages::{describe, failed_to_answer};
+use crate::models::{Arrivals, has_model, is_same_model};
 use crate::process::{Pipes, Process, Tail};
 use crate::programs::Machine;
 use crate::resources::Share;
@@ -98,15 +99,20 @@ impl Worker {
             && self.files.iter().zip(&program.files).all(is_same)
     }
 
+    /// Whether its last task was of this program's job, or had the same model.
+    fn is_warm_for(&self, program: &Program) -> bool {
+        self.job == program.job || is_same_model(&self.files, &program.files)
+    }
+
     /// Returns it if nothing of its earlier tasks can affect this program. Otherwise it is ended.
     pub(crate) async fn if_clean_for(mut self, program: &Program) -> Option<Self> {
-        let is_same_job = self.job == program.job;
+        let is_warm = self.is_warm_for(program);
         (self.job, self.memory_bytes) = (program.job, program.limits.memory_bytes);
         let check = move || {
             let remains = self.remains();
             let is_clean = self.process.folder().is_unchanged()
                 && remains.is_within_limits()
-                && (is_same_job || !remains.has_strays());
+                && (is_warm || !remains.has_strays());
             is_clean.then_some(self)
         };
         spawn_blocking(check).await.ok()?
@@ -114,7 +120,12 @@ impl Worker {
 
     fn remains(&self) -> IdleProcesses {
         let input_inode = rustix::fs::fstat(&self.stdin).map_or(0, |pipe| pipe.st_ino);
-        IdleProcesses { family: self.process.family(), memory_bytes: self.memory_bytes, input_inode }
+        IdleProcesses {
+            has_model: has_model(&self.files),
+            family: self.process.family(),
+            memory_bytes: self.memory_bytes,
+            input_inode,
+        }
     }
 
     /// Gives it the files of a program that it runs, as far as it has others.
@@ -226,12 +237,18 @@ impl Worker {
 /// The processes of a program between two tasks. Its methods block.
 #[derive(Clone)]
 struct IdleProcesses {
+    has_model: bool,
     family: Family,
     memory_bytes: u64,
     input_inode: u64,
 }
 
 impl IdleProcesses {
+    /// A model may have processes of its own, such as a server.
+    fn may_wait(&self) -> bool {
+        self.is_within_limits() && (self.has_model || !self.has_strays())
+    }
+
     fn is_within_limits(&self) -> bool {
         excess(&self.family, self.memory_bytes).is_none()
     }
@@ -273,6 +290,7 @@ pub(crate) struct WorkerPool {
 #[derive(Default)]
 struct IdleWorkers {
     last: u64,
+    arrivals: Arrivals,
     workers: Vec<(u64, Worker)>,
 }
 
@@ -317,7 +335,7 @@ impl WorkerPool {
         self.kept.notify_waiters();
     }
 
-    /// Ends a waiting program when its time is over, it exceeds its limits, or it has strays.
+    /// Ends a waiting program when its time is over, or it may not wait any longer.
     async fn watch(this: Weak<Self>, number: u64, remains: IdleProcesses) {
         let end = Instant::now() + WAITING_TIME_MAX;
         let is_waiting = |this: Arc<Self>| this.line().workers.iter().any(|(waiting, _)| *waiting == number);
@@ -327,7 +345,7 @@ impl WorkerPool {
                 return;
             }
             let remains = remains.clone();
-            if !spawn_blocking(move || remains.is_within_limits() && !remains.has_strays()).await.unwrap_or(false) {
+            if !spawn_blocking(move || remains.may_wait()).await.unwrap_or(false) {
                 break;
             }
         }
@@ -336,11 +354,19 @@ impl WorkerPool {
         }
     }
 
-    /// Prefers one of the same job, which has its model. One of another job must have waited for `grace`.
+    /// Prefers one that is warm. Any other must have waited for `grace`.
     fn remove_for(&self, program: &Program, grace: Duration, fits: impl Fn(&Worker) -> bool) -> Option<Worker> {
         let fits = |worker: &Worker| fits(worker) && worker.runs(program);
-        self.remove(|_, worker| worker.job == program.job && fits(worker))
-            .or_else(|| self.remove(|_, worker| worker.idle_since.elapsed() >= grace && fits(worker)))
+        let arrived = has_model(&program.files).then(|| self.line().arrivals.note(program.job));
+        if let Some(worker) = self.remove(|_, worker| worker.is_warm_for(program) && fits(worker)) {
+            return Some(worker);
+        }
+        let is_free = |worker: &Worker| worker.idle_since.elapsed() >= grace && fits(worker);
+        let Some(arrived) = arrived else { return self.remove(|_, worker| is_free(worker)) };
+        // The oldest model is the least likely to be needed again.
+        let mut line = self.line();
+        let at = line.workers.iter().position(|(_, worker)| worker.idle_since <= arrived && is_free(worker))?;
+        Some(line.workers.remove(at).1)
     }
 
     /// Takes the newest program that `is_it` chooses out of the line.
