@@ -38,7 +38,7 @@ class PackageStore(ABC):
 
         try:
             items = [packages] if isinstance(packages, (str, os.PathLike)) else packages
-            wanted = [part for item in items for part in split(os.fspath(item))]
+            wanted = [part for item in items for part in split(_text_of(item))]
         except TypeError:
             wanted = None
         # A dict would lose its versions.
@@ -56,3 +56,9 @@ class PackageStore(ABC):
     @abstractmethod
     def _store_packages(self, cache: Path, files: Sequence[str]) -> str:
         """Brings files of the cache to where peers read them, in order. Returns the name of the last one there."""
+
+
+def _text_of(item: str | os.PathLike[str]) -> str:
+    """``Path("./tools")`` reads ``tools``, which pip would look up in its index."""
+    text = os.fspath(item)
+    return text if isinstance(item, str) or os.sep in text else os.path.join(os.curdir, text)

@@ -30,7 +30,9 @@ UNUSED_SECONDS_MAX = 30 * 24 * 3600
 #: The end of pip's output that an error repeats, in lines.
 ERROR_LINES_MAX = 15
 
-_FILE_ENDINGS = (".txt", ".in", ".lock")
+_FILE_ENDINGS = (".txt", ".in", ".lock", ".pip")
+#: The files of other tools. Pip would take most of these names for packages of its index.
+_FOREIGN_FILE = re.compile(r"(.*/)?((uv|poetry|pdm|pixi|Pipfile)\.lock|Pipfile|setup\.(py|cfg)|.*\.(toml|ya?ml))")
 #: A line that may mean something else tomorrow: a path, a URL, or another file.
 _CHANGEABLE = re.compile(r"\.|-[rcef]|--(req|con|edi|find)|[^-].*(/|\.(whl|zip|gz)\b)|/")
 
@@ -45,8 +47,9 @@ def is_lock(name: str) -> bool:
 
 
 def split(text: str) -> list[str]:
-    """Splits at the commas between requirements, and not at those of ``a[b,c]>=1,<2``."""
-    parts = [text] if os.path.exists(text) else re.split(r",(?!\s*[<>=!~])(?![^\[]*\])", text)
+    """Splits at the commas between requirements, and not at those of ``a[b,c]>=1,<2`` or within quotes."""
+    part = r"""(?:\[[^\]]*\]|"[^"]*"|'[^']*'|,(?=\s*[<>=!~])|[^,])+"""
+    parts = [text] if os.path.exists(text) else re.findall(part, text)
     return [part.strip() for part in parts if part.strip()]
 
 
@@ -60,25 +63,34 @@ def pin(wanted: Sequence[str], also: Sequence[str] = (), interpreter: str | None
             raise PinningError(f"'{item}' is no package", "options of pip go into a requirements file")
         if is_lock(item):
             raise PinningError(f"nothing can be added to '{item}'", "name it alone, or name all packages")
+        if _FOREIGN_FILE.fullmatch(item) and os.path.isfile(item):
+            hint = "name the project's folder, as in ./, or export a requirements.txt from it"
+            raise PinningError(f"'{item}' is no requirements file", hint)
     if not wanted and not also:
         raise PinningError("no package is named", "for example: numpy, or requirements.txt")
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute() / "shoal" / "packages"
+    installed = _installed_versions()
     try:
         cache.mkdir(parents=True, exist_ok=True)
-        wheels = _wheels_of(wanted, also, cache)
+        wheels = _wheels_of(wanted, also, installed, cache)
         python = "{}.{}".format(*sys.version_info)
         lock = json.dumps({"format": 1, "python": python, "interpreter": interpreter, "wheels": wheels}, indent=1)
         name = f"{hashlib.sha256(lock.encode()).hexdigest()}.lock"
         _write(cache / name, lock)
     except OSError as error:
         raise PinningError(f"cannot keep wheels in '{cache}': {error}", "XDG_CACHE_HOME names another place") from None
+    for package, version in (_release_of(wheel["file"]) for wheel in wheels):
+        if (own := installed.get(package, version)) != version:
+            print(f"warning: the peers get {package} {version}, and this Python has {own}", file=sys.stderr)
     return cache, [*(f"{wheel['sha256']}/{wheel['file']}" for wheel in wheels), name]
 
 
-def _wheels_of(wanted: Sequence[str], also: Sequence[str], cache: Path) -> list[dict[str, Any]]:
+def _wheels_of(
+    wanted: Sequence[str], also: Sequence[str], installed: Mapping[str, str], cache: Path
+) -> list[dict[str, Any]]:
     """The wheels of the last time, unless the request or the installed version of one has changed."""
-    lines, installed = [line for item in wanted for line in _lines_of(item)], _installed_versions()
-    settings = [os.environ.get(its) for its in (PLATFORM_VAR, "PIP_INDEX_URL", "PIP_EXTRA_INDEX_URL", "PIP_FIND_LINKS")]
+    lines = [line for item in wanted for line in (_lines_of(Path(item)) if item.endswith(_FILE_ENDINGS) else [item])]
+    settings = sorted(its for its in os.environ.items() if its[0].startswith((PLATFORM_VAR, "PIP_")))
     request = json.dumps([sorted(lines), list(also), settings, sys.version, sys.prefix, sysconfig.get_platform()])
     note = cache / f"{hashlib.sha256(request.encode()).hexdigest()}.pins"
 
@@ -97,9 +109,6 @@ def _wheels_of(wanted: Sequence[str], also: Sequence[str], cache: Path) -> list[
     with tempfile.TemporaryDirectory(dir=cache) as scratch:
         _fetch(wanted, also, lines, installed, Path(scratch))
         wheels = [_keep(path, cache) for path in sorted(Path(scratch).glob("*.whl"))]
-    for name, version in (_release_of(wheel["file"]) for wheel in wheels):
-        if installed.get(name, version) != version:
-            print(f"warning: the peers get {name} {version}, and this Python has {installed[name]}", file=sys.stderr)
     _write(note, json.dumps([wheels, installed_of(wheels)]))
     _remove_unused(cache)
     return wheels
@@ -140,7 +149,7 @@ def _run_pip(arguments: list[str], versions: Mapping[str, str], into: Path) -> N
     done = subprocess.run(
         [*_pip(), *action, "--disable-pip-version-check", "--no-input", "-c", str(constraints), *arguments],
         # A wheel that is built here has the same bytes each time.
-        env={"SOURCE_DATE_EPOCH": "315532800", **os.environ},
+        env={"SOURCE_DATE_EPOCH": "315532800", **os.environ, "PIP_QUIET": "0"},
         stdin=subprocess.DEVNULL,
         capture_output=True,
         errors="replace",
@@ -150,6 +159,11 @@ def _run_pip(arguments: list[str], versions: Mapping[str, str], into: Path) -> N
         conflict = done.stdout.partition("The conflict is caused by:")[2].strip("\n").partition("\n\n")[0]
         said = "\n".join([*done.stderr.strip().splitlines()[-ERROR_LINES_MAX:], *conflict.splitlines()])
         raise PinningError(f"pip cannot fetch the packages:\n{said}", "check their names and versions, and pip's index")
+    # For another platform, pip takes a project or its archive and makes no wheel of it.
+    fetched = map(_normal, done.stdout.partition("Successfully downloaded")[2].partition("\n")[0].split())
+    if unbuilt := sorted({*fetched} - {_release_of(path.name)[0] for path in into.glob("*.whl")}):
+        hint = "build one, as in: pip wheel --no-deps ./project, and name that"
+        raise PinningError(f"with {PLATFORM_VAR}, a wheel is needed of: {', '.join(unbuilt)}", hint)
 
 
 def _pip() -> list[str]:
@@ -170,14 +184,20 @@ def _tags(platform: str) -> list[str]:
     return [*(f"manylinux_2_{minor}_{found[2]}" for minor in range(int(found[1]), 4, -1)), f"manylinux2014_{found[2]}"]
 
 
-def _lines_of(item: str) -> list[str]:
-    if not item.endswith(_FILE_ENDINGS):
-        return [item]
+def _lines_of(file: Path, including: tuple[Path, ...] = ()) -> list[str]:
+    """The lines of a requirements file and of those that it includes, with the values of variables."""
     try:
-        lines = Path(item).read_text("utf-8-sig", "replace").splitlines()
+        data = file.read_bytes()
     except OSError as error:
-        raise PinningError(f"cannot read '{item}': {error.strerror}", "a requirements file is wanted") from None
-    return [re.sub(r"(^|\s)#.*", "", line).strip() for line in lines]
+        raise PinningError(f"cannot read '{file}': {error.strerror}", "a requirements file is wanted") from None
+    if file.resolve() in including:
+        raise PinningError(f"'{file}' includes itself", "remove that line")
+    text = data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig", "replace")
+    lines = [os.path.expandvars(re.sub(r"(^|\s)#.*", "", line)).strip() for line in text.splitlines()]
+    for name in re.findall(r"^(?:-r|--requirement)[ =]*(.+)", "\n".join(lines), re.MULTILINE):
+        if (file.parent / name).is_file():
+            lines += _lines_of(file.parent / name, (*including, file.resolve()))
+    return lines
 
 
 def _installed_versions() -> dict[str, str]:
@@ -185,7 +205,8 @@ def _installed_versions() -> dict[str, str]:
     for found in importlib.metadata.distributions():
         about = found.metadata
         # Some packages of Linux distributions have versions that pip refuses.
-        if about and re.fullmatch(r"[\d.]+((a|b|rc|post|dev)[\d.]+)*(\+[\w.]+)?", about["Version"] or ""):
+        is_named = about and "Name" in about and "Version" in about
+        if is_named and re.fullmatch(r"[\d.]+((a|b|rc|post|dev)[\d.]+)*(\+[\w.]+)?", about["Version"]):
             versions.setdefault(_normal(about["Name"]), about["Version"])
     return versions
 
