@@ -30,6 +30,7 @@ mod shared_pins;
 mod standby;
 mod steps;
 mod stored_answer;
+mod stored_packages;
 mod submission;
 mod submitter;
 mod sweep;

@@ -147,8 +147,10 @@ class Folder(Session):
         path.write_bytes(data)
         return str(path)
 
-    def _store_packages(self, cache: Path, files: Sequence[str]) -> str:
-        return str(cache / files[-1])
+    def _store_packages(self, cache: Path, files: Sequence[str], bucket: str | None) -> str:
+        from ._pinning import keep_lasting
+
+        return str((cache if bucket is None else keep_lasting(cache, files)) / files[-1])
 
     def _remove_blob(self, name: str) -> None:
         _unlink(name)

@@ -180,13 +180,18 @@ class Mesh(Session):
         self._with_failover(put)
         return name
 
-    def _store_packages(self, cache: Path, files: Sequence[str]) -> str:
-        buckets = (self._json("GET", "key") or {}).get("buckets") or [PACKAGES_BUCKET]
-        folder = PACKAGES_BUCKET if PACKAGES_BUCKET in buckets else f"{buckets[0]}/_{PACKAGES_BUCKET}"
-        for file in files:
-            name = f"{folder}/{file}"
-            if not any(found.name == name for found in self.ls(name)):
-                self._put_file(str(cache / file), name, "none")
+    def _store_packages(self, cache: Path, files: Sequence[str], bucket: str | None) -> str:
+        def is_stored(name: str) -> bool:
+            return any(found.name == name for found in self.ls(name))
+
+        key = self._json("GET", "key") or {}
+        is_limited = PACKAGES_BUCKET not in (key.get("buckets") or [PACKAGES_BUCKET])
+        parent = bucket or (is_limited and key.get("scratch_folder"))
+        folder = f"{parent}/_{PACKAGES_BUCKET}" if parent else PACKAGES_BUCKET
+        if bucket is None and not is_stored(f"{folder}/{files[-1]}"):
+            folder += "/temporary"
+        for file in (its for its in files if not is_stored(f"{folder}/{its}")):
+            self._put_file(str(cache / file), f"{folder}/{file}", "none")
         return f"{folder}/{files[-1]}"
 
     def _frames_folder(self) -> str:

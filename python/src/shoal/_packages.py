@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
+from types import MappingProxyType
 from typing import Union
 
 from ._error import Error
@@ -23,6 +24,8 @@ class PackageStore(ABC):
     """The part of a session that brings packages to the peers."""
 
     _python: Python
+    #: What this session has pinned: for each stored lock file, the cache and its files.
+    _pinned: Mapping[str, tuple[Path, list[str]]] = MappingProxyType({})
 
     def _use_packages(self, packages: Packages | None) -> None:
         """Makes all functions of this session run in an environment with these packages."""
@@ -32,8 +35,14 @@ class PackageStore(ABC):
 
     def _packages_lock(self, packages: Packages | None = None) -> str | None:
         """The name of the stored lock file of these packages; by default that of the session's, if it has any."""
-        if packages is None:
-            return self._python.packages
+        return self._python.packages if packages is None else self._pin_and_store(packages, None)
+
+    def _lasting_lock(self, packages: Packages | None, bucket: str) -> str | None:
+        """Like ``_packages_lock``, for a stored function: it does not expire, and all keys for the bucket read it."""
+        packages = self._python.packages if packages is None else packages
+        return None if packages is None else self._pin_and_store(packages, bucket or "")
+
+    def _pin_and_store(self, packages: Packages, bucket: str | None) -> str:
         from ._pinning import PinningError, is_lock, pin, split
 
         try:
@@ -44,18 +53,25 @@ class PackageStore(ABC):
         # A dict would lose its versions.
         if wanted is None or isinstance(packages, dict):
             raise Error(f"packages is {packages!r}", "a list such as ['numpy==2.1.0'] is wanted, or 'requirements.txt'")
-        if len(wanted) == 1 and is_lock(wanted[0]):
+        is_stored = len(wanted) == 1 and is_lock(wanted[0])
+        if is_stored and wanted[0] not in self._pinned:
             return wanted[0]
         base = self._python.base or self._python.path
+        interpreter = None if base == "python3" else base
         try:
-            cache, files = pin(wanted, WORKER_PACKAGES, None if base == "python3" else base)
+            pinned = self._pinned[wanted[0]] if is_stored else pin(wanted, WORKER_PACKAGES, interpreter)
+            lock = self._store_packages(*pinned, bucket)
         except PinningError as error:
             raise Error(*error.args) from None
-        return self._store_packages(cache, files)
+        self._pinned = {**self._pinned, lock: pinned}
+        return lock
 
     @abstractmethod
-    def _store_packages(self, cache: Path, files: Sequence[str]) -> str:
-        """Brings files of the cache to where peers read them, in order. Returns the name of the last one there."""
+    def _store_packages(self, cache: Path, files: Sequence[str], bucket: str | None) -> str:
+        """Brings files of the cache to where peers read them, in order. Returns the name of the last one there.
+
+        They may expire only if ``bucket`` is ``None``. An empty one stands for the usual place.
+        """
 
 
 def _text_of(item: str | os.PathLike[str]) -> str:

@@ -27,6 +27,8 @@ from typing import Any
 PLATFORM_VAR = "SHOAL_PACKAGES_PLATFORM"
 #: What the cache has not used for so many seconds is removed.
 UNUSED_SECONDS_MAX = 30 * 24 * 3600
+#: The folder of the cache from which nothing is removed.
+LASTING_FOLDER = "lasting"
 #: The end of pip's output that an error repeats, in lines.
 ERROR_LINES_MAX = 15
 
@@ -78,11 +80,28 @@ def pin(wanted: Sequence[str], also: Sequence[str] = (), interpreter: str | None
         name = f"{hashlib.sha256(lock.encode()).hexdigest()}.lock"
         _write(cache / name, lock)
     except OSError as error:
-        raise PinningError(f"cannot keep wheels in '{cache}': {error}", "XDG_CACHE_HOME names another place") from None
+        raise _cache_error(cache, error) from None
     for package, version in (_release_of(wheel["file"]) for wheel in wheels):
         if (own := installed.get(package, version)) != version:
             print(f"warning: the peers get {package} {version}, and this Python has {own}", file=sys.stderr)
     return cache, [*(f"{wheel['sha256']}/{wheel['file']}" for wheel in wheels), name]
+
+
+def keep_lasting(cache: Path, files: Sequence[str]) -> Path:
+    """Copies files of the cache to where they do not expire, and returns that folder."""
+    folder = cache / LASTING_FOLDER
+    try:
+        for file in (its for its in files if not (folder / its).exists()):
+            (folder / file).parent.mkdir(parents=True, exist_ok=True)
+            with tempfile.TemporaryDirectory(dir=cache) as scratch:
+                os.replace(shutil.copy(cache / file, scratch), folder / file)
+    except OSError as error:
+        raise _cache_error(cache, error) from None
+    return folder
+
+
+def _cache_error(cache: Path, error: OSError) -> PinningError:
+    return PinningError(f"cannot keep wheels in '{cache}': {error}", "XDG_CACHE_HOME names another place")
 
 
 def _wheels_of(
@@ -241,14 +260,16 @@ def _write(path: Path, text: str) -> None:
 def _remove_unused(cache: Path) -> None:
     for path in cache.iterdir():
         with suppress(OSError):
-            if time.time() - path.stat().st_mtime > UNUSED_SECONDS_MAX:
+            if path.name != LASTING_FOLDER and time.time() - path.stat().st_mtime > UNUSED_SECONDS_MAX:
                 shutil.rmtree(path) if path.is_dir() else path.unlink()
 
 
 def main() -> None:
-    """Prints what :func:`pin` returns for the arguments, or its error, as JSON."""
+    """Prints what :func:`pin` returns or its error, as JSON. Arguments: ``lasting`` or ``temporary``, and packages."""
     try:
-        cache, files = pin([item for argument in sys.argv[1:] for item in split(argument)])
+        cache, files = pin([item for argument in sys.argv[2:] for item in split(argument)])
+        if sys.argv[1] == "lasting":
+            cache = keep_lasting(cache, files)
         print(json.dumps({"Ok": {"cache": str(cache), "files": files}}))
     except PinningError as error:
         print(json.dumps({"Err": error.args}))

@@ -19,7 +19,7 @@ use crate::jobs::tombstone::MOVE_AFTER_MS;
 /// The interval of sweeps. Each lists all records.
 const SWEEP_EVERY: Duration = Duration::from_secs(300);
 
-/// The interval of those that list all tombstones too.
+/// The interval of those that list all tombstones and temporary packages too.
 const TOMBSTONES_EVERY: Duration = Duration::from_secs(6 * 3_600);
 
 /// The interval of those that list all kept results too.
@@ -58,6 +58,7 @@ impl Jobs {
                 };
                 if pause == SWEEP_EVERY && tombstones_due <= now && self.sweep_tombstones().await.is_ok() {
                     tombstones_due = now + TOMBSTONES_EVERY;
+                    self.sweep_packages();
                 }
                 if sessions_due <= now && self.sweep_sessions().await.is_ok() {
                     sessions_due = now + SWEEP_EVERY;

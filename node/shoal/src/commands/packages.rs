@@ -10,7 +10,7 @@ use shoal_cli::target::Target;
 use shoal_cli::transfer::{self, Source, Upload};
 use shoal_gateway::{Client, ClientError};
 use shoal_runtime::PutCondition;
-use shoal_types::{Error, Format, ObjectName};
+use shoal_types::{BucketName, Error, Format, ObjectName};
 use tokio::process::Command;
 
 /// A link to `python/src/shoal/_pinning.py`.
@@ -36,8 +36,20 @@ pub(crate) struct PackagesArgs {
     #[arg(long, conflicts_with = "peer")]
     local: bool,
 
+    /// Store them in this bucket, so that every key for it can use them.
+    #[arg(long, value_name = "BUCKET", conflicts_with = "local")]
+    bucket: Option<String>,
+
     #[command(flatten)]
     target: Target,
+}
+
+/// How long stored packages stay.
+pub(super) enum Retention {
+    /// They expire once no job uses them.
+    Temporary,
+    /// They stay until they are removed, in this bucket or in the usual place.
+    Lasting(Option<BucketName>),
 }
 
 /// Files in a cache of this machine. The last one is the lock file.
@@ -54,29 +66,49 @@ impl PackagesArgs {
             self.target.check_no_stopped_peer("add --local")?;
         }
         let mesh = client.map(Failover::new);
-        stdout::line(store_packages(&self.packages, mesh.as_ref()).await?.unwrap_or_default())
+        let retention = Retention::Lasting(self.bucket.as_deref().map(BucketName::new).transpose()?);
+        if mesh.is_none() && self.bucket.is_some() {
+            return Err(Failure::request("--bucket needs a mesh, and no peer runs", "leave it out for local files"));
+        }
+        stdout::line(store_packages(&self.packages, retention, mesh.as_ref()).await?.unwrap_or_default())
     }
 }
 
 /// Pins packages, and stores what the mesh lacks. Returns the name of their lock file: without a mesh, a path.
-pub(super) async fn store_packages(packages: &[String], mesh: Option<&Failover>) -> Result<Option<String>, Failure> {
+pub(super) async fn store_packages(
+    packages: &[String],
+    retention: Retention,
+    mesh: Option<&Failover>,
+) -> Result<Option<String>, Failure> {
+    let is_lasting = matches!(retention, Retention::Lasting(_));
     let PinnedFiles { cache, files } = match packages {
         [] => return Ok(None),
+        [name] if is_lock(name) && is_lasting => {
+            return Err(Failure::request(format!("'{name}' is pinned already"), "name its packages instead"));
+        }
         [name] if is_lock(name) => return Ok(Some(name.clone())),
-        _ => pin(packages).await?,
+        _ => pin(packages, is_lasting && mesh.is_none()).await?,
     };
-    let Some(mesh) = mesh else { return Ok(files.last().map(|lock| cache.join(lock).display().to_string())) };
-    let key = mesh.ask(async |client| client.own_key().await).await?;
-    let buckets = key.and_then(|key| key.buckets).unwrap_or_default();
-    let folder = match buckets.first() {
-        Some(first) if buckets.iter().all(|bucket| bucket != BUCKET) => format!("{first}/_{BUCKET}"),
-        _ => BUCKET.to_owned(),
+    let lock = files.last().ok_or_else(|| Error::bug("packages without a lock file"))?;
+    let Some(mesh) = mesh else { return Ok(Some(cache.join(lock).display().to_string())) };
+    let parent = match retention {
+        Retention::Lasting(Some(bucket)) => Some(bucket.to_string()),
+        Retention::Lasting(None) | Retention::Temporary => {
+            let key = mesh.ask(async |client| client.own_key().await).await?;
+            let limited = key.filter(|key| key.buckets.as_ref().is_some_and(|its| its.iter().all(|it| it != BUCKET)));
+            limited.and_then(|key| key.scratch_folder)
+        }
     };
+    let mut folder = parent.map_or_else(|| BUCKET.to_owned(), |parent| format!("{parent}/_{BUCKET}"));
+    let lasting_lock = ObjectName::new(format!("{folder}/{lock}"))?;
+    if !is_lasting && !mesh.ask(async |client| is_stored(&client, &lasting_lock).await).await? {
+        folder.push_str("/temporary");
+    }
     for file in &files {
         let (object, path) = (ObjectName::new(format!("{folder}/{file}"))?, cache.join(file));
         mesh.ask(async |client| put_if_missing(&client, &object, &path).await).await?;
     }
-    Ok(files.last().map(|lock| format!("{folder}/{lock}")))
+    Ok(Some(format!("{folder}/{lock}")))
 }
 
 fn is_lock(name: &str) -> bool {
@@ -84,7 +116,7 @@ fn is_lock(name: &str) -> bool {
     parts.is_some_and(|(_, hash)| hash.len() == 64 && hash.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
-async fn pin(packages: &[String]) -> Result<PinnedFiles, Failure> {
+async fn pin(packages: &[String], is_lasting: bool) -> Result<PinnedFiles, Failure> {
     let failed = |why: String| {
         Failure::request(format!("python3 cannot pin the packages: {why}"), "this needs Python 3.9 or later, with pip")
     };
@@ -94,7 +126,8 @@ async fn pin(packages: &[String]) -> Result<PinnedFiles, Failure> {
         let script = dir.path().join("pinning.py");
         std::fs::write(&script, PINNING)?;
         let mut python = Command::new("python3");
-        python.arg(script).args(packages).stdin(Stdio::null()).stdout(Stdio::piped());
+        python.arg(script).arg(if is_lasting { "lasting" } else { "temporary" });
+        python.args(packages).stdin(Stdio::null()).stdout(Stdio::piped());
         python.kill_on_drop(true).spawn()?.wait_with_output().await
     };
     let output = run.await.map_err(|error: std::io::Error| failed(error.to_string()))?;
@@ -103,10 +136,16 @@ async fn pin(packages: &[String]) -> Result<PinnedFiles, Failure> {
     pinned.map_err(|(message, hint)| Failure::request(message, hint))
 }
 
-async fn put_if_missing(client: &Client, object: &ObjectName, file: &Path) -> Result<(), ClientError> {
+async fn is_stored(client: &Client, object: &ObjectName) -> Result<bool, ClientError> {
     match client.stat(object).await {
-        Err(ClientError::Shoal(Error::NotFound { .. })) => {}
-        found => return found.map(drop),
+        Err(ClientError::Shoal(Error::NotFound { .. })) => Ok(false),
+        found => found.map(|_| true),
+    }
+}
+
+async fn put_if_missing(client: &Client, object: &ObjectName, file: &Path) -> Result<(), ClientError> {
+    if is_stored(client, object).await? {
+        return Ok(());
     }
     let progress = transfer::status_line();
     let body = Upload::new(Source::File(file.to_owned())).open(progress.clone()).await?;

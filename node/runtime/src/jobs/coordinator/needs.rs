@@ -3,6 +3,7 @@
 use shoal_types::{JobPlan, Result};
 
 use super::CoordinatorState;
+use crate::keys::scratch::caller_at;
 
 impl CoordinatorState {
     /// The text of a query does not show the programs behind a view or a stored function, and its plan does.
@@ -12,7 +13,10 @@ impl CoordinatorState {
         for stage in self.stage_traits.iter_mut().filter(|stage| !stage.programs.is_empty()) {
             caller.check_exec()?;
             stage.programs = stage.programs.iter().map(|needs| needs.or(&self.record.terms.needs)).collect();
-            stage.programs.iter().flat_map(|needs| &needs.packages).try_for_each(|lock| caller.check_read(lock))?;
+            for lock in stage.programs.iter().flat_map(|needs| &needs.packages) {
+                caller_at(caller, lock).check_read(lock)?;
+                self.jobs.renew_packages(lock);
+            }
             self.permissions.get_or_insert_default();
         }
         Ok(())

@@ -30,6 +30,7 @@ impl Peer {
             needs.check()?;
             if let Some(lock) = &needs.packages {
                 self.check_read(lock)?;
+                self.services.jobs.renew_packages(lock);
             }
             if command.trim().is_empty() {
                 return Err(Error::invalid("the actor has no command", "name one, as in ?command=cat"));

@@ -6,7 +6,7 @@ use shoal_cli::failure::Failure;
 use shoal_cli::units;
 use shoal_types::{JobTerms, ProgramNeeds};
 
-use crate::commands::packages::store_packages;
+use crate::commands::packages::{Retention, store_packages};
 
 #[derive(Debug, Args)]
 pub(super) struct TermFlags {
@@ -42,7 +42,7 @@ pub(super) struct TermFlags {
 impl TermFlags {
     /// Also stores the packages where the job reads them.
     pub(super) async fn added_to(&self, mut terms: JobTerms, mesh: Option<&Failover>) -> Result<JobTerms, Failure> {
-        terms.needs.packages = store_packages(&self.packages, mesh).await?;
+        terms.needs.packages = store_packages(&self.packages, Retention::Temporary, mesh).await?;
         terms.needs.milli_gpus = self.gpus.unwrap_or(0);
         terms.needs.memory_bytes = self.reserve_memory.unwrap_or(0);
         terms.needs.labels = self.label.iter().cloned().collect();
