@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Callable, Literal, TypeVar, overload
 
 import pyarrow as pa
 
+from ._actors.options import UNSET
 from ._answer import Answer
 from ._backend import Backend
 from ._blobs import BlobStore
@@ -190,11 +191,11 @@ class Session(Backend, PackageStore):
         cls: Callable[..., Any],
         /,
         *args: Any,
-        restarts: int | None = None,
-        packages: Packages | None = None,
-        gpus: float | None = None,
-        memory: int | None = None,
-        labels: Mapping[str, str] | None = None,
+        restarts: int | None = UNSET,
+        packages: Packages | None = UNSET,
+        gpus: float | None = UNSET,
+        memory: int | None = UNSET,
+        labels: Mapping[str, str] | None = UNSET,
         **kwargs: Any,
     ) -> Actor:
         """Builds ``cls(*args, **kwargs)`` on a peer, where it keeps its state: ``actor(Counter).add(1).result()``.

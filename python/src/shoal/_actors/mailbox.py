@@ -73,9 +73,12 @@ class Mailbox:
             failure = self._failure
             if failure is None:
                 self._posted_bytes += call._bytes
+                call._thread = self._thread
                 self._waiting.append(call)
         if failure is not None:
             call._end(error=failure.with_traceback(None))
+            # Kept, so that the failure is reported once and not for each call.
+            self._last_refused = call
         elif call._arguments.futures:
             call.add_done_callback(self._wake)
             await_inputs(call, self._wake)
@@ -160,9 +163,9 @@ class Mailbox:
                 # A refusal of the peer's Python may come before the constructor's call has left.
                 call = (self._sent or self._waiting).popleft()
                 self._release(call)
-                call._take_reply(kind, data)
-                if call is self.built and kind != Outcome.VALUE:
-                    return call.exception()
+                failure = call._take_reply(kind, data)
+                if call is self.built and failure is not None:
+                    return failure
         self._prints.add(b"")
         return None
 
@@ -201,13 +204,16 @@ class Mailbox:
                 self._failure = error
             else:
                 self.built = ActorCall(*self._constructor)
+                self.built._thread = self._thread
                 self._waiting.append(self.built)
                 self._posted_bytes += self.built._bytes
         for call in calls:
             call._end(error=error)
 
     def _death(self, cause: Error, hint: str) -> ActorDied:
-        if cause.kind in ("invalid", *_FINAL):
+        if "--memory" in cause.hint:
+            hint = "if it needs more: mesh.actor(…, memory=BYTES), or shoal.connect(memory=BYTES)"
+        elif cause.kind in ("invalid", *_FINAL):
             hint = explained(cause, self._constructor[0]).hint or hint
         why = _PROCESS.sub("its process", cause.message)
         return ActorDied(f"the actor '{self.name}' on {self.connection.peer} has died: {why}", hint, cause.kind)

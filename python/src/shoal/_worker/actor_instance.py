@@ -4,22 +4,30 @@ from __future__ import annotations
 
 import faulthandler
 import gc
+import inspect
 import os
 import platform
 import sys
 import types
 import weakref
 from contextlib import suppress
-from typing import Any
+from functools import partial
+from typing import TYPE_CHECKING, Any, Callable
 
 from . import classes, log_levels, scope  # noqa: F401, pickles name their hooks
+from .actor_exit import flushing_files, run_exit_handlers
 from .control import Outcome
 from .outcomes import dump, dump_raised
 from .refusal import Refusal
 from .surroundings import Surroundings
 from .wire import Wire, hook
 
+if TYPE_CHECKING:
+    from .actor_loop import ActorLoop
+
+#: The classes that have come so far, and those that came with the constructor.
 _filled: weakref.WeakSet[type] = weakref.WeakSet()
+_own: set[type] = set()
 
 
 class Instance:
@@ -31,7 +39,7 @@ class Instance:
         self._pid = os.getpid()
         self._scope = scope.Scope({}).__enter__()
         self._sentinels = self._scope.sentinels
-        self._loop: Any = None
+        self._loop: ActorLoop | None = None
         self._surroundings = Surroundings(os.path.abspath("work"))
         hook(fill_class)
         faulthandler.enable(2)
@@ -51,27 +59,40 @@ class Instance:
         scope.garbage.collect()
         return outcome
 
+    def idle(self, read_call: Callable[[], Any]) -> Any:
+        """Waits for the next call. The object's tasks run meanwhile."""
+        return self._loop.run_during(read_call) if self._loop else read_call()
+
     def release(self) -> None:
-        """Drops the object, so that its files are flushed."""
-        self._object = None
-        gc.collect()
+        """Drops the object, as the end of a program would."""
+        if self._loop:
+            self._loop.cancel_tasks()
+        with flushing_files():
+            run_exit_handlers()
+            self._object = None
+            gc.collect()
         _flush_prints()
 
     def _build(self, constructor: Wire, arguments: Wire) -> None:
         args, kwargs = self._load(arguments, "an argument")
-        self._object = self._load(constructor, "the class")(*args, **kwargs)
+        cls = self._load(constructor, "the class")
+        _own.update(_filled)
+        is_async = any(inspect.iscoroutinefunction(its) for base in cls.__mro__ for its in vars(base).values())
+        build = partial(cls, *args, **kwargs)
+        self._object = self._event_loop().call_inside(build) if is_async else build()
         self.is_built = True
 
     def _call_method(self, name: str, arguments: Wire) -> Any:
         args, kwargs = self._load_apart(arguments)
         value = getattr(self._object, name)(*args, **kwargs)
-        if isinstance(value, types.CoroutineType):
-            import asyncio
+        return self._event_loop().run(value) if isinstance(value, types.CoroutineType) else value
 
-            # Connections that the object keeps belong to one loop.
-            self._loop = self._loop or asyncio.new_event_loop()
-            return self._loop.run_until_complete(value)
-        return value
+    def _event_loop(self) -> ActorLoop:
+        if self._loop is None:
+            from .actor_loop import ActorLoop
+
+            self._loop = ActorLoop()
+        return self._loop
 
     def _load_apart(self, arguments: Wire) -> Any:
         """Loads arguments with their own copies of the program's modules: the actor's variables are its state."""
@@ -99,8 +120,8 @@ class Instance:
 
 
 def fill_class(made: type, given: Any) -> None:
-    """Replaces the hook of that name. A class that comes again with an argument keeps its attributes."""
-    if made not in _filled:
+    """Replaces the hook of that name. The actor's own classes keep their attributes if an argument has them too."""
+    if made not in _own:
         scope.fill_class(made, given)
         _filled.add(made)
 

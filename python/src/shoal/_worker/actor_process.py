@@ -13,7 +13,7 @@ import select
 import struct
 import tempfile
 import traceback
-from typing import BinaryIO
+from typing import Any, BinaryIO
 
 from .__main__ import THREADS_VARS, add_user_packages
 from .control import Outcome
@@ -94,13 +94,22 @@ def _serve(calls: BinaryIO, version: str, replies: Replies) -> None:
     except ModuleNotFoundError as missing:
         raise Refusal.without(missing) from None
     instance = Instance()
+    while call := instance.idle(lambda: _read_call(calls)):
+        replies.send(*instance.call(*call))
+        # Its arguments may be large.
+        del call
+        if not instance.is_built:
+            break
+    instance.release()
+
+
+def _read_call(calls: BinaryIO) -> Any:
+    """The target and the arguments of the next call, or ``None`` after the last."""
     while head := calls.read(MESSAGE_HEAD.size):
         kind, length = MESSAGE_HEAD.unpack(head)
         if kind == CALL:
-            replies.send(*instance.call(*pickle.loads(calls.read(length))))
-            if not instance.is_built:
-                break
-    instance.release()
+            return pickle.loads(calls.read(length))
+    return None
 
 
 def _supervise(child: int, prints: int, replies: Replies) -> None:
