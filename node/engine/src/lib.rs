@@ -36,6 +36,7 @@
 //! - `statements`: one file for each statement that is more than a query.
 //! - `catalog`: the tables and views that names stand for.
 //! - `postgres`: the functions of PostgreSQL's dialect.
+//! - `python_calls`: runs the Python functions of SQL.
 //! - `live`: reads sources and materialized views, and computes their steps.
 //! - `writer`: turns rows into files, and commits them.
 //! - `kept_rows`: keeps the rows of a query for later ones.
@@ -55,6 +56,7 @@ mod kept_rows;
 mod live;
 mod planner;
 mod postgres;
+mod python_calls;
 mod script;
 mod session;
 mod statements;

@@ -60,6 +60,7 @@ class Engine(Gateway):
                 self.process = subprocess.Popen(
                     [program, "serve"],
                     cwd=folder,
+                    env={"SHOAL_PYTHON": sys.executable or "python3", **os.environ},
                     stdin=subprocess.PIPE,
                     stdout=subprocess.PIPE,
                     stderr=stderr,

@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from ._submit import Calls
 
 _Result = TypeVar("_Result")
+_Registered = TypeVar("_Registered", bound=Callable[..., Any])
 _calls_turn = threading.Lock()
 
 
@@ -208,6 +209,50 @@ class Session(Backend, PackageStore):
 
         options = {"restarts": restarts, "packages": packages, "gpus": gpus, "memory": memory, "labels": labels}
         return start_actor(self, cls, args, kwargs, **options)
+
+    def register(
+        self,
+        function: _Registered,
+        name: str | None = None,
+        *,
+        parameters: Sequence[Any] | None = None,
+        returns: Any = None,
+        style: Literal["scalar", "arrow", "pandas"] | None = None,
+        strict: bool | None = None,
+        replace: bool = False,
+        args: Sequence[Any] = (),
+        kwargs: Mapping[str, Any] | None = None,
+        batch_size: int | None = None,
+        packages: Packages | None = None,
+        gpus: float | None = None,
+        memory: int | None = None,
+        labels: Mapping[str, str] | None = None,
+        concurrency: int | None = None,
+    ) -> _Registered:
+        """Lets SQL call a function or a class, and returns it. So it is a decorator too.
+
+        A bare ``name`` lasts for this connection. One with a schema is stored, over another only with ``replace``.
+        ``parameters`` and ``returns`` are types of SQL or Python; by default those of the annotations.
+        In the ``style`` ``"arrow"`` or ``"pandas"`` it gets whole columns. If it is ``strict``, a NULL argument gives
+        NULL without a call; it is so unless a parameter is declared to take ``None``.
+
+        ``packages`` replace those of the connection. The other options are those of :meth:`map`.
+        """
+        from ._register import body, clauses, heading, signature
+
+        head = heading(function, name, replace=replace) + signature(function, parameters, returns, style, strict)
+        source, lock = body(function, args, kwargs), self._packages_lock(packages)
+        settings = clauses(
+            packages=lock,
+            interpreter=None if lock or self._python.path == "python3" else self._python.path,
+            batch_size=batch_size,
+            gpus=gpus,
+            memory=memory,
+            labels=Terms(labels=labels).parameters().get("labels"),
+            concurrency=concurrency,
+        )
+        self._run(head + settings + source, {}, {}, None, self._gateway())
+        return function
 
     def scatter(self, value: _Result) -> Future[_Result]:
         """Packs a large value once, as it is now, and has each peer fetch it once.

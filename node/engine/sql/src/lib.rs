@@ -87,7 +87,9 @@ pub use duration::duration_us;
 pub use function_list::{is_rewritten_function, rewritten_functions};
 pub use hidden_columns::{APPEND_COLUMN, AT_COLUMN, HIDDEN_KEY, HiddenColumns};
 pub use limits::STACK_BYTES;
-pub use macros::{CreateMacro, MacroDefinition, MacroExpansion, MacroName, MacroStatement, parse_macro_statement};
+pub use macros::{
+    CreateMacro, MacroDefinition, MacroExpansion, MacroName, MacroStatement, PythonFunction, parse_macro_statement,
+};
 pub use parameters::Parameters;
 pub use rule::{RuleExpression, RuleUse, rule_names_column, shown_check, shown_rule};
 pub use samples::has_samples;

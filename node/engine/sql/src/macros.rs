@@ -9,10 +9,11 @@
 //! Stored macros are among a statement's [`Views`], under keys that no table has. A first expansion notes which it
 //! lacks, and the engine looks those up.
 
+mod python;
 mod statement;
 mod substitution;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 use datafusion::sql::parser::Statement;
@@ -22,6 +23,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use shoal_types::{Error, Result};
 
+pub use self::python::PythonFunction;
 pub use self::statement::{CreateMacro, MacroDefinition, MacroName, MacroStatement, parse_macro_statement};
 use crate::desugar::{name_outputs, number_literal};
 use crate::reader_arguments::fold_arguments;
@@ -39,6 +41,9 @@ const DEPTH_MAX: usize = 24;
 /// The most text that the macros of a statement add to it.
 const EXPANDED_BYTES_MAX: usize = 2 << 20;
 
+/// The source of a Python function is only parsed at each call, so one of this many bytes counts.
+const SOURCE_DISCOUNT: usize = 64;
+
 /// The most names that a statement may look up.
 const NAMES_MAX: usize = 1_000;
 
@@ -54,6 +59,10 @@ pub struct MacroExpansion<'a> {
     pub temporary: Option<String>,
     /// A macro that was called, and draws random values.
     pub drawing: Option<MacroName>,
+    /// The Python functions that were called, in the order of their markers.
+    pub python: Vec<PythonFunction>,
+    /// The temporary macros of the statement itself, which is expanded before its views.
+    own: Option<BTreeMap<String, String>>,
     /// The first name with a schema that is no macro.
     unknown: Option<String>,
     open: Vec<MacroName>,
@@ -65,8 +74,21 @@ pub struct MacroExpansion<'a> {
 
 impl<'a> MacroExpansion<'a> {
     pub fn new(known: &'a Views, is_built_in: fn(&str) -> bool) -> Self {
-        let (missing, temporary, drawing, unknown, open, named_queries) = Default::default();
-        Self { known, is_built_in, missing, temporary, drawing, unknown, open, named_queries, calls: 0, bytes: 0 }
+        let (missing, temporary, drawing, python, own, unknown, open, named_queries) = Default::default();
+        Self {
+            known,
+            is_built_in,
+            missing,
+            temporary,
+            drawing,
+            python,
+            own,
+            unknown,
+            open,
+            named_queries,
+            calls: 0,
+            bytes: 0,
+        }
     }
 
     /// Expands the calls in a query that was written under these settings.
@@ -74,6 +96,7 @@ impl<'a> MacroExpansion<'a> {
         let Statement::Statement(statement) = statement else { return Ok(()) };
         let (before, none) = (self.calls, SessionSettings::default());
         let settings = settings.unwrap_or(&none);
+        self.own.get_or_insert_with(|| settings.macros.clone());
         walk(statement, &mut Expander { all: self, search_path: &settings.search_path, session: Some(settings) })?;
         if let Some(name) = &self.unknown {
             return Err(Error::invalid(format!("there is no function or macro {name}"), "see SHOW FUNCTIONS"));
@@ -95,6 +118,7 @@ impl Expander<'_, '_> {
         let named = |schema: Option<&String>, name: &String| MacroName { schema: schema.cloned(), name: name.clone() };
         let mut all = match &normalized_path(name)[..] {
             [name] if self.session.is_some_and(|it| it.macros.contains_key(name)) => vec![named(None, name)],
+            [name] if name.starts_with(PythonFunction::MARKER) => Vec::new(),
             [name] if self.search_path.is_empty() || (self.all.is_built_in)(name) => Vec::new(),
             [name] => self.search_path.iter().map(|schema| named(Some(schema), name)).collect(),
             [schema, name] => vec![named(Some(schema), name)],
@@ -109,7 +133,11 @@ impl Expander<'_, '_> {
         for name in self.candidates(called) {
             let encoded = match (self.all.known.get(&name.key()), self.session) {
                 (Some(ViewBody::Definition(encoded)), _) => Some(encoded),
-                (_, Some(session)) if name.schema.is_none() => session.macros.get(&name.name),
+                (_, Some(session)) if name.schema.is_none() => {
+                    // See `SessionSettings::without_code`.
+                    let kept = session.macros.get(&name.name).filter(|it| !it.is_empty());
+                    kept.or_else(|| self.all.own.as_ref()?.get(&name.name))
+                }
                 _ => None,
             };
             if let Some(encoded) = encoded {
@@ -137,7 +165,10 @@ impl Expander<'_, '_> {
         let create = definition.parse()?;
         if create.is_table != is_table {
             let (gives, clause) = if is_table { ("a value", "SELECT") } else { ("rows", "FROM") };
-            return Err(Error::invalid(format!("the macro {name} gives {gives}"), format!("call it after {clause}")));
+            return Err(Error::invalid(
+                format!("the {} {name} gives {gives}", create.noun()),
+                format!("call it after {clause}"),
+            ));
         }
         let mut hiding = self.all.named_queries.iter().flatten().peekable();
         if hiding.peek().is_some()
@@ -154,11 +185,15 @@ impl Expander<'_, '_> {
             self.all.drawing = Some(name.clone());
         }
         self.all.calls += 1;
-        add_bytes(&mut self.all.bytes, definition.statement.len())?;
+        let discount = if create.python.is_some() { SOURCE_DISCOUNT } else { 1 };
+        add_bytes(&mut self.all.bytes, definition.statement.len() / discount)?;
         let mut body = create.called_with(arguments, &definition.settings, self.all.calls, &mut self.all.bytes)?;
         let session = self.session.filter(|_| name.schema.is_none());
         if session.is_some() {
             self.all.temporary = Some(name.name.clone());
+        }
+        if let Some(function) = &create.python {
+            python::mark_call(&mut body, function, &mut self.all.python)?;
         }
         self.all.open.push(name);
         walk(&mut body, &mut Expander { all: self.all, search_path: &definition.settings.search_path, session })?;

@@ -65,7 +65,11 @@ pub(super) async fn rows(catalog: &Catalog<'_>) -> Result<ViewBody> {
     rows.extend(macros.into_iter().filter_map(|(name, encoded)| {
         let definition = MacroDefinition::decode(&encoded).ok()?;
         let create = definition.parse().ok()?;
-        let kind = if create.is_table { "table macro" } else { "macro" };
+        let kind = match (&create.python, create.is_table) {
+            (Some(_), _) => "python",
+            (None, true) => "table macro",
+            (None, false) => "macro",
+        };
         Some([name.to_string(), kind.into(), create.usage(), definition.statement])
     }));
     rows.sort();

@@ -40,7 +40,7 @@ impl ViewDefinition {
             return Err(Error::invalid(what, "define another with CREATE VIEW here, or let Spark save it as a table"));
         }
         match &self.settings {
-            Some(settings) => Session::with_settings(settings.clone()).source(&self.statement, None),
+            Some(settings) => Session::with_settings(settings.clone().without_code()).source(&self.statement, None),
             None => Ok(QuerySource::sql(&self.statement)),
         }
     }

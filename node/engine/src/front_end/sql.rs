@@ -18,10 +18,10 @@ use shoal_arrow::error::external;
 use shoal_optimizer::{analyze, compute_in_zone, expand_samples, hash_sampled_rows, show_in_zone, volatile};
 use shoal_sql::postgres::{CatalogNeeds, SystemRelation};
 use shoal_sql::{
-    ColumnsByTable, HiddenColumns, KEEP_SPELLINGS, MacroExpansion, Parameters, ParsedStatement, QueryPart, RowAction,
-    Session, StatementKind, TableAction, TableRef, TargetDefinition, Views, bind_names, bind_session_functions,
-    desugar, has_samples, inline_views, mark_decimal_literals, needs_session, parse_table_statement, parse_with,
-    setting_statement_tag, table_refs,
+    ColumnsByTable, HiddenColumns, KEEP_SPELLINGS, MacroExpansion, Parameters, ParsedStatement, PythonFunction,
+    QueryPart, RowAction, Session, StatementKind, TableAction, TableRef, TargetDefinition, Views, bind_names,
+    bind_session_functions, desugar, has_samples, inline_views, mark_decimal_literals, needs_session,
+    parse_table_statement, parse_with, setting_statement_tag, table_refs,
 };
 use shoal_tables::table::{PathReference, ReadOptions};
 use shoal_types::{Error, QuerySource, Result};
@@ -30,6 +30,7 @@ use super::{FrontEnd, IcebergOptions, ParsedQuery, TableRequest};
 use crate::catalog::CatalogFacts;
 use crate::catalog::is_built_in;
 use crate::live::LiveRows;
+use crate::python_calls::{extract_python_calls, with_markers};
 use crate::statements::summarize;
 
 /// SQL under one of [`SqlQuery::FRONT_ENDS`].
@@ -89,6 +90,7 @@ pub(crate) struct SqlQuery {
     system_tables: Vec<&'static SystemRelation>,
     pub(crate) catalog_needs: Option<CatalogNeeds>,
     pub(crate) catalog: Option<Arc<CatalogFacts>>,
+    python_functions: Vec<PythonFunction>,
     is_summarized: bool,
     has_samples: bool,
     /// The zone of its session, unless that is UTC.
@@ -158,6 +160,7 @@ impl SqlQuery {
                 system_tables,
                 catalog_needs,
                 catalog,
+                python_functions: std::mem::take(&mut macros.python),
                 is_summarized,
                 has_samples,
                 zone,
@@ -169,7 +172,14 @@ impl SqlQuery {
     }
 
     pub(crate) fn is_same(&self, other: &Self) -> bool {
-        self.statement == other.statement
+        self.statement == other.statement && self.python_functions == other.python_functions
+    }
+
+    fn in_zone(&self, plan: LogicalPlan, session: &SessionState) -> DfResult<LogicalPlan> {
+        let Some(zone) = &self.zone else { return Ok(plan) };
+        let plan =
+            compute_in_zone(TypeCoercion::new().analyze(plan, session.config_options())?, zone, RowAction::ASSIGN)?;
+        if self.is_shown { show_in_zone(plan, zone) } else { Ok(plan) }
     }
 
     async fn columns_by_table(&self, session: &SessionState) -> DfResult<ColumnsByTable> {
@@ -195,6 +205,10 @@ impl ParsedQuery for SqlQuery {
         &self.tables
     }
 
+    fn calls_programs(&self) -> bool {
+        !self.python_functions.is_empty()
+    }
+
     async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
         let mut columns = self.columns_by_table(session).await?;
         let mut statement = self.statement.clone();
@@ -206,17 +220,16 @@ impl ParsedQuery for SqlQuery {
         if self.has_decimal_literals {
             mark_decimal_literals(&mut statement, is_aggregate).map_err(external)?;
         }
-        let plan = session.statement_to_plan(statement).await?;
+        let marked = self.calls_programs().then(|| with_markers(session, &self.python_functions)).transpose()?;
+        let plan = marked.as_deref().unwrap_or(session).statement_to_plan(statement).await?;
         let plan = volatile::draw_once(if self.has_samples { expand_samples(plan)? } else { plan })?;
         analyze(if self.is_summarized { summarize(plan, session)? } else { plan })
     }
 
     fn finish(&self, plan: LogicalPlan, session: &SessionState) -> DfResult<LogicalPlan> {
         let plan = if self.has_samples { hash_sampled_rows(plan)? } else { plan };
-        let Some(zone) = &self.zone else { return Ok(plan) };
-        let plan =
-            compute_in_zone(TypeCoercion::new().analyze(plan, session.config_options())?, zone, RowAction::ASSIGN)?;
-        if self.is_shown { show_in_zone(plan, zone) } else { Ok(plan) }
+        let plan = self.in_zone(plan, session)?;
+        if self.calls_programs() { extract_python_calls(plan) } else { Ok(plan) }
     }
 }
 

@@ -35,6 +35,10 @@ pub(crate) async fn define_view(
         let hint = "CREATE VIEW reads it at each query, and CREATE TABLE … AS copies it";
         return Err(Error::invalid("a materialized view cannot follow a table in a database", hint));
     }
+    if query.parsed.calls_programs() {
+        let hint = "call it in the query that reads the view, or store its results with CREATE TABLE … AS";
+        return Err(Error::invalid("a materialized view cannot call a Python function", hint));
+    }
     let views = query.derivation.views.clone().into_iter().collect();
     let mut facts = LiveFacts { views, has_decimal_literals: true, ..LiveFacts::default() };
     facts.keep_settings(&query.source, view)?;

@@ -1,5 +1,6 @@
-//! `CREATE MACRO` and `DROP MACRO`.
+//! `CREATE MACRO` and `DROP MACRO`, also for Python functions.
 
+use shoal_arrow::error::planning_error;
 use shoal_database::DatabaseUrl;
 use shoal_ports::StoredFile;
 use shoal_sql::{
@@ -10,6 +11,7 @@ use shoal_types::{Error, JobPlan, Result};
 
 use super::in_session::status;
 use crate::catalog::{Catalog, is_built_in, macro_file};
+use crate::session::functions;
 
 pub(super) async fn plan(
     catalog: &Catalog<'_>,
@@ -19,12 +21,16 @@ pub(super) async fn plan(
 ) -> Result<JobPlan> {
     let settings = &parameters.settings().cloned().unwrap_or_default();
     let tag = match statement {
-        MacroStatement::Create(it) => create(catalog, text, settings, it).await.map(|()| "CREATE MACRO"),
-        MacroStatement::Drop { names, if_exists } => {
-            drop(catalog, settings, names, *if_exists).await.map(|()| "DROP MACRO")
+        MacroStatement::Create(it) => {
+            create(catalog, text, settings, it).await?;
+            if it.python.is_some() { "CREATE FUNCTION" } else { "CREATE MACRO" }
+        }
+        MacroStatement::Drop { names, if_exists, says_function } => {
+            drop(catalog, settings, names, *if_exists).await?;
+            if *says_function { "DROP FUNCTION" } else { "DROP MACRO" }
         }
     };
-    status(catalog, text, tag?)
+    status(catalog, text, tag)
 }
 
 /// Returns the macros of a schema that is dropped with CASCADE. Without that it may have none.
@@ -52,8 +58,17 @@ pub(super) fn lasts_for_session(name: &str) -> Error {
 
 async fn create(catalog: &Catalog<'_>, text: &str, settings: &SessionSettings, create: &CreateMacro) -> Result<()> {
     let CreateMacro { name, if_exists, .. } = create;
+    let noun = create.noun();
     if is_built_in(&name.name) {
-        return Err(Error::invalid(format!("{} is a built-in function", name.name), "give the macro another name"));
+        return Err(Error::invalid(
+            format!("{} is a built-in function", name.name),
+            format!("give the {noun} another name"),
+        ));
+    }
+    if let Some(function) = &create.python {
+        catalog.planning.caller().check_exec()?;
+        function.needs.packages.iter().try_for_each(|lock| catalog.planning.caller().check_read(lock))?;
+        Box::pin(functions().statement_to_plan(create.types_query(settings)?)).await.map_err(planning_error)?;
     }
     let mut trial = create.trial_query(settings)?;
     // SHOW FUNCTIONS would show a password.
@@ -63,7 +78,10 @@ async fn create(catalog: &Catalog<'_>, text: &str, settings: &SessionSettings, c
     let mut definition = MacroDefinition { statement: text.trim().to_owned(), settings: settings.of_definition() };
     let exists = || match if_exists {
         IfExists::Keep => Ok(()),
-        _ => Err(Error::invalid(format!("the macro {name} exists already"), "say CREATE OR REPLACE MACRO")),
+        _ => Err(Error::invalid(
+            format!("the {noun} {name} exists already"),
+            format!("say CREATE OR REPLACE {}", noun.to_uppercase()),
+        )),
     };
     let Some(file) = macro_file(name) else {
         if *if_exists != IfExists::Replace && settings.macros.contains_key(&name.name) {
@@ -104,7 +122,7 @@ async fn drop(catalog: &Catalog<'_>, settings: &SessionSettings, names: &[MacroN
         }
     }
     match names.first().filter(|_| !if_exists && !catalog.planning.is_repeated()) {
-        Some(name) => Err(Error::not_found(format!("there is no macro {name}"), "see SHOW FUNCTIONS")),
+        Some(name) => Err(Error::not_found(format!("there is no macro or function {name}"), "see SHOW FUNCTIONS")),
         None => Ok(()),
     }
 }
@@ -117,13 +135,13 @@ fn set_temporary(catalog: &Catalog<'_>, name: &str, definition: Option<&str>) ->
     };
     catalog
         .with_session(|it| it.change_lasting(change))
-        .unwrap_or_else(|| Err(needs_session("a macro without a schema")))
+        .unwrap_or_else(|| Err(needs_session("a function or a macro without a schema")))
 }
 
 fn check_change(catalog: &Catalog<'_>, name: &MacroName, file: &str) -> Result<()> {
     if catalog.is_in_transaction() {
-        let what = format!("a change of the stored macro {name} cannot run inside a transaction");
-        return Err(Error::invalid(what, "run it after COMMIT, or use a TEMP MACRO"));
+        let what = format!("a change of the stored function or macro {name} cannot run inside a transaction");
+        return Err(Error::invalid(what, "run it after COMMIT, or make it TEMP"));
     }
-    catalog.check_write(file.rsplit_once('/').map_or(file, |(folder, _)| folder))
+    catalog.check_write(file.split_once('/').map_or(file, |(schema, _)| schema))
 }

@@ -15,9 +15,21 @@ const FIELD_CHARS_MAX: usize = 1_200;
 const TOKEN_PREFIX: &str = "shoal_";
 const TOKEN_BYTES: usize = 55;
 
+/// The folder of a schema's macros and Python functions.
+const FUNCTIONS_FOLDER: &str = "_shoal_macros";
+
 /// Checks that a caller may change a place, and logs the request of a key.
 pub(crate) fn check_write(caller: &Caller, action: &str, place: &str) -> Result<()> {
-    log(caller, action, Some(place), caller.check_write(place))
+    log(caller, action, Some(place), caller.check_write(place).and_then(|()| check_code(caller, action, place)))
+}
+
+/// Storing a function as a file takes the right to run programs, since its callers would run it.
+fn check_code(caller: &Caller, action: &str, place: &str) -> Result<()> {
+    if ["remove", "purge"].contains(&action) || !place.split('/').any(|part| part == FUNCTIONS_FOLDER) {
+        return Ok(());
+    }
+    let what = format!("files in {FUNCTIONS_FOLDER} can hold code, and this key may not run programs");
+    caller.check_exec().map_err(|_| Error::forbidden(what, "use CREATE MACRO, or a key that was made with --exec"))
 }
 
 /// Checks that a caller may change the mesh, and logs the request of a key. `action` completes "may not …".

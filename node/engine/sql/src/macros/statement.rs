@@ -1,4 +1,4 @@
-//! Parses `CREATE MACRO` and `DROP MACRO`.
+//! Parses `CREATE MACRO` and `DROP MACRO`. Both may say `FUNCTION`.
 
 use std::fmt;
 
@@ -8,14 +8,15 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
 
+use super::python::{self, MacroParameters, PythonFunction};
 use crate::dialect::ShoalDialect;
 use crate::parameters::Parameters;
-use crate::session::{SessionSettings, SqlDialect, TEMPORARY_SCHEMA};
+use crate::session::{SessionSettings, TEMPORARY_SCHEMA};
 use crate::shorthand::parse_with_shorthand;
 use crate::statement::{check_length, tokenize};
 use crate::table_name::{TableName, is_bare, normalized_path, quoted_name};
 use crate::table_statement::IfExists;
-use crate::words::{leading_words, take_words};
+use crate::words::{is_word, leading_words, take_words};
 use crate::{limits, tree};
 
 const USAGE: &str = "for example: CREATE MACRO shop.gross(net, tax := 0.19) AS net * (1 + tax); \
@@ -36,6 +37,7 @@ pub enum MacroStatement {
     Drop {
         names: Vec<MacroName>,
         if_exists: bool,
+        says_function: bool,
     },
 }
 
@@ -43,8 +45,9 @@ pub struct CreateMacro {
     pub name: MacroName,
     pub if_exists: IfExists,
     pub is_table: bool,
+    pub python: Option<PythonFunction>,
     /// Each in lowercase, with its default.
-    pub(super) parameters: Vec<(String, Option<Expr>)>,
+    pub(super) parameters: MacroParameters,
     /// A value is the one column of a query.
     pub(super) body: Query,
 }
@@ -89,8 +92,16 @@ impl MacroDefinition {
 }
 
 impl CreateMacro {
+    /// What messages call it.
+    pub fn noun(&self) -> &'static str {
+        if self.python.is_some() { "function" } else { "macro" }
+    }
+
     /// Shows how it is called.
     pub fn usage(&self) -> String {
+        if let Some(function) = &self.python {
+            return format!("{}{}", self.name, function.signature);
+        }
         let shown = |(name, default): &(String, Option<Expr>)| match default {
             Some(default) => format!("{name} := {default}"),
             None => name.clone(),
@@ -103,11 +114,11 @@ impl CreateMacro {
 pub fn parse_macro_statement(sql: &str, parameters: &Parameters) -> Result<Option<MacroStatement>> {
     let words = leading_words(sql, 5);
     let mut words = words.iter().map(|(word, _)| word.as_str());
-    let is_postgres = parameters.settings().is_some_and(|it| it.dialect == SqlDialect::Postgres);
-    match (words.next(), words.find(|word| !["OR", "REPLACE", "TEMP", "TEMPORARY"].contains(word))) {
-        (Some("CREATE" | "DROP"), Some(noun)) if noun == "MACRO" || noun == "FUNCTION" && !is_postgres => {}
+    let usage = match (words.next(), words.find(|word| !["OR", "REPLACE", "TEMP", "TEMPORARY"].contains(word))) {
+        (Some("CREATE" | "DROP"), Some("MACRO")) => USAGE,
+        (Some("CREATE" | "DROP"), Some("FUNCTION")) => python::USAGE,
         _ => return Ok(None),
-    }
+    };
     check_length(sql)?;
     if parameters.has_values() {
         return Err(Error::invalid("a macro cannot have placeholders", "write the values into it, or pass arguments"));
@@ -115,27 +126,37 @@ pub fn parse_macro_statement(sql: &str, parameters: &Parameters) -> Result<Optio
     let search_path = parameters.settings().map_or(&[][..], |it| &it.search_path);
     let parse = |sql: &str| {
         let parser = Parser::new(&ShoalDialect).with_recursion_limit(limits::PARSER_DEPTH_MAX);
-        let parser = &mut parser.with_tokens_with_locations(tokenize(sql, parameters)?);
-        let statement =
-            if take_words(parser, "DROP") { drop(parser, search_path) } else { create(parser, search_path) }?;
+        let tokens = tokenize(sql, parameters)?;
+        let is_python = python::is_declared(tokens.iter().map(|it| &it.token));
+        let parser = &mut parser.with_tokens_with_locations(tokens);
+        let statement = if take_words(parser, "DROP") {
+            drop(parser, search_path)
+        } else {
+            create(parser, search_path, is_python)
+        }?;
         while parser.consume_token(&Token::SemiColon) {}
         parser.expect_token(&Token::EOF)?;
         Ok(statement)
     };
-    let malformed = |(error, _)| Error::invalid(shoal_arrow::error::planning_error(error).to_string(), USAGE);
+    let malformed = |(error, _)| Error::invalid(shoal_arrow::error::planning_error(error).to_string(), usage);
     limits::with_stack_for(sql, || parse_with_shorthand(sql, parse).map_err(malformed)?.map(Some))
 }
 
 fn drop(parser: &mut Parser, search_path: &[String]) -> Result<Result<MacroStatement>, ParserError> {
-    parser.advance_token();
+    let says_function = is_word(&parser.next_token().token, "FUNCTION");
     take_words(parser, "TABLE");
     let if_exists = take_words(parser, "IF EXISTS");
     let name = parser.parse_object_name(false)?;
+    // A name has one function, so its types choose nothing.
+    if says_function && parser.consume_token(&Token::LParen) {
+        parser.parse_comma_separated0(Parser::parse_data_type, Token::RParen)?;
+        parser.expect_token(&Token::RParen)?;
+    }
     let names = [None].into_iter().chain(search_path.iter().map(Some)).map(|schema| checked_name(&name, schema));
-    Ok(names.collect::<Result<_>>().map(|names| MacroStatement::Drop { names, if_exists }))
+    Ok(names.collect::<Result<_>>().map(|names| MacroStatement::Drop { names, if_exists, says_function }))
 }
 
-fn create(parser: &mut Parser, search_path: &[String]) -> Result<Result<MacroStatement>, ParserError> {
+fn create(parser: &mut Parser, search_path: &[String], is_python: bool) -> Result<Result<MacroStatement>, ParserError> {
     parser.advance_token();
     let replaces = take_words(parser, "OR REPLACE");
     let is_temporary = take_words(parser, "TEMP") || take_words(parser, "TEMPORARY");
@@ -147,20 +168,9 @@ fn create(parser: &mut Parser, search_path: &[String]) -> Result<Result<MacroSta
     };
     let name = parser.parse_object_name(false)?;
     parser.expect_token(&Token::LParen)?;
-    let parameter = |parser: &mut Parser| {
-        let name = parser.parse_identifier()?.value.to_lowercase();
-        let has_default = parser.consume_token(&Token::Assignment) || parser.consume_token(&Token::RArrow);
-        Ok((name, has_default.then(|| parser.parse_expr()).transpose()?))
-    };
-    let mut parameters = parser.parse_comma_separated0(parameter, Token::RParen)?;
-    parser.expect_token(&Token::RParen)?;
-    if !take_words(parser, "AS") {
-        return parser.expected("AS", parser.peek_token());
-    }
-    let is_table = take_words(parser, "TABLE");
-    let body = match is_table {
-        true => *parser.parse_query()?,
-        false => tree::query_of(tree::select(vec![tree::named(parser.parse_expr()?, "__value")], None)),
+    let (mut parameters, body, is_table, mut python) = match is_python {
+        true => python::parse(parser).map(|(parameters, body, function)| (parameters, body, false, Some(function)))?,
+        false => sql_macro(parser).map(|(parameters, body, is_table)| (parameters, body, is_table, None))?,
     };
     Ok(checked_name(&name, search_path.first().filter(|_| !is_temporary)).and_then(|name| {
         if is_temporary && name.schema.is_some() {
@@ -175,14 +185,39 @@ fn create(parser: &mut Parser, search_path: &[String]) -> Result<Result<MacroSta
             return Err(Error::invalid(what, USAGE));
         }
         parameters.iter_mut().try_for_each(|(_, default)| limits::check(default))?;
+        if let Some(function) = &mut python {
+            function.name = name.to_string();
+            function.check()?;
+        }
         Ok(MacroStatement::Create(Box::new(CreateMacro {
             name,
             if_exists,
             is_table,
+            python,
             parameters,
             body: limits::checked(body)?,
         })))
     }))
+}
+
+/// Parses the parameters and the body of a macro. The flag tells whether it gives a table.
+fn sql_macro(parser: &mut Parser) -> Result<(MacroParameters, Query, bool), ParserError> {
+    let parameter = |parser: &mut Parser| {
+        let name = parser.parse_identifier()?.value.to_lowercase();
+        let has_default = parser.consume_token(&Token::Assignment) || parser.consume_token(&Token::RArrow);
+        Ok((name, has_default.then(|| parser.parse_expr()).transpose()?))
+    };
+    let parameters = parser.parse_comma_separated0(parameter, Token::RParen)?;
+    parser.expect_token(&Token::RParen)?;
+    if !take_words(parser, "AS") {
+        return parser.expected("AS", parser.peek_token());
+    }
+    let is_table = take_words(parser, "TABLE");
+    let body = match is_table {
+        true => *parser.parse_query()?,
+        false => tree::query_of(tree::select(vec![tree::named(parser.parse_expr()?, "__value")], None)),
+    };
+    Ok((parameters, body, is_table))
 }
 
 /// `schema` is that of a bare name.

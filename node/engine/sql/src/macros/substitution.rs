@@ -64,8 +64,9 @@ impl CreateMacro {
     }
 
     fn arguments<'a>(&'a self, given: &'a [FunctionArg]) -> Result<BTreeMap<String, &'a Expr>> {
-        let refused =
-            |why: String| Error::invalid(format!("the macro {} {why}", self.name), format!("call {}", self.usage()));
+        let refused = |why: String| {
+            Error::invalid(format!("the {} {} {why}", self.noun(), self.name), format!("call {}", self.usage()))
+        };
         let mut arguments = BTreeMap::new();
         for (at, argument) in given.iter().enumerate() {
             let (name, value) = match (argument, self.parameters.get(at)) {

@@ -1,0 +1,269 @@
+"""Runs the Python functions of SQL, one task after another. All tasks of a process have the same functions.
+
+A task sends a line of JSON with the functions, one with the calls, an empty Arrow stream with the schema of the answer,
+and an Arrow stream of rows. The answer's schema is sent before any row is read. An error ends the process.
+"""
+
+from __future__ import annotations
+
+import ast
+import datetime
+import decimal
+import json
+import linecache
+import numbers
+import os
+import reprlib
+import sys
+import traceback
+import types
+from collections.abc import Callable, Mapping
+from typing import Any, BinaryIO, NoReturn
+
+#: The first line of an error, and the end of its traceback, have at most this many bytes.
+ERROR_PART_BYTES_MAX = 2500
+DECIMALS = decimal.Context(prec=80, rounding=decimal.ROUND_HALF_UP)
+
+
+def fail(message: str, details: str = "") -> NoReturn:
+    head, tail = (text.encode(errors="replace") for text in (message, details))
+    os.write(2, b"\nPython error: " + head[:ERROR_PART_BYTES_MAX] + b"\n" + tail[-ERROR_PART_BYTES_MAX:])
+    os._exit(1)
+
+
+try:
+    import pyarrow as pa
+except ImportError:
+    fail(
+        f"{sys.executable} has no pyarrow; install it, set SHOAL_PYTHON to a Python that has it, "
+        "or give the function PACKAGES from: shoal packages pyarrow"
+    )
+
+#: For each kind of SQL type, its usual Python type, and then the others that fit it.
+FITTING: list[tuple[Callable[[Any], bool], tuple[type, ...]]] = [
+    (pa.types.is_boolean, (bool,)),
+    (pa.types.is_integer, (int, numbers.Real, decimal.Decimal)),
+    (pa.types.is_floating, (float, numbers.Real, decimal.Decimal)),
+    (lambda to: pa.types.is_string(to) or pa.types.is_large_string(to), (str,)),
+    (lambda to: pa.types.is_binary(to) or pa.types.is_large_binary(to), (bytes, bytearray, memoryview)),
+    (pa.types.is_timestamp, (datetime.datetime,)),
+    (pa.types.is_date, (datetime.date,)),
+    (pa.types.is_time, (datetime.time,)),
+]
+
+
+class Function:
+    """A user's function, loaded when the first row reaches it."""
+
+    def __init__(self, definition: dict[str, Any]) -> None:
+        self.definition = definition
+        self.name: str = definition["name"]
+        self.handler: Any = None
+
+    def column(self, guard: Any, arguments: list[Any], to: Any) -> Any:
+        """The results for a batch; NULL outside the guard."""
+        with_nulls = [its for its in arguments if its.null_count and self.definition["is_strict"]]
+        if guard.true_count == len(guard) and not with_nulls:
+            return self.results(arguments, len(guard), to)
+        import pyarrow.compute as pc
+
+        for argument in with_nulls:
+            guard = pc.and_(guard, argument.is_valid())
+        if not guard.true_count:
+            return pa.nulls(len(guard), to)
+        results = self.results([its.filter(guard) for its in arguments], guard.true_count, to)
+        places = pc.subtract(pc.cumulative_sum(guard.cast(pa.int64())), 1)
+        return results.take(pc.if_else(guard, places, None))
+
+    def results(self, arguments: list[Any], rows: int, to: Any) -> Any:
+        if self.handler is None:
+            try:
+                self.handler = self.load()
+            except BaseException as error:  # noqa: BLE001
+                self.report("cannot be loaded", error)
+        if not self.definition["style"]:
+            return self.converted(self.by_row(arguments, rows), rows, to)
+        size, parts = self.definition["batch_size"] or rows, []
+        for start in range(0, rows, size):
+            columns = [its.slice(start, size) for its in arguments]
+            try:
+                is_pandas = self.definition["style"] == "pandas"
+                result = self.handler(*(its.to_pandas() if is_pandas else its for its in columns))
+            except BaseException as error:  # noqa: BLE001
+                self.report("failed", error)
+            parts.append(self.converted(result, len(columns[0]), to))
+        return pa.concat_arrays(parts)
+
+    def by_row(self, arguments: list[Any], rows: int) -> list[Any]:
+        handler, results = self.handler, []
+        for row in zip(*map(python_values, arguments)) if arguments else [()] * rows:
+            try:
+                results.append(handler(*row))
+            except BaseException as error:  # noqa: BLE001
+                self.report(f"failed for ({', '.join(map(reprlib.repr, row))})", error)
+        return results
+
+    def converted(self, result: Any, rows: int, to: Any) -> Any:
+        try:
+            array = to_array(result, to)
+        except Exception as error:  # noqa: BLE001
+            fail(f"the result of {self.name}{self.definition['signature']} does not fit: {error}")
+        if len(array) != rows:
+            fail(f"{self.name} gave {len(array)} values for {rows} rows; give one for each")
+        return array
+
+    def load(self) -> Any:
+        source, handler, file = self.definition["source"], self.definition["handler"], f"function {self.name}"
+        linecache.cache[file] = (len(source), None, source.splitlines(keepends=True), file)
+        tree = parse_indented(source, file)
+        if handler is None:
+            body, handler = tree.body, "body"
+            if not any(map(has_return, body)):
+                fail(f"{self.name} has no return statement; add one, or name a function of its source with HANDLER")
+            outer: Any = ast.parse("def body(): pass").body[0]
+            outer.args.args, outer.body = [ast.arg(name) for name in self.definition["parameters"]], body
+            tree.body = [ast.fix_missing_locations(outer)]
+        # Dataclasses and pickle look their module up.
+        module = types.ModuleType(f"shoal_function_{id(self)}")
+        sys.modules[module.__name__] = module
+        exec(compile(tree, file, "exec", dont_inherit=True), vars(module))  # noqa: S102
+        found = vars(module).get(handler)
+        if not callable(found):
+            fail(f"the source of {self.name} defines no function or class {handler}; correct its HANDLER")
+        return found() if isinstance(found, type) else found
+
+    def report(self, what: str, error: BaseException) -> NoReturn:
+        report = traceback.TracebackException.from_exception(error)
+        report.stack[:] = [frame for frame in report.stack if frame.filename not in ("<worker>", ast.__file__)]
+        fail(f"{self.name} {what}: {type(error).__name__}: {error}", "".join(report.format()))
+
+
+def parse_indented(source: str, file: str) -> ast.Module:
+    """Parses code that may be indented as a whole. Removing that indentation would change its long strings."""
+    try:
+        return ast.parse(source.lstrip(" \t"), file)
+    except IndentationError:
+        first = next(line for line in source.splitlines() if line.strip() and not line.lstrip().startswith("#"))
+        if not first[0].isspace():
+            raise
+    if not source.partition("\n")[0].strip():
+        return ast.parse("if True:" + source, file)
+    tree = ast.increment_lineno(ast.parse("if True:\n" + source, file), -1)
+    block: Any = tree.body[0]
+    tree.body[:1] = block.body
+    return tree
+
+
+def has_return(node: ast.AST) -> bool:
+    if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef)):
+        return False
+    return isinstance(node, (ast.Return, ast.Raise)) or any(map(has_return, ast.iter_child_nodes(node)))
+
+
+def python_values(column: Any) -> Any:
+    # With nanoseconds, the class of a value would depend on whether pandas is installed.
+    if pa.types.is_timestamp(column.type):
+        column = column.cast(pa.timestamp("us", column.type.tz), safe=False)
+    if pa.types.is_map(column.type):
+        return [None if pairs is None else dict(pairs) for pairs in column.to_pylist()]
+    return column.to_pylist()
+
+
+def to_array(result: Any, to: Any) -> Any:
+    if isinstance(result, (str, bytes, Mapping, set)) or not hasattr(result, "__iter__"):
+        raise TypeError(f"{reprlib.repr(result)} is no array or list")
+    if hasattr(result, "dtype") and getattr(result, "ndim", 1) == 1:
+        result = pa.array(result)
+    elif getattr(result, "ndim", 1) == 2 and hasattr(result, "ravel") and result.size:
+        result = pa.FixedSizeListArray.from_arrays(pa.array(result.ravel()), result.shape[1])
+    elif hasattr(result, "columns"):
+        result = pa.table(result).to_struct_array()
+    if isinstance(result, pa.ChunkedArray):
+        result = result.combine_chunks()
+    if isinstance(result, pa.Array):
+        if is_castable(result.type, to):
+            return result.cast(to)
+        result = result.to_pylist()
+    return pa.array(fitted(list(result), to), to)
+
+
+def is_list(of: Any) -> bool:
+    return bool(pa.types.is_list(of) or pa.types.is_large_list(of) or pa.types.is_fixed_size_list(of))
+
+
+def is_castable(given: Any, to: Any) -> bool:
+    if is_list(given) and is_list(to):
+        return is_castable(given.value_type, to.value_type)
+    return given == to or any(is_kind(given) and is_kind(to) for is_kind, _ in FITTING)
+
+
+def fitted(values: list[Any], to: Any) -> list[Any]:
+    """Checks values. Arrow alone would cut fractions off, drop fields, and take a text for a list of letters."""
+    classes = next((classes for is_kind, classes in FITTING if is_kind(to)), ())
+    if set(map(type, values)) <= {*classes[:1], type(None)}:
+        return values
+    return [fitted_value(value, to, classes) for value in values]
+
+
+def fitted_value(value: Any, to: Any, classes: tuple[type, ...]) -> Any:
+    if hasattr(value, "tolist") and not isinstance(value, memoryview):
+        value = value.tolist()
+    elif isinstance(value, pa.Scalar):
+        value = value.as_py()
+    if value is None or type(value).__name__ in ("NAType", "NaTType"):
+        return None
+    if classes:
+        found: Any = value
+        if isinstance(value, classes) and (classes[0] is not int or int(found) == found):
+            return classes[0](value) if len(classes) > 1 else value
+    elif pa.types.is_decimal(to):
+        if isinstance(value, (int, float, decimal.Decimal)):
+            return DECIMALS.quantize(decimal.Decimal(str(value)), decimal.Decimal(1).scaleb(-to.scale))
+    elif is_list(to):
+        if hasattr(value, "__iter__") and not isinstance(value, (str, bytes, Mapping)):
+            return fitted(list(value), to.value_type)
+    elif pa.types.is_map(to):
+        pairs = dict(value)
+        return list(zip(fitted(list(pairs), to.key_type), fitted(list(pairs.values()), to.item_type)))
+    elif pa.types.is_struct(to):
+        names = [field.name for field in to]
+        if isinstance(value, tuple) and len(value) == len(names):
+            value = dict(zip(getattr(value, "_fields", names), value))
+        if isinstance(value, Mapping) and set(value) <= set(names):
+            return {field.name: fitted([value.get(field.name)], field.type)[0] for field in to}
+    else:
+        return value
+    raise TypeError(f"it has the {type(value).__name__} {reprlib.repr(value)}")
+
+
+def answer(functions: list[Function], source: BinaryIO, sink: BinaryIO) -> None:
+    calls = json.loads(source.readline())
+    schema = pa.ipc.open_stream(source).read_all().schema
+    sink.write(schema.serialize())
+    sink.flush()
+    for batch in pa.ipc.open_stream(source):
+        columns = [
+            functions[call["function"]].column(batch[call["guard"]], [batch[name] for name in call["arguments"]], to)
+            for call, to in zip(calls, schema.types)
+        ]
+        sink.write(pa.record_batch(columns, schema=schema).serialize())
+        sink.flush()
+    sink.write(b"\xff\xff\xff\xff\0\0\0\0")
+    sink.flush()
+
+
+def main() -> None:
+    # What functions print goes to the log of the job, and what they read is nothing.
+    source, sink = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    os.dup2(2, 1)
+    functions: list[Function] = []
+    try:
+        while line := source.readline():
+            functions = functions or [Function(definition) for definition in json.loads(line)]
+            answer(functions, source, sink)
+    except Exception as error:  # noqa: BLE001
+        fail(f"cannot pass rows to {', '.join(its.name for its in functions)}: {type(error).__name__}: {error}")
+
+
+main()
