@@ -13,6 +13,9 @@ use crate::resources::WHOLE_GPU;
 const DEVICES_VARIABLE: &str = "CUDA_VISIBLE_DEVICES";
 const CACHE_VARIABLE: &str = "SHOAL_CACHE";
 
+/// These would put the peer's packages before those that go along with a job.
+const PYTHON_VARIABLES: [&str; 2] = ["PYTHONPATH", "PYTHONHOME"];
+
 /// The GPUs, memory, labels and variables that a peer has for programs. Start from [`Default`], and set fields.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
@@ -84,10 +87,15 @@ impl ProgramOffer {
     }
 
     /// Gives a program the owner's variables, unless it has its own of those names.
-    pub(crate) fn pass_variables(&self, program: &mut Program) {
+    pub(crate) fn pass_variables(&self, program: &mut Program, needs: &ProgramNeeds) {
         let cache = self.cache_dir.as_ref().filter(|dir| std::fs::create_dir_all(dir).is_ok());
         let cache = cache.and_then(|dir| Some((CACHE_VARIABLE.to_owned(), dir.to_str()?.to_owned())));
-        let passed = self.passed_variables.iter().filter_map(|name| Some((name.clone(), env::var(name).ok()?)));
+        let is_passed = |name: &&String| needs.packages.is_none() || !PYTHON_VARIABLES.contains(&name.as_str());
+        let passed = self
+            .passed_variables
+            .iter()
+            .filter(is_passed)
+            .filter_map(|name| Some((name.clone(), env::var(name).ok()?)));
         let own = std::mem::take(&mut program.environment);
         program.environment = cache.into_iter().chain(passed).chain(own).collect();
     }

@@ -98,7 +98,7 @@ impl ProgramsState {
         io: &Arc<dyn TaskIo>,
     ) -> Result<EnvironmentLease> {
         self.resources.offer.capacity(needs)?;
-        self.resources.offer.pass_variables(program);
+        self.resources.offer.pass_variables(program, needs);
         program.limits.memory_bytes = program.limits.memory_bytes.max(needs.memory_bytes);
         self.environments.enter(program, needs.packages.as_deref(), io).await
     }

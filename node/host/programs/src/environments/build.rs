@@ -24,6 +24,10 @@ pub(super) async fn build(cache: &Arc<EnvironmentCache>, name: &LockName, io: Ar
 
 async fn install(cache: &EnvironmentCache, name: &LockName, io: &Arc<dyn TaskIo>) -> Result<()> {
     let dir = cache.dir_of(&name.hash);
+    if dir.to_str().is_none_or(|dir| dir.contains(':')) {
+        let what = format!("'{}' cannot be put on a program's PATH", dir.display());
+        return Err(Error::invalid(what, "give the peer a directory whose path is UTF-8 and has no colon"));
+    }
     let (scratch, lock_path) = (dir.join("scratch"), dir.join("lock.json"));
     tokio::fs::create_dir_all(&scratch).await.map_err(disk_error)?;
     fetch(io, &name.to_string(), LockFile::BYTES_MAX, &lock_path).await?;
