@@ -23,8 +23,8 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use self::cache::EnvironmentCache;
 pub(crate) use self::cache::EnvironmentLease;
+use self::cache::{EnvironmentCache, budget_bytes};
 use self::lock_file::LockName;
 
 /// The variable that names a process's environment. An idle process is reused only for the same one.
@@ -33,7 +33,7 @@ const VARIABLE: &str = "VIRTUAL_ENV";
 /// How long [`Environments::prepare`] waits for a build.
 const ANSWER_TIME_MAX: Duration = Duration::from_millis(500);
 
-/// A failed build is not tried again for this time, and four times as long as it took.
+/// A build that failed slowly is not tried again for this time, and four times as long as it took.
 const FAILURE_TIME_MIN: Duration = Duration::from_secs(10);
 
 /// Builds that run, wait, or are remembered as failed.
@@ -63,6 +63,20 @@ impl Environments {
         let mut dir = programs.as_os_str().to_owned();
         dir.push("-environments");
         Self { cache: Arc::new(EnvironmentCache::new(dir.into())), turn: Arc::default(), builds: Mutex::default() }
+    }
+
+    /// Removes expired environments and those beyond the budget, now and at each `interval`.
+    pub(crate) fn evict_periodically(&self, interval: Duration) -> impl Future<Output = ()> + Send + use<> {
+        let (cache, turn) = (self.cache.clone(), self.turn.clone());
+        async move {
+            loop {
+                let held = turn.lock().await;
+                // A budget that is no number fails each build, which says so.
+                build::evict(&cache, budget_bytes().unwrap_or(u64::MAX)).await;
+                drop(held);
+                tokio::time::sleep(interval).await;
+            }
+        }
     }
 
     /// Begins to build the environment of a lock file, and returns within a second whether it is complete.
@@ -123,10 +137,14 @@ impl Environments {
             let began = Instant::now();
             let built = build::build(&cache, &lock, io).await;
             drop(turn);
+            // Such a failure is cheap to repeat, and its remedy then works at once. One receiver is in `outcomes`.
+            let is_told_at_once = began.elapsed() < ANSWER_TIME_MAX / 2 && sender.receiver_count() > 1;
             sender.send_replace(Some(built.clone()));
             if let Err(error) = built {
                 tracing::warn!(%error, %lock, "could not install packages");
-                tokio::time::sleep(FAILURE_TIME_MIN + 4 * began.elapsed()).await;
+                if !is_told_at_once {
+                    tokio::time::sleep(FAILURE_TIME_MIN + 4 * began.elapsed()).await;
+                }
             }
         });
         Ok(outcome)

@@ -18,6 +18,7 @@ mod actor_shares;
 mod census;
 mod copies;
 mod environments;
+mod expiry;
 mod family;
 mod files;
 mod folder;

@@ -29,7 +29,7 @@ pub struct ProgramOffer {
     pub labels: BTreeMap<String, String>,
     /// The variables of this process that programs get too.
     pub passed_variables: Vec<String>,
-    /// A folder that outlasts processes. They find it in `SHOAL_CACHE`.
+    /// A folder that outlasts processes. They find it in `SHOAL_CACHE`. Entries that are unused for 30 days go.
     pub cache_dir: Option<PathBuf>,
 }
 

@@ -11,6 +11,7 @@ use tokio::sync::mpsc;
 
 use crate::actor_shares::{ActorShares, Reservation};
 use crate::environments::{EnvironmentLease, Environments};
+use crate::expiry::Expiry;
 use crate::family::end_programs;
 use crate::files::Files;
 use crate::folder::{Folder, Folders, remove_tree};
@@ -34,6 +35,7 @@ pub struct LocalPrograms(Arc<ProgramsState>);
 struct ProgramsState {
     folders: Folders,
     files: Files,
+    _expiry: Expiry,
     environments: Environments,
     resources: Resources,
     actors: ActorShares,
@@ -73,10 +75,12 @@ impl LocalPrograms {
         // As the kernel tells it of processes in there.
         let dir = dir.canonicalize().map_err(failed)?;
         let marks = Marks::draw(&dir).map_err(failed)?;
+        let environments = Environments::beside(&dir);
         Ok(Self(Arc::new(ProgramsState {
             folders: Folders::new(dir.join("tasks"), marks),
             files: Files::new(dir.join("files")),
-            environments: Environments::beside(&dir),
+            _expiry: Expiry::start(&environments, offer.cache_dir.clone()),
+            environments,
             resources: Resources::new(offer),
             actors: ActorShares::default(),
             waiting: Arc::default(),

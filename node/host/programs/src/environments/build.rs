@@ -16,9 +16,13 @@ pub(super) async fn build(cache: &Arc<EnvironmentCache>, name: &LockName, io: Ar
         return Ok(());
     }
     let budget = budget_bytes()?;
-    evict(cache, budget).await?;
-    let installed = install(cache, name, &io).await;
-    evict(cache, budget).await?;
+    evict(cache, budget).await;
+    let mut installed = install(cache, name, &io).await;
+    // The disk may be smaller than the budget.
+    if installed.as_ref().is_err_and(is_disk_full) && evict(cache, 0).await > 0 {
+        installed = install(cache, name, &io).await;
+    }
+    evict(cache, budget).await;
     installed
 }
 
@@ -46,7 +50,14 @@ async fn install(cache: &EnvironmentCache, name: &LockName, io: &Arc<dyn TaskIo>
     Ok(())
 }
 
-async fn evict(cache: &Arc<EnvironmentCache>, bytes_max: u64) -> Result<()> {
+/// Installers tell it only in words.
+fn is_disk_full(error: &Error) -> bool {
+    let text = error.to_string().to_lowercase();
+    text.contains("no space left") || text.contains("quota exceeded")
+}
+
+/// Returns the number of complete environments that were removed. No build may run.
+pub(super) async fn evict(cache: &Arc<EnvironmentCache>, bytes_max: u64) -> usize {
     let cache = Arc::clone(cache);
-    tokio::task::spawn_blocking(move || cache.evict(bytes_max)).await.map_err(|_| Error::Cancelled)
+    tokio::task::spawn_blocking(move || cache.evict(bytes_max)).await.unwrap_or_default()
 }

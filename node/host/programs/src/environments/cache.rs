@@ -11,6 +11,7 @@ use serde::Deserialize;
 use shoal_types::{Error, Result};
 
 use super::lock_file::is_hash;
+use crate::expiry::UNUSED_TIME_MAX;
 use crate::folder::remove_tree;
 
 /// The installer writes this file last. Its time is that of the environment's last use.
@@ -62,8 +63,9 @@ impl EnvironmentCache {
         last_use_and_bytes(&dir).is_some()
     }
 
-    /// Removes incomplete environments, and unused ones beyond `bytes_max`. It blocks, and no build may run.
-    pub(super) fn evict(&self, bytes_max: u64) {
+    /// Removes incomplete and expired environments, and unused ones beyond `bytes_max`. Returns how many of them were
+    /// complete. It blocks, and no build may run.
+    pub(super) fn evict(&self, bytes_max: u64) -> usize {
         let names = fs::read_dir(&self.dir).into_iter().flatten().flatten().map(|entry| entry.file_name());
         let mut complete = Vec::new();
         for hash in names.filter_map(|name| name.into_string().ok()).filter(|name| is_hash(name)) {
@@ -74,12 +76,16 @@ impl EnvironmentCache {
         }
         complete.sort();
         let mut total = complete.iter().map(|(_, bytes, _)| *bytes).fold(0, u64::saturating_add);
+        let mut evicted = 0;
         for (used, bytes, hash) in complete {
-            if total > bytes_max && used.elapsed().is_ok_and(|idle| idle > IDLE_TIME_MIN) && self.unmark(&hash) {
+            let idle_max = if total > bytes_max { IDLE_TIME_MIN } else { UNUSED_TIME_MAX };
+            if used.elapsed().is_ok_and(|idle| idle > idle_max) && self.unmark(&hash) {
                 remove_tree(&self.dir_of(&hash));
                 total = total.saturating_sub(bytes);
+                evicted += 1;
             }
         }
+        evicted
     }
 
     /// Makes an environment incomplete, unless it is leased. Returns whether it did.
