@@ -24,9 +24,10 @@ from .batches import BatchCalls, cut
 from .control import ANSWER, BEGUN, DONE, FAILED, OUTCOME_HEAD, REQUEST_FILE, Outcome
 from .outcomes import dump, dump_raised, raised_lines
 from .refusal import Refusal
+from .results import table_of_result
 from .scope import Scope, garbage
 from .surroundings import Surroundings
-from .tables import as_table, concatenate, is_instance, without_guessed_types
+from .tables import concatenate, without_guessed_types
 from .wire import Wire, batch_of
 
 #: After so many seconds, the calls that a task has left go back: they take longer than was thought.
@@ -160,7 +161,8 @@ class Runner:
 
         def table_of(value: Any, given: pa.Schema) -> pa.Table:
             is_guessed = self._kind == "stored" and type(value).__module__.startswith("pandas")
-            return without_guessed_types(_table_of(value), given) if is_guessed else _table_of(value)
+            table = table_of_result(value)
+            return without_guessed_types(table, given) if is_guessed else table
 
         calls = BatchCalls(call, table_of, self._request.get("on_error", "raise"))
         batches = cut(batches, self._request.get("batch_size"))
@@ -219,33 +221,3 @@ class Runner:
             return
         self._surroundings.restore()
         garbage.collect()
-
-
-def _table_of(value: Any) -> pa.Table:
-    if value is None:
-        return pa.table({})
-    if isinstance(value, dict):
-        # A single value holds for each row. Arrow would take a text for a column of letters.
-        rows = max((len(its) for its in value.values() if _is_column(its)), default=None)
-        if rows is None:
-            value = [value]
-        else:
-            value = {name: _without_matrix(its) if _is_column(its) else [its] * rows for name, its in value.items()}
-    table = as_table(value)
-    if table is None:
-        raise TypeError(f"the function gave a {type(value).__name__}: a frame or a dict of columns is wanted")
-    return table
-
-
-def _without_matrix(column: Any) -> Any:
-    """A NumPy array with several dimensions as a list for each row, which is how models give vectors."""
-    if not is_instance(column, "numpy", "ndarray") or column.ndim < 2:
-        return column
-    rows, width, *rest = column.shape
-    values = sys.modules["numpy"].asarray(column).reshape(rows * width, *rest)
-    values = _without_matrix(values) if rest else pa.array(values)
-    return pa.ListArray.from_arrays(pa.array([row * width for row in range(rows + 1)], pa.int32()), values)
-
-
-def _is_column(value: Any) -> bool:
-    return hasattr(value, "__len__") and not isinstance(value, (str, bytes, dict))
