@@ -12,7 +12,7 @@ import platform
 import sys
 import time
 import types
-from collections.abc import Iterable
+from collections.abc import AsyncIterator, Iterable
 from contextlib import ExitStack, suppress
 from functools import partial
 from typing import Any, Callable
@@ -147,6 +147,10 @@ class Runner:
             function = self._load(scope, self._request["name"], scope.wire(self._request["function"]), None)
             if not self._request.get("is_class"):
                 return function
+            import asyncio
+
+            self._loop = asyncio.new_event_loop()
+            asyncio.set_event_loop(self._loop)
             self._instance = self._call(function)
             # Its modules stay with it.
             task.pop_all()
@@ -157,6 +161,8 @@ class Runner:
 
         def call(batch: pa.RecordBatch) -> Iterable[Any]:
             value = self._call(partial(function, batch))
+            if isinstance(value, types.AsyncGeneratorType):
+                return list(self._call(partial(_collect, value)))
             return value if isinstance(value, types.GeneratorType) else [value]
 
         def table_of(value: Any, given: pa.Schema) -> pa.Table:
@@ -203,9 +209,6 @@ class Runner:
         """The calls of an object share seeds, context and event loop, to which its connections are tied."""
         value = function()
         if isinstance(value, types.CoroutineType):
-            import asyncio
-
-            self._loop = self._loop or asyncio.new_event_loop()
             return self._loop.run_until_complete(value)
         return value
 
@@ -221,3 +224,7 @@ class Runner:
             return
         self._surroundings.restore()
         garbage.collect()
+
+
+async def _collect(values: AsyncIterator[Any]) -> list[Any]:
+    return [value async for value in values]
