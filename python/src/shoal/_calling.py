@@ -22,6 +22,7 @@ class Calling:
     kwargs: Mapping[str, Any] | None = None
     batch_size: int | None = None
     on_error: OnError = "raise"
+    max_consecutive_errors: int | None = None
 
     def __post_init__(self) -> None:
         if not isinstance(self.args, (list, tuple)):
@@ -29,6 +30,7 @@ class Calling:
         if self.on_error not in get_args(OnError):
             raise Error(f"on_error is {self.on_error!r}", "say 'raise', 'skip' or 'null'")
         check_count("batch_size", self.batch_size)
+        check_count("max_consecutive_errors", self.max_consecutive_errors)
 
     def bind(self, function: Any) -> Any:
         """A class with the arguments of its constructor, or a function as it is."""
@@ -46,6 +48,7 @@ class Calling:
             told["batch_size"] = int(self.batch_size)
         if self.on_error != "raise":
             told["on_error"] = self.on_error
+            told["max_consecutive_errors"] = self.max_consecutive_errors and int(self.max_consecutive_errors)
         if _is_callable_class(function):
             # Each map has processes of its own: the file that the constructor reads may have changed.
             told.update(is_class=True, program=uuid.uuid4().hex)

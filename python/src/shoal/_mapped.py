@@ -10,6 +10,7 @@ import warnings
 from collections import deque
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import IO, TYPE_CHECKING, Any, Callable, Literal, overload
 
 import pyarrow as pa
@@ -32,6 +33,7 @@ from ._run import Work, detach_work, run, stream_of, tables_of
 from ._state import part_of
 from ._submission import Duration, JobOptions
 from ._tables import Mode, Target, choose_target
+from ._worker.batches import ERROR_COLUMN
 from ._worker.control import FAILED_ROWS
 from ._worker.tables import Columns
 
@@ -72,7 +74,8 @@ class Mapped(Answer):
         file = Blob(pickle.dumps(function.packed.wire(blobs), pickle.HIGHEST_PROTOCOL))
         told = {"name": function.name, "function": file.id, **told}
         self._work = Work("tables", head, [*blobs, file], table, told, options)
-        super().__init__(lambda: self._ask(self._work, MappedBatches), is_lazy=True, session=session)
+        read = partial(MappedBatches, has_errors=told.get("on_error") == "null")
+        super().__init__(lambda: self._ask(self._work, read), is_lazy=True, session=session)
 
     @overload  # type: ignore[override]
     def save(self, folder: str, *, overwrite: bool = False) -> Listing[Object]: ...
@@ -188,7 +191,7 @@ class Mapped(Answer):
 class MappedBatches(Batches):
     """The tables of all tasks, one after the other, in types that fit all of them."""
 
-    def __init__(self, records: Records, printed: Printed) -> None:
+    def __init__(self, records: Records, printed: Printed, *, has_errors: bool) -> None:
         super().__init__(records)
         self._columns = Columns()
         self._tables: deque[pa.Table] = deque()
@@ -208,6 +211,8 @@ class MappedBatches(Batches):
                 self._spilled += 1
         # The summary comes behind the rows.
         records.read(1)
+        if has_errors:
+            self._columns.move_to_end(ERROR_COLUMN)
         self.schema = self._columns.schema
 
     def __iter__(self) -> Iterator[pa.RecordBatch]:

@@ -282,6 +282,7 @@ class Session(Backend, PackageStore):
         kwargs: Mapping[str, Any] | None = None,
         batch_size: int | None = None,
         on_error: OnError = "raise",
+        max_consecutive_errors: int | None = 100,
         gpus: float | None = None,
         memory: int | None = None,
         labels: Mapping[str, str] | None = None,
@@ -305,6 +306,7 @@ class Session(Backend, PackageStore):
         A class is built once in each process, with ``args`` and ``kwargs``, and the object is
         called for each batch of ``batch_size`` rows. A row for which it raises is left out with
         ``on_error="skip"``; with ``"null"`` it gives nulls, and its exception in the column ``_error``.
+        More than ``max_consecutive_errors`` such rows in succession end the job.
 
         Each process gets ``gpus`` and ``memory`` bytes, on a peer with these ``labels``.
         At most ``concurrency`` tasks run at once, each with about ``rows_per_task`` rows.
@@ -314,7 +316,8 @@ class Session(Backend, PackageStore):
 
         terms = Terms(None, gpus, memory, labels, concurrency, rows_per_task, reuse, version, verify=verify)
         options = JobOptions(priority=priority, timeout=timeout, speculate=speculate, terms=terms)
-        return map_over(self, function, source, sql, options, Calling(args, kwargs, batch_size, on_error))
+        calling = Calling(args, kwargs, batch_size, on_error, max_consecutive_errors)
+        return map_over(self, function, source, sql, options, calling)
 
     @overload
     def put(self, source: Any, name: str) -> Object: ...

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import sys
 import traceback
 from collections.abc import Iterable, Iterator
@@ -9,11 +10,15 @@ from typing import Any, Callable
 
 import pyarrow as pa
 
+from .refusal import Refusal
+
 #: With ``on_error="null"``, the column that has the exception of each failed row.
 ERROR_COLUMN = "_error"
 #: A task prints so many of its failed rows. A row and an exception are cut at so many letters.
 PRINTED_ROWS_MAX = 3
 LETTERS_MAX = 300
+#: A full disk, or too many open files.
+_MACHINE_ERRNOS = (errno.ENOSPC, errno.EDQUOT, errno.EMFILE, errno.ENFILE)
 
 
 def cut(batches: Iterable[pa.RecordBatch], rows: int | None) -> Iterator[pa.RecordBatch]:
@@ -45,8 +50,10 @@ class BatchCalls:
         call: Callable[[pa.RecordBatch], Iterable[Any]],
         table_of: Callable[[Any, pa.Schema], pa.Table],
         on_error: str,
+        consecutive_max: int | None,
     ) -> None:
         self._call, self._table_of, self._on_error = call, table_of, on_error
+        self._consecutive, self._consecutive_max = 0, consecutive_max
         self.failed_rows = 0
 
     def tables_of(self, batch: pa.RecordBatch) -> list[pa.Table]:
@@ -59,10 +66,10 @@ class BatchCalls:
                 if self._on_error == "null" and ERROR_COLUMN in tables[-1].column_names:
                     raise TypeError(f"on_error='null' adds the column '{ERROR_COLUMN}': leave it out, or rename it")
                 is_converting = False
+            self._consecutive = 0
             return tables
         except Exception as error:
-            # A missing package is not the fault of a row.
-            if self._on_error == "raise" or is_converting or isinstance(error, ImportError):
+            if self._on_error == "raise" or is_converting or _is_of_machine(error):
                 raise
             if batch.num_rows == 1:
                 return self._give_up(batch, error)
@@ -81,9 +88,20 @@ class BatchCalls:
         text = "".join(traceback.format_exception_only(type(error), error)).strip()[:LETTERS_MAX]
         text = text.encode(errors="backslashreplace").decode()
         self.failed_rows += 1
+        self._consecutive += 1
+        if self._consecutive_max is not None and self._consecutive > self._consecutive_max:
+            raise Refusal(
+                f"{self._consecutive:,} consecutive rows failed, the last with {' '.join(text.split())}",
+                "the function or its device may be broken; if the rows are bad, say max_consecutive_errors=None",
+            )
         if self.failed_rows <= PRINTED_ROWS_MAX:
             print(f"a row failed with {text}: {_shown(row)}", file=sys.stderr)
         return [pa.table({ERROR_COLUMN: [text]})] if self._on_error == "null" else []
+
+
+def _is_of_machine(error: Exception) -> bool:
+    """Whether an exception is not the fault of a row."""
+    return isinstance(error, ImportError) or (isinstance(error, OSError) and error.errno in _MACHINE_ERRNOS)
 
 
 def _shown(row: pa.RecordBatch) -> str:

@@ -170,7 +170,9 @@ class Runner:
             table = table_of_result(value)
             return without_guessed_types(table, given) if is_guessed else table
 
-        calls = BatchCalls(call, table_of, self._request.get("on_error", "raise"))
+        calls = BatchCalls(
+            call, table_of, self._request.get("on_error", "raise"), self._request.get("max_consecutive_errors")
+        )
         batches = cut(batches, self._request.get("batch_size"))
         table = calls.finish(concatenate([part for batch in batches for part in calls.tables_of(batch)]))
         if calls.failed_rows:

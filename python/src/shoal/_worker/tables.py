@@ -68,6 +68,10 @@ class Columns:
             if has_values:
                 self._known.add(name)
 
+    def move_to_end(self, name: str) -> None:
+        if name in self._fields:
+            self._fields[name] = self._fields.pop(name)
+
     def fit(self, table: pa.Table) -> pa.Table:
         """One of the tables, with all columns."""
         schema = self.schema
