@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import functools
 import numbers
-import uuid
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, get_args
@@ -23,6 +22,7 @@ class Calling:
     batch_size: int | None = None
     on_error: OnError = "raise"
     max_consecutive_errors: int | None = None
+    keep_warm: bool = False
 
     def __post_init__(self) -> None:
         if not isinstance(self.args, (list, tuple)):
@@ -50,8 +50,10 @@ class Calling:
             told["on_error"] = self.on_error
             told["max_consecutive_errors"] = self.max_consecutive_errors and int(self.max_consecutive_errors)
         if _is_callable_class(function):
-            # Each map has processes of its own: the file that the constructor reads may have changed.
-            told.update(is_class=True, program=uuid.uuid4().hex)
+            told["is_class"] = True
+        elif self.keep_warm:
+            what = "keep_warm is for a class with a method __call__(self, batch)"
+            raise Error(what, "in a function, load the model with functools.lru_cache")
         return told
 
 

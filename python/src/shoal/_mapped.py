@@ -257,6 +257,8 @@ def map_over(
         raise Error("tasks with gpus, memory, labels or concurrency are not raced", "leave out speculate")
     packed, told = pack(calling.bind(function)), calling.told(function)
     packed = Function(packed.name, with_inputs(packed.packed))
+    if calling.keep_warm:
+        told["model"] = identity_of((calling.bind(function), terms.version))
     if terms.reuse:
         # Results with failed rows are not kept, so a job that has raised can go on with another `on_error`.
         told["identity"] = identity_of((calling.bind(function), told.get("batch_size")))

@@ -42,6 +42,8 @@ BLOB_FILES = 16
 
 #: The worker's folder on a peer, and its name as a module there.
 _MODULE = "shoal_worker"
+#: This file tells a peer which model a process holds.
+_MODEL_FILE = "shoal-model"
 _PROGRAM = uuid.uuid4().hex
 
 
@@ -111,8 +113,15 @@ def _body_of(work: Work, python: Python, store: BlobStore | None) -> bytes:
             objects[path] = names[blob]
         else:
             files[path] = blob.data if blob else b""
+    program, kind = f"{_PROGRAM}-{os.getpid()}", work.kind
+    if work.told.get("is_class"):
+        # Each run builds its own objects unless they are kept warm: a file that the constructor reads may have changed.
+        program += f"-{work.told.get('model') or uuid.uuid4().hex}"
+        # One process serves answers and saves.
+        files[_MODEL_FILE], kind = program.encode(), "tables"
     told = {
-        "program": f"{_PROGRAM}-{os.getpid()}",
+        "program": program,
+        "is_stored": work.kind == "stored",
         "python": f"{sys.version_info.major}.{sys.version_info.minor}",
         "cloudpickle": cloudpickle.__version__,
         "values": paths,
@@ -121,7 +130,7 @@ def _body_of(work: Work, python: Python, store: BlobStore | None) -> bytes:
     fixed = _worker_files()
     files = {**fixed, REQUEST_FILE: json.dumps(told).encode(), **files}
     files.update(identity_files(work, python))
-    arguments = f"{work.kind} {python.threads} {int(python.memory or MEMORY_BYTES_DEFAULT)}"
+    arguments = f"{kind} {python.threads} {int(python.memory or MEMORY_BYTES_DEFAULT)}"
     request = {
         "map": f"export PYTHONHASHSEED=0; exec {shlex.quote(python.path)} -m {_MODULE} {arguments}",
         "feed": "arrow",

@@ -281,6 +281,7 @@ class Session(Backend, PackageStore):
         args: Sequence[Any] = (),
         kwargs: Mapping[str, Any] | None = None,
         batch_size: int | None = None,
+        keep_warm: bool = False,
         on_error: OnError = "raise",
         max_consecutive_errors: int | None = 100,
         gpus: float | None = None,
@@ -307,6 +308,7 @@ class Session(Backend, PackageStore):
         called for each batch of ``batch_size`` rows. A row for which it raises is left out with
         ``on_error="skip"``; with ``"null"`` it gives nulls, and its exception in the column ``_error``.
         More than ``max_consecutive_errors`` such rows in succession end the job.
+        With ``keep_warm`` the object also serves later maps of the same class and arguments.
 
         Each process gets ``gpus`` and ``memory`` bytes, on a peer with these ``labels``.
         At most ``concurrency`` tasks run at once, each with about ``rows_per_task`` rows.
@@ -316,7 +318,7 @@ class Session(Backend, PackageStore):
 
         terms = Terms(None, gpus, memory, labels, concurrency, rows_per_task, reuse, version, verify=verify)
         options = JobOptions(priority=priority, timeout=timeout, speculate=speculate, terms=terms)
-        calling = Calling(args, kwargs, batch_size, on_error, max_consecutive_errors)
+        calling = Calling(args, kwargs, batch_size, on_error, max_consecutive_errors, keep_warm)
         return map_over(self, function, source, sql, options, calling)
 
     @overload

@@ -166,7 +166,7 @@ class Runner:
             return value if isinstance(value, types.GeneratorType) else [value]
 
         def table_of(value: Any, given: pa.Schema) -> pa.Table:
-            is_guessed = self._kind == "stored" and type(value).__module__.startswith("pandas")
+            is_guessed = self._request["is_stored"] and type(value).__module__.startswith("pandas")
             table = table_of_result(value)
             return without_guessed_types(table, given) if is_guessed else table
 

@@ -51,12 +51,12 @@ class Supervisor:
                     request = json.load(file)
                 if refusal := Refusal.of_version(request["python"]):
                     sys.exit(str(refusal))
-                self._do_task(request["program"], request.get("is_class", False))
+                self._do_task(request["program"], request.get("is_class", False), request["is_stored"])
         finally:
             for runner in self._runners.values():
                 runner.wait()
 
-    def _do_task(self, program: str, is_class: bool) -> None:
+    def _do_task(self, program: str, is_class: bool, is_stored: bool) -> None:
         runner, prints = self._runner_of(program, is_class), Prints()
         said = runner.tell(TASK, prints)
         printed = prints.end()
@@ -70,7 +70,7 @@ class Supervisor:
             runner = self._runner_of(program, is_class)
         if self._kind == "calls":
             self._spool.write(OUTCOME_HEAD.pack(Outcome.END, 0, 0))
-        metadata = None if self._kind == "stored" else printed
+        metadata = None if is_stored else printed
         if self._kind != "calls" and (count := bytes(self._spooled()).decode()):
             print(f"reporter:counter:{','.join(FAILED_ROWS)},{count}", file=sys.stderr, flush=True)
             metadata = {**(metadata or {}), "failed_rows": count}
