@@ -27,6 +27,8 @@ class Calling:
     def __post_init__(self) -> None:
         if not isinstance(self.args, (list, tuple)):
             raise Error(f"args is a {type(self.args).__name__}, and a list is wanted", "for one argument: args=[value]")
+        if not isinstance(self.kwargs or {}, Mapping):
+            raise Error(f"kwargs is a {type(self.kwargs).__name__}, and a dict is wanted", "kwargs={'name': value}")
         if self.on_error not in get_args(OnError):
             raise Error(f"on_error is {self.on_error!r}", "say 'raise', 'skip' or 'null'")
         check_count("batch_size", self.batch_size)
@@ -60,7 +62,8 @@ class Calling:
 def check_count(name: str, value: object) -> None:
     """Refuses an option that is set, and is no whole number from 1."""
     if value is not None and (isinstance(value, bool) or not isinstance(value, numbers.Integral) or int(value) < 1):
-        raise Error(f"{name} is {value!r}", "give a whole number, 1 or more")
+        hint = "give whole bytes, such as 8 << 30" if name == "memory" else "give a whole number, 1 or more"
+        raise Error(f"{name} is {value!r}", hint)
 
 
 def _is_callable_class(function: Any) -> bool:

@@ -27,11 +27,13 @@ class Terms:
     def parameters(self) -> dict[str, object]:
         """The terms that are set, as the gateway takes them."""
         labels = self.labels or {}
+        if not isinstance(labels, Mapping) or not all(isinstance(name, str) for name in labels):
+            raise Error(f"labels is {labels!r}", "a dict is wanted, such as labels={'site': 'lab'}")
         if any("=" in name or "," in f"{name}{value}" for name, value in labels.items()):
             raise Error("a label has no commas, and its name no equals sign", "for example labels={'site': 'lab'}")
         every = {
             "packages": self.packages,
-            "gpus": self.gpus,
+            "gpus": _rounded_down(self.gpus),
             "reserve_memory": self.memory,
             "labels": ",".join(f"{name}={value}" for name, value in labels.items()) or None,
             "concurrency": self.concurrency,
@@ -42,6 +44,11 @@ class Terms:
             "verify": "true" if self.verify else None,
         }
         return {name: value for name, value in every.items() if value is not None}
+
+
+def _rounded_down(gpus: float | None) -> float | None:
+    """Peers count thousandths, and six shares of 1/6 must fit one GPU."""
+    return int(round(gpus * 1000, 6)) / 1000 if isinstance(gpus, float) and 0.001 < gpus < 1 else gpus
 
 
 NO_TERMS = Terms()
