@@ -33,6 +33,7 @@ from ._run import Work, detach_work, run, stream_of, tables_of
 from ._state import part_of
 from ._submission import Duration, JobOptions
 from ._tables import Mode, Target, choose_target
+from ._terms import Terms
 from ._worker.batches import ERROR_COLUMN
 from ._worker.control import FAILED_ROWS
 from ._worker.tables import Columns
@@ -153,6 +154,8 @@ class Mapped(Answer):
                 answer = read(records, printed)
             if ("on_error" in work.told or terms.reuse or terms.rows_per_task) and records.job is not None:
                 self._tell_report(records.job["id"], printed)
+            if records.job is not None:
+                _warn_of_one_task(records.job, terms)
             return answer
 
         printed, terms = Printed(), work.options.terms
@@ -235,6 +238,12 @@ class MappedBatches(Batches):
             self._file.seek(0)
             for _ in range(self._spilled):
                 yield pickle.load(self._file)
+
+
+def _warn_of_one_task(job: dict[str, Any], terms: Terms) -> None:
+    if (terms.concurrency or 1) > 1 and not terms.rows_per_task and all(its["tasks"] == 1 for its in job["stages"]):
+        what = f"concurrency is {terms.concurrency}, but all rows were one task: divide them with rows_per_task"
+        warnings.warn(what, stacklevel=2)
 
 
 def _misfit(error: Exception) -> Error:
