@@ -9,6 +9,7 @@ import json
 import os
 import random
 import shutil
+import signal
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -19,12 +20,12 @@ import pyarrow as pa
 import pytest
 
 import shoal
-from shoal._pinning import pin, split
+from shoal._pinning import PinningError, pin, split
 from shoal._process import command
 
 from .conftest import PATIENCE_SECONDS, LocalMesh, wait
-from .secure_mesh import Peer
-from .wheels import write_link_wheel, write_wheel
+from .secure_mesh import Peer, attempt
+from .wheels import write_link_wheel, write_project, write_wheel
 
 
 @pytest.fixture(autouse=True)
@@ -138,6 +139,7 @@ def test_a_peer_that_is_killed_while_it_installs_begins_again_and_then_keeps_the
 def test_requirements_are_split_only_between_each_other() -> None:
     draw = random.Random(7)
     parts = [["a", "b-c", "./d.whl", "3to2"], ["", "[x]", "[x, y]"], ["", "==1", ">=1,<2", "~=1.1, !=1.3"]]
+    parts.append(["", "; os_name in 'posix,nt'", '; os_name in "posix,nt"'])
     for _ in range(500):
         wanted = ["".join(map(draw.choice, parts)) for _ in range(draw.randint(1, 4))]
         assert split(draw.choice([",", ", "]).join(wanted)) == wanted
@@ -232,11 +234,108 @@ def test_changed_missing_and_foreign_files_are_not_installed(index: Path, monkey
 
 
 @pytest.mark.slow
-def test_a_key_for_one_bucket_keeps_its_packages_there_and_uses_no_others(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_key_for_one_bucket_keeps_its_packages_to_itself_unless_it_shares_them(monkeypatch: pytest.MonkeyPatch) -> None:
     with start_peer() as peer:
         of_owner = cli("packages", "herring")
         monkeypatch.setenv("SHOAL_KEY", peer.new_key("narrow", "--bucket", "lab", "--exec"))
-        assert cli("packages", "krill").startswith("lab/_shoal-packages/")
+        own = cli("packages", "krill")
+        assert own.startswith("_shoal-scratch/lab/")
         assert run("krill", "krill") == "krill 3.0"
         assert "has no access" in run(of_owner, "herring", code=1)
         assert shoal.connect(packages=["krill"]).submit(shutil.which, "krill").result(PATIENCE_SECONDS)
+        assert not peer.run("ls", "lab/")
+
+        shared = cli("packages", "--bucket", "lab", "krill")
+        monkeypatch.setenv("SHOAL_KEY", peer.new_key("reader", "--bucket", "lab", "--exec", "--read-only"))
+        assert "has no access" in run(own, "krill", code=1)
+        assert run(shared, "krill") == "krill 3.0"
+
+
+@pytest.mark.slow
+def test_the_variables_and_included_files_of_requirements_count(index: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    Path("varying.txt").write_text("herring==${RELEASE}\n", "utf-16")
+    for release in ("1.0", "2.0"):
+        monkeypatch.setenv("RELEASE", release)
+        assert pinned("varying.txt")[0] == f"herring-{release}"
+    digest = hashlib.sha256(write_wheel(index, "krill", "3.0").read_bytes()).hexdigest()
+    Path("hashed.txt").write_text(f"krill==3.0 --hash=sha256:{digest}\n")
+    Path("outer.txt").write_text("-r hashed.txt\n")
+    assert pinned("outer.txt", also=("pyarrow",)) == ["krill-3.0", f"pyarrow-{pa.__version__}"]
+
+
+@pytest.mark.slow
+def test_a_project_is_not_left_out_or_taken_from_the_index(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    write_project(folder / "krill", "0.1")
+    session = shoal.connect(packages=Path("krill"))
+    assert session.submit(lambda: importlib.import_module("krill").VERSION).result(PATIENCE_SECONDS) == "0.1"
+    monkeypatch.chdir("krill")
+    with pytest.raises(PinningError, match="is no requirements file"):
+        pinned("pyproject.toml")
+    assert pinned("./") == ["krill-0.1"]
+    monkeypatch.setenv("SHOAL_PACKAGES_PLATFORM", "manylinux_2_28_s390x")
+    with pytest.raises(PinningError, match="a wheel is needed of: krill"):
+        pinned("./")
+
+
+@pytest.mark.slow
+def test_the_python_path_of_a_peer_hides_no_package(folder: Path) -> None:
+    Path("krill.py").write_text("def main(): print('of the peer')")
+    with start_peer("peer", "--pass-env", "PYTHONPATH", PYTHONPATH=str(folder)):
+        assert run("krill", "krill") == "krill 3.0"
+
+
+@pytest.mark.slow
+def test_a_lock_file_without_a_mesh_outlasts_the_cache() -> None:
+    lock = cli("packages", "--local", "krill")
+    cache, files = pin(["krill"])
+    for path in cache.iterdir():
+        os.utime(path, (1, 1))
+    pin(["herring<2"])
+    assert not (cache / files[0]).exists()
+    assert run(lock, "krill") == "krill 3.0"
+
+
+@pytest.mark.slow
+def test_a_peer_removes_environments_and_downloads_that_were_unused_for_a_month(folder: Path) -> None:
+    cache = Path("peer/programs-cache")
+    with start_peer():
+        old, recent = cli("packages", "krill"), cli("packages", "herring")
+        run(old, "true")
+        run(recent, "cd $SHOAL_CACHE; mkdir old read; echo | tee old/a read/a read/b")
+    (cache / "link").symlink_to(folder / "index")
+    for path in [environment(old) / "complete.json", *cache.rglob("*")]:
+        os.utime(path, (1, 1), follow_symlinks=False)
+    (cache / "read/a").read_bytes()
+    records_reads = (cache / "read/a").stat().st_atime > 1
+    with start_peer():
+        wait("the environment's removal", lambda: not environment(old).exists())
+        wait("the download's removal", lambda: (cache / "old").exists() != records_reads)
+        assert environment(recent).exists()
+        assert run(old, "krill; cd $SHOAL_CACHE; ls -d link read/*") == "krill 3.0\nlink\nread/a\nread/b"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP])
+def test_a_job_is_taken_over_while_the_peers_install(folder: Path, fault: signal.Signals) -> None:
+    gate = f"echo >> {folder}/begun; until [ -e {folder}/open ]; do sleep 0.2; done"
+    path = path_with("python3", f'[ "$4" != install ] || {{ {gate}; }}\nexec {sys.executable} "$@"')
+    Path("begun").touch()
+    with (
+        start_peer(PATH=path) as first,
+        start_peer("second", "--join", first.listen, PATH=path) as second,
+        start_peer("third", "--join", first.listen, PATH=path),
+    ):
+        cli("wait", "--peers", "3")
+        job = run("krill", "krill", "--detach", "--output", "out/")
+        wait("three installers", lambda: Path("begun").read_text() == "\n" * 3)
+        first.process.send_signal(fault)
+
+        def installers() -> list[str]:
+            said = attempt("job", "why", job, SHOAL_DIR=str(second.folder)).stdout
+            return [name for name in ("peer", "second", "third") if f"{name} to install packages" in said]
+
+        wait("the takeover", lambda: installers() == ["second", "third"])
+        Path("open").touch()
+        second.run("job", "watch", job)
+        assert second.run("sql", "-f", "csv", "SELECT * FROM 'out/'").splitlines()[1:] == ["krill 3.0"]
+        assert Path("begun").read_text() == "\n" * 3

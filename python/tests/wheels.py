@@ -41,3 +41,12 @@ def write_link_wheel(folder: Path, name: str) -> None:
     links.mkdir()
     (links / name).symlink_to(module.__path__[0])
     write_wheel(folder, name, module.__version__, {f"{name}.pth": f"{links}\n"})
+
+
+def write_project(folder: Path, version: str) -> None:
+    """A project with the name of its folder, and a build backend of its own."""
+    folder.mkdir()
+    wheel = write_wheel(folder, folder.name, version).name
+    (folder / "pyproject.toml").write_text('[build-system]\nrequires=[]\nbuild-backend="own"\nbackend-path=["."]\n')
+    build = f"def build_wheel(into, *_, **__):\n    shutil.copy({wheel!r}, into)\n    return {wheel!r}\n"
+    (folder / "own.py").write_text(f"import shutil\n{build}")
