@@ -1,0 +1,141 @@
+"""Python functions in SQL: how they are defined, what they take and give, and who may call them."""
+
+from __future__ import annotations
+
+import datetime
+import decimal
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pyarrow as pa
+import pytest
+
+import shoal
+from shoal._process import command
+
+from .conftest import wait
+from .secure_mesh import start_peer
+
+
+@pytest.fixture
+def here(folder: Path) -> shoal.Folder:
+    return shoal.Folder()
+
+
+def column(session: Any, query: str) -> Any:
+    return session.sql(query).arrow().column(0).to_pylist()
+
+
+def test_a_script_keeps_the_source_as_it_is(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SHOAL_PYTHON", sys.executable)
+    script = """
+        CREATE FUNCTION s.f(Word TEXT, n INT DEFAULT 2) RETURNS TEXT LANGUAGE python AS $py$
+            # It's no end; nor is $$, and $1 or ? is no parameter. /*
+            print("noise"); gap = '''
+             '''
+            return Word * n + str(len(gap))
+        $py$;
+        SELECT s.f('a') || s.f(n := 3, word := 'b') AS both_calls"""
+    assert "aa14bbb14" in subprocess.check_output([command(), "sql", script], text=True)
+
+
+def test_a_view_calls_the_newest_definition(workers: shoal.Mesh) -> None:
+    workers.register(lambda x: x + 1, "newest.f", parameters=[int], returns=int)
+    workers.sql("CREATE TABLE newest.t AS SELECT 1 AS x")
+    workers.sql("CREATE VIEW newest.v AS SELECT newest.f(x) AS y FROM newest.t")
+    assert column(workers, "FROM newest.v") == [2]
+    with pytest.raises(shoal.Error, match="exists already"):
+        workers.register(abs, "newest.f", parameters=[int], returns=int)
+    workers.register(lambda x: f"<{x}>", "newest.f", parameters=[int], returns=str, replace=True)
+    assert column(workers, "FROM newest.v") == ["<1>"]
+    listed = "SELECT usage FROM information_schema.functions WHERE kind = 'python' AND name LIKE 'newest.%'"
+    assert column(workers, listed) == ["newest.f(x BIGINT) RETURNS TEXT"]
+    with pytest.raises(shoal.Error, match="cannot call a Python function"):
+        workers.sql("CREATE MATERIALIZED VIEW newest.m AS FROM newest.v")
+    workers.sql("DROP FUNCTION newest.f(BIGINT)")
+    with pytest.raises(shoal.Error, match="no function"):
+        column(workers, "FROM newest.v")
+
+
+def test_a_class_is_built_once_and_gets_batches_without_nulls(here: shoal.Folder) -> None:
+    class Numbered:
+        def __init__(self, start: int) -> None:
+            self.batches = start
+
+        def __call__(self, values: pa.Array) -> Any:
+            self.batches += 1
+            return [self.batches] * len(values)
+
+    here.register(Numbered, parameters=["INT"], returns=int, args=[10], batch_size=2)
+    here.sql("CREATE TEMP VIEW v AS SELECT numbered(x) FROM (VALUES (1), (NULL), (2), (3)) t(x)")
+    assert column(here, "FROM v") == [11, None, 11, 12]
+
+
+def test_values_keep_their_types(here: shoal.Folder) -> None:
+    cases = [
+        ("TEXT[]", "['é', NULL]", ["é", None]),
+        ("DECIMAL(5, 2)", "'1.25'", decimal.Decimal("1.25")),
+        ("TIMESTAMPTZ", "'2026-01-02'", datetime.datetime(2026, 1, 2, tzinfo=datetime.timezone.utc)),
+        ("STRUCT<a INT, b TEXT>", "{'a': 1, 'b': NULL}", {"a": 1, "b": None}),
+        ("MAP(TEXT, INT)", "MAP {'a': 1}", [("a", 1)]),
+        ("FLOAT[2]", "[1, 2]", [1.0, 2.0]),
+        ("BLOB", "'ab'", b"ab"),
+        ("DATE", "NULL", None),
+    ]
+    for at, (kind, _, _) in enumerate(cases):
+        here.sql(f"CREATE FUNCTION same{at}(x {kind}) RETURNS {kind} LANGUAGE python AS 'return x'")
+    calls = ", ".join(f"same{at}({given})" for at, (_, given, _) in enumerate(cases))
+    assert list(here.sql(f"SELECT {calls}").arrow().to_pylist()[0].values()) == [value for _, _, value in cases]
+
+
+def slow(*values: str) -> Any:
+    return pytest.param(*values, marks=pytest.mark.slow)
+
+
+@pytest.mark.parametrize(
+    ("returns", "source", "message"),
+    [
+        ("INT", "return 1 // x", r"(?s)failed for \(0\): ZeroDivisionError.*line 1"),
+        ("INT", "return 1.5", "does not fit: it has the float 1.5"),
+        ("NOTHING", "return 1", "(?i)nothing"),
+        ("INT VOLATILE", "return 1", "VOLATILE is not supported"),
+        ("INT PACKAGES = ('numpy')", "return 1", "shoal packages"),
+        ("INT BATCH_SIZE 2", "return 1", "no BATCH_SIZE"),
+        slow("TEXT[]", "return 'ab'", "does not fit"),
+        slow("STRUCT<a INT>", "return {'b': 1}", "does not fit"),
+        slow("SMALLINT", "return 2**30", "does not fit"),
+        slow("INT PARAMETER STYLE ARROW", "return [1, 2]", "2 values for 1 rows"),
+        slow("INT", "def f(x): return x", "no return statement"),
+        slow("INT HANDLER 'g'", "def f(x): return x", "no function or class g"),
+        slow("INT", "return (", "SyntaxError"),
+    ],
+)
+def test_a_mistake_is_named(here: shoal.Folder, returns: str, source: str, message: str) -> None:
+    with pytest.raises(shoal.Error, match=message):
+        here.sql(f"CREATE FUNCTION f(x INT) RETURNS {returns} LANGUAGE python AS $$ {source} $$")
+        column(here, "SELECT f(0)")
+
+
+def test_a_key_without_exec_neither_calls_nor_stores_code(tmp_path: Path) -> None:
+    with start_peer(tmp_path / "peer", "--new", "--allow-exec") as peer:
+        wait("a layout", lambda: shoal.connect(peer.gateway).status().members)
+        trusted = shoal.connect(peer.gateway, key=peer.new_key("trusted", "--exec"), python=sys.executable)
+        plain = shoal.connect(peer.gateway, key=peer.new_key("plain"))
+        trusted.register(abs, "shop.f", parameters=[int], returns=int)
+        trusted.sql("CREATE VIEW shop.v AS SELECT shop.f(-1) AS y")
+        plain.sql("CREATE MACRO shop.m(x) AS shop.f(x)")
+        assert column(trusted, "FROM shop.v") == [1]
+        for statement in (
+            "FROM shop.v",
+            "SELECT (SELECT y FROM shop.v)",
+            "SET VARIABLE y = shop.m(1)",
+            "CREATE TABLE shop.t AS FROM shop.v",
+            "CREATE FUNCTION shop.g() RETURNS INT LANGUAGE python AS 'return 1'",
+            "COPY (SELECT 1 AS statement) TO 'shop/_shoal_macros/g.json'",
+        ):
+            with pytest.raises(shoal.Error, match="may not run programs"):
+                column(plain, statement)
+        with pytest.raises(shoal.Error, match="may not run programs"):
+            plain.put(plain.get("shop/_shoal_macros/f.json"), "shop/_shoal_macros/g.json")
