@@ -15,8 +15,7 @@ import pytest
 import shoal
 from shoal._process import command
 
-from .conftest import wait
-from .secure_mesh import start_peer
+from .secure_mesh import start_mesh
 
 
 @pytest.fixture
@@ -119,8 +118,7 @@ def test_a_mistake_is_named(here: shoal.Folder, returns: str, source: str, messa
 
 
 def test_a_key_without_exec_neither_calls_nor_stores_code(tmp_path: Path) -> None:
-    with start_peer(tmp_path / "peer", "--new", "--allow-exec") as peer:
-        wait("a layout", lambda: shoal.connect(peer.gateway).status().members)
+    with start_mesh(tmp_path, ["127.0.0.1"], "--allow-exec") as (peer,):
         trusted = shoal.connect(peer.gateway, key=peer.new_key("trusted", "--exec"), python=sys.executable)
         plain = shoal.connect(peer.gateway, key=peer.new_key("plain"))
         trusted.register(abs, "shop.f", parameters=[int], returns=int)

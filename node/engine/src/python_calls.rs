@@ -7,7 +7,7 @@
 //!                                    Projection: a, a + 1 AS argument
 //! ```
 //!
-//! This happens before the optimizer runs, which therefore neither copies a call nor moves it into a scan.
+//! Correlated subqueries are joins by now. The optimizer runs later, so it neither copies a call nor moves one.
 
 mod extraction;
 mod joins;
@@ -114,12 +114,4 @@ fn with_columns_of(former: &DFSchema, plan: LogicalPlan) -> DfResult<LogicalPlan
 
 fn project(input: LogicalPlan, exprs: Vec<Expr>) -> DfResult<LogicalPlan> {
     Projection::try_new(exprs, Arc::new(input)).map(LogicalPlan::Projection)
-}
-
-/// Whether an expression has a subquery, or reads the row of an outer query.
-fn reads_other_query(expr: &Expr) -> bool {
-    let is_subquery = |part: &Expr| {
-        Ok(matches!(part, Expr::ScalarSubquery(_) | Expr::InSubquery(_) | Expr::Exists(_) | Expr::SetComparison(_)))
-    };
-    expr.contains_outer() || expr.exists(is_subquery).unwrap_or(true)
 }

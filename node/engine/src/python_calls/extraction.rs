@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::Field;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
-use datafusion::common::{Column, Result as DfResult};
+use datafusion::common::{Column, DataFusionError, Result as DfResult};
 use datafusion::logical_expr::{Case, Expr, ExprSchemable, LogicalPlan, Operator, lit, when};
 use shoal_arrow::error::external;
 use shoal_sql::PythonFunction;
@@ -24,7 +24,7 @@ use shoal_types::Error;
 
 use super::marker::{call_of, has_call, misplaced};
 use super::process::{Call, pipe_calls};
-use super::{project, reads_other_query};
+use super::project;
 
 /// The names of the added columns begin so.
 pub(super) const ADDED_PREFIX: &str = "__python_column_";
@@ -83,11 +83,7 @@ impl<'a> Extraction<'a> {
         match &mut expr {
             Expr::Lambda(_) => return Err(misplaced("in a lambda")),
             Expr::Case(case) => rest = self.branches(case, rest)?,
-            Expr::BinaryExpr(it)
-                if matches!(it.op, Operator::And | Operator::Or)
-                    && has_call(&it.right)
-                    && !reads_other_query(&it.left) =>
-            {
+            Expr::BinaryExpr(it) if matches!(it.op, Operator::And | Operator::Or) && has_call(&it.right) => {
                 let left = self.compute(&mut it.left, guard)?;
                 rest = Some(both(rest, if it.op == Operator::And { left.is_not_false() } else { left.is_not_true() }));
             }
@@ -169,9 +165,6 @@ impl<'a> Extraction<'a> {
     }
 
     fn add_column(&mut self, value: Expr, guard: Option<&Expr>) -> DfResult<String> {
-        if value.contains_outer() {
-            return Err(misplaced("on a column of an outer query"));
-        }
         let value = match guard {
             Some(guard) => when(guard.clone(), value).end()?,
             None => value,
@@ -220,7 +213,7 @@ fn both(guard: Option<Expr>, condition: Expr) -> Expr {
     }
 }
 
-fn too_many(limit: String) -> datafusion::common::DataFusionError {
+fn too_many(limit: String) -> DataFusionError {
     let what = format!("the calls of Python functions need more than {limit}");
     external(Error::invalid(what, "do more in one function, or store a part first"))
 }

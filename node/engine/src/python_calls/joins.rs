@@ -18,8 +18,8 @@ use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
 use datafusion::logical_expr::{BinaryExpr, Expr, Filter, Join, JoinType, LogicalPlan, Operator};
 
 use super::extraction::Extraction;
+use super::filter;
 use super::marker::{has_call, misplaced};
-use super::{filter, reads_other_query};
 
 /// Moves the terms of a WHERE that are keys with calls into the inner joins below it.
 pub(super) fn push_keys(node: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {
@@ -27,7 +27,7 @@ pub(super) fn push_keys(node: LogicalPlan) -> DfResult<Transformed<LogicalPlan>>
         LogicalPlan::Filter(it) if has_call(&it.predicate) => (it.input, split_conjunction_owned(it.predicate)),
         node => return Ok(Transformed::no(node)),
     };
-    terms.retain(|term| !has_call(term) || reads_other_query(term) || !push_key(term, &mut input));
+    terms.retain(|term| !has_call(term) || !push_key(term, &mut input));
     Ok(Transformed::yes(match conjunction(terms) {
         Some(rest) => LogicalPlan::Filter(Filter::try_new(rest, input)?),
         None => Arc::unwrap_or_clone(input),
