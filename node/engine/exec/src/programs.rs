@@ -15,6 +15,7 @@ mod arrow_end;
 mod exec;
 mod line_end;
 mod output;
+mod parquet_portions;
 mod pieces;
 mod pipe;
 mod placeholders;
@@ -27,6 +28,7 @@ mod rows;
 mod runner;
 mod shell;
 mod spool;
+mod spooled_rows;
 mod step;
 mod text;
 

@@ -14,10 +14,10 @@ use shoal_ports::Program;
 use shoal_types::{JobId, ProgramFile, ProgramReport, ResultKey};
 
 use super::spool::Spool;
-use super::{ProgramFeed, ProgramRunner, ProgramStep};
+use super::{ProgramFeed, ProgramRunner, ProgramStep, StepOutput};
 
 /// Changes with the format of keys or of kept results.
-const KEY_CONTEXT: &str = "shoal result 1";
+const KEY_CONTEXT: &str = "shoal result 2";
 
 /// A shell script that may go along with a program over rows. What it prints stands for the command and for the
 /// replaceable files, which may then differ between runs.
@@ -61,7 +61,8 @@ impl<'a> KeptResults<'a> {
         // The lock's name is its hash. Its folder depends on the client.
         let lock = terms.needs.packages.as_deref().and_then(|name| name.rsplit('/').next()).unwrap_or_default();
         let mut program = blake3::Hasher::new_derive_key(KEY_CONTEXT);
-        add_fields(&mut program, &[identity.as_bytes(), &[u8::from(step.feed == ProgramFeed::Rows)]]);
+        let format = [step.feed == ProgramFeed::Rows, step.output == StepOutput::Parquet].map(u8::from);
+        add_fields(&mut program, &[identity.as_bytes(), &format]);
         let collect = step.collect.as_deref().unwrap_or_default();
         add_fields(&mut program, &[version.as_str(), lock, step.role.as_str(), collect].map(str::as_bytes));
         for file in step.files.iter().filter(|file| script.is_none() || !file.is_replaceable) {

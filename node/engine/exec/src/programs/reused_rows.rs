@@ -1,22 +1,17 @@
 //! Asks a program only about those portions of rows whose answer is not kept.
 
-use std::sync::Arc;
-
-use arrow::array::{RecordBatch, RecordBatchOptions};
-use arrow::buffer::Buffer;
-use arrow::datatypes::{Schema, SchemaRef};
-use arrow::ipc::reader::StreamDecoder;
 use bytes::Bytes;
 use datafusion::common::Result as DfResult;
 use datafusion::execution::SendableRecordBatchStream;
-use futures::{StreamExt, TryStreamExt, stream};
-use shoal_arrow::error::external;
+use futures::{StreamExt, stream};
 
+use super::parquet_portions::{self, ParquetJoiner};
 use super::pieces::Out;
 use super::portions::{PortionReader, encode};
 use super::reuse::KeptResults;
 use super::rows::{RowSink, answer_of, has_idle_process_ended};
 use super::spool::Spool;
+use super::spooled_rows::SpooledRows;
 use super::{ProgramRunner, ProgramStep, StepOutput};
 
 /// An answer with this key in its schema's metadata is not kept: the program has failed on some rows.
@@ -35,7 +30,7 @@ pub(super) async fn run(
     out: Out,
 ) -> DfResult<()> {
     let mut portions = PortionReader::new(input, runner.io.terms().rows_per_task);
-    let (mut sink, mut schema) = (RowSink::new(&step.output, partition, out), None);
+    let mut joiner = (step.output == StepOutput::Parquet).then(|| ParquetJoiner::new(partition, out.clone()));
     // Without rows, the program still tells its columns.
     let mut next = portions.next().await?.or_else(|| Some(portions.empty()));
     while let Some(portion) = next {
@@ -43,21 +38,33 @@ pub(super) async fn run(
         let key = kept.key(&[&request]);
         let found = kept.find(key).await;
         let is_reused = found.is_some();
-        let answer = match found {
-            Some(answer) => answer,
-            None => ask(step, runner, partition, request, kept).await?,
+        let result = match found {
+            Some(result) => result,
+            None => {
+                let answer = ask(step, runner, partition, request, kept).await?;
+                let mut rows = SpooledRows::open(&answer).await?;
+                let has_failed_rows = rows.remove_metadata(FAILED_ROWS);
+                let result =
+                    if joiner.is_some() { parquet_portions::encode(rows, kept.spool()).await? } else { answer };
+                if has_failed_rows {
+                    kept.report.warn("results with failed rows are not kept for reuse");
+                } else {
+                    kept.keep(key, &result).await?;
+                }
+                result
+            }
         };
-        schema = pass_on(&answer, is_reused, &mut sink).await?;
-        if schema.as_ref().is_some_and(|schema| schema.metadata().contains_key(FAILED_ROWS)) {
-            kept.report.warn("results with failed rows are not kept for reuse");
-        } else if !is_reused {
-            kept.keep(key, &answer).await?;
+        match &mut joiner {
+            Some(joiner) => joiner.push(result.to_bytes().await?).await?,
+            None => pass_on(&result, is_reused, RowSink::new(&step.output, partition, out.clone())).await?,
         }
         kept.count("rows", portion.num_rows(), is_reused);
         next = portions.next().await?;
     }
-    // Streams have told their columns with each answer.
-    sink.finish(schema.filter(|_| step.output == StepOutput::Parquet)).await
+    match joiner {
+        Some(joiner) => joiner.finish().await,
+        None => Ok(()),
+    }
 }
 
 async fn ask(
@@ -74,27 +81,14 @@ async fn ask(
     }
 }
 
-/// Gives the rows of an answer to the sink, and returns their schema.
-async fn pass_on(answer: &Spool, is_reused: bool, sink: &mut RowSink) -> DfResult<Option<SchemaRef>> {
-    let shown = |schema: SchemaRef| {
-        let mut metadata = schema.metadata().clone();
-        if is_reused {
-            metadata.remove(PRINTED);
-        }
-        Arc::new(Schema::new_with_metadata(schema.fields().clone(), metadata))
-    };
-    let (mut pieces, mut decoder) = (answer.read()?, StreamDecoder::new());
-    while let Some(piece) = pieces.try_next().await.map_err(external)? {
-        let mut piece = Buffer::from(piece);
-        while !piece.is_empty() {
-            if let Some(batch) = decoder.decode(&mut piece)? {
-                let (schema, columns, rows) = batch.into_parts();
-                let options = RecordBatchOptions::new().with_row_count(Some(rows));
-                sink.push(RecordBatch::try_new_with_options(shown(schema), columns, &options)?).await?;
-            }
-        }
+/// Gives the rows of an answer to a sink of their own: the next answer may have other columns.
+async fn pass_on(answer: &Spool, is_reused: bool, mut sink: RowSink) -> DfResult<()> {
+    let mut rows = SpooledRows::open(answer).await?;
+    if is_reused {
+        rows.remove_metadata(PRINTED);
     }
-    let schema = decoder.schema().map(shown);
-    sink.end_answer(schema.as_ref()).await?;
-    Ok(schema)
+    while let Some(batch) = rows.next().await? {
+        sink.push(batch).await?;
+    }
+    sink.finish(Some(rows.schema)).await
 }

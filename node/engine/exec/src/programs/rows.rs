@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use arrow::array::{BinaryArray, RecordBatch};
 use arrow::buffer::Buffer;
-use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
+use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use arrow::ipc::reader::StreamDecoder;
 use arrow::ipc::writer::StreamWriter;
 use datafusion::common::{DataFusionError, Result as DfResult};
@@ -144,30 +144,14 @@ async fn feed(mut input: SendableRecordBatchStream, to_program: mpsc::Sender<Res
 
 /// Where the rows that a program answers with go.
 pub(super) enum RowSink {
-    Streams {
-        out: Out,
-        writer: Option<StreamWriter<Vec<u8>>>,
-        is_begun: bool,
-    },
-    Parquet {
-        pieces: PieceWriter,
-        writer: Option<ArrowWriter<Vec<u8>>>,
-        partition: usize,
-        files: usize,
-        fields: Fields,
-    },
+    Streams { out: Out, writer: Option<StreamWriter<Vec<u8>>>, is_begun: bool },
+    Parquet { pieces: PieceWriter, writer: Option<ArrowWriter<Vec<u8>>>, partition: usize },
 }
 
 impl RowSink {
     pub(super) fn new(output: &StepOutput, partition: usize, out: Out) -> Self {
         match output {
-            StepOutput::Parquet => Self::Parquet {
-                pieces: PieceWriter::new(out),
-                writer: None,
-                partition,
-                files: 0,
-                fields: Fields::empty(),
-            },
+            StepOutput::Parquet => Self::Parquet { pieces: PieceWriter::new(out), writer: None, partition },
             StepOutput::Streams | StepOutput::Records | StepOutput::Pieces(_) => {
                 Self::Streams { out, writer: None, is_begun: false }
             }
@@ -177,12 +161,6 @@ impl RowSink {
     pub(super) async fn push(&mut self, batch: RecordBatch) -> DfResult<()> {
         if batch.num_rows() == 0 {
             return Ok(());
-        }
-        // The answers for two portions may differ in their columns, which one file cannot.
-        if let Self::Parquet { pieces, writer, fields, .. } = self
-            && let Some(writer) = writer.take_if(|_| *fields != *batch.schema_ref().fields())
-        {
-            pieces.push(&writer.into_inner().map_err(parquet_error)?).await?;
         }
         self.begin(&batch.schema()).await?;
         match self {
@@ -201,31 +179,11 @@ impl RowSink {
     async fn begin(&mut self, schema: &SchemaRef) -> DfResult<()> {
         match self {
             Self::Streams { writer: writer @ None, .. } => *writer = Some(StreamWriter::try_new(Vec::new(), schema)?),
-            Self::Parquet { pieces, writer: writer @ None, partition, files, fields } => {
-                let properties =
-                    WriterProperties::builder().set_compression(Compression::ZSTD(ZstdLevel::default())).build();
-                let name = match *files {
-                    0 => part(*partition, "parquet"),
-                    file => format!("part-{partition:05}_{file:05}.parquet"),
-                };
-                pieces.begin(&name).await?;
-                (*files, *fields) = (*files + 1, schema.fields().clone());
-                let made = ArrowWriter::try_new(Vec::new(), Arc::clone(schema), Some(properties));
-                *writer = Some(made.map_err(parquet_error)?);
+            Self::Parquet { pieces, writer: writer @ None, partition } => {
+                pieces.begin(&part(*partition, "parquet")).await?;
+                *writer = Some(parquet_writer(schema)?);
             }
             Self::Streams { .. } | Self::Parquet { .. } => {}
-        }
-        Ok(())
-    }
-
-    /// Ends one of several answers. Each is a stream of its own, with its columns and metadata.
-    pub(super) async fn end_answer(&mut self, schema: Option<&SchemaRef>) -> DfResult<()> {
-        if let Some(schema) = schema.filter(|_| matches!(self, Self::Streams { is_begun: false, .. })) {
-            self.begin(schema).await?;
-        }
-        self.end_stream().await?;
-        if let Self::Streams { is_begun, .. } = self {
-            *is_begun = false;
         }
         Ok(())
     }
@@ -261,6 +219,11 @@ impl RowSink {
     }
 }
 
-fn parquet_error(error: parquet::errors::ParquetError) -> DataFusionError {
+pub(super) fn parquet_writer(schema: &SchemaRef) -> DfResult<ArrowWriter<Vec<u8>>> {
+    let properties = WriterProperties::builder().set_compression(Compression::ZSTD(ZstdLevel::default())).build();
+    ArrowWriter::try_new(Vec::new(), Arc::clone(schema), Some(properties)).map_err(parquet_error)
+}
+
+pub(super) fn parquet_error(error: parquet::errors::ParquetError) -> DataFusionError {
     external(Error::invalid(format!("the rows of a program cannot be stored as Parquet: {error}"), ""))
 }

@@ -52,6 +52,15 @@ impl Spool {
         Ok(self)
     }
 
+    /// All bytes, in memory.
+    pub(super) async fn to_bytes(&self) -> DfResult<Bytes> {
+        let (mut pieces, mut all) = (self.read()?, Vec::new());
+        while let Some(piece) = pieces.try_next().await.map_err(external)? {
+            all.extend_from_slice(&piece);
+        }
+        Ok(all.into())
+    }
+
     /// The bytes from the start. The spool must outlive the stream.
     pub(super) fn read(&self) -> DfResult<ByteStream> {
         let spilled = self.file.as_ref().map(|file| file.read_stream()).transpose()?;
