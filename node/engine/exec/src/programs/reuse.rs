@@ -12,6 +12,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use shoal_arrow::error::external;
 use shoal_ports::Program;
 use shoal_types::{JobId, ProgramFile, ProgramReport, ResultKey};
+use tokio::sync::OnceCell;
 
 use super::spool::Spool;
 use super::{ProgramFeed, ProgramRunner, ProgramStep, StepOutput};
@@ -32,7 +33,9 @@ const IDENTITIES_MAX: usize = 64;
 /// A job, and the address of a peer's port for programs.
 type JobAtPeer = (JobId, usize);
 
-static IDENTITIES: Mutex<VecDeque<(JobAtPeer, blake3::Hash)>> = Mutex::new(VecDeque::new());
+type Identity = Arc<OnceCell<blake3::Hash>>;
+
+static IDENTITIES: Mutex<VecDeque<(JobAtPeer, Identity)>> = Mutex::new(VecDeque::new());
 
 /// The kept results of one step, as one task sees them.
 pub(super) struct KeptResults<'a> {
@@ -125,22 +128,28 @@ fn add_fields(hasher: &mut blake3::Hasher, fields: &[&[u8]]) {
 
 /// The hash of what the identity script prints on this peer.
 async fn identity(step: &ProgramStep, runner: &ProgramRunner, script: &ProgramFile) -> DfResult<blake3::Hash> {
-    let programs = runner.programs()?;
-    let here = (runner.output.task.job, Arc::as_ptr(programs).addr());
-    let identities = || IDENTITIES.lock().unwrap_or_else(PoisonError::into_inner);
-    let known = identities().iter().find(|(at, _)| *at == here).map(|(_, identity)| *identity);
-    if let Some(identity) = known {
-        return Ok(identity);
+    let identity = identity_at((runner.output.task.job, Arc::as_ptr(runner.programs()?).addr()));
+    identity.get_or_try_init(|| run_script(step, runner, script)).await.copied()
+}
+
+fn identity_at(here: JobAtPeer) -> Identity {
+    let mut known = IDENTITIES.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some((_, identity)) = known.iter().find(|(at, _)| *at == here) {
+        return Arc::clone(identity);
     }
+    let identity = Identity::default();
+    known.push_front((here, Arc::clone(&identity)));
+    known.truncate(IDENTITIES_MAX);
+    identity
+}
+
+async fn run_script(step: &ProgramStep, runner: &ProgramRunner, script: &ProgramFile) -> DfResult<blake3::Hash> {
     let (command, files) = (format!(". ./{IDENTITY_SCRIPT}"), vec![script.clone()]);
     let program = Program { command, files, ..runner.program(step, 0, "nothing") };
-    let mut printed = programs.run(program, Arc::clone(&runner.io), stream::empty().boxed());
+    let mut printed = runner.programs()?.run(program, Arc::clone(&runner.io), stream::empty().boxed());
     let mut hasher = blake3::Hasher::new_derive_key(IDENTITY_SCRIPT);
     while let Some(piece) = printed.try_next().await.map_err(external)? {
         hasher.update(&piece);
     }
-    let mut known = identities();
-    known.push_front((here, hasher.finalize()));
-    known.truncate(IDENTITIES_MAX);
     Ok(hasher.finalize())
 }
