@@ -165,6 +165,7 @@ impl RunArgs {
         let commands = [&self.command, &self.map, &self.combine, &self.reduce];
         let commands: Vec<&str> = commands.into_iter().flatten().map(String::as_str).collect();
         let files = files::going_along(&commands, &self.file)?;
+        self.terms.warn_of_unseen_files(&commands);
         let (request, options) = self.request(&files)?;
         let client = if self.local { None } else { self.target.client_if_any()? };
         let Some(client) = client else {

@@ -17,15 +17,21 @@ const OUTPUT: u8 = 1;
 const ENDED: u8 = 2;
 const HEAD_BYTES: usize = 9;
 
+/// A pipeline succeeds though its first command has failed, and a replay has no log that shows it.
+const ONLY_LOGGED: &str = "some reused processes wrote only to their standard error; \
+                           if they failed unnoticed, begin the command with: set -o pipefail;";
+
 pub(super) type Events = BoxStream<'static, Result<ProgramEvent>>;
 
-/// Adds an event. Of a report, only what the program itself has said is recorded.
+/// Adds an event. Of a report, only the counters, statuses and warnings are recorded.
 pub(super) fn record(event: &ProgramEvent, spool: &mut Spool) -> DfResult<()> {
     let (kind, path, body) = match event {
         ProgramEvent::File { path, bytes } => (FILE, path.as_str(), bytes.clone()),
         ProgramEvent::Output(bytes) => (OUTPUT, "", bytes.clone()),
         ProgramEvent::Ended { report, .. } => {
-            (ENDED, "", wire::encode(&(&report.counters, &report.statuses)).map_err(external)?)
+            let mut warnings = report.warnings.clone();
+            warnings.extend((report.logs > 0 && spool.is_empty()).then(|| ONLY_LOGGED.to_owned()));
+            (ENDED, "", wire::encode(&(&report.counters, &report.statuses, warnings)).map_err(external)?)
         }
     };
     let lengths = [path.len(), body.len()].map(|length| (length as u32).to_be_bytes());
@@ -60,7 +66,7 @@ fn take_event(buffer: &mut BytesMut) -> Result<Option<ProgramEvent>> {
         OUTPUT => ProgramEvent::Output(bytes),
         ENDED => {
             let mut report = ProgramReport::default();
-            (report.counters, report.statuses) = wire::decode(&bytes)?;
+            (report.counters, report.statuses, report.warnings) = wire::decode(&bytes)?;
             ProgramEvent::Ended { report: Box::new(report), failure: None }
         }
         _ => return Err(Error::invalid("a kept result is damaged", "give another --reuse-version")),

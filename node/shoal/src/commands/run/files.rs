@@ -75,6 +75,13 @@ pub(super) fn going_along(commands: &[&str], given: &[PathBuf]) -> Result<Vec<Lo
     files.into_iter().map(local).collect()
 }
 
+/// The files of this machine that commands name by an absolute path, but for the system's. They do not go along.
+pub(super) fn staying_behind<'a>(commands: &[&'a str]) -> BTreeSet<&'a str> {
+    let is_own = |word: &str| !["/bin/", "/dev/", "/proc/", "/usr/"].iter().any(|system| word.starts_with(system));
+    let words = commands.iter().flat_map(|command| command.split(is_between_words));
+    words.filter(|word| word.starts_with('/') && is_own(word) && Path::new(word).is_file()).collect()
+}
+
 /// Whether a file begins with `#!`. Hadoop runs such a mapper whatever its mode.
 fn has_shebang(path: &Path) -> bool {
     let mut start = [0; 2];
@@ -121,8 +128,11 @@ fn add(files: &mut BTreeMap<String, PathBuf>, name: String, path: &Path) -> Resu
 
 /// Words of a command that may be names of files below the working directory.
 fn words(command: &str) -> impl Iterator<Item = &str> {
-    let is_between = |c: char| c.is_whitespace() || "'\"`;|&()<>=:,$".contains(c);
-    command.split(is_between).map(|word| word.trim_start_matches("./")).filter(|word| ProgramFile::fits(word))
+    command.split(is_between_words).map(|word| word.trim_start_matches("./")).filter(|word| ProgramFile::fits(word))
+}
+
+fn is_between_words(c: char) -> bool {
+    c.is_whitespace() || "'\"`;|&()<>=:,$".contains(c)
 }
 
 /// Texts between quotes, which may be names with blanks in them.

@@ -3,9 +3,11 @@
 use clap::Args;
 use shoal_cli::failover::Failover;
 use shoal_cli::failure::Failure;
+use shoal_cli::program_report::tell;
 use shoal_cli::units;
 use shoal_types::{JobTerms, ProgramNeeds};
 
+use super::files::staying_behind;
 use crate::commands::packages::{Retention, store_packages};
 
 #[derive(Debug, Args)]
@@ -40,6 +42,16 @@ pub(super) struct TermFlags {
 }
 
 impl TermFlags {
+    /// Warns of files that can change without a change of any result's key, unless a version stands for them.
+    pub(super) fn warn_of_unseen_files(&self, commands: &[&str]) {
+        if self.reuse && self.reuse_version.is_none() {
+            for path in staying_behind(commands) {
+                tell(&format!("warning: --reuse does not see changes of '{path}', which does not go along\n"));
+                tell("hint: send it with --file and leave out its folder in the command, or give a --reuse-version\n");
+            }
+        }
+    }
+
     /// Also stores the packages where the job reads them.
     pub(super) async fn added_to(&self, mut terms: JobTerms, mesh: Option<&Failover>) -> Result<JobTerms, Failure> {
         terms.needs.packages = store_packages(&self.packages, Retention::Temporary, mesh).await?;
