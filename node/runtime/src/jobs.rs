@@ -135,8 +135,7 @@ pub(crate) struct Jobs {
     /// What tasks here have stored for the output of their jobs.
     stored: StoredOutputs,
     pub(crate) kept_answers: kept_answers::KeptAnswers,
-    /// The bytes of results that tasks here have kept for reuse.
-    kept_result_bytes: AtomicU64,
+    result_tally: kept_results::ResultTally,
     program_peers: ProgramPeers,
     user_actors: user_actors::UserActors,
     pub(crate) remote_cache: remote::RangeCache,
@@ -181,7 +180,7 @@ impl Jobs {
             waiting_tasks: Level::default(),
             stored: StoredOutputs::default(),
             kept_answers: Default::default(),
-            kept_result_bytes: AtomicU64::new(0),
+            result_tally: kept_results::ResultTally::default(),
             program_peers: ProgramPeers::default(),
             user_actors: Default::default(),
             remote_cache: Default::default(),

@@ -6,13 +6,13 @@ mod local;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_ports::{ByteStream, TableStore};
-use shoal_types::{BucketName, Format, ObjectEntry, ObjectName, Result, ResultKey};
+use shoal_types::{BucketName, Error, Format, ObjectEntry, ObjectName, Result, ResultKey};
 
 use crate::jobs::Jobs;
 
@@ -43,6 +43,14 @@ const SOURCE_DIGITS: usize = 8;
 const PAGE: u32 = 200;
 const REMOVED_AT_ONCE: usize = 16;
 
+/// What a peer knows of the results that its tasks have kept.
+#[derive(Default)]
+pub(super) struct ResultTally {
+    bytes: AtomicU64,
+    /// Whether they have displaced results of the last day, of which no job has been told.
+    has_overflowed: AtomicBool,
+}
+
 impl Jobs {
     pub(super) async fn find_result(&self, key: ResultKey) -> Result<Option<ByteStream>> {
         let now_ms = self.ports.clock.wall_ms();
@@ -61,23 +69,41 @@ impl Jobs {
         Ok((age_ms < EXPIRE_AFTER_MS).then(|| self.objects.read(&manifest, None)))
     }
 
-    /// Replaces what the key has: the caller could not use that.
+    /// Replaces what the key has: the caller could not use that. Its error becomes a warning of the job.
     pub(super) async fn keep_result(self: &Arc<Self>, key: ResultKey, body: ByteStream) -> Result<()> {
         if let Some(files) = self.local_results() {
-            if self.is_result_sweep_due(local::keep(files.as_ref(), key, body).await?, local::BUDGET_BYTES) {
-                local::sweep(files.as_ref(), self.ports.clock.wall_ms()).await?;
+            if self.is_result_sweep_due(local::keep(files.as_ref(), key, body).await?, local::BUDGET_BYTES)
+                && self.is_recent(local::sweep(files.as_ref(), self.ports.clock.wall_ms()).await?)
+            {
+                return Err(over_budget("only a mesh can have a larger one"));
             }
             return Ok(());
         }
         let put =
             self.objects.put(name_of(key)?, Format::Bytes.into(), None, PutCondition::Always.into(), body).await?;
-        if self.is_result_sweep_due(put.manifest.bytes, self.result_budget().await?) {
+        let (bytes, budget) = (put.manifest.bytes, self.result_budget().await?);
+        if self.is_result_sweep_due(bytes, budget) {
             let jobs = self.clone();
             self.spawn("sweep results", async move {
-                if let Err(error) = jobs.sweep_results().await {
-                    tracing::debug!(%error, "kept results could not be swept");
+                match jobs.sweep_results().await {
+                    Ok(until_ms) => {
+                        jobs.result_tally.has_overflowed.fetch_or(jobs.is_recent(until_ms), Ordering::Relaxed);
+                    }
+                    Err(error) => tracing::debug!(%error, "kept results could not be swept"),
                 }
             });
+        }
+        if self.result_tally.has_overflowed.swap(false, Ordering::Relaxed) || bytes.max(CHARGE_BYTES_MIN) > budget {
+            return Err(over_budget(&format!("raise it with: shoal bucket set {BUDGET_BUCKET} --quota SIZE")));
+        }
+        Ok(())
+    }
+
+    /// Removes the results beyond the budget, if that is this bucket's quota.
+    pub(crate) async fn apply_result_budget(&self, changed: &BucketName) -> Result<()> {
+        if self.keeps_records() && changed.as_str() == BUDGET_BUCKET {
+            self.result_tally.has_overflowed.store(false, Ordering::Relaxed);
+            self.sweep_results().await?;
         }
         Ok(())
     }
@@ -96,14 +122,21 @@ impl Jobs {
         try_join_all(removals).await.map(drop)
     }
 
-    pub(super) async fn sweep_results(&self) -> Result<()> {
-        let (now_ms, mut usage) = (self.ports.clock.wall_ms(), Usage::default());
-        self.remove_results(RESULTS, |entry| !usage.admit(entry.manifest.modified_ms, entry.manifest.bytes, now_ms))
-            .await?;
-        match usage.evicted_until_ms(self.result_budget().await?) {
-            Some(until_ms) => self.remove_results(RESULTS, |entry| entry.manifest.modified_ms <= until_ms).await,
-            None => Ok(()),
-        }
+    /// Returns the date of the newest result that had to make room.
+    pub(super) async fn sweep_results(&self) -> Result<Option<u64>> {
+        let (now_ms, budget, mut usage) = (self.ports.clock.wall_ms(), self.result_budget().await?, Usage::default());
+        // One that can never fit must not displace all older ones.
+        self.remove_results(RESULTS, |entry| {
+            entry.manifest.bytes > budget || !usage.admit(entry.manifest.modified_ms, entry.manifest.bytes, now_ms)
+        })
+        .await?;
+        let Some(until_ms) = usage.evicted_until_ms(budget) else { return Ok(None) };
+        self.remove_results(RESULTS, |entry| entry.manifest.modified_ms <= until_ms).await?;
+        Ok(Some(until_ms))
+    }
+
+    fn is_recent(&self, date_ms: Option<u64>) -> bool {
+        date_ms.is_some_and(|ms| self.ports.clock.wall_ms().saturating_sub(ms) < DAY_MS)
     }
 
     async fn remove_results(&self, prefix: &str, mut is_unwanted: impl FnMut(&ObjectEntry) -> bool) -> Result<()> {
@@ -127,13 +160,17 @@ impl Jobs {
     /// Counts a result. Without a mesh nothing sweeps in the background, so a process's first result does.
     fn is_result_sweep_due(&self, bytes: u64, budget: u64) -> bool {
         let (bytes, share) = (bytes.max(CHARGE_BYTES_MIN), (budget / SWEEP_SHARE).max(1));
-        let before = self.kept_result_bytes.fetch_add(bytes, Ordering::Relaxed);
+        let before = self.result_tally.bytes.fetch_add(bytes, Ordering::Relaxed);
         before == 0 && !self.keeps_records() || before / share != (before + bytes) / share
     }
 
     fn local_results(&self) -> Option<Arc<dyn TableStore>> {
         self.ports.files.as_ref()?.table_store()
     }
+}
+
+fn over_budget(remedy: &str) -> Error {
+    Error::invalid(format!("the results of the last day exceed their budget; {remedy}"), "")
 }
 
 fn name_of(key: ResultKey) -> Result<ObjectName> {

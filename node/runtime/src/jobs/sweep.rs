@@ -43,7 +43,7 @@ impl Jobs {
         let (mut due, mut orphans) = (None, BTreeSet::new());
         let mut tombstones_due = self.ports.clock.now() + SWEEP_EVERY;
         let mut sessions_due = tombstones_due;
-        let mut results_due = self.ports.clock.now() + RESULTS_EVERY;
+        let mut results_due = tombstones_due;
         while self.keeps_records() {
             let (seen, now) = (self.members.version(), self.ports.clock.now());
             due = self.is_sweeper().then(|| due.unwrap_or(now + SETTLE));

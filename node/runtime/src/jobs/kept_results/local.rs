@@ -45,7 +45,8 @@ pub(super) async fn keep(files: &dyn TableStore, key: ResultKey, mut body: ByteS
     Ok(bytes)
 }
 
-pub(super) async fn sweep(files: &dyn TableStore, now_ms: u64) -> Result<()> {
+/// Returns the date of the newest result that had to make room.
+pub(super) async fn sweep(files: &dyn TableStore, now_ms: u64) -> Result<Option<u64>> {
     let (mut results, mut usage) = (files.list(FOLDER, None).await?, Usage::default());
     results.retain(|it| it.file.name.rsplit('/').next().is_some_and(|name| name.parse::<ResultKey>().is_ok()));
     let (live, mut unwanted): (Vec<_>, Vec<_>) =
@@ -55,5 +56,5 @@ pub(super) async fn sweep(files: &dyn TableStore, now_ms: u64) -> Result<()> {
     for file in &unwanted {
         files.remove(file).await?;
     }
-    Ok(())
+    Ok(until_ms)
 }

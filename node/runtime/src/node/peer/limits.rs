@@ -31,6 +31,8 @@ impl Peer {
     /// [`Error::Invalid`](shoal_types::Error::Invalid) for impossible limits; nothing is changed then.
     pub async fn change_limits(&self, bucket: &BucketName, change: &LimitsChange) -> Result<BucketLimits> {
         self.check_admin(&format!("change the limits of the bucket '{bucket}'"))?;
-        self.services.objects.change_limits(bucket, change).await
+        let limits = self.services.objects.change_limits(bucket, change).await?;
+        self.services.jobs.apply_result_budget(bucket).await?;
+        Ok(limits)
     }
 }
