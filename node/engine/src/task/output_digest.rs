@@ -1,5 +1,6 @@
 //! Hashes the output of a task for verification, leaving out what may differ between two sound peers.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, AsArray, RecordBatch};
@@ -8,7 +9,7 @@ use arrow::compute::{filter, is_not_null};
 use arrow::error::ArrowError;
 use arrow::ipc::reader::StreamReader;
 use datafusion::physical_plan::ExecutionPlan;
-use shoal_arrow::fingerprint::Fingerprinter;
+use shoal_arrow::fingerprint::{Fingerprinter, plain_type};
 use shoal_exec::programs::{ProgramExec, ProgramWork, StepOutput};
 use shoal_types::{Error, Result};
 
@@ -25,6 +26,8 @@ enum Content {
 pub(super) struct OutputDigest {
     content: Content,
     rows: Fingerprinter,
+    /// The place, name and type of each column of the streams. The same bits may be seconds or milliseconds.
+    columns: BTreeSet<String>,
     /// The object of the last piece, and the hash of its name and its bytes so far.
     object: Option<(String, blake3::Hasher)>,
     /// The sum over the objects before it.
@@ -43,7 +46,7 @@ impl OutputDigest {
             _ if is_answer => return None,
             _ => Content::Rows,
         };
-        Some(Self { content, rows: Fingerprinter::default(), object: None, objects: 0 })
+        Some(Self { content, rows: Fingerprinter::default(), columns: BTreeSet::new(), object: None, objects: 0 })
     }
 
     pub(super) fn add(&mut self, batch: &RecordBatch) -> Result<()> {
@@ -61,6 +64,9 @@ impl OutputDigest {
             for rows in bucket_rows {
                 last.update(&rows.to_le_bytes());
             }
+        }
+        for column in &self.columns {
+            last.update(column.as_bytes());
         }
         self.rows.sum.sum.wrapping_add(self.objects).wrapping_add(number_of(&last))
     }
@@ -81,7 +87,11 @@ impl OutputDigest {
     fn add_streams(&mut self, batch: &RecordBatch) -> Result<()> {
         let streams = batch.column(0).as_binary_opt::<i32>().ok_or_else(|| Error::bug("streams that are no bytes"))?;
         for stream in streams.iter().flatten() {
-            for rows in StreamReader::try_new(stream, None).map_err(failed)? {
+            let reader = StreamReader::try_new(stream, None).map_err(failed)?;
+            for (at, field) in reader.schema().fields().iter().enumerate() {
+                self.columns.insert(format!("{at} {:?} {}\n", field.name(), plain_type(field.data_type())));
+            }
+            for rows in reader {
                 self.rows.add(&rows.map_err(failed)?)?;
             }
         }
