@@ -6,7 +6,7 @@
 //! |---|---|
 //! | times | `at_time_zone`, `clock`, `date_diff`, `date_part`, `date_trunc`, `in_zone`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
 //! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split` |
-//! | other scalars | `coalesce`, `decimal_*`, `normalize`, `only_value`, `range_key`, `row_hash`, `size_limit`, `type_of` |
+//! | other scalars | `coalesce`, `decimal_*`, `flat_key`, `normalize`, `only_value`, `range_key`, `row_hash`, `size_limit`, `type_of` |
 //! | aggregates | `avg`, `co_moments`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
 //! | `exp`, `sin` and their kin, for the whole program | `c_math` |
 //! | random values | [`volatile`] |
@@ -28,6 +28,7 @@ mod date_trunc;
 mod decimal_divide;
 mod decimal_literals;
 mod expressions;
+mod flat_key;
 mod format;
 mod in_zone;
 mod intervals;
@@ -60,6 +61,7 @@ pub use at_time_zone::UTC;
 pub use clock::TIMESTAMP;
 pub use co_moments::{CoMoments, moment_ratio};
 pub use expressions::{compared_operands, count_nodes, without_alias};
+pub use flat_key::{flat_key, has_flat_key};
 pub use in_zone::{add_in_zone, depends_on_zone, in_zone};
 pub use intervals::{INTERVAL, as_interval, is_span, longest_interval, scaled_interval, shortest_interval};
 pub use min_max::{max, min};

@@ -8,10 +8,10 @@ use datafusion::functions_aggregate::bool_and_or::{bool_and_udaf, bool_or_udaf};
 use datafusion::logical_expr::AggregateUDF;
 
 use crate::{
-    at_time_zone, avg, coalesce, date_diff, date_part, date_trunc, decimal_divide, decimal_literals, format, in_zone,
-    intervals, length, min_max, normalize, only_value, patterns, percentile, range_key, regexp_extract, regexp_replace,
-    row_hash, size_limit, sliding, string_split, sum, time_arithmetic, time_bucket, time_format, timestamp_casts,
-    type_of, window_bounds, zoned_series,
+    at_time_zone, avg, coalesce, date_diff, date_part, date_trunc, decimal_divide, decimal_literals, flat_key, format,
+    in_zone, intervals, length, min_max, normalize, only_value, patterns, percentile, range_key, regexp_extract,
+    regexp_replace, row_hash, size_limit, sliding, string_split, sum, time_arithmetic, time_bucket, time_format,
+    timestamp_casts, type_of, window_bounds, zoned_series,
 };
 
 /// Registers Shoal's functions, for both planning and execution.
@@ -20,6 +20,7 @@ pub fn register(state: &mut SessionState) {
         at_time_zone::at_time_zone(),
         in_zone::in_zone(),
         in_zone::add_in_zone(),
+        flat_key::flat_key(),
         row_hash::row_hash(),
         row_hash::sample_mark(),
         patterns::like_pattern(),

@@ -149,7 +149,12 @@ impl SizeLimited {
     }
 
     fn too_large(&self, bytes: f64, rows: usize) -> DataFusionError {
-        let name = if self.name() == concatenation::NAME { "||" } else { self.name() };
+        let name = match self.name() {
+            concatenation::NAME => "||",
+            // The user has called no function: these are the keys of an operator.
+            crate::flat_key::NAME => "out of memory budget: count(DISTINCT …)",
+            name => name,
+        };
         let (mib, mib_max) = ((bytes / f64::from(1 << 20)).ceil(), self.bytes_max() >> 20);
         let rows = if rows == 1 { "one row".to_owned() } else { format!("a batch of {rows} rows") };
         let hint = match self.growth {

@@ -10,6 +10,7 @@
 mod checked_arithmetic;
 mod compare_floats;
 mod compare_intervals;
+mod count_nested;
 mod decorrelate;
 mod intersect_except_all;
 mod keep_order;

@@ -22,6 +22,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, PhysicalPlanner};
 use shoal_functions::{normalize, normalize_nan};
 
+use super::count_nested::flatten_counted;
 use super::operands::{Operand, compared, join_keys, keys, node_keys};
 use super::rewrite_expressions::{rewrite_expressions, rewrite_node};
 use super::short_circuit::guard_node;
@@ -46,7 +47,10 @@ pub struct CompareFloats;
 impl CompareFloats {
     /// Does to an optimized plan what this planner does before DataFusion's, for another physical planner.
     pub fn rewrite(plan: &LogicalPlan) -> DfResult<LogicalPlan> {
-        let plan = plan.clone().transform_up_with_subqueries(normalize_node).data()?;
+        let plan = plan
+            .clone()
+            .transform_up_with_subqueries(|node| normalize_node(node)?.transform_data(flatten_counted))
+            .data()?;
         plan.transform_up_with_subqueries(guard_node).data()
     }
 }
