@@ -250,7 +250,7 @@ impl CoordinatorState {
     /// Makes the scheduler of a plan. It has no peers yet.
     fn schedule(&mut self, plan: &JobPlan, kept: &KeptCopies) -> Result<()> {
         self.learn_stages(plan)?;
-        self.check_verifiable()?;
+        self.begin_verification()?;
         let (jobs, id) = (self.jobs.clone(), self.record.job);
         let layout = jobs.layout();
         let program_peers = if self.runs_programs() { jobs.program_peers.in_turn(id) } else { Vec::new() };

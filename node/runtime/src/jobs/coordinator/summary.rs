@@ -108,7 +108,7 @@ impl CoordinatorState {
             CoordinatorPhase::Planning(None) | CoordinatorPhase::Adopting => JobWait::Planning,
             CoordinatorPhase::Ended(_) => JobWait::Storing,
             CoordinatorPhase::Running => match self.job.iter().flat_map(|job| job.waits()).collect::<Vec<_>>() {
-                waits if !waits.is_empty() => return self.with_unmet_needs(waits),
+                waits if !waits.is_empty() => return self.with_unmet_needs(self.with_ballots(waits)),
                 _ if self.delivery.is_stored => JobWait::Storing,
                 _ => JobWait::Client,
             },

@@ -241,7 +241,10 @@ impl CoordinatorState {
             Err(Error::Busy { peer: named, retry_after_ms }) if named == PeerId::from_bytes([0; 32]) => {
                 self.report(Event::Failed { output, peer, error: Error::Busy { peer, retry_after_ms } })
             }
-            Err(error) => self.report(Event::Failed { output, peer, error }),
+            Err(error) => {
+                self.warn_of_failure(output, peer, None, &error);
+                self.report(Event::Failed { output, peer, error })
+            }
         }
     }
 

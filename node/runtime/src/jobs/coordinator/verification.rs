@@ -4,6 +4,7 @@
 //! has no more of them at once than without verification, and a task that kills its peer kills no second one.
 
 mod ballot;
+mod findings;
 mod voters;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +13,7 @@ use std::time::Duration;
 use shoal_job::{Action, Event};
 use shoal_types::{Error, ErrorClass, OutputId, PeerId, ProgramReport, Result, Salvage, TaskSpec};
 
-use self::ballot::{Ballot, Verdict};
+use self::ballot::{Ballot, Verdict, Vote};
 use self::voters::NextVoter;
 use super::CoordinatorState;
 use super::tasks::EXCLUDE_FOR;
@@ -57,8 +58,14 @@ impl Verification {
 
 impl CoordinatorState {
     /// Fails if the job has tasks to verify, and this peer is alone. A job that was taken over waits for others.
-    pub(super) fn check_verifiable(&self) -> Result<()> {
-        let has_tasks = self.record.terms.verifies && self.stage_traits.iter().any(|stage| stage.is_verifiable);
+    pub(super) fn begin_verification(&mut self) -> Result<()> {
+        if !self.record.terms.verifies {
+            return Ok(());
+        }
+        // The record of an ended job has no terms, so this counter tells that it was verified.
+        self.verification.report.count(ProgramReport::VERIFIED, "tasks", 0);
+        self.inherit_outvoted();
+        let has_tasks = self.stage_traits.iter().any(|stage| stage.is_verifiable);
         if has_tasks && self.record.epoch == 0 && self.jobs.same_build().len() < 2 {
             let hint = "ask a mesh with two or more live peers of one release; or do without verify";
             return Err(Error::invalid("verify needs a second peer, and there is none", hint));
@@ -108,14 +115,15 @@ impl CoordinatorState {
         self.running.remove(&output);
         ballot.asked = None;
         match result {
-            Ok(result) => ballot.votes.push((peer, result.report.fingerprint.sum)),
+            Ok(result) => ballot.votes.push((peer, Vote::of(&result))),
             Err(error) if is_superseded(&error) => return vec![Action::Failed(error)],
             Err(error) => {
                 ballot.failures += u32::from(!matches!(error, Error::Busy { .. }));
                 if ballot.failures >= FAILURES_MAX || !is_of_peer(&error, is_guest) {
-                    let peer = ballot.holder;
+                    let holder = ballot.holder;
                     self.verification.ballots.remove(&output);
-                    return self.report(Event::Failed { output, peer, error });
+                    self.warn_of_failure(output, peer, Some(holder), &error);
+                    return self.report(Event::Failed { output, peer: holder, error });
                 }
                 ballot.resting.insert(peer, self.jobs.ports.clock.now() + EXCLUDE_FOR);
             }
@@ -192,43 +200,6 @@ impl CoordinatorState {
             self.verification.report.warn("verify: all peers are on one machine, whose faults they may share");
         }
         self.accept(output, peer, counted(ballot.result, "tasks"))
-    }
-
-    fn outvote(&mut self, peer: PeerId, ballot: &Ballot) -> Vec<Action> {
-        let (name, task) = (self.name_of(peer), ballot.task.output.task);
-        let others = self.names_of(ballot.voters().filter(|voter| *voter != peer));
-        tracing::warn!(job = %task.job, %task, peer = %name, "a peer gave another result than two others");
-        let Verification { report, outvoted, .. } = &mut self.verification;
-        report.warn(&format!(
-            "verify: peer {name} differs from {others} in task {task}; the job went on without it. \
-             Check its memory and what is installed there"
-        ));
-        report.count(ProgramReport::VERIFIED, &format!("outvoted {name}"), 1);
-        outvoted.insert(peer);
-        self.members(None)
-    }
-
-    /// The error of a job in which no two peers agree on a task.
-    fn undecided(&self, ballot: &Ballot) -> Error {
-        let (task, names) = (ballot.task.output.task, self.names_of(ballot.voters()));
-        let (mut what, hint) = match ballot.votes.len() {
-            1 => (
-                format!("verify: task {task} ran on {names}, and no other machine can repeat it"),
-                "start a peer on another machine; for programs with --allow-exec, and with what they need",
-            ),
-            2 => (
-                format!("verify: peers {names} differ in task {task}, and no third machine can decide"),
-                "add a third machine to learn which is wrong; a program must give the same output for the same input",
-            ),
-            _ => (
-                format!("verify: peers {names} all differ in task {task}"),
-                "a program must give the same output for the same input: no times, host names or unseeded random values",
-            ),
-        };
-        if !self.verification.outvoted.is_empty() {
-            what = format!("{what}; outvoted before: {}", self.names_of(self.verification.outvoted.iter().copied()));
-        }
-        Error::invalid(what, hint)
     }
 }
 
