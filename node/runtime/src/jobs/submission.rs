@@ -8,8 +8,8 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{DescriptionDetail, SourceDescription};
 use shoal_types::{
-    Caller, Error, ErrorClass, Etag, JobId, JobOptions, JobPlan, JobTerms, JobWork, Query, QuerySource, Reach,
-    RequestId, Result, wire,
+    Caller, Error, ErrorClass, Etag, JobId, JobOptions, JobPlan, JobTerms, JobWork, ProgramReport, Query, QuerySource,
+    Reach, RequestId, Result, wire,
 };
 
 use crate::jobs::Jobs;
@@ -68,6 +68,7 @@ impl Jobs {
                 && let Ok(Some((earlier, _))) = self.read_record(record.job).await
                 && earlier.digest == record.digest
                 && self.can_answer(&earlier)
+                && check_verified(&earlier, &record).is_ok()
             {
                 return Ok((self.join(earlier.job, &record), true));
             }
@@ -82,6 +83,7 @@ impl Jobs {
                 while writer.write(self, &record).await? != RecordWriteOutcome::Stored {
                     let (earlier, etag) = self.earlier_run(&record).await?;
                     check_answer(&earlier, &record)?;
+                    check_verified(&earlier, &record)?;
                     let may_repeat = record.work().is_some_and(|work| !matches!(**work, JobWork::Program { .. }));
                     let runs_again = earlier.is_unsettled() || is_tried_again(&earlier, &options);
                     if !runs_again || !may_repeat || earlier.job == record.job {
@@ -264,6 +266,19 @@ fn check_answer(earlier: &JobRecord, request: &JobRecord) -> Result<()> {
     if is_lost && earlier.is_remembered && !request.options.is_detached {
         let what = format!("this write was made already, by job {}, and its answer is no longer kept", earlier.job);
         return Err(Error::invalid(what, "nothing was written again; to write again, take a new request id"));
+    }
+    Ok(())
+}
+
+/// Fails if a request for verification would get the result of a job without.
+fn check_verified(earlier: &JobRecord, request: &JobRecord) -> Result<()> {
+    let is_unverified = earlier.ending().map_or(!earlier.terms.verifies, |ending| {
+        ending.failure.is_none() && !ending.report.counters.keys().any(|(group, _)| group == ProgramReport::VERIFIED)
+    });
+    if request.terms.verifies && is_unverified {
+        let what = format!("job {} has this request id already, and is not verified", earlier.job);
+        let hint = "for its result, leave verify out; a new request id runs the work again, and repeats its writes";
+        return Err(Error::invalid(what, hint));
     }
     Ok(())
 }
