@@ -33,21 +33,21 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// The pause between looks at a script whose end is being recorded.
 const ENDING_PAUSE: Duration = Duration::from_millis(50);
 
-type FramesReply = oneshot::Sender<Result<Vec<Bytes>>>;
+type FramesReply = oneshot::Sender<Result<(JobId, Vec<Bytes>)>>;
 
 pub(super) fn is_script(work: &JobWork) -> bool {
     matches!(work, JobWork::Source { source, .. } if source.front_end == FRONT_END)
 }
 
 impl Jobs {
-    /// See [`shoal_ports::Planning::run_statement`].
+    /// See [`shoal_ports::Planning::run_statement`]. It also returns the statement's job.
     pub(super) async fn run_statement(
         self: Arc<Self>,
         script: PlannedJob,
         index: u32,
         source: QuerySource,
         query: Query,
-    ) -> Result<Vec<Bytes>> {
+    ) -> Result<(JobId, Vec<Bytes>)> {
         if !self.keeps_records() {
             return Err(Error::invalid("a script as one job needs a mesh", "send the statements one by one"));
         }
@@ -92,7 +92,7 @@ impl Jobs {
             );
             let outcome = match submitted.await.map(|(answer, _)| *job.insert(answer.job)) {
                 Ok(job) => match select(pin!(self.first_frames(job)), reply.cancellation()).await {
-                    Either::Left((frames, _)) => frames,
+                    Either::Left((frames, _)) => frames.map(|frames| (job, frames)),
                     Either::Right(_) => break,
                 },
                 Err(error) => Err(error),

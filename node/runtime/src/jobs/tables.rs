@@ -203,7 +203,16 @@ impl Planning for Tables {
     }
 
     fn run_statement(&self, index: u32, source: QuerySource) -> BoxFuture<'static, Result<Vec<Bytes>>> {
-        self.jobs.clone().run_statement(self.planned.clone(), index, source, self.query.clone()).boxed()
+        let (jobs, known, verifies) = (self.jobs.clone(), self.known.clone(), self.planned.terms.verifies);
+        let statement = jobs.clone().run_statement(self.planned.clone(), index, source, self.query.clone());
+        async move {
+            let (job, frames) = statement.await?;
+            if verifies && let Ok(report) = jobs.find_report(job).await {
+                lock(&known).report.merge(&report);
+            }
+            Ok(frames)
+        }
+        .boxed()
     }
 
     fn job(&self) -> Option<JobId> {
