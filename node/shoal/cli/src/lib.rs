@@ -75,6 +75,8 @@ pub mod traces;
 pub mod transfer;
 #[doc(hidden)]
 pub mod units;
+#[doc(hidden)]
+pub mod verification;
 mod versions;
 
 /// A running command.

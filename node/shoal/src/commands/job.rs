@@ -10,6 +10,7 @@ use shoal_cli::interrupt::{interruptible, say};
 use shoal_cli::stdout;
 use shoal_cli::submission::{JobRequest, Submission};
 use shoal_cli::target::Target;
+use shoal_cli::verification::tell_findings;
 use shoal_types::JobOptions;
 
 use super::run;
@@ -95,8 +96,10 @@ impl ResultArgs {
             return Err(Failure::usage("this format would garble the terminal", "write to a file: -o FILE"));
         }
         let mut sink = Sink::new(shape, self.output).with_options(WriteOptions::new(self.escape_formulas));
-        let mut submission = Submission::start(failover, request, JobOptions::default()).await?;
-        Source::Peer(&mut submission).receive(&mut sink).await?;
+        let mut submission = Submission::start(failover.clone(), request, JobOptions::default()).await?;
+        let received = Source::Peer(&mut submission).receive(&mut sink).await;
+        tell_findings(&failover.client(), &self.id).await;
+        received?;
         sink.finish()
     }
 }

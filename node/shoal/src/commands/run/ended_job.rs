@@ -5,6 +5,7 @@ use shoal_cli::failure::Failure;
 use shoal_cli::program_report::{logs_text, report_text, tell};
 use shoal_cli::submission::SubmissionError;
 use shoal_cli::units;
+use shoal_cli::verification::tell_findings;
 use shoal_gateway::ClientError;
 use shoal_gateway::view::{JobView, LogView, RunReport};
 use shoal_runtime::Peer;
@@ -29,6 +30,9 @@ impl EndedJob<'_> {
             let (message, mut logs) = (error.to_string(), self.logs().await);
             logs.retain(|log| !message.starts_with(&format!("{} ended", log.program)));
             tell(&logs_text(&logs, 0));
+            if let Self::Mesh(failover, job) = self {
+                tell_findings(&failover.client(), job).await;
+            }
         }
         received
     }

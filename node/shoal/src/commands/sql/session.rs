@@ -8,6 +8,7 @@ use shoal_cli::answer::Sink;
 use shoal_cli::failover::Failover;
 use shoal_cli::failure::Failure;
 use shoal_cli::submission::{JobFlags, JobRequest, Submission, SubmissionError};
+use shoal_cli::verification::{tell_findings, tell_findings_unknown};
 use shoal_engine::{ScriptStatement, SqlSession, TransactionControl};
 use shoal_gateway::view::{EventView, JobView, RunReport};
 use shoal_gateway::{Client, ClientError, parse_request_id};
@@ -191,12 +192,6 @@ impl Session {
         receiver: &mut impl Receiver,
     ) -> Result<JobView, Failure> {
         match self.receive(statement, receiver).await {
-            Ok(job) if self.terms.verifies => {
-                for warning in self.report(statement, &job.id).await.warnings {
-                    shoal_cli::program_report::tell(&format!("warning: {warning}\n"));
-                }
-                Ok(job)
-            }
             Ok(job) => Ok(job),
             Err(SubmissionError::Here(failure)) => Err(failure),
             Err(SubmissionError::Peer(ClientError::Shoal(Error::Invalid { what, hint })))
@@ -262,11 +257,23 @@ impl Session {
         let options = self.next_options()?;
         if let Some(client) = self.peer_for(statement) {
             let submission = &mut self.submit(client, statement, options).await?;
-            let (job, next) = Source::Peer(submission).receive_in_session(receiver).await?;
+            let received = Source::Peer(&mut *submission).receive_in_session(receiver).await;
+            if self.terms.verifies
+                && let Some(peer) = self.present_peer()
+                && !tell_findings(&peer, submission.job()).await
+                && received.is_ok()
+            {
+                tell_findings_unknown(submission.job());
+            }
+            let (job, next) = received?;
             if let Some(next) = next {
                 self.carried.state().session = next;
             }
             return Ok(job);
+        }
+        if self.terms.verifies && self.mesh().is_some() {
+            let what = "a statement that reads a pipe runs in this process, so it cannot be verified";
+            return Err(Failure::request(what, "bring the rows into the mesh with: shoal put").into());
         }
         JobFlags::check_local(&options)?;
         self.check_local_write(statement)?;
