@@ -12,6 +12,7 @@ from ._error import Error, error_of
 from ._listing import Job, job_of
 from ._records import Batches, Records
 from ._submission import PASSING, RECOVERY_SECONDS_MAX, Duration, Submission, seconds_of
+from ._verification import warn_of_findings
 
 if TYPE_CHECKING:
     from ._session import Session
@@ -24,7 +25,8 @@ POLL_SECONDS_MAX = 1.0
 class JobHandle:
     """A job that runs or ran, whichever peer took it. Each call asks the mesh; only :meth:`cancel` ends the job."""
 
-    def __init__(self, session: Session, id: str) -> None:
+    def __init__(self, session: Session, id: str, *, verifies: bool = False) -> None:
+        self._owes_findings = verifies
         self._session = session
         #: Another program finds the job by it, with ``mesh.job(id)``.
         self.id = id
@@ -53,6 +55,9 @@ class JobHandle:
             except Error as error:
                 if error.kind not in PASSING or seen == began or time.monotonic() - seen > RECOVERY_SECONDS_MAX:
                     raise
+            if self._owes_findings and job.state in ("done", "failed"):
+                self._owes_findings = False
+                warn_of_findings(self.id, self.report, is_done=job.state == "done")
             if job.state == "done":
                 return job
             if job.state == "failed":
@@ -68,7 +73,7 @@ class JobHandle:
 
     def result(self, timeout: Duration | None = None) -> Answer:
         """Waits as :meth:`wait` does, and gives the stored answer. That of a job which stores files lists them."""
-        if timeout is not None:
+        if timeout is not None or self._owes_findings:
             self.wait(timeout)
 
         def fetch() -> Batches:
@@ -106,4 +111,4 @@ class JobHandle:
 def send_detached(submission: Submission) -> JobHandle:
     """Sends a detached job."""
     submission.connect().close()
-    return JobHandle(submission._session, submission.job)
+    return JobHandle(submission._session, submission.job, verifies=submission._terms.verify)

@@ -106,6 +106,7 @@ class Records(io.RawIOBase):
                 frame = self._next_record()
             except Error as error:
                 if not isinstance(error, PeerLost) and error.kind != "not_ready":
+                    self._submission.warn_of_verification(is_done=False)
                     raise
                 self._response.close()
                 self._submission.move_on(error)
@@ -139,7 +140,7 @@ class Records(io.RawIOBase):
         if job["state"] == "cancelled":
             raise Error("the job was cancelled", "", "cancelled", self._query)
         self.job = job
-        self._submission.warn_of_verification()
+        self._submission.warn_of_verification(is_done=True)
         self._cleanup.close()
 
     def _read_exactly(self, size: int) -> bytes:

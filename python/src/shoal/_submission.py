@@ -6,7 +6,6 @@ import http.client
 import secrets
 import sys
 import time
-import warnings
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Literal, Union
@@ -14,6 +13,7 @@ from typing import TYPE_CHECKING, Literal, Union
 from ._error import Error
 from ._http import Gateway, PeerLost, PeersLost, Tick
 from ._terms import NO_TERMS, Terms
+from ._verification import warn_of_findings
 
 if TYPE_CHECKING:
     from ._session import Session
@@ -145,17 +145,10 @@ class Submission:
             hint = "the request may be what ends them: read their logs before you repeat it"
             raise PeersLost(what, f"{hint}; {self._remedy()}" if self._is_write else hint, lost.kind) from None
 
-    def warn_of_verification(self) -> None:
-        """Tells what a verified job has found, once it is done."""
-        if not self._terms.verify:
-            return
-        try:
-            found = self.gateway.json("GET", f"jobs/{self.job}/report").get("warnings", [])
-        except Error as error:
-            found = [f"verify: job {self.job} is verified, but whether a peer differed is not known: {error.message}"]
-        for warning in found:
-            if warning.startswith("verify:"):
-                warnings.warn(warning, RuntimeWarning, stacklevel=2)
+    def warn_of_verification(self, *, is_done: bool) -> None:
+        """Tells what a verified job has found, once it has ended."""
+        if self._terms.verify:
+            warn_of_findings(self.job, lambda: self.gateway.json("GET", f"jobs/{self.job}/report"), is_done=is_done)
 
     def _send(self, tick: Tick) -> http.client.HTTPResponse:
         """Sends the request once. An older peer gets it without the id, if nothing depends on that."""
