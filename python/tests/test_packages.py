@@ -325,7 +325,12 @@ def test_a_job_is_taken_over_while_the_peers_install(folder: Path, fault: signal
         start_peer("second", "--join", first.listen, PATH=path) as second,
         start_peer("third", "--join", first.listen, PATH=path),
     ):
-        cli("wait", "--peers", "3")
+
+        def is_formed() -> bool:
+            layout = json.loads(cli("status", "--json"))["layout"]
+            return len(layout["members"]) == 3 and not layout["joint"]
+
+        wait("three members", is_formed)
         job = run("krill", "krill", "--detach", "--output", "out/")
         wait("three installers", lambda: Path("begun").read_text() == "\n" * 3)
         first.process.send_signal(fault)
@@ -337,5 +342,5 @@ def test_a_job_is_taken_over_while_the_peers_install(folder: Path, fault: signal
         wait("the takeover", lambda: installers() == ["second", "third"])
         Path("open").touch()
         second.run("job", "watch", job)
-        assert second.run("sql", "-f", "csv", "SELECT * FROM 'out/'").splitlines()[1:] == ["krill 3.0"]
+        assert second.run("sql", "--format", "csv", "SELECT * FROM 'out/'").splitlines()[1:] == ["krill 3.0"]
         assert Path("begun").read_text() == "\n" * 3

@@ -17,6 +17,7 @@ mod listing;
 mod meeting;
 mod month;
 mod outcomes;
+mod packages;
 mod registers;
 mod relays;
 mod repair;

@@ -53,15 +53,12 @@ impl Jobs {
         });
     }
 
-    /// Removes expired packages, in the background.
-    pub(super) fn sweep_packages(self: &Arc<Self>) {
+    /// Removes expired packages. What fails waits for the next sweep.
+    pub(super) async fn sweep_packages(self: &Arc<Self>) {
         let Some(store) = self.table_store() else { return };
-        let now_ms = self.ports.clock.wall_ms();
-        self.spawn("sweep packages", async move {
-            if let Err(error) = sweep_folders(store.as_ref(), now_ms).await {
-                tracing::debug!(%error, "packages could not be swept");
-            }
-        });
+        if let Err(error) = sweep_folders(store.as_ref(), self.ports.clock.wall_ms()).await {
+            tracing::debug!(%error, "packages could not be swept");
+        }
     }
 
     async fn renew_lock(&self, lock: &str) -> Result<()> {

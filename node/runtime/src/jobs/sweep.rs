@@ -58,7 +58,7 @@ impl Jobs {
                 };
                 if pause == SWEEP_EVERY && tombstones_due <= now && self.sweep_tombstones().await.is_ok() {
                     tombstones_due = now + TOMBSTONES_EVERY;
-                    self.sweep_packages();
+                    self.sweep_packages().await;
                 }
                 if sessions_due <= now && self.sweep_sessions().await.is_ok() {
                     sessions_due = now + SWEEP_EVERY;

@@ -73,7 +73,7 @@ impl Mesh {
     }
 
     /// Cuts the power of all peers for so long, and lets them sweep afterwards.
-    async fn black_out(&self, time: Duration) {
+    pub(super) async fn black_out(&self, time: Duration) {
         self.world.hosts().into_iter().for_each(|host| self.world.crash(host, Death::Power));
         self.pass(time).await;
         self.world.hosts().into_iter().for_each(|host| self.world.start(host));
