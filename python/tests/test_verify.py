@@ -69,6 +69,7 @@ def counters_of(mesh: shoal.Mesh, answer: shoal.Answer) -> dict[str, int]:
     [
         f"SELECT k, sum(x), median(x), stddev(x), count(DISTINCT s), sum(DISTINCT id) FROM {ROWS} GROUP BY k",
         f"SELECT count(DISTINCT x), count(DISTINCT s), approx_distinct(s), approx_median(x) FROM {ROWS}",
+        f"SELECT k, count(DISTINCT (id, s)), count(DISTINCT [x]) FROM {ROWS} GROUP BY k",
         f"SELECT t.s, sum(u.x) FROM {ROWS} JOIN 'v/*.parquet' AS u ON t.id = u.k GROUP BY t.s",
         f"SELECT id, rank() OVER (PARTITION BY k ORDER BY s) FROM {ROWS} ORDER BY s, id LIMIT 50",
         f"SELECT id, [k, id], struct(s, x), map([s], [k]) FROM {ROWS} ORDER BY x DESC",
@@ -146,6 +147,46 @@ def test_python_warns_of_the_peer_whose_function_differs(trio: list[Peer], is_sa
         table = (mesh.sql("SELECT * FROM 'out/rows/'") if is_saved else rows).arrow()
     assert sorted(table["id"].to_pylist()) == list(range(3000))
     assert outvoted("\n".join(str(its.message) for its in caught)) == ["peer-3"]
+
+
+@pytest.mark.parametrize("odd", [("at", "ms"), pytest.param(("time", "s"), marks=pytest.mark.slow)])
+def test_equal_bits_under_another_name_or_type_differ(trio: list[Peer], odd: tuple[str, str]) -> None:
+    def times(batch: pa.RecordBatch) -> Any:
+        name, unit = odd if "/peer-3/" in os.getcwd() else ("at", "s")
+        return {name: batch["id"].cast(pa.timestamp(unit))}
+
+    with pytest.warns(RuntimeWarning) as caught:
+        table = connect(trio[0]).map(times, sql=f"SELECT * FROM {ROWS}", verify=True, on_error="skip").arrow()
+    assert table.schema == pa.schema({"at": pa.timestamp("s")})
+    assert outvoted("\n".join(str(its.message) for its in caught)) == ["peer-3"]
+
+
+def test_a_repeated_request_is_verified_or_refused(trio: list[Peer]) -> None:
+    mesh, insert = connect(trio[0]), "INSERT INTO w.once VALUES (1)"
+    mesh.sql("CREATE TABLE w.once (n INT)")
+    mesh.sql(insert, request_id="plain")
+    with pytest.raises(shoal.Error, match="is not verified"):
+        mesh.sql(insert, request_id="plain", verify=True)
+    for verify in (True, True, False):
+        mesh.sql(insert, request_id="checked", verify=verify)
+    assert mesh.sql("SELECT count(*) FROM w.once").rows() == [(2,)]
+
+
+def test_the_peer_on_which_a_program_fails_is_named(trio: list[Peer]) -> None:
+    program = 'case "$PWD" in */peer-2/*) exit 3;; *) : {};; esac'
+    done = verified(trio[0], "run", "--each", "-", program)
+    assert done.returncode == 1 and "failed on peer-2" in done.stderr, done.stderr
+    done = verified(trio[0], "run", "--each", "-", "--keep-going", "--map", program, "--reduce", "cat")
+    assert (done.returncode, outvoted(done.stderr)) == (0, ["peer-2"]), done.stderr
+
+
+def test_a_detached_script_tells_the_findings_of_its_statements(trio: list[Peer]) -> None:
+    script = "CREATE TABLE w.script AS SELECT 1 AS n; INSERT INTO w.script VALUES (2)"
+    job = connect(trio[0]).sql(script, detach=True, verify=True)
+    with pytest.warns(RuntimeWarning, match="one machine"):
+        job.wait(PATIENCE_SECONDS)
+    assert job.report()["counters"]["verified"]["tasks"] == 2
+    assert "one machine" in attempt("job", "result", job.id, SHOAL_DIR=str(trio[1].folder)).stderr
 
 
 def test_one_process_cannot_verify(tmp_path: Path) -> None:
