@@ -33,4 +33,4 @@ def flushing_files() -> Iterator[None]:
             with suppress(ValueError):
                 finish()
         except OSError as error:
-            print(f"the actor cannot write the rest of {finish.__self__}: {error}", file=sys.stderr)
+            print(f"the actor cannot write the rest of a file: {error}", file=sys.stderr)

@@ -20,6 +20,9 @@ use crate::jobs::{Jobs, messages};
 /// The most actors that a peer runs: half of the flows that another peer may open to it.
 const HOSTED_MAX: usize = 64;
 
+/// A peer with less free space takes no actor. It would else attract them all, as none lives there for long.
+const FREE_BYTES_MIN: u64 = 1 << 20;
+
 /// The right to start one actor. No other is admitted until it is used or dropped.
 pub(super) type Admission = OwnedMutexGuard<()>;
 
@@ -90,6 +93,11 @@ impl Jobs {
     pub(super) async fn admit_actor(self: &Arc<Self>, needs: &ProgramNeeds) -> Result<Admission, Refusal> {
         if self.is_stopping() {
             return Err(Refusal::Unavailable(self.not_ready("it is stopping")));
+        }
+        let store = self.ports.store.clone();
+        let free_bytes = self.blocking(move || store.usage()).await.map_err(Refusal::Unfit)?.free_bytes;
+        if free_bytes < FREE_BYTES_MIN {
+            return Err(Refusal::Unfit(Error::DiskFull { peer: self.me, free_bytes, needed_bytes: FREE_BYTES_MIN }));
         }
         // Other actors do not wait while its packages are checked.
         self.require_fitness(needs.clone()).await?;
