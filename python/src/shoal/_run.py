@@ -118,7 +118,9 @@ def _body_of(work: Work, python: Python, store: BlobStore | None) -> bytes:
         # Each run builds its own objects unless they are kept warm: a file that the constructor reads may have changed.
         program += f"-{work.told.get('model') or uuid.uuid4().hex}"
         # One process serves answers and saves.
-        files[_MODEL_FILE], kind = program.encode(), "tables"
+        kind = "tables"
+        # Files are matched in their order, and stored blobs come last: so this goes before all blobs.
+        files = {_MODEL_FILE: program.encode(), **files}
     told = {
         "program": program,
         "is_stored": work.kind == "stored",
@@ -128,8 +130,7 @@ def _body_of(work: Work, python: Python, store: BlobStore | None) -> bytes:
         **work.told,
     }
     fixed = _worker_files()
-    files = {**fixed, REQUEST_FILE: json.dumps(told).encode(), **files}
-    files.update(identity_files(work, python))
+    files = {**fixed, REQUEST_FILE: json.dumps(told).encode(), **identity_files(work, python), **files}
     arguments = f"{kind} {python.threads} {int(python.memory or MEMORY_BYTES_DEFAULT)}"
     request = {
         "map": f"export PYTHONHASHSEED=0; exec {shlex.quote(python.path)} -m {_MODULE} {arguments}",
