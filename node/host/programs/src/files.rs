@@ -17,6 +17,9 @@ use crate::folder::Folder;
 /// Files that are kept take up to this many bytes; the oldest go first.
 const KEPT_BYTES_MAX: u64 = 8 << 30;
 
+/// So many files are kept, which is more than one command may send. Each job of Python brings a few tiny ones.
+const KEPT_FILES_MAX: usize = 12_000;
+
 /// How often a file is fetched that is gone again before it could be used.
 const TRIES: u32 = 3;
 
@@ -117,7 +120,9 @@ impl Files {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
         kept.retain(|known| known.path != file.path);
         kept.push_back(file);
-        while kept.len() > 1 && kept.iter().map(|kept| kept.bytes).sum::<u64>() > KEPT_BYTES_MAX {
+        while kept.len() > KEPT_FILES_MAX
+            || (kept.len() > 1 && kept.iter().map(|kept| kept.bytes).sum::<u64>() > KEPT_BYTES_MAX)
+        {
             if let Some(oldest) = kept.pop_front() {
                 // Processes that use it have copies of their own.
                 let _ = fs::remove_file(oldest.path);
