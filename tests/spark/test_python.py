@@ -54,6 +54,20 @@ def test_a_process_is_used_again_only_by_its_key(tmp_path: Path) -> None:
         assert process_of(other) not in used
 
 
+def test_a_function_runs_again_when_its_process_is_killed(mesh: Server, tmp_path: Path) -> None:
+    mark = tmp_path / "killed"
+
+    def doubled(n: int) -> int:
+        if n == 19_000 and not mark.exists():
+            mark.touch()
+            os.kill(os.getpid(), signal.SIGKILL)
+        return 2 * n
+
+    with session(mesh.remote) as spark:
+        found = spark.range(0, 20_000, 1, 1).select(F.udf(doubled, "long")("id")).toArrow()
+    assert found[0].to_pylist() == list(range(0, 40_000, 2)) and mark.exists()
+
+
 @pytest.mark.slow
 def test_a_function_runs_again_when_its_peer_is_killed(tmp_path: Path) -> None:
     marks, gate = tmp_path / "marks", tmp_path / "gate"
