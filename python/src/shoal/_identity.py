@@ -32,7 +32,7 @@ _CODE_FIELDS = (
 #: Attributes that tell where a class stands in its file, or what this process has pickled or imported before.
 _INCIDENTAL = frozenset({"__firstlineno__", "__slotnames__", "_cloudpickle_submodules"})
 #: Code with one of these names may read what lies beside its file. Only then do the paths of modules count.
-_READS_PATHS = re.compile(rb"__file__|__spec__|resources|pkgutil|inspect")
+_READS_PATHS = re.compile(rb"__file__|__spec__|resources|pkgutil|inspect|^files$|^get_data$")
 #: pydantic refers to a class as ``module.Name:id``.
 _CLASS_ID = re.compile(r"(?<=\w):(\d{7,20})\b")
 

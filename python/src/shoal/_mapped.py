@@ -29,6 +29,7 @@ from ._listing import Listing, Object
 from ._printed import Printed
 from ._raised import exception_of, explained, refusal_of
 from ._records import Batches, Records
+from ._reuse import told_for_reuse
 from ._run import Work, detach_work, run, stream_of, tables_of
 from ._state import part_of
 from ._submission import Duration, JobOptions
@@ -269,8 +270,7 @@ def map_over(
     if calling.keep_warm:
         told["model"] = identity_of((calling.bind(function), terms.version))
     if terms.reuse:
-        # Results with failed rows are not kept, so a job that has raised can go on with another `on_error`.
-        told["identity"] = identity_of((calling.bind(function), told.get("batch_size")))
+        told.update(told_for_reuse(function, calling))
     if sql is not None:
         return Mapped(session, packed, options, told, {"title": f"{packed.name} over {sql}", "sql": sql})
     if isinstance(source, str):

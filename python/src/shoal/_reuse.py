@@ -4,9 +4,13 @@ from __future__ import annotations
 
 import shlex
 import sys
-from typing import TYPE_CHECKING
+import uuid
+from typing import TYPE_CHECKING, Any
+
+from ._identity import identity_of
 
 if TYPE_CHECKING:
+    from ._calling import Calling
     from ._python import Python
     from ._run import Work
 
@@ -14,6 +18,7 @@ if TYPE_CHECKING:
 IDENTITY_SCRIPT = "shoal-identity"
 
 #: Prints the versions of a peer's packages, from the names of their folders. A process's HOME is not its user's.
+#: A package from a folder, a file or Git can change and keep its version, so the hashes of its files count too.
 _LIST_PACKAGES = """
 import os, pwd, site, sys
 folders = list(sys.path)
@@ -22,9 +27,26 @@ try:
         folders.append(site.getusersitepackages().replace(os.path.expanduser("~"), pwd.getpwuid(os.getuid()).pw_dir, 1))
 except KeyError:
     pass
-names = {name for folder in folders if os.path.isdir(folder) for name in os.listdir(folder)}
-print(ascii(sorted(name for name in names if name.endswith((".dist-info", ".egg-info", ".egg")))))
+found = set()
+for folder in filter(os.path.isdir, folders):
+    for name in os.listdir(folder):
+        if name.endswith((".dist-info", ".egg-info", ".egg")):
+            found.add(name)
+            origin, record = (os.path.join(folder, name, its) for its in ("direct_url.json", "RECORD"))
+            if os.path.exists(origin) and os.access(record, os.R_OK):
+                lines = open(record, encoding="latin-1").read().splitlines()
+                found.update(its for its in lines if ".pyc," not in its and not its.startswith(("..", name)))
+print(ascii(sorted(found)))
 """
+
+
+def told_for_reuse(function: Any, calling: Calling) -> dict[str, Any]:
+    """What a job with ``reuse`` adds to its request."""
+    # Results with failed rows are not kept, so "raise" and "skip" give the same. "null" adds a column.
+    options = int(calling.batch_size or 0), calling.on_error == "null"
+    told = {"identity": identity_of((calling.bind(function), options))}
+    # New processes: an earlier map's may hold an old model or package, whose results would get the new key.
+    return told if calling.keep_warm else {**told, "program": uuid.uuid4().hex}
 
 
 def identity_files(work: Work, python: Python) -> dict[str, bytes]:
