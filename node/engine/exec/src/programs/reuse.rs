@@ -106,9 +106,15 @@ impl<'a> KeptResults<'a> {
     /// Keeps a result. The job goes on if that fails.
     pub(super) async fn keep(&mut self, key: ResultKey, result: &Spool) -> DfResult<()> {
         if let Err(error) = self.runner.io.keep_result(key, result.read()?).await {
-            self.report.warn(&format!("a result was not kept for reuse: {error}"));
+            self.warn_not_kept(&error.to_string());
         }
         Ok(())
+    }
+
+    /// Leaves out the figures in brackets, by which each result would get a warning of its own.
+    pub(super) fn warn_not_kept(&mut self, error: &str) {
+        let cause = error.split_once(" (").map_or(error, |(cause, _)| cause);
+        self.report.warn(&format!("a result was not kept for reuse: {cause}"));
     }
 
     /// Counts rows or processes: as `rows` if they were reused, and as `rows in all`.

@@ -157,8 +157,10 @@ impl ProgramTask<'_> {
         self.processes += 1;
         while let Some(event) = events.try_next().await.map_err(external)? {
             if let (Some((key, spool)), Some(kept)) = (&mut recording, &mut self.kept) {
-                record(&event, spool)?;
-                if matches!(event, ProgramEvent::Ended { failure: None, .. }) {
+                if let Err(error) = record(&event, spool) {
+                    kept.warn_not_kept(&error.to_string());
+                    recording = None;
+                } else if matches!(event, ProgramEvent::Ended { failure: None, .. }) {
                     kept.keep(*key, spool).await?;
                 }
             }
