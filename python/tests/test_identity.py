@@ -65,6 +65,43 @@ def test_another_process_has_the_same_hash_until_an_own_module_changes(folder: P
     assert len({first, identity(1, 1, 0), identity(1, 0, 1)}) == 3
 
 
+def test_ids_orders_and_unused_paths_do_not_count(folder: Path) -> None:
+    program = """
+import dataclasses, eager, located
+from shoal._identity import identity_of
+
+class Words(set): pass
+class Rule:
+    def __init__(self, word): self.word, self.all = word, RULES
+RULES = set()
+RULES.update(Rule(word) for word in set("abcdefgh"))
+
+@dataclasses.dataclass
+class Settings:
+    words: frozenset = frozenset("abcdefgh")
+
+def late():
+    import lazy
+
+pairs = set(map(frozenset, ["az", "by", "cx", "dw"]))
+print(*map(identity_of, [located, eager, late, Words("abcdefgh"), RULES, Settings, pairs, f"m.Rule:{id(Rule)}"]))
+"""
+    printed = []
+    for seed in "12":
+        (folder / seed).mkdir()
+        for name, text in {"eager": "X = 1", "lazy": "X = 2", "located": "def f(): return __file__"}.items():
+            (folder / seed / f"{name}.py").write_text(text)
+        process = run_python(f"import sys; sys.path.append({str(folder / seed)!r}){program}", PYTHONHASHSEED=seed)
+        printed.append(process.communicate(timeout=PATIENCE_SECONDS)[0].split())
+    assert [one == other for one, other in zip(*printed)] == [False, *[True] * 7]
+
+
+def test_the_padding_of_records_does_not_count() -> None:
+    padded = np.dtype([("a", "u1"), ("b", "u2")], align=True)
+    first, same, other = (identity_of(np.frombuffer(data, padded)) for data in (b"a-bb", b"a+bb", b"a-bc"))
+    assert first == same != other
+
+
 def test_every_edit_changes_the_hash() -> None:
     def identity(program: str) -> str:
         variables: dict[str, Any] = {"__name__": "__main__"}

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import functools
+import os
 import random
 import shlex
 import subprocess
 import sys
+import time
 import uuid
 from pathlib import Path
 from typing import Any
 
 import pyarrow as pa
+import pyarrow.parquet as pq
 import pytest
 
 import shoal
@@ -86,6 +90,61 @@ def test_options_that_may_change_a_result_prevent_its_reuse(workers: shoal.Mesh,
         workers.map(stamp, "any/", version="1")
 
 
+@pytest.mark.slow
+def test_the_column_of_errors_is_there_only_if_asked_for(workers: shoal.Mesh, bucket: str) -> None:
+    answers = [mapped(workers, stamp, numbers(0, 1), version=bucket, on_error=its)[0] for its in ("null", "raise")]
+    assert ["_error" in its for its in answers] == [True, False]
+
+
+@pytest.mark.slow
+def test_a_new_version_does_not_get_the_model_of_a_waiting_process(folder: Path) -> None:
+    here, load = shoal.connect(), functools.cache(lambda: (folder / "model").read_text())
+    for model in "12":
+        (folder / "model").write_text(model)
+        assert mapped(here, lambda _: {"by": [load()]}, numbers(0, 1), version=model) == ({"by": [model]}, 0)
+
+
+def test_saved_portions_are_row_groups_that_a_next_map_reuses(workers: shoal.Mesh, bucket: str) -> None:
+    for start, reused in ((20, 0), (7, 13)):
+        workers.put(numbers(start, start + 13), f"{bucket}/in/{start:02}.parquet")
+        first = workers.map(lambda batch: batch, f"{bucket}/in/", rows_per_task=100, reuse=True)
+        (file,) = first.save(f"{bucket}/out/", overwrite=True)
+        assert pq.read_table(pa.BufferReader(workers.get(file.name))).to_pydict() == numbers(start, 33).to_pydict()
+        assert (first.reused_rows, mapped(workers, stamp, f"{bucket}/out/")[1]) == (reused, reused)
+    assert workers.sql(f"SELECT text FROM '{bucket}/out/' WHERE n = 25").arrow().to_pydict() == {"text": ["row 25"]}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("function", [lambda _: None, lambda batch: batch.slice(0, 0)])
+def test_no_rows_are_saved_as_without_reuse(folder: Path, function: Any) -> None:
+    here, saved = shoal.connect(), []
+    for reuse in (False, True, True):
+        here.map(function, numbers(0, 3), reuse=reuse).save("out/", overwrite=True)
+        saved.append(pq.read_table(folder / "out/part-00000.parquet"))
+    assert saved[0] == saved[1] == saved[2]
+
+
+def test_an_unseen_file_and_a_hidden_failure_are_told(peers: LocalMesh, folder: Path) -> None:
+    (folder / "list").write_text("1\n")
+    (folder / "tool").write_text("echo broken >&2; exit 1")
+    run = f"run --each list --map 'sh {folder}/tool {{}} | cat' --reuse"
+    assert f"does not see changes of '{folder}/tool'" in cli(peers, run).stderr
+    assert "set -o pipefail" in cli(peers, run).stderr
+
+
+def test_results_expire_unless_they_are_used(folder: Path) -> None:
+    def is_reused_after(days: int, lines: str) -> bool:
+        for file in folder.glob(".shoal-results/*"):
+            os.utime(file, (time.time(), file.stat().st_mtime - days * 86_400))
+        words = [command(), "run", "--local", "--each", "-", "--map", "echo {}", "--reuse"]
+        done = subprocess.run(words, input=lines, capture_output=True, text=True, timeout=PATIENCE_SECONDS, check=True)
+        return "1 of 1" in done.stderr
+
+    runs = [(0, "a\nb"), (30, "a"), (30, "a"), (33, "a")]
+    assert [is_reused_after(*run) for run in runs] == [False, True, True, False]
+    assert len(list(folder.glob(".shoal-results/*"))) == 1
+
+
 def test_rows_are_divided_among_tasks_in_order(workers: shoal.Mesh, bucket: str) -> None:
     workers.put(numbers(0, 70), f"{bucket}/in/a.parquet")
     workers.put(numbers(70, 100), f"{bucket}/in/b.parquet")
@@ -158,8 +217,13 @@ def test_another_version_of_a_peers_package_prevents_reuse(peers: LocalMesh, fol
     mesh, package = shoal.connect(peers.gateways[0], python=str(python)), folder / "model-1.dist-info"
     package.mkdir()
     assert [mapped(mesh, stamp, numbers(0, 5), version=bucket)[1] for _ in range(2)] == [0, 5]
-    package.rename(folder / "model-2.dist-info")
+    package = package.rename(folder / "model-2.dist-info")
     assert mapped(mesh, stamp, numbers(0, 5), version=bucket)[1] == 0
+    # As `pip install .` leaves it.
+    (package / "direct_url.json").write_text("{}")
+    for code, script, reused in (("a", "a", 0), ("a", "b", 5), ("b", "b", 0)):
+        (package / "RECORD").write_text(f"model.py,sha256={code},1\n../bin/model,sha256={script},1\n")
+        assert mapped(mesh, stamp, numbers(0, 5), version=bucket)[1] == reused
 
 
 @pytest.mark.slow
@@ -174,6 +238,11 @@ def test_results_beyond_the_budget_are_removed(folder: Path) -> None:
         cli(mesh, "bucket set _shoal-results --quota 32KiB")
         assert [is_reused(its) for its in "abacc"] == [False, False, True, False, True]
         wait("the removal of the oldest result", lambda: not is_reused("a"))
+        run = "run --each list --map 'echo {}' --reuse --reuse-version "
+        wait("a warning", lambda: "exceed their budget" in cli(mesh, run + uuid.uuid4().hex).stderr)
+        assert [is_reused("d"), is_reused("d")] == [False, True]
+        cli(mesh, "bucket set _shoal-results --quota 1B")
+        assert not is_reused("d")
     finally:
         mesh.end()
 
