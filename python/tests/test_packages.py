@@ -234,7 +234,9 @@ def test_changed_missing_and_foreign_files_are_not_installed(index: Path, monkey
 
 
 @pytest.mark.slow
-def test_a_key_for_one_bucket_keeps_its_packages_to_itself_unless_it_shares_them(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_key_for_one_bucket_keeps_its_packages_to_itself_unless_it_shares_them(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     with start_peer() as peer:
         of_owner = cli("packages", "herring")
         monkeypatch.setenv("SHOAL_KEY", peer.new_key("narrow", "--bucket", "lab", "--exec"))

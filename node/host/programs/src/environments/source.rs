@@ -17,7 +17,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 pub(super) async fn fetch(io: &Arc<dyn TaskIo>, name: &str, bytes_max: u64, target: &Path) -> Result<()> {
     let missing = || {
-        let hint = "send the packages again: by a new shoal.connect(packages=…), or with: shoal packages";
+        let hint = "send the packages again: by a new shoal.connect(packages=…), or with shoal packages; \
+                    a job on local files needs shoal packages --local";
         Error::invalid(format!("'{name}' is not stored"), hint)
     };
     let store = io.table_store().ok_or_else(missing)?;
