@@ -35,6 +35,7 @@ from ._state import part_of
 from ._submission import Duration, JobOptions
 from ._tables import Mode, Target, choose_target
 from ._terms import Terms
+from ._verification import is_finding
 from ._worker.batches import ERROR_COLUMN
 from ._worker.control import FAILED_ROWS
 from ._worker.tables import Columns
@@ -176,7 +177,8 @@ class Mapped(Answer):
             warnings.warn(f"the job is done, but its counts of rows are lost: {error.message}", stacklevel=2)
             return
         for warning in report["warnings"]:
-            warnings.warn(warning, stacklevel=2)
+            if not is_finding(warning):
+                warnings.warn(warning, stacklevel=2)
         if reused := report["counters"].get("reused"):
             self.reused_rows = reused["rows"]
             if self.reused_rows:
