@@ -29,7 +29,7 @@ MODEL_FILES = ("onnx/model_quantized.onnx", "tokenizer.json")
 #: The second run has one file more.
 FILES = 100
 BATCH_ROWS = 64
-WORDS_MIN, WORDS_MAX = 16, 48
+WORDS_MIN, WORDS_MAX = 8, 32
 #: The model quantizes each batch as a whole, so a vector depends a little on the other texts of its batch.
 COSINE_MIN = 0.97
 
@@ -122,7 +122,9 @@ class Benchmark:
 
     def by_ray(self, ray: Any, files: list[Path]) -> tuple[float, Any]:
         def write(output: str) -> None:
-            ray.data.read_parquet([str(file) for file in files], override_num_blocks=len(files)).map_batches(
+            # Ray reads small files as one block, which would keep only one actor busy.
+            texts = ray.data.read_parquet([str(file) for file in files])
+            texts.repartition(target_num_rows_per_block=BATCH_ROWS, strict=True).map_batches(
                 Embedder,
                 fn_constructor_args=self.model,
                 batch_size=BATCH_ROWS,

@@ -19,7 +19,7 @@ const ACTOR_CALLS: &str = include_str!("actor_calls.py");
 const LOCAL_RAY: &str = include_str!("local_ray.py");
 
 const HINT: &str = "beside shoal, --embed needs: pip install onnxruntime 'tokenizers~=1.0' huggingface_hub; \
-                    and --versus ray: pip install 'ray[data]==2.61.0'";
+                    and --versus ray: pip install 'ray[data]==2.61.0' aiohttp";
 
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("workloads").multiple(true)))]
