@@ -29,7 +29,7 @@ from ._listing import Listing, Object
 from ._printed import Printed
 from ._raised import exception_of, explained, refusal_of
 from ._records import Batches, Records
-from ._reuse import told_for_reuse
+from ._reuse import identity_for_reuse
 from ._run import Work, detach_work, run, stream_of, tables_of
 from ._state import part_of
 from ._submission import Duration, JobOptions
@@ -272,7 +272,7 @@ def map_over(
     if calling.keep_warm:
         told["model"] = identity_of((calling.bind(function), terms.version))
     if terms.reuse:
-        told.update(told_for_reuse(function, calling))
+        told["identity"] = identity_for_reuse(function, calling)
     if sql is not None:
         return Mapped(session, packed, options, told, {"title": f"{packed.name} over {sql}", "sql": sql})
     if isinstance(source, str):

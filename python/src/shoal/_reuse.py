@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shlex
 import sys
-import uuid
 from typing import TYPE_CHECKING, Any
 
 from ._identity import identity_of
@@ -40,13 +39,11 @@ print(ascii(sorted(found)))
 """
 
 
-def told_for_reuse(function: Any, calling: Calling) -> dict[str, Any]:
-    """What a job with ``reuse`` adds to its request."""
+def identity_for_reuse(function: Any, calling: Calling) -> str:
+    """The hash of a function, and of the options that change its results."""
     # Results with failed rows are not kept, so "raise" and "skip" give the same. "null" adds a column.
     options = int(calling.batch_size or 0), calling.on_error == "null"
-    told = {"identity": identity_of((calling.bind(function), options))}
-    # New processes: an earlier map's may hold an old model or package, whose results would get the new key.
-    return told if calling.keep_warm else {**told, "program": uuid.uuid4().hex}
+    return identity_of((calling.bind(function), options))
 
 
 def identity_files(work: Work, python: Python) -> dict[str, bytes]:

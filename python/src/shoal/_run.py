@@ -121,6 +121,9 @@ def _body_of(work: Work, python: Python, store: BlobStore | None) -> bytes:
         kind = "tables"
         # Files are matched in their order, and stored blobs come last: so this goes before all blobs.
         files = {_MODEL_FILE: program.encode(), **files}
+    elif "identity" in work.told:
+        # An earlier run's process may hold an old model or package, whose results would be kept under the new key.
+        program += f"-{uuid.uuid4().hex}"
     told = {
         "program": program,
         "is_stored": work.kind == "stored",
