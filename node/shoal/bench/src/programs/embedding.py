@@ -122,9 +122,7 @@ class Benchmark:
 
     def by_ray(self, ray: Any, files: list[Path]) -> tuple[float, Any]:
         def write(output: str) -> None:
-            # Ray reads small files as one block, which would keep only one actor busy.
-            texts = ray.data.read_parquet([str(file) for file in files])
-            texts.repartition(target_num_rows_per_block=BATCH_ROWS, strict=True).map_batches(
+            ray.data.read_parquet([str(file) for file in files], override_num_blocks=len(files)).map_batches(
                 Embedder,
                 fn_constructor_args=self.model,
                 batch_size=BATCH_ROWS,
@@ -133,6 +131,8 @@ class Benchmark:
                 num_cpus=1,
             ).write_parquet(output)
 
+        # The default reader starts actors of its own, and makes one block of small files: work for only one core.
+        ray.data.DataContext.get_current().use_datasource_v2 = False
         return timed(write)
 
 

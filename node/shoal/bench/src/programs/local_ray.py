@@ -15,6 +15,8 @@ ENVIRONMENT = {
     "RAY_DATA_USAGE_DISABLED": "1",
     "AWS_EC2_METADATA_DISABLED": "true",
     "RAY_DATA_DISABLE_PROGRESS_BARS": "1",
+    # By default its workers yield to every other process, so a busy machine would slow only Ray.
+    "RAY_worker_niceness": "0",
 }
 
 
