@@ -59,6 +59,11 @@ const PURGE_MS: &str = "100";
 const PEERS_PORT: u16 = 7400;
 const GATEWAY_PORT: u16 = 7480;
 
+/// A size, or 0 for no cache.
+fn parse_cache_bytes(text: &str) -> Result<u64, String> {
+    if text.trim() == "0" { Ok(0) } else { parse_bytes(text) }
+}
+
 impl UpArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let home = Home::locate(self.dir.as_deref())?;
@@ -69,7 +74,7 @@ impl UpArgs {
     /// The variable is no option, so that it is not kept: it is often set for one measurement.
     fn answer_cache(&self) -> Result<Option<u64>, Failure> {
         let text = std::env::var(ANSWER_CACHE_VAR).ok().filter(|text| !text.is_empty());
-        let default = text.as_deref().map(parse_bytes).transpose();
+        let default = text.as_deref().map(parse_cache_bytes).transpose();
         let wrong = |error| Failure::usage(format!("{ANSWER_CACHE_VAR}: {error}"), "give a size such as 64MiB, or 0");
         Ok(self.answer_cache.or(default.map_err(wrong)?))
     }

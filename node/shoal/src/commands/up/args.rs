@@ -122,12 +122,12 @@ pub(crate) struct UpArgs {
 
     /// Memory for this peer's share of the files that queries read from URLs. 0 keeps none
     /// [default: a sixteenth of the memory beyond 512 MiB].
-    #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
+    #[arg(long, value_name = "SIZE", value_parser = super::parse_cache_bytes)]
     pub(super) remote_cache: Option<u64>,
 
     /// Memory for the answers of repeated queries. With 0 the peer keeps none, and computes each query that it takes
     /// [default: SHOAL_ANSWER_CACHE, or 1/128 of the memory, up to 1 GiB].
-    #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
+    #[arg(long, value_name = "SIZE", value_parser = super::parse_cache_bytes)]
     pub(super) answer_cache: Option<u64>,
 
     /// When asked to stop, leave the mesh first: hand the data over to others. A second signal stops at once.
