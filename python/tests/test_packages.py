@@ -346,3 +346,27 @@ def test_a_job_is_taken_over_while_the_peers_install(folder: Path, fault: signal
         second.run("job", "watch", job)
         assert second.run("sql", "--format", "csv", "SELECT * FROM 'out/'").splitlines()[1:] == ["krill 3.0"]
         assert Path("begun").read_text() == "\n" * 3
+
+
+@pytest.mark.slow
+def test_the_packages_of_a_stored_function_last_and_reach_its_callers(monkeypatch: pytest.MonkeyPatch) -> None:
+    def release(_: int) -> str:
+        return str(importlib.import_module("krill").VERSION)
+
+    create = "CREATE FUNCTION lab.other(x INT) RETURNS INT LANGUAGE python PACKAGES '{}' AS $$return x$$"
+    with start_peer() as peer:
+        of_owner = cli("packages", "krill")
+        monkeypatch.setenv("SHOAL_KEY", peer.new_key("author", "--bucket", "lab", "--exec"))
+        author = shoal.connect(packages=["krill"])
+        author.register(release)
+        author.register(release, "lab.release")
+        assert author.sql("SELECT release(1)").rows() == [("3.0",)]
+        [temporary] = [name for name in peer.run("ls", "_shoal-scratch/").split() if name.endswith(".lock")]
+        for lock, said in [(temporary, "expires"), (of_owner, "no access"), (f"lab/{'1' * 64}.lock", "is not stored")]:
+            assert said in cli("sql", create.format(lock), code=1)
+
+        peer.run("key", "rm", "author")
+        peer.run("rm", temporary)
+        (environment(temporary) / "complete.json").unlink()
+        monkeypatch.setenv("SHOAL_KEY", peer.new_key("caller", "--bucket", "lab", "--exec", "--read-only"))
+        assert shoal.connect().sql("SELECT lab.release(1)").rows() == [("3.0",)]

@@ -40,7 +40,7 @@ class PackageStore(ABC):
     def _lasting_lock(self, packages: Packages | None, bucket: str) -> str | None:
         """Like ``_packages_lock``, for a stored function: it does not expire, and all keys for the bucket read it."""
         packages = self._python.packages if packages is None else packages
-        return None if packages is None else self._pin_and_store(packages, bucket or "")
+        return None if packages is None else self._pin_and_store(packages, bucket)
 
     def _pin_and_store(self, packages: Packages, bucket: str | None) -> str:
         from ._pinning import PinningError, is_lock, pin, split
@@ -70,7 +70,7 @@ class PackageStore(ABC):
     def _store_packages(self, cache: Path, files: Sequence[str], bucket: str | None) -> str:
         """Brings files of the cache to where peers read them, in order. Returns the name of the last one there.
 
-        They may expire only if ``bucket`` is ``None``. An empty one stands for the usual place.
+        They may expire only if ``bucket`` is ``None``.
         """
 
 

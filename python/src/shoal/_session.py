@@ -241,7 +241,8 @@ class Session(Backend, PackageStore):
         from ._register import body, clauses, heading, signature
 
         head = heading(function, name, replace=replace) + signature(function, parameters, returns, style, strict)
-        source, lock = body(function, args, kwargs), self._packages_lock(packages)
+        source, schema = body(function, args, kwargs), (name or "").lower().rpartition(".")[0]
+        lock = self._lasting_lock(packages, schema) if schema else self._packages_lock(packages)
         settings = clauses(
             packages=lock,
             interpreter=None if lock or self._python.path == "python3" else self._python.path,

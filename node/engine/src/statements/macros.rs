@@ -67,7 +67,9 @@ async fn create(catalog: &Catalog<'_>, text: &str, settings: &SessionSettings, c
     }
     if let Some(function) = &create.python {
         catalog.planning.caller().check_exec()?;
-        function.needs.packages.iter().try_for_each(|lock| catalog.planning.caller().check_read(lock))?;
+        if let Some(lock) = &function.needs.packages {
+            check_packages(catalog, lock, name).await?;
+        }
         Box::pin(functions().statement_to_plan(create.types_query(settings)?)).await.map_err(planning_error)?;
     }
     let mut trial = create.trial_query(settings)?;
@@ -109,6 +111,16 @@ async fn create(catalog: &Catalog<'_>, text: &str, settings: &SessionSettings, c
     let is_own = store.create(&file, encoded.clone().into()).await?
         || catalog.planning.is_repeated() && catalog.read_macro(name).await? == Some(encoded);
     if is_own { Ok(()) } else { exists() }
+}
+
+/// The caller must be able to read the lock file, and it must last as long as the function.
+async fn check_packages(catalog: &Catalog<'_>, lock: &str, function: &MacroName) -> Result<()> {
+    let hint = "name the lock file that this prints: shoal packages pyarrow PACKAGE…";
+    if function.schema.is_some() && lock.contains("shoal-packages/temporary/") {
+        return Err(Error::invalid(format!("'{lock}' expires, and a stored function does not"), hint));
+    }
+    let found = catalog.store()?.find(lock).await?;
+    found.map(|_| ()).ok_or_else(|| Error::invalid(format!("'{lock}' is not stored"), hint))
 }
 
 async fn drop(catalog: &Catalog<'_>, settings: &SessionSettings, names: &[MacroName], if_exists: bool) -> Result<()> {
