@@ -36,7 +36,7 @@ class LocalMesh:
         )
         assert self.process.stdout is not None
         self.gateways = self.process.stdout.readline().decode().strip().split(",")
-        assert len(self.gateways) == peers
+        assert len(self.gateways) == peers and all(self.gateways)
 
     def end(self) -> None:
         assert self.process.stdin is not None
