@@ -64,7 +64,11 @@ def start_peer(folder: Path, *options: str) -> Iterator[Peer]:
     folder.mkdir(0o700)
     line = [command(), "up", "--dir", str(folder), "--name", folder.name, "--no-mdns", "--parent", str(os.getpid())]
     line += ["--listen", "127.0.0.1:0", "--gateway", "127.0.0.1:0", *options]
-    variables = {"PATH": os.environ["PATH"], "SHOAL_SECRET": "the secret of a mesh under test", "SHOAL_ANSWER_CACHE": "0"}
+    variables = {
+        "PATH": os.environ["PATH"],
+        "SHOAL_SECRET": "the secret of a mesh under test",
+        "SHOAL_ANSWER_CACHE": "0",
+    }
     with (folder / "log").open("ab") as log, subprocess.Popen(line, env=variables, stderr=log) as process:
         try:
             wait("the start of a peer", lambda: process.poll() is not None or (folder / "peer.json").exists())

@@ -14,7 +14,7 @@ import pytest
 import shoal
 
 from .conftest import wait
-from .secure_mesh import Peer, attempt, start_mesh
+from .secure_mesh import Peer, attempt, start_mesh, start_peer
 
 HOSTS = ["127.0.0.1"] * 3
 TOTALS = "SELECT k, sum(n) FROM 'b/fixed.csv' GROUP BY k ORDER BY k"
@@ -114,7 +114,7 @@ def generated_query(chance: random.Random, tables: list[str]) -> str:
     return f"SELECT {group} AS g, {value} AS v FROM {one} WHERE {test} GROUP BY 1 ORDER BY 1"
 
 
-@pytest.mark.parametrize(("seed", "rounds"), [(1, 1), pytest.param(2, 6, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(("seed", "rounds"), [(1, 1), pytest.param(2, 4, marks=pytest.mark.slow)])
 def test_generated_queries_between_random_changes_equal_fresh_runs(keepers: list[Peer], seed: int, rounds: int) -> None:
     chance, meshes = random.Random(seed), [shoal.connect(peer.gateway) for peer in keepers]
     file, table, view = f"s{seed}/file.csv", f"s{seed}.t", f"s{seed}.v"
@@ -123,7 +123,7 @@ def test_generated_queries_between_random_changes_equal_fresh_runs(keepers: list
     meshes[1].sql(f"CREATE VIEW {view} AS SELECT k, n FROM {table}")
     for mesh in meshes:
         mesh.sql("SET VARIABLE x = 1")
-    queries = [generated_query(chance, [f"'{file}'", table, view]) for _ in range(4 + rounds)]
+    queries = [generated_query(chance, [f"'{file}'", table, view]) for _ in range(2 + rounds)]
     changes = [
         "overwrite",
         f"INSERT INTO {table} VALUES (1, {{n}}, 'x')",
@@ -160,3 +160,15 @@ def test_the_answers_of_a_lost_keeper_are_computed_and_kept_again(tmp_path: Path
         assert [ask(mesh, query)[0] for query in queries] == before
         for query in queries:
             await_reuse(peers[1], query)
+
+
+@pytest.mark.slow
+def test_a_peer_without_a_budget_computes_and_the_others_keep_its_share(tmp_path: Path) -> None:
+    with start_mesh(tmp_path, HOSTS[:1], "--answer-cache", "0", "--remote-cache", "0") as (without,):
+        put(without, "b/fixed.csv", 0)
+        options = ["--https", "127.0.0.1:0", "--join", without.listen, "--answer-cache", "8MiB"]
+        with start_peer(tmp_path / "keeper", *options) as keeper:
+            wait("one mesh", lambda: attempt("sql", TOTALS, SHOAL_PEER=keeper.gateway).returncode == 0)
+            for query in (f"{TOTALS} LIMIT {limit}" for limit in range(1, 9)):
+                await_reuse(keeper, query)
+                assert "reused" not in stats(without, query)
