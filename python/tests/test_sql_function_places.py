@@ -28,6 +28,7 @@ SELECT CASE WHEN x > (SELECT min(x) FROM s.t) THEN f(x) END FROM s.t
 SELECT f(id) % 2, count(*), sum(f(x)) FILTER (WHERE x > 0) FROM s.t GROUP BY f(id) % 2
 SELECT g, f(sum(id)::INT), count(DISTINCT f(id)) FROM s.t GROUP BY ALL HAVING f(count(*)) = 6
 SELECT f(id), g, grouping(f(id)), count(*) FROM s.t GROUP BY ROLLUP (f(id), g)
+SELECT f(count(*)), grouping(g), count(*) OVER () FROM s.t GROUP BY CUBE (g) HAVING f(count(*)) < 12
 SELECT array_agg(id ORDER BY f(id)) FROM s.t
 SELECT id FROM s.t ORDER BY f(id) LIMIT 3
 SELECT f(x) FROM (FROM s.t ORDER BY id DESC LIMIT 3)

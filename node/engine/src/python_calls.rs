@@ -18,10 +18,10 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
-use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
+use datafusion::common::{Column, DFSchema, Result as DfResult, ScalarValue};
 use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
 use datafusion::logical_expr::{
-    Case, Distinct, Expr, Filter, LogicalPlan, LogicalPlanBuilder, Projection, Values, lit,
+    Aggregate, Case, Distinct, Expr, Filter, LogicalPlan, LogicalPlanBuilder, Projection, Values, lit,
 };
 
 use self::extraction::{ADDED_PREFIX, Extraction};
@@ -33,7 +33,9 @@ pub(crate) fn extract_python_calls(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let names = Cell::new(0);
     let extract = |node: LogicalPlan| {
         if !node.expressions().iter().any(has_call) {
-            return Ok(Transformed::no(node));
+            let is_window = matches!(node, LogicalPlan::Window(_));
+            // It passes on the columns of its input, which may have lost the number of a grouping set.
+            return if is_window { node.recompute_schema().map(Transformed::yes) } else { Ok(Transformed::no(node)) };
         }
         let schema = Arc::clone(node.schema());
         with_columns_of(&schema, extract_from(node, &names)?).map(Transformed::yes)
@@ -101,15 +103,20 @@ fn as_projection(Values { schema, mut values }: Values) -> DfResult<LogicalPlan>
 
 /// Drops the added columns that a node passes on, and gives the others their former names.
 fn with_columns_of(former: &DFSchema, plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    let mut columns = plan.schema().columns();
-    if columns.len() > former.fields().len() {
-        columns.retain(|column| !column.name.starts_with(ADDED_PREFIX) || former.has_column(column));
+    let (mut columns, former) = (columns_of(plan.schema()), columns_of(former));
+    if columns.len() > former.len() {
+        columns.retain(|column| !column.name.starts_with(ADDED_PREFIX) || former.contains(column));
     }
-    let exprs = columns.into_iter().zip(former.columns()).map(|(now, former)| match now == former {
+    let exprs = columns.into_iter().zip(former).map(|(now, former)| match now == former {
         true => Expr::Column(now),
         false => Expr::Column(now).alias_qualified(former.relation, former.name),
     });
     project(plan, exprs.collect())
+}
+
+/// Leaves out the number of a grouping set, which DataFusion removes when it resolves `grouping()`.
+fn columns_of(schema: &DFSchema) -> Vec<Column> {
+    schema.columns().into_iter().filter(|column| column.name != Aggregate::INTERNAL_GROUPING_ID).collect()
 }
 
 fn project(input: LogicalPlan, exprs: Vec<Expr>) -> DfResult<LogicalPlan> {

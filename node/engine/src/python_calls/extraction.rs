@@ -24,7 +24,7 @@ use shoal_types::Error;
 
 use super::marker::{call_of, has_call, misplaced};
 use super::process::{Call, pipe_calls};
-use super::project;
+use super::{columns_of, project};
 
 /// The names of the added columns begin so.
 pub(super) const ADDED_PREFIX: &str = "__python_column_";
@@ -189,7 +189,7 @@ impl<'a> Extraction<'a> {
 
     fn flush_columns(&mut self) -> DfResult<()> {
         if !self.columns.is_empty() {
-            let present = self.plan.schema().columns().into_iter().map(Expr::Column);
+            let present = columns_of(self.plan.schema()).into_iter().map(Expr::Column);
             self.plan = project(take(&mut self.plan), present.chain(take(&mut self.columns)).collect())?;
         }
         Ok(())
