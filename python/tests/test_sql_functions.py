@@ -15,6 +15,7 @@ import pytest
 import shoal
 from shoal._process import command
 
+from .conftest import need
 from .secure_mesh import start_mesh
 
 
@@ -89,6 +90,18 @@ def test_values_keep_their_types(here: shoal.Folder) -> None:
     assert list(here.sql(f"SELECT {calls}").arrow().to_pylist()[0].values()) == [value for _, _, value in cases]
 
 
+@pytest.mark.slow
+def test_a_postgres_client_passes_arrays_and_expands_structs(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SHOAL_PYTHON", sys.executable)
+    script = r"""
+        CREATE FUNCTION s.f(a text[], b bytea) RETURNS struct<items int, bytes int>
+            AS $$ n = len(a); return n, len(b) $$ LANGUAGE plpython3u;
+        SELECT r.* FROM (SELECT s.f('{x,y}', '\x01') AS r);
+        SHOW FUNCTIONS LIKE 's.f';"""
+    line = [command(), "dev", "-n", "1", "--allow-exec", "--postgres", "--", need("psql"), "-XAtq"]
+    assert subprocess.check_output(line, input=script, text=True).startswith("2|1\ns.f|python|")
+
+
 def slow(*values: str) -> Any:
     return pytest.param(*values, marks=pytest.mark.slow)
 
@@ -135,5 +148,6 @@ def test_a_key_without_exec_neither_calls_nor_stores_code(tmp_path: Path) -> Non
         ):
             with pytest.raises(shoal.Error, match="may not run programs"):
                 column(plain, statement)
+        plain.get("shop/_shoal_macros/f.json", tmp_path / "f.json")
         with pytest.raises(shoal.Error, match="may not run programs"):
-            plain.put(plain.get("shop/_shoal_macros/f.json"), "shop/_shoal_macros/g.json")
+            plain.put(tmp_path / "f.json", "shop/_shoal_macros/g.json")

@@ -27,7 +27,7 @@ pub use self::python::PythonFunction;
 pub use self::statement::{CreateMacro, MacroDefinition, MacroName, MacroStatement, parse_macro_statement};
 use crate::desugar::{name_outputs, number_literal};
 use crate::reader_arguments::fold_arguments;
-use crate::session::SessionSettings;
+use crate::session::{SessionSettings, SqlDialect};
 use crate::table_name::{CATALOG, INFORMATION_SCHEMA, normalized_path};
 use crate::table_statement::cast;
 use crate::time_travel::version_argument;
@@ -194,6 +194,9 @@ impl Expander<'_, '_> {
         }
         if let Some(function) = &create.python {
             python::mark_call(&mut body, function, &mut self.all.python)?;
+            if self.session.is_some_and(|it| it.dialect == SqlDialect::Postgres) {
+                crate::postgres::read_literal_arguments(value_of(&mut body)?)?;
+            }
         }
         self.all.open.push(name);
         walk(&mut body, &mut Expander { all: self.all, search_path: &definition.settings.search_path, session })?;
@@ -206,7 +209,10 @@ impl Expander<'_, '_> {
         let FunctionArguments::List(list) = &call.args else { return Ok(()) };
         let Some(mut body) = self.expand(&call.name, &list.args, false)? else { return Ok(()) };
         if let Some(clause) = crate::unsupported::clause_of_aggregates(call) {
-            return Err(Error::invalid(format!("the macro {} takes no {clause}", call.name), "write it in the macro"));
+            return Err(Error::invalid(
+                format!("{} takes no {clause}", call.name),
+                "write it in the macro, or at an aggregate among the arguments",
+            ));
         }
         *expr = tree::nested(tree::take(value_of(&mut body)?));
         Ok(())

@@ -26,6 +26,7 @@ use arrow::datatypes::DataType;
 use datafusion::sql::sqlparser::ast::Statement;
 use shoal_types::Result;
 
+pub(crate) use self::casts::read_literal_arguments;
 pub use self::catalog_needs::{CatalogNeeds, Detail, RelationFilter};
 pub use self::expressions::TypedRewrite;
 pub use self::lookups::{Lookup, bind_lookups};

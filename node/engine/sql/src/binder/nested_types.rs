@@ -6,9 +6,10 @@
 //! ```
 
 use arrow::datatypes::{DataType, Field};
-use datafusion::sql::sqlparser::ast::{AccessExpr, Expr, Ident, Subscript};
+use datafusion::sql::sqlparser::ast::{self, AccessExpr, ArrayElemTypeDef, Expr, Ident, Subscript};
 
 use super::scope::{self, Relation, Scope, WildcardColumn};
+use crate::macros::PythonFunction;
 use crate::tree;
 use crate::tree::call;
 
@@ -75,11 +76,34 @@ pub(super) fn type_of(scopes: &[Scope], expr: &Expr) -> Option<DataType> {
                 let fields = pairs.chunks(2).map(|pair| Some(member(&text_of(pair[0])?, pair.get(1)?)));
                 Some(DataType::Struct(fields.collect::<Option<Vec<_>>>()?.into()))
             }
+            (name, [Expr::Cast { data_type, .. }, ..]) if name.starts_with(PythonFunction::MARKER) => {
+                Some(shape_of(data_type))
+            }
             ("array_agg" | "make_array", elements) => elements.iter().copied().find_map(list_of),
             ("first_value" | "last_value" | "any_value" | "lag" | "lead", [first, ..]) => type_of(scopes, first),
             _ => None,
         },
         _ => None,
+    }
+}
+
+/// Returns the structs and lists of a declared type.
+fn shape_of(declared: &ast::DataType) -> DataType {
+    match declared {
+        ast::DataType::Array(ArrayElemTypeDef::SquareBracket(item, _) | ArrayElemTypeDef::AngleBracket(item)) => {
+            DataType::new_list(shape_of(item), true)
+        }
+        ast::DataType::Struct(fields, _) => {
+            let field = |it: &ast::StructField| {
+                Some(Field::new(super::normalize_name(it.field_name.as_ref()?), shape_of(&it.field_type), true))
+            };
+            fields
+                .iter()
+                .map(field)
+                .collect::<Option<Vec<_>>>()
+                .map_or(DataType::Null, |it| DataType::Struct(it.into()))
+        }
+        _ => DataType::Null,
     }
 }
 

@@ -63,7 +63,7 @@ pub struct PythonFunction {
 pub(super) type MacroParameters = Vec<(String, Option<Expr>)>;
 
 impl PythonFunction {
-    pub(super) const MARKER: &str = "__python_";
+    pub(crate) const MARKER: &str = "__python_";
 
     /// The name that marks the calls of a statement's function with this number.
     pub fn marker(number: usize) -> String {

@@ -4,8 +4,8 @@
 //! `regproc` is always its name.
 
 use datafusion::sql::sqlparser::ast::{
-    Array, ArrayElemTypeDef, BinaryOperator, CastKind, CharacterLength, DataType, ExactNumberInfo, Expr, SelectItem,
-    SetExpr, TimezoneInfo, Value,
+    Array, ArrayElemTypeDef, BinaryOperator, CastKind, CharacterLength, DataType, ExactNumberInfo, Expr, Function,
+    FunctionArg, FunctionArgExpr, FunctionArguments, SelectItem, SetExpr, TimezoneInfo, Value,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 use shoal_types::{Error, Result};
@@ -104,6 +104,20 @@ fn show_name(expr: &mut Expr) {
     if ["regclass", "regtype", "regnamespace"].contains(&kind.as_str()) {
         *expr = tree::call(&format!("{kind}out"), [tree::take(expr)]);
     }
+}
+
+/// Reads the literals that a call casts to arrays or bytes, such as `'{1,2}'`, as PostgreSQL does.
+pub(crate) fn read_literal_arguments(call: &mut Expr) -> Result<()> {
+    let Expr::Function(Function { args: FunctionArguments::List(list), .. }) = call else { return Ok(()) };
+    for argument in &mut list.args {
+        if let FunctionArg::Unnamed(FunctionArgExpr::Expr(argument)) = argument
+            && let Expr::Cast { expr: value, data_type: DataType::Array(_) | DataType::Bytea, .. } = argument
+            && literal_text(value).is_some()
+        {
+            rewrite(argument)?;
+        }
+    }
+    Ok(())
 }
 
 pub(super) fn rewrite(expr: &mut Expr) -> Result<()> {

@@ -71,7 +71,10 @@ impl TableResolver<'_> {
             [bare] if self.named.contains(bare) => None,
             [bare] if bare.starts_with("pg_") => SystemRelation::find(bare),
             [schema, table] if schema == PG_CATALOG => Some(find(table)?),
-            [schema, table] if schema == INFORMATION_SCHEMA => Some(find(&format!("{schema}.{table}"))?),
+            // SHOW FUNCTIONS reads a table that PostgreSQL lacks.
+            [schema, table] if schema == INFORMATION_SCHEMA && table != "functions" => {
+                Some(find(&format!("{schema}.{table}"))?)
+            }
             _ => None,
         };
         let mut path = normalized_path(&self.settings.qualified(name));
