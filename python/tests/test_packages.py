@@ -370,3 +370,18 @@ def test_the_packages_of_a_stored_function_last_and_reach_its_callers(monkeypatc
         (environment(temporary) / "complete.json").unlink()
         monkeypatch.setenv("SHOAL_KEY", peer.new_key("caller", "--bucket", "lab", "--exec", "--read-only"))
         assert shoal.connect().sql("SELECT lab.release(1)").rows() == [("3.0",)]
+
+
+@pytest.mark.slow
+def test_each_function_of_a_query_has_its_own_packages() -> None:
+    def version() -> str:
+        from importlib.metadata import version
+
+        return version("herring")
+
+    with start_peer("peer", "--new") as peer:
+        shoal.connect(peer.gateway).register(version, "sea.old", packages=["herring==1.0"])
+        lock = cli("packages", "pyarrow", "herring==2.0")
+        source = "from importlib.metadata import version; return version('herring')"
+        cli("sql", f"CREATE FUNCTION sea.new() RETURNS TEXT LANGUAGE python PACKAGES '{lock}' AS $${source}$$")
+        assert "1.0 2.0" in cli("sql", "SELECT sea.old() || ' ' || sea.new()")
