@@ -48,9 +48,9 @@ main(calls, {version!r}, {threads})
 class Connection:
     """Starts a process on a peer, and exchanges messages with it. Only one thread at a time may use it."""
 
-    def __init__(self, gateway: Gateway, python: Python, terms: Terms) -> None:
+    def __init__(self, gateway: Gateway, name: str, python: Python, terms: Terms) -> None:
         command = f"export PYTHONHASHSEED=0; exec {shlex.quote(python.path)} -c {shlex.quote(_FIRST_STAGE)}"
-        parameters = {"command": command, "memory": python.memory, **terms.parameters()}
+        parameters = {"command": command, "name": name, "memory": python.memory, **terms.parameters()}
         try:
             self._response, self._socket, first = gateway.open_duplex("actors", parameters)
         except Error as error:

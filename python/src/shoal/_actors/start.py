@@ -64,7 +64,7 @@ def start_actor(session: Session, cls: Any, args: Sequence[Any], kwargs: Mapping
     python = replace(session._python, path="python3") if terms.packages else session._python
 
     def connect() -> Connection:
-        return session._with_failover(lambda gateway: Connection(gateway, python, terms))
+        return session._with_failover(lambda gateway: Connection(gateway, constructor.name, python, terms))
 
     caller = Caller(Mailbox(connect, constructor, arguments, options.get("restarts") or 0))
     # For tracebacks, and for results that name what the constructor took along.
