@@ -12,6 +12,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -190,7 +191,7 @@ def test_idle_environments_are_evicted_beyond_the_budget_and_one_in_use_stays(fo
         wait("the program", Path("begun").exists)
         run(older, "true")
         run(newer, "true")
-        for used, lock in enumerate([busy, older, newer]):
+        for used, lock in enumerate([busy, older, newer], int(time.time()) - 3600):
             os.utime(environment(lock) / "complete.json", (used, used))
         run(last, "true")
         assert [environment(lock).exists() for lock in locks] == [True, False, True, True]
