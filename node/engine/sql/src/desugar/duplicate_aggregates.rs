@@ -61,10 +61,20 @@ fn without_casts(expr: &Expr) -> String {
     format_expr(&expr)
 }
 
+fn is_wrapped(expr: &Expr) -> bool {
+    match expr {
+        Expr::Cast { expr: inner, .. } | Expr::Nested(inner) => is_wrapped(inner),
+        Expr::Function(call) if call.name.to_string() == "coalesce" => {
+            matches!(tree::arguments(call)[..], [only] if matches!(only, Expr::Cast { .. }) || is_wrapped(only))
+        }
+        _ => false,
+    }
+}
+
 fn wrap_casts(expr: &mut Expr) {
     rewrite_expressions(expr, |part| {
-        // Some arguments must stay constants.
-        if matches!(part, Expr::Cast { expr, .. } if !matches!(**expr, Expr::Value(_))) {
+        // Some arguments must stay constants. A chain of casts counts as one, or two chains could get equal names.
+        if matches!(part, Expr::Cast { expr, .. } if !matches!(**expr, Expr::Value(_)) && !is_wrapped(expr)) {
             *part = tree::call("coalesce", [part.clone()]);
         }
     });
