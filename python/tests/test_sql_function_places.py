@@ -44,6 +44,8 @@ SELECT id, (SELECT max(f(b.id)) FROM s.t b WHERE b.g = a.g), (SELECT min(f(id)) 
 SELECT id, (SELECT f(count(*) + 1) FROM s.t b WHERE b.x = a.id) FROM s.t a
 WITH c AS (SELECT f(id) AS y FROM s.t) SELECT y FROM c WHERE y > 3 UNION ALL SELECT count(*) FROM c
 WITH RECURSIVE r(n) AS (SELECT 1::BIGINT UNION ALL SELECT n + f(12) FROM r WHERE n < 3) FROM r
+SELECT a.id, b.id FROM s.t a LEFT JOIN s.t b ON f(a.id) BETWEEN b.id AND b.x OR abs(f(a.id) - f(b.id)) = 1
+SELECT sum(f(id)), sum(f(id::BOOLEAN::INT)), sum(f(id::INT)), sum(id::INT::BIGINT), sum(id::BIGINT) FROM s.t
 SELECT unnest([f(id), 0]) FROM s.t
 SELECT f(x) FROM s.t WHERE false
 VALUES (f(1), 1), (2, f(2)), (f(3), NULL)

@@ -13,13 +13,13 @@ use std::mem::take;
 use std::sync::Arc;
 
 use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::Transformed;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
 use datafusion::logical_expr::{BinaryExpr, Expr, Filter, Join, JoinType, LogicalPlan, Operator};
 
 use super::extraction::Extraction;
 use super::filter;
-use super::marker::{has_call, misplaced};
+use super::marker::{call_of, has_call, misplaced};
 
 /// Moves the terms of a WHERE that are keys with calls into the inner joins below it.
 pub(super) fn push_keys(node: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {
@@ -69,9 +69,9 @@ fn on_sides(expr: Expr, join: &Join, sides: &mut [Extraction<'_>; 2]) -> DfResul
     match (side_of(&expr, join), expr) {
         (_, expr) if !has_call(&expr) => Ok(expr),
         (Some(side), expr) => sides[side].rewrite(expr, None),
-        (None, Expr::BinaryExpr(BinaryExpr { left, op, right })) if !op.is_logic_operator() => {
-            let (left, right) = (on_sides(*left, join, sides)?, on_sides(*right, join, sides)?);
-            Ok(Expr::BinaryExpr(BinaryExpr::new(left.into(), op, right.into())))
+        (None, Expr::Lambda(_)) => Err(misplaced("in a lambda")),
+        (None, expr) if call_of(&expr).is_none() => {
+            expr.map_children(|part| on_sides(part, join, sides).map(Transformed::yes)).data()
         }
         _ => Err(misplaced("on both sides of an outer join or a correlated subquery at once")),
     }
