@@ -7,10 +7,13 @@ and an Arrow stream of rows. The answer's schema is sent before any row is read.
 from __future__ import annotations
 
 import ast
+import contextlib
 import datetime
 import decimal
+import functools
 import json
 import linecache
+import math
 import numbers
 import os
 import reprlib
@@ -23,6 +26,7 @@ from typing import Any, BinaryIO, NoReturn
 #: The first line of an error, and the end of its traceback, have at most this many bytes.
 ERROR_PART_BYTES_MAX = 2500
 DECIMALS = decimal.Context(prec=80, rounding=decimal.ROUND_HALF_UP)
+UNFINISHED = (types.CoroutineType, types.GeneratorType)
 
 
 def fail(message: str, details: str = "") -> NoReturn:
@@ -59,6 +63,8 @@ class Function:
         self.definition = definition
         self.name: str = definition["name"]
         self.handler: Any = None
+        #: Entered for each batch. A registered function lends the modules of its program by it.
+        self.context: Any = contextlib.nullcontext()
 
     def column(self, guard: Any, arguments: list[Any], to: Any) -> Any:
         """The results for a batch; NULL outside the guard."""
@@ -81,33 +87,48 @@ class Function:
                 self.handler = self.load()
             except BaseException as error:  # noqa: BLE001
                 self.report("cannot be loaded", error)
-        if not self.definition["style"]:
-            return self.converted(self.by_row(arguments, rows), rows, to)
+        with self.context:
+            return self.by_batch(arguments, rows, to) if self.definition["style"] else self.by_row(arguments, rows, to)
+
+    def by_batch(self, arguments: list[Any], rows: int, to: Any) -> Any:
         size, parts = self.definition["batch_size"] or rows, []
+        is_pandas = self.definition["style"] == "pandas"
         for start in range(0, rows, size):
             columns = [its.slice(start, size) for its in arguments]
             try:
-                is_pandas = self.definition["style"] == "pandas"
-                result = self.handler(*(its.to_pandas() if is_pandas else its for its in columns))
+                result = self.handler(*(map(to_series, columns) if is_pandas else columns))
+                if isinstance(result, UNFINISHED):
+                    result = finished(result)
             except BaseException as error:  # noqa: BLE001
                 self.report("failed", error)
-            parts.append(self.converted(result, len(columns[0]), to))
+            if is_pandas and isinstance(result, list):
+                result = without_nans(result)
+            # This copies it: the next call may write to the same buffer.
+            parts.append(pa.concat_arrays([self.converted(result, len(columns[0]), to)]))
         return pa.concat_arrays(parts)
 
-    def by_row(self, arguments: list[Any], rows: int) -> list[Any]:
-        handler, results = self.handler, []
+    def by_row(self, arguments: list[Any], rows: int, to: Any) -> Any:
+        handler, results, classes = self.handler, [], fitting_classes(to)
+        usual = classes[0] if classes else None
         for row in zip(*map(python_values, arguments)) if arguments else [()] * rows:
             try:
-                results.append(handler(*row))
+                result = handler(*row)
+                if type(result) is not usual and isinstance(result, UNFINISHED):
+                    result = finished(result)
             except BaseException as error:  # noqa: BLE001
                 self.report(f"failed for ({', '.join(map(reprlib.repr, row))})", error)
-        return results
+            # This copies it: the next call may change the same list.
+            results.append(result if type(result) is usual else self.fit(fitted_value, result, to, classes))
+        return self.fit(pa.array, results, to)
 
-    def converted(self, result: Any, rows: int, to: Any) -> Any:
+    def fit(self, convert: Callable[..., Any], *arguments: Any) -> Any:
         try:
-            array = to_array(result, to)
+            return convert(*arguments)
         except Exception as error:  # noqa: BLE001
             fail(f"the result of {self.name}{self.definition['signature']} does not fit: {error}")
+
+    def converted(self, result: Any, rows: int, to: Any) -> Any:
+        array = self.fit(to_array, result, to)
         if len(array) != rows:
             fail(f"{self.name} gave {len(array)} values for {rows} rows; give one for each")
         return array
@@ -127,7 +148,7 @@ class Function:
         module = types.ModuleType(f"shoal_function_{id(self)}")
         sys.modules[module.__name__] = module
         exec(compile(tree, file, "exec", dont_inherit=True), vars(module))  # noqa: S102
-        found = vars(module).get(handler)
+        found, self.context = vars(module).get(handler), vars(module).get("__shoal_context__", self.context)
         if not callable(found):
             fail(f"the source of {self.name} defines no function or class {handler}; correct its HANDLER")
         return found() if isinstance(found, type) else found
@@ -157,25 +178,70 @@ def parse_indented(source: str, file: str) -> ast.Module:
 def has_return(node: ast.AST) -> bool:
     if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef)):
         return False
-    return isinstance(node, (ast.Return, ast.Raise)) or any(map(has_return, ast.iter_child_nodes(node)))
+    is_exit = isinstance(node, (ast.Return, ast.Raise, ast.Yield, ast.YieldFrom))
+    return is_exit or any(map(has_return, ast.iter_child_nodes(node)))
+
+
+@functools.cache
+def event_loop() -> Any:
+    import asyncio
+
+    return asyncio.new_event_loop()
+
+
+def finished(result: Any) -> Any:
+    return list(result) if isinstance(result, types.GeneratorType) else event_loop().run_until_complete(result)
 
 
 def python_values(column: Any) -> Any:
+    of, values = column.type, []
     # With nanoseconds, the class of a value would depend on whether pandas is installed.
-    if pa.types.is_timestamp(column.type):
-        column = column.cast(pa.timestamp("us", column.type.tz), safe=False)
-    if pa.types.is_map(column.type):
-        return [None if pairs is None else dict(pairs) for pairs in column.to_pylist()]
-    return column.to_pylist()
+    if pa.types.is_timestamp(of):
+        return column.cast(pa.timestamp("us", of.tz), safe=False).to_pylist()
+    if not contains(of, pa.types.is_map) and not contains(of, pa.types.is_timestamp):
+        return column.to_pylist()
+    if pa.types.is_struct(of):
+        names = [field.name for field in of]
+        rows = zip(column, *map(python_values, column.flatten()))
+        return [dict(zip(names, row)) if whole.is_valid else None for whole, *row in rows]
+    for whole in column:
+        items = python_values(whole.values) if whole.is_valid else None
+        values.append(dict(its.values() for its in items) if items is not None and pa.types.is_map(of) else items)
+    return values
+
+
+def contains(of: Any, is_kind: Callable[[Any], bool]) -> bool:
+    return is_kind(of) or any(contains(of.field(at).type, is_kind) for at in range(of.num_fields))
+
+
+def to_series(column: Any) -> Any:
+    """A series that may be changed. By default, integers beside a NULL would become floats and lose digits."""
+    import pandas as pd
+
+    if contains(column.type, pa.types.is_map):
+        return pd.Series(python_values(column), dtype=object)
+    series = column.to_pandas(integer_object_nulls=True)
+    if column.null_count and pa.types.is_integer(column.type):
+        return series.astype(f"{'U' * pa.types.is_unsigned_integer(column.type)}Int{column.type.bit_width}")
+    return series.copy()
+
+
+def without_nans(values: Any) -> list[Any]:
+    """In pandas, NaN stands for a missing value of any type."""
+    return [None if isinstance(its, float) and math.isnan(its) else its for its in values]
 
 
 def to_array(result: Any, to: Any) -> Any:
     if isinstance(result, (str, bytes, Mapping, set)) or not hasattr(result, "__iter__"):
         raise TypeError(f"{reprlib.repr(result)} is no array or list")
     if hasattr(result, "dtype") and getattr(result, "ndim", 1) == 1:
-        result = pa.array(result)
+        # Arrow's guess at the type of objects would give each dict the keys of all others.
+        is_vectors = is_list(to) and pa.types.is_floating(to.value_type)
+        result = without_nans(result) if str(result.dtype) == "object" and not is_vectors else pa.array(result)
     elif getattr(result, "ndim", 1) == 2 and hasattr(result, "ravel") and result.size:
         result = pa.FixedSizeListArray.from_arrays(pa.array(result.ravel()), result.shape[1])
+    elif hasattr(result, "iloc"):
+        result = [dict(zip(result.columns, without_nans(row))) for row in result.itertuples(index=False, name=None)]
     elif hasattr(result, "columns"):
         result = pa.table(result).to_struct_array()
     if isinstance(result, pa.ChunkedArray):
@@ -197,9 +263,13 @@ def is_castable(given: Any, to: Any) -> bool:
     return given == to or any(is_kind(given) and is_kind(to) for is_kind, _ in FITTING)
 
 
+def fitting_classes(to: Any) -> tuple[type, ...]:
+    return next((classes for is_kind, classes in FITTING if is_kind(to)), ())
+
+
 def fitted(values: list[Any], to: Any) -> list[Any]:
     """Checks values. Arrow alone would cut fractions off, drop fields, and take a text for a list of letters."""
-    classes = next((classes for is_kind, classes in FITTING if is_kind(to)), ())
+    classes = fitting_classes(to)
     if set(map(type, values)) <= {*classes[:1], type(None)}:
         return values
     return [fitted_value(value, to, classes) for value in values]
@@ -207,7 +277,9 @@ def fitted(values: list[Any], to: Any) -> list[Any]:
 
 def fitted_value(value: Any, to: Any, classes: tuple[type, ...]) -> Any:
     if hasattr(value, "tolist") and not isinstance(value, memoryview):
-        value = value.tolist()
+        # numpy gives nanoseconds as plain integers.
+        kind = getattr(getattr(value, "dtype", None), "str", "")
+        value = (value.astype(kind.replace("[ns]", "[us]")) if kind.endswith("[ns]") else value).tolist()
     elif isinstance(value, pa.Scalar):
         value = value.as_py()
     if value is None or type(value).__name__ in ("NAType", "NaTType"):
@@ -229,8 +301,15 @@ def fitted_value(value: Any, to: Any, classes: tuple[type, ...]) -> Any:
         names = [field.name for field in to]
         if isinstance(value, tuple) and len(value) == len(names):
             value = dict(zip(getattr(value, "_fields", names), value))
-        if isinstance(value, Mapping) and set(value) <= set(names):
-            return {field.name: fitted([value.get(field.name)], field.type)[0] for field in to}
+        elif hasattr(value, "__dataclass_fields__"):
+            import dataclasses
+
+            value = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+        if isinstance(value, Mapping):
+            # SQL has put the names without quotes into lower case.
+            given = {key if key in names else str(key).lower(): its for key, its in value.items()}
+            if len(given) == len(value) and set(given) <= set(names):
+                return {field.name: fitted([given.get(field.name)], field.type)[0] for field in to}
     else:
         return value
     raise TypeError(f"it has the {type(value).__name__} {reprlib.repr(value)}")
