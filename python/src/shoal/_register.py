@@ -4,24 +4,29 @@ from __future__ import annotations
 
 import base64
 import collections.abc
+import dataclasses
 import datetime
 import inspect
+import pickle
 import re
 import sys
 import types
 import typing
 import zlib
 from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
-import cloudpickle
 import pyarrow as pa
 
+from ._blobs import RecentBlobs
 from ._error import Error
-from ._packing import _own_modules_by_value, _turn
+from ._packing import pack_value
 
 #: A statement has at most 1 MiB.
 PICKLE_BYTES_MAX = 512 << 10
+
+_RESULT = "the result"
 
 _SQL_TYPES = {
     bool: "BOOLEAN",
@@ -34,15 +39,21 @@ _SQL_TYPES = {
     datetime.datetime: "TIMESTAMP",
 }
 
+#: The modules of the worker that restore a function. Each imports only earlier ones.
+_LOADER = ("wire", "outcomes", "classes", "scope", "registered")
+
 _SOURCE = """
-import base64, sys, zlib, cloudpickle
+import base64, pickle, sys, types, zlib
 if sys.version_info[:2] != {version}:
     raise RuntimeError("it was registered from Python %d.%d; register it from the peers' version" % {version})
-handler, args, kwargs = cloudpickle.loads(zlib.decompress(base64.b64decode(
+loader, wire = pickle.loads(zlib.decompress(base64.b64decode(
     "{pickled}"
 )))
-if isinstance(handler, type):
-    handler = handler(*args, **kwargs)
+for name, text in loader.items():
+    module = sys.modules[__name__ + "." + name] = types.ModuleType(__name__ + "." + name)
+    module.__package__ = __name__
+    exec(compile(text, "<worker>", "exec"), vars(module))
+handler, __shoal_context__ = module.restore(wire)
 """
 
 
@@ -83,7 +94,7 @@ def signature(
     if strict is None:
         strict = not any(its.default is None or type(None) in _alternatives(its.annotation) for its in parameters)
     style = style or next(filter(None, (_style_of(its.annotation) for its in parameters)), "scalar")
-    returned = _sql_type(result if returns is None else returns, "the result")
+    returned = _sql_type(result if returns is None else returns, _RESULT)
     return f"({listed}) RETURNS {returned} LANGUAGE python PARAMETER STYLE {_text(style)}{' STRICT' * strict}"
 
 
@@ -96,11 +107,12 @@ def body(function: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str,
     if isinstance(args, (str, bytes)) or ((args or kwargs) and not isinstance(function, type)):
         raise Error("args and kwargs are a list and a dict that build a class", "for a function, use functools.partial")
     hint = "register a class, and load or open what it needs in __init__"
-    try:
-        with _turn, _own_modules_by_value():
-            pickled = zlib.compress(cloudpickle.dumps((function, tuple(args), dict(kwargs or {}))))
-    except Exception as error:
-        raise Error(f"the function cannot be sent: {error}", hint) from error
+    packed = pack_value((function, tuple(args), dict(kwargs or {})), "the function", RecentBlobs())
+    if packed.futures:
+        raise Error("a function of SQL cannot refer to a future", hint)
+    first, *buffers = (part if isinstance(part, bytes) else part.data for part in packed.parts())
+    loader = {name: (Path(__file__).with_name("_worker") / f"{name}.py").read_bytes() for name in _LOADER}
+    pickled = zlib.compress(pickle.dumps((loader, (first, tuple(buffers), ()))))
     if len(pickled) > PICKLE_BYTES_MAX:
         raise Error(f"the function and its values have {len(pickled)} bytes; the limit is {PICKLE_BYTES_MAX}", hint)
     source = _SOURCE.format(version=sys.version_info[:2], pickled=base64.b64encode(pickled).decode())
@@ -128,6 +140,9 @@ def _annotated(function: Callable[..., Any]) -> tuple[list[inspect.Parameter], A
         except (NameError, AttributeError, TypeError, SyntaxError):
             return inspect.Parameter.empty
 
+    for its in found.parameters.values():
+        if its.kind == its.KEYWORD_ONLY and its.default is its.empty:
+            raise Error(f"SQL cannot pass the keyword-only parameter {its.name}", "set it with functools.partial")
     positional = [its for its in found.parameters.values() if its.kind <= its.POSITIONAL_OR_KEYWORD]
     return [its.replace(annotation=evaluated(its.annotation)) for its in positional], evaluated(found.return_annotation)
 
@@ -145,20 +160,34 @@ def _style_of(annotation: Any) -> str | None:
     return "pandas" if annotation.__module__.startswith("pandas") and annotation.__name__ == "Series" else None
 
 
-def _sql_type(declared: Any, what: str) -> str:
+def _sql_type(declared: Any, what: str, within: tuple[type, ...] = ()) -> str:
     if isinstance(declared, str):
         return declared
     kinds = [its for its in _alternatives(declared) if its is not type(None)]
     kind = kinds[0] if len(kinds) == 1 else None
     origin, parts = typing.get_origin(kind), typing.get_args(kind)
     if origin in (list, collections.abc.Sequence) and parts:
-        return f"{_sql_type(parts[0], what)}[]"
+        return f"{_sql_type(parts[0], what, within)}[]"
     if origin in (dict, collections.abc.Mapping) and parts:
-        return f"MAP({', '.join(_sql_type(part, what) for part in parts)})"
+        return f"MAP({', '.join(_sql_type(part, what, within) for part in parts)})"
     if isinstance(kind, type) and kind in _SQL_TYPES:
         return _SQL_TYPES[kind]
+    if isinstance(kind, type) and (dataclasses.is_dataclass(kind) or issubclass(kind, (tuple, dict))):
+        # An argument is a plain dict, which only a TypedDict describes.
+        fields = _fields(kind) if what == _RESULT or issubclass(kind, dict) else {}
+        if fields and kind not in within:
+            listed = (f'"{name}" {_sql_type(its, what, (*within, kind))}' for name, its in fields.items())
+            return f"STRUCT<{', '.join(listed)} >"
     hint = "annotate it, or name the types: parameters=['TEXT', int], returns='FLOAT[]'"
     raise Error(f"the SQL type of {what} is unknown", hint)
+
+
+def _fields(record: type) -> dict[str, Any]:
+    try:
+        hints = typing.get_type_hints(record)
+    except (NameError, TypeError):
+        return {}
+    return {name: its for name, its in hints.items() if typing.get_origin(its) is not typing.ClassVar}
 
 
 def _default(value: Any) -> str:
