@@ -41,6 +41,16 @@ def test_a_script_keeps_the_source_as_it_is(folder: Path, monkeypatch: pytest.Mo
     assert "aa14bbb14" in subprocess.check_output([command(), "sql", script], text=True)
 
 
+@pytest.mark.slow
+def test_a_table_of_a_script_keeps_the_results(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SHOAL_PYTHON", sys.executable)
+    script = """
+        CREATE FUNCTION s.f() RETURNS TEXT LANGUAGE python AS 'import os; return os.urandom(16).hex()';
+        CREATE TABLE t AS SELECT s.f() AS y;
+        SELECT 'values: ' || count(DISTINCT y) AS n FROM (FROM t UNION ALL FROM t)"""
+    assert "values: 1" in subprocess.check_output([command(), "sql", script], text=True)
+
+
 def test_a_view_calls_the_newest_definition(workers: shoal.Mesh) -> None:
     workers.register(lambda x: x + 1, "newest.f", parameters=[int], returns=int)
     workers.sql("CREATE TABLE newest.t AS SELECT 1 AS x")

@@ -46,7 +46,7 @@ impl NamedQueries {
     /// [`Self::take`]. The caller runs the query, and gives later statements the rows as a table of that name.
     ///
     /// `later` are the statements that follow, if they are known. Where they only read, a table needs no copy unless
-    /// it says TEMP or draws values.
+    /// it says TEMP, draws values or calls a stored function.
     ///
     /// # Errors
     /// The statement is malformed, or the name is taken.
@@ -78,8 +78,9 @@ impl NamedQueries {
             // The last statement has read its tables before its write shows.
             later.split_last().is_none_or(|(_, before)| before.iter().all(only_reads))
         });
-        let NameDefinition { name, says_temp, varies, .. } = &definition;
-        if stays_same && !says_temp && !varies && !self.is_copy(name) && !reads_copy() && !reads_view() {
+        let NameDefinition { name, says_temp, varies, calls_stored, .. } = &definition;
+        if stays_same && !says_temp && !varies && !calls_stored && !self.is_copy(name) && !reads_copy() && !reads_view()
+        {
             return Ok(None);
         }
         self.forget(name);

@@ -48,6 +48,8 @@ pub(super) struct NameDefinition {
     pub says_temp: bool,
     /// Whether its query calls a function such as `random` or `now`.
     pub varies: bool,
+    /// Whether the query calls a stored function or macro, which may be costly or draw values.
+    pub calls_stored: bool,
     pub replaces: bool,
     pub if_not_exists: bool,
     /// The query at its place in the script.
@@ -98,11 +100,13 @@ impl NameStatement {
         let placed = crate::words::blank(&sql[..start]) + &sql[start..];
         let has = |word: &str| tokens.iter().any(|token| is_word(&token.token, word));
         let varies = VARYING.into_iter().any(has) || has("USING") && has("SAMPLE");
+        let calls_stored = tokens.windows(3).any(|it| it[0].token == Token::Period && it[2].token == Token::LParen);
         Ok(Self::Create(NameDefinition {
             name,
             is_table,
             says_temp,
             varies,
+            calls_stored,
             replaces,
             if_not_exists: is_optional,
             placed: ScriptStatement { sql: with_names(placed, &columns), line: statement.line },
