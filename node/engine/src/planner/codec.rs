@@ -1,6 +1,6 @@
 //! Encodes and decodes plans: DataFusion's encoding, extended for Shoal's own nodes.
 
-mod segments;
+mod encoder;
 mod wide_union;
 
 use std::sync::Arc;
@@ -14,9 +14,7 @@ use datafusion::functions_window::all_default_window_functions;
 use datafusion::logical_expr::{AggregateUDF, HigherOrderUDF, ScalarUDF, Volatility, WindowUDF};
 use datafusion::physical_expr::{Partitioning, PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion_proto::bytes::{
-    physical_plan_from_bytes_with_proto_converter, physical_plan_to_bytes_with_proto_converter,
-};
+use datafusion_proto::bytes::physical_plan_from_bytes_with_proto_converter;
 use datafusion_proto::physical_plan::{
     DeduplicatingProtoConverter, PhysicalExtensionCodec, PhysicalPlanDecodeContext, PhysicalProtoConverterExtension,
 };
@@ -37,7 +35,7 @@ use shoal_tables::snapshot::SnapshotStore;
 use shoal_tables::table::with_sanitized_statistics;
 use shoal_types::{StageId, TaskId, wire};
 
-pub(super) use self::segments::encode_in_segments;
+pub(super) use self::encoder::{encode_in_segments, encode_plan};
 pub(super) use self::wide_union::WideUnion;
 use super::arrange::{ArrangeExec, Arrangement};
 use super::equivalences::{EncodedEquivalences, EncodedOrdering};
@@ -105,10 +103,6 @@ impl ShoalCodec {
     pub(crate) fn with_functions_of(self, planner: &Planner) -> Self {
         Self { functions: Arc::clone(&planner.front_ends.functions), ..self }
     }
-}
-
-pub(super) fn encode_plan(plan: &Arc<dyn ExecutionPlan>, codec: &ShoalCodec) -> DfResult<Bytes> {
-    physical_plan_to_bytes_with_proto_converter(Arc::clone(plan), codec, &DeduplicatingProtoConverter {})
 }
 
 /// Decodes a plan, and binds its leaves to the resources of `codec`.

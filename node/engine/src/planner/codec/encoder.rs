@@ -1,4 +1,4 @@
-//! Encodes a deep plan in segments. Protobuf's decoder follows 100 levels of messages, and a node takes two.
+//! Encodes plans. Equal plans must give equal bytes, since answers are found by those.
 
 use std::sync::Arc;
 
@@ -25,26 +25,36 @@ const SEGMENT_DEPTH: usize = 8;
 /// Each task decodes all nodes, recursively.
 const DEPTH_MAX: usize = 256;
 
+pub(in crate::planner) fn encode_plan(plan: &Arc<dyn ExecutionPlan>, codec: &ShoalCodec) -> DfResult<Bytes> {
+    Ok(StageEncoder { depth: None }.execution_plan_to_proto(plan, codec)?.encode_to_vec().into())
+}
+
+/// Encodes a deep plan. Protobuf's decoder follows 100 levels of messages, and a node takes two.
 pub(in crate::planner) fn encode_in_segments(plan: &Arc<dyn ExecutionPlan>, codec: &ShoalCodec) -> DfResult<Bytes> {
-    Ok(SegmentEncoder { depth: 1 }.execution_plan_to_proto(plan, codec)?.encode_to_vec().into())
+    Ok(StageEncoder { depth: Some(1) }.execution_plan_to_proto(plan, codec)?.encode_to_vec().into())
 }
 
-struct SegmentEncoder {
-    depth: usize,
+struct StageEncoder {
+    /// The depth of the next node, if the plan is cut into segments.
+    depth: Option<usize>,
 }
 
-impl PhysicalProtoConverterExtension for SegmentEncoder {
+impl PhysicalProtoConverterExtension for StageEncoder {
     fn execution_plan_to_proto(
         &self,
         plan: &Arc<dyn ExecutionPlan>,
         codec: &dyn PhysicalExtensionCodec,
     ) -> DfResult<PhysicalPlanNode> {
-        if self.depth > DEPTH_MAX {
+        if self.depth.is_some_and(|depth| depth > DEPTH_MAX) {
             return plan_err!("a stage has a chain of more than {DEPTH_MAX} operators");
         }
-        let below = Self { depth: self.depth + 1 };
-        let node = PhysicalPlanNode::try_from_physical_plan_with_converter(Arc::clone(plan), codec, &below)?;
-        if !self.depth.is_multiple_of(SEGMENT_DEPTH) {
+        let below = Self { depth: self.depth.map(|depth| depth + 1) };
+        let mut node = PhysicalPlanNode::try_from_physical_plan_with_converter(Arc::clone(plan), codec, &below)?;
+        if let Some(PhysicalPlanType::Sort(sort)) = &mut node.physical_plan_type {
+            // Its id is new in each plan. No scan shares this filter, and a decoded sort makes its own.
+            sort.dynamic_filter = None;
+        }
+        if !self.depth.is_some_and(|depth| depth.is_multiple_of(SEGMENT_DEPTH)) {
             return Ok(node);
         }
         let node = wire::encode(&EncodedNode::Segment(node.encode_to_vec().into())).map_err(external)?.into();
