@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import duckdb
 import pytest
 
 import shoal
@@ -64,6 +65,36 @@ def test_another_peer_reuses_an_answer_unless_it_is_told_to_compute(keepers: lis
     await_reuse(keepers[2], TOTALS)
     for args in (["--no-reuse", TOTALS], ["--verify", TOTALS], [f"EXPLAIN ANALYZE {TOTALS}"]):
         assert "reused" not in stats(keepers[2], *args)
+
+
+def test_top_rows_are_reused_when_their_query_is_planned_again(keepers: list[Peer]) -> None:
+    # A plan that has read the clock is never cached.
+    recent = "current_date > DATE '2020-01-01' + CAST(n AS INT)"
+    await_reuse(keepers[0], f"SELECT k, sum(n) FROM 'b/fixed.csv' WHERE {recent} GROUP BY k ORDER BY 2 LIMIT 3")
+
+
+@pytest.mark.slow
+def test_kept_answers_follow_merges_and_transactions_as_duckdb_does(keepers: list[Peer]) -> None:
+    mesh, oracle = shoal.connect(keepers[0].gateway), duckdb.connect()
+    mesh.sql("CREATE TABLE main.facts AS FROM 'b/fixed.csv'")
+    oracle.from_arrow(mesh.sql("SELECT k, n FROM main.facts").arrow()).create("facts")
+    query = "SELECT k, sum(n) FROM main.facts WHERE n > (SELECT n FROM main.bounds) GROUP BY k ORDER BY 2, 1 LIMIT 5"
+    merge = """MERGE INTO main.bounds USING (SELECT DISTINCT k FROM main.facts) f ON bounds.k = f.k
+               WHEN MATCHED THEN UPDATE SET n = n + (SELECT min(n + k) FROM main.facts)"""
+    for change in [
+        "CREATE TABLE main.bounds AS SELECT 1 AS k, 200 AS n",
+        merge,
+        merge,
+        "BEGIN",
+        "UPDATE main.facts SET n = n + 30",
+        "ROLLBACK",
+        "UPDATE main.facts SET n = n + 50",
+        merge,
+    ]:
+        mesh.sql(change).rows()
+        oracle.execute(change)
+        wait("a reused answer", lambda: ask(mesh, query)[1])
+        assert mesh.sql(query).rows() == oracle.sql(query).fetchall(), change
 
 
 @pytest.mark.parametrize("value", ["sum(n * random())", "max(uuid())", "sum(n), now()", "sum(n), (SELECT random())"])
