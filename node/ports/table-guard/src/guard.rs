@@ -17,6 +17,9 @@ const LOOKUPS_AT_ONCE: usize = 16;
 /// With more folders than this, a request that finds one empty saves more than it costs.
 const FEW_FOLDERS: usize = 8;
 
+/// The names of the files of stored macros and functions have this part.
+const IN_MACROS: &str = "/_shoal_macros/";
+
 const WRITE_HINT: &str = "name a place outside it; rows go into a table with INSERT or shoal append";
 
 /// Refuses changes that would damage a table or a stream.
@@ -50,7 +53,10 @@ impl<F: Folders> TableGuard<F> {
         self.check_output(folder).await?;
         let in_trash = format!("/{TRASH_FOLDER}/");
         let is_kept = |file: &ListedFile| {
-            file.name.contains(&in_trash) || file.live_kind.is_some() || defined_by(&file.name).is_some()
+            file.name.contains(&in_trash)
+                || file.name.contains(IN_MACROS)
+                || file.live_kind.is_some()
+                || defined_by(&file.name).is_some()
         };
         if let Some(file) = self.first_file(folder, &is_kept).await? {
             if let Some((schema, _)) = file.name.split_once(&in_trash) {
@@ -60,7 +66,7 @@ impl<F: Folders> TableGuard<F> {
             let (noun, name) = match (file.live_kind, defined_by(&file.name)) {
                 (Some(kind), _) => (kind.to_string(), file.name.as_str()),
                 (None, Some((table, format))) => (format.noun().to_owned(), table),
-                (None, None) => return Ok(()),
+                (None, None) => ("function or macro".to_owned(), file.name.as_str()),
             };
             let what = format!("'{folder}' holds the {noun} '{name}', which plain files do not replace");
             return refuse(what, "name a folder for the output alone");
