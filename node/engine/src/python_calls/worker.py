@@ -25,6 +25,8 @@ from typing import Any, BinaryIO, NoReturn
 
 #: The first line of an error, and the end of its traceback, have at most this many bytes.
 ERROR_PART_BYTES_MAX = 2500
+#: Larger results are sent in parts, since the peer holds each part whole.
+BATCH_BYTES_MAX = 4 << 20
 DECIMALS = decimal.Context(prec=80, rounding=decimal.ROUND_HALF_UP)
 UNFINISHED = (types.CoroutineType, types.GeneratorType)
 
@@ -315,9 +317,17 @@ def fitted_value(value: Any, to: Any, classes: tuple[type, ...]) -> Any:
     raise TypeError(f"it has the {type(value).__name__} {reprlib.repr(value)}")
 
 
+def send(batch: Any, sink: BinaryIO) -> None:
+    if len(batch) > 1 and batch.nbytes > BATCH_BYTES_MAX:
+        send(batch.slice(0, len(batch) // 2), sink)
+        send(batch.slice(len(batch) // 2), sink)
+    else:
+        sink.write(batch.serialize())
+
+
 def answer(functions: list[Function], source: BinaryIO, sink: BinaryIO) -> None:
     calls = json.loads(source.readline())
-    schema = pa.ipc.open_stream(source).read_all().schema
+    schema = pa.ipc.open_stream(source).read_all().schema.with_metadata({"shoal.in_parts": "true"})
     sink.write(schema.serialize())
     sink.flush()
     for batch in pa.ipc.open_stream(source):
@@ -325,7 +335,7 @@ def answer(functions: list[Function], source: BinaryIO, sink: BinaryIO) -> None:
             functions[call["function"]].column(batch[call["guard"]], [batch[name] for name in call["arguments"]], to)
             for call, to in zip(calls, schema.types)
         ]
-        sink.write(pa.record_batch(columns, schema=schema).serialize())
+        send(pa.record_batch(columns, schema=schema), sink)
         sink.flush()
     sink.write(b"\xff\xff\xff\xff\0\0\0\0")
     sink.flush()

@@ -28,6 +28,9 @@ use crate::programs::pieces::{Out, channel, send};
 /// A program may read so many rows ahead of its answer, while the operator keeps their other columns.
 const WAITING_ROWS_MAX: usize = 4 << 20;
 
+/// With this key in the metadata of its schema, a program may answer one batch with several.
+const IN_PARTS: &str = "shoal.in_parts";
+
 type ToProgram = mpsc::Sender<Result<Bytes>>;
 
 pub(super) struct Conversation {
@@ -147,7 +150,7 @@ impl Conversation {
     }
 
     fn output(&self, answer: &RecordBatch) -> DfResult<RecordBatch> {
-        let asked = self.waiting().pop_front();
+        let asked = self.take_answered(answer);
         let mut columns = asked.map(|asked| asked.columns().to_vec()).unwrap_or_default();
         let options = CastOptions { safe: false, ..CastOptions::default() };
         for (column, field) in answer.columns().iter().zip(self.schema.fields().iter().skip(columns.len())) {
@@ -155,6 +158,16 @@ impl Conversation {
                 .push(cast_with_options(column, field.data_type(), &options).map_err(|error| self.bad_answer(error))?);
         }
         batch_of(&self.schema, columns, answer.num_rows()).map_err(|error| self.bad_answer(error.strip_backtrace()))
+    }
+
+    fn take_answered(&self, answer: &RecordBatch) -> Option<RecordBatch> {
+        let mut waiting = self.waiting();
+        let (asked, rows) = (waiting.pop_front()?, answer.num_rows());
+        if rows >= asked.num_rows() || !answer.schema_ref().metadata().contains_key(IN_PARTS) {
+            return Some(asked);
+        }
+        waiting.push_front(asked.slice(rows, asked.num_rows() - rows));
+        Some(asked.slice(0, rows))
     }
 
     fn waiting(&self) -> MutexGuard<'_, VecDeque<RecordBatch>> {
