@@ -16,7 +16,7 @@ import shoal
 from shoal._process import command
 
 from .conftest import need
-from .secure_mesh import start_mesh
+from .secure_mesh import attempt, start_mesh
 
 
 @pytest.fixture
@@ -49,6 +49,32 @@ def test_a_table_of_a_script_keeps_the_results(folder: Path, monkeypatch: pytest
         CREATE TABLE t AS SELECT s.f() AS y;
         SELECT 'values: ' || count(DISTINCT y) AS n FROM (FROM t UNION ALL FROM t)"""
     assert "values: 1" in subprocess.check_output([command(), "sql", script], text=True)
+
+
+def test_a_folder_runs_only_the_functions_of_this_account(folder: Path) -> None:
+    def sql(account: str, text: str, **variables: str) -> str:
+        state = str(folder / account)
+        done = attempt("sql", "--local", text, XDG_STATE_HOME=state, SHOAL_PYTHON=sys.executable, **variables)
+        return done.stdout + done.stderr
+
+    rest = "s.f() RETURNS TEXT LANGUAGE python AS $$ return 'ran' * 2 $$"
+    assert "ranran" in sql("mine", f"CREATE FUNCTION {rest}; CREATE VIEW s.v AS SELECT s.f() AS y; FROM s.v")
+    assert "no record" in sql("other", f"CREATE FUNCTION IF NOT EXISTS {rest}; FROM s.v")
+    assert "'ran' * 2" in sql("other", "SHOW FUNCTIONS LIKE 's.f'")
+    assert "ranran" in sql("other", "FROM s.v", SHOAL_TRUST_FUNCTIONS="1")
+    sql("other", f"CREATE OR REPLACE FUNCTION {rest} STRICT")
+    assert "no record" in sql("mine", "FROM s.v")
+
+
+def test_an_overwrite_spares_functions(here: shoal.Folder) -> None:
+    here.sql("CREATE FUNCTION s.f() RETURNS INT LANGUAGE python AS 'return 1'")
+    with pytest.raises(shoal.Error, match="holds the function"):
+        here.sql("COPY (SELECT 1) TO 's/' (FORMAT parquet, OVERWRITE true)")
+
+
+def test_large_results_stay_with_their_rows(here: shoal.Folder) -> None:
+    here.sql("CREATE FUNCTION f(x INT) RETURNS TEXT LANGUAGE python AS $$ return 'a' * (100_000 + x) $$")
+    assert column(here, "SELECT octet_length(f(i)) - i FROM range(101) r(i)") == [100_000] * 101
 
 
 def test_a_view_calls_the_newest_definition(workers: shoal.Mesh) -> None:

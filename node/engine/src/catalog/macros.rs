@@ -29,10 +29,14 @@ impl Catalog<'_> {
     /// Returns the encoded definition of a macro.
     pub(crate) async fn read_macro(&self, name: &MacroName) -> Result<Option<String>> {
         let Some(file) = self.find_macro(name).await? else { return Ok(None) };
+        self.read_macro_file(&file).await.map(Some)
+    }
+
+    pub(super) async fn read_macro_file(&self, file: &StoredFile) -> Result<String> {
         if file.bytes > FILE_BYTES_MAX {
             return Err(Error::invalid(format!("'{}' does not define a macro", file.file.name), "remove it"));
         }
-        Ok(Some(String::from_utf8_lossy(&self.store()?.read(&file).await?).into_owned()))
+        Ok(String::from_utf8_lossy(&self.store()?.read(file).await?).into_owned())
     }
 
     pub(crate) async fn macros_in(&self, schema: &str) -> Result<Vec<(MacroName, StoredFile)>> {

@@ -110,7 +110,7 @@ impl Catalog<'_> {
             let mut macros = derivation.macros();
             let derived = SqlQuery::derive_with(source, derivation, &mut macros);
             let (missing, known) = (macros.missing, derivation.views.len());
-            let found = several_at_once(missing.iter().map(|name| self.read_macro(name)).collect()).await?;
+            let found = several_at_once(missing.iter().map(|name| self.read_trusted_macro(name)).collect()).await?;
             let found =
                 missing.iter().zip(found).filter_map(|(name, it)| Some((name.key(), ViewBody::Definition(it?))));
             derivation.views.extend(found);

@@ -106,11 +106,18 @@ async fn create(catalog: &Catalog<'_>, text: &str, settings: &SessionSettings, c
     definition.settings.found_in.retain(|_, schema| schema != TEMPORARY_SCHEMA);
     let (store, encoded) = (catalog.store()?, definition.encode()?);
     if *if_exists == IfExists::Replace {
-        return store.replace(&file, encoded.into()).await;
+        store.replace(&file, encoded.clone().into()).await?;
+    } else {
+        let is_own = store.create(&file, encoded.clone().into()).await?
+            || catalog.planning.is_repeated() && catalog.read_macro(name).await?.as_ref() == Some(&encoded);
+        if !is_own {
+            return exists();
+        }
     }
-    let is_own = store.create(&file, encoded.clone().into()).await?
-        || catalog.planning.is_repeated() && catalog.read_macro(name).await? == Some(encoded);
-    if is_own { Ok(()) } else { exists() }
+    if create.python.is_some() {
+        catalog.trust_function(name, &encoded).await;
+    }
+    Ok(())
 }
 
 /// The caller must be able to read the lock file, and it must last as long as the function.
