@@ -83,3 +83,10 @@ def test_a_full_disk_is_no_bad_row(workers: shoal.Mesh) -> None:
 
     with pytest.raises(OSError, match="No space"):
         workers.map(write, ROWS, on_error="skip").rows()
+
+
+def test_concurrency_gives_each_small_file_a_task(workers: shoal.Mesh) -> None:
+    for number in range(3):
+        workers.put(ROWS, f"small/in/{number}.parquet")
+    assert len(workers.map(lambda batch: batch, "small/in/").save("small/one/")) == 1
+    assert len(workers.map(lambda batch: batch, "small/in/", concurrency=2).save("small/three/")) == 3

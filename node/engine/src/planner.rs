@@ -119,11 +119,12 @@ impl Planner {
         let key = query.cache_key(task_memory_bytes)?;
         // A cached plan holds the answers of subqueries, which are neither verified nor fresh.
         let terms = planning.terms();
-        if let Some(job) = self.plans.get(key).filter(|_| !terms.verifies && !terms.is_fresh) {
+        let has_usual_tasks = !terms.scans_splits_apart();
+        if let Some(job) = self.plans.get(key).filter(|_| has_usual_tasks && !terms.verifies && !terms.is_fresh) {
             return Ok(job);
         }
         let planned = self.plan_keyed(query, Some(key), task_memory_bytes, planning, Sink::Answer).await?;
-        if planned.is_time_independent {
+        if has_usual_tasks && planned.is_time_independent {
             self.plans.insert(key, planned.job.clone());
         }
         Ok(planned.job)

@@ -30,6 +30,13 @@ impl JobTerms {
         *self == Self::default()
     }
 
+    /// Whether scans have a task for each file, row group or chunk. Reuse needs bounds that no other file moves.
+    /// A model needs a task for each of its processes, however few bytes its rows have.
+    pub fn scans_splits_apart(&self) -> bool {
+        let has_models = self.needs.concurrency > Some(1) || self.needs.milli_gpus > 0;
+        self.reuse.is_some() || (has_models && self.rows_per_task.is_none())
+    }
+
     /// Checks that the terms fit each other and the work.
     pub fn check(&self, work: &JobWork) -> Result<()> {
         let refuse = |what: &str, hint: &str| Err(Error::invalid(what, hint));

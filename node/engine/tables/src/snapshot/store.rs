@@ -58,9 +58,9 @@ impl SnapshotStore {
         Self { snapshots, source, counters, ahead, chunks: Mutex::default(), unpacked: Default::default() }
     }
 
-    /// Whether a job is planned that reuses results. The batches of each file must then not depend on other files.
+    /// Whether a job is planned in which the batches of each file must not depend on other files.
     pub(crate) fn needs_stable_scans(&self) -> bool {
-        matches!(&self.source, ByteSource::Planning(planning) if planning.terms().reuse.is_some())
+        matches!(&self.source, ByteSource::Planning(planning) if planning.terms().scans_splits_apart())
     }
 
     pub fn counters(&self) -> &Arc<ScanCounters> {
