@@ -6,10 +6,9 @@ from __future__ import annotations
 
 import json
 
+import harness
 from pyspark.sql import functions as F
 from server import Server, owner, session
-
-import harness
 
 
 def test_a_reused_answer_follows_writes_and_the_time_zone(tmp_path):
