@@ -1,8 +1,11 @@
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_types::{Health, Member, PeerId, PeerInfo};
+
+/// Changes whose peers are remembered. A reader that has missed more looks at all entries.
+const CHANGES_KEPT: usize = 128;
 
 /// Another peer, as this one sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,6 +55,8 @@ pub struct MemberTable {
     pub refusals: Vec<(String, String)>,
     /// Since when the members of the layout are gone whose entries SWIM has dropped, which it does after a day.
     pub(crate) forgotten: BTreeMap<PeerId, Duration>,
+    /// The peers of the last changes, oldest first.
+    pub(crate) changed: VecDeque<PeerId>,
 }
 
 impl MemberTable {
@@ -60,12 +65,22 @@ impl MemberTable {
         let is_change = self.entries.get(&peer) != entry.as_ref();
         if is_change {
             self.version += 1;
+            if self.changed.len() >= CHANGES_KEPT {
+                self.changed.pop_front();
+            }
+            self.changed.push_back(peer);
             match entry {
                 Some(entry) => self.entries.insert(peer, entry),
                 None => self.entries.remove(&peer),
             };
         }
         is_change
+    }
+
+    /// The peers whose entries have changed after a version, some perhaps twice. `None` if that is too long ago.
+    pub(crate) fn changed_since(&self, version: u64) -> Option<impl Iterator<Item = PeerId>> {
+        let missed = usize::try_from(self.version.checked_sub(version)?).ok()?;
+        Some(self.changed.range(self.changed.len().checked_sub(missed)?..).copied())
     }
 
     /// Notes since when a peer is gone, before its entry is removed. Only members of the layout are remembered.
@@ -111,6 +126,15 @@ impl MemberTable {
         members.iter().map(move |member| {
             while entries.next_if(|(peer, _)| **peer < member.id).is_some() {}
             (member, entries.next_if(|(peer, _)| **peer == member.id).map(|(_, entry)| entry))
+        })
+    }
+
+    /// The live peers that are none of these members, which are sorted by id.
+    pub(crate) fn live_outside(&self, members: &[Member]) -> impl Iterator<Item = PeerId> {
+        let mut members = members.iter().peekable();
+        self.live().map(|(peer, _)| peer).filter(move |peer| {
+            while members.next_if(|member| member.id < *peer).is_some() {}
+            members.next_if(|member| member.id == *peer).is_none()
         })
     }
 

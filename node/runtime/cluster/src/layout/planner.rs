@@ -1,12 +1,14 @@
 //! Plans the members of the next layout.
 
 mod absences;
+mod exceptions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use shoal_types::{Health, Layout, Member, PeerId, PeerInfo};
 
+use self::exceptions::Exceptions;
 use crate::common::config::PeerConfig;
 use crate::common::member_table::{MemberEntry, MemberTable};
 use crate::layout::merge::ClusterInfo;
@@ -37,16 +39,20 @@ pub(super) struct PlannerInput<'a> {
 
 /// When the next change of the members is due, as of a version of the member table.
 pub(super) struct NextChange {
-    table: u64,
+    exceptions: Exceptions,
     due: Option<Duration>,
 }
 
 impl NextChange {
     /// The next change now. The one `before`, under the same layout, holds until the
-    /// member table changes.
+    /// member table changes. Then only the peers that are no usual members are looked at.
     pub(super) fn after(before: Option<Self>, view: &PlannerInput<'_>) -> Self {
-        let table = view.members.version;
-        before.filter(|before| before.table == table).unwrap_or_else(|| Self { table, due: view.next_change() })
+        let exceptions = match before {
+            Some(before) if before.exceptions.are_current(view) => return before,
+            Some(before) => before.exceptions.update(view),
+            None => Exceptions::of(view),
+        };
+        Self { due: view.next_change(&exceptions), exceptions }
     }
 
     /// Whether a change is due: a newcomer is to be added, a member was dead for longer
@@ -73,12 +79,13 @@ impl RemovalPlan<'_> {
 
 impl<'a> PlannerInput<'a> {
     /// When a member is due to be added, to leave or to be described anew.
-    fn next_change(&self) -> Option<Duration> {
-        let changes = self.members.beside(&self.layout.members).any(|(member, entry)| {
-            let fate = self.fate(member, entry);
+    fn next_change(&self, exceptions: &Exceptions) -> Option<Duration> {
+        let changes = exceptions.among(&self.layout.members).any(|member| {
+            let fate = self.fate(member, self.members.entries.get(&member.id));
             fate.leaves || fate.says.is_some_and(|info| is_outdated(member, info))
         });
-        let moments = self.removals(true).into_values().chain(self.newcomers().map(|(_, moment)| moment));
+        let additions = self.newcomers(exceptions).map(|(_, moment)| moment);
+        let moments = self.removals(true, exceptions).into_values().chain(additions);
         moments.chain(changes.then_some(Duration::ZERO)).min()
     }
 
@@ -100,7 +107,8 @@ impl<'a> PlannerInput<'a> {
 
     /// The members of the next layout, by id. With `go`, those that leave are left out.
     fn wanted(&self, go: bool) -> Vec<Member> {
-        let (mut wanted, removals) = (Vec::<Member>::new(), self.removals(go));
+        let exceptions = &Exceptions::of(self);
+        let (mut wanted, removals) = (Vec::<Member>::new(), self.removals(go, exceptions));
         for (member, entry) in self.members.beside(&self.layout.members) {
             let fate = self.fate(member, entry);
             if fate.stays(go) && removals.get(&member.id).is_none_or(|moment| *moment > self.now) {
@@ -108,7 +116,8 @@ impl<'a> PlannerInput<'a> {
                 wanted.push(says.map_or_else(|| member.clone(), member_of));
             }
         }
-        wanted.extend(self.newcomers().filter(|(_, moment)| *moment <= self.now).map(|(info, _)| member_of(info)));
+        let newcomers = self.newcomers(exceptions).filter(|(_, moment)| *moment <= self.now);
+        wanted.extend(newcomers.map(|(info, _)| member_of(info)));
         wanted.sort_by_key(|member| member.id);
         wanted
     }
@@ -148,11 +157,12 @@ impl<'a> PlannerInput<'a> {
     }
 
     /// Peers to be added, each with the time from which it is.
-    fn newcomers(&self) -> impl Iterator<Item = (&'a PeerInfo, Duration)> {
-        self.members.entries.iter().filter_map(|(peer, entry)| {
+    fn newcomers(&self, exceptions: &Exceptions) -> impl Iterator<Item = (&'a PeerInfo, Duration)> {
+        exceptions.peers().filter(|peer| self.layout.member(*peer).is_none()).filter_map(|peer| {
+            let entry = self.members.entries.get(&peer)?;
             let is_there = entry.is_live() && entry.health == Health::Alive;
-            let info = entry.info.as_deref().filter(|_| is_there && self.layout.member(*peer).is_none())?;
-            let is_free = info.mesh.is_none_or(|mesh| mesh == self.layout.mesh) && !self.foreign.contains_key(peer);
+            let info = entry.info.as_deref().filter(|_| is_there)?;
+            let is_free = info.mesh.is_none_or(|mesh| mesh == self.layout.mesh) && !self.foreign.contains_key(&peer);
             // A guest asks for 0 replicas, and so fits no layout.
             let fits = info.replicas.is_none_or(|replicas| replicas == self.layout.replicas);
             (!info.leaves && is_free && fits).then_some((info, entry.since + SETTLE))
@@ -345,6 +355,48 @@ mod tests {
         // With the dead one, the last that stays would have no quorum.
         assert_eq!(next(&info(1), [leaving(2), other(3, Health::Dead)], 61), Some(vec![1]));
         assert_eq!(next(&me, [leaving(2), leaving(3)], 1), None);
+    }
+
+    #[test]
+    fn a_plan_that_follows_the_changes_is_the_one_made_from_all_members() {
+        let (layout, me, mut table) = (layout(7, 3), info(1), MemberTable::default());
+        let (config, foreign, lost) = (PeerConfig::new(info(1)), BTreeMap::new(), BTreeSet::new());
+        let (mut followed, mut moments) = (None, BTreeSet::new());
+        for step in 0..1_000u64 {
+            let now = Duration::from_secs(step);
+            // Now and then more changes than the table remembers.
+            for change in 0..if step % 50 == 0 { 500 } else { step % 3 } {
+                let [n, kind, ..] = *blake3::hash(&(step << 16 | change).to_le_bytes()).as_bytes();
+                let n = 2 + n % 8;
+                let says = |info: PeerInfo| MemberEntry { info: Some(info.into()), ..entry(n, Health::Alive, now) };
+                let entry = match kind % 16 {
+                    0 => None,
+                    1 => Some(says(PeerInfo { leaves: true, revision: 1, ..info(n) })),
+                    2 => Some(says(PeerInfo { weight: 0, ..info(n) })),
+                    3 => Some(entry(n, Health::Suspected, now)),
+                    4..10 => Some(entry(n, Health::Dead, now)),
+                    _ => Some(entry(n, Health::Alive, now)),
+                };
+                table.set(info(n).id, entry);
+            }
+            let view = PlannerInput {
+                layout: &layout,
+                me: &me,
+                members: &table,
+                foreign: &foreign,
+                lost: &lost,
+                repair_delay: Duration::ZERO,
+                config: &config,
+                now,
+                started: Duration::ZERO,
+            };
+            let (next, anew) = (NextChange::after(followed.take(), &view), NextChange::after(None, &view));
+            assert!(next.exceptions.peers().eq(anew.exceptions.peers()), "step {step}");
+            assert_eq!(view.next_change(&next.exceptions), anew.due, "step {step}");
+            moments.insert(anew.due);
+            followed = Some(next);
+        }
+        assert!(moments.len() > 10);
     }
 
     #[test]

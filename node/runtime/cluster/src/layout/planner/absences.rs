@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use shoal_types::{Health, Member, PeerId};
 
-use super::PlannerInput;
-use crate::layout::tolerance::{failures_borne, holders, holders_min};
+use super::{Exceptions, PlannerInput};
+use crate::layout::tolerance::failures_borne;
 
 /// A member with weight that is away.
 struct Absence {
@@ -21,20 +21,25 @@ struct Absence {
 impl PlannerInput<'_> {
     /// When each absent member is removed. Those without which the mesh would bear fewer failures are not listed.
     /// With `go`, the members that hand their data over count as gone.
-    pub(super) fn removals(&self, go: bool) -> BTreeMap<PeerId, Duration> {
+    pub(super) fn removals(&self, go: bool, exceptions: &Exceptions) -> BTreeMap<PeerId, Duration> {
         let (layout, delay_min) = (self.layout, self.config.timing.repair_delay);
-        let has_quorums = self.has_quorums(layout.voters());
+        let has_quorums = self.has_quorums(exceptions.among(layout.voters()), exceptions.voting_holders);
+        let members: Vec<&Member> = exceptions.among(&layout.members).collect();
         // A joint layout whose new group lacks a quorum blocks names, and must not wait for a long delay.
-        let blocks_names = layout.is_joint() && has_quorums && !self.has_quorums(&layout.members);
+        let blocks_names =
+            layout.is_joint() && has_quorums && !self.has_quorums(members.iter().copied(), exceptions.holders);
         let delay = if blocks_names { delay_min } else { delay_min.max(self.repair_delay) };
-        let is_voter = |peer: PeerId| layout.voters().binary_search_by_key(&peer, |voter| voter.id).is_ok();
+        let is_voter =
+            |peer: PeerId| !layout.is_joint() || layout.voters().binary_search_by_key(&peer, |voter| voter.id).is_ok();
         // Newcomers that fail before they have taken over go together. One that stayed might raise the minimum.
-        let newcomers = self.members.beside(&layout.members).filter(|(member, _)| !is_voter(member.id));
-        let newcomers_due = newcomers.filter_map(|(member, _)| self.gone_since(member.id)).min();
+        let newcomers = members.iter().filter(|member| !is_voter(member.id));
+        let newcomers_due = newcomers.filter_map(|member| self.gone_since(member.id)).min();
 
         let (mut removals, mut absences) = (BTreeMap::new(), Vec::new());
-        let mut present = self.newcomers().filter(|(info, at)| info.weight > 0 && *at <= self.now).count();
-        for (member, entry) in self.members.beside(&layout.members) {
+        let mut present = self.newcomers(exceptions).filter(|(info, at)| info.weight > 0 && *at <= self.now).count();
+        present += exceptions.holders - members.iter().filter(|member| member.weight > 0).count();
+        for member in members {
+            let entry = self.members.entries.get(&member.id);
             let (peer, fate, is_voter) = (member.id, self.fate(member, entry), is_voter(member.id));
             let is_well = peer == self.me.id || entry.is_some_and(|it| it.linked && it.health == Health::Alive);
             let due = match is_voter {
@@ -48,7 +53,7 @@ impl PlannerInput<'_> {
                 Some(due) => _ = removals.insert(peer, due),
             }
         }
-        let mut kept = holders_min(layout).saturating_sub(present).min(absences.len());
+        let mut kept = exceptions.holders_min.saturating_sub(present).min(absences.len());
         // An operator has taken so many others out that keeping the absent would cost the names their quorum.
         while has_quorums && kept > failures_borne(layout, present + kept) {
             kept -= 1;
@@ -63,9 +68,10 @@ impl PlannerInput<'_> {
         self.members.gone_since(peer, self.members.entries.get(&peer), self.started).filter(|_| peer != self.me.id)
     }
 
-    /// Whether so few of a group are gone that every name has its quorum there, whatever the zones.
-    fn has_quorums(&self, group: &[Member]) -> bool {
-        let gone = group.iter().filter(|member| member.weight > 0 && self.gone_since(member.id).is_some());
-        gone.count() <= failures_borne(self.layout, holders(group))
+    /// Whether so few of a group are gone that every name has its quorum there, whatever the zones. It has so many
+    /// `holders`, and only its `exceptions` can be gone.
+    fn has_quorums<'m>(&self, exceptions: impl Iterator<Item = &'m Member>, holders: usize) -> bool {
+        let gone = exceptions.filter(|member| member.weight > 0 && self.gone_since(member.id).is_some());
+        gone.count() <= failures_borne(self.layout, holders)
     }
 }
