@@ -22,6 +22,7 @@ pub mod shutdown;
 pub mod sites;
 pub mod subscriber;
 pub mod timestamp;
+pub(crate) mod unreachable;
 pub mod watch;
 
 /// The future of a service's method that leads to much code, such as a write or a listing.

@@ -19,6 +19,7 @@ use crate::common::meters::Meters;
 use crate::common::rpc::RequestHandler;
 use crate::common::shutdown::StopReason;
 use crate::common::subscriber::Subscriber;
+use crate::common::unreachable::UnreachableMembers;
 use crate::common::watch::Watch;
 
 /// What every service needs: its identity, configuration and ports, the RPC
@@ -49,6 +50,7 @@ pub struct Node {
     /// Services report here why the peer must stop.
     pub shutdown: Subscriber<StopReason>,
     pub(super) distances: Distances,
+    pub(crate) unreachable: Mutex<UnreachableMembers>,
     info: Mutex<Arc<PeerInfo>>,
     handler: OnceLock<Weak<dyn RequestHandler>>,
 }
@@ -68,6 +70,7 @@ impl Node {
             meters: Meters::default(),
             shutdown: Subscriber::default(),
             distances: Distances::default(),
+            unreachable: Mutex::default(),
             info: Mutex::new(Arc::new(config.info.clone())),
             handler: OnceLock::new(),
             config,

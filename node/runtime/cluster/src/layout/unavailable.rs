@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use shoal_types::{Layout, PeerId};
 
-use crate::common::member_table::MemberEntry;
+use crate::common::lock;
 use crate::common::node::Node;
+use crate::common::unreachable::find_unreachable;
 
 /// Members that cannot be sent anything.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -34,19 +35,21 @@ impl Node {
         let is_settled = !layout.is_joint() && layout.involves(self.me);
         let delay = Some(self.settings_of(layout.mesh).repair_delay()).filter(|delay| is_settled && !delay.is_zero());
         let is_awaited = |since| delay.is_some_and(|delay| self.ports.clock.now().saturating_sub(since) < delay);
+        let in_force = self.layout().filter(|in_force| std::ptr::eq(&**in_force.layout(), layout));
         self.members.look(|table| {
-            let mut absent = UnavailableMembers::default();
-            let known = layout.groups().flat_map(|group| table.beside(group));
-            for (member, entry) in known.filter(|(member, _)| member.id != self.me) {
-                if !entry.is_some_and(MemberEntry::is_live) {
-                    absent.peers.insert(member.id);
-                }
-                if let Some(since) = table.gone_since(member.id, entry, self.started) {
-                    absent.gone.insert(member.id);
-                    absent.awaited.extend(is_awaited(since).then_some(member.id));
+            let mut peers = match &in_force {
+                Some(in_force) => lock(&self.unreachable).update(in_force.layout(), table).clone(),
+                None => find_unreachable(layout, table),
+            };
+            peers.remove(&self.me);
+            let (mut gone, mut awaited) = (BTreeSet::new(), BTreeSet::new());
+            for peer in peers.iter().copied() {
+                if let Some(since) = table.gone_since(peer, table.entries.get(&peer), self.started) {
+                    gone.insert(peer);
+                    awaited.extend(is_awaited(since).then_some(peer));
                 }
             }
-            absent
+            UnavailableMembers { peers, gone, awaited }
         })
     }
 }

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::fault_injection::InjectedBug;
-use shoal_cluster::common::member_table::{MemberEntry, MemberTable};
+use shoal_cluster::common::member_table::MemberEntry;
 use shoal_cluster::common::rpc;
 use shoal_cluster::layout::unavailable::UnavailableMembers;
 use shoal_types::{ChunkId, PeerId, ReplicationFactor, Request, Response, Result};
@@ -119,14 +119,9 @@ impl ReplicationScan<'_> {
     fn require_present(&self) -> Result<()> {
         let repair = self.repair;
         let is_another = repair.layout().is_none_or(|layout| layout.id() != self.layout.id());
-        let has_gone = |table: &MemberTable| {
-            let owning = self.layout.members.iter().filter(|member| member.weight > 0).map(|member| member.id);
-            owning.filter(|peer| *peer != repair.me).any(|peer| {
-                let is_gone = table.entries.get(&peer).is_none_or(MemberEntry::is_gone);
-                is_gone && !self.absent.gone.contains(&peer)
-            })
-        };
-        match is_another || self.may_end && repair.members.look(has_gone) {
+        let is_owning = |peer: &PeerId| self.layout.member(*peer).is_some_and(|member| member.weight > 0);
+        let has_gone = || repair.unavailable_members(self.layout).gone.difference(&self.absent.gone).any(is_owning);
+        match is_another || self.may_end && has_gone() {
             true => Err(repair.not_ready("members or layout have changed, it looks again")),
             false => Ok(()),
         }
