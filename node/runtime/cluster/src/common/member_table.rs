@@ -1,3 +1,4 @@
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -62,19 +63,32 @@ pub struct MemberTable {
 impl MemberTable {
     /// Sets or removes an entry; returns whether that is a change.
     pub fn set(&mut self, peer: PeerId, entry: Option<MemberEntry>) -> bool {
-        let is_change = self.entries.get(&peer) != entry.as_ref();
-        if is_change {
-            self.version += 1;
-            if self.changed.len() >= CHANGES_KEPT {
-                self.changed.pop_front();
-            }
-            self.changed.push_back(peer);
-            match entry {
-                Some(entry) => self.entries.insert(peer, entry),
-                None => self.entries.remove(&peer),
-            };
+        self.replace(peer, |_| entry)
+    }
+
+    /// Like [`MemberTable::set`], with an entry that is made from the one before.
+    pub(crate) fn replace(
+        &mut self,
+        peer: PeerId,
+        make: impl FnOnce(Option<&MemberEntry>) -> Option<MemberEntry>,
+    ) -> bool {
+        match self.entries.entry(peer) {
+            Entry::Vacant(place) => match make(None) {
+                Some(entry) => _ = place.insert(entry),
+                None => return false,
+            },
+            Entry::Occupied(mut place) => match make(Some(place.get())) {
+                Some(entry) if entry == *place.get() => return false,
+                Some(entry) => _ = place.insert(entry),
+                None => _ = place.remove(),
+            },
         }
-        is_change
+        self.version += 1;
+        if self.changed.len() >= CHANGES_KEPT {
+            self.changed.pop_front();
+        }
+        self.changed.push_back(peer);
+        true
     }
 
     /// The peers whose entries have changed after a version, some perhaps twice. `None` if that is too long ago.

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use shoal_types::{PeerId, Result, wire};
+use shoal_types::{PeerId, PeerMap, Result, wire};
 
 /// Peers whose addresses are remembered.
 const PEERS_MAX: usize = 1_000;
@@ -13,7 +13,7 @@ const WRITE_EVERY: Duration = Duration::from_secs(5);
 
 /// The last addresses of other peers, for the next start.
 pub(super) struct AddressBook {
-    peers: BTreeMap<PeerId, Arc<[String]>>,
+    peers: PeerMap<Arc<[String]>>,
     changed: bool,
     written: Option<Duration>,
 }
@@ -21,8 +21,9 @@ pub(super) struct AddressBook {
 impl AddressBook {
     /// Reads the note of the last run. An unreadable one is ignored.
     pub(super) fn of(note: Option<Bytes>) -> Self {
-        let peers = note.and_then(|bytes| wire::decode(&bytes).ok()).unwrap_or_default();
-        Self { peers, changed: false, written: None }
+        let peers: BTreeMap<PeerId, Arc<[String]>> =
+            note.and_then(|bytes| wire::decode(&bytes).ok()).unwrap_or_default();
+        Self { peers: peers.into_iter().collect(), changed: false, written: None }
     }
 
     pub(super) fn enter(&mut self, peer: PeerId, addresses: &Arc<[String]>) {
@@ -35,15 +36,24 @@ impl AddressBook {
     }
 
     pub(super) fn remove(&mut self, peer: PeerId) {
-        self.changed |= self.peers.remove(&peer).is_some();
+        self.changed |= self.peers.swap_remove(&peer).is_some();
     }
 
     pub(super) fn get(&self, peer: PeerId) -> Option<&Arc<[String]>> {
         self.peers.get(&peer)
     }
 
+    /// All peers, by id.
     pub(super) fn iter(&self) -> impl Iterator<Item = (PeerId, &Arc<[String]>)> {
-        self.peers.iter().map(|(peer, addresses)| (*peer, addresses))
+        self.select(|_| true).into_iter()
+    }
+
+    /// The wanted peers, by id.
+    pub(super) fn select(&self, is_wanted: impl Fn(PeerId) -> bool) -> Vec<(PeerId, &Arc<[String]>)> {
+        let peers = self.peers.iter().map(|(peer, addresses)| (*peer, addresses));
+        let mut peers: Vec<_> = peers.filter(|(peer, _)| is_wanted(*peer)).collect();
+        peers.sort_unstable_by_key(|(peer, _)| *peer);
+        peers
     }
 
     /// The note to write now, if there is anything new and none was written lately.
@@ -58,7 +68,8 @@ impl AddressBook {
             return None;
         }
         self.written = Some(now);
-        Some(wire::encode(&self.peers))
+        // A list of pairs is encoded as a map is.
+        Some(wire::encode(&self.select(|_| true)))
     }
 }
 

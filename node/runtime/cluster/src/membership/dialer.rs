@@ -74,7 +74,7 @@ impl MembersState {
     fn reach_former_member(&self) {
         let Some(layout) = &self.layout.1 else { return };
         let is_former = |peer| !self.is_linked(peer) && !self.swim.is_member(peer) && !is_in(layout, peer);
-        let former: Vec<_> = self.book.iter().filter(|(peer, _)| is_former(*peer)).collect();
+        let former = self.book.select(is_former);
         if let Some(turn) = (self.ticks / FORMER_MEMBER_TICKS).checked_rem(former.len() as u64) {
             let (peer, addresses) = former[turn as usize];
             self.reach(peer, Some(addresses));

@@ -501,9 +501,8 @@ impl MembersState {
         };
         let gone = self.leaving.get(&peer).is_some_and(|incarnation| *incarnation >= identity.incarnation);
         let health = if gone { Health::Leaving } else { health };
-        let before = table.entries.get(&peer);
         let met = self.met.get(&peer);
-        let entry = MemberEntry {
+        let entry = |before: Option<&MemberEntry>| MemberEntry {
             addresses: identity.addresses.clone(),
             incarnation: identity.incarnation,
             info: met.map(|met| met.info.clone()),
@@ -514,7 +513,7 @@ impl MembersState {
                 Some(_) | None => self.membership.ports.clock.now(),
             },
         };
-        table.set(peer, Some(entry))
+        table.replace(peer, |before| Some(entry(before)))
     }
 }
 
