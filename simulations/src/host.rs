@@ -1,9 +1,10 @@
 //! The machines of a world, and the peers that run on them.
 
+mod known;
 mod life;
 mod renewal;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -18,6 +19,8 @@ use tokio::task::AbortHandle;
 
 use crate::compute::{SimCompute, Slowness};
 use crate::disk::SimDisk;
+use crate::slots::Slots;
+pub(crate) use known::KnownHosts;
 pub use life::Death;
 use life::EPOCH_MS;
 
@@ -63,7 +66,14 @@ pub(crate) struct Incarnation {
 #[derive(Default)]
 struct Tasks {
     entered: u64,
-    running: BTreeMap<u64, (&'static str, AbortHandle)>,
+    running: Slots<Task>,
+}
+
+struct Task {
+    number: u64,
+    name: &'static str,
+    /// There once it is spawned.
+    handle: Option<AbortHandle>,
 }
 
 impl Incarnation {
@@ -88,35 +98,34 @@ impl Incarnation {
         if !self.is_alive() {
             return None;
         }
-        let number = {
+        let slot = {
             let mut tasks = self.tasks();
             tasks.entered += 1;
-            tasks.entered
+            let number = tasks.entered;
+            tasks.running.insert(Task { number, name, handle: None })
         };
-        let listed = Listed { incarnation: self.clone(), number };
+        let listed = Listed { incarnation: self.clone(), slot };
         let handle = tokio::spawn(async move {
             let _listed = listed;
             task.await;
         })
         .abort_handle();
-        self.tasks().running.insert(number, (name, handle.clone()));
+        if let Some(task) = self.tasks().running.get_mut(slot) {
+            task.handle = Some(handle.clone());
+        }
         Some(handle)
     }
 
     /// Tasks that run, by name.
     pub(crate) fn running(&self) -> BTreeMap<&'static str, usize> {
-        let mut names = BTreeMap::new();
-        for (name, _) in self.tasks().running.values() {
-            *names.entry(*name).or_default() += 1;
-        }
-        names
+        self.older(u64::MAX)
     }
 
     /// Those that run since before the task of this number.
     pub(crate) fn older(&self, number: u64) -> BTreeMap<&'static str, usize> {
         let mut names = BTreeMap::new();
-        for (name, _) in self.tasks().running.range(..=number).map(|(_, task)| task) {
-            *names.entry(*name).or_default() += 1;
+        for task in self.tasks().running.iter().filter(|task| task.number <= number) {
+            *names.entry(task.name).or_default() += 1;
         }
         names
     }
@@ -130,21 +139,21 @@ impl Incarnation {
     fn end(&self) {
         self.alive.store(false, Relaxed);
         let running = std::mem::take(&mut self.tasks().running);
-        for (_, handle) in running.into_values() {
-            handle.abort();
-        }
+        let mut running: Vec<&Task> = running.iter().collect();
+        running.sort_unstable_by_key(|task| task.number);
+        running.iter().filter_map(|task| task.handle.as_ref()).for_each(AbortHandle::abort);
     }
 }
 
 /// Takes a task off the list when it has ended, however it did.
 struct Listed {
     incarnation: Arc<Incarnation>,
-    number: u64,
+    slot: usize,
 }
 
 impl Drop for Listed {
     fn drop(&mut self) {
-        self.incarnation.tasks().running.remove(&self.number);
+        self.incarnation.tasks().running.remove(self.slot);
     }
 }
 
@@ -185,7 +194,11 @@ impl ClockConditions {
 }
 
 fn scale(time: Duration, by: i64, of: i64) -> Duration {
-    let nanos = time.as_nanos().saturating_mul(by.max(1) as u128) / of.max(1) as u128;
+    // Few clocks drift, and the division is slow.
+    let nanos = match by == of {
+        true => time.as_nanos(),
+        false => time.as_nanos().saturating_mul(by.max(1) as u128) / of.max(1) as u128,
+    };
     Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
 }
 
@@ -256,7 +269,7 @@ pub(crate) struct Host {
     pub(crate) up_ready: Duration,
     pub(crate) down_ready: Duration,
     /// Peers of which it knows an address.
-    pub(crate) known: BTreeSet<HostId>,
+    pub(crate) known: KnownHosts,
     /// Packets sent: each has its own fate.
     pub(crate) packets: u64,
     pub(crate) stats: HostStats,

@@ -42,6 +42,7 @@ mod report;
 mod scenario;
 mod shrink;
 mod simulation;
+mod slots;
 mod swarm;
 mod swim;
 mod trace;

@@ -9,10 +9,15 @@ use crate::host::HostId;
 /// Entries kept to be shown.
 const KEPT: usize = 4_000;
 
+/// Bytes that are hashed at once. BLAKE3 uses vector instructions only for whole groups of its chunks.
+const BATCH_BYTES: usize = 16 << 10;
+
 /// Every event of a run, hashed in order: two runs with the same hash have
 /// seen the same events at the same moments.
 pub(crate) struct Trace {
     hash: blake3::Hasher,
+    /// What is still to be hashed: less than a batch.
+    pending: Vec<u8>,
     events: u64,
     kept: VecDeque<Entry>,
     /// Every line goes to standard error as well.
@@ -40,7 +45,7 @@ impl fmt::Display for Entry {
 
 impl Trace {
     pub(crate) fn new() -> Self {
-        Self { hash: blake3::Hasher::new(), events: 0, kept: VecDeque::new(), aloud: false }
+        Self { hash: blake3::Hasher::new(), pending: Vec::new(), events: 0, kept: VecDeque::new(), aloud: false }
     }
 
     /// Hashes an event: when, where, which kind, and its bytes.
@@ -50,8 +55,13 @@ impl Trace {
         head[..8].copy_from_slice(&u64::try_from(at.as_nanos()).unwrap_or(u64::MAX).to_le_bytes());
         head[8..12].copy_from_slice(&host.map_or(u32::MAX, |host| host.0).to_le_bytes());
         head[12] = kind;
-        self.hash.update(&head);
-        self.hash.update(bytes);
+        self.pending.extend_from_slice(&head);
+        self.pending.extend_from_slice(bytes);
+        if self.pending.len() >= BATCH_BYTES {
+            let whole = self.pending.len() / BATCH_BYTES * BATCH_BYTES;
+            self.hash.update(&self.pending[..whole]);
+            self.pending.drain(..whole);
+        }
     }
 
     /// Keeps a line to be shown, and hashes it.
@@ -84,6 +94,6 @@ impl Trace {
 
     /// The hash so far, in hex (128 bits).
     pub(crate) fn digest(&self) -> String {
-        self.hash.finalize().to_hex()[..32].to_owned()
+        self.hash.clone().update(&self.pending).finalize().to_hex()[..32].to_owned()
     }
 }

@@ -15,7 +15,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::BoxFuture;
-use shoal_types::PeerId;
+use shoal_types::PeerMap;
 
 use crate::heap::{EventHeap, EventKey};
 use crate::host::{Host, HostId};
@@ -60,7 +60,7 @@ pub(crate) struct State {
     pub(crate) heap: EventHeap<Event>,
     pub(crate) trace: Trace,
     pub(crate) hosts: Vec<Host>,
-    pub(crate) by_id: std::collections::BTreeMap<PeerId, HostId>,
+    pub(crate) by_id: PeerMap<HostId>,
     pub(crate) network: Network,
     pub(crate) ledger: Ledger,
     /// What was found to be broken, and what had happened before.

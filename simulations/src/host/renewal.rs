@@ -63,7 +63,7 @@ impl World {
         {
             let state = &mut *self.state();
             let host = &mut state.hosts[id.index()];
-            state.by_id.remove(&host.id);
+            state.by_id.swap_remove(&host.id);
             host.id = PeerId::from_bytes(key);
             state.by_id.insert(host.id, id);
         }

@@ -117,10 +117,12 @@ fn first_wrong(world: &World) -> Option<String> {
     let name = |peer: &PeerId| names.get(peer).map_or_else(|| peer.short(), |host| host.name());
     for (host, peer) in peers {
         let live = peer.live();
-        if live.len() + 1 == up.len() && live.iter().all(|other| up.contains(other)) {
+        // Both are sorted by id.
+        let me = peer.id();
+        if live.len() + 1 == up.len() && live.iter().eq(up.iter().filter(|other| **other != me)) {
             continue;
         }
-        let live: BTreeSet<PeerId> = live.into_iter().chain([peer.id()]).collect();
+        let live: BTreeSet<PeerId> = live.into_iter().chain([me]).collect();
         let missing = short(up.difference(&live), name);
         let extra = short(live.difference(&up), name);
         let said = |what: &str, who: String| if who.is_empty() { String::new() } else { format!(" {what} {who}") };

@@ -321,7 +321,7 @@ impl World {
 impl State {
     fn start_dial(&mut self, seed: u64, from: HostId, to: HostId) -> Result<(), String> {
         let now = self.heap.now();
-        if !self.hosts[from.index()].known.contains(&to) {
+        if !self.hosts[from.index()].known.contains(to) {
             return Err("no address of it is known".into());
         }
         let Some(running) = &self.hosts[from.index()].running else {

@@ -149,7 +149,7 @@ impl Transport for TransportPort {
         let Some(host) = self.host(peer).filter(|_| self.incarnation.is_alive()) else {
             return;
         };
-        self.world.state().hosts[self.here().index()].known.remove(&host);
+        self.world.state().hosts[self.here().index()].known.remove(host);
         self.world.close_link(self.here(), host);
     }
 

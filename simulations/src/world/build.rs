@@ -1,6 +1,6 @@
 //! How a world begins.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use shoal_types::{Layout, Member, MeshId, PeerId, Result, wire};
 use super::{World, WorldConfig};
 use crate::compute::Slowness;
 use crate::disk::{DiskConfig, SimDisk};
-use crate::host::{ClockConditions, Host, HostId, HostStats};
+use crate::host::{ClockConditions, Host, HostId, HostStats, KnownHosts};
 use crate::network::{Network, NetworkConfig};
 use crate::random::Random;
 
@@ -60,7 +60,7 @@ impl World {
                 disk_ready: Duration::ZERO,
                 up_ready: Duration::ZERO,
                 down_ready: Duration::ZERO,
-                known: BTreeSet::new(),
+                known: KnownHosts::default(),
                 packets: 0,
                 stats: HostStats::default(),
             }
