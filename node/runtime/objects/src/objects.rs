@@ -35,6 +35,7 @@ use crate::gc::Gc;
 use crate::metadata::Metadata;
 use crate::metadata::key_locks::KeyLocks;
 use crate::objects::bucket_records::KnownBuckets;
+use crate::objects::md5_hasher::threads::Md5Threads;
 use crate::objects::quota::Quotas;
 use crate::objects::upload_memory::UploadMemory;
 
@@ -50,6 +51,7 @@ pub struct Objects {
     append_locks: KeyLocks,
     known_buckets: KnownBuckets,
     upload_memory: UploadMemory,
+    md5_threads: Md5Threads,
 }
 
 impl Objects {
@@ -64,6 +66,7 @@ impl Objects {
             append_locks: KeyLocks::default(),
             known_buckets: KnownBuckets::default(),
             upload_memory: UploadMemory::default(),
+            md5_threads: Md5Threads::default(),
         }
     }
 }

@@ -100,7 +100,7 @@ impl Ingest {
         while !self.is_over {
             let batch = Arc::new(self.gather().await?);
             if let Some(md5) = &mut self.md5 {
-                md5.update(&self.objects.node, &batch).await?;
+                md5.update(&self.objects, &batch).await?;
             }
             let (state, mut cuts) = self.state().await?;
             let is_spilled = state.is_spilled();

@@ -3,14 +3,18 @@
 //! MD5 is the slowest pass over the bytes of a put, and cannot be divided. So it has a task
 //! and a queue of its own, and never waits for the cutter or for the owners of chunks.
 
+mod digest;
+pub(super) mod threads;
+
 use std::sync::Arc;
 
 use futures::channel::{mpsc, oneshot};
 use futures::{SinkExt, StreamExt};
-use md5::{Digest, Md5};
 use shoal_cluster::common::node::Node;
 use shoal_types::Result;
 
+use self::digest::Md5;
+use crate::objects::Objects;
 use crate::objects::ingest::{Batch, LIGHT_BYTES};
 
 /// Batches that wait to be hashed, of about a MiB each.
@@ -31,16 +35,16 @@ impl Default for Md5Hasher {
 
 impl Md5Hasher {
     /// Takes the next bytes. Waits only while the queue is full.
-    pub(super) async fn update(&mut self, node: &Arc<Node>, batch: &Arc<Batch>) -> Result<()> {
+    pub(super) async fn update(&mut self, objects: &Objects, batch: &Arc<Batch>) -> Result<()> {
         if let Self::Here(md5) = self
             && batch.bytes > LIGHT_BYTES
         {
-            *self = Self::aside(node, md5.clone());
+            *self = Self::aside(objects, md5.clone());
         }
         match self {
             Self::Here(md5) => batch.pieces.iter().for_each(|piece| md5.update(piece)),
             Self::Aside { batches, .. } => {
-                batches.feed(batch.clone()).await.map_err(|_| node.not_ready("it is stopping"))?;
+                batches.feed(batch.clone()).await.map_err(|_| objects.not_ready("it is stopping"))?;
             }
         }
         Ok(())
@@ -54,20 +58,17 @@ impl Md5Hasher {
                 hashed.await.map_err(|_| node.not_ready("it is stopping"))?
             }
         };
-        Ok(md5.finalize().into())
+        Ok(md5.finalize())
     }
 
-    fn aside(node: &Arc<Node>, mut md5: Md5) -> Self {
+    fn aside(objects: &Objects, mut md5: Md5) -> Self {
         let ((batches, queue), (done, hashed)) = (mpsc::channel::<Arc<Batch>>(QUEUED_MAX), oneshot::channel());
-        let worker = node.clone();
-        node.spawn("md5", async move {
+        let (node, threads) = (objects.node.clone(), objects.md5_threads.clone());
+        objects.spawn("md5", async move {
             let mut queue = queue.ready_chunks(QUEUED_MAX / 2);
             while let Some(waiting) = queue.next().await {
-                let hash = move || {
-                    let pieces = waiting.iter().flat_map(|batch| &batch.pieces);
-                    Ok(pieces.fold(md5, |md5, piece| md5.chain_update(piece)))
-                };
-                let Ok(next) = worker.blocking(hash).await else { return };
+                let pieces = waiting.iter().flat_map(|batch| batch.pieces.clone()).collect();
+                let Ok(next) = threads.update(&node, md5, pieces).await else { return };
                 md5 = next;
             }
             // The put may have been given up meanwhile.
