@@ -10,6 +10,11 @@ const INLINE_BYTES: usize = 12;
 /// Returns the same array as Arrow's cast. It copies a short text as one block of fixed size, without a call.
 pub(super) fn with_offsets(texts: &StringViewArray) -> Result<StringArray, ArrowError> {
     let (views, nulls) = (texts.views(), texts.nulls().filter(|nulls| nulls.null_count() > 0));
+    if nulls.is_none()
+        && let Some(plain) = inline_with_offsets(views)
+    {
+        return plain;
+    }
     let length =
         |row: usize| if nulls.is_some_and(|nulls| nulls.is_null(row)) { 0 } else { views[row] as u32 as usize };
     let bytes: usize = (0..views.len()).map(length).sum();
@@ -31,6 +36,24 @@ pub(super) fn with_offsets(texts: &StringViewArray) -> Result<StringArray, Arrow
     StringArray::try_new(OffsetBuffer::new(offsets.into()), letters.into(), nulls.cloned())
 }
 
+/// The same for texts without NULLs. `None` unless each lies in its view, and all fit into one array.
+fn inline_with_offsets(views: &[u128]) -> Option<Result<StringArray, ArrowError>> {
+    i32::try_from(views.len() * INLINE_BYTES).ok()?;
+    let (mut offsets, mut bytes) = (vec![0; views.len() + 1], 0);
+    for (view, offset) in views.iter().zip(&mut offsets[1..]) {
+        bytes += Some(*view as u32 as usize).filter(|length| *length <= INLINE_BYTES)?;
+        *offset = bytes as i32;
+    }
+    let mut letters = vec![0; bytes + INLINE_BYTES];
+    for (view, start) in views.iter().zip(&offsets) {
+        let place = &mut letters[*start as u32 as usize..*start as u32 as usize + INLINE_BYTES];
+        place[..4].copy_from_slice(&((view >> 32) as u32).to_le_bytes());
+        place[4..].copy_from_slice(&((view >> 64) as u64).to_le_bytes());
+    }
+    letters.truncate(bytes);
+    Some(StringArray::try_new(OffsetBuffer::new(offsets.into()), letters.into(), None))
+}
+
 #[cfg(test)]
 mod tests {
     use arrow::array::{AsArray, BooleanArray};
@@ -39,6 +62,12 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn texts_that_all_lie_in_their_views_are_the_same() {
+        let texts = ["twelve bytes", "", "é€", "five5", "a"];
+        assert_eq!(with_offsets(&StringViewArray::from(texts.to_vec())).unwrap(), StringArray::from(texts.to_vec()));
+    }
 
     proptest! {
         #[test]
