@@ -13,6 +13,7 @@ mod function_list;
 mod function_trust;
 mod information_schema;
 mod macros;
+mod narrowed_query;
 mod pg_catalog;
 mod private_changes;
 pub(crate) mod scratch;

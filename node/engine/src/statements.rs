@@ -55,7 +55,7 @@ use shoal_sql::{Parameters, Session, StatementKind, parse_macro_statement, parse
 use shoal_types::{JobPlan, QuerySource, Result};
 
 use crate::catalog::Catalog;
-use crate::front_end::{QueryDerivation, SqlQuery};
+use crate::front_end::SqlQuery;
 use crate::kept_rows::{self, KeepStep};
 use crate::planner::{Planner, Sink};
 
@@ -130,7 +130,7 @@ async fn plan_statement(catalog: &Catalog<'_>, source: &QuerySource, task_memory
         }
         return Box::pin(table_statement::plan(catalog, source, &text, &statement, task_memory_bytes)).await;
     }
-    let (query, kind) = catalog.prepare_sql(source, QueryDerivation::default(), None).await?;
+    let (query, kind) = Box::pin(catalog.prepare_narrowed(source)).await?;
     match kind {
         StatementKind::Query | StatementKind::Summarize => {
             planner.plan_cached(&query, task_memory_bytes, planning).await

@@ -1,7 +1,8 @@
 //! A table at one version.
 
+use std::any::Any;
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use shoal_ports::StoredFile;
 use shoal_types::{Error, Result};
@@ -28,6 +29,17 @@ pub struct Snapshot {
     /// an old version, whose files `VACUUM` may delete at any time.
     pub(crate) located: Option<Arc<Mutex<HashMap<String, StoredFile>>>>,
     folder: String,
+    file_index: FileIndexSlot,
+}
+
+/// Holds a reader's index of the files. A clone is empty, since a snapshot is cloned to be changed.
+#[derive(Debug, Default)]
+struct FileIndexSlot(OnceLock<Arc<dyn Any + Send + Sync>>);
+
+impl Clone for FileIndexSlot {
+    fn clone(&self) -> Self {
+        Self::default()
+    }
 }
 
 impl Snapshot {
@@ -38,8 +50,9 @@ impl Snapshot {
         metadata: TableMetadata,
         files: Vec<DataFile>,
     ) -> Self {
-        let (located, folder) = (Some(Arc::default()), folder.to_owned());
-        let mut snapshot = Self { version, metadata, files, timestamp_ms, protocol, anchor, located, folder };
+        let (located, folder, file_index) = (Some(Arc::default()), folder.to_owned(), FileIndexSlot::default());
+        let mut snapshot =
+            Self { version, metadata, files, timestamp_ms, protocol, anchor, located, folder, file_index };
         snapshot.sort_files();
         snapshot
     }
@@ -58,6 +71,16 @@ impl Snapshot {
     /// How the table's columns are found in its data files.
     pub fn column_mapping(&self) -> Result<ColumnMapping> {
         self.protocol.column_mapping(&self.metadata)
+    }
+
+    /// The index of the files that a reader has [kept](Self::keep_file_index) here.
+    pub fn file_index<T: Any + Send + Sync>(&self) -> Option<Arc<T>> {
+        Arc::clone(self.file_index.0.get()?).downcast().ok()
+    }
+
+    /// Keeps an index of the files for as long as this version is cached. The first one stays.
+    pub fn keep_file_index<T: Any + Send + Sync>(&self, index: Arc<T>) {
+        self.file_index.0.get_or_init(|| index);
     }
 
     /// Applies the entries that follow this version. They change neither metadata nor protocol.

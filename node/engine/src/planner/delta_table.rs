@@ -1,6 +1,7 @@
 //! Turns a version of a Delta table into a table snapshot, and refuses to read lake tables as plain files.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 
 use arrow::datatypes::{Field, Schema};
@@ -11,7 +12,7 @@ use shoal_delta::{ColumnMapping, DataFile, DeltaLog, Snapshot};
 use shoal_ports::{Planning, TableFile};
 use shoal_sql::TableName;
 use shoal_tables::snapshot::FileSnapshot;
-use shoal_tables::table::{DeltaFile, DeltaTable, PathReference, TableSnapshot};
+use shoal_tables::table::{DeltaFile, DeltaTable, PathReference, ReadOptions, TableSnapshot};
 use shoal_types::{Error, Result};
 
 use super::uncommitted_files::refuse_uncommitted;
@@ -21,7 +22,7 @@ use crate::catalog::half_dropped;
 pub(super) const DELETED_RUNS_MAX: usize = 4_000_000;
 
 /// The planner holds all files of a lake table. A scan reads only those that its filters leave, and has its own limit.
-pub(super) const LOGGED_FILES_MAX: usize = 1_000_000;
+pub(crate) const LOGGED_FILES_MAX: usize = 1_000_000;
 
 /// How many folders of a pattern are checked for a table's log, the outermost first.
 const CHECKED_FOLDERS_MAX: usize = 32;
@@ -50,17 +51,6 @@ pub(crate) async fn delta_table_snapshot(
             format!("OPTIMIZE {} joins the small files of each partition", TableName::of_folder(table).as_sql()),
         ));
     }
-    let (schema, mapping) = (snapshot.metadata.schema()?, snapshot.column_mapping()?);
-    let physical = snapshot.metadata.physical_schema(mapping)?;
-    let partition_column = |name: &String| {
-        let alike = || schema.fields().iter().position(|field| field.name().eq_ignore_ascii_case(name));
-        schema.index_of(name).ok().or_else(alike).ok_or_else(|| {
-            Error::invalid(format!("the table '{table}' lacks its partition column '{name}'"), "check its _delta_log/")
-        })
-    };
-    let partition_columns = snapshot.metadata.partition_columns.iter().map(partition_column);
-    let partition_columns = Vec::from_iter(partition_columns.collect::<Result<BTreeSet<_>>>()?);
-
     let stored: Vec<_> = log.find_files(snapshot, files).await?.into_iter().map(|it| Some(it?.file)).collect();
     planning.retain(stored.iter().flatten().cloned().collect()).await?;
     let deleted_rows = log.deleted_rows(files).await?;
@@ -82,6 +72,35 @@ pub(crate) async fn delta_table_snapshot(
             Some(found) => found?,
         });
     }
+    Ok(TableSnapshot { snapshots, ..describe_table(table, snapshot, reference, selection, deleted_rows)? })
+}
+
+/// Returns what the log says of all files, without asking the store. The table can rule files out, and has no rows.
+pub(crate) fn logged_table(log: &DeltaLog, snapshot: &Snapshot, reference: PathReference) -> Result<TableSnapshot> {
+    let reference = PathReference { options: ReadOptions::default(), ..reference };
+    describe_table(log.folder(), snapshot, reference, FileSelection::default(), vec![Vec::new(); snapshot.files.len()])
+}
+
+/// Returns the table without the snapshots of its files.
+fn describe_table(
+    table: &str,
+    snapshot: &Snapshot,
+    reference: PathReference,
+    selection: FileSelection<'_>,
+    deleted_rows: Vec<Vec<Range<u64>>>,
+) -> Result<TableSnapshot> {
+    let files = selection.only.unwrap_or(&snapshot.files);
+    let (schema, mapping) = (snapshot.metadata.schema()?, snapshot.column_mapping()?);
+    let physical = snapshot.metadata.physical_schema(mapping)?;
+    let partition_column = |name: &String| {
+        let alike = || schema.fields().iter().position(|field| field.name().eq_ignore_ascii_case(name));
+        schema.index_of(name).ok().or_else(alike).ok_or_else(|| {
+            Error::invalid(format!("the table '{table}' lacks its partition column '{name}'"), "check its _delta_log/")
+        })
+    };
+    let partition_columns = snapshot.metadata.partition_columns.iter().map(partition_column);
+    let partition_columns = Vec::from_iter(partition_columns.collect::<Result<BTreeSet<_>>>()?);
+
     let describe = |(file, deleted_rows): (&DataFile, _)| {
         let value = |at: &usize| {
             file.partition_value(physical.field(*at).name()).filter(|text| !text.is_empty()).map(str::to_owned)
@@ -102,7 +121,7 @@ pub(crate) async fn delta_table_snapshot(
     };
     Ok(TableSnapshot {
         reference,
-        snapshots,
+        snapshots: Vec::new(),
         corrections: Vec::new(),
         delta: Some(delta),
         skipped: Vec::new(),

@@ -220,3 +220,27 @@ async fn a_restored_file_keeps_its_deletion_vector_and_a_dropped_table_is_listed
     assert_eq!(rows(&mesh, "SELECT count(n) FROM b.t").await, "34");
     assert_eq!(rows(&mesh, "SHOW DROPPED TABLES").await, "");
 }
+
+#[tokio::test]
+async fn a_query_of_many_files_gets_all_that_any_of_its_scans_needs() {
+    let mesh = Mesh::new(2);
+    let file = |n: i64| {
+        let stats = json!({ "numRecords": 1, "minValues": { "n": n }, "maxValues": { "n": n } });
+        let more = json!({ "stats": stats.to_string(), "partitionValues": { "p": (n % 50).to_string() } });
+        add(&mesh, &format!("{n:03}"), &numbers(n..n + 1), 9, more)
+    };
+    let files: Vec<_> = (0..200).map(file).collect();
+    put_log(&mesh, &[column("n", "long"), column("p", "long")], &["p"], "none", &files);
+    for (sql, expected) in [
+        ("SELECT n, p FROM b.t WHERE n = 57", "57|7"),
+        ("SELECT sum(n) FROM b.t WHERE p = 1 AND n > 100", "252"),
+        ("SELECT count(*) FROM b.t WHERE n > 200", "0"),
+        ("SELECT n FROM b.t WHERE n = 1 UNION ALL SELECT n FROM b.t WHERE n = 199 ORDER BY n", "1;199"),
+        ("SELECT n, (SELECT count(*) FROM b.t) FROM b.t WHERE n = 3", "3|200"),
+        ("SELECT max(b.n) FROM b.t a JOIN b.t b ON a.p = b.p WHERE a.n = 3", "153"),
+    ] {
+        assert_eq!(rows(&mesh, sql).await, expected, "{sql}");
+    }
+    mesh.put(&format!("b/t/_delta_log/{:020}.json", 1), file(201).to_string());
+    assert_eq!(rows(&mesh, "SELECT n FROM b.t WHERE n > 200").await, "201");
+}

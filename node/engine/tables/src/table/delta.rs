@@ -137,7 +137,7 @@ pub(super) fn open(table: &TableSnapshot, delta: &DeltaTable, footers: &Arc<File
     }
     let (fields, sources): (Vec<_>, Vec<_>) = columns.into_iter().unzip();
     let constants = PathColumns::new(constants, values);
-    check_partition_values(table, &constants)?;
+    check_partition_values(table, delta.files.len(), &constants)?;
 
     let (schema, stored) = (Arc::new(Schema::new(fields)), Arc::new(Schema::new(stored)));
     let statistics = LogStatistics::new(&schema, &sources, &stored, &constants, &delta.files);
@@ -173,6 +173,15 @@ pub(super) fn open(table: &TableSnapshot, delta: &DeltaTable, footers: &Arc<File
     })
 }
 
+impl OpenTable {
+    /// Returns for each file in a table's log whether it may have rows that pass all filters. It needs no snapshots
+    /// of the files. A table without a log gives `None`.
+    pub fn match_logged_files(&self, session: &dyn Session, filters: &[Expr]) -> DfResult<Option<Vec<bool>>> {
+        let ScanFormat::Delta(delta) = &self.scan_format else { return Ok(None) };
+        delta.match_files(session, filters).map(Some)
+    }
+}
+
 impl OpenDelta {
     /// Plans a scan of the files that may match `filters`, in partitions of about `target` bytes.
     pub(super) async fn scan(
@@ -184,9 +193,8 @@ impl OpenDelta {
         filters: &[Expr],
         limit: Option<usize>,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
-        let by_values = self.constants.match_files(session, filters)?;
-        let by_bounds = self.statistics.match_files(session, filters)?;
-        let kept: Vec<usize> = (0..table.snapshots.len()).filter(|file| by_values[*file] && by_bounds[*file]).collect();
+        let may_match = self.match_files(session, filters)?;
+        let kept: Vec<usize> = (0..table.snapshots.len()).filter(|file| may_match[*file]).collect();
         let snapshots: Vec<_> = kept.iter().map(|file| table.snapshots[*file].clone()).collect();
         let splits = self.split(&snapshots, store, target).await.map_err(external)?;
         let partitions =
@@ -254,6 +262,12 @@ impl OpenDelta {
             paths: PathColumns::new(self.constants.fields.clone(), kept.iter().map(values).collect()),
         };
         MeshTable::new(plain, Arc::clone(store), target, true).parquet(&partitions, session, Some(&projection), limit)
+    }
+
+    fn match_files(&self, session: &dyn Session, filters: &[Expr]) -> DfResult<Vec<bool>> {
+        let by_values = self.constants.match_files(session, filters)?;
+        let by_bounds = self.statistics.match_files(session, filters)?;
+        Ok(by_values.into_iter().zip(by_bounds).map(|(by_values, by_bounds)| by_values && by_bounds).collect())
     }
 
     fn too_many_files(&self, files: &[FileSnapshot]) -> Error {
@@ -329,9 +343,9 @@ fn whole_file((file, snapshot): (usize, &FileSnapshot)) -> Split {
 }
 
 /// Fails for a partition value that is not of its column's type, which would read as NULL.
-fn check_partition_values(table: &TableSnapshot, constants: &PathColumns) -> Result<()> {
+fn check_partition_values(table: &TableSnapshot, files: usize, constants: &PathColumns) -> Result<()> {
     for (at, field) in constants.fields.iter().enumerate() {
-        let texts: StringArray = (0..table.snapshots.len()).map(|file| constants.text(file)[at].as_deref()).collect();
+        let texts: StringArray = (0..files).map(|file| constants.text(file)[at].as_deref()).collect();
         let strict = CastOptions { safe: false, ..Default::default() };
         cast_with_options(&texts, field.data_type(), &strict).map_err(|error| Error::BadData {
             object: table.reference.patterns.join(", "),
