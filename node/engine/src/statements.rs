@@ -40,6 +40,7 @@ mod same_inputs;
 mod schema_evolution;
 mod show_create;
 mod show_tables;
+mod split_merge;
 mod stored_types;
 mod summarize;
 mod table_statement;

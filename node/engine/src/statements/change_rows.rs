@@ -19,7 +19,7 @@ use shoal_types::{Error, JobPlan, Result};
 use super::request::{ColumnMapping, StatementRequest, rows_in};
 use super::rules::target_definition;
 use super::same_choice::chooses_same_rows;
-use super::schema_evolution;
+use super::{schema_evolution, split_merge};
 use crate::catalog::CatalogTable;
 use crate::front_end::ChangeShape;
 use crate::planner::{FileSelection, PreparedQuery, Sink};
@@ -137,6 +137,7 @@ pub(super) async fn plan_checked(
     let describe = if change.assigns { StatementRequest::table_write } else { StatementRequest::table_rewrite };
     let mut write = describe(request, &snapshot.metadata, mapping, transaction, rows_in(&files.emptied))?;
     write.files.records_changes = records_changes;
+    let query = split_merge::split_if_cheaper(query, &request.catalog.planner.config);
     request.job(&query, Sink::Write(write.reading(partitions).into())).await
 }
 

@@ -169,3 +169,22 @@ async fn a_commit_that_stops_within_a_rename_is_finished_by_its_repeat() {
     let stopped = futures::future::join_all((0..230).step_by(7).map(|calls| Box::pin(stop_after(calls)))).await;
     assert!(stopped.contains(&true) && stopped.last() == Some(&false));
 }
+
+#[tokio::test]
+async fn a_merge_of_few_rows_is_split_unless_its_source_draws_values() {
+    for (amount, is_split) in [("-1", true), ("CAST(floor(random()) AS BIGINT) - 1", false)] {
+        let mesh = Mesh::new(2);
+        mesh.sql("CREATE TABLE shop.t AS SELECT value AS id, value * 7 AS amount FROM range(20000)").await.unwrap();
+        let merge = format!(
+            "MERGE INTO shop.t t USING (SELECT id, {amount} AS amount FROM (VALUES (3), (4), (-5), (NULL)) v (id)) s \
+             ON t.id = s.id WHEN MATCHED AND t.id = 4 THEN DELETE WHEN MATCHED THEN UPDATE SET * \
+             WHEN NOT MATCHED THEN INSERT * WHEN NOT MATCHED BY SOURCE AND t.id = 9 THEN DELETE"
+        );
+        let plan = mesh.sql(&merge).await.unwrap().plan;
+        assert_eq!(plan.stages.iter().any(|stage| stage.title.contains("union")), is_split, "{amount}");
+        assert_eq!(value(&mesh, "SELECT count(*) FROM shop.t").await, "20000");
+        assert_eq!(value(&mesh, "SELECT count(*) FROM shop.t WHERE amount = id * 7").await, "19997");
+        let changed = "SELECT list(coalesce(id, 0) ORDER BY id) FROM shop.t WHERE amount = -1";
+        assert_eq!(value(&mesh, changed).await, "[-5, 3, 0]");
+    }
+}

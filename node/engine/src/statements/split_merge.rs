@@ -1,0 +1,116 @@
+//! Splits the full join of a `MERGE`, so that the table's rows are rewritten where they are read.
+//!
+//! A full join shuffles both sides with all their columns. A left join can broadcast a small source, and the rows to
+//! insert are found by the table's keys alone.
+//!
+//! ```text
+//! before               after
+//! Projection           Union
+//!   Full Join            Projection
+//!     target               Left Join
+//!     source                 target
+//!                            source
+//!                        Projection
+//!                          Projection: NULL for each column of the target
+//!                            RightAnti Join
+//!                              target
+//!                              source
+//! ```
+//!
+//! Both plans give the same rows. A task that plans the whole query again therefore keeps the first.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use datafusion::common::{Result as DfResult, ScalarValue};
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, LogicalPlanBuilder, Projection, lit};
+use shoal_sql::TARGET_TABLE;
+
+use super::same_choice::chooses_same_rows;
+use crate::config::EngineConfig;
+use crate::front_end::{ParsedQuery, TableOptions, TableRequest};
+use crate::planner::PreparedQuery;
+
+/// Files of less than this share of a partition cost little to shuffle.
+const PARTITION_SHARE: u64 = 4;
+
+/// The source is read twice, so the rewritten files must have this many times its bytes.
+const BYTES_RATIO_MIN: u64 = 2;
+
+/// The query of a statement's changed rows, with its full join split.
+struct SplitMerge(Box<dyn ParsedQuery>);
+
+/// Splits the full join in a query of changed rows, if it has one and the source is the smaller part of the work.
+pub(super) fn split_if_cheaper(query: PreparedQuery, config: &EngineConfig) -> PreparedQuery {
+    let target = query.tables.iter().filter(|table| table.reference.path == [TARGET_TABLE]);
+    let target_bytes: u64 = target.flat_map(|table| &table.snapshots).map(|file| file.bytes).sum();
+    let source_bytes = query.snapshots().map(|file| file.bytes).sum::<u64>() - target_bytes;
+    let is_cheaper = target_bytes >= config.shuffle_bytes_target / PARTITION_SHARE
+        && target_bytes / BYTES_RATIO_MIN >= source_bytes
+        && query.tables.iter().all(|table| table.database.is_none())
+        && !query.parsed.calls_programs();
+    if is_cheaper { PreparedQuery { parsed: Box::new(SplitMerge(query.parsed)), ..query } } else { query }
+}
+
+#[async_trait]
+impl ParsedQuery for SplitMerge {
+    fn text(&self) -> &str {
+        self.0.text()
+    }
+
+    fn tables(&self) -> &[TableRequest] {
+        self.0.tables()
+    }
+
+    async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
+        self.0.logical_plan(session).await
+    }
+
+    fn finish(&self, plan: LogicalPlan, session: &SessionState) -> DfResult<LogicalPlan> {
+        let plan = self.0.finish(plan, session)?;
+        // Both halves must see the same source.
+        let is_repeatable = |split: &LogicalPlan| session.optimize(split).is_ok_and(|it| chooses_same_rows(&it));
+        Ok(split(&plan).filter(is_repeatable).unwrap_or(plan))
+    }
+
+    fn table_options(&self) -> TableOptions {
+        self.0.table_options()
+    }
+}
+
+fn split(plan: &LogicalPlan) -> Option<LogicalPlan> {
+    let of_target = replace_full_join(plan, |join| with_type(join, JoinType::Left))?;
+    let only_in_source = replace_full_join(plan, unmatched_right_rows)?;
+    LogicalPlanBuilder::from(of_target).union(only_in_source).and_then(LogicalPlanBuilder::build).ok()
+}
+
+/// Replaces a full join above which all nodes take one row at a time.
+fn replace_full_join(plan: &LogicalPlan, replace: fn(&Join) -> DfResult<LogicalPlan>) -> Option<LogicalPlan> {
+    match plan {
+        LogicalPlan::Join(join) if join.join_type == JoinType::Full => replace(join).ok(),
+        LogicalPlan::Projection(projection) => {
+            let input = Arc::new(replace_full_join(&projection.input, replace)?);
+            Projection::try_new(projection.expr.clone(), input).map(LogicalPlan::Projection).ok()
+        }
+        LogicalPlan::SubqueryAlias(alias) => {
+            plan.with_new_exprs(Vec::new(), vec![replace_full_join(&alias.input, replace)?]).ok()
+        }
+        _ => None,
+    }
+}
+
+fn with_type(join: &Join, join_type: JoinType) -> DfResult<LogicalPlan> {
+    LogicalPlan::Join(Join { join_type, ..join.clone() }).recompute_schema()
+}
+
+/// Returns the rows of a full join that have no left side.
+fn unmatched_right_rows(join: &Join) -> DfResult<LogicalPlan> {
+    let mut columns = Vec::with_capacity(join.schema.fields().len());
+    for (table, field) in join.left.schema().iter() {
+        let null = lit(ScalarValue::try_new_null(field.data_type())?);
+        columns.push(null.alias_qualified(table.cloned(), field.name()));
+    }
+    columns.extend(join.right.schema().columns().into_iter().map(Expr::Column));
+    Projection::try_new(columns, Arc::new(with_type(join, JoinType::RightAnti)?)).map(LogicalPlan::Projection)
+}
