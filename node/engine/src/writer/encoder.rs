@@ -21,6 +21,9 @@ use crate::front_end::WriteCodec;
 const ROW_GROUP_ROWS: usize = 256 << 10;
 const ROW_GROUP_BYTES: usize = 32 << 20;
 
+/// The dictionary of a column of numbers or times ends at this size. A larger one saves few bytes, and is slow to fill.
+const NUMBER_DICTIONARY_BYTES: usize = 256 << 10;
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum FileFormat {
     /// With a codec as the `parquet` crate spells it.
@@ -142,6 +145,11 @@ impl RowEncoder {
                     .set_compression(compression.parse::<Compression>()?)
                     .set_max_row_group_row_count(Some(ROW_GROUP_ROWS))
                     .set_max_row_group_bytes(Some(ROW_GROUP_BYTES));
+                let numbers = schema.fields().iter().filter(|field| field.data_type().is_primitive());
+                let properties = numbers.fold(properties, |properties, field| {
+                    properties
+                        .set_column_dictionary_page_size_limit(field.name().as_str().into(), NUMBER_DICTIONARY_BYTES)
+                });
                 // Other engines take the types from the log, or from Parquet's own schema.
                 let options =
                     ArrowWriterOptions::new().with_properties(properties.build()).with_skip_arrow_metadata(true);
