@@ -30,6 +30,7 @@ mod rule_evaluator;
 mod rules_step;
 mod single_match;
 mod text_length;
+mod text_views;
 mod z_order;
 
 use std::num::NonZeroU64;

@@ -188,3 +188,14 @@ async fn a_merge_of_few_rows_is_split_unless_its_source_draws_values() {
         assert_eq!(value(&mesh, changed).await, "[-5, 3, 0]");
     }
 }
+
+#[tokio::test]
+async fn texts_are_stored_alike_before_and_after_a_task_has_too_many_to_hand_over() {
+    let mesh = Mesh::new(1);
+    let text = "CASE WHEN value % 9 > 0 THEN arrow_cast(lpad(value::VARCHAR, 100, '0'), 'Utf8View') END";
+    let rows = format!("SELECT value AS id, {text} AS text FROM range(60000)");
+    mesh.sql(&format!("CREATE TABLE shop.t AS {rows}")).await.unwrap();
+    let stored = mesh.sql("SELECT id, text FROM shop.t").await.unwrap();
+    assert_eq!(stored.fingerprint, mesh.sql(&rows).await.unwrap().fingerprint);
+    assert_eq!(value(&mesh, "SELECT id FROM shop.t WHERE text = lpad('59999', 100, '0')").await, "59999");
+}

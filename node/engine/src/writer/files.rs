@@ -31,6 +31,7 @@ use super::commit::RowCounts;
 use super::encoder::FileEncoder;
 use super::physical_names::with_physical_names;
 use super::text_length::pad;
+use super::text_views::{keep_views, with_views_of};
 use super::{FileLayout, FileNames, in_place};
 
 /// A file is closed once it has this many bytes, unless its table says otherwise.
@@ -86,7 +87,9 @@ pub(super) async fn write_partition(
                 changes.write(&pad(conform(&changed, &sources, &changes.schema)?, &layout.padded_lengths)?).await?;
             }
         }
-        let rows = conform(&written_rows(rows, layout.action, &mut counts)?, &layout.sources, &files.schema)?;
+        // Views would keep more memory than their rows take, so those that may be handed over are copied.
+        let schema = if has_few { Arc::clone(&files.schema) } else { keep_views(layout, &files.schema, &rows) };
+        let rows = conform(&written_rows(rows, layout.action, &mut counts)?, &layout.sources, &schema)?;
         let rows = pad(rows, &layout.padded_lengths)?;
         if has_few {
             few_bytes += rows.get_array_memory_size();
@@ -207,7 +210,8 @@ impl<'a> FileWriter<'a> {
     /// Writes rows that have the table's columns. Even no rows begin a file, unless there are partitions.
     pub(super) async fn write(&mut self, rows: &RecordBatch) -> DfResult<()> {
         let keys: Vec<ArrayRef> = self.layout.partition_columns.iter().map(|at| Arc::clone(rows.column(*at))).collect();
-        let stored = with_physical_names(rows, &self.physical_schema)?.project(&self.stored_columns)?;
+        let physical = with_views_of(&self.physical_schema, rows);
+        let stored = with_physical_names(rows, &physical)?.project(&self.stored_columns)?;
         if keys.is_empty() {
             return self.write_run(Vec::new(), &stored).await;
         }
