@@ -1,20 +1,17 @@
 //! Splits the full join of a `MERGE`, so that the table's rows are rewritten where they are read.
 //!
-//! A full join shuffles both sides with all their columns. A left join can broadcast a small source, and the rows to
-//! insert are found by the table's keys alone.
+//! A full join shuffles both sides with all their columns, and each row passes a CASE for each column. Its three
+//! parts can broadcast a small source, and the clause that applies to the rows without a match is often a constant.
 //!
 //! ```text
-//! before               after
-//! Projection           Union
-//!   Full Join            Projection
-//!     target               Left Join
-//!     source                 target
-//!                            source
-//!                        Projection
-//!                          Projection: NULL for each column of the target
-//!                            RightAnti Join
-//!                              target
-//!                              source
+//! before            after
+//! Projection        Union
+//!   Full Join         Projection, with NULL for the source
+//!     target            LeftAnti Join: target, source
+//!     source          Projection
+//!                       Inner Join: target, source
+//!                     Projection, with NULL for the target
+//!                       RightAnti Join: target, source
 //! ```
 //!
 //! Both plans give the same rows. A task that plans the whole query again therefore keeps the first.
@@ -35,8 +32,8 @@ use crate::planner::PreparedQuery;
 /// Files of less than this share of a partition cost little to shuffle.
 const PARTITION_SHARE: u64 = 4;
 
-/// The source is read twice, so the rewritten files must have this many times its bytes.
-const BYTES_RATIO_MIN: u64 = 2;
+/// The source is read three times, so the rewritten files must have this many times its bytes.
+const BYTES_RATIO_MIN: u64 = 4;
 
 /// The query of a statement's changed rows, with its full join split.
 struct SplitMerge(Box<dyn ParsedQuery>);
@@ -69,7 +66,7 @@ impl ParsedQuery for SplitMerge {
 
     fn finish(&self, plan: LogicalPlan, session: &SessionState) -> DfResult<LogicalPlan> {
         let plan = self.0.finish(plan, session)?;
-        // Both halves must see the same source.
+        // All parts must see the same source.
         let is_repeatable = |split: &LogicalPlan| session.optimize(split).is_ok_and(|it| chooses_same_rows(&it));
         Ok(split(&plan).filter(is_repeatable).unwrap_or(plan))
     }
@@ -80,37 +77,36 @@ impl ParsedQuery for SplitMerge {
 }
 
 fn split(plan: &LogicalPlan) -> Option<LogicalPlan> {
-    let of_target = replace_full_join(plan, |join| with_type(join, JoinType::Left))?;
-    let only_in_source = replace_full_join(plan, unmatched_right_rows)?;
-    LogicalPlanBuilder::from(of_target).union(only_in_source).and_then(LogicalPlanBuilder::build).ok()
+    let [kept, matched, new] = [JoinType::LeftAnti, JoinType::Inner, JoinType::RightAnti].map(|it| part_of(plan, it));
+    LogicalPlanBuilder::from(kept?).union(matched?).ok()?.union(new?).ok()?.build().ok()
 }
 
-/// Replaces a full join above which all nodes take one row at a time.
-fn replace_full_join(plan: &LogicalPlan, replace: fn(&Join) -> DfResult<LogicalPlan>) -> Option<LogicalPlan> {
+/// Returns the rows that come from one part of a full join, if all nodes above that take one row at a time.
+fn part_of(plan: &LogicalPlan, part: JoinType) -> Option<LogicalPlan> {
     match plan {
-        LogicalPlan::Join(join) if join.join_type == JoinType::Full => replace(join).ok(),
+        LogicalPlan::Join(join) if join.join_type == JoinType::Full => padded_join(join, part).ok(),
         LogicalPlan::Projection(projection) => {
-            let input = Arc::new(replace_full_join(&projection.input, replace)?);
+            let input = Arc::new(part_of(&projection.input, part)?);
             Projection::try_new(projection.expr.clone(), input).map(LogicalPlan::Projection).ok()
         }
-        LogicalPlan::SubqueryAlias(alias) => {
-            plan.with_new_exprs(Vec::new(), vec![replace_full_join(&alias.input, replace)?]).ok()
-        }
+        LogicalPlan::SubqueryAlias(alias) => plan.with_new_exprs(Vec::new(), vec![part_of(&alias.input, part)?]).ok(),
         _ => None,
     }
 }
 
-fn with_type(join: &Join, join_type: JoinType) -> DfResult<LogicalPlan> {
-    LogicalPlan::Join(Join { join_type, ..join.clone() }).recompute_schema()
-}
-
-/// Returns the rows of a full join that have no left side.
-fn unmatched_right_rows(join: &Join) -> DfResult<LogicalPlan> {
+/// Gives a join another type, and NULL for the columns that it then lacks.
+fn padded_join(join: &Join, join_type: JoinType) -> DfResult<LogicalPlan> {
     let mut columns = Vec::with_capacity(join.schema.fields().len());
-    for (table, field) in join.left.schema().iter() {
-        let null = lit(ScalarValue::try_new_null(field.data_type())?);
-        columns.push(null.alias_qualified(table.cloned(), field.name()));
+    for (side, lost_in) in [(&join.left, JoinType::RightAnti), (&join.right, JoinType::LeftAnti)] {
+        for (table, field) in side.schema().iter() {
+            columns.push(match join_type == lost_in {
+                true => {
+                    lit(ScalarValue::try_new_null(field.data_type())?).alias_qualified(table.cloned(), field.name())
+                }
+                false => Expr::from((table, field)),
+            });
+        }
     }
-    columns.extend(join.right.schema().columns().into_iter().map(Expr::Column));
-    Projection::try_new(columns, Arc::new(with_type(join, JoinType::RightAnti)?)).map(LogicalPlan::Projection)
+    let joined = LogicalPlan::Join(Join { join_type, ..join.clone() }).recompute_schema()?;
+    Projection::try_new(columns, Arc::new(joined)).map(LogicalPlan::Projection)
 }
