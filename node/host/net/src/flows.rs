@@ -13,9 +13,10 @@
 //!
 //! A half dropped before its end resets its stream, which the other side sees
 //! as a failure. Who does not read holds up who writes: yamux gives credit
-//! for what has been read.
+//! for what has been read. The stream of a half that has ended is [reused](reuse).
 
 pub(crate) mod halves;
+mod reuse;
 
 use std::collections::HashMap;
 use std::io;
@@ -34,9 +35,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::timeout;
 
 use crate::frame::{length, read_length, read_payload};
-use crate::link::{BACK, BusyGuard, FLOW, Link, OPENS_MAX};
+use crate::link::{BusyGuard, Link, OPENS_MAX};
 use crate::shared::NetState;
 use halves::{FlowReadHalf, FlowWriteHalf};
+use reuse::{IdleStreams, StreamKind, take_or_open};
 
 /// How long the first bytes of a stream may take.
 const FIRST_BYTES: Duration = Duration::from_secs(5);
@@ -47,11 +49,12 @@ const RETRY_AFTER_MS: u64 = 100;
 const ACCEPTED: u8 = 0;
 const BUSY: u8 = 1;
 
-/// The flows that this side is opening on a link.
+/// The flows that this side is opening on a link, and the streams that it has for them.
 pub(crate) struct Flows {
     next: AtomicU64,
     opening: Semaphore,
     waiting: Mutex<HashMap<u64, oneshot::Sender<FlowReply>>>,
+    idle: IdleStreams,
 }
 
 /// The other side's answer: its status, and the stream on which it came.
@@ -62,7 +65,8 @@ struct FlowReply {
 
 impl Default for Flows {
     fn default() -> Self {
-        Self { next: AtomicU64::new(0), opening: Semaphore::new(OPENS_MAX), waiting: Mutex::default() }
+        let (next, waiting, idle) = Default::default();
+        Self { next, opening: Semaphore::new(OPENS_MAX), waiting, idle }
     }
 }
 
@@ -79,7 +83,7 @@ pub(crate) struct FlowPermit {
 }
 
 /// Opens a flow on a bulk link; ready when the other side has taken it.
-pub(crate) async fn open(link: &Arc<Link>, header: &[u8]) -> Result<Flow> {
+pub(crate) async fn open(shared: &Arc<NetState>, link: &Arc<Link>, header: &[u8]) -> Result<Flow> {
     let held = FlowPermit { _busy: link.busy(), _room: None };
     let opening = async {
         let _room = link.flows.opening.acquire().await.map_err(|_| link.unreachable())?;
@@ -87,9 +91,9 @@ pub(crate) async fn open(link: &Arc<Link>, header: &[u8]) -> Result<Flow> {
         let (back, answered) = oneshot::channel();
         link.flows.waiting().insert(id, back);
         let _waiting = PendingFlow { flows: &link.flows, id };
-        let mut stream = link.stream(FLOW).await?;
+        let (mut stream, mut first) = take_or_open(link, StreamKind::Flow).await?;
         let broken = |error: io::Error| Error::Unreachable { peer: link.peer, why: error.to_string() };
-        let mut first = id.to_le_bytes().to_vec();
+        first.extend_from_slice(&id.to_le_bytes());
         first.extend_from_slice(&length(header).map_err(broken)?);
         first.extend_from_slice(header);
         stream.write_all(&first).await.map_err(broken)?;
@@ -101,13 +105,13 @@ pub(crate) async fn open(link: &Arc<Link>, header: &[u8]) -> Result<Flow> {
         }
     };
     let (out, back) = link.closed.run_until_cancelled(opening).await.unwrap_or_else(|| Err(link.unreachable()))?;
-    Ok(flow(link, out, back, held))
+    Ok(flow(shared, link, out, back, held))
 }
 
-fn flow(link: &Arc<Link>, out: Stream, back: Stream, held: FlowPermit) -> Flow {
+fn flow(shared: &Arc<NetState>, link: &Arc<Link>, out: Stream, back: Stream, held: FlowPermit) -> Flow {
     let held = Arc::new(held);
     Flow {
-        writer: Box::new(FlowWriteHalf::new(link.clone(), out, held.clone())),
+        writer: Box::new(FlowWriteHalf::new(shared.clone(), link.clone(), out, held.clone())),
         reader: Box::new(FlowReadHalf::new(link.clone(), back, held)),
     }
 }
@@ -142,28 +146,33 @@ pub(crate) async fn accept(shared: Arc<NetState>, link: Arc<Link>, mut stream: S
     }
 }
 
-async fn answer(shared: &NetState, link: &Arc<Link>, id: [u8; 8], stream: Stream, header: Bytes) -> io::Result<()> {
+async fn answer(
+    shared: &Arc<NetState>,
+    link: &Arc<Link>,
+    id: [u8; 8],
+    stream: Stream,
+    header: Bytes,
+) -> io::Result<()> {
     let take = |room: &Arc<Semaphore>| room.clone().try_acquire_owned();
     let room = match Envelope::is_around(&header) {
         true => take(&shared.relayed_flow_room).map(|all| (None, all)),
         false => take(&link.flow_room).and_then(|peers| Ok((Some(peers), take(&shared.flow_room)?))),
     };
     let queue = shared.inbound.try_reserve();
-    let mut back = link.stream(BACK).await.map_err(io::Error::other)?;
+    let (mut back, mut first) = take_or_open(link, StreamKind::Back).await.map_err(io::Error::other)?;
+    first.extend_from_slice(&id);
     let (Ok(room), Ok(queue)) = (room, queue) else {
-        send_status(&mut back, id, BUSY).await?;
+        send_status(&mut back, first, BUSY).await?;
         return back.close().await;
     };
-    send_status(&mut back, id, ACCEPTED).await?;
+    send_status(&mut back, first, ACCEPTED).await?;
     let held = FlowPermit { _busy: link.busy(), _room: Some(room) };
-    queue.send(Inbound::Open { from: link.peer, header, flow: flow(link, back, stream, held) });
+    queue.send(Inbound::Open { from: link.peer, header, flow: flow(shared, link, back, stream, held) });
     Ok(())
 }
 
-async fn send_status(back: &mut Stream, id: [u8; 8], status: u8) -> io::Result<()> {
-    let mut first = [0; 9];
-    first[..8].copy_from_slice(&id);
-    first[8] = status;
+async fn send_status(back: &mut Stream, mut first: Vec<u8>, status: u8) -> io::Result<()> {
+    first.push(status);
     back.write_all(&first).await?;
     back.flush().await
 }

@@ -127,7 +127,7 @@ impl Transport for Net {
                 // First the control link: without it there is no bulk link.
                 shared.link(to, Role::Control).await?;
                 let link = shared.link(to, Role::Bulk).await?;
-                flows::open(&link, &header).await
+                flows::open(&shared, &link, &header).await
             };
             // Nothing has been done for it yet, so this is no timeout of a request.
             timeout(limit, opening).await.unwrap_or_else(|_| {

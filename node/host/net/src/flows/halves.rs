@@ -11,24 +11,27 @@ use shoal_ports::{FlowReader, FlowWriter};
 use shoal_types::wire::FRAME_BYTES_MAX;
 use shoal_types::{Error, Result};
 
-use super::FlowPermit;
+use super::{FlowPermit, reuse};
 use crate::calls::too_long;
 use crate::frame::{FrameSink, bounded, length};
 use crate::link::Link;
+use crate::shared::NetState;
 
 /// In place of a length: the sender has sent everything.
 const END: [u8; 4] = [0xff; 4];
 
 pub(super) struct FlowWriteHalf {
+    shared: Arc<NetState>,
     link: Arc<Link>,
     /// Gone once it broke, or a frame was given up halfway.
     sink: Option<FrameSink<Stream>>,
+    sent_bytes: usize,
     _held: Arc<FlowPermit>,
 }
 
 impl FlowWriteHalf {
-    pub(super) fn new(link: Arc<Link>, stream: Stream, held: Arc<FlowPermit>) -> Self {
-        Self { link, sink: Some(FrameSink::new(stream)), _held: held }
+    pub(super) fn new(shared: Arc<NetState>, link: Arc<Link>, stream: Stream, held: Arc<FlowPermit>) -> Self {
+        Self { shared, link, sink: Some(FrameSink::new(stream)), sent_bytes: 0, _held: held }
     }
 
     async fn write(&mut self, frame: Bytes) -> Result<()> {
@@ -45,14 +48,22 @@ impl FlowWriteHalf {
         };
         self.link.closed.run_until_cancelled(writing).await.ok_or_else(|| self.link.unreachable())?.map_err(broken)?;
         self.sink = Some(sink);
+        self.sent_bytes = self.sent_bytes.saturating_add(frame.len());
         Ok(())
     }
 
     async fn end(mut self: Box<Self>) -> Result<()> {
         let mut sink = self.sink.take().ok_or_else(|| self.link.unreachable())?;
+        let (shared, link, is_long) = (&self.shared, &self.link, self.sent_bytes > reuse::CARRIED_BYTES_MAX);
         let ending = async {
-            sink.push(&END, &[]).await?;
-            sink.close().await
+            if is_long {
+                sink.push(&END, &[]).await?;
+                return sink.close().await;
+            }
+            sink.push(&END, &[reuse::LISTENS]).await?;
+            sink.flush().await?;
+            reuse::listen(shared.clone(), link, sink.into_inner());
+            Ok(())
         };
         self.link
             .closed
@@ -106,7 +117,9 @@ impl FlowReadHalf {
             Ok(Some(frame)) => Ok(Some(frame)),
             Ok(None) => {
                 self.ended = true;
-                self.stream = None;
+                if let Some(stream) = self.stream.take() {
+                    self.link.flows.idle.offer(stream);
+                }
                 Ok(None)
             }
             Err(error) => {

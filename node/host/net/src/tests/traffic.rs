@@ -169,6 +169,28 @@ async fn each_half_of_a_flow_ends_or_breaks_by_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn flows_on_reused_streams_carry_their_own_frames_and_break_by_themselves() {
+    let (a, b) = pair().await;
+    for n in 0..200usize {
+        let (from, to) = if n % 3 == 0 { (&b, &a) } else { (&a, &b) };
+        let mut flow = from.transport.open(to.id, Bytes::from_static(b"echo")).await.unwrap();
+        let frame = Bytes::from(vec![n as u8; n % 10 * 8_000]);
+        flow.writer.send(frame.clone()).await.unwrap();
+        flow.writer.finish().await.unwrap();
+        assert_eq!(flow.reader.next().await, Ok(Some(frame)));
+        // Some readers leave before the end.
+        if n % 7 != 0 {
+            assert_eq!(flow.reader.next().await, Ok(None));
+        }
+        if n % 11 == 0 {
+            let mut broken = from.transport.open(to.id, Bytes::from_static(b"break")).await.unwrap();
+            assert_eq!(broken.reader.next().await, Ok(Some(Bytes::from_static(b"one"))));
+            assert!(matches!(broken.reader.next().await, Err(Error::Unreachable { .. })));
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_read_given_up_halfway_loses_nothing() {
     let (a, b) = pair().await;
     let mut flow = a.transport.open(b.id, Bytes::from_static(b"echo")).await.unwrap();
