@@ -2,6 +2,7 @@
 
 mod accept;
 mod arrow;
+mod records;
 
 use std::collections::BTreeMap;
 
@@ -11,21 +12,17 @@ use axum::extract::rejection::BytesRejection;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use futures::stream::{self, BoxStream};
-use futures::{StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use shoal_runtime::{Answer, Peer, UnpublishedObject, Update};
+use shoal_runtime::{Answer, Peer, UnpublishedObject};
 use shoal_types::{Error, JobOptions, JobWork, Query, QuerySource, Result};
 
 use self::accept::{AnswerForm, RECORDS_TYPE};
 use crate::caller::AsCaller;
 use crate::job_options::JobParameters;
 use crate::query::{NoParameters, QueryString};
-use crate::record::Record;
 use crate::reply::ErrorReply;
 use crate::routes::rows;
-use crate::view::{ErrorView, EventView, JobView, TimedEvent};
 use crate::{JOB_HEADER, REPEATED_HEADER};
 
 /// The longest body of a `/v1/sql` request, in bytes. Long lists of literals
@@ -151,7 +148,7 @@ pub(super) async fn respond(headers: &HeaderMap, answer: Answer) -> Result<Respo
     let (body, content_type) = match AnswerForm::accepted(headers) {
         AnswerForm::Json => return Ok(Json(rows::gather(answer.updates).await?).into_response()),
         AnswerForm::Arrow => (arrow::body(answer.updates).await?, arrow::CONTENT_TYPE),
-        AnswerForm::Records => (Body::from_stream(records(answer.updates)), RECORDS_TYPE),
+        AnswerForm::Records => (Body::from_stream(records::body(answer.updates)), RECORDS_TYPE),
     };
     let mut response = body.into_response();
     response.headers_mut().insert(JOB_HEADER, job);
@@ -177,20 +174,4 @@ fn parse(body: Result<Bytes, BytesRejection>) -> Result<SqlRequest, ErrorReply> 
     request.map_err(|error| {
         Error::invalid(format!("the body is not a query: {error}"), r#"send {"sql": "select 1"}, as JSON"#).into()
     })
-}
-
-/// The updates as bytes; a failure is the last record, not a broken stream.
-fn records(updates: BoxStream<'static, Result<Update>>) -> BoxStream<'static, Result<Bytes>> {
-    updates
-        .map(|update| {
-            let record = match update {
-                Ok(Update::Event(at_ms, event)) => Record::Event(TimedEvent { at_ms, event: EventView::from(&event) }),
-                Ok(Update::Frame(frame)) => Record::Frame(frame),
-                Ok(Update::Summary(summary)) => Record::Summary(Box::new(JobView::from(&*summary))),
-                Err(error) => Record::Error(ErrorView::from(&error)),
-            };
-            Ok(stream::iter(record.encode()?.into_iter().map(Ok)))
-        })
-        .try_flatten()
-        .boxed()
 }
