@@ -4,22 +4,22 @@
 //! nothing: [`NullTransport`] to talk to, a [`MemoryStore`] that is gone with the
 //! process. Tables are local files. It is there within some tens of ms.
 
+mod lazy_programs;
 mod memory_store;
 mod nobody;
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use shoal_engine::EngineConfig;
 use shoal_ports::LocalFiles;
-use shoal_programs::{ProgramOffer, end_programs};
 use shoal_remote::{Allowed, RemoteConfig};
 use shoal_types::{PeerId, PeerInfo, Result, RoleChange};
 use tempfile::TempDir;
 
-use crate::start::{Network, Parts, RunningPeer, engine_config, programs_with};
+use crate::start::{Network, Parts, RunningPeer, engine_config};
 use crate::system::{OsRng, SystemFiles, cores, memory_bytes, this_machine};
 
+use lazy_programs::LazyPrograms;
 use memory_store::MemoryStore;
 pub(crate) use nobody::NullTransport;
 
@@ -32,11 +32,11 @@ pub struct Embedded {
 }
 
 /// Dropped, it ends the programs that still run: this process may end at once.
-struct EndPrograms(PathBuf);
+struct EndPrograms(Arc<LazyPrograms>);
 
 impl Drop for EndPrograms {
     fn drop(&mut self) {
-        end_programs(&self.0);
+        self.0.end();
     }
 }
 
@@ -68,18 +68,17 @@ impl Embedded {
         let peer = PeerId::from_bytes(OsRng::key::<32>()?);
         let info =
             PeerInfo { name: "local".into(), zone: "local".into(), weight: 1, replicas: Some(1), ..this_machine(peer) };
-        // The user's own programs, on the user's own machine.
-        let dir = spill.path().join("programs");
-        let programs = programs_with(&dir, ProgramOffer::of_user(memory_bytes()))?;
+        let memory_bytes = memory_bytes();
+        let programs = Arc::new(LazyPrograms::new(spill.path().join("programs"), memory_bytes));
         let parts = Parts {
             network: Network::Alone(peer),
             store: Arc::new(MemoryStore::new(peer)),
             engine: EngineConfig {
                 column_cache_bytes,
-                programs: Some(programs),
-                ..engine_config(cores(), spill.path().join("spill"), memory_bytes())
+                programs: Some(programs.clone()),
+                ..engine_config(cores(), spill.path().join("spill"), memory_bytes)
             },
-            memory_bytes: memory_bytes(),
+            memory_bytes,
             files,
             info,
             role: RoleChange::default(),
@@ -87,7 +86,7 @@ impl Embedded {
             form: true,
         };
         let running = RunningPeer::start_with_remote(parts, RemoteConfig::new(Allowed::Everything)).await?;
-        Ok(Self { running, _programs: EndPrograms(dir), _spill: spill })
+        Ok(Self { running, _programs: EndPrograms(programs), _spill: spill })
     }
 }
 

@@ -10,6 +10,7 @@ enum Version {
 }
 
 /// A mounted hierarchy of groups.
+#[derive(PartialEq, Eq)]
 struct Mount {
     /// The group that the mount point shows: in a container, often not the hierarchy's root.
     top: PathBuf,
@@ -24,7 +25,10 @@ pub(super) fn memory_limit(root: &Path) -> Option<u64> {
     for version in [Version::V1, Version::V2] {
         // A container without `/proc` still has its own group at the usual place.
         let group = groups.lines().find_map(|line| version.group_in(line)).unwrap_or(Path::new("/"));
-        for mount in mounts.lines().filter_map(|line| version.mount_in(line)).chain([version.usual_mount()]) {
+        let mut mounts: Vec<_> = mounts.lines().filter_map(|line| version.mount_in(line)).collect();
+        mounts.push(version.usual_mount());
+        mounts.dedup();
+        for mount in mounts {
             let Ok(below) = group.strip_prefix(&mount.top) else { continue };
             let point = root.join(mount.point.strip_prefix("/").unwrap_or(&mount.point));
             limits.extend(below.ancestors().filter_map(|group| version.limit_in(&point.join(group))));
