@@ -80,10 +80,21 @@ pub(crate) enum Command {
     Man(man::ManArgs),
 }
 
+/// The command line of `shoal sql` alone. Building the whole tree takes as long as a small query.
+#[derive(Debug, Parser)]
+enum SqlLine {
+    Sql(sql::SqlArgs),
+}
+
 impl Cli {
     /// Parses the process's arguments. Exits on a usage error.
     pub(crate) fn parse_or_exit() -> Self {
-        Self::try_parse_from(std::env::args_os().map(escape_sql_comment)).unwrap_or_else(|error| {
+        let line: Vec<_> = std::env::args_os().map(escape_sql_comment).collect();
+        // Help and errors come from the whole tree.
+        if let Ok(SqlLine::Sql(args)) = SqlLine::try_parse_from(&line) {
+            return Self { command: Command::Sql(args) };
+        }
+        Self::try_parse_from(line).unwrap_or_else(|error| {
             // A closed stderr must not change the exit code.
             let _ = error.print();
             if let Some(hint) = hint(error.kind(), std::env::args().nth(1).as_deref()) {
