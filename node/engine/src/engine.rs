@@ -2,6 +2,7 @@
 
 mod compute;
 mod live_compute;
+mod time_slices;
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -26,10 +27,11 @@ use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
+use self::time_slices::in_time_slices;
 use crate::config::EngineConfig;
 use crate::front_end::{FrontEnd, FrontEnds};
 use crate::planner::{Fragment, PlanCache, Planner, SessionPool, cancellable};
-use crate::session::{SessionResources, running_state, runtime_env};
+use crate::session::{functions, settings};
 use crate::task::{BuildSides, MemoryBudget, PerStage, WorkerContext};
 
 /// The number of an output's frames that are encoded ahead of the transport.
@@ -98,10 +100,6 @@ impl Engine {
         let footers: Arc<FileMetadataCache> =
             Arc::new(DefaultCache::new(config.footer_cache_bytes).with_name("footers"));
         let config = EngineConfig { spill_dir: operators, ..config };
-        let nothing: Arc<dyn object_store::ObjectStore> = Arc::new(object_store::memory::InMemory::new());
-        let resources =
-            SessionResources { store: nothing, footers: Arc::clone(&footers), config: &config, memory: None };
-        let env = runtime_env(&resources).map_err(|error| Error::bug(error.strip_backtrace()))?;
         let outputs = Arc::new(TaskOutputs::new(config.exchange_memory_bytes));
         let columns = Arc::new(ColumnCache::new(config.column_cache_bytes));
         let budget = Arc::new(MemoryBudget::new(peer, config.working_memory_bytes, Arc::clone(&columns)));
@@ -123,11 +121,9 @@ impl Engine {
             remote,
             databases: Arc::default(),
         };
-        let mut functions = running_state(env);
-        functions.config_mut().set_extension(Arc::clone(&planner.databases));
         let worker = WorkerContext {
+            settings: settings().with_extension(Arc::clone(&planner.databases)),
             planner,
-            functions,
             columns,
             budget,
             build_sides: BuildSides::default(),
@@ -138,6 +134,14 @@ impl Engine {
             spill_dir,
         };
         Ok(Arc::new(Self { peer, worker: Arc::new(worker), fragments: Mutex::default(), threads: Some(threads) }))
+    }
+
+    /// Begins to build the functions and the session that the first query needs, on the engine's threads.
+    #[doc(hidden)]
+    pub fn warm_up(&self) {
+        let (Some(threads), worker) = (&self.threads, Arc::clone(&self.worker)) else { return };
+        threads.tasks.spawn(async move { worker.planner.prepare_session() });
+        threads.outputs.spawn(async { _ = functions() });
     }
 
     /// Lets queries name the tables of databases. Only the first call counts.
@@ -209,7 +213,7 @@ impl Engine {
         };
         let cancellation = Cancellation::default();
         let dropped = cancellation.cancel_on_drop();
-        let mut running = AbortOnDrop(threads.tasks.spawn(cancellable(cancellation, work)));
+        let mut running = AbortOnDrop(threads.tasks.spawn(in_time_slices(Box::pin(cancellable(cancellation, work)))));
         async move {
             let _dropped = dropped;
             match (&mut running.0).await {

@@ -199,8 +199,17 @@ impl Planner {
         set_broadcast_by_estimate(state.config_mut(), !is_refuted);
         partition_counts::bound_tasks(state.config_mut(), &logical).map_err(planning_error)?;
         let refutable = identity.filter(|_| !is_refuted && !has_pipes);
-        let context =
-            PlanningContext { planner: self, state, store, snapshots, planning, title, task_memory_bytes, refutable };
+        let context = PlanningContext {
+            planner: self,
+            state,
+            store,
+            snapshots,
+            planning,
+            title,
+            task_memory_bytes,
+            refutable,
+            has_displays: identity.is_none(),
+        };
         let is_time_independent =
             !has_pipes && !is_refuted && plan_cache::is_time_independent(&logical).map_err(planning_error)?;
         let is_unordered = is_sorted_only_for_windows(&logical).map_err(planning_error)?;
@@ -260,7 +269,9 @@ impl PlanningContext<'_> {
         for (at, draft) in drafts.into_iter().enumerate() {
             check_cancelled()?;
             let draft = distinct.redirect_inputs(draft)?;
-            if distinct.add(fragment::stage_plan(&draft, self, at == last, has_arrangements, may_be_reused)?) {
+            if distinct.add(fragment::stage_plan(&draft, self, at == last, has_arrangements, may_be_reused)?)
+                && self.has_displays
+            {
                 displays.push(draft.display());
             }
         }

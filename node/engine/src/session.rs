@@ -1,11 +1,13 @@
 //! Configures DataFusion's sessions for planning and for tasks, and a plain one for comparison.
 
+use std::collections::HashMap;
 use std::num::NonZeroUsize;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
 use arrow::array::RecordBatch;
 use datafusion::common::{DataFusionError, Result as DfResult};
+use datafusion::execution::TaskContext;
 use datafusion::execution::cache::cache_manager::{CacheManagerConfig, FileMetadataCache};
 use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion::execution::memory_pool::{MemoryPool, UnboundedMemoryPool};
@@ -168,6 +170,15 @@ pub(crate) fn running_state(env: Arc<RuntimeEnv>) -> SessionState {
 pub(crate) fn functions() -> &'static SessionState {
     static STATE: LazyLock<SessionState> = LazyLock::new(|| running_state(Arc::default()));
     &STATE
+}
+
+/// Builds the context in which a stage is decoded and run.
+///
+/// It has only the aggregates: copying hundreds of other functions takes longer than a small task. The codec of plans
+/// finds those in [`functions`].
+pub(crate) fn task_context(settings: SessionConfig, env: Arc<RuntimeEnv>) -> TaskContext {
+    let (id, aggregates) = (functions().session_id().to_owned(), functions().aggregate_functions().clone());
+    TaskContext::new(None, id, settings, HashMap::new(), HashMap::new(), aggregates, HashMap::new(), env)
 }
 
 fn register_functions(state: &mut SessionState) {

@@ -26,9 +26,9 @@ use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::execution::TaskContext;
 use datafusion::execution::runtime_env::RuntimeEnv;
-use datafusion::execution::session_state::SessionState;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::prelude::SessionConfig;
 use futures::stream::{BoxStream, StreamExt};
 use shoal_arrow::bloom::{BloomFilter, RuntimeFilter};
 use shoal_arrow::error::execution_error;
@@ -50,7 +50,7 @@ use crate::planner::{
     Balancing, FragmentBody, JoinKeys, PlanIdentity, Planner, PreparedQuery, ShoalCodec, SingleTaskFragment, Sink,
     StageFragment, decode_plan,
 };
-use crate::session::{SessionResources, runtime_env};
+use crate::session::{SessionResources, runtime_env, task_context};
 use budget::MemoryAccount;
 use build_sides::{Built, is_shared, with_build_sides};
 use join_keys::{KeyWriter, in_scan, published};
@@ -59,7 +59,7 @@ use output_digest::OutputDigest;
 /// The state that all tasks of an engine share.
 pub(crate) struct WorkerContext {
     pub planner: Planner,
-    pub functions: SessionState,
+    pub settings: SessionConfig,
     pub columns: Arc<ColumnCache>,
     pub budget: Arc<MemoryBudget>,
     pub build_sides: BuildSides,
@@ -74,11 +74,8 @@ pub(crate) struct WorkerContext {
 }
 
 impl WorkerContext {
-    /// Builds a task's context from its own environment and the shared functions.
-    fn context(&self, env: Arc<RuntimeEnv>) -> Result<TaskContext> {
-        let context =
-            Arc::into_inner(self.functions.task_ctx()).ok_or_else(|| Error::bug("a task's context is shared"))?;
-        Ok(context.with_runtime(env))
+    fn context(&self, env: Arc<RuntimeEnv>) -> TaskContext {
+        task_context(self.settings.clone(), env)
     }
 
     /// Runs a small query here, without a job. It has the memory of one task.
@@ -93,7 +90,7 @@ impl WorkerContext {
         let memory = Some(Arc::new(TaskMemory::new(Query::TASK_MEMORY_BYTES, MemoryAccount::new(&self.budget))));
         let (footers, config) = (Arc::clone(&self.planner.footers), &self.planner.config);
         let env = runtime_env(&SessionResources { store, footers, config, memory }).map_err(failed)?;
-        let rows = plan.execute(0, Arc::new(self.context(env)?)).map_err(failed)?;
+        let rows = plan.execute(0, Arc::new(self.context(env))).map_err(failed)?;
         Ok(rows.map(move |batch| batch.map_err(failed)).boxed())
     }
 }
@@ -199,7 +196,7 @@ impl TaskRunner {
         };
         let unplannable = |error| execution_error(error, "a stage's plan");
         let env = runtime_env(&resources).map_err(unplannable)?;
-        let context = worker.context(env)?;
+        let context = worker.context(env);
         let codec = ShoalCodec::for_task(Arc::clone(&store), Arc::clone(&inputs), self.runner(), self.task.output.task);
         let codec = codec.with_functions_of(&worker.planner);
         let root = decode_plan(&stage.plan, stage.union.as_deref(), &context, &codec).map_err(unplannable)?;

@@ -191,6 +191,7 @@ async fn start(parts: Parts, remote: RemoteConfig, spawner: TokioSpawner) -> Res
     let remote = Remote::new(RemoteConfig { spool_dir: parts.engine.spill_dir.clone(), ..remote })?;
     let programs = parts.engine.programs.clone();
     let engine = Engine::with_remote(parts.engine, id, front_ends(), Some(remote.clone()))?;
+    engine.warm_up();
     let databases = GuardedDatabases::new(remote.dialer(), parts.network.secrets());
     let connectors = Arc::new(Connectors::new(remote.dialer(), databases.connector()));
     engine.reach_databases(databases.clone());

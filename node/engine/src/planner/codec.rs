@@ -35,7 +35,7 @@ use shoal_tables::snapshot::SnapshotStore;
 use shoal_tables::table::with_sanitized_statistics;
 use shoal_types::{StageId, TaskId, wire};
 
-pub(super) use self::encoder::{encode_in_segments, encode_plan};
+pub(super) use self::encoder::{encode_in_segments, encode_plan, encode_with_branches_apart};
 pub(super) use self::wide_union::WideUnion;
 use super::arrange::{ArrangeExec, Arrangement};
 use super::equivalences::{EncodedEquivalences, EncodedOrdering};
@@ -362,6 +362,9 @@ impl PhysicalExtensionCodec for ShoalCodec {
     }
 
     fn try_decode_udwf(&self, name: &str, buf: &[u8]) -> DfResult<Arc<WindowUDF>> {
+        if buf.is_empty() {
+            return session::functions().udwf(name);
+        }
         let [WRAPPED, ignores_nulls, plain @ ..] = buf else { return self.functions.window.decode(name, buf) };
         let plain = match all_default_window_functions().into_iter().find(|function| function.name() == name) {
             Some(function) if plain.is_empty() => function,
@@ -376,10 +379,16 @@ impl PhysicalExtensionCodec for ShoalCodec {
     }
 
     fn try_decode_higher_order_function(&self, name: &str, buf: &[u8]) -> DfResult<Arc<HigherOrderUDF>> {
-        self.functions.higher_order.decode(name, buf)
+        match buf {
+            [] => session::functions().higher_order_function(name),
+            _ => self.functions.higher_order.decode(name, buf),
+        }
     }
 
     fn try_decode_udf(&self, name: &str, buf: &[u8]) -> DfResult<Arc<ScalarUDF>> {
+        if let ([], Some(function)) = (buf, session::functions().scalar_functions().get(name)) {
+            return Ok(Arc::clone(function));
+        }
         if self.functions.scalar.is_reference(buf) {
             return self.functions.scalar.decode(name, buf);
         }

@@ -16,6 +16,7 @@ const TITLE_CHARS_MAX: usize = 200;
 /// A job, and a readable text of each stage.
 pub(crate) struct PlannedJob {
     pub job: JobPlan,
+    /// Empty for a job that is never explained.
     pub displays: Vec<String>,
     /// Whether the same query has the same plan while its tables do not change.
     pub(super) is_time_independent: bool,
@@ -32,6 +33,8 @@ pub(super) struct PlanningContext<'a> {
     pub task_memory_bytes: u64,
     /// Set if tasks may refute the plan.
     pub refutable: Option<PlanIdentity>,
+    /// Whether the stages get their readable text.
+    pub has_displays: bool,
 }
 
 /// Returns a job's title: the beginning of its query.

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use datafusion::execution::TaskContext;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use serde::{Deserialize, Serialize};
@@ -12,7 +11,7 @@ use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::TableSnapshot;
 use shoal_types::{Error, JobPlan, QuerySource, StagePlan, StageTraits, wire};
 
-use super::codec::{ShoalCodec, WideUnion, decode_plan, encode_in_segments, encode_plan};
+use super::codec::{ShoalCodec, WideUnion, decode_plan, encode_in_segments, encode_plan, encode_with_branches_apart};
 use super::context::PlanningContext;
 use super::fallback::Fallback;
 use super::reuse_stages::EncodedStage;
@@ -134,10 +133,15 @@ pub(super) fn stage_plan(
     if !has_arrangements && is_deeper(&root, PLAIN_DEPTH_MAX) {
         return Err(whole(format!("a stage has a chain of more than {PLAIN_DEPTH_MAX} operators")));
     }
-    let encode = if has_arrangements { encode_in_segments } else { encode_plan };
+    let union = WideUnion::of(&draft.plan).map(Box::new);
+    let encode = match (has_arrangements, &union) {
+        (true, _) => encode_in_segments,
+        (false, Some(_)) => encode_with_branches_apart,
+        (false, None) => encode_plan,
+    };
     let plan = encode(&root, &codec).map_err(|error| whole(error.strip_backtrace()))?;
     // Planning's own session lacks the functions that only a finished plan calls.
-    let of_task = TaskContext::from(session::functions()).with_runtime(Arc::clone(context.state.runtime_env()));
+    let of_task = session::task_context(session::functions().config().clone(), Arc::clone(context.state.runtime_env()));
     let again = decode_plan(&plan, None, &of_task, &codec).map_err(|error| whole(error.strip_backtrace()))?;
     if let Some(what) = find_difference(&root, &again) {
         return Err(whole(format!("its encoding loses something: {what}")));
@@ -177,7 +181,7 @@ pub(super) fn stage_plan(
         buckets,
         answer,
         snapshots: snapshots.into_values().collect(),
-        union: WideUnion::of(&draft.plan).map(Box::new),
+        union,
     });
     let fragment = wire::encode(&Fragment { traits, ..Fragment::new(&context.planner.version, part) })?;
     let title = distributable::title(draft.plan.as_ref());

@@ -82,6 +82,7 @@ pub(super) async fn search_json_tables(
             title,
             task_memory_bytes: shoal_types::Query::TASK_MEMORY_BYTES,
             refutable: None,
+            has_displays: false,
         };
         let job = match context.job(count).await {
             Ok(planned) => planned.job,

@@ -125,6 +125,7 @@ impl Planner {
             title,
             task_memory_bytes,
             refutable: None,
+            has_displays: false,
         };
         context.cut_into_job(plan, false).map_err(|fallback| match fallback {
             Fallback::Failed(error) => error,

@@ -17,6 +17,7 @@ use object_store::memory::InMemory;
 use shoal_arrow::error::planning_error;
 use shoal_types::Result;
 
+use super::state::Planner;
 use crate::session::{SessionResources, planning_state, read_from, runtime_env, set_broadcast_by_estimate};
 
 /// The pool keeps at most this many idle sessions.
@@ -31,6 +32,18 @@ pub(crate) struct PooledSession {
     state: SessionState,
     /// The pool that the session returns to. A task's session is not pooled, since it holds the task's memory.
     home: Option<SessionPool>,
+}
+
+impl Planner {
+    /// Puts a first session into the pool. A query that comes meanwhile waits for it.
+    pub(crate) fn prepare_session(&self) {
+        let (store, footers) = (Arc::new(InMemory::new()), Arc::clone(&self.footers));
+        let resources = SessionResources { store, footers, config: &self.config, memory: None };
+        let mut idle = self.sessions.idle();
+        if idle.is_empty() {
+            idle.extend(runtime_env(&resources).map(planning_state));
+        }
+    }
 }
 
 impl SessionPool {

@@ -26,17 +26,37 @@ const SEGMENT_DEPTH: usize = 8;
 const DEPTH_MAX: usize = 256;
 
 pub(in crate::planner) fn encode_plan(plan: &Arc<dyn ExecutionPlan>, codec: &ShoalCodec) -> DfResult<Bytes> {
-    Ok(StageEncoder { depth: None }.execution_plan_to_proto(plan, codec)?.encode_to_vec().into())
+    Ok(StageEncoder::default().execution_plan_to_proto(plan, codec)?.encode_to_vec().into())
 }
 
 /// Encodes a deep plan. Protobuf's decoder follows 100 levels of messages, and a node takes two.
 pub(in crate::planner) fn encode_in_segments(plan: &Arc<dyn ExecutionPlan>, codec: &ShoalCodec) -> DfResult<Bytes> {
-    Ok(StageEncoder { depth: Some(1) }.execution_plan_to_proto(plan, codec)?.encode_to_vec().into())
+    Ok(StageEncoder { depth: Some(1), sets_branches_apart: false }
+        .execution_plan_to_proto(plan, codec)?
+        .encode_to_vec()
+        .into())
 }
 
+/// Encodes a stage with a [`WideUnion`](super::WideUnion). Each branch is a segment, which only its own tasks decode.
+pub(in crate::planner) fn encode_with_branches_apart(
+    plan: &Arc<dyn ExecutionPlan>,
+    codec: &ShoalCodec,
+) -> DfResult<Bytes> {
+    let encoder = StageEncoder { depth: None, sets_branches_apart: true };
+    Ok(encoder.execution_plan_to_proto(plan, codec)?.encode_to_vec().into())
+}
+
+fn as_segment(node: &PhysicalPlanNode) -> DfResult<PhysicalPlanNode> {
+    let node = wire::encode(&EncodedNode::Segment(node.encode_to_vec().into())).map_err(external)?.into();
+    let segment = PhysicalExtensionNode { node, ..Default::default() };
+    Ok(PhysicalPlanNode { physical_plan_type: Some(PhysicalPlanType::Extension(segment)) })
+}
+
+#[derive(Default)]
 struct StageEncoder {
     /// The depth of the next node, if the plan is cut into segments.
     depth: Option<usize>,
+    sets_branches_apart: bool,
 }
 
 impl PhysicalProtoConverterExtension for StageEncoder {
@@ -48,18 +68,16 @@ impl PhysicalProtoConverterExtension for StageEncoder {
         if self.depth.is_some_and(|depth| depth > DEPTH_MAX) {
             return plan_err!("a stage has a chain of more than {DEPTH_MAX} operators");
         }
-        let below = Self { depth: self.depth.map(|depth| depth + 1) };
+        let below = Self { depth: self.depth.map(|depth| depth + 1), ..*self };
         let mut node = PhysicalPlanNode::try_from_physical_plan_with_converter(Arc::clone(plan), codec, &below)?;
         if let Some(PhysicalPlanType::Sort(sort)) = &mut node.physical_plan_type {
             // Its id is new in each plan. No scan shares this filter, and a decoded sort makes its own.
             sort.dynamic_filter = None;
         }
-        if !self.depth.is_some_and(|depth| depth.is_multiple_of(SEGMENT_DEPTH)) {
-            return Ok(node);
+        if let (true, Some(PhysicalPlanType::Union(union))) = (self.sets_branches_apart, &mut node.physical_plan_type) {
+            union.inputs = union.inputs.iter().map(as_segment).collect::<DfResult<_>>()?;
         }
-        let node = wire::encode(&EncodedNode::Segment(node.encode_to_vec().into())).map_err(external)?.into();
-        let segment = PhysicalExtensionNode { node, ..Default::default() };
-        Ok(PhysicalPlanNode { physical_plan_type: Some(PhysicalPlanType::Extension(segment)) })
+        if self.depth.is_some_and(|depth| depth.is_multiple_of(SEGMENT_DEPTH)) { as_segment(&node) } else { Ok(node) }
     }
 
     fn physical_expr_to_proto(

@@ -1,0 +1,66 @@
+//! Makes long work yield about once a millisecond, so that a small query need not wait for it.
+//!
+//! Operators yield when their task has used its budget, which is 128 batches and may last tens of milliseconds. So a
+//! part of it is spent before each poll. The rest follows from the time of the last poll, and grows again after a
+//! short one: a chain of operators that needs more gets it.
+
+use std::future::{Future, poll_fn};
+use std::pin::pin;
+use std::task::ready;
+use std::time::{Duration, Instant};
+
+use tokio::task::coop::poll_proceed;
+
+/// How long a poll should last. A yield costs some microseconds.
+const SLICE: Duration = Duration::from_millis(1);
+
+/// The budget that tokio gives a poll, the part that the first one may use, and the least for any.
+const BUDGET: u32 = 128;
+const FIRST_BUDGET: u32 = 16;
+const BUDGET_MIN: u32 = 4;
+
+/// Runs `work` in polls of about [`SLICE`].
+pub(super) async fn in_time_slices<F: Future>(work: F) -> F::Output {
+    let (mut work, mut budget) = (pin!(work), FIRST_BUDGET);
+    poll_fn(|cx| {
+        for _ in budget..BUDGET {
+            ready!(poll_proceed(cx)).made_progress();
+        }
+        let start = Instant::now();
+        let polled = work.as_mut().poll(cx);
+        budget = next_budget(budget, start.elapsed());
+        polled
+    })
+    .await
+}
+
+/// Scales a budget to [`SLICE`], and at most doubles it.
+fn next_budget(budget: u32, took: Duration) -> u32 {
+    let fitting = (SLICE * budget).as_nanos() / took.as_nanos().max(1);
+    u32::try_from(fitting).unwrap_or(u32::MAX).min(2 * budget).clamp(BUDGET_MIN, BUDGET)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::task::Poll;
+
+    use super::*;
+
+    #[test]
+    fn a_budget_shrinks_at_once_and_grows_by_steps() {
+        let next = |budget, us| next_budget(budget, Duration::from_micros(us));
+        assert_eq!([next(128, 16_000), next(8, 1_000), next(8, 9_000_000)], [8, 8, 4]);
+        assert_eq!([next(4, 0), next(8, 10), next(128, 10)], [8, 16, 128]);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn work_that_needs_most_of_a_budget_at_once_gets_it() {
+        let chain = poll_fn(|cx| {
+            for _ in 0..100 {
+                ready!(poll_proceed(cx)).made_progress();
+            }
+            Poll::Ready(())
+        });
+        tokio::spawn(in_time_slices(chain)).await.unwrap();
+    }
+}
