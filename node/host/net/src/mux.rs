@@ -1,5 +1,6 @@
 //! Many streams on one connection: yamux, with frames and windows of our choice.
 
+mod gathering;
 #[cfg(test)]
 mod tests;
 
@@ -17,6 +18,8 @@ use libp2p::core::muxing::{StreamMuxer, StreamMuxerEvent};
 use libp2p::core::upgrade::{InboundConnectionUpgrade, OutboundConnectionUpgrade};
 use tokio::time::{Sleep, sleep};
 use yamux::{Config, Connection, ConnectionError, Mode};
+
+use self::gathering::GatheringWriter;
 
 /// Streams of one connection, both directions together. A flow takes two, and
 /// each side may take [`Limits::flows_per_peer`](crate::Limits) and its relayed ones; a
@@ -36,9 +39,9 @@ const WINDOW_GROWTH_BYTES_MAX: usize = 32 << 20;
 /// What all streams of one connection may buffer for slow readers.
 const WINDOW_BYTES_MAX: usize = STREAMS_MAX * STREAM_WINDOW_BYTES + WINDOW_GROWTH_BYTES_MAX;
 
-/// The payload of one frame. At 64 KiB a frame costs little beside its bytes,
-/// and still takes less than 0.2 ms of a gigabit link from other streams.
-const FRAME_BYTES: usize = 64 << 10;
+/// The payload of one frame. At 128 KiB a frame costs little beside its bytes,
+/// and takes about a millisecond of a gigabit link from other streams.
+pub(crate) const FRAME_BYTES: usize = 128 << 10;
 
 /// Streams that the other side has opened and this side has not looked at.
 /// Yamux itself stops opening at as many.
@@ -78,7 +81,7 @@ impl<C: AsyncRead + AsyncWrite + Send + Unpin + 'static> InboundConnectionUpgrad
     type Future = Ready<Result<Self::Output, Self::Error>>;
 
     fn upgrade_inbound(self, connection: C, _: Self::Info) -> Self::Future {
-        now(Ok(Muxer::new(Connection::new(connection, self.0, Mode::Server))))
+        now(Ok(Muxer::new(connection, self.0, Mode::Server)))
     }
 }
 
@@ -88,13 +91,13 @@ impl<C: AsyncRead + AsyncWrite + Send + Unpin + 'static> OutboundConnectionUpgra
     type Future = Ready<Result<Self::Output, Self::Error>>;
 
     fn upgrade_outbound(self, connection: C, _: Self::Info) -> Self::Future {
-        now(Ok(Muxer::new(Connection::new(connection, self.0, Mode::Client))))
+        now(Ok(Muxer::new(connection, self.0, Mode::Client)))
     }
 }
 
 /// A yamux connection as libp2p drives it.
 pub(crate) struct Muxer<C> {
-    connection: Connection<C>,
+    connection: Connection<GatheringWriter<C>>,
     /// Yamux makes progress only while it is asked for inbound streams, which
     /// libp2p does not always want: they wait here.
     backlog: VecDeque<yamux::Stream>,
@@ -103,7 +106,8 @@ pub(crate) struct Muxer<C> {
 }
 
 impl<C: AsyncRead + AsyncWrite + Unpin> Muxer<C> {
-    fn new(connection: Connection<C>) -> Self {
+    fn new(connection: C, config: Config, mode: Mode) -> Self {
+        let connection = Connection::new(GatheringWriter::new(connection), config, mode);
         Self { connection, backlog: VecDeque::new(), waiting: None, closing: None }
     }
 

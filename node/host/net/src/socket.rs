@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use bytes::{Buf, BytesMut};
 use futures::{AsyncRead, AsyncWrite};
 use libp2p::Transport as _;
 use libp2p::core::muxing::StreamMuxerBox;
@@ -17,10 +18,14 @@ use libp2p::identity::Keypair;
 use libp2p::tcp;
 use shoal_types::Result;
 use socket2::{SockRef, TcpKeepalive};
+use tokio_util::io::poll_read_buf;
 
 use crate::Limits;
 use crate::mux::Mux;
 use crate::tls::Tls;
+
+/// One system call reads up to this many bytes. TLS asks for only 4 KiB at a time.
+const READ_BYTES_MAX: usize = 256 << 10;
 
 /// What has passed through all sockets of this peer, and who was turned away.
 #[derive(Default)]
@@ -48,9 +53,11 @@ pub(crate) fn transport(
         .boxed())
 }
 
-/// A TCP stream that counts what passes.
+/// A TCP stream that counts what passes, and reads ahead.
 struct Socket {
     stream: tcp::tokio::TcpStream,
+    /// Bytes that nobody has asked for yet. It holds no memory while there are none.
+    unread: BytesMut,
     counters: Arc<Counters>,
 }
 
@@ -68,14 +75,24 @@ impl Socket {
         if let Err(error) = set {
             tracing::debug!(%error, "keepalive could not be set");
         }
-        Self { stream, counters }
+        Self { stream, unread: BytesMut::new(), counters }
     }
 }
 
 impl AsyncRead for Socket {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
-        let bytes = ready!(Pin::new(&mut self.stream).poll_read(cx, buffer))?;
-        self.counters.received_bytes.fetch_add(bytes as u64, Relaxed);
+        if self.unread.is_empty() {
+            ready!(self.stream.0.poll_read_ready(cx))?;
+            let mut read = BytesMut::with_capacity(READ_BYTES_MAX);
+            let bytes = ready!(poll_read_buf(Pin::new(&mut self.stream.0), cx, &mut read))?;
+            self.counters.received_bytes.fetch_add(bytes as u64, Relaxed);
+            self.unread = read;
+        }
+        let bytes = buffer.len().min(self.unread.len());
+        self.unread.copy_to_slice(&mut buffer[..bytes]);
+        if self.unread.is_empty() {
+            self.unread = BytesMut::new();
+        }
         Poll::Ready(Ok(bytes))
     }
 }

@@ -31,6 +31,9 @@ use libp2p::identity::Keypair;
 use libp2p::tls::certificate;
 use shoal_types::{Error, Result};
 
+/// The encrypted bytes that may wait for the socket. A whole frame fits, so it leaves in one system call.
+const UNSENT_BYTES_MAX: usize = 2 * crate::mux::FRAME_BYTES;
+
 /// Makes an encrypted connection of a TCP one.
 #[derive(Clone)]
 pub(crate) struct Tls {
@@ -111,7 +114,8 @@ impl<C: AsyncRead + AsyncWrite + Send + Unpin + 'static> InboundConnectionUpgrad
 
     fn upgrade_inbound(self, socket: C, _: Self::Info) -> Self::Future {
         async move {
-            let stream = TlsAcceptor::from(self.server).accept(socket).await?;
+            let mut stream = TlsAcceptor::from(self.server).accept(socket).await?;
+            stream.get_mut().1.set_buffer_limit(Some(UNSENT_BYTES_MAX));
             let peer = remote(stream.get_ref().1)?;
             Ok((peer, stream.into()))
         }
@@ -127,7 +131,8 @@ impl<C: AsyncRead + AsyncWrite + Send + Unpin + 'static> OutboundConnectionUpgra
     fn upgrade_outbound(self, socket: C, _: Self::Info) -> Self::Future {
         async move {
             let nobody = ServerName::IpAddress(IpAddr::V4(Ipv4Addr::UNSPECIFIED).into());
-            let stream = TlsConnector::from(self.client).connect(nobody, socket).await?;
+            let mut stream = TlsConnector::from(self.client).connect(nobody, socket).await?;
+            stream.get_mut().1.set_buffer_limit(Some(UNSENT_BYTES_MAX));
             let peer = remote(stream.get_ref().1)?;
             Ok((peer, stream.into()))
         }
