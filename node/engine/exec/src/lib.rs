@@ -10,11 +10,12 @@
 //! ```
 //!
 //! - [`exchange`] keeps, spills, sends and reads the outputs of tasks.
-//! - [`operators`] has the stable sort, the Grace hash join, rollups, partitioning and cancellation.
+//! - [`operators`] has the stable sort, hash joins and aggregates, rollups, partitioning and cancellation.
 //! - [`programs`] runs a user's process as an operator.
 //!
 //! This crate is internal to Shoal and may change in any release. Use `shoal-engine` instead.
 
+mod dictionary;
 #[doc(hidden)]
 pub mod exchange;
 #[doc(hidden)]

@@ -1,14 +1,15 @@
 //! Packs a batch into few bytes, for a reader that knows its schema.
 //!
-//! Sending a byte costs more than packing a value. Integers keep only the bytes in which they differ, and texts have a
-//! length in place of a view. Rare types are Arrow IPC. Values behind NULLs are kept, so that rows have the same
-//! [size](super::size) on both sides.
+//! Sending a byte costs more than packing a value. Integers keep only the bytes in which they differ, and doubles
+//! with few digits become integers. Texts have a length in place of a view, or a number if they are few and short. Rare
+//! types are Arrow IPC. Values behind NULLs are kept, so that rows have the same [size](super::size) on both sides.
 //!
 //! ```text
 //! batch   rows | column | column | …
 //! column  has NULLs | their bitmap | values
 //! ```
 
+mod floats;
 mod integers;
 #[cfg(test)]
 mod tests;
@@ -16,12 +17,10 @@ mod texts;
 
 use std::sync::Arc;
 
-use arrow::array::{
-    Array, ArrayData, ArrayRef, AsArray, BooleanArray, RecordBatch, RecordBatchOptions, StringViewArray, make_array,
-};
+use arrow::array::{Array, ArrayData, ArrayRef, AsArray, BooleanArray, RecordBatch, RecordBatchOptions, make_array};
 use arrow::buffer::{BooleanBuffer, Buffer};
 use arrow::compute::nullif;
-use arrow::datatypes::{DataType, SchemaRef};
+use arrow::datatypes::{DataType, Float64Type, SchemaRef};
 use arrow::error::ArrowError;
 use arrow::ipc::writer::StreamWriter;
 use bytes::Bytes;
@@ -34,6 +33,7 @@ enum PackingLayout {
     Bits,
     /// Integers of this many bytes.
     Integers(usize),
+    Doubles,
     /// Values of this many bytes, as they are.
     Fixed(usize),
     Texts,
@@ -47,7 +47,8 @@ impl PackingLayout {
             (DataType::Boolean, _) => Self::Bits,
             (DataType::Utf8, _) => Self::Texts,
             (DataType::Utf8View, _) => Self::TextViews,
-            (DataType::Float32 | DataType::Float64 | DataType::Interval(_), Some(width)) => Self::Fixed(width),
+            (DataType::Float64, _) => Self::Doubles,
+            (DataType::Float32 | DataType::Interval(_), Some(width)) => Self::Fixed(width),
             (_, Some(width @ (4 | 8 | 16))) => Self::Integers(width),
             (_, Some(width)) => Self::Fixed(width),
             (_, None) => Self::Ipc,
@@ -89,6 +90,7 @@ fn pack_column(column: &ArrayRef, out: &mut Vec<u8>) -> Result<()> {
         PackingLayout::Integers(4) => integers::pack(&column.to_data().buffer::<i32>(0)[..rows], out),
         PackingLayout::Integers(8) => integers::pack(&column.to_data().buffer::<i64>(0)[..rows], out),
         PackingLayout::Integers(_) => integers::pack(&column.to_data().buffer::<i128>(0)[..rows], out),
+        PackingLayout::Doubles => floats::pack(column.as_primitive::<Float64Type>().values(), out),
         PackingLayout::Fixed(width) => {
             let data = column.to_data();
             out.extend_from_slice(&data.buffers()[0][data.offset() * width..][..rows * width]);
@@ -115,13 +117,10 @@ fn unpack_column(packed: &mut PackedBytes, data_type: &DataType, rows: usize) ->
         PackingLayout::Integers(4) => primitive(integers::unpack::<i32>(packed, rows)?.into_inner())?,
         PackingLayout::Integers(8) => primitive(integers::unpack::<i64>(packed, rows)?.into_inner())?,
         PackingLayout::Integers(_) => primitive(integers::unpack::<i128>(packed, rows)?.into_inner())?,
+        PackingLayout::Doubles => primitive(floats::unpack(packed, rows)?.into_inner())?,
         PackingLayout::Fixed(width) => primitive(packed.aligned(rows, width)?)?,
         PackingLayout::Texts => Arc::new(texts::unpack::<i32>(packed, rows)?),
-        PackingLayout::TextViews => {
-            let views = StringViewArray::from(&texts::unpack::<i64>(packed, rows)?);
-            // Kernels are faster on views without a buffer.
-            Arc::new(if views.total_buffer_bytes_used() == 0 { views.gc() } else { views })
-        }
+        PackingLayout::TextViews => texts::unpack_views(packed, rows)?,
         PackingLayout::Ipc => {
             let read = read_frames([packed.sized()?, packed.sized()?]).map_err(|error| invalid(&error.to_string()))?;
             let column = read.1.first().and_then(|batch| batch.columns().first());

@@ -9,7 +9,6 @@
 //!   input                      input
 //! ```
 
-mod dictionary;
 mod direct_index;
 mod distinct_count;
 mod distinct_merge;

@@ -1,5 +1,6 @@
 use arrow::array::{
     Decimal128Array, Float64Array, Int64Array, IntervalMonthDayNanoArray, ListArray, NullArray, StringArray,
+    StringViewArray,
 };
 use arrow::compute::cast;
 use arrow::datatypes::{Int64Type, IntervalMonthDayNano, Schema, TimeUnit};

@@ -13,8 +13,8 @@ use datafusion::common::{Result as DfResult, internal_err};
 use shoal_arrow::batches::BATCH_ROWS;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::dictionary::Dictionary;
 use super::direct_index::KeyRange;
+use crate::dictionary::Dictionary;
 use crate::exchange::value_bytes;
 
 /// Keys are stored in arrays of this many groups. They are not copied as the table grows, nor for its output.
@@ -141,11 +141,7 @@ impl<W: KeyBits> TypedKeyColumn<W> {
     fn number_loaded(&mut self) -> Option<Vec<u16>> {
         let (mut dictionary, loaded) = (self.dictionary.take()?, &self.loaded);
         let mut numbers = vec![0; loaded.words.len()];
-        let mut number_of = |word: W| {
-            let mut hash = 0;
-            mix::<W>(&mut hash, word.into());
-            dictionary.number(word.into(), hash.wrapping_mul(FACTOR))
-        };
+        let mut number_of = |word: W| dictionary.number(word.into());
         if loaded.is_plain() {
             for (number, word) in numbers.iter_mut().zip(loaded.words.iter()) {
                 *number = number_of(*word)?;

@@ -1,4 +1,4 @@
-//! Numbers the few distinct values of a 128-bit key, so that short texts can be grouped as small integers.
+//! Numbers the few distinct values of a 128-bit key, so that short texts can be grouped and sent as small integers.
 
 /// More values than this are not numbered.
 const WORDS_MAX: usize = 1024;
@@ -6,31 +6,40 @@ const WORDS_MAX: usize = 1024;
 /// The table is at most an eighth full, so nearly every word is in its home slot.
 const SLOT_BITS: u32 = 13;
 
+/// The factors of the hash. Their bytes occur in no text, so no view cancels them.
+const FACTORS: [u64; 2] = [0xf9c1_fec0_fbf6_c1f5, 0xc0fd_f5c1_f8ff_faf7];
+
 /// Marks a free slot. It is the number of no word.
 const FREE: u16 = u16::MAX;
 
 /// The distinct words so far, numbered from 0.
-pub(super) struct Dictionary {
+pub(crate) struct Dictionary {
     words: Vec<i128>,
     slots: Box<[u16; 1 << SLOT_BITS]>,
 }
 
 impl Dictionary {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { words: Vec::new(), slots: Box::new([FREE; 1 << SLOT_BITS]) }
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.words.len()
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    pub(crate) fn words(&self) -> &[i128] {
+        &self.words
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
         size_of_val(&*self.slots) + self.words.capacity() * size_of::<i128>()
     }
 
     /// Returns the number of a word, or `None` if it is new and there is no room.
     #[inline]
-    pub(super) fn number(&mut self, word: i128, hash: u64) -> Option<u16> {
+    pub(crate) fn number(&mut self, word: i128) -> Option<u16> {
+        let product = u128::from(word as u64 ^ FACTORS[0]) * u128::from((word >> 64) as u64 ^ FACTORS[1]);
+        let hash = (product as u64 ^ (product >> 64) as u64).wrapping_mul(FACTORS[0]);
         let home = (hash >> (u64::BITS - SLOT_BITS)) as usize;
         let number = self.slots[home];
         if self.words.get(usize::from(number)) == Some(&word) { Some(number) } else { self.probe(word, home) }
