@@ -36,7 +36,7 @@ use shoal_arrow::fingerprint::Fingerprinter;
 use shoal_exec::exchange::{BucketWriter, Fetcher, Gatherer, InputPortion, SpillDir, TaskInputs, TaskOutputs};
 use shoal_exec::operators::{
     Cancellation, Partitioner, plain_batches, plain_schema, with_cancellation, with_grace_joins, with_hash_aggregates,
-    with_stable_sorts,
+    with_shared_tables, with_stable_sorts,
 };
 use shoal_exec::programs::{PipeExec, ProgramExec, ProgramRunner};
 use shoal_optimizer::volatile;
@@ -52,7 +52,7 @@ use crate::planner::{
 };
 use crate::session::{SessionResources, runtime_env, task_context};
 use budget::MemoryAccount;
-use build_sides::{Built, is_shared, with_build_sides};
+use build_sides::{Built, is_shared, shared_table, with_build_sides};
 use join_keys::{KeyWriter, in_scan, published};
 use output_digest::OutputDigest;
 
@@ -314,6 +314,7 @@ impl TaskRunner {
             outputs,
             spill_dir,
         )?;
+        let plan = with_shared_tables(plan, shared_table)?;
         let plan = with_hash_aggregates(plan, outputs, spill_dir)?;
         let plan = windows::with_own_windows(plan, context, outputs, spill_dir)?;
         with_stable_sorts(plan, self.task.memory_bytes, outputs, spill_dir)

@@ -25,10 +25,11 @@ mod spill_index;
 
 pub(crate) use bucket::BATCH_BYTES_TARGET;
 pub use bucket::BucketWriter;
-pub(crate) use compact::compact;
+pub(crate) use compact::{compact, without_waste};
 pub use fetch::Fetcher;
 pub use frames::FrameEncoder;
 pub use gatherer::Gatherer;
+pub(crate) use gatherer::gather_batches;
 pub(crate) use inputs::read_local;
 pub use inputs::{InputPortion, ProducerSlice, TaskInputs};
 pub use outputs::{TaskOutput, TaskOutputs};

@@ -13,8 +13,8 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use arrow::array::RecordBatch;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
@@ -32,7 +32,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use shoal_arrow::bloom::{BLOOM_KEYS_MAX, BloomFilter, key_hashes};
 use shoal_arrow::error::external;
 use shoal_exec::exchange::ExchangeReadExec;
-use shoal_exec::operators::{may_broadcast, table_bytes};
+use shoal_exec::operators::{HashJoin, JoinTable, may_broadcast, table_bytes};
 use shoal_tables::parquet_scan::{KeyRange, has_range, narrowed};
 use shoal_types::{JobId, TaskSpec};
 
@@ -93,21 +93,32 @@ fn broadcast_input(join: &HashJoinExec) -> Option<usize> {
     (may_share && reader.broadcast && !join.null_aware).then_some(reader.input)
 }
 
-/// Builds a join's hash table by running it with an empty probe side. Returns `None` if the table needs more than
-/// `bytes_max`.
+/// Builds a join's hash table. Returns `None` if it needs more than `bytes_max`.
 async fn build(join: &HashJoinExec, bytes_max: u64, context: &Arc<TaskContext>) -> DfResult<Option<Arc<HashJoinExec>>> {
     let (side, probe) = BuildSideExec::of(join)?;
-    let table_size = Arc::new(HashTableSize { bytes_max, bytes: AtomicU64::new(0) });
-    let side = BuildSideExec { shared: Some(Arc::clone(&table_size)), ..side };
+    let shared = Arc::new(SharedTable { bytes_max, bytes: AtomicU64::new(0), table: OnceLock::new() });
+    let side = BuildSideExec { shared: Some(Arc::clone(&shared)), ..side };
     let nothing = EmptyExec::new(probe.schema());
     let join = join.builder().reset_state().with_new_children(vec![Arc::new(side), Arc::new(nothing)])?.build()?;
-    let made = join.execute(0, Arc::clone(context))?.try_next().await;
-    if table_size.is_exceeded() { Ok(None) } else { made.map(|_| Some(Arc::new(join))) }
+    let made = match HashJoin::of(&join) {
+        Some(own) => {
+            let table = JoinTable::build(&own, join.left().execute(0, Arc::clone(context))?.boxed(), context).await;
+            table.map(|table| _ = shared.table.set(Arc::new(table)))
+        }
+        // DataFusion's join builds its table when it runs, here with an empty probe side.
+        None => join.execute(0, Arc::clone(context))?.try_next().await.map(drop),
+    };
+    if shared.is_exceeded() { Ok(None) } else { made.map(|()| Some(Arc::new(join))) }
 }
 
 /// Whether a join uses a hash table that was made for all tasks of its stage.
 pub(super) fn is_shared(join: &HashJoinExec) -> bool {
     build_side(join).is_some_and(|side| side.shared.is_some())
+}
+
+/// Returns that table, unless it is inside DataFusion's join.
+pub(super) fn shared_table(join: &HashJoinExec) -> Option<Arc<JoinTable>> {
+    build_side(join)?.shared.as_ref()?.table.get().cloned()
 }
 
 fn build_side(join: &HashJoinExec) -> Option<&BuildSideExec> {
@@ -147,17 +158,18 @@ struct BuildSideExec {
     input: Arc<dyn ExecutionPlan>,
     keys: Vec<ProbeFilterKey>,
     /// Set if tasks share the hash table.
-    shared: Option<Arc<HashTableSize>>,
+    shared: Option<Arc<SharedTable>>,
 }
 
-/// The size of a hash table, and its limit.
+/// A hash table that tasks share, its size and its limit.
 #[derive(Debug)]
-struct HashTableSize {
+struct SharedTable {
     bytes_max: u64,
     bytes: AtomicU64,
+    table: OnceLock<Arc<JoinTable>>,
 }
 
-impl HashTableSize {
+impl SharedTable {
     fn add(&self, batch: &RecordBatch) -> DfResult<()> {
         self.bytes.fetch_add(table_bytes(batch) as u64, Ordering::Relaxed);
         if self.is_exceeded() { resources_err!("the build side of a join is too large to share") } else { Ok(()) }
@@ -268,7 +280,7 @@ impl ExecutionPlan for BuildSideExec {
             let seen = match &item {
                 Some(Ok(batch)) => shared
                     .iter()
-                    .try_for_each(|table_size| table_size.add(batch))
+                    .try_for_each(|table| table.add(batch))
                     .and_then(|()| keys.iter_mut().try_for_each(|key| key.see(batch))),
                 Some(Err(_)) => Ok(()),
                 None => keys.iter_mut().try_for_each(KeyAccumulator::tell),

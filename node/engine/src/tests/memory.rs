@@ -63,6 +63,24 @@ async fn joins_larger_than_a_tasks_memory_give_the_same_rows() {
 }
 
 #[tokio::test]
+async fn a_join_of_long_texts_spills() {
+    let side = |table| format!("(SELECT k, repeat(s, 200) AS s FROM {table} WHERE id % 10 = 0) AS {table}");
+    let (a, b) = (side("a"), side("b"));
+    for on in ["a.k = b.k", "a.s = b.s"] {
+        check_spilled(2 << 20, &format!("SELECT md5(concat(a.s, b.s)) FROM {a} FULL JOIN {b} ON {on}")).await;
+    }
+}
+
+#[tokio::test]
+async fn a_key_with_more_rows_than_a_tasks_memory_is_joined_in_blocks() {
+    let hot = |table, every| format!("(SELECT s, least(id % {every}, 1) * id AS k FROM {table}) AS {table}");
+    let (many, few) = (hot("a", 2), hot("b", 15_000));
+    for join in ["JOIN", "LEFT JOIN"] {
+        check_spilled(256 << 10, &format!("SELECT a.s, b.s AS t FROM {many} {join} {few} ON a.k = b.k")).await;
+    }
+}
+
+#[tokio::test]
 async fn a_broadcast_side_larger_than_a_tasks_memory_gives_the_same_rows() {
     for sql in [
         "SELECT a.s, b.s AS t FROM a JOIN b ON a.k = b.k",

@@ -2,9 +2,12 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, MutableArrayData, RecordBatch, RecordBatchOptions, make_array};
+use arrow::array::{
+    Array, ArrayRef, AsArray, GenericByteViewArray, MutableArrayData, RecordBatch, RecordBatchOptions, make_array,
+};
+use arrow::buffer::Buffer;
 use arrow::compute::concat_batches;
-use arrow::datatypes::{DataType, SchemaRef};
+use arrow::datatypes::{ByteViewType, DataType, SchemaRef};
 use arrow::error::ArrowError;
 
 /// Concatenates pieces into one batch that holds no more memory than its rows need.
@@ -20,6 +23,20 @@ pub(crate) fn compact(batch: &RecordBatch) -> Result<RecordBatch, ArrowError> {
     let columns = batch.columns().iter().map(compact_column).collect();
     let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
     RecordBatch::try_new_with_options(batch.schema(), columns, &options)
+}
+
+/// Copies the texts of a column if they take less than half of the buffers that it holds.
+pub(crate) fn without_waste(column: ArrayRef) -> ArrayRef {
+    fn is_wasteful<T: ByteViewType>(views: &GenericByteViewArray<T>) -> bool {
+        let held: usize = views.data_buffers().iter().map(Buffer::capacity).sum();
+        held > 0 && held > 2 * views.total_buffer_bytes_used()
+    }
+    let is_wasteful = match column.data_type() {
+        DataType::Utf8View => is_wasteful(column.as_string_view()),
+        DataType::BinaryView => is_wasteful(column.as_binary_view()),
+        _ => false,
+    };
+    if is_wasteful { compact_column(&column) } else { column }
 }
 
 /// Copies a column if it is a slice of larger buffers. Bitmaps are always copied: their last byte may hold bits of

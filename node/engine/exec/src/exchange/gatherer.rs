@@ -69,7 +69,7 @@ impl Gatherer {
 }
 
 /// Gathers the small batches that a consumer reads.
-pub(super) fn gather_batches(batches: BatchStream) -> BatchStream {
+pub(crate) fn gather_batches(batches: BatchStream) -> BatchStream {
     let mut gatherer = Gatherer::new(CONSUMER_ROWS, CONSUMER_BYTES);
     // `None` marks the end.
     let batches = batches.map_ok(Some).chain(stream::iter([Ok(None)]));

@@ -1,7 +1,8 @@
 //! The Grace hash join handles build sides that do not fit into a task's memory.
 //!
 //! Both sides are split by a second hash of their keys and stored like outputs, on disk when memory is short. The
-//! parts are then joined one by one. Only the rows and `--task-memory` decide whether a join is split.
+//! parts are then joined one by one. Only the rows and `--task-memory` decide whether a join is split. A part that
+//! remains too large, such as that of a hot key, is joined block by block.
 //!
 //! ```text
 //! before          after
@@ -14,12 +15,12 @@
 use std::fmt;
 use std::sync::Arc;
 
-use arrow::array::{RecordBatch, UInt32Array};
+use arrow::array::UInt32Array;
 use arrow::compute::take_record_batch;
 use arrow::datatypes::SchemaRef;
 use datafusion::common::hash_utils::{RandomState, create_hashes};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
-use datafusion::common::{Result as DfResult, internal_datafusion_err};
+use datafusion::common::{JoinType, Result as DfResult, internal_datafusion_err};
 use datafusion::execution::memory_pool::MemoryConsumer;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
@@ -27,14 +28,15 @@ use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
-use futures::stream::{self, StreamExt, TryStreamExt};
+use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use shoal_arrow::batches::BatchStream;
 use shoal_arrow::error::external;
 use shoal_arrow::single_input_plan_methods;
 
 use super::demote_broadcast::may_broadcast;
+use super::join::{HashJoin, JoinTable, table_bytes};
 use super::streamed_input::StreamedInput;
-use crate::exchange::{BucketWriter, ExchangeReadExec, SpillDir, TaskOutputs, limit_stream, read_local, row_bytes};
+use crate::exchange::{BucketWriter, ExchangeReadExec, SpillDir, TaskOutput, TaskOutputs, limit_stream, read_local};
 
 /// A build side takes at most the task's memory divided by this. It is copied once, and a task may have several
 /// joins.
@@ -45,14 +47,6 @@ const PART_BITS: u32 = 4;
 
 /// Rows are split at most this many times. Rows with equal keys always stay together.
 const DEPTH_MAX: u64 = 3;
-
-/// A hash table's overhead for each row.
-const TABLE_ROW_BYTES: usize = 32;
-
-/// Estimates the bytes of these rows in a hash table. Every peer gets the same estimate.
-pub fn table_bytes(batch: &RecordBatch) -> usize {
-    row_bytes(batch) + batch.num_rows() * TABLE_ROW_BYTES
-}
 
 /// Makes hash joins spill. It skips joins that must keep an order, and those whose hash table serves several tasks
 /// according to `is_shared`.
@@ -115,25 +109,30 @@ impl GraceJoinExec {
             while let Some(batch) = build.try_next().await? {
                 let bytes = table_bytes(&batch);
                 read.push(Ok(batch));
-                if (memory.size() + bytes) as u64 > self.build_bytes_max && depth < DEPTH_MAX {
+                if (memory.size() + bytes) as u64 > self.build_bytes_max {
                     return self
                         .join_in_parts(stream::iter(read).chain(build).boxed(), probe, depth + 1, context)
                         .await;
                 }
                 memory.try_grow(bytes)?;
             }
-            self.join_in_memory(stream::iter(read).boxed(), probe, context)
+            drop(memory);
+            self.join_in_memory(stream::iter(read).boxed(), probe, context).await
         };
         stream::once(rows).try_flatten().boxed()
     }
 
-    fn join_in_memory(
+    async fn join_in_memory(
         &self,
         build: BatchStream,
         probe: BatchStream,
         context: Arc<TaskContext>,
     ) -> DfResult<BatchStream> {
         let join = self.join()?;
+        if let Some(own) = HashJoin::of(join) {
+            let table = JoinTable::build(&own, build, &context).await?;
+            return Ok(own.probe(Arc::new(table), probe));
+        }
         let sides =
             vec![StreamedInput::plan(join.left().schema(), build)?, StreamedInput::plan(join.right().schema(), probe)?];
         Ok(join.builder().reset_state().with_new_children(sides)?.build()?.execute(0, context)?.boxed())
@@ -150,10 +149,37 @@ impl GraceJoinExec {
         let (build_keys, probe_keys): (Vec<_>, Vec<_>) = join.on().iter().cloned().unzip();
         let builds = self.split(build, join.left().schema(), &build_keys, depth).await?;
         let probes = self.split(probe, join.right().schema(), &probe_keys, depth).await?;
-        let parts = stream::iter(builds.into_iter().zip(probes));
-        Ok(parts
-            .flat_map(move |(build, probe)| self.clone().join_sides(build, probe, depth, Arc::clone(&context)))
-            .boxed())
+        let join_part = move |part| -> DfResult<BatchStream> {
+            let (this, build, context) = (self.clone(), read_part(&builds, part)?, Arc::clone(&context));
+            Ok(match depth {
+                DEPTH_MAX => this.join_in_blocks(build, Arc::clone(&probes), part, context),
+                _ => this.join_sides(build, read_part(&probes, part)?, depth, context),
+            })
+        };
+        Ok(stream::iter(0..1 << PART_BITS).map(join_part).try_flatten().boxed())
+    }
+
+    /// Joins blocks of a build side that fit into memory, each with the whole of a probe side's part. A join that
+    /// returns probe rows for themselves needs all their matches at once, and so has one block.
+    fn join_in_blocks(
+        self,
+        build: BatchStream,
+        probes: Arc<TaskOutput>,
+        part: u32,
+        context: Arc<TaskContext>,
+    ) -> BatchStream {
+        use JoinType::*;
+        let may_divide =
+            |join: &HashJoinExec| matches!(join.join_type(), Inner | Left | LeftSemi | LeftAnti | LeftMark);
+        let blocks = match self.join().is_ok_and(may_divide) {
+            true => blocks_of(build, self.build_bytes_max),
+            false => stream::iter([Ok(build)]).boxed(),
+        };
+        let join_block = move |block| {
+            let (this, probe, context) = (self.clone(), read_part(&probes, part), Arc::clone(&context));
+            async move { this.join_in_memory(block, probe?, context).await }
+        };
+        blocks.and_then(join_block).try_flatten().boxed()
     }
 
     async fn split(
@@ -162,9 +188,9 @@ impl GraceJoinExec {
         schema: SchemaRef,
         keys: &[Arc<dyn PhysicalExpr>],
         depth: u64,
-    ) -> DfResult<Vec<BatchStream>> {
+    ) -> DfResult<Arc<TaskOutput>> {
         let (outputs, spill_dir) = (Arc::clone(&self.outputs), Arc::clone(&self.spill_dir));
-        let mut writer = BucketWriter::new(Arc::clone(&schema), 1 << PART_BITS, outputs, spill_dir);
+        let mut writer = BucketWriter::new(schema, 1 << PART_BITS, outputs, spill_dir);
         while let Some(batch) = rows.try_next().await? {
             let mut hashes = vec![0; batch.num_rows()];
             create_hashes(&evaluate_expressions_to_arrays(keys, &batch)?, &RandomState::with_seed(depth), &mut hashes)?;
@@ -179,9 +205,33 @@ impl GraceJoinExec {
             }
             tokio::task::consume_budget().await;
         }
-        let output = Arc::new(writer.finish().map_err(external)?.0);
-        (0..1 << PART_BITS).map(|part| read_local(Arc::clone(&output), part, &schema)).collect()
+        Ok(Arc::new(writer.finish().map_err(external)?.0))
     }
+}
+
+/// Cuts rows into blocks, each of which takes little more than `bytes_max` as a hash table.
+fn blocks_of(rows: BatchStream, bytes_max: u64) -> BoxStream<'static, DfResult<BatchStream>> {
+    let slices = rows.map_ok(move |batch| {
+        let (rows, bytes) = (batch.num_rows(), table_bytes(&batch) as u64);
+        let step = rows.div_ceil((2 * bytes).div_ceil(bytes_max.max(1)).max(1) as usize).max(1);
+        stream::iter((0..rows).step_by(step).map(move |first| DfResult::Ok(batch.slice(first, step.min(rows - first)))))
+    });
+    let slices: BatchStream = slices.try_flatten().boxed();
+    let blocks = stream::try_unfold(slices.fuse(), move |mut slices| async move {
+        let (mut block, mut bytes) = (Vec::new(), 0);
+        while bytes <= bytes_max
+            && let Some(slice) = slices.try_next().await?
+        {
+            bytes += table_bytes(&slice) as u64;
+            block.push(Ok(slice));
+        }
+        Ok((!block.is_empty()).then(|| (stream::iter(block).boxed(), slices)))
+    });
+    blocks.boxed()
+}
+
+fn read_part(parts: &Arc<TaskOutput>, part: u32) -> DfResult<BatchStream> {
+    read_local(Arc::clone(parts), part, &parts.schema)
 }
 
 impl DisplayAs for GraceJoinExec {

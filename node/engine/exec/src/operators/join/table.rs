@@ -1,0 +1,203 @@
+//! The build side of a join: its columns, and the rows of each key.
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, RecordBatch, UInt32Array, new_empty_array};
+use arrow::buffer::BooleanBuffer;
+use arrow::compute::kernels::cmp::eq;
+use arrow::compute::{cast, concat, take};
+use datafusion::common::{Result as DfResult, internal_datafusion_err, internal_err, resources_err};
+use datafusion::execution::TaskContext;
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
+use futures::TryStreamExt;
+use shoal_arrow::batches::BatchStream;
+
+use super::HashJoin;
+use super::key_codes::KeyCoder;
+use super::key_index::{FoundKeys, KeyIndex};
+use crate::exchange::{row_bytes, value_bytes, without_waste};
+use crate::operators::aggregate::key_column::stored_type;
+
+/// A hash table's overhead for each row.
+const TABLE_ROW_BYTES: usize = 32;
+
+/// Rows and the slots of their index are numbered in 32 bits.
+const ROWS_MAX: usize = 1 << 31;
+
+/// If two keys have one hash, all are hashed again with another seed. Even one such pair is very rare.
+const SEEDS: u64 = 8;
+
+/// Estimates the bytes of these rows in a hash table. Every peer gets the same estimate.
+pub fn table_bytes(batch: &RecordBatch) -> usize {
+    row_bytes(batch) + batch.num_rows() * TABLE_ROW_BYTES
+}
+
+/// The rows of a build side, indexed by their keys. It does not change, so tasks may share it.
+#[derive(Debug)]
+pub struct JoinTable {
+    /// `None` for those that the join does not read.
+    columns: Vec<Option<ArrayRef>>,
+    pub(super) rows: usize,
+    /// The mean size of a row in `columns`.
+    pub(super) row_bytes: usize,
+    keys: IndexedKeys,
+    _memory: MemoryReservation,
+}
+
+#[derive(Debug)]
+struct IndexedKeys {
+    coder: KeyCoder,
+    index: KeyIndex,
+    rows: KeyRows,
+    /// The key of each row, if codes are hashes.
+    values: Vec<ArrayRef>,
+}
+
+/// The build rows of each key, by its number.
+#[derive(Debug)]
+pub(super) enum KeyRows {
+    /// The row with the same number.
+    Same,
+    One(Vec<u32>),
+    /// The `rows` from the key's start to that of the next.
+    Many {
+        starts: Vec<u32>,
+        rows: Vec<u32>,
+    },
+}
+
+impl JoinTable {
+    /// Reads a build side. Fails if the task has too little memory for it.
+    pub async fn build(join: &HashJoin, mut input: BatchStream, context: &TaskContext) -> DfResult<Self> {
+        let memory = MemoryConsumer::new("the build side of a join").register(context.memory_pool());
+        let fields = join.build_schema.fields();
+        let read: Vec<usize> = (0..fields.len()).filter(|at| join.reads_build_column(*at)).collect();
+        let (mut key_parts, mut parts) = (vec![Vec::new(); join.build_keys.len()], vec![Vec::new(); read.len()]);
+        let mut rows = 0;
+        while let Some(batch) = input.try_next().await? {
+            memory.try_grow(table_bytes(&batch))?;
+            rows += batch.num_rows();
+            for (parts, key) in key_parts.iter_mut().zip(stored_keys(&join.build_keys, &batch)?) {
+                parts.push(without_waste(key));
+            }
+            for (parts, at) in parts.iter_mut().zip(&read) {
+                parts.push(without_waste(Arc::clone(batch.column(*at))));
+            }
+        }
+        if rows > ROWS_MAX {
+            return resources_err!("the build side of a join has more than {ROWS_MAX} rows in one task");
+        }
+        let mut columns = vec![None; fields.len()];
+        for (parts, at) in parts.into_iter().zip(read) {
+            columns[at] = Some(joined(parts)?.unwrap_or_else(|| new_empty_array(fields[at].data_type())));
+        }
+        let keys = key_parts.into_iter().filter_map(|parts| joined(parts).transpose()).collect::<DfResult<_>>()?;
+        let row_bytes = columns.iter().flatten().map(|column| value_bytes(column)).sum::<usize>() / rows.max(1);
+        Ok(Self { columns, rows, row_bytes, keys: IndexedKeys::new(keys)?, _memory: memory })
+    }
+
+    pub(super) fn column(&self, index: usize) -> DfResult<&ArrayRef> {
+        let column = self.columns.get(index).and_then(Option::as_ref);
+        column.ok_or_else(|| internal_datafusion_err!("a join has not kept column {index} of its build side"))
+    }
+
+    pub(super) fn key_rows(&self) -> &KeyRows {
+        &self.keys.rows
+    }
+
+    /// Finds the rows of a probe batch whose keys the table has.
+    pub(super) fn find(&self, join: &HashJoin, batch: &RecordBatch) -> DfResult<FoundKeys> {
+        if self.rows == 0 {
+            return Ok(FoundKeys::default());
+        }
+        let keys = stored_keys(&join.probe_keys, batch)?;
+        let found = self.keys.index.find(&self.keys.coder.codes(&keys));
+        Ok(match self.keys.compare(&keys, &found)? {
+            Some(are_equal) => {
+                let (rows, numbers) = are_equal.set_indices().map(|at| (found.rows[at], found.numbers[at])).unzip();
+                FoundKeys { rows, numbers }
+            }
+            None => found,
+        })
+    }
+}
+
+impl IndexedKeys {
+    fn new(keys: Vec<ArrayRef>) -> DfResult<Self> {
+        if let Some((coder, end)) = KeyCoder::packing(&keys) {
+            let (index, found, count) = KeyIndex::new(&coder.codes(&keys), Some(end));
+            return Ok(Self { coder, index, rows: KeyRows::new(&found, count), values: Vec::new() });
+        }
+        for seed in 0..SEEDS {
+            let coder = KeyCoder::Hashed { seed };
+            let (index, found, count) = KeyIndex::new(&coder.codes(&keys), None);
+            let indexed = Self { coder, index, rows: KeyRows::new(&found, count), values: keys.clone() };
+            if count == found.rows.len() || indexed.compare(&keys, &found)?.is_none() {
+                return Ok(indexed);
+            }
+        }
+        internal_err!("two keys of a join have the same hash with every seed")
+    }
+
+    /// Compares found keys with those of their first build rows. Returns `None` if all are equal.
+    fn compare(&self, keys: &[ArrayRef], found: &FoundKeys) -> DfResult<Option<BooleanBuffer>> {
+        if self.values.is_empty() {
+            return Ok(None);
+        }
+        let firsts = UInt32Array::from_iter_values(found.numbers.iter().map(|number| self.rows.of(number)[0]));
+        let (rows, mut are_equal) = (UInt32Array::from(found.rows.clone()), BooleanBuffer::new_set(found.rows.len()));
+        for (own, other) in self.values.iter().zip(keys) {
+            are_equal = &are_equal & eq(&take(own, &firsts, None)?, &take(other, &rows, None)?)?.values();
+        }
+        Ok((are_equal.count_set_bits() < are_equal.len()).then_some(are_equal))
+    }
+}
+
+impl KeyRows {
+    /// Sorts rows by the numbers of their `keys` keys, with a counting sort.
+    fn new(found: &FoundKeys, keys: usize) -> Self {
+        if found.numbers == found.rows {
+            return Self::Same;
+        }
+        let (mut rows, pairs) = (vec![0; found.rows.len()], found.numbers.iter().zip(&found.rows));
+        if keys == rows.len() {
+            pairs.for_each(|(number, row)| rows[*number as usize] = *row);
+            return Self::One(rows);
+        }
+        // Each key's entry counts its rows, then marks their end, and at last their start.
+        let mut starts = vec![0_u32; keys + 1];
+        found.numbers.iter().for_each(|number| starts[*number as usize] += 1);
+        (1..=keys).for_each(|key| starts[key] += starts[key - 1]);
+        for (number, row) in pairs.rev() {
+            starts[*number as usize] -= 1;
+            rows[starts[*number as usize] as usize] = *row;
+        }
+        Self::Many { starts, rows }
+    }
+
+    /// Returns the rows of a key in their order. There is at least one.
+    #[inline]
+    pub(super) fn of<'a>(&'a self, number: &'a u32) -> &'a [u32] {
+        let key = *number as usize;
+        match self {
+            Self::Same => std::slice::from_ref(number),
+            Self::One(rows) => &rows[key..=key],
+            Self::Many { starts, rows } => &rows[starts[key] as usize..starts[key + 1] as usize],
+        }
+    }
+}
+
+fn stored_keys(exprs: &[Arc<dyn PhysicalExpr>], batch: &RecordBatch) -> DfResult<Vec<ArrayRef>> {
+    let stored = |key: ArrayRef| match stored_type(key.data_type()) {
+        Some(stored) if stored != *key.data_type() => Ok(cast(&key, &stored)?),
+        _ => Ok(key),
+    };
+    evaluate_expressions_to_arrays(exprs, batch)?.into_iter().map(stored).collect()
+}
+
+fn joined(parts: Vec<ArrayRef>) -> DfResult<Option<ArrayRef>> {
+    let parts: Vec<_> = parts.iter().map(AsRef::as_ref).collect();
+    Ok((!parts.is_empty()).then(|| concat(&parts)).transpose()?)
+}

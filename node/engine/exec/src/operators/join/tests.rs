@@ -1,0 +1,147 @@
+//! Compares the join with DataFusion's.
+
+use arrow::array::{Array, ArrayRef, Int64Array, RecordBatch, StringViewArray};
+use arrow::compute::{cast, concat_batches};
+use arrow::datatypes::{DataType, Field, Schema};
+use arrow::util::display::array_value_to_string;
+use datafusion::datasource::memory::MemorySourceConfig;
+use datafusion::execution::TaskContext;
+use datafusion::logical_expr::Operator;
+use datafusion::physical_expr::expressions::{BinaryExpr, Column};
+use datafusion::physical_plan::joins::{HashJoinExecBuilder, PartitionMode};
+use futures::{StreamExt, TryStreamExt};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::*;
+
+const JOIN_TYPES: [JoinType; 10] = {
+    use JoinType::*;
+    [Inner, Left, Right, Full, LeftSemi, LeftAnti, LeftMark, RightSemi, RightAnti, RightMark]
+};
+
+/// Makes the key of each row from its number.
+type KeyOf = fn(i64) -> Option<i64>;
+
+/// Returns rows with their numbers, and with a key in each of these types, in batches of several sizes.
+fn side(rows: i64, key: KeyOf, types: &[DataType]) -> Arc<dyn ExecutionPlan> {
+    let keys: Int64Array = (0..rows).map(key).collect();
+    let text = |key: i64| format!("{key}{}", "-".repeat(key.rem_euclid(3) as usize * 9));
+    let texts: StringViewArray = keys.iter().map(|key| key.map(text)).collect();
+    let column = |to: &DataType| cast(if to.is_string() { &texts as &dyn Array } else { &keys }, to).unwrap();
+    let numbers: ArrayRef = Arc::new(Int64Array::from_iter_values(0..rows));
+    let columns = [numbers].into_iter().chain(types.iter().map(column)).enumerate();
+    let all = RecordBatch::try_from_iter_with_nullable(columns.map(|(at, it)| (format!("c{at}"), it, true))).unwrap();
+    let cuts = [0, all.num_rows() / 7, all.num_rows() / 7, all.num_rows()];
+    let batches = cuts.windows(2).map(|cut| all.slice(cut[0], cut[1] - cut[0])).collect();
+    MemorySourceConfig::try_new_exec(&[batches], all.schema(), None).unwrap()
+}
+
+/// Passes the pairs whose build row has the greater number.
+fn filter() -> JoinFilter {
+    let columns = [JoinSide::Left, JoinSide::Right].map(|side| ColumnIndex { index: 0, side });
+    let schema = Schema::new(["b", "p"].map(|name| Field::new(name, DataType::Int64, true)).to_vec());
+    let is_greater = BinaryExpr::new(Arc::new(Column::new("b", 0)), Operator::Gt, Arc::new(Column::new("p", 1)));
+    JoinFilter::new(Arc::new(is_greater), columns.to_vec(), Arc::new(schema))
+}
+
+fn planned(sides: &[Arc<dyn ExecutionPlan>; 2], join_type: JoinType, filter: Option<JoinFilter>) -> HashJoinExec {
+    let column = |at: usize| Arc::new(Column::new(&format!("c{at}"), at)) as Arc<dyn PhysicalExpr>;
+    let on = (1..sides[0].schema().fields().len()).map(|at| (column(at), column(at))).collect();
+    let builder = HashJoinExecBuilder::new(Arc::clone(&sides[0]), Arc::clone(&sides[1]), on, join_type);
+    builder.with_partition_mode(PartitionMode::CollectLeft).with_filter(filter).build().unwrap()
+}
+
+async fn own_batches(planned: &HashJoinExec) -> Vec<RecordBatch> {
+    let (join, context) = (HashJoin::of(planned).unwrap(), Arc::new(TaskContext::default()));
+    let rows = |side: &Arc<dyn ExecutionPlan>| side.execute(0, Arc::clone(&context)).unwrap().boxed();
+    let table = JoinTable::build(&join, rows(planned.left()), &context).await.unwrap();
+    join.probe(Arc::new(table), rows(planned.right())).try_collect().await.unwrap()
+}
+
+fn lines(schema: &SchemaRef, batches: &[RecordBatch]) -> Vec<Vec<String>> {
+    let all = concat_batches(schema, batches).unwrap();
+    let line = |row| all.columns().iter().map(|column| array_value_to_string(column, row).unwrap()).collect();
+    (0..all.num_rows()).map(line).collect()
+}
+
+/// Checks that every type of join has DataFusion's rows, with and without a filter, and in the order of the probe side
+/// where its plan promises that.
+async fn check(build: (i64, KeyOf), probe: (i64, KeyOf), types: &[DataType]) {
+    let sides = [side(build.0, build.1, types), side(probe.0, probe.1, types)];
+    for (join_type, filter) in JOIN_TYPES.into_iter().flat_map(|it| [(it, None), (it, Some(filter()))]) {
+        let planned = planned(&sides, join_type, filter);
+        let expected: Vec<_> = planned.execute(0, Arc::default()).unwrap().try_collect().await.unwrap();
+        let [mut own, mut expected] = [own_batches(&planned).await, expected].map(|it| lines(&planned.schema(), &it));
+        if planned.maintains_input_order()[1] {
+            let at = if matches!(join_type, JoinType::Inner | JoinType::Right) { 1 + types.len() } else { 0 };
+            assert!(own.iter().map(|line| line[at].parse::<i64>().unwrap()).is_sorted(), "{join_type} of {types:?}");
+        }
+        own.sort();
+        expected.sort();
+        assert!(own == expected, "{join_type} of {types:?}: {} rows, not {}", own.len(), expected.len());
+    }
+}
+
+fn drawn(row: i64, count: u64) -> i64 {
+    (xxh3_64_with_seed(&row.to_le_bytes(), count) % count) as i64
+}
+
+#[tokio::test]
+async fn keys_of_each_type_join_as_in_datafusion() {
+    use DataType::*;
+    let build: KeyOf = |row| (row % 9 != 0).then(|| drawn(row, 60) - 20);
+    let probe: KeyOf = |row| (row % 11 != 0).then(|| drawn(row, 90) - 30);
+    for types in [
+        &[Int8][..],
+        &[UInt32],
+        &[Date32],
+        &[Decimal128(30, 2)],
+        &[Utf8],
+        &[Utf8View],
+        &[Int32, Int64],
+        &[Boolean, Utf8View, Int16],
+    ] {
+        check((80, build), (100, probe), types).await;
+    }
+}
+
+#[tokio::test]
+async fn keys_of_each_spread_join_as_in_datafusion() {
+    let spreads: [KeyOf; 6] = [
+        Some,
+        |row| Some(row * 37 % 101),
+        |row| Some(row * 5 - 100),
+        |row| Some(drawn(row, 50) << 40),
+        |row| Some([i64::MIN, i64::MAX, 0, row][row as usize % 4]),
+        |_| None,
+    ];
+    for key in spreads {
+        check((60, key), (90, key), &[DataType::Int64]).await;
+        check((60, key), (90, key), &[DataType::Int64, DataType::Int64]).await;
+    }
+}
+
+#[tokio::test]
+async fn an_empty_side_joins_as_in_datafusion() {
+    for (build, probe) in [(0, 9), (9, 0), (0, 0)] {
+        check((build, Some), (probe, Some), &[DataType::Int64]).await;
+        check((build, Some), (probe, Some), &[DataType::Utf8View]).await;
+    }
+}
+
+#[tokio::test]
+async fn the_matches_of_one_row_may_fill_several_batches() {
+    check((9_000, |_| Some(1)), (5, |row| Some(row % 2)), &[DataType::Int32]).await;
+}
+
+#[tokio::test]
+async fn a_long_text_with_many_matches_makes_no_large_batch() {
+    let text: ArrayRef = Arc::new(StringViewArray::from(vec!["long ".repeat(100_000)]));
+    let key: ArrayRef = Arc::new(Int64Array::from(vec![1]));
+    let row = RecordBatch::try_from_iter([("c0", text), ("c1", key)]).unwrap();
+    let build = MemorySourceConfig::try_new_exec(&[vec![row.clone()]], row.schema(), None).unwrap();
+    let batches =
+        own_batches(&planned(&[build, side(500, |_| Some(1), &[DataType::Int64])], JoinType::Inner, None)).await;
+    assert_eq!(batches.iter().map(RecordBatch::num_rows).sum::<usize>(), 500);
+    assert!(batches.iter().all(|batch| crate::exchange::row_bytes(batch) < 5 << 20));
+}
