@@ -24,6 +24,7 @@ mod key_range;
 mod row_group;
 mod scan;
 mod selection;
+mod substring;
 #[cfg(test)]
 mod tests;
 

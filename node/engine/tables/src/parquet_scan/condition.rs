@@ -4,8 +4,12 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, NullArray, RecordBatch, RecordBatchOptions, new_null_array};
+use arrow::array::{
+    Array, ArrayRef, AsArray, BooleanArray, BooleanBufferBuilder, NullArray, RecordBatch, RecordBatchOptions,
+    new_null_array,
+};
 use arrow::buffer::{BooleanBuffer, Buffer};
+use arrow::compute::filter;
 use arrow::datatypes::{ArrowNativeType, DataType, Field, Schema, SchemaRef, UInt8Type, UInt16Type, UInt32Type};
 use datafusion::common::Result as DfResult;
 use datafusion::common::cast::as_boolean_array;
@@ -14,6 +18,7 @@ use datafusion::physical_expr::utils::collect_columns;
 
 use super::compact::CompactArray;
 use super::selection::SelectedRows;
+use super::substring::RequiredSubstring;
 
 /// A dictionary is evaluated if it has at most this many entries for each row that one batch needs tested. The later
 /// batches of its row group make up for the rest.
@@ -30,6 +35,7 @@ pub(super) struct Condition {
     /// The last dictionary, and whether each entry passes. `None` if an entry failed, which perhaps no row has.
     entries: Option<(ArrayRef, Option<Vec<bool>>)>,
     null_passes: Option<bool>,
+    substring: Option<RequiredSubstring>,
 }
 
 impl Condition {
@@ -42,7 +48,8 @@ impl Condition {
             Err(_) => Arc::new(Field::new(field.name(), DataType::Null, true)),
         };
         let schema = Arc::new(Schema::new(schema.fields().iter().enumerate().map(field).collect::<Vec<_>>()));
-        Self { expr: Arc::clone(expr), columns, schema, entries: None, null_passes: None }
+        let substring = RequiredSubstring::of(expr.as_ref());
+        Self { expr: Arc::clone(expr), columns, schema, entries: None, null_passes: None, substring }
     }
 
     pub(super) fn reads(&self, column: usize) -> bool {
@@ -67,6 +74,24 @@ impl Condition {
     }
 
     fn evaluate(&self, values: Vec<ArrayRef>, rows: usize) -> DfResult<BooleanBuffer> {
+        let texts = values.first().and_then(|texts| texts.as_string_view_opt());
+        let Some((substring, texts)) = self.substring.as_ref().zip(texts) else {
+            return self.evaluate_expr(values, rows);
+        };
+        let mut matches = substring.find_in(texts);
+        if !substring.is_sufficient && matches.count_set_bits() > 0 {
+            let found = filter(texts, &BooleanArray::new(matches.clone(), None))?;
+            let passed = self.evaluate_expr(vec![found], matches.count_set_bits())?;
+            let mut narrowed = BooleanBufferBuilder::new(rows);
+            narrowed.append_n(rows, false);
+            matches.set_indices().zip(&passed).for_each(|(row, it)| narrowed.set_bit(row, it != substring.is_negated));
+            matches = narrowed.finish();
+        }
+        let passed = if substring.is_negated { !&matches } else { matches };
+        Ok(texts.nulls().map_or_else(|| passed.clone(), |nulls| &passed & nulls.inner()))
+    }
+
+    fn evaluate_expr(&self, values: Vec<ArrayRef>, rows: usize) -> DfResult<BooleanBuffer> {
         let mut columns = vec![Arc::new(NullArray::new(rows)) as ArrayRef; self.schema.fields().len()];
         for (at, values) in self.columns.iter().zip(values) {
             columns[*at] = values;

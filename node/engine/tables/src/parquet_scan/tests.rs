@@ -136,6 +136,10 @@ fn filters_keep_the_same_rows_on_compact_columns() {
     let (n, s) = (|| col("n"), || col("s"));
     let predicates = [
         s().like(lit("%1%")),
+        s().like(lit("%1éé%")),
+        s().not_like(lit("%ééé%")),
+        s().like(lit("%2_éé%")),
+        s().not_like(lit("_%3%ééé")),
         s().is_null().or(s().gt(lit("2"))),
         s().is_not_null().and(n().is_not_null()),
         n().eq(lit(1i64)).and(s().not_eq(lit("0"))).and(col("wide").lt(n())),
