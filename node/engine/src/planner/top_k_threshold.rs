@@ -1,7 +1,10 @@
-//! Finds the last key of a top K over wide Parquet rows by a job, so that few of the other columns are decoded.
+//! Finds the last key of a top K over Parquet by a job, so that few rows are decoded.
 //!
 //! The job reads only what the first sort key and the filters need. Its result becomes a filter, by which the scan
 //! skips row groups and batches (late materialisation).
+//!
+//! The last key of a top K over any subset of the rows serves too. So if the table is sorted by the key, jobs try its
+//! first few row groups, and the others are never read.
 //!
 //! ```text
 //! before               after
@@ -14,6 +17,7 @@
 use std::sync::Arc;
 
 use arrow::datatypes::DataType;
+use datafusion::catalog::TableProvider;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::common::{Result as DfResult, ScalarValue};
 use datafusion::datasource::source_as_provider;
@@ -45,15 +49,49 @@ pub(super) async fn with_threshold(context: &PlanningContext<'_>, plan: LogicalP
         return Ok(plan);
     }
     // What is wrong with the query is reported when it is planned as it stands.
-    let Ok(Some(last_key)) = last_key(sort, rows) else { return Ok(plan) };
-    match (scanned_width(context, &last_key), scanned_width(context, &plan)) {
-        (Ok(keys), Ok(all)) if keys * WIDTH_RATIO_MIN <= all => {}
-        _ => return Ok(plan),
+    let Ok(Some(of_all_rows)) = last_key(sort, rows, None) else { return Ok(plan) };
+    let cutoffs = cutoffs(context, sort).await;
+    let of_first_rows = cutoffs.into_iter().filter_map(|cutoff| last_key(sort, rows, Some(cutoff)).ok().flatten());
+    let is_narrow = |job: &LogicalPlan| {
+        matches!((scanned_width(context, job), scanned_width(context, &plan)),
+            (Ok(keys), Ok(all)) if keys * WIDTH_RATIO_MIN <= all)
+    };
+    for job in of_first_rows.chain(std::iter::once(of_all_rows).filter(is_narrow)) {
+        match evaluate_value(context, job).await {
+            Ok(threshold) if threshold.is_null() => {}
+            Ok(threshold) => return Ok(with_filter(&plan, &threshold).map_err(planning_error)?),
+            Err(Fallback::SingleTask(_)) => break,
+            Err(failed) => return Err(failed),
+        }
     }
-    match evaluate_value(context, last_key).await {
-        Ok(threshold) if !threshold.is_null() => Ok(with_filter(&plan, &threshold).map_err(planning_error)?),
-        Ok(_) | Err(Fallback::SingleTask(_)) => Ok(plan),
-        Err(failed) => Err(failed),
+    Ok(plan)
+}
+
+/// Returns values of the first sort key that cut off ever more of the table's first row groups.
+async fn cutoffs(context: &PlanningContext<'_>, sort: &Sort) -> Vec<ScalarValue> {
+    let Some(key) = sort.expr.first() else { return Vec::new() };
+    let column = key.expr.try_as_col().and_then(|column| sort.input.schema().maybe_index_of_column(column));
+    let Some((table, column)) = column.and_then(|column| table_column(&sort.input, column)) else { return Vec::new() };
+    match table.downcast_ref::<MeshTable>() {
+        Some(table) => table.cutoffs(column, key.asc, &context.planner.footers).await,
+        None => Vec::new(),
+    }
+}
+
+/// Follows a column to the table that has it, unless it is computed.
+fn table_column(plan: &LogicalPlan, column: usize) -> Option<(Arc<dyn TableProvider>, usize)> {
+    match plan {
+        LogicalPlan::Projection(projection) => {
+            let expr = projection.expr.get(column)?.clone().unalias();
+            table_column(&projection.input, projection.input.schema().maybe_index_of_column(expr.try_as_col()?)?)
+        }
+        LogicalPlan::Filter(filter) => table_column(&filter.input, column),
+        LogicalPlan::SubqueryAlias(alias) => table_column(&alias.input, column),
+        LogicalPlan::TableScan(scan) => {
+            let column = scan.projection.as_ref().map_or(Some(column), |columns| columns.get(column).copied())?;
+            Some((source_as_provider(&scan.source).ok()?, column))
+        }
+        _ => None,
     }
 }
 
@@ -94,14 +132,19 @@ fn is_repeatable(expr: &Expr) -> bool {
 }
 
 /// Plans the query for the first sort key of row number `rows`, if the key is a column that compares as it sorts.
-fn last_key(sort: &Sort, rows: usize) -> DfResult<Option<LogicalPlan>> {
+/// With a cutoff, only the rows before that count.
+fn last_key(sort: &Sort, rows: usize, cutoff: Option<ScalarValue>) -> DfResult<Option<LogicalPlan>> {
     let Some(key) = sort.expr.first().filter(|key| matches!(key.expr, Expr::Column(_))) else { return Ok(None) };
     let data_type = key.expr.get_type(sort.input.schema())?;
     if !data_type.is_numeric() && !matches!(data_type, DataType::Date32 | DataType::Timestamp(..) | DataType::Utf8View)
     {
         return Ok(None);
     }
-    let keys = LogicalPlanBuilder::from(Arc::clone(&sort.input)).project([key.expr.clone()])?;
+    let mut keys = LogicalPlanBuilder::from(Arc::clone(&sort.input)).project([key.expr.clone()])?;
+    if let Some(cutoff) = cutoff {
+        keys =
+            keys.filter(if key.asc { key.expr.clone().lt(lit(cutoff)) } else { key.expr.clone().gt(lit(cutoff)) })?;
+    }
     keys.sort([key.clone()])?.limit(rows - 1, Some(1))?.build().map(Some)
 }
 

@@ -54,6 +54,9 @@ async fn a_threshold_changes_no_row_of_a_top_k() {
     };
     for (rest, reads_little) in [
         ("ORDER BY id DESC LIMIT 3", true),
+        ("WHERE a LIKE '%xt 1%' ORDER BY id LIMIT 5", true),
+        ("WHERE a LIKE '%xt 12%' ORDER BY id DESC LIMIT 35", false),
+        ("WHERE id % 1000 = 999 ORDER BY id LIMIT 2", false),
         ("ORDER BY n, id LIMIT 7 OFFSET 4", false),
         ("ORDER BY n DESC NULLS FIRST, id LIMIT 9", false),
         ("ORDER BY n NULLS FIRST, id LIMIT 2", false),

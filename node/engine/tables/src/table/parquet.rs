@@ -1,6 +1,8 @@
 //! Opens Parquet tables: reads the schema, statistics and row groups from the footers.
 
 mod checksums;
+mod footer_cache;
+pub(super) mod leading_groups;
 mod memory;
 mod row_count;
 mod sanitize_statistics;
@@ -126,6 +128,9 @@ pub(super) async fn footer(
     footers: &Arc<FileMetadataCache>,
 ) -> Result<Arc<ParquetMetaData>> {
     let meta = SnapshotStore::meta(snapshot);
+    if let Some(footer) = footer_cache::get(footers.as_ref(), &meta) {
+        return Ok(footer);
+    }
     let hint = match &snapshot.source {
         SnapshotSource::Local { .. } => Some(FOOTER_BYTES_GUESS),
         SnapshotSource::Remote(_) => Some(snapshot.tail_bytes() as usize),
@@ -138,7 +143,9 @@ pub(super) async fn footer(
         .fetch_metadata()
         .await
         .map_err(|error| shoal_arrow::error::execution_error(error, &snapshot.name))?;
-    sanitize_statistics::sanitize_metadata(metadata).map_err(|error| bad(snapshot, error.to_string()))
+    let footer = sanitize_statistics::sanitize_metadata(metadata).map_err(|error| bad(snapshot, error.to_string()))?;
+    footer_cache::put(footers.as_ref(), &meta, &footer);
+    Ok(footer)
 }
 
 /// Returns one split for each row group. DataFusion scans a row group if the first page of its first column starts in

@@ -5,19 +5,21 @@ use std::sync::Arc;
 use arrow::datatypes::{Schema, SchemaRef};
 use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
-use datafusion::common::{Result as DfResult, Statistics, internal_err};
+use datafusion::common::{Result as DfResult, ScalarValue, Statistics, internal_err};
 use datafusion::datasource::TableType;
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::{FileGroup, FileScanConfigBuilder, ParquetSource};
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::datasource::table_schema::TableSchema;
+use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
 
 use super::group::{Split, partitions, scan_bytes, stable_partitions};
-use super::parquet::{INT96_READ_AS, SanitizingReaderFactory};
+use super::parquet::leading_groups::{cutoffs, group_bounds};
+use super::parquet::{INT96_READ_AS, SanitizingReaderFactory, footer};
 use super::{OpenTable, ScanFormat, TableSnapshot};
 use crate::json::NewMembers;
 use crate::scan::{RecordScan, RecordScanExec, ScanSlice};
@@ -66,6 +68,24 @@ impl MeshTable {
         let is_near = !self.table.snapshots.iter().any(|snapshot| snapshot.is_remote());
         let is_parquet = matches!(self.table.scan_format, ScanFormat::Parquet { .. });
         (is_near && is_parquet).then(|| self.table.splits.iter().map(Split::bytes).sum())
+    }
+
+    /// Returns values of a Parquet column that cut off ever more of its first row groups, if it is nearly sorted.
+    pub async fn cutoffs(
+        &self,
+        column: usize,
+        is_ascending: bool,
+        footers: &Arc<FileMetadataCache>,
+    ) -> Vec<ScalarValue> {
+        let mut groups = Vec::new();
+        for snapshot in &self.table.snapshots {
+            let Ok(metadata) = footer(snapshot, &self.store, footers).await else { return Vec::new() };
+            match group_bounds(&metadata, self.table.schema.field(column), is_ascending) {
+                Some(bounds) => groups.extend(bounds),
+                None => return Vec::new(),
+            }
+        }
+        cutoffs(groups, is_ascending)
     }
 
     /// Returns for each file whether its partition values may match the filters. Skipped files come last.

@@ -19,6 +19,7 @@ use datafusion::datasource::physical_plan::{
 };
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::execution::TaskContext;
+use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryPool, MemoryReservation};
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::RuntimeEnv;
@@ -26,6 +27,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use object_store::ObjectMeta;
 use parquet::arrow::arrow_reader::ArrowReaderOptions;
 use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::basic::{LogicalType, SortOrder, Type};
@@ -38,19 +40,25 @@ use parquet::file::statistics::Statistics;
 use shoal_arrow::allowance::{READER, READER_BYTES_MIN};
 
 use super::checksums::verify_pages;
+use super::footer_cache;
 use super::memory::{ColumnPages, batch_rows, check_fit, measure};
 use super::row_count::with_counted_rows;
 
 /// Wraps DataFusion's Parquet readers, which trust all statistics, so that they see only sanitized ones. They
 /// also verify pages, and account for their memory.
 #[derive(Debug)]
-pub(crate) struct SanitizingReaderFactory(CachedParquetFileReaderFactory, Arc<dyn MemoryPool>);
+pub(crate) struct SanitizingReaderFactory {
+    readers: CachedParquetFileReaderFactory,
+    footers: Arc<FileMetadataCache>,
+    memory: Arc<dyn MemoryPool>,
+}
 
 impl SanitizingReaderFactory {
     /// Makes a factory for the plan's snapshots that shares the footer cache.
     pub(crate) fn new(env: &RuntimeEnv, url: &ObjectStoreUrl) -> DfResult<Self> {
         let footers = env.cache_manager.get_file_metadata_cache();
-        Ok(Self(CachedParquetFileReaderFactory::new(env.object_store(url)?, footers), Arc::clone(&env.memory_pool)))
+        let readers = CachedParquetFileReaderFactory::new(env.object_store(url)?, Arc::clone(&footers));
+        Ok(Self { readers, footers, memory: Arc::clone(&env.memory_pool) })
     }
 }
 
@@ -62,22 +70,31 @@ impl ParquetFileReaderFactory for SanitizingReaderFactory {
         footer_bytes_guess: Option<usize>,
         metrics: &ExecutionPlanMetricsSet,
     ) -> DfResult<Box<dyn AsyncFileReader + Send>> {
-        let reader = self.0.create_reader(partition, file, footer_bytes_guess, metrics)?;
-        Ok(Box::new(SanitizingReader(reader, MemoryConsumer::new(READER).register(&self.1))))
+        Ok(Box::new(SanitizingReader {
+            file: file.object_meta.clone(),
+            reader: self.readers.create_reader(partition, file, footer_bytes_guess, metrics)?,
+            footers: Arc::clone(&self.footers),
+            memory: MemoryConsumer::new(READER).register(&self.memory),
+        }))
     }
 }
 
-struct SanitizingReader(Box<dyn AsyncFileReader + Send>, MemoryReservation);
+struct SanitizingReader {
+    file: ObjectMeta,
+    reader: Box<dyn AsyncFileReader + Send>,
+    footers: Arc<FileMetadataCache>,
+    memory: MemoryReservation,
+}
 
 impl SanitizingReader {
     /// Reads the columns of a row group, and reserves what it takes to decode them, in place of the last one.
     async fn read_columns(&mut self, ranges: Vec<Range<u64>>) -> ParquetResult<Vec<Bytes>> {
         self.reserve(ranges.iter().map(|range| range.end.saturating_sub(range.start)).fold(0, u64::saturating_add))?;
-        let stored = self.0.get_byte_ranges(ranges.clone()).await?;
+        let stored = self.reader.get_byte_ranges(ranges.clone()).await?;
         verify_pages(&stored)?;
         let columns = measure(&stored);
         let footer = match columns.iter().any(ColumnPages::is_large) {
-            true => Some(self.0.get_metadata(Some(&ArrowReaderOptions::new())).await?),
+            true => Some(self.get_metadata(Some(&ArrowReaderOptions::new())).await?),
             false => None,
         };
         let footer = footer.map(|footer| (batch_rows(&footer), footer));
@@ -92,13 +109,13 @@ impl SanitizingReader {
     fn reserve(&self, bytes: u64) -> ParquetResult<()> {
         check_fit(bytes)?;
         let charged = usize::try_from(bytes.saturating_sub(READER_BYTES_MIN)).unwrap_or(usize::MAX);
-        self.1.try_resize(charged).map_err(|error| ParquetError::External(Box::new(error)))
+        self.memory.try_resize(charged).map_err(|error| ParquetError::External(Box::new(error)))
     }
 }
 
 impl AsyncFileReader for SanitizingReader {
     fn get_bytes(&mut self, range: Range<u64>) -> BoxFuture<'_, ParquetResult<Bytes>> {
-        self.0.get_bytes(range)
+        self.reader.get_bytes(range)
     }
 
     fn get_byte_ranges(&mut self, ranges: Vec<Range<u64>>) -> BoxFuture<'_, ParquetResult<Vec<Bytes>>> {
@@ -109,7 +126,18 @@ impl AsyncFileReader for SanitizingReader {
         &'a mut self,
         options: Option<&'a ArrowReaderOptions>,
     ) -> BoxFuture<'a, ParquetResult<Arc<ParquetMetaData>>> {
-        async move { sanitize_metadata(self.0.get_metadata(options).await?) }.boxed()
+        async move {
+            if let Some(footer) = footer_cache::get(self.footers.as_ref(), &self.file) {
+                return Ok(footer);
+            }
+            let footer = sanitize_metadata(self.reader.get_metadata(options).await?)?;
+            // Options may leave the page index out.
+            if options.is_none() {
+                footer_cache::put(self.footers.as_ref(), &self.file, &footer);
+            }
+            Ok(footer)
+        }
+        .boxed()
     }
 }
 
