@@ -11,6 +11,34 @@ const GROUP: usize = 8;
 /// Each value of a group can be loaded as eight bytes from a window of this size.
 const WINDOW_BYTES: usize = 40;
 
+/// An unsigned integer into which values are decoded.
+pub(super) trait Key: Copy + Default + Ord + Into<u32> + 'static {
+    /// The loop for any width, and one with constant shifts for each width that keys usually have.
+    const UNPACKERS: &[Unpacker<Self>];
+
+    /// Keeps the low bits of a value.
+    fn of(value: u32) -> Self;
+}
+
+type Unpacker<K> = fn(&[u8], usize, &mut [[K; GROUP]]);
+
+macro_rules! key {
+    ($key:ty: $($width:literal)*) => {
+        impl Key for $key {
+            const UNPACKERS: &[Unpacker<Self>] = &[$(unpack_groups::<Self, $width>),*];
+
+            #[inline(always)]
+            fn of(value: u32) -> Self {
+                value as Self
+            }
+        }
+    };
+}
+
+key!(u8: 0 1 2 3 4 5 6 7 8);
+key!(u16: 0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16);
+key!(u32: 0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18);
+
 pub(super) struct HybridDecoder {
     bytes: Bytes,
     /// The bits of a value, at most 32.
@@ -52,13 +80,31 @@ impl HybridDecoder {
     }
 
     pub(super) fn read(&mut self, count: usize) -> ParquetResult<Vec<u32>> {
+        self.read_low_bits(count)
+    }
+
+    /// Reads keys into a dictionary of so many entries, all of which `K` can number.
+    pub(super) fn read_keys<K: Key>(&mut self, count: usize, entries: usize) -> ParquetResult<Vec<K>> {
+        let check = |greatest: u32| match count == 0 || (greatest as usize) < entries {
+            true => Ok(()),
+            false => Err(damaged("has a key that its dictionary lacks")),
+        };
+        if self.width > 8 * size_of::<K>() {
+            let wide = self.read(count)?;
+            return check(greatest(&wide)).map(|()| wide.into_iter().map(K::of).collect());
+        }
+        let keys = self.read_low_bits(count)?;
+        check(greatest(&keys)).map(|()| keys)
+    }
+
+    fn read_low_bits<K: Key>(&mut self, count: usize) -> ParquetResult<Vec<K>> {
         let mut values = Vec::with_capacity(count + GROUP);
-        values.append(&mut self.spare);
+        values.extend(self.spare.drain(..).map(K::of));
         while values.len() < count {
             let wanted = count - values.len();
             if self.repeats > 0 {
                 let repeats = self.repeats.min(wanted);
-                values.resize(values.len() + repeats, self.repeated);
+                values.resize(values.len() + repeats, K::of(self.repeated));
                 self.repeats -= repeats;
             } else if self.groups > 0 {
                 self.unpack(self.groups.min(wanted.div_ceil(GROUP)), &mut values);
@@ -66,7 +112,7 @@ impl HybridDecoder {
                 self.begin_run()?;
             }
         }
-        self.spare.extend(values.drain(count..));
+        self.spare.extend(values.drain(count..).map(K::into));
         Ok(values)
     }
 
@@ -85,14 +131,14 @@ impl HybridDecoder {
         Ok(())
     }
 
-    fn unpack(&mut self, groups: usize, values: &mut Vec<u32>) {
+    fn unpack<K: Key>(&mut self, groups: usize, values: &mut Vec<K>) {
         let (width, mut rest) = (self.width, &self.bytes[..]);
         self.groups -= groups;
         // The last groups of a page have no whole window.
         let inner = rest.len().saturating_sub(WINDOW_BYTES).checked_div(width).map_or(0, |inner| inner.min(groups));
         let start = values.len();
-        values.resize(start + inner * GROUP, 0);
-        UNPACKERS.get(width).unwrap_or(&UNPACKERS[0])(rest, width, values[start..].as_chunks_mut().0);
+        values.resize(start + inner * GROUP, K::default());
+        K::UNPACKERS.get(width).unwrap_or(&K::UNPACKERS[0])(rest, width, values[start..].as_chunks_mut().0);
         rest = &rest[inner * width..];
         for _ in inner..groups {
             let mut window = [0; WINDOW_BYTES];
@@ -112,17 +158,11 @@ impl HybridDecoder {
     }
 }
 
-type Unpacker = fn(&[u8], usize, &mut [[u32; GROUP]]);
+fn greatest<K: Key>(keys: &[K]) -> u32 {
+    keys.iter().fold(K::default(), |greatest, key| greatest.max(*key)).into()
+}
 
-/// The loop for any width, and one with constant shifts for each width that keys usually have.
-const UNPACKERS: [Unpacker; 17] = {
-    macro_rules! each {
-        ($($width:literal)*) => { [$(unpack_groups::<$width>),*] };
-    }
-    each!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16)
-};
-
-fn unpack_groups<const WIDTH: usize>(bytes: &[u8], width: usize, groups: &mut [[u32; GROUP]]) {
+fn unpack_groups<K: Key, const WIDTH: usize>(bytes: &[u8], width: usize, groups: &mut [[K; GROUP]]) {
     let width = if WIDTH == 0 { width } else { WIDTH };
     for (at, group) in groups.iter_mut().enumerate() {
         if let Some(window) = bytes[at * width..].first_chunk() {
@@ -132,14 +172,14 @@ fn unpack_groups<const WIDTH: usize>(bytes: &[u8], width: usize, groups: &mut [[
 }
 
 #[inline(always)]
-fn unpack_group(window: &[u8; WINDOW_BYTES], width: usize) -> [u32; GROUP] {
+fn unpack_group<K: Key>(window: &[u8; WINDOW_BYTES], width: usize) -> [K; GROUP] {
     let mask = (1u64 << width) - 1;
-    let mut group = [0; GROUP];
+    let mut group = [K::default(); GROUP];
     for (at, value) in group.iter_mut().enumerate() {
         let bit = at * width;
         // The remainder changes nothing, and spares a bounds check.
         let bytes = window[bit / 8 % 32..].first_chunk().copied().unwrap_or_default();
-        *value = (u64::from_le_bytes(bytes) >> (bit % 8) & mask) as u32;
+        *value = K::of((u64::from_le_bytes(bytes) >> (bit % 8) & mask) as u32);
     }
     group
 }

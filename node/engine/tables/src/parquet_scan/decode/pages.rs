@@ -126,7 +126,7 @@ impl PageDecoder {
         let count = rows - places.as_ref().map_or(0, arrow::array::Array::null_count);
         let values = match (&mut page.values, &self.dictionary) {
             (PageValues::Plain(bytes), _) => self.storage.read(bytes, count, &self.data_type)?,
-            (PageValues::Keys(keys), Some(dictionary)) => dictionary.with_keys(keys.read(count)?)?,
+            (PageValues::Keys(keys), Some(dictionary)) => dictionary.with_keys(keys, count)?,
             (PageValues::Keys(_), None) if count == 0 => self.storage.read(&mut Bytes::new(), 0, &self.data_type)?,
             (PageValues::Keys(_), None) => return Err(damaged("has keys and no dictionary")),
         };
@@ -191,23 +191,18 @@ impl PageDecoder {
 }
 
 impl Dictionary {
-    fn with_keys(&self, keys: Vec<u32>) -> ParquetResult<CompactArray> {
-        let entries = match self {
-            Self::Kept(values) => values.len(),
-            Self::Applied(values) => values.rows().len(),
-        };
-        let end = u32::try_from(entries).unwrap_or(u32::MAX);
-        if keys.iter().fold(false, |is_beyond, key| is_beyond | (*key >= end)) {
-            return Err(damaged("has a key that its dictionary lacks"));
-        }
+    /// Returns the rows of the next `count` keys.
+    fn with_keys(&self, keys: &mut HybridDecoder, count: usize) -> ParquetResult<CompactArray> {
         let values = match self {
             Self::Kept(values) => Arc::clone(values),
-            Self::Applied(values) => return Ok(values.take(&UInt32Array::from(keys))?),
+            Self::Applied(values) => {
+                return Ok(values.take(&UInt32Array::from(keys.read_keys::<u32>(count, values.rows().len())?))?);
+            }
         };
-        let keys: ArrayRef = match entries {
-            ..=0x100 => Arc::new(UInt8Array::from(keys.iter().map(|key| *key as u8).collect::<Vec<_>>())),
-            0x101..=0x1_0000 => Arc::new(UInt16Array::from(keys.iter().map(|key| *key as u16).collect::<Vec<_>>())),
-            _ => Arc::new(UInt32Array::from(keys)),
+        let keys: ArrayRef = match values.len() {
+            entries @ ..=0x100 => Arc::new(UInt8Array::from(keys.read_keys::<u8>(count, entries)?)),
+            entries @ 0x101..=0x1_0000 => Arc::new(UInt16Array::from(keys.read_keys::<u16>(count, entries)?)),
+            entries => Arc::new(UInt32Array::from(keys.read_keys::<u32>(count, entries)?)),
         };
         Ok(CompactArray::Dictionary { keys, values })
     }

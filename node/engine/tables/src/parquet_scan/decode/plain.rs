@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use arrow::array::{
-    ArrayRef, Date32Array, Float32Array, Float64Array, Int32Array, Int64Array, StringViewBuilder, make_array,
+    ArrayRef, Date32Array, Float32Array, Float64Array, Int32Array, Int64Array, LargeStringArray, MAX_INLINE_VIEW_LEN,
+    StringViewArray, make_array,
 };
+use arrow::buffer::OffsetBuffer;
 use arrow::datatypes::DataType;
 use bytes::{Buf, Bytes};
 use parquet::basic::Type;
@@ -54,7 +56,9 @@ impl Storage {
                     _ => Ok(CompactArray::Narrow(Arc::new(Int32Array::from(values)), data_type.clone())),
                 }
             }
-            Self::Int64 => integers(numbers(&split_off(bytes, count, 8)?, i64::from_le_bytes), data_type),
+            Self::Int64 => {
+                integers(split_off(bytes, count, 8)?.as_chunks().0.iter().map(|it| i64::from_le_bytes(*it)), data_type)
+            }
             Self::Float32 => {
                 plain(Arc::new(Float32Array::from(numbers(&split_off(bytes, count, 4)?, f32::from_le_bytes))))
             }
@@ -65,7 +69,8 @@ impl Storage {
                 let unused = 64 - 8 * width;
                 let value = |bytes: &[u8]| bytes.iter().fold(0, |high, byte| high << 8 | i64::from(*byte));
                 let signed = |bytes: &[u8]| value(bytes) << unused >> unused;
-                integers(split_off(bytes, count, width)?.chunks_exact(width).map(signed).collect(), data_type)
+                let values: Vec<i64> = split_off(bytes, count, width)?.chunks_exact(width).map(signed).collect();
+                integers(values.iter().copied(), data_type)
             }
             Self::Text => plain(texts(bytes, count)?),
         }
@@ -82,35 +87,41 @@ fn numbers<T, const BYTES: usize>(bytes: &[u8], number: impl Fn([u8; BYTES]) -> 
     bytes.as_chunks().0.iter().map(|bytes| number(*bytes)).collect()
 }
 
-fn integers(values: Vec<i64>, data_type: &DataType) -> ParquetResult<CompactArray> {
+fn integers(values: impl Iterator<Item = i64> + Clone, data_type: &DataType) -> ParquetResult<CompactArray> {
     if let DataType::Timestamp(..) = data_type {
-        let data = arrow::array::ArrayData::from(Int64Array::from(values));
+        let data = arrow::array::ArrayData::from(Int64Array::from(values.collect::<Vec<_>>()));
         return Ok(CompactArray::Plain(make_array(data.into_builder().data_type(data_type.clone()).build()?)));
     }
-    let excess = values.iter().fold(0, |excess, value| excess | (*value as u64).wrapping_add(1 << 31) >> 32);
+    let excess = values.clone().fold(0, |excess, value| excess | (value as u64).wrapping_add(1 << 31) >> 32);
     if excess == 0 {
-        let narrow: Vec<i32> = values.iter().map(|value| *value as i32).collect();
+        let narrow: Vec<i32> = values.map(|value| value as i32).collect();
         return Ok(CompactArray::Narrow(Arc::new(Int32Array::from(narrow)), data_type.clone()));
     }
-    let values = Arc::new(Int64Array::from(values));
+    let values = Arc::new(Int64Array::from(values.collect::<Vec<_>>()));
     Ok(match data_type {
         DataType::Int64 => CompactArray::Plain(values),
         _ => CompactArray::Narrow(values, data_type.clone()),
     })
 }
 
+/// Copies the texts into one buffer, which is checked for UTF-8 at once. If all are short, their views need none.
 fn texts(bytes: &mut Bytes, count: usize) -> ParquetResult<ArrayRef> {
-    let (mut texts, mut rest) = (StringViewBuilder::with_capacity(count.min(bytes.len() / 4)), &bytes[..]);
+    let (mut letters, mut rest) = (Vec::with_capacity(bytes.len().saturating_sub(count.saturating_mul(4))), &bytes[..]);
+    let (mut offsets, mut longest) = (Vec::with_capacity(1 + count.min(bytes.len() / 4)), 0);
+    offsets.push(0);
     for _ in 0..count {
         let (text, after) = (rest.split_first_chunk())
             .and_then(|(length, rest)| rest.split_at_checked(u32::from_le_bytes(*length) as usize))
             .ok_or_else(|| damaged("ends early"))?;
-        let invalid = |error| ParquetError::General(format!("encountered non UTF-8 data: {error}"));
-        texts.try_append_value(str::from_utf8(text).map_err(invalid)?)?;
-        rest = after;
+        letters.extend_from_slice(text);
+        offsets.push(letters.len() as i64);
+        (rest, longest) = (after, longest.max(text.len()));
     }
     let read = bytes.len() - rest.len();
     bytes.advance(read);
-    // One buffer without spare room, or none if all texts are short.
-    Ok(Arc::new(texts.finish().gc()))
+    letters.shrink_to_fit();
+    let invalid = |error| ParquetError::General(format!("encountered non UTF-8 data: {error}"));
+    let texts = LargeStringArray::try_new(OffsetBuffer::new(offsets.into()), letters.into(), None).map_err(invalid)?;
+    let views = StringViewArray::from(&texts);
+    Ok(Arc::new(if longest <= MAX_INLINE_VIEW_LEN as usize { views.gc() } else { views }))
 }
