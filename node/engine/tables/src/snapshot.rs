@@ -1,5 +1,6 @@
 //! Snapshots: the exact file versions that a job reads, and access to their bytes.
 
+mod local_file;
 mod member;
 mod read_ahead;
 mod source;

@@ -8,7 +8,7 @@ use bytes::{Bytes, BytesMut};
 use shoal_ports::{Planning, TaskIo};
 use shoal_types::{ChunkId, Error, Result};
 
-use super::{FileSnapshot, SnapshotSource, modified_ns};
+use super::{FileSnapshot, SnapshotSource, local_file};
 
 /// The port through which chunks are read: the planner's or a task's.
 #[derive(Clone)]
@@ -70,10 +70,7 @@ impl ByteSource {
         }
         match &snapshot.source {
             SnapshotSource::Local { path, modified_ns } => {
-                let (path, modified_ns, name) = (path.clone(), *modified_ns, snapshot.name.clone());
-                let bytes = tokio::task::spawn_blocking(move || read_local(&path, &name, modified_ns, range))
-                    .await
-                    .map_err(|error| Error::bug(format!("reading a file was interrupted: {error}")))??;
+                let bytes = local_file::read(path, &snapshot.name, *modified_ns, range).await?;
                 counters.count(bytes.len(), true);
                 Ok(bytes)
             }
@@ -125,26 +122,4 @@ fn concat_parts(mut parts: Vec<Bytes>) -> Bytes {
         all.extend_from_slice(&part);
     }
     all.freeze()
-}
-
-/// Reads a range of a local file. Fails if the file has changed since planning.
-fn read_local(path: &str, name: &str, version: u128, range: Range<u64>) -> Result<Bytes> {
-    use std::io::{Read, Seek, SeekFrom};
-
-    let complain = |what: String| Error::BadData {
-        object: name.into(),
-        what,
-        hint: "run the query again once nobody changes the file".into(),
-    };
-    if modified_ns(path)? != version {
-        return Err(complain("the file was changed while the query ran".into()));
-    }
-    let mut file = std::fs::File::open(path).map_err(|error| complain(format!("cannot be opened: {error}")))?;
-    let length = range.end - range.start;
-    let mut bytes = Vec::with_capacity(length as usize);
-    let read = file.seek(SeekFrom::Start(range.start)).and_then(|_| file.take(length).read_to_end(&mut bytes));
-    match read.map_err(|error| complain(format!("cannot be read: {error}")))? {
-        read if read as u64 == length => Ok(bytes.into()),
-        _ => Err(complain("it ends too early".into())),
-    }
 }
