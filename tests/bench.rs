@@ -180,6 +180,16 @@ fn pinned_peers_give_the_answer_of_one() {
     assert!(all["equal"] == true && report["cores"][0] != report["cores"][1], "{report}");
 }
 
+#[test]
+fn more_peers_than_cores_report_their_processor_time() {
+    let dir = tempfile::tempdir().unwrap();
+    let args: Vec<&str> = "bench scale --peers 3 --rows 100000 --runs 2 --queries lag --json".split(' ').collect();
+    let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();
+    let all = &report["all"];
+    check_ratio(number(all, "cpu_ratio"), number(all, "all_peers_cpu_seconds"), number(all, "one_peer_cpu_seconds"));
+    assert!(all["equal"] == true && report["cores"].as_array().unwrap().len() == 3, "{report}");
+}
+
 /// The command fails if a view is not kept incrementally, or differs from its query.
 #[test]
 #[ignore = "slow: twelve views"]

@@ -8,15 +8,12 @@ use shoal_host::cores;
 
 const WITHOUT_PINNING: &str = "to let peers share the cores: shoal bench weblog --peers N";
 
-/// Chooses cores that this process may use. Two hardware threads of one core are taken only if there are no others.
+/// Chooses up to `count` cores that this process may use. Two hardware threads of one core are taken only if there are
+/// no others.
 pub(super) fn choose_cores(count: usize) -> Result<Vec<usize>, Failure> {
     let allowed = affinity::allowed_cores().map_err(cannot_pin)?;
     // A control group's quota may be less than the cores that are allowed.
-    let usable = cores().min(allowed.len());
-    if usable < count {
-        let what = format!("{count} peers need a core each, and this process may use {usable}");
-        return Err(Failure::usage(what, WITHOUT_PINNING));
-    }
+    let count = count.min(cores()).min(allowed.len());
     let siblings =
         |core| fs::read_to_string(format!("/sys/devices/system/cpu/cpu{core}/topology/thread_siblings_list"));
     let mut seen = HashSet::new();

@@ -16,6 +16,13 @@ SELECT phrase, count(*) AS n FROM hits WHERE phrase <> '' GROUP BY phrase ORDER 
 -- log: order-limit
 SELECT * FROM hits ORDER BY ms DESC, id LIMIT 10;
 
+-- log: rare-like
+SELECT * FROM hits WHERE url LIKE '%site424.%google%' ORDER BY ts LIMIT 10;
+
+-- log: one-day
+SELECT count(*) AS n, sum(bytes) AS bytes, avg(ms) AS ms
+FROM hits WHERE ts >= TIMESTAMP '2026-01-01 06:00:00' AND ts < TIMESTAMP '2026-01-02 06:00:00';
+
 -- log: one-user
 SELECT id, ts, url, phrase FROM hits WHERE user_id = 424;
 
