@@ -35,14 +35,14 @@ use shoal_arrow::error::execution_error;
 use shoal_arrow::fingerprint::Fingerprinter;
 use shoal_exec::exchange::{BucketWriter, Fetcher, Gatherer, InputPortion, SpillDir, TaskInputs, TaskOutputs};
 use shoal_exec::operators::{
-    Cancellation, Partitioner, plain_batches, plain_schema, with_cancellation, with_grace_joins, with_hash_aggregates,
-    with_shared_tables, with_stable_sorts,
+    Cancellation, Partitioner, plain_batches, plain_schema, with_cancellation, with_coded_inputs, with_grace_joins,
+    with_hash_aggregates, with_shared_tables, with_stable_sorts,
 };
 use shoal_exec::programs::{PipeExec, ProgramExec, ProgramRunner};
 use shoal_optimizer::volatile;
 use shoal_ports::{Planning, TaskIo};
 use shoal_sql::Session;
-use shoal_tables::parquet_scan::{ColumnCache, with_cached_columns};
+use shoal_tables::parquet_scan::{ColumnCache, with_cached_columns, with_coded_keys};
 use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
 use shoal_types::{Error, Query, Result, TaskReport, TaskSpec};
 
@@ -315,7 +315,7 @@ impl TaskRunner {
             spill_dir,
         )?;
         let plan = with_shared_tables(plan, shared_table)?;
-        let plan = with_hash_aggregates(plan, outputs, spill_dir)?;
+        let plan = with_coded_inputs(with_hash_aggregates(plan, outputs, spill_dir)?, with_coded_keys)?;
         let plan = windows::with_own_windows(plan, context, outputs, spill_dir)?;
         with_stable_sorts(plan, self.task.memory_bytes, outputs, spill_dir)
     }

@@ -18,7 +18,7 @@ mod streamed_input;
 mod window;
 mod yielding;
 
-pub use aggregate::with_hash_aggregates;
+pub use aggregate::{KeyCoding, with_coded_inputs, with_hash_aggregates};
 pub use cancellation::{CancelOnDrop, Cancellation, with_cancellation};
 pub use clear_equivalences::{ClearEquivalences, ClearEquivalencesExec};
 pub use demote_broadcast::{DemoteBroadcast, may_broadcast};

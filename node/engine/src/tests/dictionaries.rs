@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, ListArray, MapArray, RecordBatch, StringArray, StructArray};
+use arrow::array::{Array, ArrayRef, Int64Array, ListArray, MapArray, RecordBatch, StringArray, StructArray};
 use arrow::buffer::OffsetBuffer;
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Field};
 use arrow::ipc::writer::StreamWriter;
 use parquet::arrow::ArrowWriter;
+use parquet::file::properties::WriterProperties;
 
 use super::mesh::Mesh;
 
@@ -65,5 +66,34 @@ async fn tables_with_dictionaries_at_any_depth_run_on_all_peers() {
     let expected = answer("parquet", &DataType::Utf8).await;
     for (format, of) in [("parquet", &dictionary), ("arrow", &dictionary), ("arrow", &runs)] {
         assert_eq!(answer(format, of).await, expected, "{of} in {format}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn groups_are_the_same_whether_parquet_has_dictionaries_or_not() {
+    let words: StringArray =
+        (0..30_000).map(|at| (at % 11 > 0).then(|| "word ".repeat(at * at % 7 + at / 9000))).collect();
+    let numbers = |of: fn(i64) -> i64| Arc::new(Int64Array::from_iter_values((0..30_000).map(of))) as ArrayRef;
+    let columns = [("w", Arc::new(words) as ArrayRef), ("k", numbers(|at| at * 7 % 300)), ("n", numbers(|at| at))];
+    let (rows, mesh) = (RecordBatch::try_from_iter(columns).unwrap(), Mesh::with(1, |config| config));
+    for (name, has_dictionaries) in [("coded/t.parquet", true), ("plain/t.parquet", false)] {
+        let properties = WriterProperties::builder()
+            .set_dictionary_enabled(has_dictionaries)
+            .set_max_row_group_row_count(Some(13_000));
+        let mut writer = ArrowWriter::try_new(Vec::new(), rows.schema(), Some(properties.build())).unwrap();
+        writer.write(&rows).unwrap();
+        mesh.put(name, writer.into_inner().unwrap());
+    }
+    for sql in [
+        "SELECT w, sum(n) FROM t GROUP BY w",
+        "SELECT w, k, count(*) FILTER (WHERE n % 3 = 0) FROM t GROUP BY w, k",
+        "SELECT DISTINCT k, w FROM t",
+        "SELECT w, max(w), min(k) FROM t GROUP BY w",
+        "SELECT k, count(DISTINCT w), sum(n) FROM t WHERE n % 9 > 0 AND (n < 9000 OR n > 14000) GROUP BY k",
+        "SELECT w, n, count(*) FROM t WHERE k < 9 GROUP BY w, n",
+    ] {
+        let of = |folder| sql.replace(" FROM t", &format!(" FROM '{folder}/t.parquet'"));
+        let (coded, plain) = (mesh.sql(&of("coded")).await.unwrap(), mesh.sql(&of("plain")).await.unwrap());
+        assert_eq!(coded.fingerprint, plain.fingerprint, "{sql}");
     }
 }

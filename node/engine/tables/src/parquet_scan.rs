@@ -14,6 +14,7 @@
 
 mod access;
 mod cache;
+mod coded_keys;
 mod compact;
 mod condition;
 mod decode;
@@ -36,6 +37,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::FilterExec;
 
 pub use cache::ColumnCache;
+pub use coded_keys::with_coded_keys;
 pub use key_range::{KeyRange, has_range, narrowed};
 
 use self::exec::ColumnScanExec;

@@ -15,6 +15,7 @@ mod distinct_merge;
 pub(super) mod group_keys;
 mod hash_index;
 pub(super) mod key_column;
+mod known_codes;
 mod partial;
 mod table;
 #[cfg(test)]
@@ -27,8 +28,11 @@ use arrow::array::RecordBatch;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{Result as DfResult, internal_datafusion_err};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_plan::aggregates::{
-    AggregateExec, AggregateInputMode, AggregateMode, AggregateOutputMode, GroupClusteringMode,
+    AggregateExec, AggregateInputMode, AggregateMode, AggregateOutputMode, GroupClusteringMode, aggregate_expressions,
 };
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
@@ -37,6 +41,7 @@ use shoal_arrow::batches::BatchStream;
 use shoal_arrow::error::external;
 use shoal_arrow::replacing_plan_methods;
 
+use self::known_codes::KEY_CODES_MAX;
 use self::partial::aggregate_partially;
 use self::table::GroupTable;
 use super::streamed_input::StreamedInput;
@@ -57,6 +62,32 @@ pub fn with_hash_aggregates(
         Ok(Transformed::yes(Arc::new(HashAggregateExec { planned, outputs, spill_dir }) as _))
     })
     .data()
+}
+
+/// Makes a plan return these columns as dictionary arrays while they have at most so many combinations, if it can.
+pub type KeyCoding = fn(&Arc<dyn ExecutionPlan>, &[usize], usize) -> DfResult<Option<Arc<dyn ExecutionPlan>>>;
+
+/// Lets the inputs of hash aggregates hand over their keys as dictionary codes.
+pub fn with_coded_inputs(plan: Arc<dyn ExecutionPlan>, coding: KeyCoding) -> DfResult<Arc<dyn ExecutionPlan>> {
+    plan.transform_up(|node| {
+        let Some(aggregate) = node.downcast_ref::<HashAggregateExec>() else { return Ok(Transformed::no(node)) };
+        let planned = aggregate.planned()?;
+        match pure_key_columns(planned).map(|keys| coding(planned.input(), &keys, KEY_CODES_MAX)).transpose()? {
+            Some(Some(input)) => Ok(Transformed::yes(replace_children_if_necessary(node, vec![input])?)),
+            _ => Ok(Transformed::no(node)),
+        }
+    })
+    .data()
+}
+
+/// Returns the input columns that are the keys of an aggregate of rows, if it does nothing else with them.
+fn pure_key_columns(aggregate: &AggregateExec) -> Option<Vec<usize>> {
+    let index = |(key, _): &(Arc<dyn PhysicalExpr>, String)| Some(key.downcast_ref::<Column>()?.index());
+    let keys: Vec<usize> = aggregate.group_expr().expr().iter().map(index).collect::<Option<_>>()?;
+    let arguments = aggregate_expressions(aggregate.aggr_expr(), aggregate.mode(), keys.len()).ok()?;
+    let others = arguments.iter().flatten().chain(aggregate.filter_expr().iter().flatten());
+    let is_shared = others.flat_map(collect_columns).any(|column| keys.contains(&column.index()));
+    (aggregate.mode().input_mode() == AggregateInputMode::Raw && !is_shared).then_some(keys)
 }
 
 fn may_replace(aggregate: &AggregateExec) -> bool {

@@ -1,13 +1,14 @@
 //! The compact forms in which a scan holds, caches and filters the batches of a column.
 //!
 //! Memory that a process touches for the first time costs more than decoding, and a row that a filter drops need never
-//! get its full width. No compact form leaves the scan.
+//! get its full width. No compact form leaves the scan, but for the keys of an aggregate.
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray};
+use arrow::array::{Array, ArrayData, ArrayRef, AsArray, make_array};
+use arrow::buffer::Buffer;
 use arrow::compute::{concat, take};
-use arrow::datatypes::{DataType, Decimal128Type, Int32Type, Int64Type};
+use arrow::datatypes::{ArrowNativeType, DataType, Decimal128Type, Int32Type, Int64Type, UInt8Type, UInt16Type};
 use arrow::error::ArrowError;
 
 /// Some rows of one column.
@@ -49,7 +50,7 @@ impl CompactArray {
     pub(super) fn expand(&self) -> Result<ArrayRef, ArrowError> {
         match self {
             Self::Plain(values) => Ok(Arc::clone(values)),
-            Self::Dictionary { keys, values } => take(values, keys, None),
+            Self::Dictionary { keys, values } => look_up(keys, values),
             Self::Narrow(values, data_type) => widen(values, data_type),
         }
     }
@@ -75,6 +76,27 @@ impl CompactArray {
             _ => false,
         }
     }
+}
+
+/// Arrow's `take` would first copy the keys into wider ones.
+fn look_up(keys: &ArrayRef, values: &ArrayRef) -> Result<ArrayRef, ArrowError> {
+    fn gather<T: ArrowNativeType>(keys: &ArrayRef, values: &[T]) -> Option<Buffer> {
+        // The key of a NULL may be any number.
+        let value = |key: usize| values.get(key).copied().unwrap_or_default();
+        Some(Buffer::from_vec(match keys.as_primitive_opt::<UInt8Type>() {
+            Some(keys) => keys.values().iter().map(|key| value((*key).into())).collect::<Vec<T>>(),
+            None => keys.as_primitive_opt::<UInt16Type>()?.values().iter().map(|key| value((*key).into())).collect(),
+        }))
+    }
+    let gathered = match values.data_type().primitive_width() {
+        Some(4) => gather(keys, values.to_data().buffer::<i32>(0)),
+        Some(8) => gather(keys, values.to_data().buffer::<i64>(0)),
+        Some(16) => gather(keys, values.to_data().buffer::<i128>(0)),
+        _ => None,
+    };
+    let Some(gathered) = gathered else { return take(values, keys, None) };
+    let data = ArrayData::builder(values.data_type().clone()).len(keys.len()).nulls(keys.nulls().cloned());
+    data.add_buffer(gathered).build().map(make_array)
 }
 
 fn widen(values: &ArrayRef, data_type: &DataType) -> Result<ArrayRef, ArrowError> {

@@ -19,6 +19,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::leaf_plan_methods;
 
 use super::cache::ColumnCache;
+use super::coded_keys::CodedKeys;
 use super::filter::{Predicate, coalesce};
 use super::key_range::KeyRange;
 use super::scan::ScanState;
@@ -44,6 +45,10 @@ impl ColumnScanExec {
         reading.keys.push((column, Arc::clone(range)));
         reading.ranges.push((Column::new(read.name(), place), Arc::clone(range)));
         Some(Self { reading: Arc::new(reading), properties: Arc::clone(&self.properties) })
+    }
+
+    pub(super) fn with_coded_keys(&self, coded_keys: CodedKeys) -> Self {
+        Self { reading: Arc::new(ScanState { coded_keys, ..ScanState::clone(&self.reading) }), ..self.clone() }
     }
 
     /// Returns a scan that does the work of `filter`, whose input this is, if it can.
@@ -98,6 +103,7 @@ impl ColumnScanExec {
             schema: node.schema(),
             ranges: Vec::new(),
             keys: Vec::new(),
+            coded_keys: CodedKeys::default(),
         };
         Ok(Some(Self { reading: Arc::new(reading), properties: Arc::clone(node.properties()) }))
     }

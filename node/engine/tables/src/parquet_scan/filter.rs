@@ -12,6 +12,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::batches::BatchStream;
 use shoal_arrow::bloom::{BloomFilter, RuntimeFilter};
 
+use super::coded_keys::{CodedKeys, decoded};
 use super::compact::CompactArray;
 use super::condition::Condition;
 use super::selection::SelectedRows;
@@ -23,6 +24,7 @@ pub(super) struct ScanFilter {
     predicate: Option<Predicate>,
     projection: Vec<usize>,
     schema: SchemaRef,
+    pub coded_keys: CodedKeys,
 }
 
 /// A deterministic predicate, and the conditions that `AND` joins in it.
@@ -51,7 +53,7 @@ impl Predicate {
 impl ScanFilter {
     /// Makes a filter that returns the columns `projection`, which have the given schema.
     pub(super) fn new(predicate: Option<Predicate>, projection: Vec<usize>, schema: SchemaRef) -> Self {
-        Self { blooms: Vec::new(), predicate, projection, schema }
+        Self { blooms: Vec::new(), predicate, projection, schema, coded_keys: CodedKeys::default() }
     }
 
     /// Also drops most of the rows whose value in `column` has no join partner.
@@ -83,6 +85,10 @@ impl ScanFilter {
             return Ok(RecordBatch::new_empty(Arc::clone(&self.schema)));
         }
         let columns = selection.apply(&self.projection.iter().map(|at| &columns[*at]).collect::<Vec<_>>())?;
+        if let Some(batch) = self.coded_keys.batch(&self.schema, &columns)? {
+            return Ok(batch);
+        }
+        let columns = columns.iter().map(CompactArray::expand).collect::<Result<_, _>>()?;
         let options = RecordBatchOptions::new().with_row_count(Some(selection.count()));
         Ok(RecordBatch::try_new_with_options(Arc::clone(&self.schema), columns, &options)?)
     }
@@ -105,14 +111,18 @@ fn with_partners(selection: SelectedRows, key: &CompactArray, bloom: &mut Runtim
 /// Joins small batches into batches of `rows` rows, as DataFusion's filter does.
 pub(super) fn coalesce(batches: BatchStream, schema: SchemaRef, rows: usize) -> BatchStream {
     let coalescer = BatchCoalescer::new(schema, rows).with_biggest_coalesce_batch_size(Some(rows / 2));
-    let next = |(mut batches, mut coalescer): (stream::Fuse<BatchStream>, BatchCoalescer)| async move {
+    let next = move |(mut batches, mut coalescer): (stream::Fuse<BatchStream>, BatchCoalescer)| async move {
         while !coalescer.has_completed_batch() && !batches.is_done() {
-            match batches.try_next().await? {
-                Some(batch) => coalescer.push_batch(batch)?,
-                None => coalescer.finish_buffered_batch()?,
-            }
             // A filter that drops every row must not hold its thread for long.
             tokio::task::consume_budget().await;
+            match batches.try_next().await? {
+                // The coalescer would pass it on too, but takes no coded keys.
+                Some(batch) if batch.num_rows() > rows / 2 && coalescer.get_buffered_rows() == 0 => {
+                    return Ok(Some((batch, (batches, coalescer))));
+                }
+                Some(batch) => coalescer.push_batch(decoded(batch, &coalescer.schema())?)?,
+                None => coalescer.finish_buffered_batch()?,
+            }
         }
         Ok::<_, DataFusionError>(coalescer.next_completed_batch().map(|batch| (batch, (batches, coalescer))))
     };

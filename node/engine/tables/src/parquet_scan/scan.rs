@@ -23,6 +23,7 @@ use shoal_arrow::batches::BatchStream;
 
 use super::access::select_row_groups;
 use super::cache::{ColumnCache, ColumnKey};
+use super::coded_keys::CodedKeys;
 use super::compact::CompactArray;
 use super::decode::{CompactStream, FileDecoder};
 use super::deferred::{DeferredColumn, DeferredReader};
@@ -56,6 +57,7 @@ pub(super) struct ScanState {
     pub ranges: Vec<(Column, Arc<KeyRange>)>,
     /// The same ranges, by unfiltered column.
     pub keys: Vec<(usize, Arc<KeyRange>)>,
+    pub coded_keys: CodedKeys,
 }
 
 impl ScanState {
@@ -75,6 +77,7 @@ impl ScanState {
         let mut groups: Vec<RowGroup> =
             accesses.filter_map(|(at, access)| self.row_group(&name, at, access, &metadata)).collect();
         let mut filter = ScanFilter::new(self.predicate.clone(), self.projection.clone(), Arc::clone(&self.schema));
+        filter.coded_keys = self.coded_keys.clone();
         for (column, range) in &self.keys {
             range.bloom.get().into_iter().for_each(|bloom| filter.add_bloom(*column, bloom));
         }

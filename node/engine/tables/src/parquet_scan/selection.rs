@@ -1,6 +1,6 @@
 //! The rows of a batch that have passed all conditions so far.
 
-use arrow::array::{ArrayRef, BooleanArray, UInt32Array};
+use arrow::array::{BooleanArray, UInt32Array};
 use arrow::buffer::BooleanBuffer;
 use arrow::compute::FilterBuilder;
 use arrow::error::ArrowError;
@@ -58,14 +58,14 @@ impl SelectedRows {
         }
     }
 
-    /// Returns the selected rows of columns, in their own types.
-    pub(super) fn apply(&self, columns: &[&CompactArray]) -> Result<Vec<ArrayRef>, ArrowError> {
+    /// Returns the selected rows of columns.
+    pub(super) fn apply(&self, columns: &[&CompactArray]) -> Result<Vec<CompactArray>, ArrowError> {
         let Self::Mask(mask) = self else {
-            return columns.iter().map(|column| self.gather(column)?.expand()).collect();
+            return columns.iter().map(|column| self.gather(column)).collect();
         };
         let filter = FilterBuilder::new(&BooleanArray::new(mask.clone(), None));
         let filter = if columns.len() > 1 { filter.optimize().build() } else { filter.build() };
-        columns.iter().map(|column| column.with_rows(filter.filter(column.rows())?).expand()).collect()
+        columns.iter().map(|column| Ok(column.with_rows(filter.filter(column.rows())?))).collect()
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A row's code is the distance of each key from the start of its range, with their bits side by side.
 
-use arrow::buffer::{BooleanBuffer, NullBuffer};
+use arrow::buffer::NullBuffer;
 
 use super::group_keys::KeyLookup;
 use super::key_column::{KeyBounds, KeyColumn, rows_without_group};
@@ -70,7 +70,7 @@ impl DirectIndex {
             return None;
         }
         if self.lookup == KeyLookup::NewKeys {
-            return Some(self.set_bits(codes).set_indices_u32().collect());
+            return Some(self.set_bits(codes));
         }
         let (entries, mut new_rows, mut is_complete) = (&mut self.entries[..], Vec::new(), true);
         // Without a branch, the processor loads many entries at once.
@@ -105,13 +105,22 @@ impl DirectIndex {
         }
     }
 
-    /// Sets the bit of each code. Returns which rows found theirs unset.
-    fn set_bits(&mut self, codes: &[u64]) -> BooleanBuffer {
+    /// Sets the bit of each code. Returns the rows that found theirs unset.
+    fn set_bits(&mut self, codes: &[u64]) -> Vec<u32> {
         let entries = &mut self.entries[..];
-        BooleanBuffer::collect_bool(codes.len(), |row| {
-            let (entry, bit) = (&mut entries[(codes[row] / 32) as usize], 1 << (codes[row] % 32));
+        // A loop that writes no entry loads many at once.
+        let (mut rows, mut count) = (vec![0; codes.len()], 0);
+        for (code, row) in codes.iter().zip(0..) {
+            rows[count] = row;
+            count += usize::from(entries[(code / 32) as usize] & 1 << (code % 32) == 0);
+        }
+        rows.truncate(count);
+        rows.retain(|row| {
+            let code = codes[*row as usize];
+            let (entry, bit) = (&mut entries[(code / 32) as usize], 1 << (code % 32));
             std::mem::replace(entry, *entry | bit) & bit == 0
-        })
+        });
+        rows
     }
 
     /// Computes the codes of the loaded rows. Returns whether all keys are in range.

@@ -3,13 +3,14 @@
 //! The numbers depend on the keys alone, whichever index finds them.
 
 use arrow::array::{ArrayRef, UInt32Array};
-use arrow::compute::cast;
+use arrow::compute::{cast, take};
 use arrow::datatypes::DataType;
 use datafusion::common::Result as DfResult;
 
 use super::direct_index::DirectIndex;
 use super::hash_index::HashIndex;
 use super::key_column::{CHUNK_GROUPS, KeyColumn, key_column};
+use super::known_codes::KnownCodes;
 
 /// A direct index has at most this many entries for each group and each row of a batch.
 const DIRECT_ENTRIES_PER_KEY: usize = 32;
@@ -25,6 +26,9 @@ pub(crate) struct GroupKeys {
     groups: Vec<usize>,
     /// The hash or the direct code of each row of the latest batch.
     codes: Vec<u64>,
+    /// The rows of the largest batch so far.
+    rows_max: usize,
+    known_codes: KnownCodes,
 }
 
 /// What is asked about rows.
@@ -44,21 +48,22 @@ impl GroupKeys {
     pub(crate) fn new(types: Vec<DataType>, lookup: KeyLookup) -> DfResult<Self> {
         let columns = types.iter().map(key_column).collect::<DfResult<_>>()?;
         let index = GroupIndex::Hash(HashIndex::default());
-        Ok(Self { types, lookup, columns, index, len: 0, groups: Vec::new(), codes: Vec::new() })
+        let (groups, codes, known_codes) = Default::default();
+        Ok(Self { types, lookup, columns, index, len: 0, groups, codes, rows_max: 0, known_codes })
     }
 
     pub(crate) fn len(&self) -> usize {
         self.len
     }
 
-    /// Returns the memory in use. It follows from the keys, not from the buffers that they came in.
+    /// Returns the memory in use. It follows from the keys, not from the buffers or dictionaries that they came in.
     pub(crate) fn bytes(&self) -> usize {
         let index = match &self.index {
             GroupIndex::Direct(index) => index.bytes(),
             GroupIndex::Hash(index) => index.bytes(),
         };
         let keys: usize = self.columns.iter().map(|column| column.bytes()).sum();
-        index + keys + self.groups.capacity() * size_of::<usize>() + self.codes.capacity() * size_of::<u64>()
+        index + keys + self.rows_max * (size_of::<usize>() + size_of::<u64>())
     }
 
     /// Whether a key takes one bit of the index.
@@ -74,6 +79,28 @@ impl GroupKeys {
     /// Finds or adds the group of each row. Returns the rows that started new groups.
     pub(crate) fn assign(&mut self, keys: &[ArrayRef]) -> DfResult<UInt32Array> {
         let rows = keys.first().map_or(0, |key| key.len());
+        self.rows_max = self.rows_max.max(rows);
+        if !self.known_codes.load(keys) {
+            return self.assign_values(keys, self.len + rows);
+        }
+        self.groups.resize(rows, 0);
+        // A hash table grows with the rows of a batch, even if all have known keys.
+        if self.known_codes.look_up(&mut self.groups) && matches!(self.index, GroupIndex::Direct(_)) {
+            return Ok(Vec::<u32>::new().into());
+        }
+        let firsts = UInt32Array::from(self.known_codes.list_unknown());
+        let first_keys = keys.iter().map(|key| take(key, &firsts, None)).collect::<Result<Vec<_>, _>>()?;
+        self.groups.clear();
+        let new_rows = self.assign_values(&first_keys, self.len + rows)?;
+        self.known_codes.learn(firsts.values(), &self.groups);
+        self.groups.resize(rows, 0);
+        self.known_codes.look_up(&mut self.groups);
+        Ok(new_rows.unary(|at| firsts.value(at as usize)))
+    }
+
+    /// Assigns rows by their values, in an index with room for `groups_max` groups.
+    fn assign_values(&mut self, keys: &[ArrayRef], groups_max: usize) -> DfResult<UInt32Array> {
+        let rows = keys.first().map_or(0, |key| key.len());
         self.groups.resize(rows, 0);
         let new_rows = loop {
             for (column, key) in self.columns.iter_mut().zip(keys) {
@@ -84,11 +111,12 @@ impl GroupKeys {
                 GroupIndex::Direct(index) => {
                     index.assign(&mut self.columns, self.len, &mut self.codes, &mut self.groups)
                 }
-                GroupIndex::Hash(index) => index.assign(&mut self.columns, self.len, &mut self.codes, &mut self.groups),
+                GroupIndex::Hash(index) => (index.has_room(groups_max))
+                    .then(|| index.assign(&mut self.columns, self.len, &mut self.codes, &mut self.groups)),
             };
             match new_rows {
                 Some(new_rows) => break UInt32Array::from(new_rows),
-                None => self.make_room(self.len + rows),
+                None => self.make_room(groups_max),
             }
         };
         self.len += new_rows.len();

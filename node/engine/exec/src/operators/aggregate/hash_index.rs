@@ -32,6 +32,10 @@ impl HashIndex {
         size_of_val(&self.slots[..])
     }
 
+    pub(super) fn has_room(&self, groups: usize) -> bool {
+        2 * groups <= self.slots.len()
+    }
+
     pub(super) fn grow(&mut self, groups: usize) {
         let mut old = std::mem::replace(self, Self::with_room(groups)).slots;
         // Whether a slot is in use cannot be predicted, so this loop has no branch on it.
@@ -44,24 +48,21 @@ impl HashIndex {
         old[..used].iter().for_each(|slot| self.place(*slot));
     }
 
-    /// Sets the groups of the loaded rows, and returns the rows that start new ones after the `known`. Returns
-    /// `None` and changes nothing if the table may become too full.
+    /// Sets the groups of the loaded rows, and returns the rows that start new ones after the `known`. The table
+    /// must have room for all of them.
     pub(super) fn assign(
         &mut self,
         columns: &mut [Box<dyn KeyColumn>],
         known: usize,
         hashes: &mut [u64],
         groups: &mut [usize],
-    ) -> Option<Vec<u32>> {
-        if 2 * (known + groups.len()) > self.slots.len() {
-            return None;
-        }
+    ) -> Vec<u32> {
         hash_rows(columns, hashes);
         let mut is_complete = self.find_candidates(hashes, groups);
         for column in columns.iter() {
             is_complete &= column.verify(groups);
         }
-        Some(if is_complete { Vec::new() } else { self.add_missing(columns, known, hashes, groups) })
+        if is_complete { Vec::new() } else { self.add_missing(columns, known, hashes, groups) }
     }
 
     /// Enters the loaded rows as the groups from `first` on. They are distinct.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, BooleanArray, RecordBatch, new_empty_array};
-use arrow::compute::{filter_record_batch, prep_null_mask_filter};
+use arrow::compute::{cast, filter_record_batch, prep_null_mask_filter};
 use arrow::datatypes::{Schema, SchemaRef};
 use datafusion::common::cast::as_boolean_array;
 use datafusion::common::{DataFusionError, Result as DfResult};
@@ -117,7 +117,9 @@ impl GroupTable {
 
     /// Returns the partial states of rows, as if each were a group.
     pub(super) fn states_of_rows(&self, batch: &RecordBatch) -> DfResult<RecordBatch> {
-        let mut columns = evaluate_expressions_to_arrays(&self.key_exprs, batch)?;
+        let keys = evaluate_expressions_to_arrays(&self.key_exprs, batch)?;
+        let keys = keys.iter().zip(self.state_schema.fields()).map(|(key, field)| cast(key, field.data_type()));
+        let mut columns = keys.collect::<Result<Vec<_>, _>>()?;
         for call in &self.calls {
             columns.extend(call.states_of_rows(batch)?);
         }

@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
-use arrow::array::{ArrayRef, Int64Array, StringViewArray};
+use arrow::array::{ArrayRef, AsArray, DictionaryArray, Int64Array, StringViewArray};
 use arrow::compute::{cast, concat_batches};
-use arrow::datatypes::{DataType, TimeUnit};
+use arrow::datatypes::{DataType, TimeUnit, UInt8Type};
 use arrow::row::{RowConverter, SortField};
 use datafusion::datasource::MemTable;
 use datafusion::execution::runtime_env::RuntimeEnvBuilder;
@@ -109,6 +109,32 @@ fn many_groups_stay_apart_across_chunks_indexes_and_equal_tags() {
     check_groups(&batches(8, DataType::Utf8View, |_, random| (random % 30_000) as i64));
     check_groups(&batches(8, DataType::Int32, |_, random| (random % 500_000) as i64));
     check_groups(&batches(8, DataType::Int64, |at, random| (random % (10_000 << (2 * at))) as i64));
+}
+
+/// Memory decides when a table spills, and so the bits of its sums. It must not depend on what a peer has cached.
+#[test]
+fn coded_keys_give_the_groups_and_take_the_memory_of_plain_ones() {
+    let spreads: [fn(u64) -> Option<i64>; 2] = [|random| Some(random as i64 % 9 * 6), |random| Some(random as i64)];
+    for (of, spread) in [DataType::Int64, DataType::Utf8View].iter().flat_map(|of| spreads.map(|spread| (of, spread))) {
+        for lookup in [KeyLookup::Groups, KeyLookup::NewKeys] {
+            let [mut plain, mut coded] = [(); 2].map(|()| GroupKeys::new(vec![of.clone(); 2], lookup).unwrap());
+            for row_group in 0..4 {
+                let dictionaries = [0, 9].map(|column| keys_of(&numbers(row_group / 2 + column, 20, spread), of));
+                for (batch, rows) in (0..).zip([3, 900, 0, 2000]) {
+                    let key = |(values, column): (&ArrayRef, u64)| -> ArrayRef {
+                        let code = |random| (row_group < 2 || random % 7 > 0).then_some((random % 20) as i64);
+                        let codes = cast(&numbers(batch * 2 + column, rows, code), &DataType::UInt8).unwrap();
+                        Arc::new(DictionaryArray::new(codes.as_primitive::<UInt8Type>().clone(), Arc::clone(values)))
+                    };
+                    let keys: Vec<_> = dictionaries.iter().zip(0..).map(key).collect();
+                    let values: Vec<_> = keys.iter().map(|key| cast(key, of).unwrap()).collect();
+                    assert_eq!(coded.assign(&keys).unwrap(), plain.assign(&values).unwrap());
+                    assert!(lookup == KeyLookup::NewKeys || coded.groups_of_rows() == plain.groups_of_rows());
+                    assert_eq!(coded.bytes(), plain.bytes());
+                }
+            }
+        }
+    }
 }
 
 #[test]
