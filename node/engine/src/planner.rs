@@ -89,7 +89,7 @@ pub(crate) use oversized_broadcasts::PlanIdentity;
 pub(crate) use pipe::PipePlanner;
 pub use pipe::pipe_through;
 pub(crate) use plan_cache::PlanCache;
-pub(crate) use prepared_query::{PreparedQuery, TargetFiles};
+pub(crate) use prepared_query::{PreparedQuery, TargetFiles, several_at_once};
 pub(crate) use session_pool::{SessionPool, register, settle_types};
 pub(crate) use sink::Sink;
 pub(crate) use state::Planner;

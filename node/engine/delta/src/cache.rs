@@ -36,8 +36,7 @@ impl Default for SnapshotCache {
 
 impl Weighter<(String, Option<u64>), Arc<Snapshot>> for SnapshotBytes {
     fn weight(&self, _: &(String, Option<u64>), snapshot: &Arc<Snapshot>) -> u64 {
-        // The index of the files has the statistics once more.
-        let texts = |file: &DataFile| 4 * file.path.len() + 2 * file.statistics.as_deref().map_or(0, str::len);
+        let texts = |file: &DataFile| 4 * file.path.len() + file.statistics.as_deref().map_or(0, str::len);
         let files: usize = snapshot.files.iter().map(|file| FILE_BYTES + texts(file)).sum();
         (FILE_BYTES + snapshot.metadata.schema_json.len() + files) as u64
     }

@@ -16,7 +16,6 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::logical_expr::expr_rewriter::unnormalize_cols;
-use futures::future::try_join_all;
 use shoal_delta::DataFile;
 use shoal_sql::{INFORMATION_SCHEMA, StatementKind};
 use shoal_tables::snapshot::{ByteSource, SnapshotStore};
@@ -26,10 +25,15 @@ use shoal_types::{QuerySource, Result};
 use super::{Catalog, CatalogEntry, CatalogTable};
 use crate::front_end::{ParsedQuery, QueryDerivation, SqlQuery, TableRequest};
 use crate::planner::delta_table::{LOGGED_FILES_MAX, delta_table_snapshot, logged_table};
-use crate::planner::{FileSelection, PreparedQuery};
+use crate::planner::{FileSelection, PreparedQuery, several_at_once};
 
 /// Fewer files cost less than a second plan.
 const NARROWED_FILES_MIN: usize = 128;
+
+/// An index takes about this much for each column of each file. It is kept only if that is at most the text of the
+/// statistics and some spare bytes for each file, so it is smaller than the cached snapshot that holds it.
+const INDEX_VALUE_BYTES: usize = 40;
+const INDEX_SPARE_BYTES: usize = 512;
 
 /// What a name in a query stands for, as far as that matters here.
 enum NamedInput {
@@ -53,7 +57,7 @@ impl Catalog<'_> {
         };
         let lookups: Vec<_> = parsed.tables().iter().map(|request| self.named_input(request)).collect();
         let mut tables = Vec::with_capacity(lookups.len());
-        for input in try_join_all(lookups).await? {
+        for input in several_at_once(lookups).await? {
             match input {
                 NamedInput::Table(table) => tables.push(table),
                 NamedInput::View => return self.prepare_sql(source, QueryDerivation::default(), None).await,
@@ -110,7 +114,7 @@ impl Catalog<'_> {
             let files = FileSelection { only: only.as_deref(), with_row_ids: false };
             snapshots.push(delta_table_snapshot(log, snapshot, request.reference.clone(), files, self.planning));
         }
-        try_join_all(snapshots).await
+        several_at_once(snapshots).await
     }
 
     /// Plans the query, and returns for each large table the files that its scans may read, unless those are all.
@@ -154,7 +158,8 @@ impl Catalog<'_> {
         Some(chosen)
     }
 
-    /// Returns the statistics of a table's files as arrays. They are parsed once for each version.
+    /// Returns the statistics of a table's files as arrays. Unless the table is wide, they are parsed once
+    /// for each version.
     async fn file_index(
         &self,
         CatalogTable { log, snapshot }: &CatalogTable,
@@ -166,7 +171,11 @@ impl Catalog<'_> {
         }
         let (logged, planner) = (logged_table(log, snapshot, columns.reference.clone())?, self.planner);
         let index = Arc::new(open_table(&logged, store, &planner.footers, planner.config.scan_bytes_target).await?);
-        snapshot.keep_file_index(Arc::clone(&index));
+        let statistics_bytes: usize = snapshot.files.iter().flat_map(|file| &file.statistics).map(|it| it.len()).sum();
+        let files = snapshot.files.len();
+        if files * index.schema.fields().len() * INDEX_VALUE_BYTES <= statistics_bytes + files * INDEX_SPARE_BYTES {
+            snapshot.keep_file_index(Arc::clone(&index));
+        }
         Ok(index)
     }
 }

@@ -249,7 +249,7 @@ impl Catalog<'_> {
 
 /// Awaits a step for each table, several at a time, since each may wait for another store. The first error in their
 /// order wins.
-pub(super) async fn several_at_once<T>(steps: Vec<impl Future<Output = Result<T>>>) -> Result<Vec<T>> {
+pub(crate) async fn several_at_once<T>(steps: Vec<impl Future<Output = Result<T>>>) -> Result<Vec<T>> {
     stream::iter(steps).buffered(TABLES_AT_ONCE).try_collect().await
 }
 
