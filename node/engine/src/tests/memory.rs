@@ -81,6 +81,16 @@ async fn a_key_with_more_rows_than_a_tasks_memory_is_joined_in_blocks() {
 }
 
 #[tokio::test]
+async fn null_keys_are_no_hot_key() {
+    let sparse = |table| format!("(SELECT s, CASE WHEN id % 10 = 0 THEN id END AS k FROM {table}) AS {table}");
+    check_spilled(
+        256 << 10,
+        &format!("SELECT a.s, b.s AS t FROM {} FULL JOIN {} ON a.k = b.k", sparse("a"), sparse("b")),
+    )
+    .await;
+}
+
+#[tokio::test]
 async fn a_broadcast_side_larger_than_a_tasks_memory_gives_the_same_rows() {
     for sql in [
         "SELECT a.s, b.s AS t FROM a JOIN b ON a.k = b.k",

@@ -15,12 +15,12 @@
 use std::fmt;
 use std::sync::Arc;
 
-use arrow::array::UInt32Array;
+use arrow::array::{Array, UInt32Array};
 use arrow::compute::take_record_batch;
 use arrow::datatypes::SchemaRef;
 use datafusion::common::hash_utils::{RandomState, create_hashes};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
-use datafusion::common::{JoinType, Result as DfResult, internal_datafusion_err};
+use datafusion::common::{JoinType, NullEquality, Result as DfResult, internal_datafusion_err};
 use datafusion::execution::memory_pool::MemoryConsumer;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
@@ -191,9 +191,16 @@ impl GraceJoinExec {
     ) -> DfResult<Arc<TaskOutput>> {
         let (outputs, spill_dir) = (Arc::clone(&self.outputs), Arc::clone(&self.spill_dir));
         let mut writer = BucketWriter::new(schema, 1 << PART_BITS, outputs, spill_dir);
+        let (spreads_nulls, mut null_rows) = (self.join()?.null_equality() == NullEquality::NullEqualsNothing, 0);
         while let Some(batch) = rows.try_next().await? {
-            let mut hashes = vec![0; batch.num_rows()];
-            create_hashes(&evaluate_expressions_to_arrays(keys, &batch)?, &RandomState::with_seed(depth), &mut hashes)?;
+            let (keys, mut hashes) = (evaluate_expressions_to_arrays(keys, &batch)?, vec![0; batch.num_rows()]);
+            create_hashes(&keys, &RandomState::with_seed(depth), &mut hashes)?;
+            // A key with a NULL matches nothing, so its rows need not stay together.
+            for nulls in keys.iter().filter(|_| spreads_nulls).filter_map(|key| key.logical_nulls()) {
+                for row in (!nulls.inner()).set_indices() {
+                    (hashes[row], null_rows) = (null_rows, null_rows + 1);
+                }
+            }
             let mut parts = vec![Vec::new(); 1 << PART_BITS];
             for (hash, row) in hashes.into_iter().zip(0u32..) {
                 // Hashes with different seeds are correlated in some bits.
