@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::array::{Array, ArrayRef, BooleanArray, RecordBatch, RecordBatchOptions, UInt32Array, new_null_array};
 use arrow::buffer::{BooleanBuffer, NullBuffer};
 use arrow::compute::take;
-use arrow::datatypes::{FieldRef, SchemaRef};
+use arrow::datatypes::{DataType, FieldRef, SchemaRef};
 use datafusion::common::{JoinSide, JoinType, Result as DfResult};
 use datafusion::physical_plan::joins::utils::ColumnIndex;
 
@@ -76,6 +76,10 @@ impl RowPairs {
             };
             Ok(if rows.null_count() == count {
                 new_null_array(field.data_type(), count)
+            } else if rows.null_count() > 0 && matches!(values.data_type(), DataType::Utf8View | DataType::BinaryView) {
+                // A view behind a NULL is counted and copied like any other. An index out of range gives an empty one.
+                let numbers = if column.side == JoinSide::Left { &self.build } else { &self.probe };
+                take(values, &UInt32Array::new(numbers.clone().into(), rows.nulls().cloned()), None)?
             } else {
                 take(values, rows, None)?
             })

@@ -134,14 +134,22 @@ async fn the_matches_of_one_row_may_fill_several_batches() {
     check((9_000, |_| Some(1)), (5, |row| Some(row % 2)), &[DataType::Int32]).await;
 }
 
+/// Joins one row that has a long text and the key 1 with 500 rows. Returns the sizes of the output's batches.
+async fn batch_bytes_beside_a_long_text(key: KeyOf, join_type: JoinType) -> Vec<usize> {
+    let text: ArrayRef = Arc::new(StringViewArray::from(vec!["long ".repeat(100_000)]));
+    let row = RecordBatch::try_from_iter([("c0", text), ("c1", Arc::new(Int64Array::from(vec![1])) as _)]).unwrap();
+    let build = MemorySourceConfig::try_new_exec(&[vec![row.clone()]], row.schema(), None).unwrap();
+    let batches = own_batches(&planned(&[build, side(500, key, &[DataType::Int64])], join_type, None)).await;
+    assert_eq!(batches.iter().map(RecordBatch::num_rows).sum::<usize>(), 500);
+    batches.iter().map(crate::exchange::row_bytes).collect()
+}
+
 #[tokio::test]
 async fn a_long_text_with_many_matches_makes_no_large_batch() {
-    let text: ArrayRef = Arc::new(StringViewArray::from(vec!["long ".repeat(100_000)]));
-    let key: ArrayRef = Arc::new(Int64Array::from(vec![1]));
-    let row = RecordBatch::try_from_iter([("c0", text), ("c1", key)]).unwrap();
-    let build = MemorySourceConfig::try_new_exec(&[vec![row.clone()]], row.schema(), None).unwrap();
-    let batches =
-        own_batches(&planned(&[build, side(500, |_| Some(1), &[DataType::Int64])], JoinType::Inner, None)).await;
-    assert_eq!(batches.iter().map(RecordBatch::num_rows).sum::<usize>(), 500);
-    assert!(batches.iter().all(|batch| crate::exchange::row_bytes(batch) < 5 << 20));
+    assert!(batch_bytes_beside_a_long_text(|_| Some(1), JoinType::Inner).await.iter().all(|bytes| *bytes < 5 << 20));
+}
+
+#[tokio::test]
+async fn rows_without_a_match_carry_no_text() {
+    assert!(batch_bytes_beside_a_long_text(Some, JoinType::Right).await.iter().sum::<usize>() < 600_000);
 }
