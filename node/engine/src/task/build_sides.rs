@@ -19,6 +19,7 @@ use std::sync::{Arc, OnceLock};
 use arrow::array::RecordBatch;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{JoinType, NullEquality, Result as DfResult, internal_err, resources_err};
+use datafusion::execution::memory_pool::MemoryConsumer;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::functions_aggregate::min_max::{MaxAccumulator, MinAccumulator};
 use datafusion::logical_expr::Accumulator;
@@ -36,6 +37,7 @@ use shoal_exec::operators::{HashJoin, JoinTable, may_broadcast, table_bytes};
 use shoal_tables::parquet_scan::{KeyRange, has_range, narrowed};
 use shoal_types::{JobId, TaskSpec};
 
+use super::memory::SHARED_TABLE;
 use super::per_stage::PerStage;
 use crate::planner::PlanIdentity;
 
@@ -102,7 +104,8 @@ async fn build(join: &HashJoinExec, bytes_max: u64, context: &Arc<TaskContext>) 
     let join = join.builder().reset_state().with_new_children(vec![Arc::new(side), Arc::new(nothing)])?.build()?;
     let made = match HashJoin::of(&join) {
         Some(own) => {
-            let table = JoinTable::build(&own, join.left().execute(0, Arc::clone(context))?.boxed(), context).await;
+            let memory = MemoryConsumer::new(SHARED_TABLE).register(context.memory_pool());
+            let table = JoinTable::build(&own, join.left().execute(0, Arc::clone(context))?.boxed(), memory).await;
             table.map(|table| _ = shared.table.set(Arc::new(table)))
         }
         // DataFusion's join builds its table when it runs, here with an empty probe side.

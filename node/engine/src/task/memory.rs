@@ -11,6 +11,10 @@ use shoal_arrow::allowance::READER;
 
 use super::budget::MemoryAccount;
 
+/// The name under which a hash table that tasks share is charged. Chance decides which task builds it, so it counts
+/// for the peer only: that task would otherwise spill earlier than the others.
+pub(super) const SHARED_TABLE: &str = "the shared build side of a join";
+
 /// Limits the memory that the operators of one task use.
 ///
 /// Operators that can spill share one half equally. Before one spills, it merges what it holds, which takes about as
@@ -27,14 +31,14 @@ struct BytesInUse {
     by_spilling: usize,
     by_others: usize,
     /// These count for the peer only.
-    by_readers: usize,
+    for_peer: usize,
     spilling: usize,
 }
 
 impl BytesInUse {
     fn of(&mut self, consumer: &MemoryConsumer) -> &mut usize {
         match consumer.name() {
-            READER => &mut self.by_readers,
+            READER | SHARED_TABLE => &mut self.for_peer,
             _ if consumer.can_spill() => &mut self.by_spilling,
             _ => &mut self.by_others,
         }
@@ -90,7 +94,7 @@ impl MemoryPool for TaskMemory {
         } else {
             free
         };
-        if additional > room && consumer.name() != READER {
+        if additional > room && !matches!(consumer.name(), READER | SHARED_TABLE) {
             return Err(DataFusionError::ResourcesExhausted(format!(
                 "{} needs {} more, and {} of {} are left",
                 consumer.name(),
@@ -172,5 +176,15 @@ mod tests {
         assert!(sort.try_grow(51).is_err(), "there is less than its half");
         drop((sort, merge));
         assert_eq!(pool.reserved(), 0);
+    }
+
+    #[test]
+    fn a_shared_table_takes_no_room_from_the_task_that_builds_it() {
+        let pool: Arc<dyn MemoryPool> = Arc::new(TaskMemory::new(900, MemoryAccount::new(&budget(1_300))));
+        let table = MemoryConsumer::new(SHARED_TABLE).register(&pool);
+        table.try_grow(600).unwrap();
+        let aggregate = MemoryConsumer::new("an aggregate").with_can_spill(true).register(&pool);
+        aggregate.try_grow(450).unwrap();
+        assert!(table.try_grow(300).is_err(), "the peer's budget does not hold");
     }
 }

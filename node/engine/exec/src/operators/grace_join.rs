@@ -21,7 +21,7 @@ use arrow::datatypes::SchemaRef;
 use datafusion::common::hash_utils::{RandomState, create_hashes};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{JoinType, NullEquality, Result as DfResult, internal_datafusion_err};
-use datafusion::execution::memory_pool::MemoryConsumer;
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
@@ -104,7 +104,7 @@ impl GraceJoinExec {
         context: Arc<TaskContext>,
     ) -> BatchStream {
         let rows = async move {
-            let memory = MemoryConsumer::new("the build side of a join").register(context.memory_pool());
+            let memory = build_memory(&context);
             let mut read = Vec::new();
             while let Some(batch) = build.try_next().await? {
                 let bytes = table_bytes(&batch);
@@ -130,7 +130,7 @@ impl GraceJoinExec {
     ) -> DfResult<BatchStream> {
         let join = self.join()?;
         if let Some(own) = HashJoin::of(join) {
-            let table = JoinTable::build(&own, build, &context).await?;
+            let table = JoinTable::build(&own, build, build_memory(&context)).await?;
             return Ok(own.probe(Arc::new(table), probe));
         }
         let sides =
@@ -235,6 +235,10 @@ fn blocks_of(rows: BatchStream, bytes_max: u64) -> BoxStream<'static, DfResult<B
         Ok((!block.is_empty()).then(|| (stream::iter(block).boxed(), slices)))
     });
     blocks.boxed()
+}
+
+fn build_memory(context: &TaskContext) -> MemoryReservation {
+    MemoryConsumer::new("the build side of a join").register(context.memory_pool())
 }
 
 fn read_part(parts: &Arc<TaskOutput>, part: u32) -> DfResult<BatchStream> {

@@ -7,8 +7,7 @@ use arrow::buffer::BooleanBuffer;
 use arrow::compute::kernels::cmp::eq;
 use arrow::compute::{cast, concat, take};
 use datafusion::common::{Result as DfResult, internal_datafusion_err, internal_err, resources_err};
-use datafusion::execution::TaskContext;
-use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 use futures::TryStreamExt;
@@ -69,9 +68,8 @@ pub(super) enum KeyRows {
 }
 
 impl JoinTable {
-    /// Reads a build side. Fails if the task has too little memory for it.
-    pub async fn build(join: &HashJoin, mut input: BatchStream, context: &TaskContext) -> DfResult<Self> {
-        let memory = MemoryConsumer::new("the build side of a join").register(context.memory_pool());
+    /// Reads a build side, and holds its `memory`. Fails if that cannot grow enough.
+    pub async fn build(join: &HashJoin, mut input: BatchStream, memory: MemoryReservation) -> DfResult<Self> {
         let fields = join.build_schema.fields();
         let read: Vec<usize> = (0..fields.len()).filter(|at| join.reads_build_column(*at)).collect();
         let (mut key_parts, mut parts) = (vec![Vec::new(); join.build_keys.len()], vec![Vec::new(); read.len()]);

@@ -6,6 +6,7 @@ use arrow::datatypes::{DataType, Field, Schema};
 use arrow::util::display::array_value_to_string;
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::execution::TaskContext;
+use datafusion::execution::memory_pool::MemoryConsumer;
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::expressions::{BinaryExpr, Column};
 use datafusion::physical_plan::joins::{HashJoinExecBuilder, PartitionMode};
@@ -54,7 +55,8 @@ fn planned(sides: &[Arc<dyn ExecutionPlan>; 2], join_type: JoinType, filter: Opt
 async fn own_batches(planned: &HashJoinExec) -> Vec<RecordBatch> {
     let (join, context) = (HashJoin::of(planned).unwrap(), Arc::new(TaskContext::default()));
     let rows = |side: &Arc<dyn ExecutionPlan>| side.execute(0, Arc::clone(&context)).unwrap().boxed();
-    let table = JoinTable::build(&join, rows(planned.left()), &context).await.unwrap();
+    let memory = MemoryConsumer::new("a join").register(context.memory_pool());
+    let table = JoinTable::build(&join, rows(planned.left()), memory).await.unwrap();
     join.probe(Arc::new(table), rows(planned.right())).try_collect().await.unwrap()
 }
 
