@@ -7,7 +7,7 @@ use arrow::array::{ArrayRef, AsArray, Int64Array, RecordBatch, StringArray};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use arrow::ipc::reader::StreamReader;
 use datafusion::common::Result as DfResult;
-use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::execution::SendableRecordBatchStream;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
@@ -66,7 +66,7 @@ fn schema_of(text: &str, numbers: &[&str]) -> SchemaRef {
 /// Commits what the writing tasks report, and returns the statement's answer. It may run more than once.
 pub(super) async fn commit(
     write: &WritePlan,
-    (runner, context): (&ProgramRunner, &TaskContext),
+    runner: &ProgramRunner,
     reports: SendableRecordBatchStream,
 ) -> DfResult<RecordBatch> {
     let is_plain = !matches!(write.destination, WriteDestination::Table { .. });
@@ -75,6 +75,8 @@ pub(super) async fn commit(
     let folder = &write.files.folder;
     match &write.destination {
         WriteDestination::Table { name, transaction, deleted, keeps_other_partitions, read, confined_to } => {
+            // Conditions may call any function, and a task's own context has only the aggregates.
+            let context = &crate::session::functions().task_ctx();
             if let Some(partitions) = confined_to {
                 files.iter().try_for_each(|it| partitions.require(&it.file.partition_values, context))?;
             }

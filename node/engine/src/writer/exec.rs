@@ -105,7 +105,7 @@ impl ExecutionPlan for WriteExec {
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         let runner =
             self.runner.clone().ok_or_else(|| internal_datafusion_err!("{} runs in tasks only", self.name()))?;
-        let (step, input) = (Arc::clone(&self.step), self.input.execute(partition, Arc::clone(&context))?);
+        let (step, input) = (Arc::clone(&self.step), self.input.execute(partition, context)?);
         let partitions = self.properties.partitioning.partition_count();
         let output = async move {
             let answer = match step.as_ref() {
@@ -125,7 +125,7 @@ impl ExecutionPlan for WriteExec {
                     let reports = written.iter().map(wire::encode).collect::<Result<Vec<_>>>().map_err(external)?;
                     Ok(RecordBatch::try_new(reports_schema(), vec![Arc::new(BinaryArray::from_iter_values(reports))])?)
                 }
-                WriteStep::Commit(write) => commit(write, (&runner, &context), input).await,
+                WriteStep::Commit(write) => commit(write, &runner, input).await,
             };
             Ok(stream::iter([answer]).boxed())
         };
