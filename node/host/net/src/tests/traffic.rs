@@ -88,6 +88,8 @@ async fn a_runtime_that_lags_makes_its_callers_see_that_it_is_busy() {
     assert!(matches!(first, None | Some(Error::Busy { .. })), "{first:?}");
     assert!(matches!(second, Some(Error::Busy { .. })), "{second:?}");
     drop(lagging);
+    // The lock is fair, so the runtime has gone on once it is free again.
+    drop(b.gate.lock().await);
     a.call(&b, "again").await.unwrap();
 }
 
