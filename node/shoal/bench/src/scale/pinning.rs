@@ -90,6 +90,6 @@ mod tests {
         child.kill().unwrap();
         child.wait().unwrap();
         assert!(pinned.is_ok() && status.contains(&format!("Cpus_allowed_list:\t{core}\n")), "{status}");
-        assert!(choose_cores(cores() + 1).is_err_and(|failure| failure.is_usage_error()));
+        assert_eq!(choose_cores(cores() + 1).unwrap().len(), cores());
     }
 }
