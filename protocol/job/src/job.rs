@@ -1,6 +1,7 @@
 //! The state machine of one job.
 
 mod adoption;
+mod cache_affinity;
 mod deaths;
 mod failures;
 mod guests;
@@ -107,6 +108,8 @@ pub enum Action {
 struct Worker {
     slots: u32,
     running: u32,
+    /// When it last began a task.
+    started: Duration,
     /// It has lost a race, or failed a task as a guest, and gets no tasks until then.
     slow_until: Option<Duration>,
 }
@@ -391,7 +394,9 @@ impl Job {
         // its site has room: an idle peer that reads from another beats a queue.
         for reach in [EligiblePeers::First, EligiblePeers::Preferred, EligiblePeers::Anyone] {
             for &at in &ready {
-                while let Some((partition, peer)) = self.next_task(at, reach) {
+                while let Some((partition, peer)) = self.next_task(at, reach)
+                    && (reach == EligiblePeers::First || !self.waits_for_caches(at))
+                {
                     let attempt = self.start((at, partition), peer, actions);
                     self.set_state((at, partition), TaskState::Running { attempt, rival: None });
                 }
@@ -406,10 +411,12 @@ impl Job {
         let number = task.next_attempt;
         task.next_attempt += 1;
         let output = OutputId { task: self.task_id((at, partition)), attempt: number };
+        let since = self.now();
+        self.workers.entry(peer).and_modify(|worker| worker.started = since);
         let inputs = self.pin_inputs(at);
         actions.push(Action::Happened(JobEvent::Started { output, peer }));
         actions.push(Action::Run { output, peer, inputs });
-        Attempt { number, peer, since: self.now() }
+        Attempt { number, peer, since }
     }
 
     /// The accepted outputs of a stage, by partition.

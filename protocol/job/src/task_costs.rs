@@ -7,6 +7,8 @@ pub(crate) struct TaskCosts {
     seconds: Mean,
     scanned: Mean,
     output: Mean,
+    /// 1 for a task that has read no byte of a file, and else 0.
+    unread: Mean,
 }
 
 impl TaskCosts {
@@ -16,6 +18,7 @@ impl TaskCosts {
             self.seconds.add(report.elapsed_ms as f64 / 1e3);
         }
         self.scanned.add(report.scanned_local_bytes as f64 + report.scanned_remote_bytes as f64);
+        self.unread.add(f64::from(report.scanned_local_bytes == 0 && report.scanned_remote_bytes == 0));
         self.output.add(report.bytes.iter().map(|bytes| *bytes as f64).sum());
     }
 
@@ -26,6 +29,11 @@ impl TaskCosts {
 
     pub(crate) fn scanned_bytes(&self) -> Option<f64> {
         self.scanned.get()
+    }
+
+    /// Whether at least half of a scan's tasks have found all their columns decoded.
+    pub(crate) fn are_cached(&self) -> bool {
+        self.unread.get().is_some_and(|share| share >= 0.5)
     }
 
     pub(crate) fn output_bytes(&self) -> Option<f64> {

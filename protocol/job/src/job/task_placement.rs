@@ -75,7 +75,10 @@ pub(super) fn spread(mut preferred: Vec<Vec<PeerId>>) -> Vec<Vec<PeerId>> {
     let peers: BTreeSet<PeerId> = preferred.iter().flatten().copied().collect();
     let share = preferred.len().div_ceil(peers.len().max(1));
     let mut firsts: BTreeMap<PeerId, usize> = BTreeMap::new();
-    for peers in &mut preferred {
+    // Tasks with few choices choose first.
+    let mut by_choices: Vec<_> = preferred.iter_mut().collect();
+    by_choices.sort_by_key(|peers| peers.len());
+    for peers in by_choices {
         if let Some(at) = peers.iter().position(|peer| firsts.get(peer).is_none_or(|count| *count < share)) {
             peers[..=at].rotate_right(1);
         }

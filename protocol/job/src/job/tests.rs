@@ -1,3 +1,4 @@
+mod cache_affinity;
 mod guests;
 mod over_time;
 mod sites;
@@ -92,6 +93,7 @@ fn no_peer_is_the_first_of_more_tasks_than_its_share() {
     let turned: Vec<Vec<PeerId>> = (0..3).map(|n| (0..3).map(|at| all[(n + at) % 3]).collect()).collect();
     assert_eq!(firsts(turned), all);
     assert_eq!(firsts(vec![vec![peer(2)]; 4]), [peer(2); 4]);
+    assert_eq!(firsts(vec![all.clone(), vec![peer(1)], vec![peer(2)]]), [peer(3), peer(1), peer(2)]);
     assert_eq!(spread(vec![vec![], vec![peer(1)]]), [vec![], vec![peer(1)]]);
 }
 
