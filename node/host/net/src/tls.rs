@@ -34,6 +34,10 @@ use shoal_types::{Error, Result};
 /// The encrypted bytes that may wait for the socket. A whole frame fits, so it leaves in one system call.
 const UNSENT_BYTES_MAX: usize = 2 * crate::mux::FRAME_BYTES;
 
+/// A record is a little short of four pages. Each full one would be copied to a place just behind its own within a
+/// page, where the C library's copy is several times as slow on AMD's Zen 3.
+const RECORD_BYTES: usize = 16_000;
+
 /// Makes an encrypted connection of a TCP one.
 #[derive(Clone)]
 pub(crate) struct Tls {
@@ -58,6 +62,7 @@ impl Tls {
         server.alpn_protocols = vec![ALPN.to_vec()];
         server.key_log = Arc::new(NoKeyLog);
         server.session_storage = Arc::new(NoServerSessionStorage {});
+        server.max_fragment_size = Some(RECORD_BYTES);
         server.send_tls13_tickets = 0;
 
         let mut client = ClientConfig::builder_with_provider(provider)
@@ -68,6 +73,7 @@ impl Tls {
             .with_client_cert_resolver(own);
         client.alpn_protocols = vec![ALPN.to_vec()];
         client.key_log = Arc::new(NoKeyLog);
+        client.max_fragment_size = Some(RECORD_BYTES);
         client.resumption = Resumption::disabled();
         // libp2p names nobody in the clear.
         client.enable_sni = false;
