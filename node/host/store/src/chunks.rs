@@ -391,9 +391,7 @@ impl Chunks {
 }
 
 fn read_range(file: &dyn DiskFile, range: Range<usize>) -> io::Result<Bytes> {
-    let mut buffer = vec![0; range.len()];
-    file.read_at(range.start as u64, &mut buffer)?;
-    Ok(buffer.into())
+    file.read_to_vec(range.start as u64, range.len()).map(Bytes::from)
 }
 
 fn shard_of(id: ChunkId) -> usize {
