@@ -24,11 +24,11 @@ struct Schedule {
     threads: usize,
     /// Turns that wait or are being hashed.
     turns: usize,
-    waiting: Vec<Turn>,
+    waiting: Vec<HashingTurn>,
 }
 
 /// Some bytes of one upload.
-struct Turn {
+struct HashingTurn {
     md5: Md5,
     /// What is left of the current piece.
     piece: Bytes,
@@ -42,7 +42,7 @@ impl Md5Threads {
         let (done, hashed) = oneshot::channel();
         // A peer has a slot for each core. Half of them receive, cut and write.
         let spare_cores = node.config.info.slots as usize / 2;
-        if let Some(turn) = self.join(Turn { md5, piece: Bytes::new(), pieces, done }, spare_cores) {
+        if let Some(turn) = self.join(HashingTurn { md5, piece: Bytes::new(), pieces, done }, spare_cores) {
             let threads = self.clone();
             node.ports.spawner.blocking(Box::new(move || threads.work(turn)));
         }
@@ -50,7 +50,7 @@ impl Md5Threads {
     }
 
     /// Leaves a turn to the running threads, or returns it for a new one.
-    fn join(&self, turn: Turn, spare_cores: usize) -> Option<Turn> {
+    fn join(&self, turn: HashingTurn, spare_cores: usize) -> Option<HashingTurn> {
         let mut schedule = lock(&self.0);
         schedule.turns += 1;
         if schedule.threads < spare_cores || schedule.turns > schedule.threads * LANES {
@@ -62,12 +62,12 @@ impl Md5Threads {
     }
 
     /// Hashes until no turn is left for this thread.
-    fn work(&self, first: Turn) {
+    fn work(&self, first: HashingTurn) {
         let mut turns = vec![first];
         loop {
-            let finished: Vec<Turn> = turns.extract_if(.., |turn| !turn.reach_block()).collect();
+            let finished: Vec<HashingTurn> = turns.extract_if(.., |turn| !turn.reach_block()).collect();
             let has_joined = self.refill(&mut turns, finished.len());
-            for Turn { md5, done, .. } in finished {
+            for HashingTurn { md5, done, .. } in finished {
                 // The put may have been given up meanwhile.
                 let _ = done.send(md5);
             }
@@ -82,7 +82,7 @@ impl Md5Threads {
     }
 
     /// Fills a thread's free lanes, and returns whether it got a turn. A thread without any is counted out.
-    fn refill(&self, turns: &mut Vec<Turn>, finished: usize) -> bool {
+    fn refill(&self, turns: &mut Vec<HashingTurn>, finished: usize) -> bool {
         let mut schedule = lock(&self.0);
         let joining = schedule.waiting.len().min(LANES - turns.len());
         turns.extend(schedule.waiting.drain(..joining));
@@ -92,7 +92,7 @@ impl Md5Threads {
     }
 }
 
-impl Turn {
+impl HashingTurn {
     /// Hashes up to the next block that lies within one piece. Returns whether there is one.
     fn reach_block(&mut self) -> bool {
         loop {
@@ -123,7 +123,7 @@ mod tests {
                 let piece_bytes = [usize::MAX, 1000, 64, 63, 70_001][upload % 5];
                 let pieces = content.chunks(piece_bytes).flat_map(|it| [Bytes::copy_from_slice(it), Bytes::new()]);
                 let (done, hashed) = oneshot::channel();
-                let turn = Turn { md5: Md5::new(), piece: Bytes::new(), pieces: pieces.collect(), done };
+                let turn = HashingTurn { md5: Md5::new(), piece: Bytes::new(), pieces: pieces.collect(), done };
                 firsts.extend(threads.join(turn, spare_cores));
                 results.push((hashed, <[u8; 16]>::from(md5::Md5::digest(content))));
             }
