@@ -3,15 +3,13 @@
 //! [`cli`] lists all commands. [`commands`] has those that start a peer or read
 //! its answers. The others are in `shoal-cli`, `shoal-bench` and `shoal-sim-cli`.
 
+mod allocator;
 mod cli;
 mod commands;
 
 use std::process::ExitCode;
 
 use shoal_cli::{open_files, telemetry, threads};
-
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     shoal_listener::install_crypto_provider();

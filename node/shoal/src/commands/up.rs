@@ -44,17 +44,6 @@ const REQUESTS_TIME_MAX: Duration = Duration::from_secs(1);
 /// already on disk.
 const STOP_TIME_MAX: Duration = Duration::from_secs(15);
 
-/// A peer with less memory returns freed pages to the system after [`PURGE_MS`]. Others keep them
-/// longer, which is faster.
-const MEMORY_SHORT_BYTES: u64 = 2 << 30;
-
-/// The allocator's delay before it returns freed memory, in ms. It is read at process start, so
-/// setting it takes a restart.
-const PURGE_VAR: &str = "MIMALLOC_PURGE_DELAY";
-
-/// Long enough for the next batch to use the pages of the last one.
-const PURGE_MS: &str = "100";
-
 /// The default ports: for other peers, and for the gateway.
 const PEERS_PORT: u16 = 7400;
 const GATEWAY_PORT: u16 = 7480;
@@ -91,10 +80,7 @@ impl UpArgs {
         if self.detach {
             return detach::run(&self, options).await;
         }
-        if memory < MEMORY_SHORT_BYTES && std::env::var_os(PURGE_VAR).is_none() {
-            let error = restart(std::env::args_os().skip(1), PURGE_VAR, PURGE_MS);
-            tracing::warn!(%error, "memory that is free is given back late");
-        }
+        crate::allocator::set_purge_delay(memory);
         if self.detached {
             leave_session()?;
         }
