@@ -28,7 +28,12 @@ pub(super) async fn in_time_slices<F: Future>(work: F) -> F::Output {
         }
         let start = Instant::now();
         let polled = work.as_mut().poll(cx);
-        budget = next_budget(budget, start.elapsed());
+        let took = start.elapsed();
+        budget = next_budget(budget, took);
+        if polled.is_pending() && took >= SLICE / 2 {
+            // The threads of the network and the gateway may wait for this core.
+            std::thread::yield_now();
+        }
         polled
     })
     .await
