@@ -1,5 +1,6 @@
 //! Encodes and decodes plans: DataFusion's encoding, extended for Shoal's own nodes.
 
+mod decimal_constants;
 mod encoder;
 mod wide_union;
 
@@ -159,7 +160,10 @@ impl PhysicalProtoConverterExtension for StageDecoder<'_> {
             let is_of_front_end = self.codec.functions.scalar.encode(call.fun(), &mut Vec::new());
             self.codec.is_timeless.fetch_and(reusable::is_timeless(call, schema, is_of_front_end), Ordering::Relaxed);
         }
-        Ok(fail_on_overflow(expr))
+        // Planning compares a decoded plan with its original.
+        let scaled =
+            self.codec.inputs.as_ref().and_then(|_| decimal_constants::with_scaled_constant(expr.as_ref(), schema));
+        Ok(fail_on_overflow(scaled.unwrap_or(expr)))
     }
 
     fn physical_expr_to_proto(
