@@ -10,13 +10,14 @@ use crate::swim::Call;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Packet<'a> {
     /// A packet of foca.
-    Swim(&'a [u8]),
+    Swim(#[serde(with = "serde_bytes")] &'a [u8]),
     /// The sender's [`Digest`](crate::digest::Digest).
-    Digest(&'a [u8]),
+    Digest(#[serde(with = "serde_bytes")] &'a [u8]),
     /// Members in some buckets of the digest, which may include the sender, encoded one after
     /// another.
     Members {
         buckets: &'a [u8],
+        #[serde(with = "serde_bytes")]
         members: &'a [u8],
         /// Whether these are all live members there that the sender knows, and it asks for
         /// others.
