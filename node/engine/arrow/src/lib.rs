@@ -11,6 +11,7 @@
 //! | [`answer_reader`] | decodes result frames into batches |
 //! | [`bloom`] | filters join keys at run time |
 //! | [`fingerprint`] | hashes rows regardless of their order |
+//! | [`kernels`] | has the loops that use vector instructions and prefetches |
 //! | [`object_pieces`] | represents the bytes of objects as rows |
 //! | [`plan_methods`] | writes the methods that most operators have in common |
 //! | [`schema_codec`] | encodes schemas for plans |
@@ -32,6 +33,8 @@ pub mod error;
 pub mod fingerprint;
 #[doc(hidden)]
 pub mod function_names;
+#[doc(hidden)]
+pub mod kernels;
 #[doc(hidden)]
 pub mod object_pieces;
 #[doc(hidden)]

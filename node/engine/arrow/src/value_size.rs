@@ -18,6 +18,7 @@ pub fn value_bytes(column: &dyn Array) -> usize {
     let rows = column.len();
     match column.data_type() {
         DataType::Null | DataType::Boolean => rows.div_ceil(8),
+        DataType::Utf8View if column.as_string_view().data_buffers().is_empty() => rows * VIEW_BYTES,
         DataType::Utf8View => rows * VIEW_BYTES + column.as_string_view().total_buffer_bytes_used(),
         DataType::BinaryView => rows * VIEW_BYTES + column.as_binary_view().total_buffer_bytes_used(),
         DataType::Utf8 => offset_span_bytes(column.as_string::<i32>().value_offsets(), None),
