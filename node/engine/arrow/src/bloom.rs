@@ -11,6 +11,8 @@ use datafusion::common::hash_utils::{RandomState, create_hashes};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 
+use crate::kernels::collect_vectorized;
+
 /// The most keys in a filter, which then takes 16 MiB.
 pub const BLOOM_KEYS_MAX: usize = 4 << 20;
 
@@ -41,10 +43,24 @@ impl BloomFilter {
     }
 
     fn may_have(&self, hashes: &[u32]) -> BooleanBuffer {
-        let (words, mask) = (&self.words[..], self.words.len() - 1);
-        let bit = |hash: &u32| (words[(*hash as usize / 64) & mask] >> (hash % 64)) & 1;
-        let passed: Vec<u64> =
-            hashes.chunks(64).map(|some| some.iter().rfold(0, |bits, hash| bits << 1 | bit(hash))).collect();
+        let mask = self.words.len() - 1;
+        let words = &self.words[..=mask];
+        let bit = move |hash: &u32| (words[(*hash as usize / 64) & mask] >> (hash % 64)) & 1;
+        let (whole, rest) = hashes.as_chunks::<8>();
+        let mut passed = collect_vectorized(whole.iter().map(
+            #[inline(always)]
+            |[a, b, c, d, e, f, g, h]| {
+                (bit(a)
+                    | bit(b) << 1
+                    | bit(c) << 2
+                    | bit(d) << 3
+                    | bit(e) << 4
+                    | bit(f) << 5
+                    | bit(g) << 6
+                    | bit(h) << 7) as u8
+            },
+        ));
+        passed.push(rest.iter().rfold(0, |bits, hash| bits << 1 | bit(hash) as u8));
         BooleanBuffer::new(passed.into(), 0, hashes.len())
     }
 }
@@ -62,51 +78,72 @@ pub fn key_hashes(keys: &[ArrayRef]) -> DfResult<Vec<u32>> {
     }
 }
 
-/// Hashes integers. Runs of 512 stay adjacent, so sorted keys touch nearby memory.
+/// Hashes integers, whatever their width. Runs of 512 stay adjacent, so sorted keys touch nearby memory.
 fn number_hashes<T: ArrowPrimitiveType<Native: Into<i64>>>(numbers: &PrimitiveArray<T>) -> Vec<u32> {
     let hash = |number: T::Native| {
         let number = number.into().cast_unsigned();
         (number as u32).wrapping_add(mix_bits(number >> 9))
     };
     match numbers.null_count() {
-        0 => numbers.values().iter().copied().map(hash).collect(),
+        0 => collect_vectorized(numbers.values().iter().map(|number| hash(*number))),
         _ => numbers.iter().map(|number| number.map_or(0, hash)).collect(),
     }
 }
 
+#[inline]
 fn mix_bits(number: u64) -> u32 {
     (number.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 32) as u32
 }
 
-/// Applies a Bloom filter to a stream, and backs off while it drops too few rows.
+/// Applies a Bloom filter to the batches of a stream.
 #[derive(Debug)]
 pub struct RuntimeFilter {
-    bloom: Arc<BloomFilter>,
+    probe: BloomProbe,
     keys: Vec<Arc<dyn PhysicalExpr>>,
+}
+
+impl RuntimeFilter {
+    pub fn new(bloom: Arc<BloomFilter>, keys: Vec<Arc<dyn PhysicalExpr>>) -> Self {
+        Self { probe: BloomProbe::new(bloom), keys }
+    }
+
+    /// Returns the rows that may match, or the whole batch if more than half may.
+    pub fn filter(&mut self, batch: RecordBatch) -> DfResult<RecordBatch> {
+        Ok(match self.probe.test(|| evaluate_expressions_to_arrays(&self.keys, &batch))? {
+            Some(passed) => filter_record_batch(&batch, &BooleanArray::new(passed, None))?,
+            None => batch,
+        })
+    }
+}
+
+/// Tests batches of keys against a Bloom filter, and backs off while it drops too few.
+#[derive(Debug)]
+pub struct BloomProbe {
+    bloom: Arc<BloomFilter>,
     /// The length of the last pause in batches; `paused` counts those that remain.
     pause: usize,
     paused: usize,
 }
 
-impl RuntimeFilter {
-    pub fn new(bloom: Arc<BloomFilter>, keys: Vec<Arc<dyn PhysicalExpr>>) -> Self {
-        Self { bloom, keys, pause: 0, paused: 0 }
+impl BloomProbe {
+    pub fn new(bloom: Arc<BloomFilter>) -> Self {
+        Self { bloom, pause: 0, paused: 0 }
     }
 
-    /// Returns the rows that may match, or the whole batch if more than half may.
-    pub fn filter(&mut self, batch: RecordBatch) -> DfResult<RecordBatch> {
+    /// Returns the rows that may match, or `None` if more than half may. It asks for no `keys` during a pause.
+    pub fn test(&mut self, keys: impl FnOnce() -> DfResult<Vec<ArrayRef>>) -> DfResult<Option<BooleanBuffer>> {
         if self.paused > 0 {
             self.paused -= 1;
-            return Ok(batch);
+            return Ok(None);
         }
-        let passed = self.bloom.may_have(&key_hashes(&evaluate_expressions_to_arrays(&self.keys, &batch)?)?);
-        if passed.count_set_bits() * 2 > batch.num_rows() {
+        let passed = self.bloom.may_have(&key_hashes(&keys()?)?);
+        if passed.count_set_bits() * 2 > passed.len() {
             self.pause = (self.pause * 2 + 1).min(PAUSE_BATCHES_MAX);
             self.paused = self.pause;
-            return Ok(batch);
+            return Ok(None);
         }
         self.pause = 0;
-        Ok(filter_record_batch(&batch, &BooleanArray::new(passed, None))?)
+        Ok(Some(passed))
     }
 }
 

@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, AsArray, RecordBatch, RecordBatchOptions, UInt32Array};
+use arrow::array::{RecordBatch, RecordBatchOptions};
 use arrow::compute::BatchCoalescer;
-use arrow::datatypes::{SchemaRef, UInt32Type};
+use arrow::datatypes::{DataType, SchemaRef};
 use datafusion::common::{DataFusionError, Result as DfResult};
-use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_expr::{PhysicalExpr, split_conjunction};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::batches::BatchStream;
-use shoal_arrow::bloom::{BloomFilter, RuntimeFilter};
+use shoal_arrow::bloom::{BloomFilter, BloomProbe};
 
 use super::coded_keys::{CodedKeys, decoded};
 use super::compact::CompactArray;
@@ -20,7 +19,7 @@ use super::selection::SelectedRows;
 /// What a scan does to its batches: the Bloom filters of joins, a predicate and a projection, in this order.
 pub(super) struct ScanFilter {
     /// Each with the column of its key.
-    blooms: Vec<(usize, RuntimeFilter)>,
+    blooms: Vec<(usize, BloomProbe)>,
     predicate: Option<Predicate>,
     projection: Vec<usize>,
     schema: SchemaRef,
@@ -58,7 +57,7 @@ impl ScanFilter {
 
     /// Also drops most of the rows whose value in `column` has no join partner.
     pub(super) fn add_bloom(&mut self, column: usize, bloom: &Arc<BloomFilter>) {
-        self.blooms.push((column, RuntimeFilter::new(Arc::clone(bloom), vec![Arc::new(Column::new("key", 0))])));
+        self.blooms.push((column, BloomProbe::new(Arc::clone(bloom))));
     }
 
     /// Whether [`Self::select`] needs the values of a column.
@@ -95,17 +94,15 @@ impl ScanFilter {
 }
 
 /// Narrows a selection that is no mask to the rows whose key may have a join partner.
-fn with_partners(selection: SelectedRows, key: &CompactArray, bloom: &mut RuntimeFilter) -> DfResult<SelectedRows> {
-    let rows = match &selection {
-        SelectedRows::Rows(rows) => rows.clone(),
-        _ => UInt32Array::from((0..selection.candidates() as u32).collect::<Vec<_>>()),
+fn with_partners(selection: SelectedRows, key: &CompactArray, bloom: &mut BloomProbe) -> DfResult<SelectedRows> {
+    let keys = || match selection.gather(key)? {
+        CompactArray::Narrow(numbers, DataType::Int64) => Ok(vec![numbers]),
+        other => Ok(vec![other.expand()?]),
     };
-    let keys = [("key", selection.gather(key)?.expand()?), ("row", Arc::new(rows) as ArrayRef)];
-    let kept = bloom.filter(RecordBatch::try_from_iter(keys)?)?;
-    if kept.num_rows() == selection.candidates() {
-        return Ok(selection);
-    }
-    Ok(SelectedRows::Rows(kept.column(1).as_primitive::<UInt32Type>().clone()))
+    Ok(match bloom.test(keys)? {
+        Some(passed) => selection.keep_listed(&passed),
+        None => selection,
+    })
 }
 
 /// Joins small batches into batches of `rows` rows, as DataFusion's filter does.

@@ -49,13 +49,22 @@ impl SelectedRows {
         let mask = match self {
             Self::All(_) => passed,
             Self::Mask(mask) => &mask & &passed,
-            Self::Rows(rows) => return Self::Rows(listed(&passed, |at| rows.values()[at])),
+            Self::Rows(_) => return self.keep_listed(&passed),
         };
         match mask.count_set_bits() {
             count if count == mask.len() => Self::All(count),
             count if count * SPARSE_SHARE > mask.len() => Self::Mask(mask),
             _ => Self::Rows(listed(&mask, |at| at as u32)),
         }
+    }
+
+    /// Does the same, and lists the rows however many they are.
+    pub(super) fn keep_listed(self, passed: &BooleanBuffer) -> Self {
+        Self::Rows(match self {
+            Self::All(_) => listed(passed, |at| at as u32),
+            Self::Mask(mask) => listed(&(&mask & passed), |at| at as u32),
+            Self::Rows(rows) => listed(passed, |at| rows.values()[at]),
+        })
     }
 
     /// Returns the selected rows of columns.
