@@ -80,8 +80,16 @@ impl Condition {
         };
         let mut matches = substring.find_in(texts);
         if !substring.is_sufficient && matches.count_set_bits() > 0 {
-            let found = filter(texts, &BooleanArray::new(matches.clone(), None))?;
-            let passed = self.evaluate_expr(vec![found], matches.count_set_bits())?;
+            let passed: BooleanBuffer = match &substring.sequence {
+                Some(sequence) => matches
+                    .set_indices()
+                    .map(|row| sequence.matches(texts.value(row)) != substring.is_negated)
+                    .collect(),
+                None => self.evaluate_expr(
+                    vec![filter(texts, &BooleanArray::new(matches.clone(), None))?],
+                    matches.count_set_bits(),
+                )?,
+            };
             let mut narrowed = BooleanBufferBuilder::new(rows);
             narrowed.append_n(rows, false);
             matches.set_indices().zip(&passed).for_each(|(row, it)| narrowed.set_bit(row, it != substring.is_negated));

@@ -23,6 +23,24 @@ pub(super) struct RequiredSubstring {
     pub is_negated: bool,
     /// Whether every text with the piece matches the pattern.
     pub is_sufficient: bool,
+    /// The pattern's pieces, if `%` is its only wildcard. Arrow would compile a regular expression for each batch.
+    pub sequence: Option<PieceSequence>,
+}
+
+/// The pieces before, between and after the `%` of a pattern that has some.
+#[derive(Debug, Clone)]
+pub(super) struct PieceSequence(Vec<Finder<'static>>);
+
+impl PieceSequence {
+    pub(super) fn matches(&self, text: &str) -> bool {
+        let [first, inner @ .., last] = &self.0[..] else { return false };
+        let between = text.as_bytes().strip_prefix(first.needle()).and_then(|rest| rest.strip_suffix(last.needle()));
+        between
+            .and_then(|text| {
+                inner.iter().try_fold(text, |rest, piece| Some(&rest[piece.find(rest)? + piece.needle().len()..]))
+            })
+            .is_some()
+    }
 }
 
 /// The last search in a buffer. The piece begins nowhere from `start` up to `end`, and at `end` if it `has_found`.
@@ -49,6 +67,8 @@ impl RequiredSubstring {
             finder: Box::new(Finder::new(piece).into_owned()),
             is_negated,
             is_sufficient: pattern == format!("%{piece}%"),
+            sequence: (!pattern.contains('_'))
+                .then(|| PieceSequence(pieces.iter().map(|it| Finder::new(it).into_owned()).collect())),
         })
     }
 
@@ -87,7 +107,7 @@ impl RequiredSubstring {
 #[cfg(test)]
 mod tests {
     use arrow::array::{AsArray, StringViewBuilder, UInt32Array};
-    use arrow::compute::take;
+    use arrow::compute::{like, take};
     use proptest::prelude::*;
 
     use super::*;
@@ -107,6 +127,16 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn a_sequence_of_pieces_matches_what_like_does(
+            texts in prop::collection::vec("[aé]{0,12}\n?a?", 30),
+            pattern in "[aé%]{0,2}%[aé]{3}%[aé%]{0,3}",
+        ) {
+            let sequence = RequiredSubstring::of_pattern(&pattern, false).unwrap().sequence.unwrap();
+            let expected = like(&StringViewArray::from(texts.clone()), &StringViewArray::new_scalar(pattern)).unwrap();
+            prop_assert!(texts.iter().map(|text| sequence.matches(text)).eq(expected.values()));
+        }
+
         #[test]
         fn texts_in_any_order_and_buffers_are_searched_each_for_itself(
             texts in prop::collection::vec("[ab]{0,30}", 1..60),
