@@ -201,14 +201,17 @@ impl SnapshotStore {
         chunks.iter().find(|(id, _)| *id == chunk).map(|(_, bytes)| bytes.clone())
     }
 
-    /// Prefetches each chunk of which the ranges cover at least half.
+    /// Prefetches each chunk of which the ranges cover at least half, and drops those before them: readers go forward.
     async fn warm(&self, snapshot: &FileSnapshot, ranges: &[Range<u64>]) -> Result<()> {
         let SnapshotSource::Object(manifest) = &snapshot.source else { return Ok(()) };
+        let first = ranges.iter().map(|range| range.start).min().unwrap_or(0);
         for (at, chunk) in manifest.offsets() {
             let end = at + u64::from(chunk.bytes);
             let wanted: u64 = ranges.iter().map(|range| range.end.min(end).saturating_sub(range.start.max(at))).sum();
             if wanted * 2 >= u64::from(chunk.bytes) && wanted > 0 {
                 self.whole_chunk(chunk.id, true).await?;
+            } else if end <= first {
+                self.chunks.lock().unwrap_or_else(PoisonError::into_inner).retain(|(id, _)| *id != chunk.id);
             }
         }
         Ok(())
