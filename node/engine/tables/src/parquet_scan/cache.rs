@@ -35,6 +35,12 @@ pub(super) struct ColumnKey {
     pub data_type: DataType,
 }
 
+impl ColumnKey {
+    fn in_any_row_group(&self) -> Self {
+        Self { row_group: usize::MAX, ..self.clone() }
+    }
+}
+
 /// A column of a row group, batch by batch.
 #[derive(Debug, Clone)]
 pub(super) struct DecodedColumn {
@@ -81,12 +87,19 @@ impl ColumnCache {
         let Some(columns) = self.columns.as_ref().filter(|_| bytes <= self.column_bytes_max()) else { return };
         let rows: u64 = batches.iter().map(|batch| batch.rows().len() as u64).sum();
         let has_dictionary = matches!(batches.last(), Some(CompactArray::Dictionary { .. }));
-        let is_bulky = !has_dictionary && bytes > LEAN_BYTES_MAX.max(rows * LEAN_ROW_BYTES_MAX);
-        if is_bulky && !self.has_seen(&key) {
-            self.note(&key);
-        } else {
-            columns.insert(key, DecodedColumn { batches: Arc::new(batches), bytes });
+        let is_bulky = !has_dictionary && bytes > lean_bytes_max(rows);
+        if is_bulky {
+            if !self.admits_bulky(&key) {
+                return self.note(&key);
+            }
+            self.note(&key.in_any_row_group());
         }
+        columns.insert(key, DecodedColumn { batches: Arc::new(batches), bytes });
+    }
+
+    /// Whether a column has been decoded before, or another row group of it twice.
+    pub(super) fn admits_bulky(&self, key: &ColumnKey) -> bool {
+        self.has_seen(key) || self.has_seen(&key.in_any_row_group())
     }
 
     /// Notes that a scan wanted a column and did not cache it.
@@ -115,6 +128,11 @@ impl ColumnCache {
     pub(super) fn column_bytes_max(&self) -> u64 {
         self.bytes_max / COLUMN_SHARE
     }
+}
+
+/// Returns the size beyond which a column without a dictionary is bulky.
+pub(super) fn lean_bytes_max(rows: u64) -> u64 {
+    LEAN_BYTES_MAX.max(rows.saturating_mul(LEAN_ROW_BYTES_MAX))
 }
 
 impl fmt::Debug for ColumnCache {
@@ -194,6 +212,8 @@ mod tests {
         assert!(cache.get(&key(0)).is_none());
         insert(&cache, 0, 100_000);
         assert!(cache.get(&key(0)).is_some());
+        insert(&cache, 1, 100_000);
+        assert!(cache.get(&key(1)).is_some(), "a row group that another peer used to scan");
     }
 
     #[test]

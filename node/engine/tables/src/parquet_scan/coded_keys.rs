@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, AsArray, DictionaryArray, RecordBatch};
+use arrow::array::{ArrayRef, AsArray, RecordBatch};
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef, UInt8Type, UInt16Type};
 use arrow::error::ArrowError;
 use datafusion::common::Result as DfResult;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
+use shoal_arrow::kernels::dictionary_array;
 
 use super::compact::CompactArray;
 use super::exec::ColumnScanExec;
@@ -74,10 +75,7 @@ pub(super) fn decoded(batch: RecordBatch, schema: &SchemaRef) -> Result<RecordBa
 fn coded(keys: &ArrayRef, values: &ArrayRef) -> Result<ArrayRef, ArrowError> {
     let values = Arc::clone(values);
     Ok(match keys.data_type() {
-        DataType::UInt8 => Arc::new(DictionaryArray::try_new(keys.as_primitive::<UInt8Type>().clone(), values)?),
-        _ => Arc::new(DictionaryArray::try_new(
-            cast(keys, &DataType::UInt16)?.as_primitive::<UInt16Type>().clone(),
-            values,
-        )?),
+        DataType::UInt8 => Arc::new(dictionary_array(keys.as_primitive::<UInt8Type>().clone(), values)?),
+        _ => Arc::new(dictionary_array(cast(keys, &DataType::UInt16)?.as_primitive::<UInt16Type>().clone(), values)?),
     })
 }

@@ -5,11 +5,12 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayData, ArrayRef, AsArray, make_array};
+use arrow::array::{Array, ArrayData, ArrayRef, ArrowPrimitiveType, AsArray, PrimitiveArray, make_array};
 use arrow::buffer::Buffer;
 use arrow::compute::{concat, take};
 use arrow::datatypes::{ArrowNativeType, DataType, Decimal128Type, Int32Type, Int64Type, UInt8Type, UInt16Type};
 use arrow::error::ArrowError;
+use shoal_arrow::kernels::collect_vectorized;
 
 /// Some rows of one column.
 #[derive(Debug, Clone)]
@@ -22,13 +23,21 @@ pub(super) enum CompactArray {
         keys: ArrayRef,
         values: ArrayRef,
     },
+    /// Keys into a dictionary that is too large to keep. Only the rows that a filter leaves need be [looked up](Self::applied).
+    Unapplied {
+        keys: ArrayRef,
+        values: Arc<Self>,
+    },
 }
 
 impl CompactArray {
     /// Returns the array that has an element for each row.
     pub(super) fn rows(&self) -> &ArrayRef {
         match self {
-            Self::Plain(rows) | Self::Narrow(rows, _) | Self::Dictionary { keys: rows, .. } => rows,
+            Self::Plain(rows)
+            | Self::Narrow(rows, _)
+            | Self::Dictionary { keys: rows, .. }
+            | Self::Unapplied { keys: rows, .. } => rows,
         }
     }
 
@@ -37,6 +46,7 @@ impl CompactArray {
         match self {
             Self::Plain(_) => Self::Plain(rows),
             Self::Narrow(_, data_type) => Self::Narrow(rows, data_type.clone()),
+            Self::Unapplied { values, .. } => Self::Unapplied { keys: rows, values: Arc::clone(values) },
             Self::Dictionary { values, .. } => Self::Dictionary { keys: rows, values: Arc::clone(values) },
         }
     }
@@ -46,11 +56,20 @@ impl CompactArray {
         Ok(self.with_rows(take(self.rows(), indices, None)?))
     }
 
+    /// Returns a form that holds no large dictionary.
+    pub(super) fn applied(&self) -> Result<Self, ArrowError> {
+        match self {
+            Self::Unapplied { keys, values } => values.take(keys),
+            other => Ok(other.clone()),
+        }
+    }
+
     /// Returns the values in the column's own type.
     pub(super) fn expand(&self) -> Result<ArrayRef, ArrowError> {
         match self {
             Self::Plain(values) => Ok(Arc::clone(values)),
             Self::Dictionary { keys, values } => look_up(keys, values),
+            Self::Unapplied { keys, values } => values.take(keys)?.expand(),
             Self::Narrow(values, data_type) => widen(values, data_type),
         }
     }
@@ -62,6 +81,9 @@ impl CompactArray {
             [first, rest @ ..] => (first, rest.iter().all(|part| part.has_form_of(first))),
             [] => return Err(ArrowError::InvalidArgumentError("a batch has no rows".into())),
         };
+        if !is_uniform && parts.iter().any(|part| matches!(part, Self::Unapplied { .. })) {
+            return Self::concat(&parts.iter().map(Self::applied).collect::<Result<Vec<_>, _>>()?);
+        }
         let array = |part: &Self| if is_uniform { Ok(Arc::clone(part.rows())) } else { part.expand() };
         let arrays = parts.iter().map(array).collect::<Result<Vec<_>, _>>()?;
         let all = concat(&arrays.iter().map(AsRef::as_ref).collect::<Vec<_>>())?;
@@ -73,6 +95,7 @@ impl CompactArray {
             (Self::Plain(_), Self::Plain(_)) => true,
             (Self::Narrow(one, _), Self::Narrow(other, _)) => one.data_type() == other.data_type(),
             (Self::Dictionary { values: one, .. }, Self::Dictionary { values: other, .. }) => Arc::ptr_eq(one, other),
+            (Self::Unapplied { values: one, .. }, Self::Unapplied { values: other, .. }) => Arc::ptr_eq(one, other),
             _ => false,
         }
     }
@@ -82,8 +105,13 @@ impl CompactArray {
 fn look_up(keys: &ArrayRef, values: &ArrayRef) -> Result<ArrayRef, ArrowError> {
     fn gather<T: ArrowNativeType>(keys: &ArrayRef, values: &[T]) -> Option<Buffer> {
         // The key of a NULL may be any number.
-        let value = |key: usize| values.get(key).copied().unwrap_or_default();
+        let value = move |key: usize| values.get(key).copied().unwrap_or_default();
         Some(Buffer::from_vec(match keys.as_primitive_opt::<UInt8Type>() {
+            // With an entry for every byte, no key needs a bounds check.
+            Some(keys) if keys.len() > 0x400 => {
+                let entries: [T; 0x100] = std::array::from_fn(value);
+                keys.values().iter().map(|key| entries[usize::from(*key)]).collect()
+            }
             Some(keys) => keys.values().iter().map(|key| value((*key).into())).collect::<Vec<T>>(),
             None => keys.as_primitive_opt::<UInt16Type>()?.values().iter().map(|key| value((*key).into())).collect(),
         }))
@@ -100,16 +128,16 @@ fn look_up(keys: &ArrayRef, values: &ArrayRef) -> Result<ArrayRef, ArrowError> {
 }
 
 fn widen(values: &ArrayRef, data_type: &DataType) -> Result<ArrayRef, ArrowError> {
+    fn each<N: ArrowPrimitiveType, W: ArrowPrimitiveType<Native: From<N::Native>>>(
+        values: &ArrayRef,
+    ) -> PrimitiveArray<W> {
+        let wide = collect_vectorized(values.as_primitive::<N>().values().iter().map(|value| W::Native::from(*value)));
+        PrimitiveArray::new(wide.into(), values.nulls().cloned())
+    }
     let decimals = match (values.data_type(), data_type) {
-        (DataType::Int32, DataType::Int64) => {
-            return Ok(Arc::new(values.as_primitive::<Int32Type>().unary::<_, Int64Type>(i64::from)));
-        }
-        (DataType::Int32, DataType::Decimal128(..)) => {
-            values.as_primitive::<Int32Type>().unary::<_, Decimal128Type>(i128::from)
-        }
-        (DataType::Int64, DataType::Decimal128(..)) => {
-            values.as_primitive::<Int64Type>().unary::<_, Decimal128Type>(i128::from)
-        }
+        (DataType::Int32, DataType::Int64) => return Ok(Arc::new(each::<Int32Type, Int64Type>(values))),
+        (DataType::Int32, DataType::Decimal128(..)) => each::<Int32Type, Decimal128Type>(values),
+        (DataType::Int64, DataType::Decimal128(..)) => each::<Int64Type, Decimal128Type>(values),
         (narrow, _) => return Err(ArrowError::CastError(format!("{narrow} is no narrow form of {data_type}"))),
     };
     Ok(Arc::new(decimals.with_data_type(data_type.clone())))

@@ -94,7 +94,10 @@ impl FileDecoder {
                 let Some(group) = groups.next() else { return Ok::<_, DataFusionError>(None) };
                 let mut decoder = this.open(reader.as_mut(), group, 0).await?;
                 let (rows, batch_rows) = (decoder.rows, this.batch_rows);
-                let batch = move |start: usize| decoder.read(start, batch_rows.min(rows - start));
+                let batch = move |start: usize| {
+                    let columns = decoder.read(start, batch_rows.min(rows - start))?;
+                    columns.iter().map(|column| Ok(column.applied()?)).collect::<DfResult<Vec<_>>>()
+                };
                 Ok(Some((stream::iter((0..rows).step_by(batch_rows).map(batch)), (this, reader, groups))))
             });
         groups.try_flatten().boxed()

@@ -72,7 +72,7 @@ impl DeferredReader {
     fn next_group(&mut self) -> DfResult<OpenGroup> {
         let group = self.groups.next();
         let group = group.ok_or_else(|| internal_datafusion_err!("more rows than a file's row groups have"))?;
-        let collect = |column: &DeferredColumn| ColumnCollector::new(column.key.clone(), &self.cache);
+        let collect = |column: &DeferredColumn| ColumnCollector::new(column.key.clone(), group.rows, &self.cache);
         Ok(OpenGroup { collected: group.deferred.iter().map(collect).collect(), group, row: 0, decoder: None })
     }
 
@@ -84,8 +84,11 @@ impl DeferredReader {
                 self.decoder.select(&fields).open(self.reader.as_mut(), open.group.at, open.row).await?
             }
         };
-        let decoded = open.decoder.insert(decoder).read(open.row, rows)?;
-        open.collected.iter_mut().zip(&decoded).for_each(|(collected, array)| collected.push(array));
+        let mut decoded = open.decoder.insert(decoder).read(open.row, rows)?;
+        for (collected, array) in open.collected.iter_mut().zip(&mut decoded).filter(|(it, _)| it.is_collecting()) {
+            *array = array.applied()?;
+            collected.push(array);
+        }
         open.group.deferred.iter().zip(decoded).for_each(|(column, array)| columns[column.place] = array);
         Ok(())
     }

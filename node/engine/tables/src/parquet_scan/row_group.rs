@@ -6,7 +6,7 @@ use arrow::array::NullArray;
 use datafusion::common::{Result as DfResult, internal_datafusion_err, internal_err};
 use datafusion::datasource::physical_plan::parquet::RowGroupAccess;
 
-use super::cache::{ColumnCache, ColumnKey, DecodedColumn, RetainedMemory};
+use super::cache::{ColumnCache, ColumnKey, DecodedColumn, RetainedMemory, lean_bytes_max};
 use super::compact::CompactArray;
 use super::deferred::DeferredColumn;
 
@@ -77,8 +77,11 @@ impl ColumnMerger {
                 let group = self.groups.next();
                 let group = group.ok_or_else(|| internal_datafusion_err!("more rows than a file's row groups have"))?;
                 (self.batches, self.rows) = (0, 0);
-                self.collected =
-                    group.missing_keys.iter().map(|key| ColumnCollector::new(key.clone(), &self.cache)).collect();
+                self.collected = group
+                    .missing_keys
+                    .iter()
+                    .map(|key| ColumnCollector::new(key.clone(), group.rows, &self.cache))
+                    .collect();
                 group
             }
         };
@@ -100,34 +103,53 @@ impl ColumnMerger {
     }
 }
 
-/// Collects a column for the cache, and discards it if it grows too large.
+/// Collects a column for the cache. It lets go once the cache is sure to refuse, so that later pages reuse the memory.
 pub(super) struct ColumnCollector {
     key: ColumnKey,
-    batches: Vec<CompactArray>,
+    batches: Option<Vec<CompactArray>>,
     held: RetainedMemory,
+    /// The most bytes with a dictionary, and without.
     bytes_max: u64,
+    plain_bytes_max: u64,
 }
 
 impl ColumnCollector {
-    pub(super) fn new(key: ColumnKey, cache: &ColumnCache) -> Self {
-        Self { key, batches: Vec::new(), held: RetainedMemory::default(), bytes_max: cache.column_bytes_max() }
+    pub(super) fn new(key: ColumnKey, rows: usize, cache: &ColumnCache) -> Self {
+        let bytes_max = cache.column_bytes_max();
+        let plain_bytes_max =
+            if cache.admits_bulky(&key) { bytes_max } else { bytes_max.min(lean_bytes_max(rows as u64)) };
+        Self {
+            key,
+            batches: (bytes_max > 0).then(Vec::new),
+            held: RetainedMemory::default(),
+            bytes_max,
+            plain_bytes_max,
+        }
+    }
+
+    pub(super) fn is_collecting(&self) -> bool {
+        self.batches.is_some()
     }
 
     pub(super) fn push(&mut self, array: &CompactArray) {
-        if self.held.bytes > self.bytes_max {
-            return;
-        }
+        let Some(batches) = &mut self.batches else { return };
+        batches.push(array.clone());
         self.held.add(&array.rows().to_data());
+        let mut bytes_max = self.plain_bytes_max;
         if let CompactArray::Dictionary { values, .. } = array {
             self.held.add(&values.to_data());
+            bytes_max = self.bytes_max;
         }
-        self.batches.push(array.clone());
-        if self.held.bytes > self.bytes_max {
-            self.batches = Vec::new();
+        if self.held.bytes > bytes_max {
+            self.batches = None;
         }
     }
 
     pub(super) fn keep(self, cache: &ColumnCache) {
-        cache.insert(self.key, self.batches, self.held.bytes);
+        match self.batches {
+            Some(batches) => cache.insert(self.key, batches, self.held.bytes),
+            None if self.held.bytes <= self.bytes_max => cache.note(&self.key),
+            None => {}
+        }
     }
 }

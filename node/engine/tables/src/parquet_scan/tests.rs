@@ -24,6 +24,7 @@ use futures::future::BoxFuture;
 use parquet::arrow::ArrowWriter;
 use parquet::file::metadata::ParquetMetaDataReader;
 use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPropertiesBuilder, WriterVersion};
+use shoal_arrow::value_size::row_bytes;
 use shoal_ports::{Planning, TableFile};
 use shoal_types::{ChunkId, JobPlan};
 
@@ -122,6 +123,24 @@ fn every_layout_of_pages_gives_the_values_that_were_written() {
 }
 
 #[test]
+fn no_text_lies_behind_a_null() {
+    for distinct in [9, 255, 256, 257] {
+        let text = |row| (row % 3 == 0).then(|| format!("a text beyond its view {}", row / 3 % distinct));
+        let table =
+            RecordBatch::try_from_iter([("s", Arc::new((0..ROWS).map(text).collect::<StringViewArray>()) as ArrayRef)])
+                .unwrap();
+        for properties in [
+            WriterProperties::builder(),
+            WriterProperties::builder().set_dictionary_enabled(false),
+            WriterProperties::builder().set_dictionary_page_size_limit(400),
+        ] {
+            let read = filtered(&decode(&write(&table, properties), &table).unwrap(), &table, None).unwrap();
+            assert_eq!((row_bytes(&read), &read), (row_bytes(&table), &table), "{distinct} texts");
+        }
+    }
+}
+
+#[test]
 fn dictionaries_are_kept_and_small_numbers_are_narrow() {
     let table = table(5, 3);
     let first = |properties| decode(&write(&table, properties), &table).unwrap().remove(1);
@@ -206,6 +225,7 @@ async fn scan_thrice(
     file: &Bytes,
     schema: SchemaRef,
     predicate: Arc<dyn PhysicalExpr>,
+    cache_bytes: u64,
 ) -> (Vec<RecordBatch>, [u64; 3]) {
     let stored = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&stored, file).unwrap();
@@ -218,7 +238,7 @@ async fn scan_thrice(
     let config = FileScanConfigBuilder::new(ObjectStoreUrl::local_filesystem(), source)
         .with_file(PartitionedFile::new("f", file.len() as u64));
     let plan = Arc::new(FilterExec::try_new(predicate, DataSourceExec::from_data_source(config.build())).unwrap());
-    let plan = with_cached_columns(plan, &Arc::new(ColumnCache::new(8 << 20)), &store).unwrap();
+    let plan = with_cached_columns(plan, &Arc::new(ColumnCache::new(cache_bytes)), &store).unwrap();
     let context = Arc::new(TaskContext::default().with_session_config(SessionConfig::new().with_batch_size(64)));
     let (mut runs, mut bytes) = (Vec::new(), [0; 3]);
     for read in &mut bytes {
@@ -243,7 +263,8 @@ async fn columns_that_are_decoded_after_the_filter_give_the_same_rows() {
         // No row passes, a few, some in most batches, and half of them.
         for end in [-2i64, 1, 12, 300] {
             let expr = context.create_physical_expr(col("n").lt(lit(end)), &schema).unwrap();
-            let (batches, bytes) = scan_thrice(&file, table.schema(), Arc::clone(&expr)).await;
+            let (batches, bytes) = scan_thrice(&file, table.schema(), Arc::clone(&expr), 8 << 20).await;
+            assert_eq!(scan_thrice(&file, table.schema(), Arc::clone(&expr), 0).await.0, batches, "without a cache");
             assert_eq!(concat_batches(&table.schema(), &batches).unwrap(), batch_filter(&table, &expr).unwrap());
             // Columns are not fetched for nothing, and are cached by the second scan at the latest.
             assert!(end > -2 || bytes[0] * 2 < bytes[1], "{bytes:?}");

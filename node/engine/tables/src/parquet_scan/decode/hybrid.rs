@@ -2,6 +2,7 @@
 
 use bytes::{Buf, Bytes};
 use parquet::errors::Result as ParquetResult;
+use shoal_arrow::kernels::{unpack_bit_groups, vectorized};
 
 use super::damaged;
 
@@ -12,7 +13,7 @@ const GROUP: usize = 8;
 const WINDOW_BYTES: usize = 40;
 
 /// An unsigned integer into which values are decoded.
-pub(super) trait Key: Copy + Default + Ord + Into<u32> + 'static {
+pub(super) trait UnpackedKey: Copy + Default + Ord + Into<u32> + 'static {
     /// The loop for any width, and one with constant shifts for each width that keys usually have.
     const UNPACKERS: &[Unpacker<Self>];
 
@@ -24,7 +25,7 @@ type Unpacker<K> = fn(&[u8], usize, &mut [[K; GROUP]]);
 
 macro_rules! key {
     ($key:ty: $($width:literal)*) => {
-        impl Key for $key {
+        impl UnpackedKey for $key {
             const UNPACKERS: &[Unpacker<Self>] = &[$(unpack_groups::<Self, $width>),*];
 
             #[inline(always)]
@@ -84,7 +85,7 @@ impl HybridDecoder {
     }
 
     /// Reads keys into a dictionary of so many entries, all of which `K` can number.
-    pub(super) fn read_keys<K: Key>(&mut self, count: usize, entries: usize) -> ParquetResult<Vec<K>> {
+    pub(super) fn read_keys<K: UnpackedKey>(&mut self, count: usize, entries: usize) -> ParquetResult<Vec<K>> {
         let check = |greatest: u32| match count == 0 || (greatest as usize) < entries {
             true => Ok(()),
             false => Err(damaged("has a key that its dictionary lacks")),
@@ -97,7 +98,7 @@ impl HybridDecoder {
         check(greatest(&keys)).map(|()| keys)
     }
 
-    fn read_low_bits<K: Key>(&mut self, count: usize) -> ParquetResult<Vec<K>> {
+    fn read_low_bits<K: UnpackedKey>(&mut self, count: usize) -> ParquetResult<Vec<K>> {
         let mut values = Vec::with_capacity(count + GROUP);
         values.extend(self.spare.drain(..).map(K::of));
         while values.len() < count {
@@ -131,14 +132,16 @@ impl HybridDecoder {
         Ok(())
     }
 
-    fn unpack<K: Key>(&mut self, groups: usize, values: &mut Vec<K>) {
+    fn unpack<K: UnpackedKey>(&mut self, groups: usize, values: &mut Vec<K>) {
         let (width, mut rest) = (self.width, &self.bytes[..]);
         self.groups -= groups;
         // The last groups of a page have no whole window.
         let inner = rest.len().saturating_sub(WINDOW_BYTES).checked_div(width).map_or(0, |inner| inner.min(groups));
         let start = values.len();
         values.resize(start + inner * GROUP, K::default());
-        K::UNPACKERS.get(width).unwrap_or(&K::UNPACKERS[0])(rest, width, values[start..].as_chunks_mut().0);
+        let unpacked = values[start..].as_chunks_mut().0;
+        let done = unpack_bit_groups(rest, width, unpacked, K::of);
+        K::UNPACKERS.get(width).unwrap_or(&K::UNPACKERS[0])(&rest[done * width..], width, &mut unpacked[done..]);
         rest = &rest[inner * width..];
         for _ in inner..groups {
             let mut window = [0; WINDOW_BYTES];
@@ -158,11 +161,15 @@ impl HybridDecoder {
     }
 }
 
-fn greatest<K: Key>(keys: &[K]) -> u32 {
-    keys.iter().fold(K::default(), |greatest, key| greatest.max(*key)).into()
+fn greatest<K: UnpackedKey>(keys: &[K]) -> u32 {
+    vectorized(
+        #[inline(always)]
+        || keys.iter().fold(K::default(), |greatest, key| greatest.max(*key)),
+    )
+    .into()
 }
 
-fn unpack_groups<K: Key, const WIDTH: usize>(bytes: &[u8], width: usize, groups: &mut [[K; GROUP]]) {
+fn unpack_groups<K: UnpackedKey, const WIDTH: usize>(bytes: &[u8], width: usize, groups: &mut [[K; GROUP]]) {
     let width = if WIDTH == 0 { width } else { WIDTH };
     for (at, group) in groups.iter_mut().enumerate() {
         if let Some(window) = bytes[at * width..].first_chunk() {
@@ -172,7 +179,7 @@ fn unpack_groups<K: Key, const WIDTH: usize>(bytes: &[u8], width: usize, groups:
 }
 
 #[inline(always)]
-fn unpack_group<K: Key>(window: &[u8; WINDOW_BYTES], width: usize) -> [K; GROUP] {
+fn unpack_group<K: UnpackedKey>(window: &[u8; WINDOW_BYTES], width: usize) -> [K; GROUP] {
     let mask = (1u64 << width) - 1;
     let mut group = [K::default(); GROUP];
     for (at, value) in group.iter_mut().enumerate() {
@@ -196,6 +203,9 @@ mod tests {
             for bit in (0..480 * width).filter(|bit| values[bit / width] >> (bit % width) & 1 == 1) {
                 bytes[bit / 8] |= 1 << (bit % 8);
             }
+            let mut portable = [[0; GROUP]; 8];
+            u32::UNPACKERS.get(width).unwrap_or(&u32::UNPACKERS[0])(&bytes, width, &mut portable);
+            assert_eq!(portable.as_flattened(), &values[..64], "{width} bits");
             bytes.insert(0, 60 << 1 | 1);
             for step in [1, 3, 32, 480] {
                 let mut hybrid = HybridDecoder::new(bytes.clone().into(), width as u8).unwrap();

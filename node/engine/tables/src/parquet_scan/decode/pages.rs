@@ -2,9 +2,12 @@
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, UInt8Array, UInt16Array, UInt32Array};
+use arrow::array::{
+    Array, ArrayRef, ArrowNativeTypeOp, ArrowPrimitiveType, AsArray, PrimitiveArray, UInt8Array, UInt16Array,
+    UInt32Array,
+};
 use arrow::buffer::{BooleanBuffer, NullBuffer};
-use arrow::datatypes::DataType;
+use arrow::datatypes::{DataType, UInt8Type, UInt16Type, UInt32Type};
 use bytes::Bytes;
 use parquet::basic::Encoding;
 use parquet::column::page::{Page, PageReader};
@@ -14,7 +17,7 @@ use shoal_arrow::batches::BATCH_ROWS;
 
 use super::damaged;
 use super::hybrid::HybridDecoder;
-use super::plain::{Storage, split_off};
+use super::plain::{Storage, TextPage, split_off};
 use crate::parquet_scan::compact::CompactArray;
 
 /// Numbers of eight bytes or more keep a dictionary of up to so many entries. A larger one would crowd the processor's
@@ -36,8 +39,8 @@ pub(super) struct PageDecoder {
 enum Dictionary {
     /// Batches hold keys into these values.
     Kept(ArrayRef),
-    /// Batches hold the values themselves.
-    Applied(CompactArray),
+    /// Batches get the values themselves, before they are tested or cached.
+    Applied(Arc<CompactArray>),
 }
 
 /// What is left of a data page.
@@ -50,6 +53,7 @@ struct DataPage {
 
 enum PageValues {
     Plain(Bytes),
+    Texts(TextPage),
     Keys(HybridDecoder),
 }
 
@@ -62,10 +66,7 @@ impl PageDecoder {
         let has_keys = chunk.encodings().any(is_keys);
         let is_known = (has_keys || chunk.encodings().any(is_plain))
             && chunk.encodings().all(|encoding| is_keys(encoding) || is_plain(encoding) || is_levels(encoding));
-        let storage = Storage::of(chunk.column_descr(), data_type).filter(|_| is_known)?;
-        // Arrow's reader is faster for plain pages of text, which it does not copy.
-        let is_all_keys = has_keys && chunk.page_encoding_stats_mask().is_none_or(|used| used.encodings().all(is_keys));
-        (storage != Storage::Text || is_all_keys).then_some(storage)
+        Storage::of(chunk.column_descr(), data_type).filter(|_| is_known)
     }
 
     pub(super) fn new(pages: Box<dyn PageReader>, storage: Storage, data_type: DataType, is_nullable: bool) -> Self {
@@ -123,14 +124,16 @@ impl PageDecoder {
 
     fn read_from(&self, page: &mut DataPage, rows: usize) -> ParquetResult<CompactArray> {
         let places = page.levels.as_mut().map(|levels| places(levels, rows)).transpose()?.flatten();
-        let count = rows - places.as_ref().map_or(0, arrow::array::Array::null_count);
+        let count = rows - places.as_ref().map_or(0, Array::null_count);
         let values = match (&mut page.values, &self.dictionary) {
             (PageValues::Plain(bytes), _) => self.storage.read(bytes, count, &self.data_type)?,
+            (PageValues::Texts(texts), _) => CompactArray::Plain(texts.read(count)?),
             (PageValues::Keys(keys), Some(dictionary)) => dictionary.with_keys(keys, count)?,
             (PageValues::Keys(_), None) if count == 0 => self.storage.read(&mut Bytes::new(), 0, &self.data_type)?,
             (PageValues::Keys(_), None) => return Err(damaged("has keys and no dictionary")),
         };
         Ok(match places {
+            Some(places) if self.storage == Storage::Text => spread_texts(&values, &places)?,
             Some(places) => values.take(&places)?,
             None => values,
         })
@@ -162,6 +165,7 @@ impl PageDecoder {
                 }
             };
             let values = match encoding {
+                Encoding::PLAIN if self.storage == Storage::Text => PageValues::Texts(TextPage::new(bytes)),
                 Encoding::PLAIN => PageValues::Plain(bytes),
                 Encoding::PLAIN_DICTIONARY | Encoding::RLE_DICTIONARY => {
                     // A page of NULLs may lack even the width of its keys.
@@ -186,7 +190,11 @@ impl PageDecoder {
             Some(8..) => NUMBER_ENTRIES_MAX,
             Some(_) => 1 << 8,
         };
-        Ok(if entries <= entries_max { Dictionary::Kept(values.expand()?) } else { Dictionary::Applied(values) })
+        Ok(if entries <= entries_max {
+            Dictionary::Kept(values.expand()?)
+        } else {
+            Dictionary::Applied(Arc::new(values))
+        })
     }
 }
 
@@ -196,16 +204,41 @@ impl Dictionary {
         let values = match self {
             Self::Kept(values) => Arc::clone(values),
             Self::Applied(values) => {
-                return Ok(values.take(&UInt32Array::from(keys.read_keys::<u32>(count, values.rows().len())?))?);
+                let keys = Arc::new(UInt32Array::from(keys.read_keys::<u32>(count, values.rows().len())?));
+                return Ok(CompactArray::Unapplied { keys, values: Arc::clone(values) });
             }
         };
-        let keys: ArrayRef = match values.len() {
-            entries @ ..=0x100 => Arc::new(UInt8Array::from(keys.read_keys::<u8>(count, entries)?)),
-            entries @ 0x101..=0x1_0000 => Arc::new(UInt16Array::from(keys.read_keys::<u16>(count, entries)?)),
-            entries => Arc::new(UInt32Array::from(keys.read_keys::<u32>(count, entries)?)),
+        // Texts need one more key, for NULL.
+        let entries = values.len();
+        let keys: ArrayRef = match entries + usize::from(values.data_type().is_string()) {
+            ..=0x100 => Arc::new(UInt8Array::from(keys.read_keys::<u8>(count, entries)?)),
+            0x101..=0x1_0000 => Arc::new(UInt16Array::from(keys.read_keys::<u16>(count, entries)?)),
+            _ => Arc::new(UInt32Array::from(keys.read_keys::<u32>(count, entries)?)),
         };
         Ok(CompactArray::Dictionary { keys, values })
     }
+}
+
+/// Puts texts in their places, with an empty one behind each NULL: any other would be counted and copied with the rows.
+fn spread_texts(texts: &CompactArray, places: &UInt32Array) -> ParquetResult<CompactArray> {
+    // For a NULL whose index is out of range, Arrow takes an empty value.
+    fn out_of_range<K: ArrowPrimitiveType>(indices: &dyn Array) -> ArrayRef {
+        let mut values = indices.as_primitive::<K>().values().to_vec();
+        if let Some(nulls) = indices.nulls() {
+            (!nulls.inner()).set_indices().for_each(|row| values[row] = K::Native::MAX_TOTAL_ORDER);
+        }
+        Arc::new(PrimitiveArray::<K>::new(values.into(), indices.nulls().cloned()))
+    }
+    let CompactArray::Dictionary { values, .. } = texts else {
+        return Ok(texts.take(&out_of_range::<UInt32Type>(places))?);
+    };
+    let spread = texts.take(places)?;
+    Ok(spread.with_rows(match spread.rows().data_type() {
+        _ if values.as_string_view().data_buffers().is_empty() => return Ok(spread),
+        DataType::UInt8 => out_of_range::<UInt8Type>(spread.rows()),
+        DataType::UInt16 => out_of_range::<UInt16Type>(spread.rows()),
+        _ => out_of_range::<UInt32Type>(spread.rows()),
+    }))
 }
 
 /// Returns for each of the next rows its place among the stored values, or NULL. Returns `None` if no row is NULL.

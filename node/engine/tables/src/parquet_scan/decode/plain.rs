@@ -2,16 +2,14 @@
 
 use std::sync::Arc;
 
-use arrow::array::{
-    ArrayRef, Date32Array, Float32Array, Float64Array, Int32Array, Int64Array, LargeStringArray, MAX_INLINE_VIEW_LEN,
-    StringViewArray, make_array,
-};
-use arrow::buffer::OffsetBuffer;
+use arrow::array::{ArrayRef, Date32Array, Float32Array, Float64Array, Int32Array, Int64Array, make_array};
+use arrow::buffer::Buffer;
 use arrow::datatypes::DataType;
 use bytes::{Buf, Bytes};
 use parquet::basic::Type;
 use parquet::errors::{ParquetError, Result as ParquetResult};
 use parquet::schema::types::ColumnDescriptor;
+use shoal_arrow::kernels::{collect_vectorized, text_views, vectorized};
 
 use super::damaged;
 use crate::parquet_scan::compact::CompactArray;
@@ -72,7 +70,13 @@ impl Storage {
                 let values: Vec<i64> = split_off(bytes, count, width)?.chunks_exact(width).map(signed).collect();
                 integers(values.iter().copied(), data_type)
             }
-            Self::Text => plain(texts(bytes, count)?),
+            Self::Text => {
+                // A dictionary outlives its page, which may be a slice of a whole chunk.
+                let mut page = TextPage::new(Bytes::copy_from_slice(bytes));
+                let texts = page.read(count)?;
+                bytes.advance(page.at);
+                plain(texts)
+            }
         }
     }
 }
@@ -87,14 +91,17 @@ fn numbers<T, const BYTES: usize>(bytes: &[u8], number: impl Fn([u8; BYTES]) -> 
     bytes.as_chunks().0.iter().map(|bytes| number(*bytes)).collect()
 }
 
-fn integers(values: impl Iterator<Item = i64> + Clone, data_type: &DataType) -> ParquetResult<CompactArray> {
+fn integers(values: impl ExactSizeIterator<Item = i64> + Clone, data_type: &DataType) -> ParquetResult<CompactArray> {
     if let DataType::Timestamp(..) = data_type {
         let data = arrow::array::ArrayData::from(Int64Array::from(values.collect::<Vec<_>>()));
         return Ok(CompactArray::Plain(make_array(data.into_builder().data_type(data_type.clone()).build()?)));
     }
-    let excess = values.clone().fold(0, |excess, value| excess | (value as u64).wrapping_add(1 << 31) >> 32);
+    let excess = vectorized(
+        #[inline(always)]
+        || values.clone().fold(0, |bits, value| bits | (value as u64).wrapping_add(1 << 31)),
+    ) >> 32;
     if excess == 0 {
-        let narrow: Vec<i32> = values.map(|value| value as i32).collect();
+        let narrow = collect_vectorized(values.map(|value| value as i32));
         return Ok(CompactArray::Narrow(Arc::new(Int32Array::from(narrow)), data_type.clone()));
     }
     let values = Arc::new(Int64Array::from(values.collect::<Vec<_>>()));
@@ -104,24 +111,36 @@ fn integers(values: impl Iterator<Item = i64> + Clone, data_type: &DataType) -> 
     })
 }
 
-/// Copies the texts into one buffer, which is checked for UTF-8 at once. If all are short, their views need none.
-fn texts(bytes: &mut Bytes, count: usize) -> ParquetResult<ArrayRef> {
-    let (mut letters, mut rest) = (Vec::with_capacity(bytes.len().saturating_sub(count.saturating_mul(4))), &bytes[..]);
-    let (mut offsets, mut longest) = (Vec::with_capacity(1 + count.min(bytes.len() / 4)), 0);
-    offsets.push(0);
-    for _ in 0..count {
-        let (text, after) = (rest.split_first_chunk())
-            .and_then(|(length, rest)| rest.split_at_checked(u32::from_le_bytes(*length) as usize))
-            .ok_or_else(|| damaged("ends early"))?;
-        letters.extend_from_slice(text);
-        offsets.push(letters.len() as i64);
-        (rest, longest) = (after, longest.max(text.len()));
+/// Texts that each follow their length. Their views refer to the page.
+pub(super) struct TextPage {
+    page: Buffer,
+    /// Where the next length is.
+    at: usize,
+}
+
+impl TextPage {
+    pub(super) fn new(page: Bytes) -> Self {
+        Self { page: page.into(), at: 0 }
     }
-    let read = bytes.len() - rest.len();
-    bytes.advance(read);
-    letters.shrink_to_fit();
-    let invalid = |error| ParquetError::General(format!("encountered non UTF-8 data: {error}"));
-    let texts = LargeStringArray::try_new(OffsetBuffer::new(offsets.into()), letters.into(), None).map_err(invalid)?;
-    let views = StringViewArray::from(&texts);
-    Ok(Arc::new(if longest <= MAX_INLINE_VIEW_LEN as usize { views.gc() } else { views }))
+
+    pub(super) fn read(&mut self, count: usize) -> ParquetResult<ArrayRef> {
+        // A page's header gives its size in 31 bits.
+        let (page, mut at) = (&self.page[..self.page.len().min(i32::MAX as usize)], self.at);
+        if count > page.len() / 4 {
+            return Err(damaged("ends early"));
+        }
+        let mut spans = vec![0..0; count];
+        for span in &mut spans {
+            let Some((length, rest)) = page[at..].split_first_chunk() else { return Err(damaged("ends early")) };
+            let (start, length) = (at + 4, u32::from_le_bytes(*length) as usize);
+            if length > rest.len() {
+                return Err(damaged("ends early"));
+            }
+            at = start + length;
+            *span = start as u32..at as u32;
+        }
+        self.at = at;
+        let invalid = |_| ParquetError::General("encountered non UTF-8 data".into());
+        Ok(Arc::new(text_views(&self.page, &spans).map_err(invalid)?))
+    }
 }
