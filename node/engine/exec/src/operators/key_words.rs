@@ -3,6 +3,7 @@
 use arrow::array::{Array, AsArray, BinaryViewArray};
 use arrow::compute::SortOptions;
 use arrow::datatypes::{ArrowNativeType, DataType, Decimal128Type};
+use shoal_arrow::kernels::collect_vectorized;
 
 /// A longer text is not split into words.
 const TEXT_BYTES_MAX: usize = 32;
@@ -92,7 +93,7 @@ pub(super) fn read_words(values: &dyn Array, word: KeyWord, words: &mut Vec<u64>
 
 fn read_numbers(values: &dyn Array, words: &mut Vec<u64>) {
     fn extend<T: ArrowNativeType>(words: &mut Vec<u64>, values: &dyn Array, word: impl Fn(T) -> u64) {
-        words.extend(values.to_data().buffer::<T>(0)[..values.len()].iter().map(|value| word(*value)));
+        *words = collect_vectorized(values.to_data().buffer::<T>(0)[..values.len()].iter().map(|value| word(*value)));
     }
     let signed = |number: i64| number as u64 ^ SIGN;
     // Negative floats have their magnitude inverted.

@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions};
-use arrow::compute::interleave_record_batch;
+use arrow::array::{Array, ArrayRef, RecordBatch, RecordBatchOptions};
+use arrow::compute::interleave;
 use arrow::datatypes::{Schema, SchemaRef};
 use arrow::row::{RowConverter, Rows, SortField};
 use datafusion::common::Result as DfResult;
@@ -14,6 +14,7 @@ use datafusion::physical_expr::LexOrdering;
 use datafusion::physical_expr::expressions::Column;
 use futures::stream::{self, StreamExt};
 use shoal_arrow::batches::BatchStream;
+use shoal_arrow::kernels::ColumnGatherer;
 
 use super::packed::PackedKeys;
 use crate::exchange::{compact, row_bytes, value_bytes};
@@ -117,14 +118,17 @@ impl SortBuffer {
             None => self.sort_entries(memory)?,
         };
         let Self { schema, batches, .. } = self;
+        let gatherers: Vec<_> =
+            (0..schema.fields().len()).map(|at| ColumnGatherer::new(&arrays_of(&batches, at))).collect();
         let sorted = (0..positions.len()).step_by(batch_rows).map(move |first| {
-            let rows = positions[first..].iter().take(batch_rows);
-            let rows: Vec<_> = rows.map(|position| ((position >> 32) as usize, *position as u32 as usize)).collect();
-            if schema.fields().is_empty() {
-                let options = RecordBatchOptions::new().with_row_count(Some(rows.len()));
-                return Ok(RecordBatch::try_new_with_options(Arc::clone(&schema), Vec::new(), &options)?);
-            }
-            Ok(interleave_record_batch(&batches.iter().collect::<Vec<_>>(), &rows)?)
+            let (positions, mut pairs) = (&positions[first..positions.len().min(first + batch_rows)], None);
+            let as_pairs = || positions.iter().map(|it| ((it >> 32) as usize, *it as u32 as usize)).collect::<Vec<_>>();
+            let columns = gatherers.iter().enumerate().map(|(at, gatherer)| match gatherer {
+                Some(gatherer) => gatherer.gather(positions),
+                None => interleave(&arrays_of(&batches, at), pairs.get_or_insert_with(as_pairs)),
+            });
+            let options = RecordBatchOptions::new().with_row_count(Some(positions.len()));
+            Ok(RecordBatch::try_new_with_options(Arc::clone(&schema), columns.collect::<Result<_, _>>()?, &options)?)
         });
         Ok(stream::iter(sorted).boxed())
     }
@@ -149,6 +153,10 @@ impl SortBuffer {
         }
         Ok(())
     }
+}
+
+fn arrays_of(batches: &[RecordBatch], column: usize) -> Vec<&dyn Array> {
+    batches.iter().map(|batch| batch.column(column).as_ref()).collect()
 }
 
 /// Returns the fields that encode an ordering's keys as comparable bytes.

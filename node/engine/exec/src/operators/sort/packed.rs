@@ -14,6 +14,7 @@ use std::ops::Range;
 
 use arrow::array::{Array, ArrayRef};
 use arrow::compute::SortOptions;
+use shoal_arrow::kernels::{PREFETCH_ROWS, prefetch, vectorized};
 
 use crate::operators::key_words::{KeyWord, fill_nulls, is_text, read_words};
 
@@ -76,6 +77,9 @@ impl<'a> PackedKeys<'a> {
             let next = self.entries(first_bit);
             // The reads of this loop do not wait for each other, as they would between the sorts.
             for at in ties.iter().flat_map(Range::clone) {
+                if let Some((batch, row)) = entries.get(at + PREFETCH_ROWS).map(|entry| self.position(*entry)) {
+                    prefetch(&next, self.starts[batch as usize] + row as usize);
+                }
                 let (batch, row) = self.position(entries[at]);
                 entries[at] = next[self.starts[batch as usize] + row as usize];
             }
@@ -108,9 +112,14 @@ impl<'a> PackedKeys<'a> {
             if nulls.is_some() {
                 fill_nulls(values, first, &mut words);
             }
-            for word in &words {
-                (least, greatest, varying) = (least.min(*word), greatest.max(*word), varying | (word ^ first));
-            }
+            (least, greatest, varying) = vectorized(
+                #[inline(always)]
+                || {
+                    words.iter().fold((least, greatest, varying), |(least, greatest, varying), word| {
+                        (least.min(*word), greatest.max(*word), varying | (word ^ first))
+                    })
+                },
+            );
         }
         if varying != 0 {
             let (shift, start) = (varying.trailing_zeros(), self.key_bits());

@@ -8,6 +8,7 @@ use arrow::array::{Array, ArrayRef, RecordBatch};
 use arrow::compute::{concat, partition};
 use datafusion::common::Result as DfResult;
 use datafusion::physical_expr::PhysicalExpr;
+use shoal_arrow::kernels::collect_vectorized;
 
 /// The rows from `start` up to `end`, within the partition. Neither edge ever moves back from one row to the next.
 #[derive(Debug, Clone, Copy)]
@@ -53,7 +54,9 @@ impl RowPlaces {
             FrameEdge::PeersEnd => self.peers.iter().map(|peers| peers.end).collect(),
             FrameEdge::Row(offset) => {
                 let rows = self.rows.clone().zip(&self.partitions);
-                rows.map(|(row, within)| row.saturating_add_signed(offset).max(within.start).min(within.end)).collect()
+                collect_vectorized(
+                    rows.map(|(row, within)| row.saturating_add_signed(offset).max(within.start).min(within.end)),
+                )
             }
         }
     }
