@@ -81,10 +81,23 @@ impl BucketRanges {
         Ok(Self { keys, converter, rows: vec![Vec::new(); bounds.len() + 1], bounds, first_order, words })
     }
 
+    /// Returns the bucket within whose bounds all of these first words lie, as those of sorted rows mostly do.
+    fn only_bucket(&self, words: &[u64]) -> Option<usize> {
+        let first = words.first()?;
+        let bucket = self.words.partition_point(|bound| bound < first);
+        let least = bucket.checked_sub(1).map_or(0, |before| self.words[before] + 1);
+        let within = least..self.words.get(bucket).copied().unwrap_or(u64::MAX);
+        words.iter().all(|word| within.contains(word)).then_some(bucket)
+    }
+
     fn partition(&mut self, batch: &RecordBatch) -> DfResult<Vec<(usize, RecordBatch)>> {
         let columns = self.keys.iter().map(|key| key.evaluate(batch)?.into_array(batch.num_rows()));
         let (columns, mut encoded) = (columns.collect::<DfResult<Vec<_>>>()?, None);
-        for (word, row) in first_words(&columns[0], self.first_order).into_iter().zip(0u32..) {
+        let words = first_words(&columns[0], self.first_order);
+        if let Some(bucket) = self.only_bucket(&words) {
+            return Ok(vec![(bucket, batch.clone())]);
+        }
+        for (word, row) in words.into_iter().zip(0u32..) {
             let mut bucket = self.words.partition_point(|bound| *bound < word);
             if self.words.get(bucket) == Some(&word) {
                 let keys = match &encoded {
@@ -135,6 +148,29 @@ mod tests {
             }
         }
         digits.concat()
+    }
+
+    #[test]
+    fn a_batch_goes_to_one_range_whole_unless_a_row_reaches_a_bound() {
+        let ranges = BucketRanges {
+            keys: vec![],
+            converter: RowConverter::new(vec![]).unwrap(),
+            bounds: vec![],
+            first_order: SortOptions::default(),
+            words: vec![10, 20],
+            rows: vec![],
+        };
+        for (words, bucket) in [
+            ([0, 9], Some(0)),
+            ([19, 11], Some(1)),
+            ([21, 99], Some(2)),
+            ([11, 10], None),
+            ([10, 10], None),
+            ([11, 20], None),
+            ([9, 11], None),
+        ] {
+            assert_eq!(ranges.only_bucket(&words), bucket, "{words:?}");
+        }
     }
 
     /// Peers that hashed a key differently would split its group, and miss its matches in a join.
