@@ -3,6 +3,7 @@
 use arrow::array::{Array, StringArray, StringViewArray};
 use arrow::buffer::OffsetBuffer;
 use arrow::error::ArrowError;
+use shoal_arrow::kernels::short_texts_with_offsets;
 
 /// A view holds a text of up to this many bytes itself, behind its length.
 const INLINE_BYTES: usize = 12;
@@ -10,10 +11,8 @@ const INLINE_BYTES: usize = 12;
 /// Returns the same array as Arrow's cast. It copies a short text as one block of fixed size, without a call.
 pub(super) fn with_offsets(texts: &StringViewArray) -> Result<StringArray, ArrowError> {
     let (views, nulls) = (texts.views(), texts.nulls().filter(|nulls| nulls.null_count() > 0));
-    if nulls.is_none()
-        && let Some(plain) = inline_with_offsets(views)
-    {
-        return plain;
+    if let Some(plain) = short_texts_with_offsets(texts) {
+        return Ok(plain);
     }
     let length =
         |row: usize| if nulls.is_some_and(|nulls| nulls.is_null(row)) { 0 } else { views[row] as u32 as usize };
@@ -34,24 +33,6 @@ pub(super) fn with_offsets(texts: &StringViewArray) -> Result<StringArray, Arrow
     }
     letters.truncate(bytes);
     StringArray::try_new(OffsetBuffer::new(offsets.into()), letters.into(), nulls.cloned())
-}
-
-/// The same for texts without NULLs. `None` unless each lies in its view, and all fit into one array.
-fn inline_with_offsets(views: &[u128]) -> Option<Result<StringArray, ArrowError>> {
-    i32::try_from(views.len() * INLINE_BYTES).ok()?;
-    let (mut offsets, mut bytes) = (vec![0; views.len() + 1], 0);
-    for (view, offset) in views.iter().zip(&mut offsets[1..]) {
-        bytes += Some(*view as u32 as usize).filter(|length| *length <= INLINE_BYTES)?;
-        *offset = bytes as i32;
-    }
-    let mut letters = vec![0; bytes + INLINE_BYTES];
-    for (view, start) in views.iter().zip(&offsets) {
-        let place = &mut letters[*start as u32 as usize..*start as u32 as usize + INLINE_BYTES];
-        place[..4].copy_from_slice(&((view >> 32) as u32).to_le_bytes());
-        place[4..].copy_from_slice(&((view >> 64) as u64).to_le_bytes());
-    }
-    letters.truncate(bytes);
-    Some(StringArray::try_new(OffsetBuffer::new(offsets.into()), letters.into(), None))
 }
 
 #[cfg(test)]
