@@ -3,6 +3,7 @@
 //! A row's code is the distance of each key from the start of its range, with their bits side by side.
 
 use arrow::buffer::NullBuffer;
+use shoal_arrow::kernels::vectorized;
 
 use super::group_keys::KeyLookup;
 use super::key_column::{KeyBounds, KeyColumn, rows_without_group};
@@ -133,13 +134,22 @@ impl DirectIndex {
 impl KeyRange {
     /// Appends the bits of each key to its row's code. Returns whether all keys are in the range.
     pub(super) fn encode(self, keys: impl Iterator<Item = i64>, nulls: Option<&NullBuffer>, codes: &mut [u64]) -> bool {
-        let distances = keys.map(|key| key.wrapping_sub(self.start) as u64);
+        let distances = keys.map(move |key| key.wrapping_sub(self.start) as u64);
         let (shift, mut all_bits) = (self.code_bits(), 0);
         match nulls {
-            None => codes.iter_mut().zip(distances).for_each(|(code, distance)| {
-                all_bits |= distance;
-                *code = (*code << shift) | distance;
-            }),
+            None => {
+                all_bits = vectorized(
+                    #[inline(always)]
+                    move || {
+                        let mut all_bits = 0;
+                        for (code, distance) in codes.iter_mut().zip(distances) {
+                            all_bits |= distance;
+                            *code = (*code << shift) | distance;
+                        }
+                        all_bits
+                    },
+                )
+            }
             Some(_) if !self.has_null => return false,
             Some(nulls) => codes.iter_mut().zip(distances).zip(nulls).for_each(|((code, distance), is_valid)| {
                 all_bits |= if is_valid { distance } else { 0 };

@@ -7,6 +7,8 @@
 //! 3. Compare the keys with those of the candidates, column by column.
 //! 4. Look up the remaining rows one by one, and add their groups.
 
+use shoal_arrow::kernels::{PREFETCH_ROWS, prefetch, rows_ahead};
+
 use super::key_column::{KeyColumn, KeyLocation, rows_without_group};
 
 /// The hash of no columns: digits of pi.
@@ -68,18 +70,23 @@ impl HashIndex {
     /// Enters the loaded rows as the groups from `first` on. They are distinct.
     pub(super) fn insert(&mut self, columns: &mut [Box<dyn KeyColumn>], first: usize, hashes: &mut [u64]) {
         hash_rows(columns, hashes);
-        hashes.iter().zip(first..).for_each(|(hash, group)| self.place(slot_of(tag_of(*hash), group)));
+        for (row, hash) in hashes.iter().enumerate() {
+            prefetch_home(&self.slots, self.shift(), hashes.get(row + PREFETCH_ROWS));
+            self.place(slot_of(tag_of(*hash), first + row));
+        }
     }
 
     /// Returns whether every row has a candidate.
     fn find_candidates(&self, hashes: &[u64], groups: &mut [usize]) -> bool {
         let (shift, slots) = (self.shift(), &self.slots[..]);
         let mut is_complete = true;
+        let mut ahead = rows_ahead(hashes, slots);
         for (hashes, groups) in hashes.chunks(u64::BITS as usize).zip(groups.chunks_mut(u64::BITS as usize)) {
             // A bit marks each row whose home slot has another tag. If a branch or the address of a store depended
             // on a slot, the next slot would not be loaded until this one has arrived.
             let mut displaced = 0_u64;
             for (hash, group) in hashes.iter().zip(groups.iter_mut()) {
+                prefetch_home(slots, shift, ahead.next());
                 let tag = tag_of(*hash);
                 let slot = slots[(tag >> shift) as usize];
                 *group = group_of(slot);
@@ -113,7 +120,9 @@ impl HashIndex {
     ) -> Vec<u32> {
         let (shift, slots, missing) = (self.shift(), &mut self.slots[..], rows_without_group(groups));
         let mut new_rows: Vec<u32> = Vec::with_capacity(missing.count_set_bits());
+        let mut ahead = missing.set_indices().skip(PREFETCH_ROWS / 2);
         for row in missing.set_indices() {
+            prefetch_home(slots, shift, ahead.next().map(|row| &hashes[row]));
             let tag = tag_of(hashes[row]);
             let mut at = (tag >> shift) as usize;
             groups[row] = loop {
@@ -159,6 +168,13 @@ impl HashIndex {
 fn hash_rows(columns: &mut [Box<dyn KeyColumn>], hashes: &mut [u64]) {
     hashes.fill(SEED);
     columns.iter_mut().for_each(|column| column.hash(hashes));
+}
+
+#[inline]
+fn prefetch_home(slots: &[u64], shift: u32, hash: Option<&u64>) {
+    if let Some(hash) = hash {
+        prefetch(slots, (tag_of(*hash) >> shift) as usize);
+    }
 }
 
 /// Returns a number with the tag in its upper half.

@@ -4,6 +4,7 @@
 
 use arrow::array::{Array, ArrayRef, AsArray, MAX_INLINE_VIEW_LEN};
 use arrow::datatypes::DataType;
+use shoal_arrow::kernels::vectorized;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::operators::key_words::{KeyWord, fill_nulls, read_words};
@@ -54,8 +55,10 @@ impl WordRange {
             return Some(Self { least: 0, count: 0 });
         };
         fill_nulls(key, first, &mut words);
-        let (least, most) =
-            words.iter().fold((first, first), |(least, most), word| (least.min(*word), most.max(*word)));
+        let (least, most) = vectorized(
+            #[inline(always)]
+            || words.iter().fold((first, first), |(least, most), word| (least.min(*word), most.max(*word))),
+        );
         Some(Self { least, count: (most - least).checked_add(1)? })
     }
 }
@@ -63,10 +66,16 @@ impl WordRange {
 fn pack(keys: &[ArrayRef], ranges: &[WordRange]) -> Vec<u64> {
     let digits = |(key, range): (&ArrayRef, &WordRange)| {
         let mut words = words_of(key);
-        for word in &mut words {
-            let distance = word.wrapping_sub(range.least);
-            *word = if distance < range.count { distance } else { NO_CODE };
-        }
+        let (all, WordRange { least, count }) = (&mut words[..], *range);
+        vectorized(
+            #[inline(always)]
+            move || {
+                for word in all {
+                    let distance = word.wrapping_sub(least);
+                    *word = if distance < count { distance } else { NO_CODE };
+                }
+            },
+        );
         (words, range.count)
     };
     let mut columns = keys.iter().zip(ranges).map(digits);

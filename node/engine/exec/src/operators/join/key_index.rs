@@ -1,5 +1,7 @@
 //! Numbers the distinct codes of a build side from 0, and finds the numbers of other rows' codes.
 
+use shoal_arrow::kernels::{collect_vectorized, prefetch, rows_ahead};
+
 use super::key_codes::NO_CODE;
 
 /// A bitmap has at most this many codes for each row, which is 32 bytes, or this many in all.
@@ -37,7 +39,9 @@ impl KeyIndex {
         let bitmap_codes_max = BITMAP_CODES_MIN.max(codes.len() as u64 * BITMAP_CODES_PER_ROW_MAX);
         let Some(end) = end.filter(|end| *end <= bitmap_codes_max) else { return Self::hashed(codes) };
         let mut entries = vec![0_u64; end.div_ceil(ENTRY_CODES) as usize];
+        let mut ahead = rows_ahead(codes, &entries);
         for code in codes {
+            ahead.next().inspect(|code| prefetch(&entries, (*code / ENTRY_CODES) as usize));
             if let Some(entry) = entries.get_mut((code / ENTRY_CODES) as usize) {
                 *entry |= 1 << (code % ENTRY_CODES);
             }
@@ -55,7 +59,9 @@ impl KeyIndex {
         let rows = rows_where(all, |code| code != NO_CODE);
         let mut slots = vec![0; (2 * rows.len()).next_power_of_two().max(2)];
         let (mut codes, mut numbers) = (Vec::new(), Vec::with_capacity(rows.len()));
+        let mut ahead = rows_ahead(&rows, &slots);
         for code in rows.iter().map(|row| all[*row as usize]) {
+            ahead.next().inspect(|row| prefetch(&slots, home_of(&slots, all[**row as usize])));
             numbers.push(search(&slots, &codes, code).unwrap_or_else(|free| {
                 codes.push(code);
                 slots[free] = tag_of(code) << 32 | codes.len() as u64;
@@ -67,24 +73,39 @@ impl KeyIndex {
     }
 
     pub(super) fn find(&self, wanted: &[u64]) -> FoundKeys {
-        let code_of = |row: &u32| wanted[*row as usize];
-        match self {
+        let code_of = move |row: &u32| wanted[*row as usize];
+        match *self {
             Self::Complete(end) => {
-                let rows = rows_where(wanted, |code| code < *end);
+                let rows = rows_where(wanted, move |code| code < end);
                 FoundKeys { numbers: rows.iter().map(|row| code_of(row) as u32).collect(), rows }
             }
-            Self::Bitmap(entries) => {
-                let entry_of = |code: u64| entries.get((code / ENTRY_CODES) as usize).copied().unwrap_or(0);
-                let rows = rows_where(wanted, |code| entry_of(code) >> (code % ENTRY_CODES) & 1 == 1);
-                let number = |code: u64| {
-                    let entry = entry_of(code);
-                    (entry >> 32) as u32 + (entry as u32 & !(u32::MAX << (code % ENTRY_CODES))).count_ones()
-                };
-                FoundKeys { numbers: rows.iter().map(code_of).map(number).collect(), rows }
+            Self::Bitmap(ref entries) => {
+                let (entries, mut ahead) = (&entries[..], rows_ahead(wanted, entries));
+                let entry_of = move |code: u64| entries.get((code / ENTRY_CODES) as usize).copied().unwrap_or(0);
+                let rows = rows_where(wanted, move |code| {
+                    ahead.next().inspect(|code| prefetch(entries, (*code / ENTRY_CODES) as usize));
+                    entry_of(code) >> (code % ENTRY_CODES) & 1 == 1
+                });
+                let mut ahead = rows_ahead(&rows, entries);
+                let numbers = collect_vectorized(rows.iter().map(
+                    #[inline(always)]
+                    move |row| {
+                        ahead.next().inspect(|row| prefetch(entries, (code_of(row) / ENTRY_CODES) as usize));
+                        let (entry, bit) = (entry_of(code_of(row)), code_of(row) % ENTRY_CODES);
+                        (entry >> 32) as u32 + (entry as u32 & !(u32::MAX << bit)).count_ones()
+                    },
+                ));
+                FoundKeys { rows, numbers }
             }
-            Self::Hashed { slots, codes } => {
-                // This also brings the slots into the processor's cache, many at once.
-                let mut rows = rows_where(wanted, |code| (code != NO_CODE) & (slots[home_of(slots, code)] != 0));
+            Self::Hashed { ref slots, ref codes } => {
+                let mut ahead = rows_ahead(wanted, slots);
+                // This also brings the slots, and the codes that they name, into the processor's cache.
+                let mut rows = rows_where(wanted, move |code| {
+                    ahead.next().inspect(|code| prefetch(slots, home_of(slots, **code)));
+                    let slot = slots[home_of(slots, code)];
+                    prefetch(codes, (slot as u32).saturating_sub(1) as usize);
+                    (code != NO_CODE) & (slot != 0)
+                });
                 let mut numbers = Vec::with_capacity(rows.len());
                 rows.retain(|row| search(slots, codes, code_of(row)).map(|number| numbers.push(number)).is_ok());
                 FoundKeys { rows, numbers }
@@ -95,7 +116,7 @@ impl KeyIndex {
 
 /// Lists the rows whose codes pass a test. No branch depends on it, since it cannot be predicted.
 #[inline]
-fn rows_where(codes: &[u64], passes: impl Fn(u64) -> bool) -> Vec<u32> {
+fn rows_where(codes: &[u64], mut passes: impl FnMut(u64) -> bool) -> Vec<u32> {
     let (mut rows, mut count) = (vec![0; codes.len()], 0);
     for (code, row) in codes.iter().zip(0..) {
         rows[count] = row;
