@@ -185,7 +185,7 @@ impl Engine {
             return Err(Error::NotReady { peer: self.peer, why: "the engine stops".into() });
         };
         let mut frames = output_frames(&kept, buckets.clone(), compression)?;
-        if is_quick_to_serve(&kept, buckets) {
+        if is_quick_to_serve(&kept, buckets, compression.is_some()) {
             return Ok(stream::iter(frames).boxed());
         }
         let (to_reader, mut arrived) = mpsc::channel(FRAMES_AHEAD);
@@ -237,7 +237,7 @@ impl Drop for Engine {
 }
 
 /// The version of plans. Raise it whenever fragments change, or readers interpret bytes differently.
-const PLANS: u32 = 21;
+const PLANS: u32 = 22;
 
 /// Returns the version that peers must share to decode a fragment and compute the same bits.
 fn version() -> String {

@@ -335,9 +335,7 @@ impl TaskRunner {
         let schema = self.output_schema(&bound);
         let (outputs, spill_dir) = (Arc::clone(&self.worker.outputs), Arc::clone(&self.worker.spill_dir));
         let mut writer = BucketWriter::new(Arc::clone(&schema), bound.buckets, outputs, spill_dir);
-        if bound.answer {
-            writer = writer.for_answer()?;
-        }
+        writer = if bound.answer { writer.for_answer()? } else { writer.for_exchange() };
         let tasks = self.take_portion(&bound).await.map_err(failed)?;
         let mut gatherer = Gatherer::for_buckets(bound.buckets);
         let mut fingerprinter = Fingerprinter::default();

@@ -13,6 +13,7 @@
 //! | [`fingerprint`] | hashes rows regardless of their order |
 //! | [`kernels`] | has the loops that use vector instructions and prefetches |
 //! | [`object_pieces`] | represents the bytes of objects as rows |
+//! | [`packing`], [`dictionary`] | pack batches into few bytes, and number short texts |
 //! | [`plan_methods`] | writes the methods that most operators have in common |
 //! | [`schema_codec`] | encodes schemas for plans |
 //! | [`function_names`], [`table_kind`], [`type_names`] | name functions, readers and types |
@@ -28,6 +29,8 @@ pub mod batches;
 #[doc(hidden)]
 pub mod bloom;
 #[doc(hidden)]
+pub mod dictionary;
+#[doc(hidden)]
 pub mod error;
 #[doc(hidden)]
 pub mod fingerprint;
@@ -37,6 +40,8 @@ pub mod function_names;
 pub mod kernels;
 #[doc(hidden)]
 pub mod object_pieces;
+#[doc(hidden)]
+pub mod packing;
 #[doc(hidden)]
 pub mod plan_methods;
 #[doc(hidden)]

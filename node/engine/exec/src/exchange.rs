@@ -13,7 +13,6 @@ mod frames;
 mod gatherer;
 mod inputs;
 mod outputs;
-mod packing;
 mod parts;
 mod read;
 mod selection;

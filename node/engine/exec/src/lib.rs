@@ -15,7 +15,6 @@
 //!
 //! This crate is internal to Shoal and may change in any release. Use `shoal-engine` instead.
 
-mod dictionary;
 #[doc(hidden)]
 pub mod exchange;
 #[doc(hidden)]

@@ -3,14 +3,16 @@
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
+use arrow::compute::concat_batches;
 use arrow::datatypes::{SchemaRef, ToByteSlice};
 use shoal_arrow::batches::BATCH_ROWS;
+use shoal_arrow::packing::is_quick_to_pack;
 use shoal_types::{Error, Result};
 
 use super::compact::concat_compacted;
 use super::frames::{FrameEncoder, frames_of};
 use super::outputs::{Bucket, MemoryShare, TaskOutput, TaskOutputs};
-use super::parts::BatchPart;
+use super::parts::{BatchPart, KeptPart};
 use super::size::row_bytes;
 use super::sizes::sizes_of;
 use super::spill::{SpillDir, SpillWriter};
@@ -37,6 +39,7 @@ pub struct BucketWriter {
     spill: Option<SpillWriter>,
     /// Set for an answer, which is spilled as the frames that its client gets.
     answer_encoder: Option<FrameEncoder>,
+    packs: bool,
 }
 
 /// A bucket being filled.
@@ -58,12 +61,17 @@ impl BucketWriter {
     pub fn new(schema: SchemaRef, buckets: usize, outputs: Arc<TaskOutputs>, spill_dir: Arc<SpillDir>) -> Self {
         let memory = outputs.memory().add(0);
         let buckets = (0..buckets).map(|_| OpenBucket::default()).collect();
-        Self { schema, buckets, memory, outputs, spill_dir, spill: None, answer_encoder: None }
+        Self { schema, buckets, memory, outputs, spill_dir, spill: None, answer_encoder: None, packs: false }
     }
 
     /// Makes the output an answer, which clients read rather than tasks.
     pub fn for_answer(self) -> Result<Self> {
         Ok(Self { answer_encoder: Some(FrameEncoder::new(&self.schema)?.0), ..self })
+    }
+
+    /// Packs each batch at once, while it is in the processor's cache. It then takes less memory, and is ready to be sent.
+    pub fn for_exchange(self) -> Self {
+        Self { packs: is_quick_to_pack(&self.schema), ..self }
     }
 
     pub fn push(&mut self, bucket: usize, batch: RecordBatch) -> Result<()> {
@@ -113,7 +121,7 @@ impl BucketWriter {
         let is_wide = self.buckets.len() >= INDEXED_BUCKETS_MIN;
         if is_wide {
             let list_bytes = |bucket: &Bucket| {
-                size_of::<Bucket>() + bucket.parts.capacity() * size_of::<BatchPart>() + size_of_val(&bucket.spans[..])
+                size_of::<Bucket>() + bucket.parts.capacity() * size_of::<KeptPart>() + size_of_val(&bucket.spans[..])
             };
             self.memory.grow(self.buckets.iter().map(|open| list_bytes(&open.bucket) as u64).sum());
         }
@@ -158,16 +166,19 @@ impl BucketWriter {
         }
         let pieces = std::mem::take(&mut open.pieces);
         let piece_bytes = std::mem::take(&mut open.piece_bytes);
-        let batch = concat_compacted(&self.schema, &pieces)
-            .map_err(|error| Error::bug(format!("putting batches of an output together: {error}")))?;
-        let bytes = batch.get_array_memory_size() as u64;
-        open.bucket.rows += batch.num_rows() as u64;
+        let rows =
+            if self.packs { concat_batches(&self.schema, &pieces) } else { concat_compacted(&self.schema, &pieces) };
+        let rows = rows.map_err(|error| Error::bug(format!("putting batches of an output together: {error}")))?;
+        open.bucket.rows += rows.num_rows() as u64;
         open.bucket.bytes += piece_bytes as u64;
-        open.memory_bytes += bytes;
-        open.bucket.parts.push(BatchPart { rows: batch, starts_batch: !open.is_split });
+        let unpacked_bytes = if self.packs { piece_bytes } else { rows.get_array_memory_size() };
+        open.memory_bytes += unpacked_bytes as u64;
+        let part = BatchPart { rows, starts_batch: !open.is_split };
+        let (part, bytes) = if self.packs { KeptPart::packed(&part)? } else { (KeptPart::Rows(part), unpacked_bytes) };
+        open.bucket.parts.push(part);
         open.is_split = true;
         self.memory.shrink(piece_bytes as u64);
-        self.memory.grow(bytes);
+        self.memory.grow(bytes as u64);
         Ok(())
     }
 
@@ -179,7 +190,7 @@ impl BucketWriter {
             for part in std::mem::take(&mut open.bucket.parts) {
                 let writer = self.spill_dir.writer_in(&mut self.spill)?;
                 let frames = match &mut self.answer_encoder {
-                    Some(encoder) => encoder.encode(&part.rows)?,
+                    Some(encoder) => encoder.encode(&part.read(&self.schema)?.rows)?,
                     None => frames_of(part.encode(true)?),
                 };
                 for frame in frames {

@@ -102,7 +102,9 @@ pub(super) fn answer_frames(
 ) -> Result<impl Iterator<Item = Result<Bytes>> + Send + use<>> {
     let kept = output.bucket(bucket)?;
     let (mut encoder, schema) = FrameEncoder::with_compression(&output.schema, compression)?;
-    let encoded = kept.parts.clone().into_iter().flat_map(move |part| one_by_one(encoder.encode(&part.rows)));
+    let columns = Arc::clone(&output.schema);
+    let encoded =
+        kept.parts.clone().into_iter().map(move |part| encoder.encode(&part.read(&columns)?.rows)).flat_map(one_by_one);
     let mut spilled: Box<dyn Iterator<Item = Result<Bytes>> + Send> =
         Box::new(schema.into_iter().map(Ok).chain(spilled_frames(output, bucket)));
     if compression.is_none() && !kept.spans.is_empty() {

@@ -127,15 +127,16 @@ impl TaskInputs {
     }
 }
 
-/// Reads one bucket of a local output. Batches in memory are not copied.
+/// Reads one bucket of a local output.
 pub(crate) fn read_local(output: Arc<TaskOutput>, bucket: u32, schema: &SchemaRef) -> DfResult<BatchStream> {
     let kept = output.bucket(bucket).map_err(external)?;
     // The output's memory is counted for as long as it is read.
     let held = Arc::clone(&output);
-    let parts = stream::iter(0..kept.parts.len()).map(move |at| held.buckets[bucket as usize].parts[at].clone());
+    let parts =
+        stream::iter(0..kept.parts.len()).map(move |at| held.buckets[bucket as usize].parts[at].read(&held.schema));
     if kept.spans.is_empty() {
-        return Ok(parts.map(|part| Ok(part.rows)).boxed());
+        return Ok(parts.map(|part| Ok(part.map_err(external)?.rows)).boxed());
     }
     let spilled = decode_parts(stream::iter(spilled_frames(&output, bucket)).boxed(), schema);
-    Ok(whole_batches(spilled.chain(parts.map(Ok)).boxed(), schema))
+    Ok(whole_batches(spilled.chain(parts).boxed(), schema))
 }

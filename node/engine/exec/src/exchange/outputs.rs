@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use arrow::datatypes::SchemaRef;
 use shoal_types::{Error, JobId, OutputId, Result};
 
-use super::parts::BatchPart;
+use super::parts::KeptPart;
 use super::selection::OutputSelection;
 use super::sizes::{sizes_of, sizes_output};
 use super::spill::{FrameSpan, SpillFile};
@@ -122,7 +122,7 @@ impl TaskOutput {
 #[derive(Debug, Default)]
 pub(crate) struct Bucket {
     pub spans: Vec<FrameSpan>,
-    pub parts: Vec<BatchPart>,
+    pub parts: Vec<KeptPart>,
     pub rows: u64,
     /// The bytes of the rows' values; see [`super::size`].
     pub bytes: u64,

@@ -17,10 +17,11 @@ use bytes::Bytes;
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use shoal_arrow::batches::BatchStream;
 use shoal_arrow::error::external;
+use shoal_arrow::packing::{pack, unpack};
 use shoal_ports::FrameStream;
 use shoal_types::{Error, Result};
 
-use super::packing::{pack, unpack};
+use super::size::row_bytes;
 
 const LENGTH_BYTES: usize = 8;
 const HEAD_BYTES: usize = LENGTH_BYTES + 1;
@@ -38,23 +39,54 @@ pub(crate) struct BatchPart {
     pub starts_batch: bool,
 }
 
+/// A part in the memory of its producer.
+#[derive(Debug, Clone)]
+pub(crate) enum KeptPart {
+    Rows(BatchPart),
+    /// Its message, without compression.
+    Packed(Bytes),
+}
+
+impl KeptPart {
+    /// Packs a part. Also returns the memory that it then holds.
+    pub(super) fn packed(part: &BatchPart) -> Result<(Self, usize)> {
+        let mut message = part.message()?;
+        // The allocator would shrink it in place, and free nothing.
+        if message.len() < message.capacity() / 4 * 3 {
+            message = message[..].to_vec();
+        }
+        let bytes = message.capacity();
+        Ok((Self::Packed(message.into()), bytes))
+    }
+
+    /// Returns the message of [`BatchPart::encode`].
+    pub(super) fn encode(&self, may_compress: bool) -> Result<Bytes> {
+        match self {
+            Self::Rows(part) => part.encode(may_compress),
+            Self::Packed(message) => Ok(if may_compress { compressed(message.clone()) } else { message.clone() }),
+        }
+    }
+
+    pub(super) fn read(&self, schema: &SchemaRef) -> Result<BatchPart> {
+        match self {
+            Self::Rows(part) => Ok(part.clone()),
+            Self::Packed(message) => BatchPart::decode(message, schema),
+        }
+    }
+}
+
 impl BatchPart {
     /// Encodes the part as a message. It is compressed only if that is asked for and saves an eighth.
     pub(super) fn encode(&self, may_compress: bool) -> Result<Bytes> {
-        let mut message = Vec::with_capacity(HEAD_BYTES + self.rows.get_array_memory_size());
+        let message = self.message()?.into();
+        Ok(if may_compress { compressed(message) } else { message })
+    }
+
+    fn message(&self) -> Result<Vec<u8>> {
+        let mut message = Vec::with_capacity(HEAD_BYTES + row_bytes(&self.rows));
         message.resize(HEAD_BYTES, 0);
         pack(&self.rows, &mut message).map_err(|error| Error::bug(format!("packing rows: {error}")))?;
-        let mut flags = if self.starts_batch { STARTS_BATCH } else { 0 };
-        let packed_bytes = message.len() - HEAD_BYTES;
-        let block = may_compress.then(|| lz4_flex::block::compress(&message[HEAD_BYTES..]));
-        if let Some(block) = block.filter(|block| block.len() < packed_bytes / 8 * 7) {
-            message = [&[0; HEAD_BYTES][..], &(packed_bytes as u64).to_le_bytes(), &block].concat();
-            flags |= COMPRESSED;
-        }
-        let body_bytes = (message.len() - HEAD_BYTES) as u64;
-        message[..LENGTH_BYTES].copy_from_slice(&body_bytes.to_le_bytes());
-        message[LENGTH_BYTES] = flags;
-        Ok(message.into())
+        Ok(with_head(message, if self.starts_batch { STARTS_BATCH } else { 0 }))
     }
 
     fn decode(message: &Bytes, schema: &SchemaRef) -> Result<Self> {
@@ -66,6 +98,24 @@ impl BatchPart {
         }
         Ok(Self { rows: unpack(body, schema).map_err(bad)?, starts_batch: flags & STARTS_BATCH != 0 })
     }
+}
+
+fn compressed(message: Bytes) -> Bytes {
+    let body = &message[HEAD_BYTES..];
+    let block = lz4_flex::block::compress(body);
+    if block.len() >= body.len() / 8 * 7 {
+        return message;
+    }
+    let shorter = [&[0; HEAD_BYTES][..], &(body.len() as u64).to_le_bytes(), &block].concat();
+    with_head(shorter, message[LENGTH_BYTES] | COMPRESSED).into()
+}
+
+/// Fills in the head, for which the message has room.
+fn with_head(mut message: Vec<u8>, flags: u8) -> Vec<u8> {
+    let body_bytes = (message.len() - HEAD_BYTES) as u64;
+    message[..LENGTH_BYTES].copy_from_slice(&body_bytes.to_le_bytes());
+    message[LENGTH_BYTES] = flags;
+    message
 }
 
 /// Decodes the messages in these frames.

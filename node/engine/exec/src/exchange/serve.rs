@@ -8,10 +8,12 @@ use bytes::Bytes;
 use shoal_types::Result;
 
 use super::frames::{answer_frames, frames_of, spilled_frames};
-use super::outputs::TaskOutput;
+use super::outputs::{Bucket, TaskOutput};
+use super::parts::KeptPart;
 
 /// Smaller frames are sent together, since each frame is a write to a socket.
 const SMALL_BYTES: usize = 64 << 10;
+const JOINED_BYTES: usize = 192 << 10;
 
 type Frames = Box<dyn Iterator<Item = Result<Bytes>> + Send>;
 
@@ -39,23 +41,26 @@ pub fn output_frames(
 }
 
 /// Whether the frames of these buckets take less time to make than to get from another thread.
-pub fn is_quick_to_serve(output: &TaskOutput, buckets: Range<u32>) -> bool {
+pub fn is_quick_to_serve(output: &TaskOutput, buckets: Range<u32>, compresses: bool) -> bool {
     let buckets = output.buckets.get(buckets.start as usize..buckets.end as usize).unwrap_or_default();
+    let is_packed = |bucket: &Bucket| bucket.parts.iter().all(|part| matches!(part, KeptPart::Packed(_)));
     !output.is_answer
         && buckets.iter().all(|bucket| bucket.spans.is_empty())
-        && buckets.iter().map(|bucket| bucket.bytes).sum::<u64>() <= SMALL_BYTES as u64
+        && (buckets.iter().map(|bucket| bucket.bytes).sum::<u64>() <= SMALL_BYTES as u64
+            || !compresses && buckets.iter().all(is_packed))
 }
 
 fn join_small(frames: impl Iterator<Item = Result<Bytes>>) -> impl Iterator<Item = Result<Bytes>> {
     let is_small = |frame: &Result<Bytes>| frame.as_ref().is_ok_and(|frame| frame.len() < SMALL_BYTES);
     let mut frames = frames.peekable();
     std::iter::from_fn(move || {
-        let mut joined = Vec::new();
-        while joined.len() < SMALL_BYTES
+        let (mut joined, mut bytes) = (Vec::new(), 0);
+        while bytes < JOINED_BYTES
             && let Some(Ok(frame)) = frames.next_if(is_small)
         {
-            joined.extend_from_slice(&frame);
+            bytes += frame.len();
+            joined.push(frame);
         }
-        if joined.is_empty() { frames.next() } else { Some(Ok(joined.into())) }
+        if joined.is_empty() { frames.next() } else { Some(Ok(joined.concat().into())) }
     })
 }

@@ -9,7 +9,7 @@ use futures::TryStreamExt;
 
 use super::inputs::TaskInputs;
 use super::outputs::{Bucket, TaskOutput};
-use super::parts::BatchPart;
+use super::parts::{BatchPart, KeptPart};
 use super::selection::OutputSelection;
 
 /// A narrower row counts as this many bytes: each row costs time.
@@ -33,7 +33,7 @@ pub(super) fn sizes_of(buckets: &[Bucket]) -> Vec<u64> {
 pub(super) fn sizes_output(of: &TaskOutput, sizes: Vec<u64>) -> Option<Arc<TaskOutput>> {
     let (count, bytes) = (sizes.len() as u64, size_of_val(&sizes[..]) as u64);
     let rows = RecordBatch::try_new(schema(), vec![Arc::new(UInt64Array::from(sizes))]).ok()?;
-    let parts = vec![BatchPart { rows, starts_batch: true }];
+    let parts = vec![KeptPart::Rows(BatchPart { rows, starts_batch: true })];
     Some(of.derived(schema(), vec![Bucket { spans: Vec::new(), parts, rows: count, bytes }]))
 }
 

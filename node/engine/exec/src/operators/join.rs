@@ -7,6 +7,7 @@
 //! keys ─▶ key_codes ─▶ one integer ─▶ key_index ─▶ the key's number ─▶ table ─▶ its build rows ─▶ probe
 //! ```
 
+mod build_column;
 mod key_codes;
 mod key_index;
 mod probe;

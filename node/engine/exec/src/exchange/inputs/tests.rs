@@ -146,6 +146,22 @@ async fn spilled_outputs_with_thousands_of_buckets_hold_no_memory_and_give_the_s
 }
 
 #[tokio::test]
+async fn a_packed_output_is_small_and_gives_the_same_batches_from_memory_a_disk_and_another_peer() {
+    let rows = RecordBatch::try_new(schema(), vec![Arc::new(Int64Array::from_iter_values(0..10_000))]).unwrap();
+    for (memory_bytes, partition) in [(u64::MAX, 0), (u64::MAX, 1), (0, 0), (0, 1)] {
+        let (inputs, holders, _dir) = consumer(0, 2, memory_bytes);
+        let (Fetcher { outputs, spill_dir, .. }, pin) = (&inputs.fetcher, pin(partition, 2));
+        let mut writer = BucketWriter::new(schema(), 1, Arc::clone(outputs), Arc::clone(spill_dir)).for_exchange();
+        (0..4).for_each(|piece| writer.push(0, rows.slice(piece * 2_500, 2_500)).unwrap());
+        let (output, _, bytes) = writer.finish().unwrap();
+        assert_eq!((bytes, output.memory.bytes() / 1_000), (vec![80_000], memory_bytes.min(20)));
+        [&**outputs, &holders.outputs][partition as usize].put(pin.output, output);
+        let read: Vec<_> = inputs.in_order(&[pin], OutputSelection::bucket(0), &schema()).try_collect().await.unwrap();
+        assert_eq!(read, [rows.slice(0, 8_192), rows.slice(8_192, 1_808)]);
+    }
+}
+
+#[tokio::test]
 async fn a_lost_output_is_named_with_and_without_a_spool() {
     for peers in [3, 20] {
         let (inputs, _, _dir) = consumer(60, peers, u64::MAX);

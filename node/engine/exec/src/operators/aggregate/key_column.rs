@@ -11,10 +11,11 @@ use arrow::compute::{cast, concat, take};
 use arrow::datatypes::{ArrowNativeType, DataType};
 use datafusion::common::{Result as DfResult, internal_err};
 use shoal_arrow::batches::BATCH_ROWS;
+use shoal_arrow::dictionary::Dictionary;
+use shoal_arrow::kernels::{PREFETCH_ROWS, exceeds_cache, prefetch};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::direct_index::KeyRange;
-use crate::dictionary::Dictionary;
 use crate::exchange::value_bytes;
 
 /// Keys are stored in arrays of this many groups. They are not copied as the table grows, nor for its output.
@@ -133,7 +134,7 @@ impl<W: KeyBits> TypedKeyColumn<W> {
     fn new(stored: &DataType) -> Self {
         let empty = KeyArray::new(new_empty_array(stored));
         let bounds = KeyBounds { min: i64::MAX, max: i64::MIN, has_null: false };
-        let dictionary = W::IS_WIDE.then(Dictionary::new);
+        let dictionary = W::IS_WIDE.then(Dictionary::default);
         Self { loaded: empty.clone(), empty, chunks: Vec::new(), bounds, dictionary, bytes: 0 }
     }
 
@@ -198,6 +199,7 @@ impl<W: KeyBits> KeyColumn for TypedKeyColumn<W> {
             return hashes.iter_mut().zip(loaded.words.iter()).for_each(|(hash, word)| mix::<W>(hash, (*word).into()));
         }
         for (row, (hash, word)) in hashes.iter_mut().zip(loaded.words.iter()).enumerate() {
+            loaded.prefetch_text(row + PREFETCH_ROWS / 2);
             match loaded.is_null(row) {
                 true => mix::<W>(hash, NULL_WORD),
                 false => mix::<W>(hash, loaded.long_text(*word).map_or((*word).into(), |text| xxh3_64(text).into())),
@@ -207,16 +209,34 @@ impl<W: KeyBits> KeyColumn for TypedKeyColumn<W> {
 
     fn verify(&self, groups: &mut [usize]) -> bool {
         let (loaded, words) = (&self.loaded, &self.loaded.words[..]);
+        let far_chunks = if exceeds_cache(self.bytes) { &self.chunks[..] } else { &[] };
+        let stored = move |later: &[usize], ahead: usize| {
+            later.get(ahead).and_then(|group| Some((far_chunks.get(group / CHUNK_GROUPS)?, group % CHUNK_GROUPS)))
+        };
+        let prefetch_word = move |later: &[usize]| {
+            if let Some((chunk, at)) = stored(later, PREFETCH_ROWS) {
+                prefetch(&chunk.words, at);
+            }
+        };
+        // A text's address is in its view, which has arrived by then.
+        let prefetch_key = move |later: &[usize]| {
+            prefetch_word(later);
+            if let Some((chunk, at)) = stored(later, PREFETCH_ROWS / 2) {
+                chunk.prefetch_text(at);
+            }
+        };
         match &self.chunks[..] {
-            chunks if !loaded.is_plain() || self.bounds.has_null => reject(words, groups, |row, _, group| {
-                let chunk = chunks.get(group / CHUNK_GROUPS);
-                chunk.is_some_and(|chunk| !loaded.equals(row, chunk, group % CHUNK_GROUPS))
-            }),
+            chunks if !loaded.is_plain() || self.bounds.has_null => {
+                reject(words, groups, prefetch_key, |row, _, group| {
+                    let chunk = chunks.get(group / CHUNK_GROUPS);
+                    chunk.is_some_and(|chunk| !loaded.equals(row, chunk, group % CHUNK_GROUPS))
+                })
+            }
             [chunk] => {
                 let stored = &chunk.words[..];
-                reject(words, groups, |_, word, group| stored.get(group).is_some_and(|stored| *stored != word))
+                reject(words, groups, |_| (), |_, word, group| stored.get(group).is_some_and(|stored| *stored != word))
             }
-            chunks => reject(words, groups, |_, word, group| {
+            chunks => reject(words, groups, prefetch_word, |_, word, group| {
                 chunks.get(group / CHUNK_GROUPS).is_some_and(|chunk| chunk.words[group % CHUNK_GROUPS] != word)
             }),
         }
@@ -237,7 +257,7 @@ impl<W: KeyBits> KeyColumn for TypedKeyColumn<W> {
             return Some(bounds);
         }
         self.number_loaded()?;
-        Some(KeyBounds { min: 0, max: self.dictionary.as_ref()?.len() as i64 - 1, ..bounds })
+        Some(KeyBounds { min: 0, max: self.dictionary.as_ref()?.word_count() as i64 - 1, ..bounds })
     }
 
     fn encode(&mut self, range: KeyRange, codes: &mut [u64]) -> bool {
@@ -245,7 +265,7 @@ impl<W: KeyBits> KeyColumn for TypedKeyColumn<W> {
             return range.encode(self.loaded.words.iter().map(|word| narrow(*word)), self.loaded.nulls.as_ref(), codes);
         }
         let Some(numbers) = self.number_loaded() else { return false };
-        range.encode(numbers.into_iter().map(i64::from), self.loaded.nulls.as_ref(), codes)
+        range.encode(numbers.iter().map(|number| i64::from(*number)), self.loaded.nulls.as_ref(), codes)
     }
 
     fn bytes(&self) -> usize {
@@ -300,6 +320,13 @@ impl<W: KeyBits> KeyArray<W> {
     }
 
     #[inline]
+    fn prefetch_text(&self, row: usize) {
+        if let Some(text) = self.words.get(row).filter(|_| !self.is_null(row)).and_then(|word| self.long_text(*word)) {
+            [0, text.len() / 2, text.len() - 1].into_iter().for_each(|at| prefetch(text, at));
+        }
+    }
+
+    #[inline]
     fn equals(&self, row: usize, other: &Self, other_row: usize) -> bool {
         let (is_null, is_other_null) = (self.is_null(row), other.is_null(other_row));
         if is_null || is_other_null {
@@ -322,13 +349,20 @@ impl<W: KeyBits> KeyArray<W> {
     }
 }
 
-/// Sets [`NO_GROUP`] where a row, its word and its group `differ`. Returns whether none did.
+/// Sets [`NO_GROUP`] where a row, its word and its group `differ`. Returns whether none did. `look_ahead` gets the
+/// groups from each row on.
 #[inline]
-fn reject<W: KeyBits>(words: &[W], groups: &mut [usize], differ: impl Fn(usize, W, usize) -> bool) -> bool {
-    let mut are_equal = true;
-    for (row, (word, group)) in words.iter().zip(groups).enumerate() {
-        if differ(row, *word, *group) {
-            (*group, are_equal) = (NO_GROUP, false);
+fn reject<W: KeyBits>(
+    words: &[W],
+    groups: &mut [usize],
+    look_ahead: impl Fn(&[usize]),
+    differ: impl Fn(usize, W, usize) -> bool,
+) -> bool {
+    let (groups, mut are_equal) = (&mut groups[..words.len()], true);
+    for (row, word) in words.iter().enumerate() {
+        look_ahead(&groups[row..]);
+        if differ(row, *word, groups[row]) {
+            (groups[row], are_equal) = (NO_GROUP, false);
         }
     }
     are_equal

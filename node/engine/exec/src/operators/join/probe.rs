@@ -122,7 +122,12 @@ impl<'a> ProbedBatch<'a> {
         self.has_ended = true;
         let build = match key_rows {
             KeyRows::Same => numbers,
-            _ => numbers.iter().map(|number| key_rows.of(number)[0]).collect(),
+            _ => (0..numbers.len())
+                .map(|at| {
+                    key_rows.look_ahead(&numbers[at..]);
+                    key_rows.of(&numbers[at])[0]
+                })
+                .collect(),
         };
         RowPairs { probe: rows, build }
     }
@@ -137,6 +142,7 @@ impl<'a> ProbedBatch<'a> {
         while let Some(number) = self.found.numbers.get(self.next_found)
             && build.len() < self.rows_max
         {
+            key_rows.look_ahead(&self.found.numbers[self.next_found..]);
             let (rest, row) = (&key_rows.of(number)[self.next_match..], self.found.rows[self.next_found]);
             let count = rest.len().min(self.rows_max - build.len());
             for build_row in &rest[..count] {

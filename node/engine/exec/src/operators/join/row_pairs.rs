@@ -60,28 +60,29 @@ impl RowPairs {
         let is_whole_batch = batch.is_some_and(|batch| batch.num_rows() == count && is_in_order());
         let (mut probe_rows, mut build_rows) = (None, None);
         let column = |(column, field): (&ColumnIndex, &FieldRef)| -> DfResult<ArrayRef> {
-            let (values, rows) = match (column.side, batch) {
-                (JoinSide::Left, _) => {
-                    (table.column(column.index)?, build_rows.get_or_insert_with(|| indices(&self.build)))
-                }
+            let (numbers, rows) = match (column.side, batch) {
+                (JoinSide::Left, _) => (&self.build, build_rows.get_or_insert_with(|| indices(&self.build))),
                 (JoinSide::Right, Some(batch)) if is_whole_batch => return Ok(Arc::clone(batch.column(column.index))),
-                (JoinSide::Right, Some(batch)) => {
-                    (batch.column(column.index), probe_rows.get_or_insert_with(|| indices(&self.probe)))
-                }
+                (JoinSide::Right, Some(_)) => (&self.probe, probe_rows.get_or_insert_with(|| indices(&self.probe))),
                 (JoinSide::Right, None) => return Ok(new_null_array(field.data_type(), count)),
                 (JoinSide::None, _) => {
                     let has_match = |at: usize| self.probe[at] != NO_ROW && self.build[at] != NO_ROW;
                     return Ok(Arc::new(BooleanArray::new(BooleanBuffer::collect_bool(count, has_match), None)));
                 }
             };
+            let take_rows = |rows: &UInt32Array| -> DfResult<_> {
+                Ok(match (column.side, batch) {
+                    (JoinSide::Right, Some(batch)) => take(batch.column(column.index), rows, None)?,
+                    _ => table.column(column.index)?.take(rows)?,
+                })
+            };
             Ok(if rows.null_count() == count {
                 new_null_array(field.data_type(), count)
-            } else if rows.null_count() > 0 && matches!(values.data_type(), DataType::Utf8View | DataType::BinaryView) {
+            } else if rows.null_count() > 0 && matches!(field.data_type(), DataType::Utf8View | DataType::BinaryView) {
                 // A view behind a NULL is counted and copied like any other. An index out of range gives an empty one.
-                let numbers = if column.side == JoinSide::Left { &self.build } else { &self.probe };
-                take(values, &UInt32Array::new(numbers.clone().into(), rows.nulls().cloned()), None)?
+                take_rows(&UInt32Array::new(numbers.clone().into(), rows.nulls().cloned()))?
             } else {
-                take(values, rows, None)?
+                take_rows(rows)?
             })
         };
         let columns = columns.iter().zip(schema.fields()).map(column).collect::<DfResult<_>>()?;

@@ -12,8 +12,10 @@ use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 use futures::TryStreamExt;
 use shoal_arrow::batches::BatchStream;
+use shoal_arrow::kernels::{PREFETCH_ROWS, prefetch, rows_ahead};
 
 use super::HashJoin;
+use super::build_column::BuildColumn;
 use super::key_codes::KeyCoder;
 use super::key_index::{FoundKeys, KeyIndex};
 use crate::exchange::{row_bytes, value_bytes, without_waste};
@@ -37,7 +39,7 @@ pub fn table_bytes(batch: &RecordBatch) -> usize {
 #[derive(Debug)]
 pub struct JoinTable {
     /// `None` for those that the join does not read.
-    columns: Vec<Option<ArrayRef>>,
+    columns: Vec<Option<BuildColumn>>,
     pub(super) rows: usize,
     /// The mean size of a row in `columns`.
     pub(super) row_bytes: usize,
@@ -93,10 +95,11 @@ impl JoinTable {
         }
         let keys = key_parts.into_iter().filter_map(|parts| joined(parts).transpose()).collect::<DfResult<_>>()?;
         let row_bytes = columns.iter().flatten().map(|column| value_bytes(column)).sum::<usize>() / rows.max(1);
+        let columns = columns.into_iter().map(|column| column.map(BuildColumn::new)).collect();
         Ok(Self { columns, rows, row_bytes, keys: IndexedKeys::new(keys)?, _memory: memory })
     }
 
-    pub(super) fn column(&self, index: usize) -> DfResult<&ArrayRef> {
+    pub(super) fn column(&self, index: usize) -> DfResult<&BuildColumn> {
         let column = self.columns.get(index).and_then(Option::as_ref);
         column.ok_or_else(|| internal_datafusion_err!("a join has not kept column {index} of its build side"))
     }
@@ -159,20 +162,44 @@ impl KeyRows {
         if found.numbers == found.rows {
             return Self::Same;
         }
-        let (mut rows, pairs) = (vec![0; found.rows.len()], found.numbers.iter().zip(&found.rows));
+        let (mut rows, numbers) = (vec![0; found.rows.len()], &found.numbers[..]);
+        let mut ahead = rows_ahead(numbers, &rows[..keys]);
         if keys == rows.len() {
-            pairs.for_each(|(number, row)| rows[*number as usize] = *row);
+            for (number, row) in numbers.iter().zip(&found.rows) {
+                ahead.next().inspect(|number| prefetch(&rows, **number as usize));
+                rows[*number as usize] = *row;
+            }
             return Self::One(rows);
         }
         // Each key's entry counts its rows, then marks their end, and at last their start.
         let mut starts = vec![0_u32; keys + 1];
-        found.numbers.iter().for_each(|number| starts[*number as usize] += 1);
+        for number in numbers {
+            ahead.next().inspect(|number| prefetch(&starts, **number as usize));
+            starts[*number as usize] += 1;
+        }
         (1..=keys).for_each(|key| starts[key] += starts[key - 1]);
-        for (number, row) in pairs.rev() {
+        for (at, (number, row)) in numbers.iter().zip(&found.rows).enumerate().rev() {
+            if at >= PREFETCH_ROWS {
+                prefetch(&starts, numbers[at - PREFETCH_ROWS] as usize);
+                prefetch(&rows, starts[numbers[at - PREFETCH_ROWS / 2] as usize] as usize - 1);
+            }
             starts[*number as usize] -= 1;
             rows[starts[*number as usize] as usize] = *row;
         }
         Self::Many { starts, rows }
+    }
+
+    /// Prefetches what [`Self::of`] will read for keys among the `later` ones.
+    #[inline]
+    pub(super) fn look_ahead(&self, later: &[u32]) {
+        match (self, later.get(PREFETCH_ROWS)) {
+            (Self::One(rows), Some(number)) => prefetch(rows, *number as usize),
+            (Self::Many { starts, rows }, Some(number)) => {
+                prefetch(starts, *number as usize);
+                prefetch(rows, starts[later[PREFETCH_ROWS / 2] as usize] as usize);
+            }
+            _ => {}
+        }
     }
 
     /// Returns the rows of a key in their order. There is at least one.

@@ -7,7 +7,7 @@ use arrow::datatypes::{Int64Type, IntervalMonthDayNano, Schema, TimeUnit};
 use proptest::prelude::*;
 
 use super::*;
-use crate::exchange::row_bytes;
+use crate::value_size::row_bytes;
 
 /// Returns a column of each layout. The numbers lie within `2^bits` of `base`.
 fn batch_of(rows: &[(i64, String, bool)], base: i64, bits: u32) -> RecordBatch {
@@ -60,7 +60,7 @@ proptest! {
     #[test]
     fn damaged_bytes_give_an_error_or_valid_rows(at in any::<prop::sample::Index>(), byte in any::<u8>()) {
         let rows: Vec<_> = (0..9).map(|n| (n << 60, "€".repeat(n as usize), n % 3 == 0)).collect();
-        let batch = batch_of(&rows, 5, 20).project(&[0, 2, 4, 5, 6, 10, 13, 19, 27]).unwrap();
+        let batch = batch_of(&rows, 5, 20).project(&[0, 2, 4, 5, 6, 7, 10, 13, 19, 27]).unwrap();
         let mut bytes = packed(&batch);
         let at = at.index(bytes.len());
         prop_assert!(unpack(bytes[..at].to_vec().into(), batch.schema_ref()).is_err());
@@ -84,4 +84,16 @@ fn rows_without_columns_are_counted() {
     let options = RecordBatchOptions::new().with_row_count(Some(7));
     let batch = RecordBatch::try_new_with_options(Arc::new(Schema::empty()), vec![], &options).unwrap();
     assert_eq!(unpack(packed(&batch).into(), batch.schema_ref()).unwrap(), batch);
+}
+
+#[test]
+fn lists_of_numbers_are_packed_and_other_lists_are_arrow_ipc() {
+    let lists =
+        ListArray::from_iter_primitive::<Int64Type, _, _>((0..90).map(|n| (n % 7 > 0).then(|| (0..n).map(Some))));
+    for (item, is_quick) in [(DataType::Int64, true), (DataType::Utf8, false)] {
+        let lists = cast(&lists, &DataType::new_list(item, true)).unwrap().slice(5, 80);
+        let batch = RecordBatch::try_from_iter([("list", lists)]).unwrap();
+        assert_eq!(unpack(packed(&batch).into(), batch.schema_ref()).unwrap(), batch);
+        assert_eq!((is_quick_to_pack(batch.schema_ref()), packed(&batch).len() < 4_000), (is_quick, is_quick));
+    }
 }

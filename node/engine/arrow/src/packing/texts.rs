@@ -1,16 +1,14 @@
 //! Packs texts as their lengths, and then their bytes. Short texts that repeat are sent once, and numbered.
 
-use std::ops::Range;
 use std::sync::Arc;
 
-use arrow::array::{
-    Array, ArrayRef, ByteView, GenericStringArray, Int32Array, OffsetSizeTrait, StringArray, StringViewArray,
-};
-use arrow::buffer::{Buffer, OffsetBuffer};
+use arrow::array::{ArrayRef, ByteView, GenericStringArray, Int32Array, OffsetSizeTrait, StringArray, StringViewArray};
+use arrow::buffer::Buffer;
 use arrow::compute::take;
 
-use super::{PackedBytes, Result, integers, invalid, put_count};
+use super::{PackedBytes, Result, integers, invalid, put_count, put_lengths};
 use crate::dictionary::Dictionary;
+use crate::kernels::{PREFETCH_ROWS, prefetch, text_views};
 
 /// A view holds a text of up to this many bytes itself, after its length.
 const INLINE_BYTES: usize = 12;
@@ -23,17 +21,16 @@ const PLAIN: u8 = 0;
 const NUMBERED: u8 = 1;
 
 pub(super) fn pack(texts: &StringArray, out: &mut Vec<u8>) {
-    let offsets = texts.value_offsets();
-    integers::pack(&offsets.windows(2).map(|ends| ends[1] - ends[0]).collect::<Vec<i32>>(), out);
-    out.extend_from_slice(&texts.value_data()[offsets[0] as usize..offsets[texts.len()] as usize]);
+    let letters = put_lengths(texts.offsets(), out);
+    out.extend_from_slice(&texts.value_data()[letters]);
 }
 
 pub(super) fn pack_views(texts: &StringViewArray, out: &mut Vec<u8>) {
     match numbered(texts.views()) {
         Some((dictionary, numbers)) => {
             out.push(NUMBERED);
-            put_count(dictionary.len(), out);
-            pack_each(&dictionary.words().iter().map(|word| word.cast_unsigned()).collect::<Vec<_>>(), &[], out);
+            put_count(dictionary.word_count(), out);
+            pack_each(&dictionary.views(), &[], out);
             integers::pack(&numbers, out);
         }
         None => {
@@ -48,39 +45,31 @@ fn numbered(views: &[u128]) -> Option<(Dictionary, Vec<i32>)> {
     if views.len() < NUMBERED_ROWS_MIN {
         return None;
     }
-    let (mut dictionary, mut numbers) = (Dictionary::new(), vec![0; views.len()]);
-    for (number, view) in numbers.iter_mut().zip(views) {
-        *number = (*view as u32 as usize <= INLINE_BYTES).then(|| dictionary.number(view.cast_signed()))??.into();
-    }
-    (2 * dictionary.len() <= views.len()).then_some((dictionary, numbers))
+    Dictionary::of_short_texts(views).filter(|(dictionary, _)| 2 * dictionary.word_count() <= views.len())
 }
 
 fn pack_each(views: &[u128], buffers: &[Buffer], out: &mut Vec<u8>) {
     let lengths: Vec<i32> = views.iter().map(|view| *view as i32).collect();
     integers::pack(&lengths, out);
-    // Texts that follow each other in a buffer are copied together.
-    let (mut buffer, mut run) = (0, 0..0);
-    let mut copy = |buffer: u32, run: &mut Range<usize>, short: &[u8; INLINE_BYTES], length: usize| {
-        if run.start < run.end {
-            out.extend_from_slice(&buffers[buffer as usize][std::mem::take(run)]);
-        }
-        // A copy of a fixed size needs no call.
-        out.extend_from_slice(short);
-        out.truncate(out.len() - INLINE_BYTES + length);
-    };
-    for view in views {
+    out.reserve(lengths.iter().map(|length| length.cast_unsigned() as usize).sum::<usize>() + INLINE_BYTES);
+    let long_text = |view: &u128| {
         let ByteView { length, buffer_index, offset, .. } = ByteView::from(*view);
-        let (length, offset, [_, _, _, _, short @ ..]) = (length as usize, offset as usize, view.to_le_bytes());
-        if length <= INLINE_BYTES {
-            copy(buffer, &mut run, &short, length);
-        } else if (buffer_index, offset) == (buffer, run.end) {
-            run.end += length;
+        (length as usize > INLINE_BYTES).then(|| &buffers[buffer_index as usize][offset as usize..][..length as usize])
+    };
+    for (row, view) in views.iter().enumerate() {
+        if let Some(later) = views.get(row + PREFETCH_ROWS / 2).and_then(long_text) {
+            prefetch(later, 0);
+            prefetch(later, later.len() - 1);
+        }
+        if let Some(text) = long_text(view) {
+            out.extend_from_slice(text);
         } else {
-            copy(buffer, &mut run, &short, 0);
-            (buffer, run) = (buffer_index, offset..offset + length);
+            // A copy of a fixed size needs no call.
+            let end = out.len() + *view as u32 as usize;
+            out.extend_from_slice(&view.to_le_bytes()[4..]);
+            out.truncate(end);
         }
     }
-    copy(buffer, &mut run, &[0; INLINE_BYTES], 0);
 }
 
 pub(super) fn unpack_views(packed: &mut PackedBytes, rows: usize) -> Result<ArrayRef> {
@@ -97,22 +86,31 @@ pub(super) fn unpack_views(packed: &mut PackedBytes, rows: usize) -> Result<Arra
 }
 
 fn unpack_each(packed: &mut PackedBytes, rows: usize) -> Result<StringViewArray> {
-    let views = StringViewArray::from(&unpack::<i64>(packed, rows)?);
-    // Kernels are faster on views without a buffer.
-    Ok(if views.lengths().all(|length| length as usize <= INLINE_BYTES) { views.gc() } else { views })
+    // A view reaches only so far into a buffer.
+    if packed.0.len() > i32::MAX as usize {
+        return Ok(StringViewArray::from(&unpack::<i64>(packed, rows)?));
+    }
+    let mut end = 0_u32;
+    let span = |length: &i32| {
+        let start = end;
+        end = end.saturating_add(length.cast_unsigned());
+        start..end
+    };
+    let spans: Vec<_> = integers::unpack::<i32>(packed, rows)?.iter().map(span).collect();
+    text_views(&packed.take(end as usize, 1)?.into(), &spans)
 }
 
 /// Unpacks texts without copying their bytes.
 pub(super) fn unpack<O: OffsetSizeTrait>(packed: &mut PackedBytes, rows: usize) -> Result<GenericStringArray<O>> {
-    let lengths = integers::unpack::<i32>(packed, rows)?;
-    let offsets = OffsetBuffer::<O>::try_from_lengths(lengths.iter().map(|length| length.cast_unsigned() as usize));
-    let offsets = offsets.map_err(|_| invalid("texts that are too long"))?;
+    let offsets = packed.offsets::<O>(rows)?;
     let bytes = packed.take(offsets[rows].as_usize(), 1)?;
     GenericStringArray::try_new(offsets, bytes.into(), None)
 }
 
 #[cfg(test)]
 mod tests {
+    use arrow::array::Array;
+
     use super::*;
 
     /// Returns the bytes of packed texts, once they have come back.

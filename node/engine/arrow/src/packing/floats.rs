@@ -7,6 +7,7 @@ use arrow::buffer::ScalarBuffer;
 use arrow::datatypes::ToByteSlice;
 
 use super::{PackedBytes, Result, integers, invalid};
+use crate::kernels::{collect_vectorized, vectorized};
 
 /// The factor for each number of decimal digits. All are exact.
 const FACTORS: [f64; 7] = [1.0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6];
@@ -41,14 +42,23 @@ pub(super) fn unpack(packed: &mut PackedBytes, rows: usize) -> Result<ScalarBuff
         return Ok(packed.aligned(rows, size_of::<f64>())?.into());
     }
     let factor = *FACTORS.get(usize::from(digits)).ok_or_else(|| invalid("doubles with too many digits"))?;
-    Ok(integers::unpack::<i32>(packed, rows)?.iter().map(|whole| unscaled(*whole, factor)).collect::<Vec<_>>().into())
+    Ok(collect_vectorized(integers::unpack::<i32>(packed, rows)?.iter().map(|whole| unscaled(*whole, factor))).into())
 }
 
 /// Returns the values times a factor, if these integers give them back exactly.
 fn scaled(values: &[f64], factor: f64) -> Option<Vec<i32>> {
-    let wholes: Vec<i32> = values.iter().map(|value| (value * factor + ROUNDING).to_bits() as i32).collect();
-    let changed_bits = |(value, whole): (&f64, &i32)| value.to_bits() ^ unscaled(*whole, factor).to_bits();
-    (values.iter().zip(&wholes).map(changed_bits).fold(0, |all, bits| all | bits) == 0).then_some(wholes)
+    let wholes = collect_vectorized(values.iter().map(|value| (value * factor + ROUNDING).to_bits() as i32));
+    let changed_bits = vectorized(
+        #[inline(always)]
+        || {
+            let mut changed_bits = 0;
+            for (value, whole) in values.iter().zip(&wholes) {
+                changed_bits |= value.to_bits() ^ unscaled(*whole, factor).to_bits();
+            }
+            changed_bits
+        },
+    );
+    (changed_bits == 0).then_some(wholes)
 }
 
 #[inline]

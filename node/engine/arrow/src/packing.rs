@@ -2,7 +2,7 @@
 //!
 //! Sending a byte costs more than packing a value. Integers keep only the bytes in which they differ, and doubles
 //! with few digits become integers. Texts have a length in place of a view, or a number if they are few and short. Rare
-//! types are Arrow IPC. Values behind NULLs are kept, so that rows have the same [size](super::size) on both sides.
+//! types are Arrow IPC. Values behind NULLs are kept, so that rows have the same [size](crate::value_size) on both sides.
 //!
 //! ```text
 //! batch   rows | column | column | …
@@ -15,16 +15,21 @@ mod integers;
 mod tests;
 mod texts;
 
+use std::ops::Range;
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayData, ArrayRef, AsArray, BooleanArray, RecordBatch, RecordBatchOptions, make_array};
-use arrow::buffer::{BooleanBuffer, Buffer};
+use arrow::array::{
+    Array, ArrayData, ArrayRef, AsArray, BooleanArray, ListArray, OffsetSizeTrait, RecordBatch, RecordBatchOptions,
+    make_array,
+};
+use arrow::buffer::{BooleanBuffer, Buffer, OffsetBuffer};
 use arrow::compute::nullif;
-use arrow::datatypes::{DataType, Float64Type, SchemaRef};
+use arrow::datatypes::{DataType, FieldRef, Float64Type, SchemaRef};
 use arrow::error::ArrowError;
 use arrow::ipc::writer::StreamWriter;
 use bytes::Bytes;
-use shoal_arrow::answer_reader::read_frames;
+
+use crate::answer_reader::read_frames;
 
 type Result<T> = std::result::Result<T, ArrowError>;
 
@@ -38,6 +43,8 @@ enum PackingLayout {
     Fixed(usize),
     Texts,
     TextViews,
+    /// The length of each list, and then all items as a column.
+    Lists(FieldRef),
     Ipc,
 }
 
@@ -47,6 +54,9 @@ impl PackingLayout {
             (DataType::Boolean, _) => Self::Bits,
             (DataType::Utf8, _) => Self::Texts,
             (DataType::Utf8View, _) => Self::TextViews,
+            (DataType::List(item), _) if item.is_nullable() && item.data_type().is_primitive() => {
+                Self::Lists(Arc::clone(item))
+            }
             (DataType::Float64, _) => Self::Doubles,
             (DataType::Float32 | DataType::Interval(_), Some(width)) => Self::Fixed(width),
             (_, Some(width @ (4 | 8 | 16))) => Self::Integers(width),
@@ -56,14 +66,19 @@ impl PackingLayout {
     }
 }
 
+/// Whether rows of this schema are packed and unpacked about as fast as they are copied.
+pub fn is_quick_to_pack(schema: &SchemaRef) -> bool {
+    schema.fields().iter().all(|field| !matches!(PackingLayout::of(field.data_type()), PackingLayout::Ipc))
+}
+
 /// Appends a packed batch to `out`.
-pub(super) fn pack(batch: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
+pub fn pack(batch: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
     put_count(batch.num_rows(), out);
     batch.columns().iter().try_for_each(|column| pack_column(column, out))
 }
 
 /// Unpacks a batch. Any other bytes give an error, or rows that are valid for the schema.
-pub(super) fn unpack(bytes: Bytes, schema: &SchemaRef) -> Result<RecordBatch> {
+pub fn unpack(bytes: Bytes, schema: &SchemaRef) -> Result<RecordBatch> {
     let mut packed = PackedBytes(bytes);
     let rows = packed.count()?;
     let columns = schema.fields().iter().map(|field| unpack_column(&mut packed, field.data_type(), rows));
@@ -97,6 +112,11 @@ fn pack_column(column: &ArrayRef, out: &mut Vec<u8>) -> Result<()> {
         }
         PackingLayout::Texts => texts::pack(column.as_string(), out),
         PackingLayout::TextViews => texts::pack_views(column.as_string_view(), out),
+        PackingLayout::Lists(_) => {
+            let lists = column.as_list::<i32>();
+            let items = put_lengths(lists.offsets(), out);
+            pack_column(&lists.values().slice(items.start, items.len()), out)?;
+        }
         PackingLayout::Ipc => {
             let batch = RecordBatch::try_from_iter([("", Arc::clone(column))])?;
             let mut writer = StreamWriter::try_new(Vec::new(), batch.schema_ref())?;
@@ -121,6 +141,11 @@ fn unpack_column(packed: &mut PackedBytes, data_type: &DataType, rows: usize) ->
         PackingLayout::Fixed(width) => primitive(packed.aligned(rows, width)?)?,
         PackingLayout::Texts => Arc::new(texts::unpack::<i32>(packed, rows)?),
         PackingLayout::TextViews => texts::unpack_views(packed, rows)?,
+        PackingLayout::Lists(item) => {
+            let offsets = packed.offsets::<i32>(rows)?;
+            let items = unpack_column(packed, item.data_type(), offsets[rows] as usize)?;
+            Arc::new(ListArray::try_new(item, offsets, items, None)?)
+        }
         PackingLayout::Ipc => {
             let read = read_frames([packed.sized()?, packed.sized()?]).map_err(|error| invalid(&error.to_string()))?;
             let column = read.1.first().and_then(|batch| batch.columns().first());
@@ -140,6 +165,12 @@ fn put_count(count: usize, out: &mut Vec<u8>) {
 fn put_sized(bytes: &[u8], out: &mut Vec<u8>) {
     put_count(bytes.len(), out);
     out.extend_from_slice(bytes);
+}
+
+/// Returns the range that the offsets span.
+fn put_lengths(offsets: &OffsetBuffer<i32>, out: &mut Vec<u8>) -> Range<usize> {
+    integers::pack(&offsets.windows(2).map(|ends| ends[1] - ends[0]).collect::<Vec<i32>>(), out);
+    offsets[0] as usize..offsets[offsets.len() - 1] as usize
 }
 
 fn put_bits(bits: &BooleanBuffer, out: &mut Vec<u8>) {
@@ -173,6 +204,13 @@ impl PackedBytes {
     fn sized(&mut self) -> Result<Bytes> {
         let bytes = self.count()?;
         self.take(bytes, 1)
+    }
+
+    /// Takes `count` lengths.
+    fn offsets<O: OffsetSizeTrait>(&mut self, count: usize) -> Result<OffsetBuffer<O>> {
+        let lengths = integers::unpack::<i32>(self, count)?;
+        let offsets = OffsetBuffer::try_from_lengths(lengths.iter().map(|length| length.cast_unsigned() as usize));
+        offsets.map_err(|_| invalid("values that are too long"))
     }
 
     fn bits(&mut self, count: usize) -> Result<BooleanArray> {
