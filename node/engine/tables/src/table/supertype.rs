@@ -7,6 +7,8 @@ use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, TimeUnit};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_types::{Error, Result};
 
+use super::nested::children;
+
 /// Digits of the widest decimals: of 128 and of 256 bits.
 const DIGITS_128: u8 = 38;
 const DIGITS_256: u8 = 76;
@@ -57,7 +59,8 @@ fn unlike(field: &Field, file: &str, before: &DataType, from: &str) -> Error {
 /// Integers widen to `DOUBLE` with floats, and to decimals with decimals. Structs get the fields of both, by name. A
 /// timestamp without a zone is taken as UTC if the other has one.
 pub(super) fn supertype(one: &DataType, other: &DataType) -> Option<DataType> {
-    use DataType::{Date32, Date64, Float16, Float32, Float64, Int64, List, Null, Struct, Time32, Time64, Timestamp};
+    use DataType::{Date32, Date64, Float16, Float32, Float64, Int64, Null, Struct, Time32, Time64, Timestamp};
+    use DataType::{FixedSizeList, LargeList, List};
     if one == other {
         return Some(one.clone());
     }
@@ -88,13 +91,35 @@ pub(super) fn supertype(one: &DataType, other: &DataType) -> Option<DataType> {
             unit => Time64(unit),
         }),
         (Struct(one), Struct(other)) => Some(Struct(fields_of_both(one, other)?)),
-        (List(one), List(other)) => {
-            let items = supertype(one.data_type(), other.data_type())?;
-            Some(List(Arc::new(Field::new(one.name(), items, true))))
+        (List(one), List(other)) => item_of_both(one, other).map(List),
+        (LargeList(one), LargeList(other)) => item_of_both(one, other).map(LargeList),
+        // Between two kinds of list Arrow casts, which cannot add a field to a struct.
+        (
+            List(item) | LargeList(item) | FixedSizeList(item, _),
+            List(same) | LargeList(same) | FixedSizeList(same, _),
+        ) if have_same_fields(item.data_type(), same.data_type()) => {
+            let is_large = matches!((one, other), (LargeList(_), _) | (_, LargeList(_)));
+            item_of_both(item, same).map(|item| if is_large { LargeList(item) } else { List(item) })
         }
         // Writers name the parts of a map differently.
         (DataType::Map(..), DataType::Map(..)) if sql_type_name(one) == sql_type_name(other) => Some(one.clone()),
         _ => None,
+    }
+}
+
+fn item_of_both(one: &Field, other: &Field) -> Option<FieldRef> {
+    Some(Arc::new(Field::new(one.name(), supertype(one.data_type(), other.data_type())?, true)))
+}
+
+/// Whether the structs in two types have fields of the same names, at any depth.
+fn have_same_fields(one: &DataType, other: &DataType) -> bool {
+    let agree = |field: &FieldRef, same: &FieldRef| have_same_fields(field.data_type(), same.data_type());
+    match (one, other) {
+        (DataType::Struct(one), DataType::Struct(other)) => {
+            one.len() == other.len()
+                && one.iter().all(|field| other.find(field.name()).is_some_and(|(_, same)| agree(field, same)))
+        }
+        _ => children(one).iter().zip(children(other)).all(|(field, same)| agree(field, same)),
     }
 }
 
