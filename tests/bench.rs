@@ -134,6 +134,7 @@ fn the_first_run_of_a_query_is_timed_in_a_new_process() {
     let args = ["bench", "tpch", "--sf", "0.001", "--queries", "6", "--runs", "1", "--cold", "--json"];
     let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();
     check_above_zero(&report, &["mesh_seconds", "versus_seconds"]);
+    check_ratio(number(&report, "geometric_mean"), number(&report, "mesh_seconds"), number(&report, "versus_seconds"));
     assert_eq!(report["queries"][0]["equal"], true, "{report}");
 }
 

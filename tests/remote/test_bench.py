@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import statistics
 import sys
 
 import pytest
@@ -20,3 +21,6 @@ def test_first_runs_fetch_data_and_second_ones_do_not(shoal: Shoal) -> None:
         assert row["first"]["bytes"] > 0 and row["duckdb"]["bytes"] > 0 and row["second"]["bytes"] == 0
         assert row["first_ratio"] == pytest.approx(row["first"]["seconds"] / row["duckdb"]["seconds"])
         assert row["second_ratio"] == pytest.approx(row["second"]["seconds"] / row["stored_seconds"])
+    for run in ["first", "second"]:
+        mean = statistics.geometric_mean(row[f"{run}_ratio"] for row in report["queries"])
+        assert report[f"{run}_geometric_mean"] == pytest.approx(mean)

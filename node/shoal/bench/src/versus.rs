@@ -23,7 +23,7 @@ use shoal_cli::stdout;
 use shoal_cli::transfer::{Source, Upload, progress};
 use shoal_cli::units::bytes;
 
-use crate::statistics::median;
+use crate::statistics::{geometric_mean, median};
 
 /// A mesh and another engine that have the same tables.
 pub(super) struct Comparison {
@@ -47,6 +47,8 @@ pub(super) struct Report {
     mesh_seconds: f64,
     versus_seconds: f64,
     ratio: f64,
+    /// Of the queries' ratios: a short query weighs as much as a long one.
+    geometric_mean: f64,
 }
 
 #[derive(Debug, Serialize)]
@@ -168,7 +170,9 @@ impl Report {
         let mesh_seconds: f64 = queries.iter().map(|row| row.mesh_seconds).sum();
         let versus_seconds: f64 = queries.iter().map(|row| row.versus_seconds).sum();
         let ratio = mesh_seconds / versus_seconds;
-        Self { sf, peers, cores: cores(), runs, peak_bytes, queries, mesh_seconds, versus_seconds, ratio }
+        let geometric_mean = geometric_mean(queries.iter().map(|row| row.ratio));
+        let cores = cores();
+        Self { sf, peers, cores, runs, peak_bytes, queries, mesh_seconds, versus_seconds, ratio, geometric_mean }
     }
 
     pub(super) fn print(&self, benchmark: &str, versus: Versus) -> Result<(), Failure> {
@@ -200,6 +204,7 @@ impl Report {
         let Self { sf, peers, cores, runs, .. } = self;
         eprintln!("{benchmark} SF {sf}, {peers} peers, {cores} cores, median of {runs} runs, all files read before");
         eprintln!("no peer used more than {} of memory", bytes(self.peak_bytes));
+        eprintln!("'all' has the total seconds; the geometric mean of the ratios is {:.2}", self.geometric_mean);
         let other = versus.column_title();
         stdout::table(&["QUERY", "MESH_S", other, "RATIO", "STAGES", "TASKS", "EQUAL"], &rows)
     }

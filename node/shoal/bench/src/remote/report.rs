@@ -7,7 +7,7 @@ use shoal_cli::units::bytes;
 use shoal_host::cores;
 
 use super::RemoteArgs;
-use crate::statistics::median;
+use crate::statistics::{geometric_mean, median};
 
 #[derive(Debug, Serialize)]
 pub(super) struct Report {
@@ -18,6 +18,8 @@ pub(super) struct Report {
     delay_ms: u64,
     queries: Vec<Row>,
     all: Row,
+    first_geometric_mean: f64,
+    second_geometric_mean: f64,
 }
 
 /// The figures of one query, or their sums.
@@ -69,7 +71,10 @@ impl Report {
             equal: queries.iter().all(|row| row.equal),
         };
         let (sf, peers, runs, delay_ms) = (args.tpch.sf, args.mesh.peers, args.options.runs, args.delay_ms);
-        Self { sf, peers, cores: cores(), runs, delay_ms, all: Row::new(None, all), queries }
+        let first_geometric_mean = geometric_mean(queries.iter().map(|row| row.first_ratio));
+        let second_geometric_mean = geometric_mean(queries.iter().map(|row| row.second_ratio));
+        let all = Row::new(None, all);
+        Self { sf, peers, cores: cores(), runs, delay_ms, queries, all, first_geometric_mean, second_geometric_mean }
     }
 
     pub(super) fn print(&self) -> Result<(), Failure> {
@@ -85,6 +90,8 @@ impl Report {
             eprintln!("{what}: {} requests, {}", cost.requests, bytes(cost.bytes));
         }
         eprintln!("STORED: a second run over objects of the mesh, with decoded columns");
+        let (first, second) = (self.first_geometric_mean, self.second_geometric_mean);
+        eprintln!("'all' has the total seconds; the geometric means of the ratios are {first:.2} and {second:.2}");
         let rows: Vec<_> = self.queries.iter().chain([all]).map(Row::cells).collect();
         stdout::table(&["QUERY", "FIRST_S", "DUCKDB_S", "RATIO", "SECOND_S", "STORED_S", "RATIO", "EQUAL"], &rows)
     }
