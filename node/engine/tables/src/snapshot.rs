@@ -6,6 +6,8 @@ mod read_ahead;
 mod source;
 mod store;
 
+use std::os::unix::fs::MetadataExt;
+
 use serde::{Deserialize, Serialize};
 use shoal_ports::{TableFile, TableSource};
 use shoal_types::{ChunkId, Error, Manifest, RemoteFile, Result};
@@ -75,10 +77,11 @@ impl FileSnapshot {
             }
             TableSource::Local { path, bytes } => {
                 let modified_ns = modified_ns(&path)?;
-                hasher.update(b"\0local\0");
-                hasher.update(path.as_bytes());
-                hasher.update(&bytes.to_le_bytes());
-                hasher.update(&modified_ns.to_le_bytes());
+                hash_local(&mut hasher, &path, bytes, modified_ns);
+                // `cp -p` and archives give other content the same time of modification. Nobody can set these.
+                let meta = std::fs::metadata(&path).map_err(|error| unreadable(&path, &error))?;
+                hasher.update(&meta.ino().to_le_bytes());
+                hasher.update(&meta.ctime().to_le_bytes()).update(&meta.ctime_nsec().to_le_bytes());
                 (bytes, SnapshotSource::Local { path, modified_ns })
             }
             TableSource::Remote(remote) => {
@@ -89,6 +92,14 @@ impl FileSnapshot {
         };
         let key = hasher.finalize().to_hex()[..32].to_owned();
         Ok(Self { key, name: file.name, bytes, source })
+    }
+
+    /// A key for names that are stored. That of a local file outlasts a `chmod`, a new link and a restored backup.
+    pub fn stored_key(&self) -> String {
+        let SnapshotSource::Local { path, modified_ns } = &self.source else { return self.key.clone() };
+        let mut hasher = blake3::Hasher::new();
+        hash_local(hasher.update(self.name.as_bytes()), path, self.bytes, *modified_ns);
+        hasher.finalize().to_hex()[..32].to_owned()
     }
 
     /// Whether it lies in another store, where each request takes long.
@@ -120,15 +131,58 @@ impl FileSnapshot {
     }
 }
 
+fn hash_local(hasher: &mut blake3::Hasher, path: &str, bytes: u64, modified_ns: u128) {
+    hasher.update(b"\0local\0").update(path.as_bytes());
+    hasher.update(&bytes.to_le_bytes()).update(&modified_ns.to_le_bytes());
+}
+
 /// Returns a local file's modification time in ns since the epoch, which serves as its version.
 pub(crate) fn modified_ns(path: &str) -> Result<u128> {
-    let complain = |error: std::io::Error| {
-        Error::not_found(format!("cannot read {path}: {error}"), "check the path and its permissions")
-    };
-    let modified = std::fs::metadata(path).and_then(|meta| meta.modified()).map_err(complain)?;
+    let modified =
+        std::fs::metadata(path).and_then(|meta| meta.modified()).map_err(|error| unreadable(path, &error))?;
     Ok(modified.duration_since(std::time::UNIX_EPOCH).map_or(0, |since| since.as_nanos()))
+}
+
+fn unreadable(path: &str, error: &std::io::Error) -> Error {
+    Error::not_found(format!("cannot read {path}: {error}"), "check the path and its permissions")
 }
 
 /// The former name of [`ZipMember`].
 #[deprecated(note = "use `ZipMember`")]
 pub type Member = ZipMember;
+
+#[cfg(test)]
+mod tests {
+    use std::time::UNIX_EPOCH;
+
+    use super::*;
+
+    #[test]
+    fn other_content_of_the_same_size_and_time_has_another_key() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let key = || {
+            let source = TableSource::Local { path: file.path().to_str().unwrap().into(), bytes: 3 };
+            FileSnapshot::new(TableFile { name: "t.csv".into(), source }).unwrap().key
+        };
+        let write = |content: &str| {
+            std::fs::write(file.path(), content).unwrap();
+            file.as_file().set_modified(UNIX_EPOCH).unwrap();
+            file.as_file().metadata().map(|meta| (meta.ctime(), meta.ctime_nsec())).unwrap()
+        };
+        let (written, before) = (write("one"), key());
+        assert_eq!(key(), before);
+        // The clock of a file system moves in steps.
+        while write("two") == written {
+            std::thread::yield_now();
+        }
+        assert_ne!(key(), before);
+    }
+
+    #[test]
+    fn the_stored_key_of_a_local_file_is_that_of_earlier_releases() {
+        let source = SnapshotSource::Local { path: "/t".into(), modified_ns: 7 };
+        let snapshot = FileSnapshot { key: String::new(), name: "t".into(), bytes: 3, source };
+        let hashed = [&b"t\0local\0/t"[..], &3_u64.to_le_bytes(), &7_u128.to_le_bytes()].concat();
+        assert_eq!(snapshot.stored_key(), blake3::hash(&hashed).to_hex()[..32]);
+    }
+}

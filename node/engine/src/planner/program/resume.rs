@@ -82,8 +82,8 @@ impl ExistingOutput {
 
 /// Identifies a range of one version of a file.
 pub(super) fn split_id(snapshot: &FileSnapshot, split: &Split) -> String {
-    blake3::hash(format!("{} {} {}", snapshot.key, split.start, split.end).as_bytes()).to_hex()[..SPLIT_ID_DIGITS]
-        .to_owned()
+    let range = format!("{} {} {}", snapshot.stored_key(), split.start, split.end);
+    blake3::hash(range.as_bytes()).to_hex()[..SPLIT_ID_DIGITS].to_owned()
 }
 
 /// The name of a split's output: `part-00003-5d41402abc4b.txt`.
