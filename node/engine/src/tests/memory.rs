@@ -75,7 +75,7 @@ async fn a_join_of_long_texts_spills() {
 async fn a_key_with_more_rows_than_a_tasks_memory_is_joined_in_blocks() {
     let hot = |table, every| format!("(SELECT s, least(id % {every}, 1) * id AS k FROM {table}) AS {table}");
     let (many, few) = (hot("a", 2), hot("b", 15_000));
-    for join in ["JOIN", "LEFT JOIN"] {
+    for join in ["JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN"] {
         check_spilled(256 << 10, &format!("SELECT a.s, b.s AS t FROM {many} {join} {few} ON a.k = b.k")).await;
     }
 }

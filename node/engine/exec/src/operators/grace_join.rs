@@ -12,6 +12,8 @@
 //!                     probe
 //! ```
 
+mod blocks;
+
 use std::fmt;
 use std::sync::Arc;
 
@@ -20,7 +22,7 @@ use arrow::compute::take_record_batch;
 use arrow::datatypes::SchemaRef;
 use datafusion::common::hash_utils::{RandomState, create_hashes};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
-use datafusion::common::{JoinType, NullEquality, Result as DfResult, internal_datafusion_err};
+use datafusion::common::{NullEquality, Result as DfResult, internal_datafusion_err};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
@@ -28,11 +30,12 @@ use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
-use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
+use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::batches::BatchStream;
 use shoal_arrow::error::external;
 use shoal_arrow::single_input_plan_methods;
 
+use self::blocks::BlockJoin;
 use super::demote_broadcast::may_broadcast;
 use super::join::{HashJoin, JoinTable, table_bytes};
 use super::streamed_input::StreamedInput;
@@ -117,25 +120,9 @@ impl GraceJoinExec {
                 memory.try_grow(bytes)?;
             }
             drop(memory);
-            self.join_in_memory(stream::iter(read).boxed(), probe, context).await
+            join_in_memory(self.join()?, stream::iter(read).boxed(), probe, context).await
         };
         stream::once(rows).try_flatten().boxed()
-    }
-
-    async fn join_in_memory(
-        &self,
-        build: BatchStream,
-        probe: BatchStream,
-        context: Arc<TaskContext>,
-    ) -> DfResult<BatchStream> {
-        let join = self.join()?;
-        if let Some(own) = HashJoin::of(join) {
-            let table = JoinTable::build(&own, build, build_memory(&context)).await?;
-            return Ok(own.probe(Arc::new(table), probe));
-        }
-        let sides =
-            vec![StreamedInput::plan(join.left().schema(), build)?, StreamedInput::plan(join.right().schema(), probe)?];
-        Ok(join.builder().reset_state().with_new_children(sides)?.build()?.execute(0, context)?.boxed())
     }
 
     async fn join_in_parts(
@@ -150,36 +137,14 @@ impl GraceJoinExec {
         let builds = self.split(build, join.left().schema(), &build_keys, depth).await?;
         let probes = self.split(probe, join.right().schema(), &probe_keys, depth).await?;
         let join_part = move |part| -> DfResult<BatchStream> {
-            let (this, build, context) = (self.clone(), read_part(&builds, part)?, Arc::clone(&context));
-            Ok(match depth {
-                DEPTH_MAX => this.join_in_blocks(build, Arc::clone(&probes), part, context),
-                _ => this.join_sides(build, read_part(&probes, part)?, depth, context),
-            })
+            let (builds, probes, context) = (Arc::clone(&builds), Arc::clone(&probes), Arc::clone(&context));
+            if depth == DEPTH_MAX {
+                return BlockJoin { builds, probes, part, block_bytes: self.build_bytes_max, context }
+                    .run(self.join()?);
+            }
+            Ok(self.clone().join_sides(read_part(&builds, part)?, read_part(&probes, part)?, depth, context))
         };
         Ok(stream::iter(0..1 << PART_BITS).map(join_part).try_flatten().boxed())
-    }
-
-    /// Joins blocks of a build side that fit into memory, each with the whole of a probe side's part. A join that
-    /// returns probe rows for themselves needs all their matches at once, and so has one block.
-    fn join_in_blocks(
-        self,
-        build: BatchStream,
-        probes: Arc<TaskOutput>,
-        part: u32,
-        context: Arc<TaskContext>,
-    ) -> BatchStream {
-        use JoinType::*;
-        let may_divide =
-            |join: &HashJoinExec| matches!(join.join_type(), Inner | Left | LeftSemi | LeftAnti | LeftMark);
-        let blocks = match self.join().is_ok_and(may_divide) {
-            true => blocks_of(build, self.build_bytes_max),
-            false => stream::iter([Ok(build)]).boxed(),
-        };
-        let join_block = move |block| {
-            let (this, probe, context) = (self.clone(), read_part(&probes, part), Arc::clone(&context));
-            async move { this.join_in_memory(block, probe?, context).await }
-        };
-        blocks.and_then(join_block).try_flatten().boxed()
     }
 
     async fn split(
@@ -216,25 +181,19 @@ impl GraceJoinExec {
     }
 }
 
-/// Cuts rows into blocks, each of which takes little more than `bytes_max` as a hash table.
-fn blocks_of(rows: BatchStream, bytes_max: u64) -> BoxStream<'static, DfResult<BatchStream>> {
-    let slices = rows.map_ok(move |batch| {
-        let (rows, bytes) = (batch.num_rows(), table_bytes(&batch) as u64);
-        let step = rows.div_ceil((2 * bytes).div_ceil(bytes_max.max(1)).max(1) as usize).max(1);
-        stream::iter((0..rows).step_by(step).map(move |first| DfResult::Ok(batch.slice(first, step.min(rows - first)))))
-    });
-    let slices: BatchStream = slices.try_flatten().boxed();
-    let blocks = stream::try_unfold(slices.fuse(), move |mut slices| async move {
-        let (mut block, mut bytes) = (Vec::new(), 0);
-        while bytes <= bytes_max
-            && let Some(slice) = slices.try_next().await?
-        {
-            bytes += table_bytes(&slice) as u64;
-            block.push(Ok(slice));
-        }
-        Ok((!block.is_empty()).then(|| (stream::iter(block).boxed(), slices)))
-    });
-    blocks.boxed()
+async fn join_in_memory(
+    join: &HashJoinExec,
+    build: BatchStream,
+    probe: BatchStream,
+    context: Arc<TaskContext>,
+) -> DfResult<BatchStream> {
+    if let Some(own) = HashJoin::of(join) {
+        let table = JoinTable::build(&own, build, build_memory(&context)).await?;
+        return Ok(own.probe(Arc::new(table), probe));
+    }
+    let sides =
+        vec![StreamedInput::plan(join.left().schema(), build)?, StreamedInput::plan(join.right().schema(), probe)?];
+    Ok(join.builder().reset_state().with_new_children(sides)?.build()?.execute(0, context)?.boxed())
 }
 
 fn build_memory(context: &TaskContext) -> MemoryReservation {

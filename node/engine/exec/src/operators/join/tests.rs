@@ -7,13 +7,17 @@ use arrow::util::display::array_value_to_string;
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::MemoryConsumer;
+use datafusion::execution::runtime_env::RuntimeEnvBuilder;
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::expressions::{BinaryExpr, Column};
 use datafusion::physical_plan::joins::{HashJoinExecBuilder, PartitionMode};
 use futures::{StreamExt, TryStreamExt};
+use shoal_types::PeerId;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::*;
+use crate::exchange::{SpillDir, TaskOutputs};
+use crate::operators::grace_join::with_grace_joins;
 
 const JOIN_TYPES: [JoinType; 10] = {
     use JoinType::*;
@@ -134,6 +138,43 @@ async fn an_empty_side_joins_as_in_datafusion() {
 #[tokio::test]
 async fn the_matches_of_one_row_may_fill_several_batches() {
     check((9_000, |_| Some(1)), (5, |row| Some(row % 2)), &[DataType::Int32]).await;
+}
+
+#[tokio::test]
+async fn each_type_of_join_takes_keys_with_more_rows_than_fit_into_memory() {
+    const MEMORY_BYTES: usize = 96 << 10;
+    let folder = tempfile::tempdir().unwrap();
+    let spill_dir = Arc::new(SpillDir::new(folder.path().into(), PeerId::from_bytes([1; 32])).unwrap());
+    let outputs = Arc::new(TaskOutputs::new(1 << 30));
+    let run = async |plan: Arc<dyn ExecutionPlan>, bytes| {
+        let runtime = RuntimeEnvBuilder::new().with_memory_limit(bytes, 1.0).build_arc().unwrap();
+        let rows = plan.execute(0, Arc::new(TaskContext::default().with_runtime(runtime))).unwrap();
+        let mut lines = lines(&plan.schema(), &rows.try_collect::<Vec<_>>().await.map_err(|it| it.to_string())?);
+        lines.sort();
+        Ok::<_, String>(lines)
+    };
+    // Each side has a hot key, of which the other has one row.
+    let build: KeyOf = |row| (row != 9).then_some(if row % 1_000 == 0 { row } else { 3_500 });
+    let probe: KeyOf = |row| (row != 9).then_some(if row % 700 == 0 { row } else { 4_000 });
+    // Floats are left to DataFusion's join.
+    for key_type in [[DataType::Int64], [DataType::Float64]] {
+        let sides = [side(8_000, build, &key_type), side(8_000, probe, &key_type)];
+        for (join_type, filter) in JOIN_TYPES.into_iter().flat_map(|it| [(it, None), (it, Some(filter()))]) {
+            let projection =
+                filter.as_ref().map(|_| vec![planned(&sides, join_type, None).schema().fields().len() - 1, 0]);
+            let join = || {
+                planned(&sides, join_type, filter.clone())
+                    .builder()
+                    .with_projection(projection.clone())
+                    .build_exec()
+                    .unwrap()
+            };
+            assert!(run(join(), MEMORY_BYTES).await.is_err());
+            let in_blocks = with_grace_joins(join(), |_| false, MEMORY_BYTES as u64, &outputs, &spill_dir).unwrap();
+            let rows = run(in_blocks, MEMORY_BYTES).await.unwrap();
+            assert!(rows == run(join(), 1 << 30).await.unwrap(), "{join_type} of {key_type:?}");
+        }
+    }
 }
 
 /// Joins one row that has a long text and the key 1 with 500 rows. Returns the sizes of the output's batches.
