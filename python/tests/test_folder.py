@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import gc
+import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -45,6 +47,35 @@ def test_paths_begin_where_the_program_is_now(folder: Path, monkeypatch: pytest.
         assert [batch["name"].to_pylist() for batch in answers[-1].batches()] == [[name]]
     # For more, a query runs again, where it ran before.
     assert answers[1].rows() == [("two",)]
+
+
+def unpack(source: Path, target: Path) -> None:
+    """Overwrites files in place, as from an archive that gives them all one time."""
+    shutil.copytree(source, target, dirs_exist_ok=True)
+    for path in target.rglob("*"):
+        os.utime(path, (1e9, 1e9))
+
+
+@pytest.mark.parametrize("name", ["t.parquet", "t.csv", "t.arrow"])
+def test_a_file_that_is_replaced_with_its_size_and_time_gives_its_new_rows(folder: Path, name: str) -> None:
+    sizes = set()
+    for value in [1, 2]:
+        sizes.add(shoal.connect().put(pandas.DataFrame({"x": [value] * 1000}), f"v{value}/{name}").bytes)
+        unpack(folder / f"v{value}", folder / "now")
+        for _ in range(3):
+            assert shoal.sql(f"SELECT sum(x) FROM 'now/{name}'").rows() == [(1000 * value,)]
+    assert len(sizes) == 1
+
+
+def test_a_table_that_is_replaced_with_its_sizes_and_times_gives_its_new_rows(folder: Path) -> None:
+    for value in [1, 2]:
+        shoal.sql(f"CREATE TABLE 'v{value}/' AS SELECT {value} AS x").rows()
+        shoal.sql(f"INSERT INTO 'v{value}/' VALUES ({value})").rows()
+        for entry in folder.glob(f"v{value}/_delta_log/*.json"):
+            entry.write_text(entry.read_text().rjust(10_000))
+        unpack(folder / f"v{value}", folder / "t")
+        assert shoal.sql("SELECT sum(x) FROM 't/'").rows() == [(2 * value,)]
+        assert shoal.sql("SELECT sum(x) FROM 't/' VERSION AS OF 0").rows() == [(value,)]
 
 
 def test_a_process_that_was_killed_is_started_again(folder: Path) -> None:

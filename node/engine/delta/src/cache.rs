@@ -101,7 +101,7 @@ impl DeltaLog {
             }
             entries.push(entry);
         }
-        if !self.exists(&known.anchor).await? {
+        if !self.has_snapshot(known).await? {
             return Ok(None);
         }
         Ok(Some(if entries.is_empty() { known.clone() } else { Arc::new(known.advance(self, entries)?) }))

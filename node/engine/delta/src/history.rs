@@ -55,7 +55,7 @@ impl DeltaLog {
         }
         let key = (self.folder().to_owned(), Some(version));
         if let Some(known) = cache.0.get(&key)
-            && self.exists(&known.anchor).await?
+            && self.has_snapshot(&known).await?
         {
             return Ok(Some(known));
         }

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, future, stream};
 use serde::{Deserialize, Serialize};
-use shoal_ports::{StoredFile, TableStore};
+use shoal_ports::{StoredFile, TableSource, TableStore};
 use shoal_types::{Error, Result};
 
+use crate::Snapshot;
 use crate::actions::Actions;
 
 /// The folder of the log, within the table's.
@@ -28,6 +29,8 @@ pub(crate) struct VersionEntry {
     pub version: u64,
     pub file: StoredFile,
     pub actions: Actions,
+    /// The hash of a local file, whose ETag is only its size and time.
+    pub local_hash: Option<blake3::Hash>,
 }
 
 /// Identifies the file of the log that a version was read from.
@@ -114,7 +117,8 @@ impl DeltaLog {
     pub(crate) async fn read_entry(&self, version: u64, file: StoredFile) -> Result<VersionEntry> {
         let json = self.store.read(&file).await?;
         let actions = Actions::parse(&json).map_err(|error| self.damaged(format!("version {version}: {error}")))?;
-        Ok(VersionEntry { version, file, actions })
+        let local_hash = matches!(file.file.source, TableSource::Local { .. }).then(|| blake3::hash(&json));
+        Ok(VersionEntry { version, file, actions, local_hash })
     }
 
     /// Reads the listed entries that are still there, oldest first.
@@ -125,7 +129,19 @@ impl DeltaLog {
     }
 
     pub(crate) async fn exists(&self, anchor: &LogAnchor) -> Result<bool> {
-        Ok(self.store.find(&anchor.name).await?.is_some_and(|file| file.etag == anchor.etag))
+        Ok(self.find_anchor(anchor).await?.is_some())
+    }
+
+    /// Whether a cached snapshot is of this table, and not of one that `cp -p` or an archive has overwritten.
+    pub(crate) async fn has_snapshot(&self, known: &Snapshot) -> Result<bool> {
+        Ok(match (self.find_anchor(&known.anchor).await?, known.local_hash) {
+            (Some(file), Some(hash)) => self.store.read(&file).await.is_ok_and(|json| blake3::hash(&json) == hash),
+            (file, _) => file.is_some(),
+        })
+    }
+
+    async fn find_anchor(&self, anchor: &LogAnchor) -> Result<Option<StoredFile>> {
+        Ok(self.store.find(&anchor.name).await?.filter(|file| file.etag == anchor.etag))
     }
 
     pub(crate) fn damaged(&self, why: impl std::fmt::Display) -> Error {

@@ -163,7 +163,7 @@ impl DeltaLog {
                 metadata = line.get("metaData").cloned().map(TableMetadata::from_action).transpose()?.or(metadata);
                 change_data.extend(line.get("cdc").is_some().then_some(line));
             }
-            let entry = VersionEntry { version: 0, file, actions: Actions::parse(&bytes)? };
+            let entry = VersionEntry { version: 0, file, actions: Actions::parse(&bytes)?, local_hash: None };
             serde_json::Result::Ok(PendingEntry { header, metadata, change_data, entry })
         };
         parse().map_err(|error| self.damaged(format!("the pending entry '{name}': {error}")))

@@ -32,20 +32,23 @@ struct FileConstants {
 impl DeltaLog {
     /// Builds the snapshot of a version. Returns `None` if that version dropped the table.
     pub(crate) async fn replay(&self, listing: &LogListing, version: u64) -> Result<Option<Snapshot>> {
-        let (file, timestamp_ms) = match listing.entries().rfind(|(at, _)| *at == version) {
+        let (file, timestamp_ms, local_hash) = match listing.entries().rfind(|(at, _)| *at == version) {
             Some((_, file)) => match self.read_entry(version, file.clone()).await? {
                 entry if entry.actions.drops_table() => return Ok(None),
-                entry => (file, entry.timestamp_ms()),
+                entry => (file, entry.timestamp_ms(), entry.local_hash),
             },
             None => match listing.checkpoints().rfind(|(at, _)| *at == version) {
-                Some((_, file)) => (file, file.modified_ms as i64),
+                Some((_, file)) => (file, file.modified_ms as i64, None),
                 None => return Err(self.damaged(format!("version {version} is missing"))),
             },
         };
         let (protocol, metadata, added) =
             self.with_kernel(listing.files.clone(), move |kernel| read_state(kernel, version)).await?;
         let files = added.into_iter().map(|add| self.data_file(add)).collect::<Result<_>>()?;
-        Ok(Some(Snapshot::new(self.folder(), (version, LogAnchor::of(file), timestamp_ms), protocol, metadata, files)))
+        let mut snapshot =
+            Snapshot::new(self.folder(), (version, LogAnchor::of(file), timestamp_ms), protocol, metadata, files);
+        snapshot.local_hash = local_hash;
+        Ok(Some(snapshot))
     }
 
     /// The adds and removes in the last checkpoint up to `version`, and in the entries after it.

@@ -25,6 +25,8 @@ pub struct Snapshot {
     pub timestamp_ms: i64,
     pub(crate) protocol: Protocol,
     pub(crate) anchor: LogAnchor,
+    /// The hash of the anchor, if that is an entry in a local file.
+    pub(crate) local_hash: Option<blake3::Hash>,
     /// The data files found in the store so far, by path; later versions share them. `None` for
     /// an old version, whose files `VACUUM` may delete at any time.
     pub(crate) located: Option<Arc<Mutex<HashMap<String, StoredFile>>>>,
@@ -51,8 +53,18 @@ impl Snapshot {
         files: Vec<DataFile>,
     ) -> Self {
         let (located, folder, file_index) = (Some(Arc::default()), folder.to_owned(), FileIndexSlot::default());
-        let mut snapshot =
-            Self { version, metadata, files, timestamp_ms, protocol, anchor, located, folder, file_index };
+        let mut snapshot = Self {
+            version,
+            metadata,
+            files,
+            timestamp_ms,
+            protocol,
+            anchor,
+            local_hash: None,
+            located,
+            folder,
+            file_index,
+        };
         snapshot.sort_files();
         snapshot
     }
@@ -90,7 +102,7 @@ impl Snapshot {
         let (mut added, mut replaced) = (HashMap::new(), HashSet::new());
         for entry in entries {
             (next.version, next.timestamp_ms) = (entry.version, entry.timestamp_ms());
-            next.anchor = LogAnchor::of(&entry.file);
+            (next.anchor, next.local_hash) = (LogAnchor::of(&entry.file), entry.local_hash);
             for remove in entry.actions.removed {
                 let key = (log.decode_path(&remove.path)?, remove.deletion_vector);
                 added.remove(&key);
