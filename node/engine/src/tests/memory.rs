@@ -124,7 +124,8 @@ async fn an_answer_has_the_same_frames_in_memory_and_on_disk() {
 
 #[tokio::test]
 async fn a_join_with_too_many_rows_of_one_key_says_so() {
-    let sql = "SELECT max(a.s || b.s) FROM a FULL JOIN b ON a.id % 2 = b.id % 2";
+    // Without random(), it would be joined in blocks.
+    let sql = "SELECT max(a.s || b.s) FROM a FULL JOIN b ON a.id % 2 = b.id % 2 AND a.id + b.id + random() >= 0";
     let failed = mesh(1, |config| config).query(within(256 << 10, sql)).await.err();
     assert!(matches!(&failed, Some(Error::OutOfMemory { what }) if what.contains("join")), "{failed:?}");
 }
