@@ -46,6 +46,7 @@ impl DeltaLog {
     /// The table as it is now, or `None` if the folder has no log or the table was dropped.
     ///
     /// An unchanged table costs two look-ups, and a folder of the mesh without a log one empty listing.
+    /// A local table's last entry is read too.
     pub async fn latest(&self, cache: &SnapshotCache) -> Result<Option<Arc<Snapshot>>> {
         Ok(self.look_up(cache).await?.0)
     }
