@@ -61,8 +61,6 @@ mod script;
 mod session;
 mod statements;
 mod task;
-#[cfg(test)]
-mod tests;
 mod tpch;
 mod writer;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::mesh::Mesh;
-use crate::EngineConfig;
+use shoal_engine::EngineConfig;
 
 /// The joins went on, and took the engine's threads from all later queries.
 #[tokio::test]

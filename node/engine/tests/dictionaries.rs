@@ -49,7 +49,7 @@ fn encode(rows: &RecordBatch, format: &str) -> Vec<u8> {
 #[tokio::test]
 async fn tables_with_dictionaries_at_any_depth_run_on_all_peers() {
     let answer = async |format: &str, of: &DataType| {
-        let mesh = Mesh::with(3, |config| crate::EngineConfig { scan_bytes_target: 500, ..config });
+        let mesh = Mesh::with(3, |config| shoal_engine::EngineConfig { scan_bytes_target: 500, ..config });
         (0..4).for_each(|file| mesh.put(&format!("b/{file}.{format}"), encode(&rows(file, of), format)));
         let sql = format!(
             "SELECT w, l, s, m['key'] AS v, count(*) FROM 'b/*.{format}' WHERE s.item IS DISTINCT FROM 'word 3' \

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use shoal_types::{Fingerprint, Query, StageInput};
 
 use super::mesh::{Answer, CUTS, Mesh};
-use crate::{CutLimits, EngineConfig};
+use shoal_engine::{CutLimits, EngineConfig};
 
 /// The tables, without the statistics that would have one of them broadcast.
 const OPAQUE: &str = "WITH f AS (SELECT unnest([k]) AS k, id, x FROM facts), \

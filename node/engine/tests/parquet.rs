@@ -15,7 +15,7 @@ use parquet::schema::parser::parse_message_type;
 use shoal_types::Error;
 
 use super::mesh::{Answer, Mesh};
-use crate::EngineConfig;
+use shoal_engine::EngineConfig;
 
 pub(super) fn file(columns: Vec<(&str, ArrayRef)>) -> Bytes {
     let batch = RecordBatch::try_from_iter(columns).unwrap();

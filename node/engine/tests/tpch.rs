@@ -21,7 +21,7 @@ use tpchgen_arrow::{
 };
 
 use super::mesh::Mesh;
-use crate::{CutLimits, EngineConfig, TPCH_TABLES, plain_session, tpch_query};
+use shoal_engine::{CutLimits, EngineConfig, TPCH_TABLES, plain_session, tpch_query};
 
 const SCALE: f64 = 0.01;
 const ROW_GROUP_ROWS: usize = 3000;

@@ -107,7 +107,7 @@ async fn a_deletion_vector_hides_rows_in_any_row_group_and_task() {
     let vector = json!({ "storageType": "i", "pathOrInlineDv": SIX_ROWS, "sizeInBytes": 44, "cardinality": 6 });
     // A task has one row group, several, or the whole file.
     for (group_rows, scan_bytes_target) in [(4, 1), (2, 400), (100, 1 << 20)] {
-        let mesh = Mesh::with(3, |config| crate::EngineConfig { scan_bytes_target, ..config });
+        let mesh = Mesh::with(3, |config| shoal_engine::EngineConfig { scan_bytes_target, ..config });
         let more = json!({ "deletionVector": vector, "stats": r#"{"numRecords":40}"# });
         put_log(&mesh, &[column("n", "long")], &[], "none", &[add(&mesh, "a", &numbers(0..40), group_rows, more)]);
         let answer = mesh.sql("SELECT n FROM 'b/t' ORDER BY n").await.unwrap();

@@ -13,7 +13,7 @@ use shoal_ports::Compute;
 use shoal_types::{Error, Query, QuerySource, Result, wire};
 
 use super::mesh::{Answer, Asker, Mesh};
-use crate::{FrontEnd, ParsedQuery, TableRequest};
+use shoal_engine::{FrontEnd, ParsedQuery, TableRequest};
 
 /// A language of two queries over `b/t.csv`, sent as postcard bytes.
 #[derive(Clone, Copy, Serialize, Deserialize)]

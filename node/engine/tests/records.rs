@@ -5,7 +5,7 @@ use shoal_types::Error;
 
 use super::compressed::packed;
 use super::mesh::Mesh;
-use crate::{CutLimits, EngineConfig};
+use shoal_engine::{CutLimits, EngineConfig};
 
 /// Chunks that are longer than a sample.
 const LONG: CutLimits = CutLimits { target_bytes: 4 << 20, max_bytes: 8 << 20, min_bytes: 1 << 20 };

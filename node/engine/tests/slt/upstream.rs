@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::{Report, Script};
-use crate::tests::mesh::Mesh;
+use crate::mesh::Mesh;
 
 /// Scripts that every run of the tests goes through.
 const FEW: [&str; 2] = ["subquery.slt", "union.slt"];
@@ -18,7 +18,7 @@ async fn some_scripts_of_datafusion_are_answered_as_it_answers_them() {
 }
 
 /// All of them, or those whose names have a word that `SCRIPTS` gives:
-/// `SCRIPTS=decimal cargo test -p shoal-engine --lib every_script -- --ignored --nocapture`.
+/// `SCRIPTS=decimal cargo test -p shoal -p shoal-engine --test engine every_script -- --ignored --nocapture`.
 #[tokio::test]
 #[ignore = "slow: some minutes"]
 async fn every_script_of_datafusion_is_answered_as_it_answers_it() {
@@ -72,7 +72,7 @@ impl Default for Listed {
 
 /// The list: a script, how many of its answers differ or `all`, and why.
 fn listed() -> BTreeMap<String, Listed> {
-    let lines = include_str!("../../../sqllogictest/differs.txt").lines();
+    let lines = include_str!("../../sqllogictest/differs.txt").lines();
     let entries = lines.filter(|line| !line.starts_with('#') && !line.is_empty()).map(|line| {
         let mut words = line.split_whitespace();
         let (name, count) = (words.next().unwrap(), words.next().unwrap());

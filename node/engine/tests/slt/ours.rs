@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use super::Script;
-use crate::EngineConfig;
-use crate::tests::mesh::Mesh;
+use shoal_engine::EngineConfig;
+use crate::mesh::Mesh;
 
 /// Makes a test of each script in `tests/sql`.
 macro_rules! scripts {
@@ -23,7 +23,7 @@ scripts! {
 }
 
 fn folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("src/tests/sql")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/sql")
 }
 
 async fn check_script(name: &str) {

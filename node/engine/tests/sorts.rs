@@ -7,7 +7,7 @@ use arrow::datatypes::{DataType, Int64Type};
 use shoal_types::{Error, Query};
 
 use super::mesh::{Answer, Mesh};
-use crate::EngineConfig;
+use shoal_engine::EngineConfig;
 
 const ROWS: i64 = 20_000;
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use shoal_types::{Error, Result};
 
 use super::mesh::{Answer, CUTS, Mesh};
-use crate::EngineConfig;
+use shoal_engine::EngineConfig;
 
 /// Meshes that cut tables in other ways: the answer is the same on each.
 fn meshes() -> [Arc<Mesh>; 2] {
@@ -61,7 +61,7 @@ async fn a_column_widens_for_a_value_that_no_sample_saw() {
         ("", "SELECT count(*), sum(v) FROM 'b/t.csv' WHERE v IS NOT NULL", "399999,2799993"),
     ] {
         let mesh = Mesh::with(2, |config| EngineConfig { scan_bytes_target: 1 << 20, ..config });
-        mesh.put_cut("b/t.csv", table(value), crate::CutLimits { target_bytes: 1 << 20, ..Default::default() });
+        mesh.put_cut("b/t.csv", table(value), shoal_engine::CutLimits { target_bytes: 1 << 20, ..Default::default() });
         let answer = mesh.sql(sql).await.unwrap_or_else(|error| panic!("{value}: {error:?}"));
         assert_eq!(lines(&answer)[0], wanted, "{value}");
     }
@@ -77,7 +77,7 @@ async fn several_columns_widen_wherever_they_have_to() {
         text += &format!("{id},{day},{code},{amount}\n");
     }
     let mesh = Mesh::with(2, |config| EngineConfig { scan_bytes_target: 1 << 20, ..config });
-    mesh.put_cut("b/t.csv", text, crate::CutLimits { target_bytes: 1 << 20, ..Default::default() });
+    mesh.put_cut("b/t.csv", text, shoal_engine::CutLimits { target_bytes: 1 << 20, ..Default::default() });
     let sql = "SELECT max(day), min(code), sum(amount) FROM 'b/t.csv'";
     assert_eq!(lines(&mesh.sql(sql).await.unwrap()), ["2024-01-02T03:04:05.250,0870,199999.25"]);
 }

@@ -12,7 +12,7 @@ use shoal_types::{ChunkId, Error, JobPlan, Query, Result};
 use tempfile::TempDir;
 
 use super::mesh::{Answer, Asker, Mesh};
-use crate::{EngineConfig, plain_session};
+use shoal_engine::{EngineConfig, plain_session};
 
 /// CSV with newlines, quotes and commas in its values.
 fn csv(rows: usize) -> String {
@@ -60,7 +60,7 @@ async fn csv_with_newlines_in_values_is_read_once_whatever_the_chunks() {
             mesh.put_cut(
                 "b/t.csv",
                 text.clone(),
-                crate::CutLimits { target_bytes: target, max_bytes: 1 << 20, min_bytes: 100 },
+                shoal_engine::CutLimits { target_bytes: target, max_bytes: 1 << 20, min_bytes: 100 },
             );
             let answer = mesh.sql(sql).await.unwrap();
             assert_eq!(answer.fingerprint, expected, "{sql} cut at {target}\n{}", answer.text());
@@ -182,7 +182,7 @@ async fn a_compressed_object_is_read_as_what_is_in_it() {
 #[tokio::test]
 async fn what_is_not_what_its_name_says_is_bad_data() {
     let mesh = Mesh::new(1);
-    let whole = crate::CutLimits { target_bytes: 1 << 20, max_bytes: 1 << 20, min_bytes: 1 };
+    let whole = shoal_engine::CutLimits { target_bytes: 1 << 20, max_bytes: 1 << 20, min_bytes: 1 };
     mesh.put_cut("b/x.bin", "no parquet at all, only text, and that at some length: it has to be a chunk", whole);
     assert!(matches!(mesh.sql("SELECT * FROM read_parquet('b/x.bin')").await, Err(Error::BadData { .. })));
     assert!(matches!(mesh.sql("SELECT * FROM 'b/x.bin'").await, Err(Error::Invalid { .. })));

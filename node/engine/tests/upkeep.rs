@@ -8,7 +8,7 @@ use shoal_types::Query;
 use tempfile::TempDir;
 
 use super::mesh::{Asker, Mesh, peer, small_config};
-use crate::Engine;
+use shoal_engine::Engine;
 
 const DAY_MS: i64 = 86_400_000;
 

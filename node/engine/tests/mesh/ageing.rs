@@ -16,7 +16,7 @@ const TIMES: [&str; 3] = ["timestamp", "modificationTime", "deletionTimestamp"];
 
 impl Mesh {
     /// Makes all commits so much older. An engine that has kept a table still waits for its own clock.
-    pub(in crate::tests) fn age_tables(&self, ms: i64) {
+    pub(crate) fn age_tables(&self, ms: i64) {
         for name in self.names().into_iter().filter(|name| name.contains("/_delta_log/0")) {
             let content = self.objects.content(&self.objects.files.lock().unwrap()[&name]);
             let aged = if name.ends_with(".json") { aged_entry(&content, ms) } else { aged_checkpoint(content, ms) };
@@ -24,12 +24,12 @@ impl Mesh {
         }
     }
 
-    pub(in crate::tests) fn stored_bytes(&self) -> u64 {
+    pub(crate) fn stored_bytes(&self) -> u64 {
         self.objects.files.lock().unwrap().values().map(|manifest| manifest.bytes).sum()
     }
 
     /// The names that listings have returned since the last call.
-    pub(in crate::tests) fn take_listed(&self) -> usize {
+    pub(crate) fn take_listed(&self) -> usize {
         self.objects.listed.swap(0, SeqCst)
     }
 }

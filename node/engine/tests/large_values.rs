@@ -15,7 +15,7 @@ use zip::CompressionMethod;
 use super::blocks::arrow_stream;
 use super::compressed::packed;
 use super::mesh::Mesh;
-use crate::EngineConfig;
+use shoal_engine::EngineConfig;
 
 fn small_peer() -> Arc<Mesh> {
     Mesh::with(1, |config| EngineConfig { working_memory_bytes: 16 << 20, ..config })

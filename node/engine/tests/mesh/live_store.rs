@@ -59,12 +59,12 @@ impl StepIo for LiveNames {
 }
 
 impl Mesh {
-    pub(in crate::tests) fn live(&self, name: &str) -> Arc<Live> {
+    pub(crate) fn live(&self, name: &str) -> Arc<Live> {
         Arc::clone(&self.live.lock().unwrap()[name])
     }
 
     /// Appends JSON lines to a source.
-    pub(in crate::tests) async fn append(&self, name: &str, lines: String) {
+    pub(crate) async fn append(&self, name: &str, lines: String) {
         let records = Records::Pushed { format: Format::Json, bytes: lines.into() };
         let intake = self.engines[0].intake(&ObjectName::new(name).unwrap(), &self.live(name).definition, records);
         let mut intake = intake.await.unwrap();
@@ -75,7 +75,7 @@ impl Mesh {
     }
 
     /// Cleans all of a log of changes.
-    pub(in crate::tests) async fn clean(self: &Arc<Self>, name: &str) {
+    pub(crate) async fn clean(self: &Arc<Self>, name: &str) {
         let live = self.live(name);
         let cleaning = Cleaning::new(ObjectName::new(name).unwrap(), Arc::clone(&live), live.log.segments.len());
         let blocks = self.engines[0].clean(cleaning, Arc::new(LiveNames(Arc::clone(self)))).await.unwrap();
@@ -83,7 +83,7 @@ impl Mesh {
     }
 
     /// Lets a view take in all that waits.
-    pub(in crate::tests) async fn step(self: &Arc<Self>, name: &str) {
+    pub(crate) async fn step(self: &Arc<Self>, name: &str) {
         let view = self.live(name);
         let input = |(live, from): (Arc<Live>, &Mark)| StepInput { from: *from, to: live.log.end, live };
         let inputs: Vec<StepInput> = self.inputs(&view).into_iter().zip(&view.read).map(input).collect();
@@ -96,7 +96,7 @@ impl Mesh {
         assert!(self.change(name, |now| commit_step(name, now, &view, &result, 0).unwrap()));
     }
 
-    pub(in crate::tests) async fn merge_runs(self: &Arc<Self>, name: &str, runs: Range<usize>) {
+    pub(crate) async fn merge_runs(self: &Arc<Self>, name: &str, runs: Range<usize>) {
         let view = self.live(name);
         let (inputs, runs) = (self.inputs(&view), view.runs[runs].to_vec());
         let merge = Merge { name: ObjectName::new(name).unwrap(), view, inputs, runs: runs.clone() };
@@ -105,7 +105,7 @@ impl Mesh {
         assert!(self.change(name, |view| commit_merge(view, &runs, &merged)));
     }
 
-    pub(in crate::tests) async fn join_segments(&self, name: &str, segments: Range<usize>) {
+    pub(crate) async fn join_segments(&self, name: &str, segments: Range<usize>) {
         let (segments, mut streams) = (self.live(name).log.segments[segments].to_vec(), Vec::new());
         for segment in &segments {
             let content = &segment.block.content;

@@ -10,7 +10,7 @@ use arrow::datatypes::DataType;
 use shoal_types::{Error, Query};
 
 use super::mesh::Mesh;
-use crate::{CutLimits, EngineConfig, plain_session};
+use shoal_engine::{CutLimits, EngineConfig, plain_session};
 
 const ROWS: u64 = 600;
 

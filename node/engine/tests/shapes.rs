@@ -13,7 +13,7 @@ use shoal_types::{Error, FragmentId, InputPin, JobId, OutputId, Query, StageId, 
 use tempfile::TempDir;
 
 use super::mesh::{Asker, Mesh, peer};
-use crate::{EngineConfig, plain_session};
+use shoal_engine::{EngineConfig, plain_session};
 
 /// Rows of the left table: enough for many chunks.
 const ROWS: i64 = 12_000;
@@ -508,14 +508,14 @@ async fn a_task_whose_input_is_gone_names_the_output_and_its_holder() {
 #[tokio::test]
 async fn a_fragment_of_another_engine_is_for_another_peer() {
     let mesh = Mesh::new(1);
-    let fragment = crate::planner::Fragment {
+    let fragment = shoal_engine::planner::Fragment {
         traits: Default::default(),
         answer_metadata: Default::default(),
         engine: "shoal 0.0.0".into(),
-        part: crate::planner::FragmentBody::SingleTask(Box::new(crate::planner::SingleTaskFragment {
+        part: shoal_engine::planner::FragmentBody::SingleTask(Box::new(shoal_engine::planner::SingleTaskFragment {
             live: Vec::new(),
             derivation: Default::default(),
-            sink: crate::planner::Sink::Answer,
+            sink: shoal_engine::planner::Sink::Answer,
             source: shoal_types::QuerySource::sql("SELECT 1"),
             views: Vec::new(),
             tables: vec![],

@@ -7,7 +7,7 @@ use parquet::arrow::ArrowWriter;
 use parquet::file::properties::WriterProperties;
 
 use super::mesh::{Answer, Mesh};
-use crate::EngineConfig;
+use shoal_engine::EngineConfig;
 
 const ROWS: u64 = 3_000;
 

@@ -25,7 +25,7 @@ use shoal_types::{
 use tempfile::TempDir;
 
 use self::memory_store::MemoryStore;
-use crate::{CutLimits, Engine, EngineConfig, FrontEnd, cutter, read_frames};
+use shoal_engine::{CutLimits, Engine, EngineConfig, FrontEnd, cutter, read_frames};
 
 /// Chunks are small here, so that little data has many.
 pub(super) const CUTS: CutLimits = CutLimits { target_bytes: 16 << 10, max_bytes: 1 << 20, min_bytes: 256 };
@@ -262,7 +262,7 @@ impl Mesh {
             let last = reports.len() - made.last().unwrap().len();
             let sums = reports[last..].iter().map(|report: &TaskReport| report.fingerprint);
             let fingerprint = sums.reduce(Fingerprint::and).unwrap();
-            assert_eq!(fingerprint, crate::fingerprint(&batches)?, "the report is about the rows that arrived");
+            assert_eq!(fingerprint, shoal_engine::fingerprint(&batches)?, "the report is about the rows that arrived");
             Ok(Answer { schema, batches, frames, uncompressed_frames, fingerprint, plan, reports })
         }
         .boxed()

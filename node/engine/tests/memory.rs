@@ -6,7 +6,7 @@ use std::sync::Arc;
 use shoal_types::{Error, Query, StageInput};
 
 use super::mesh::{Answer, Mesh};
-use crate::EngineConfig;
+use shoal_engine::EngineConfig;
 
 const ROWS: usize = 40_000;
 

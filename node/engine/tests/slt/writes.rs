@@ -10,8 +10,8 @@ use sqllogictest::{Connection, DefaultColumnType, Record, SortMode, StatementExp
 
 use super::check;
 use super::compare::cells;
-use crate::EngineConfig;
-use crate::tests::mesh::Mesh;
+use shoal_engine::EngineConfig;
+use crate::mesh::Mesh;
 
 fn new_session(name: &str) -> Session {
     let mut session = Session::default();
@@ -22,7 +22,7 @@ fn new_session(name: &str) -> Session {
 }
 
 async fn run(file: &str) {
-    let path = Path::new("src/tests/tables").join(file);
+    let path = Path::new("tests/tables").join(file);
     let mut wrong = String::new();
     for target in [1 << 30, 512] {
         let mesh =
