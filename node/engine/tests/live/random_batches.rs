@@ -6,8 +6,8 @@ use serde_json::json;
 use shoal_types::ViewMode::{self, Appended, Closing, Merged, Recomputed};
 
 use super::rows;
-use shoal_engine::EngineConfig;
 use crate::mesh::Mesh;
+use shoal_engine::EngineConfig;
 
 /// Each row has, as `mark`, the watermark before its append. So plain SQL can tell which rows were late.
 const SOURCE: &str = "(k BIGINT, x BIGINT, d DECIMAL(9, 2), s VARCHAR, id BIGINT, at TIMESTAMP, mark TIMESTAMP, \

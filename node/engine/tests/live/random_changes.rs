@@ -8,8 +8,8 @@ use shoal_types::ViewMode::{self, Merged, Recomputed};
 
 use super::random_batches::Dice;
 use super::rows;
-use shoal_engine::live::LiveFacts;
 use crate::mesh::Mesh;
+use shoal_engine::live::LiveFacts;
 
 /// How a view is kept, the places of its key, whether a step compares only the keys that it touches, and its query.
 const CASES: [(ViewMode, &[usize], bool, &str); 9] = [

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use super::Script;
-use shoal_engine::EngineConfig;
 use crate::mesh::Mesh;
+use shoal_engine::EngineConfig;
 
 /// Makes a test of each script in `tests/sql`.
 macro_rules! scripts {

@@ -10,8 +10,8 @@ use sqllogictest::{Connection, DefaultColumnType, Record, SortMode, StatementExp
 
 use super::check;
 use super::compare::cells;
-use shoal_engine::EngineConfig;
 use crate::mesh::Mesh;
+use shoal_engine::EngineConfig;
 
 fn new_session(name: &str) -> Session {
     let mut session = Session::default();
