@@ -67,10 +67,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::TreeNode;
 use datafusion::logical_expr::{Distinct, LogicalPlan};
 use datafusion::physical_plan::ExecutionPlan;
 use shoal_arrow::error::planning_error;
+use shoal_arrow::walk::Walk;
 use shoal_ports::Planning;
 use shoal_tables::snapshot::ByteSource;
 use shoal_types::{Error, FragmentId, JobPlan, ProgramNeeds, Result};

@@ -17,12 +17,13 @@ mod process;
 use std::cell::Cell;
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, DFSchema, Result as DfResult, ScalarValue};
 use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
 use datafusion::logical_expr::{
     Aggregate, Case, Distinct, Expr, Filter, LogicalPlan, LogicalPlanBuilder, Projection, Values, lit,
 };
+use shoal_arrow::walk::{Walk, WalkPlan};
 
 use self::extraction::{ADDED_PREFIX, Extraction};
 pub(crate) use self::marker::with_markers;
@@ -40,7 +41,7 @@ pub(crate) fn extract_python_calls(plan: LogicalPlan) -> DfResult<LogicalPlan> {
         let schema = Arc::clone(node.schema());
         with_columns_of(&schema, extract_from(node, &names)?).map(Transformed::yes)
     };
-    plan.transform_down_with_subqueries(joins::push_keys).data()?.transform_up_with_subqueries(extract).data()
+    plan.dyn_transform_down_with_subqueries(joins::push_keys).data()?.dyn_transform_up_with_subqueries(extract).data()
 }
 
 fn extract_from(node: LogicalPlan, names: &Cell<usize>) -> DfResult<LogicalPlan> {
@@ -65,7 +66,7 @@ fn extract_from(node: LogicalPlan, names: &Cell<usize>) -> DfResult<LogicalPlan>
             // A node derives its schema from new expressions, so it needs their input first.
             let (input, mut exprs) = (extraction.finish()?, exprs.into_iter());
             let node = node.map_children(|_| Ok(Transformed::yes(input.clone()))).data()?;
-            node.map_expressions(|old| Ok(Transformed::yes(exprs.next().unwrap_or(old)))).data()?.recompute_schema()
+            node.dyn_map_expressions(|old| Ok(Transformed::yes(exprs.next().unwrap_or(old)))).data()?.recompute_schema()
         }
         _ => Err(misplaced("in this place")),
     }

@@ -23,7 +23,6 @@ use std::time::Instant;
 use arrow::array::RecordBatch;
 use arrow::datatypes::{Schema, SchemaRef};
 use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::TreeNode;
 use datafusion::execution::TaskContext;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::physical_plan::ExecutionPlan;
@@ -33,6 +32,7 @@ use futures::stream::{BoxStream, StreamExt};
 use shoal_arrow::bloom::{BloomFilter, RuntimeFilter};
 use shoal_arrow::error::execution_error;
 use shoal_arrow::fingerprint::Fingerprinter;
+use shoal_arrow::walk::Walk;
 use shoal_exec::exchange::{BucketWriter, Fetcher, Gatherer, InputPortion, SpillDir, TaskInputs, TaskOutputs};
 use shoal_exec::operators::{
     Cancellation, Partitioner, plain_batches, plain_schema, with_cancellation, with_coded_inputs, with_grace_joins,

@@ -15,6 +15,7 @@
 //! | [`object_pieces`] | represents the bytes of objects as rows |
 //! | [`packing`], [`dictionary`] | pack batches into few bytes, and number short texts |
 //! | [`plan_methods`] | writes the methods that most operators have in common |
+//! | [`walk`] | walks over plans and expressions |
 //! | [`schema_codec`] | encodes schemas for plans |
 //! | [`function_names`], [`table_kind`], [`type_names`] | name functions, readers and types |
 //!
@@ -52,3 +53,5 @@ pub mod table_kind;
 pub mod type_names;
 #[doc(hidden)]
 pub mod value_size;
+#[doc(hidden)]
+pub mod walk;

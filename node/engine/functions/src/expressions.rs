@@ -1,8 +1,9 @@
 //! Inspects logical expressions, for functions and for the rules that rewrite their calls.
 
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::expr::InList;
 use datafusion::logical_expr::{Between, BinaryExpr, Expr, Operator};
+use shoal_arrow::walk::Walk;
 
 /// Returns the expression below any aliases.
 pub fn without_alias(expr: &Expr) -> &Expr {

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use arrow::array::ArrayRef;
 use arrow::compute::concat;
 use arrow::datatypes::{DataType, FieldRef};
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue};
 use datafusion::execution::registry::FunctionRegistry;
 use datafusion::execution::session_state::SessionState;
@@ -34,6 +34,7 @@ use datafusion::logical_expr::{
 use shoal_arrow::allowance::{self, MORE_MEMORY};
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_arrow::error::external;
+use shoal_arrow::walk::Walk;
 use shoal_types::Error;
 
 use self::growth::Growth;

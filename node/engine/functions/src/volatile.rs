@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use arrow::array::{ArrayRef, Float64Array, Int64Array, StringArray};
 use arrow::datatypes::DataType;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{DataFusionError, Result as DfResult};
 use datafusion::execution::registry::FunctionRegistry;
 use datafusion::execution::session_state::SessionState;
@@ -18,6 +18,7 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, LogicalPlan, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use shoal_arrow::error::external;
+use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_types::{Error, TaskId, wire};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed, xxh3_128_with_seed};
 
@@ -51,8 +52,8 @@ pub fn register(state: &mut SessionState, seed: u64) {
 /// Makes each call in a plan draw one value for a row, however often that value is used.
 pub fn draw_once(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let mut draws = false;
-    plan.apply_with_subqueries(|node| {
-        node.apply_expressions(|expr| {
+    plan.dyn_apply_with_subqueries(|node| {
+        node.dyn_apply_expressions(|expr| {
             draws |= expr.is_volatile();
             Ok(TreeNodeRecursion::Continue)
         })
@@ -66,8 +67,8 @@ pub fn seed_calls(plan: LogicalPlan, state: &SessionState) -> DfResult<LogicalPl
         Some(function) => Ok(Transformed::yes(state.udf(function.name)?.call(Vec::new()))),
         None => Ok(Transformed::no(expr)),
     };
-    let seed_node = |node: LogicalPlan| node.map_expressions(|expr| expr.transform_up(seed));
-    draw_once(plan.transform_up_with_subqueries(seed_node).data()?)
+    let seed_node = |node: LogicalPlan| node.dyn_map_expressions(|expr| expr.transform_up(seed));
+    draw_once(plan.dyn_transform_up_with_subqueries(seed_node).data()?)
 }
 
 /// Returns a call that numbers the rows of a task from 0, with the task's partition above [`ROW_BITS`].

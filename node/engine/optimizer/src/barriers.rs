@@ -5,12 +5,12 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::TreeNode;
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
 use datafusion::logical_expr::{Expr, Filter, LogicalPlan, Operator};
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::FilterExec;
+use shoal_arrow::walk::Walk;
 
 /// The result of a window or an aggregate which tells whether a row is there. Its filter must be right above that.
 pub const BARRIER_COLUMN: &str = "__presence";

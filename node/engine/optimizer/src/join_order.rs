@@ -22,10 +22,11 @@ mod semi_join_below_aggregate;
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::tree_node::Transformed;
 use datafusion::common::{JoinType, Result as DfResult};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+use shoal_arrow::walk::Walk;
 
 use distinct_semi_join::DistinctSemiJoin;
 use null_aware_anti_join::NullAwareAntiJoin;

@@ -15,6 +15,7 @@ use datafusion::logical_expr::expr::InList;
 use datafusion::logical_expr::utils::{split_binary, split_binary_owned};
 use datafusion::logical_expr::{BinaryExpr, Expr, LogicalPlan, Operator, binary_expr};
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
+use shoal_arrow::walk::WalkPlan;
 
 /// Chains and lists up to this length stay as they are.
 const SHORT_MAX: usize = 200;
@@ -35,7 +36,7 @@ impl OptimizerRule for ReshapeLongConditions {
     fn rewrite(&self, plan: LogicalPlan, _: &dyn OptimizerConfig) -> DfResult<Transformed<LogicalPlan>> {
         match &plan {
             LogicalPlan::Filter(filter) if is_long(&filter.predicate) => {
-                plan.map_expressions(|predicate| Ok(Transformed::yes(reshape(predicate))))
+                plan.dyn_map_expressions(|predicate| Ok(Transformed::yes(reshape(predicate))))
             }
             _ => Ok(Transformed::no(plan)),
         }

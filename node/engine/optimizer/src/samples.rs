@@ -11,12 +11,13 @@
 //! file, order or plan.
 
 use arrow::datatypes::DataType;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Result as DfResult, ScalarValue};
 use datafusion::functions_window::expr_fn::{cume_dist, row_number};
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
 use datafusion::logical_expr::{Expr, ExprFunctionExt, LogicalPlan, LogicalPlanBuilder, ident, lit};
 use shoal_arrow::error::external;
+use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_functions::{row_hash, sample_mark};
 use shoal_types::Error;
 
@@ -26,7 +27,7 @@ const RANK: &str = "__draw_rank";
 /// Replaces the marks of samples. Call [`hash_sampled_rows`] on the finished plan.
 pub fn expand_samples(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let mark = sample_mark();
-    plan.transform_up_with_subqueries(|node| {
+    plan.dyn_transform_up_with_subqueries(|node| {
         let LogicalPlan::Filter(filter) = &node else { return Ok(Transformed::no(node)) };
         let (mut rows, mut others) = (None, Vec::new());
         for term in split_conjunction(&filter.predicate) {
@@ -49,7 +50,7 @@ pub fn expand_samples(plan: LogicalPlan) -> DfResult<LogicalPlan> {
 /// Gives each hash of a row its columns. Earlier they would count as uses of the columns, which decide their types.
 pub fn hash_sampled_rows(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let hash = row_hash();
-    plan.transform_up_with_subqueries(|node| {
+    plan.dyn_transform_up_with_subqueries(|node| {
         let LogicalPlan::Projection(projection) = &node else { return Ok(Transformed::no(node)) };
         // The rules since then have put their own columns behind the draw.
         let is_draw = |expr: &Expr| matches!(expr, Expr::Alias(alias) if alias.name == DRAW);
@@ -62,7 +63,7 @@ pub fn hash_sampled_rows(plan: LogicalPlan) -> DfResult<LogicalPlan> {
             }
             other => Ok(Transformed::no(other)),
         };
-        node.map_expressions(|expr| expr.transform_up(fill))
+        node.dyn_map_expressions(|expr| expr.transform_up(fill))
     })
     .data()
 }

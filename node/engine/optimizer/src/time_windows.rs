@@ -19,6 +19,7 @@ use datafusion::logical_expr::{
     lit, when,
 };
 use shoal_arrow::function_names::{SESSION_END, SESSION_START, WINDOW_END, WINDOW_START};
+use shoal_arrow::walk::WalkPlan;
 use shoal_functions::{later_by, max, window_start, window_starts, without_alias};
 
 const START: &str = "__start";
@@ -117,7 +118,7 @@ pub fn expand_time_windows(plan: LogicalPlan) -> DfResult<LogicalPlan> {
         }
         Ok(Transformed::yes(LogicalPlan::Projection(Projection::try_new(exprs, Arc::new(rows))?)))
     };
-    plan.transform_up_with_subqueries(expand).data()
+    plan.dyn_transform_up_with_subqueries(expand).data()
 }
 
 /// Widens the interval of each row to the union of those that overlap it, directly or through others.

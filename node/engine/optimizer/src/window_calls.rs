@@ -15,19 +15,20 @@ pub use explicit::ExplicitWindowFunction;
 pub use filtered::FilteredAggregate;
 
 use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::expr::NullTreatment;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Expr, LogicalPlan, WindowFunctionDefinition};
+use shoal_arrow::walk::{Walk, WalkPlan};
 
 /// Rewrites the window calls of an optimized plan.
 pub fn with_explicit_window_calls(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    plan.transform_up_with_subqueries(|node| {
+    plan.dyn_transform_up_with_subqueries(|node| {
         if !matches!(node, LogicalPlan::Window(_)) {
             return Ok(Transformed::no(node));
         }
         let names = NamePreserver::new(&node);
-        node.map_expressions(|call| {
+        node.dyn_map_expressions(|call| {
             let name = names.save(&call);
             Ok(call.transform_up(rewrite_call)?.update_data(|call| name.restore(call)))
         })

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use arrow::datatypes::Schema;
 use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, Volatility};
 use shoal_arrow::error::planning_error;
+use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_optimizer::WindowShape;
 use shoal_tables::snapshot::ByteSource;
 use shoal_tables::table::TableSnapshot;
@@ -239,8 +240,8 @@ fn output_schema(plan: &LogicalPlan) -> Result<Schema> {
 /// Returns the name of a function such as `now` or `random` that the plan calls.
 fn varying_function(plan: &LogicalPlan) -> DfResult<Option<String>> {
     let mut found = None;
-    plan.apply_with_subqueries(|node| {
-        node.apply_expressions(|expr| {
+    plan.dyn_apply_with_subqueries(|node| {
+        node.dyn_apply_expressions(|expr| {
             expr.apply(|part| {
                 // The innermost call is the one that the query has written.
                 if let Expr::ScalarFunction(call) = part

@@ -13,6 +13,7 @@ use datafusion::common::{Result as DfResult, internal_err};
 use datafusion::datasource::{TableType, source_as_provider};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableScan, lit};
 use datafusion::physical_plan::ExecutionPlan;
+use shoal_arrow::walk::WalkPlan;
 use shoal_optimizer::{expand_time_windows, with_columns};
 use shoal_sql::HIDDEN_KEY;
 
@@ -95,5 +96,5 @@ pub(crate) fn expand(plan: LogicalPlan) -> DfResult<LogicalPlan> {
         let shown = conform(rows.plan.clone(), scan.projected_schema.fields())?;
         LogicalPlanBuilder::from(shown).alias(scan.table_name.clone())?.build().map(Transformed::yes)
     };
-    expand_time_windows(plan.transform_up_with_subqueries(replace).data()?)
+    expand_time_windows(plan.dyn_transform_up_with_subqueries(replace).data()?)
 }

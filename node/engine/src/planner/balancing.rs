@@ -6,13 +6,14 @@
 use std::sync::Arc;
 
 use datafusion::common::JoinType;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::physical_expr::Partitioning;
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use serde::{Deserialize, Serialize};
+use shoal_arrow::walk::Walk;
 use shoal_exec::exchange::{ExchangeReadExec, GatherOrder};
 use shoal_exec::operators::may_broadcast;
 use shoal_exec::programs::{PipeExec, ProgramExec};

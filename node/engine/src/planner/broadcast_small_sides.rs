@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use arrow::array::AsArray;
 use arrow::datatypes::Int64Type;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Result as DfResult, Statistics};
 use datafusion::functions_aggregate::count::count_udaf;
 use datafusion::physical_expr::Partitioning;
@@ -32,6 +32,7 @@ use datafusion::physical_plan::union::UnionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, StatisticsArgs, StatisticsContext};
 use shoal_arrow::answer_reader::read_frames;
 use shoal_arrow::error::planning_error;
+use shoal_arrow::walk::Walk;
 use shoal_exec::operators::may_broadcast;
 
 use super::assign_partitions::file_ranges;

@@ -12,7 +12,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use datafusion::common::DataFusionError;
-use datafusion::common::tree_node::TreeNode;
 use datafusion::physical_expr::Partitioning;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
@@ -21,6 +20,7 @@ use datafusion::physical_plan::materialized_cte::{MaterializedCteExec, Materiali
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, PlanProperties};
+use shoal_arrow::walk::Walk;
 use shoal_exec::exchange::{ExchangeReadExec, GatherOrder};
 use shoal_types::{StageId, StageInput};
 

@@ -17,9 +17,10 @@ use std::fmt;
 use std::iter::successors;
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{DFSchemaRef, Result as DfResult, internal_err};
 use datafusion::logical_expr::{Expr, Extension, LogicalPlan, UserDefinedLogicalNodeCore};
+use shoal_arrow::walk::Walk;
 
 /// Shorter chains stay whole, since a join above a split does not know how many rows it gets.
 const STEPS_MAX: usize = 32;

@@ -7,6 +7,7 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion::prelude::SessionConfig;
+use shoal_arrow::walk::WalkPlan;
 
 /// A shuffle has at most this many partitions.
 const SHUFFLE_PARTITIONS_MAX: u64 = 4096;
@@ -37,7 +38,7 @@ pub(super) fn bound_tasks(config: &mut SessionConfig, plan: &LogicalPlan) -> DfR
         return Ok(());
     }
     let mut shuffles = 0;
-    plan.apply_with_subqueries(|node| {
+    plan.dyn_apply_with_subqueries(|node| {
         shuffles += match node {
             LogicalPlan::Join(_) | LogicalPlan::Distinct(_) | LogicalPlan::Subquery(_) => 1,
             LogicalPlan::Aggregate(_) => 2,

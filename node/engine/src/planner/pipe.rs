@@ -15,6 +15,7 @@ use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext
 use datafusion::logical_expr::{Expr, Extension, LogicalPlan, UserDefinedLogicalNode, UserDefinedLogicalNodeCore};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, PhysicalPlanner};
+use shoal_arrow::walk::WalkPlan;
 use shoal_exec::operators::ClearEquivalencesExec;
 use shoal_exec::programs::{Pipe, PipeExec, PipeMode};
 use shoal_optimizer::{CompareFloats, with_explicit_window_calls};
@@ -33,7 +34,7 @@ pub fn pipe_through(input: LogicalPlan, pipe: Pipe, answer: SchemaRef) -> DfResu
 /// The needs of the programs through which a plan sends rows; empty if there are none.
 pub(super) fn needs_of_pipes(plan: &LogicalPlan) -> DfResult<BTreeSet<ProgramNeeds>> {
     let mut needs = BTreeSet::new();
-    plan.apply_with_subqueries(|node| {
+    plan.dyn_apply_with_subqueries(|node| {
         if let LogicalPlan::Extension(Extension { node }) = node {
             needs.extend(node.as_any().downcast_ref::<PipeNode>().map(|node| node.pipe.needs.clone()));
         }

@@ -1,12 +1,13 @@
 //! Caches the plans of queries whose tables have not changed.
 
 use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::expr::{Expr, ScalarFunction};
 use datafusion::logical_expr::{LogicalPlan, Volatility};
 use quick_cache::sync::Cache;
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
+use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_tables::table::MeshTable;
 use shoal_types::{ChunkId, FragmentId, JobPlan, StagePlan};
 
@@ -61,11 +62,11 @@ impl PlanCache {
 /// The arguments of a table function are folded before there is a plan, so any of them may have been `now()`.
 pub(super) fn is_time_independent(plan: &LogicalPlan) -> DfResult<bool> {
     let mut timeless = true;
-    plan.apply_with_subqueries(|node| {
+    plan.dyn_apply_with_subqueries(|node| {
         if let LogicalPlan::TableScan(scan) = node {
             timeless &= source_as_provider(&scan.source).is_ok_and(|table| table.is::<MeshTable>());
         }
-        node.apply_expressions(|expr| {
+        node.dyn_apply_expressions(|expr| {
             expr.apply(|expr| match expr {
                 Expr::ScalarFunction(ScalarFunction { func, .. })
                     if func.signature().volatility != Volatility::Immutable =>

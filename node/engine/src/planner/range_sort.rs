@@ -19,7 +19,7 @@ use arrow::compute::{cast, concat_batches};
 use arrow::datatypes::DataType;
 use arrow::row::{RowConverter, SortField};
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{Result as DfResult, ScalarValue, SplitPoint};
 use datafusion::functions::unicode::left;
 use datafusion::physical_expr::expressions::lit;
@@ -35,6 +35,7 @@ use datafusion::physical_plan::{
 };
 use shoal_arrow::answer_reader::read_frames;
 use shoal_arrow::error::planning_error;
+use shoal_arrow::walk::Walk;
 use shoal_exec::exchange::VIEW_BYTES;
 use shoal_exec::operators::SORTED_ROW_BYTES;
 use shoal_types::Result;

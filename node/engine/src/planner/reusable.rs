@@ -1,10 +1,10 @@
 //! Decides whether the answer of a plan may be reused. What is not listed here is computed each time.
 
 use arrow::datatypes::{DataType, Field, Schema};
-use datafusion::common::tree_node::TreeNode;
 use datafusion::logical_expr::Volatility;
 use datafusion::physical_expr::ScalarFunctionExpr;
 use datafusion::physical_expr::expressions::Literal;
+use shoal_arrow::walk::Walk;
 use shoal_tables::snapshot::{FileSnapshot, SnapshotSource};
 
 use super::stage_draft::StageDraft;

@@ -10,9 +10,10 @@
 use std::sync::Arc;
 
 use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::physical_plan::ExecutionPlan;
 use shoal_arrow::error::planning_error;
+use shoal_arrow::walk::Walk;
 use shoal_exec::exchange::ExchangeReadExec;
 use shoal_types::{Result, StageId, StageInput, StagePlan};
 

@@ -6,7 +6,7 @@
 //!   TableScan: t                           TableScan: t
 //! ```
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{Result as DfResult, ScalarValue};
 use datafusion::logical_expr::expr::Expr;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
@@ -14,6 +14,7 @@ use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, Subquery};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::answer_reader::read_frames;
 use shoal_arrow::error::planning_error;
+use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_optimizer::several_rows_error;
 use shoal_types::{Error, Result};
 
@@ -62,7 +63,7 @@ pub(super) async fn evaluate_scalar_subqueries(
 /// Collects the outermost uncorrelated scalar subqueries. Nested ones are evaluated when their parent is planned.
 fn collect(plan: &LogicalPlan, found: &mut Vec<Subquery>) -> DfResult<()> {
     plan.apply(|node| {
-        node.apply_expressions(|expr| {
+        node.dyn_apply_expressions(|expr| {
             expr.apply(|expr| match expr {
                 Expr::ScalarSubquery(subquery) if is_uncorrelated(subquery) => {
                     found.push(subquery.clone());
@@ -126,9 +127,9 @@ pub(super) async fn evaluate_value(context: &PlanningContext<'_>, plan: LogicalP
 }
 
 fn substitute_values(plan: LogicalPlan, values: &[(Subquery, ScalarValue)]) -> DfResult<LogicalPlan> {
-    plan.transform_up_with_subqueries(|node| {
+    plan.dyn_transform_up_with_subqueries(|node| {
         let names = NamePreserver::new(&node);
-        node.map_expressions(|expr| {
+        node.dyn_map_expressions(|expr| {
             let name = names.save(&expr);
             let replaced = expr.transform_down(|expr| match &expr {
                 Expr::ScalarSubquery(subquery) => match values.iter().find(|(known, _)| known == subquery) {

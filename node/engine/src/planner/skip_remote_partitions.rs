@@ -17,6 +17,7 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::logical_expr::expr_rewriter::unnormalize_cols;
+use shoal_arrow::walk::WalkPlan;
 use shoal_ports::Planning;
 use shoal_tables::snapshot::{ByteSource, FileSnapshot};
 use shoal_tables::table::{MeshTable, TableSnapshot};
@@ -83,7 +84,7 @@ impl Planner {
             }
             Ok(TreeNodeRecursion::Continue)
         };
-        state.optimize(&plan).ok()?.apply_with_subqueries(collect).ok()?;
+        state.optimize(&plan).ok()?.dyn_apply_with_subqueries(collect).ok()?;
         // A view that was not inlined hides its scans.
         if scans.iter().any(|(provider, _)| provider.get_logical_plan().is_some()) {
             return None;

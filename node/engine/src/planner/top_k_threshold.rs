@@ -18,11 +18,12 @@ use std::sync::Arc;
 
 use arrow::datatypes::DataType;
 use datafusion::catalog::TableProvider;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Result as DfResult, ScalarValue};
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{Expr, ExprSchemable, FetchType, LogicalPlan, LogicalPlanBuilder, SkipType, Sort, lit};
 use shoal_arrow::error::planning_error;
+use shoal_arrow::walk::Walk;
 use shoal_tables::table::MeshTable;
 
 use super::context::PlanningContext;

@@ -15,10 +15,11 @@ use std::mem::take;
 use std::sync::Arc;
 
 use arrow::datatypes::Field;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, DataFusionError, Result as DfResult};
 use datafusion::logical_expr::{Case, Expr, ExprSchemable, LogicalPlan, Operator, lit, when};
 use shoal_arrow::error::external;
+use shoal_arrow::walk::Walk;
 use shoal_sql::PythonFunction;
 use shoal_types::Error;
 

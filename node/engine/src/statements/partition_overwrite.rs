@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Schema};
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, DFSchema, Result as DfResult};
 use datafusion::logical_expr::expr_rewriter::unnormalize_col;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use shoal_arrow::error::planning_error;
+use shoal_arrow::walk::Walk;
 use shoal_delta::{Snapshot, TableMetadata};
 use shoal_sql::{PartitionClause, QueryPart};
 use shoal_tables::snapshot::ByteSource;

@@ -14,6 +14,7 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::expr_rewriter::unnormalize_cols;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
+use shoal_arrow::walk::WalkPlan;
 use shoal_delta::{Isolation, Snapshot};
 use shoal_sql::TARGET_TABLE;
 use shoal_tables::snapshot::ByteSource;
@@ -89,7 +90,7 @@ impl StatementRequest<'_> {
             }
             Ok(TreeNodeRecursion::Continue)
         };
-        state.optimize(&plan).ok()?.apply_with_subqueries(collect).ok()?;
+        state.optimize(&plan).ok()?.dyn_apply_with_subqueries(collect).ok()?;
         // A view that was not inlined hides its scans.
         if scans.iter().any(|(provider, _)| provider.get_logical_plan().is_some()) {
             return None;

@@ -10,9 +10,10 @@
 use std::collections::HashSet;
 
 use datafusion::common::Column;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::expr::WindowFunction;
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, WindowFrameUnits};
+use shoal_arrow::walk::{Walk, WalkPlan};
 
 /// The functions that pick a row by its place.
 const PICKERS: [&str; 15] = [
@@ -45,7 +46,7 @@ fn is_same(node: &LogicalPlan, mut shown: HashSet<Column>, is_cut: bool) -> bool
         Ok(if chooses_same_rows(subquery) { TreeNodeRecursion::Continue } else { TreeNodeRecursion::Stop })
     };
     if exprs.iter().any(Expr::is_volatile)
-        || node.apply_subqueries(stop_at_chance).ok() != Some(TreeNodeRecursion::Continue)
+        || node.dyn_apply_subqueries(stop_at_chance).ok() != Some(TreeNodeRecursion::Continue)
     {
         return false;
     }

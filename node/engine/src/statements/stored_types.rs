@@ -11,10 +11,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use arrow::datatypes::DataType;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Column, DFSchema, Result as DfResult, TableReference};
 use datafusion::logical_expr::{Distinct, Expr, ExprSchemable, LogicalPlan};
 use shoal_arrow::error::planning_error;
+use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_sql::RowAction;
 use shoal_tables::intake::can_take;
 use shoal_tables::snapshot::ByteSource;
@@ -108,7 +109,7 @@ impl ScannedColumns {
                     known.or_insert_with(|| (field.data_type().clone(), ColumnUse::Unused)).1.add(used);
                 }
             }
-            node.apply_subqueries(|subquery| {
+            node.dyn_apply_subqueries(|subquery| {
                 waiting.push((subquery.clone(), vec![ColumnUse::Computed; subquery.schema().fields().len()]));
                 Ok(TreeNodeRecursion::Continue)
             })?;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use arrow::array::{Array, AsArray, RecordBatch, UInt32Array};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt32Type};
 use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::TreeNode;
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
@@ -14,6 +13,7 @@ use datafusion::physical_plan::joins::HashJoinExec;
 use futures::TryStreamExt;
 use shoal_arrow::bloom::{BLOOM_KEYS_MAX, BloomFilter, key_hashes};
 use shoal_arrow::error::external;
+use shoal_arrow::walk::Walk;
 use shoal_exec::exchange::{BucketWriter, OutputSelection, SpillDir, TaskInputs, TaskOutput, TaskOutputs};
 use shoal_tables::parquet_scan::{KeyRange, narrowed};
 

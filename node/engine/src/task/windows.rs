@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use arrow::array::{ArrayRef, new_null_array};
 use arrow::datatypes::{DataType, Schema};
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Result as DfResult, ScalarValue};
 use datafusion::execution::{FunctionRegistry, TaskContext};
 use datafusion::functions_aggregate::count::count_udaf;
@@ -24,6 +24,7 @@ use datafusion::physical_expr::window::{
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec, WindowUDFExpr};
 use datafusion::physical_plan::{ExecutionPlan, InputOrderMode};
 use shoal_arrow::batches::has_dictionary;
+use shoal_arrow::walk::Walk;
 use shoal_exec::exchange::{SpillDir, TaskOutputs};
 use shoal_exec::operators::{Frame, FrameAggregate, FrameEdge, FrameValue, WindowExec, WindowFunction};
 use shoal_optimizer::{ExplicitWindowFunction, FilteredAggregate, FrameAggregator};

@@ -32,9 +32,10 @@ mod tests;
 use std::sync::Arc;
 
 use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::FilterExec;
+use shoal_arrow::walk::Walk;
 
 pub use cache::ColumnCache;
 pub use coded_keys::with_coded_keys;

@@ -4,9 +4,9 @@ mod conversions;
 
 use std::ops::RangeInclusive;
 
-use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{DataFusionError, Result};
 use datafusion::logical_expr::{Expr, SortExpr};
+use shoal_arrow::walk::Walk;
 
 use crate::{ExprContext, TypedExpr, error, refusal};
 

@@ -4,13 +4,13 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use arrow::array::{RecordBatch, RecordBatchOptions};
-use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{DFSchema, DataFusionError, Result, ScalarValue};
 use datafusion::execution::context::ExecutionProps;
 use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
 use datafusion::logical_expr::{Expr, ExprSchemable, Volatility, lit};
 use datafusion::physical_expr::create_physical_expr;
 use shoal_arrow::error::external;
+use shoal_arrow::walk::Walk;
 use shoal_spark_plan::{AnsiMode, Settings, SparkType, spark_error, unsupported};
 
 use crate::CastMode;

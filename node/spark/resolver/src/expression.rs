@@ -11,9 +11,9 @@ mod window;
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{Column as Reference, Result};
 use datafusion::logical_expr::{Expr, SortExpr};
+use shoal_arrow::walk::Walk;
 use shoal_spark_functions::{CastMode, ExprContext, TypedExpr, cast, error, extract, literal, refusal, update_field};
 use shoal_spark_plan::{Expression, Literal, SortOrder, SparkType, with_stack};
 

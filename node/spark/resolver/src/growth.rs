@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{DataFusionError, Result};
 use datafusion::logical_expr::Expr;
 use datafusion::logical_expr::utils::split_conjunction;
 
 use shoal_arrow::error::external;
+use shoal_arrow::walk::Walk;
 use shoal_types::Error;
 
 use crate::column::ComputedField;

@@ -17,7 +17,7 @@ mod worker;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, Schema};
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DataFusionError, Result};
 use datafusion::functions::core::expr_fn::r#struct;
 use datafusion::functions_aggregate::expr_fn::array_agg;
@@ -26,6 +26,7 @@ use datafusion::logical_expr::{
     TypeSignature, Volatility,
 };
 use serde_json::json;
+use shoal_arrow::walk::Walk;
 use shoal_engine::{PipeMode, pipe_through};
 use shoal_spark_functions::{TypedExpr, error, refusal};
 use shoal_spark_plan::{Expression, PythonFunction};

@@ -16,7 +16,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use arrow::row::RowConverter;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DataFusionError, Result as DfResult, resources_err};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryPool, UnboundedMemoryPool, human_readable_size};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -30,6 +30,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::batches::{BATCH_ROWS, BatchStream, has_dictionary};
 use shoal_arrow::error::external;
 use shoal_arrow::single_input_plan_methods;
+use shoal_arrow::walk::Walk;
 
 pub use self::buffer::SORTED_ROW_BYTES;
 pub(super) use self::buffer::sort_fields;

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{Schema, SchemaRef};
 use bytes::Bytes;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Result as DfResult, internal_datafusion_err};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::expressions::Column;
@@ -33,6 +33,7 @@ use datafusion::physical_plan::{
 };
 use serde::{Deserialize, Serialize};
 use shoal_arrow::single_input_plan_methods;
+use shoal_arrow::walk::Walk;
 use shoal_types::ProgramNeeds;
 
 use self::conversation::Conversation;

@@ -15,12 +15,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, FieldRef};
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, Result as DfResult, ScalarValue, plan_datafusion_err};
 use datafusion::logical_expr::{
     ColumnarValue, Expr, LogicalPlan, Projection, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl,
     Signature, Volatility,
 };
+use shoal_arrow::walk::{Walk, WalkPlan};
 
 use super::{drawn_twice_error, seeded_call};
 
@@ -32,7 +33,7 @@ pub(super) fn drawn_once() -> Arc<ScalarUDF> {
 /// Hoists calls, removes the marks, and gives each remaining call its own seed.
 pub(super) fn hoist_calls(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let mut hoister = Hoister { calls: 0, marks: BTreeSet::new(), input: None };
-    plan.transform_up_with_subqueries(|node| hoister.rewrite_node(node).map(Transformed::yes)).data()
+    plan.dyn_transform_up_with_subqueries(|node| hoister.rewrite_node(node).map(Transformed::yes)).data()
 }
 
 struct Hoister {
@@ -51,7 +52,7 @@ impl Hoister {
         self.input = node.inputs().first().filter(|_| may_hoist).map(|input| LogicalPlan::clone(input));
         let mut rewrite = |expr: Expr| expr.transform_up(|expr| self.rewrite_expr(expr, has_keys));
         if !may_hoist {
-            return node.map_expressions(rewrite).data();
+            return node.dyn_map_expressions(rewrite).data();
         }
         let exprs = node.expressions().into_iter().map(|expr| rewrite(expr).data()).collect::<DfResult<_>>()?;
         let hoisted = node.with_new_exprs(exprs, self.input.take().into_iter().collect())?;

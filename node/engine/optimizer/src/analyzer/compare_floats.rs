@@ -13,13 +13,14 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use datafusion::catalog::Session;
 use datafusion::common::float_semantics::has_float_leaf;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
 use datafusion::execution::context::QueryPlanner;
 use datafusion::logical_expr::expr_rewriter::{NamePreserver, normalize_col};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan, Operator};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, PhysicalPlanner};
+use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_functions::{normalize, normalize_nan};
 
 use super::count_nested::flatten_counted;
@@ -49,9 +50,9 @@ impl CompareFloats {
     pub fn rewrite(plan: &LogicalPlan) -> DfResult<LogicalPlan> {
         let plan = plan
             .clone()
-            .transform_up_with_subqueries(|node| normalize_node(node)?.transform_data(flatten_counted))
+            .dyn_transform_up_with_subqueries(|node| normalize_node(node)?.transform_data(flatten_counted))
             .data()?;
-        plan.transform_up_with_subqueries(guard_node).data()
+        plan.dyn_transform_up_with_subqueries(guard_node).data()
     }
 }
 

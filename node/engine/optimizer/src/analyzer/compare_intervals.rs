@@ -18,13 +18,14 @@ use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DFSchema, Result as DfResult};
 use datafusion::logical_expr::{Aggregate, Distinct, Expr, ExprSchemable, LogicalPlan, Projection, cast, col};
+use shoal_arrow::walk::WalkPlan;
 use shoal_functions::{INTERVAL, as_interval, is_span, longest_interval, min, normalize, shortest_interval};
 
 use super::operands::{Operand, compared, join_keys, keys, merged, node_keys, rewrite_in_subquery};
 use super::rewrite_expressions::rewrite_node;
 
 pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    plan.transform_up_with_subqueries(|mut node| {
+    plan.dyn_transform_up_with_subqueries(|mut node| {
         let mut is_changed = normalize_keys(node_keys(&mut node));
         for mut pair in join_keys(&mut node) {
             is_changed |= for_comparison(&mut pair);

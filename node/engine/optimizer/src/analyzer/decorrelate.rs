@@ -39,11 +39,12 @@ mod repeatable;
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{Column, DataFusionError, Result as DfResult, TableReference};
 use datafusion::logical_expr::utils::split_conjunction_owned;
 use datafusion::logical_expr::{Expr, Filter, LogicalPlan, LogicalPlanBuilder, Sort, TableScan};
 use shoal_arrow::error::external;
+use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_types::Error;
 
 use expressions::needs_join;
@@ -65,7 +66,7 @@ pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
         let is_lateral = laterals.borrow_mut().pop().unwrap_or_default();
         rewrite(&names, node.recompute_schema()?, is_lateral).map(Transformed::yes)
     };
-    let plan = plan.transform_down_up_with_subqueries(down, up)?.data;
+    let plan = plan.dyn_transform_down_up_with_subqueries(down, up)?.data;
     match outer_references(&plan).first() {
         None => Ok(plan),
         Some(column) => Err(external(Error::invalid(
@@ -110,7 +111,7 @@ fn name_apart(names: &UniqueNames, scan: TableScan) -> DfResult<LogicalPlan> {
 
 fn has_subquery(node: &LogicalPlan) -> bool {
     let mut found = false;
-    let visited = node.apply_subqueries(|_| {
+    let visited = node.dyn_apply_subqueries(|_| {
         found = true;
         Ok(TreeNodeRecursion::Stop)
     });
@@ -156,7 +157,7 @@ fn rewrite_values(names: &UniqueNames, node: LogicalPlan, renamed: &[(Column, Co
     })?;
     let mut values = values.into_iter();
     let node = node.map_children(|_| Ok(Transformed::yes(std::mem::take(&mut input))))?.data;
-    node.map_expressions(|old| Ok(Transformed::yes(values.next().unwrap_or(old))))?.data.recompute_schema()
+    node.dyn_map_expressions(|old| Ok(Transformed::yes(values.next().unwrap_or(old))))?.data.recompute_schema()
 }
 
 fn unsupported(what: &str, hint: &str) -> DataFusionError {

@@ -20,11 +20,12 @@ use datafusion::logical_expr::expr::WindowFunction;
 use datafusion::logical_expr::{
     Expr, ExprFunctionExt, Join, LogicalPlan, LogicalPlanBuilder, WindowFunctionDefinition,
 };
+use shoal_arrow::walk::WalkPlan;
 
 const COPY: [&str; 2] = ["__copy_left", "__copy_right"];
 
 pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    plan.transform_up_with_subqueries(|node| match node {
+    plan.dyn_transform_up_with_subqueries(|node| match node {
         LogicalPlan::Join(join) if is_multiset(&join) => Ok(Transformed::yes(number_duplicates(join)?)),
         other => Ok(Transformed::no(other)),
     })

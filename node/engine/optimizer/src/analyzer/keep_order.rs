@@ -14,12 +14,13 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, Result as DfResult, internal_err};
 use datafusion::logical_expr::{
     Aggregate, Expr, Filter, Limit, LogicalPlan, LogicalPlanBuilder, Projection, Sort, SortExpr, SubqueryAlias, Window,
     WindowFrameUnits,
 };
+use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_functions::without_alias;
 
 /// The aggregate and window functions whose value depends on the order of rows.
@@ -87,7 +88,7 @@ fn with_inputs(plan: LogicalPlan, rewrite: fn(LogicalPlan) -> DfResult<LogicalPl
 }
 
 fn with_subqueries(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    plan.map_subqueries(|subquery| in_any_order(subquery).map(Transformed::yes)).data()
+    plan.dyn_map_subqueries(|subquery| in_any_order(subquery).map(Transformed::yes)).data()
 }
 
 fn has_subquery(expr: &Expr) -> bool {

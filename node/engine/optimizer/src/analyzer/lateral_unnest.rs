@@ -12,13 +12,14 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, DFSchema, JoinType, Result as DfResult, internal_err};
 use datafusion::logical_expr::builder::unnest_with_options;
 use datafusion::logical_expr::{Expr, Filter, Join, LogicalPlan, Projection};
+use shoal_arrow::walk::{Walk, WalkPlan};
 
 pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    plan.transform_up_with_subqueries(|node| match node {
+    plan.dyn_transform_up_with_subqueries(|node| match node {
         LogicalPlan::Join(join)
             if join.join_type == JoinType::Inner && join.on.is_empty() && is_lateral_unnest(&join.right) =>
         {

@@ -9,15 +9,16 @@
 //! has no escape. This rule translates constant patterns; a function translates others row by row.
 
 use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Expr, LogicalPlan, Operator, binary_expr};
+use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_functions::{translate_like, translate_similar};
 
 pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    plan.transform_up_with_subqueries(|node| {
+    plan.dyn_transform_up_with_subqueries(|node| {
         let names = NamePreserver::new(&node);
-        node.map_expressions(|expr| {
+        node.dyn_map_expressions(|expr| {
             let name = names.save(&expr);
             Ok(expr.transform_up(desugar)?.update_data(|expr| name.restore(expr)))
         })

@@ -18,7 +18,7 @@ use arrow::array::{RecordBatch, RecordBatchOptions};
 use arrow::datatypes::Schema;
 use arrow::error::ArrowError;
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{DFSchema, DataFusionError, Result as DfResult, ScalarValue};
 use datafusion::execution::context::ExecutionProps;
 use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
@@ -26,6 +26,7 @@ use datafusion::logical_expr::{BinaryExpr as LogicalBinary, Expr, ExprSchemable,
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::physical_expr::expressions::BinaryExpr;
 use datafusion::physical_expr::{PhysicalExpr, create_physical_expr};
+use shoal_arrow::walk::{Walk, WalkPlan};
 
 use super::rewrite_expressions::rewrite_expressions;
 
@@ -77,8 +78,8 @@ pub struct CheckConstantOverflow;
 
 impl AnalyzerRule for CheckConstantOverflow {
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> DfResult<LogicalPlan> {
-        plan.apply_with_subqueries(|node| {
-            node.apply_expressions(|expr| {
+        plan.dyn_apply_with_subqueries(|node| {
+            node.dyn_apply_expressions(|expr| {
                 expr.apply(|expr| {
                     let arithmetic = matches!(expr, Expr::BinaryExpr(binary) if can_wrap(&binary.op));
                     if !arithmetic || !is_constant(expr) {

@@ -18,12 +18,13 @@ use datafusion::logical_expr::expr::{Sort, WindowFunctionParams};
 use datafusion::logical_expr::{
     Expr, ExprSchemable, LogicalPlan, Window, WindowFrameBound, WindowFrameUnits, cast, lit,
 };
+use shoal_arrow::walk::WalkPlan;
 use shoal_functions::{INTERVAL, range_key, without_alias};
 
 use super::rewrite_expressions::rewrite_node;
 
 pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    plan.transform_up_with_subqueries(|node| match node {
+    plan.dyn_transform_up_with_subqueries(|node| match node {
         LogicalPlan::Window(_) => {
             let guarded = rewrite_node(node, guard_key)?;
             if guarded.transformed { guarded.map_data(split_by_order) } else { Ok(guarded) }

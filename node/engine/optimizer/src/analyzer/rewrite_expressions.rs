@@ -1,9 +1,10 @@
 //! The loop over all expressions of a logical plan, shared by the rules that rewrite them.
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DFSchema, Result as DfResult};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Expr, LogicalPlan};
+use shoal_arrow::walk::{Walk, WalkPlan};
 
 type Rewrite = fn(Expr, &DFSchema) -> DfResult<Transformed<Expr>>;
 
@@ -11,7 +12,7 @@ type Rewrite = fn(Expr, &DFSchema) -> DfResult<Transformed<Expr>>;
 ///
 /// `rewrite` also gets the columns of the inputs of the node that holds the expression.
 pub(super) fn rewrite_expressions(plan: LogicalPlan, rewrite: Rewrite) -> DfResult<LogicalPlan> {
-    plan.transform_up_with_subqueries(|node| rewrite_node(node, rewrite)).data()
+    plan.dyn_transform_up_with_subqueries(|node| rewrite_node(node, rewrite)).data()
 }
 
 /// Applies `rewrite` to the expressions of one node.
@@ -27,7 +28,7 @@ pub(super) fn rewrite_node(
         Ok(expr.transform_up(|expr| rewrite(expr, &inputs))?.update_data(|expr| name.restore(expr)))
     };
     // The members of a grouping set are the columns. Under an alias it would be no grouping set.
-    node.map_expressions(
+    node.dyn_map_expressions(
         |expr| if matches!(expr, Expr::GroupingSet(_)) { expr.map_children(named) } else { named(expr) },
     )
 }

@@ -18,6 +18,7 @@ use datafusion::logical_expr::{
     BinaryExpr, Cast, Expr, ExprSchemable, LogicalPlan, Operator, Projection, TryCast, WindowFrameBound,
     WindowFunctionDefinition, cast, lit,
 };
+use shoal_arrow::walk::WalkPlan;
 use shoal_functions::{INTERVAL, add_in_zone, depends_on_zone, in_zone};
 
 use super::range_overflow::split_by_order;
@@ -43,7 +44,7 @@ const OF_CALENDAR: [&str; 14] = [
 
 /// Rewrites a plan in which type coercion has made every cast explicit. The function `assign` casts its first argument.
 pub fn compute_in_zone(plan: LogicalPlan, zone: &str, assign: &str) -> DfResult<LogicalPlan> {
-    plan.transform_up_with_subqueries(|node| {
+    plan.dyn_transform_up_with_subqueries(|node| {
         let node = rewrite_node(node, |expr, inputs| rewrite(expr, inputs, zone, assign).map(Transformed::yes))?;
         split_by_order(node.data)?.recompute_schema().map(Transformed::yes)
     })

@@ -9,10 +9,11 @@
 //! and join keys are found. The guards stay outside too, so that scans can skip data by them.
 
 use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::split_binary_owned;
 use datafusion::logical_expr::{BinaryExpr, Expr, LogicalPlan, Operator, lit, when};
+use shoal_arrow::walk::{Walk, WalkPlan};
 
 use crate::long_conditions::join;
 
@@ -40,7 +41,7 @@ pub(super) fn guard_node(node: LogicalPlan) -> DfResult<Transformed<LogicalPlan>
         };
         Ok(guarded.update_data(|expr| name.restore(expr)))
     };
-    node.map_expressions(
+    node.dyn_map_expressions(
         |expr| if matches!(expr, Expr::GroupingSet(_)) { expr.map_children(guard) } else { guard(expr) },
     )
 }

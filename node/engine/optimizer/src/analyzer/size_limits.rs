@@ -9,6 +9,7 @@ use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
+use shoal_arrow::walk::WalkPlan;
 use shoal_functions::{with_folding_limit, with_size_limit};
 
 use super::rewrite_expressions::{rewrite_expressions, rewrite_node};
@@ -25,5 +26,5 @@ pub fn with_size_limits(plan: LogicalPlan, limited: &SessionState) -> DfResult<L
         LogicalPlan::TableScan(_) | LogicalPlan::Unnest(_) | LogicalPlan::Extension(_) => Ok(Transformed::no(node)),
         node => rewrite_node(node, |expr, _| Ok(with_size_limit(expr, limited))),
     };
-    plan.transform_up_with_subqueries(limit).data()
+    plan.dyn_transform_up_with_subqueries(limit).data()
 }

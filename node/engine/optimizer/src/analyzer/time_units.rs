@@ -18,6 +18,7 @@ use arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan, Operator, Projection, Union, cast};
+use shoal_arrow::walk::WalkPlan;
 use shoal_functions::{
     TIMESTAMP, TIMESTAMP_CAST, clamped_nanoseconds, exact_microseconds, expand_timestamp_cast, scaled_interval,
     with_unit,
@@ -30,7 +31,7 @@ const NANOSECONDS: DataType = DataType::Timestamp(TimeUnit::Nanosecond, None);
 
 pub(super) fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let mut is_changed = false;
-    plan.transform_up_with_subqueries(|mut node| {
+    plan.dyn_transform_up_with_subqueries(|mut node| {
         for mut pair in join_keys(&mut node) {
             is_changed |= for_comparison(&mut pair);
         }

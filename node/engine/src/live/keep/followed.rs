@@ -3,6 +3,7 @@
 use datafusion::common::TableReference;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::{Join, JoinType, LogicalPlan, TableScan};
+use shoal_arrow::walk::WalkPlan;
 use shoal_optimizer::{TimeWindow, WindowShape};
 use shoal_sql::AT_COLUMN;
 use shoal_types::{LiveDefinition, LiveKind, Result};
@@ -73,7 +74,7 @@ impl FollowedInputs {
 
     pub(super) fn has_growing_subquery(&self, node: &LogicalPlan) -> bool {
         let mut found = false;
-        let searched = node.apply_subqueries(|subquery| {
+        let searched = node.dyn_apply_subqueries(|subquery| {
             found |= self.grows(subquery);
             Ok(TreeNodeRecursion::Continue)
         });
@@ -129,5 +130,5 @@ fn has_scan(plan: &LogicalPlan, is_wanted: impl Fn(&TableScan) -> bool) -> bool 
         LogicalPlan::TableScan(scan) if is_wanted(scan) => Ok(TreeNodeRecursion::Stop),
         _ => Ok(TreeNodeRecursion::Continue),
     };
-    !matches!(plan.apply_with_subqueries(stop_there), Ok(TreeNodeRecursion::Continue))
+    !matches!(plan.dyn_apply_with_subqueries(stop_there), Ok(TreeNodeRecursion::Continue))
 }

@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use arrow::datatypes::DataType;
 use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection, cast, lit};
+use shoal_arrow::walk::Walk;
 use shoal_optimizer::{TimeWindow, WindowShape};
 
 use super::followed::FollowedInputs;

@@ -4,6 +4,7 @@ use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::utils::{grouping_set_to_exprlist, split_conjunction};
 use datafusion::logical_expr::{BinaryExpr, Distinct, Expr, Join, JoinType, LogicalPlan, Operator, Projection};
+use shoal_arrow::walk::WalkPlan;
 use shoal_optimizer::{TimeWindow, WindowShape, without_alias};
 
 use super::followed::{FollowedInputs, marks_sessions};
@@ -126,7 +127,7 @@ pub(crate) fn timed_windows(
     followed: &FollowedInputs,
 ) -> DfResult<Vec<(WindowShape, Vec<InputClock>)>> {
     let mut found = Vec::new();
-    plan.apply_with_subqueries(|node| {
+    plan.dyn_apply_with_subqueries(|node| {
         found.extend(timed_window(node, followed).map(|(window, clocks)| (window.shape, clocks)));
         Ok(TreeNodeRecursion::Continue)
     })?;

@@ -1,8 +1,9 @@
 //! Finds the parts of a plan that can be kept: the lowest nodes above the rows that grow.
 
 use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::{Expr, LogicalPlan};
+use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_optimizer::{TimeWindow, without_alias};
 
 use super::followed::{FollowedInputs, marks_sessions};
@@ -75,7 +76,8 @@ impl SplitPass<'_> {
             return Ok(node);
         }
         let (why, own_top) = (why_no_part(&node, followed, functions), TopRows::of(&node, followed));
-        let node = node.map_subqueries(|subquery| self.visit(subquery, Some(&why), None).map(Transformed::yes))?.data;
+        let node =
+            node.dyn_map_subqueries(|subquery| self.visit(subquery, Some(&why), None).map(Transformed::yes))?.data;
         let top = own_top.as_ref().or(top);
         node.map_children(|input| self.visit(input, Some(&why), top).map(Transformed::yes)).data()?.recompute_schema()
     }

@@ -17,8 +17,9 @@ mod timed_rows;
 
 use arrow::datatypes::DataType;
 use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::tree_node::Transformed;
 use datafusion::logical_expr::{Expr, LogicalPlan, ident, lit};
+use shoal_arrow::walk::Walk;
 
 use self::first_rows::FirstRows;
 use self::interval_join::IntervalJoin;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arrow::compute::SortOptions;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{DFSchema, Result as DfResult, SplitPoint, internal_datafusion_err};
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::lit;
@@ -14,6 +14,7 @@ use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use shoal_arrow::error::planning_error;
+use shoal_arrow::walk::Walk;
 use shoal_optimizer::volatile::{ROW_BITS, row_position};
 
 use super::ranges::sample_split_points;

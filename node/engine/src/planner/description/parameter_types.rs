@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, Schema};
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan};
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{self, SelectItem, SetExpr};
 use shoal_arrow::error::planning_error;
+use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_sql::{InsertColumns, Parameters, QueryPart, RowAction, TableAction, TableStatement, parse_table_statement};
 use shoal_tables::snapshot::ByteSource;
 use shoal_types::{ErrorClass, QuerySource, Result};
@@ -99,9 +100,9 @@ impl ParameterTypes {
     }
 
     fn read_plan(&mut self, plan: &LogicalPlan) -> Result<()> {
-        let read = plan.apply_with_subqueries(|node| {
+        let read = plan.dyn_apply_with_subqueries(|node| {
             let input = merge_schema(&node.inputs());
-            node.apply_expressions(|expr| {
+            node.dyn_apply_expressions(|expr| {
                 expr.apply(|expr| {
                     self.read_expression(expr, &|expr| expr.get_type(&input).unwrap_or(DataType::Null));
                     Ok(TreeNodeRecursion::Continue)

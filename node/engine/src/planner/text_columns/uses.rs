@@ -2,12 +2,13 @@
 
 use std::collections::HashMap;
 
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRewriter};
+use datafusion::common::tree_node::{self, Transformed, TreeNodeRewriter};
 use datafusion::common::{Column, Result as DfResult};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{
     Distinct, Expr, JoinConstraint, LogicalPlan, MaterializedCteId, MaterializedCtePlan, Subquery,
 };
+use shoal_arrow::walk::{Walk, WalkPlan};
 
 use super::SpelledOrigin;
 use super::operands::Operands;
@@ -27,13 +28,13 @@ pub(super) struct ColumnUse {
 /// Returns the plan with spelled columns read where their values are used, and the uses of each column.
 pub(super) fn rewrite(plan: LogicalPlan, spelled: &[SpelledOrigin]) -> DfResult<(LogicalPlan, Vec<ColumnUse>)> {
     let mut rewriter = Rewriter::new(spelled);
-    Ok((plan.rewrite(&mut rewriter)?.data, rewriter.uses))
+    Ok((rewriter.rewrite_plan(plan)?.data, rewriter.uses))
 }
 
 /// Returns the origins of each column of a plan.
 pub(super) fn output_origins(plan: LogicalPlan, spelled: &[SpelledOrigin]) -> DfResult<Vec<Origins>> {
     let mut rewriter = Rewriter::new(spelled);
-    plan.rewrite(&mut rewriter).map(|_| rewriter.done.pop().unwrap_or_default())
+    rewriter.rewrite_plan(plan).map(|_| rewriter.done.pop().unwrap_or_default())
 }
 
 struct Rewriter<'a> {
@@ -61,7 +62,7 @@ impl TreeNodeRewriter for Rewriter<'_> {
         let mut scope = OriginScope::of(&node, &inputs, &self.outer);
         let names = NamePreserver::new(&node);
         let mut node = node
-            .map_expressions(|expr| {
+            .dyn_map_expressions(|expr| {
                 let name = names.save(&expr);
                 let rewritten = expr.transform_up(|mut expr| {
                     self.enter_subquery(&mut expr, &mut scope)?;
@@ -93,6 +94,10 @@ impl<'a> Rewriter<'a> {
         Self { spelled, uses, done: Vec::new(), outer: HashMap::new(), ctes: Vec::new() }
     }
 
+    fn rewrite_plan(&mut self, plan: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {
+        tree_node::TreeNode::rewrite(plan, self)
+    }
+
     /// Rewrites the subquery of an expression, if it has one, and adds its first column to the scope.
     fn enter_subquery(&mut self, expr: &mut Expr, scope: &mut OriginScope) -> DfResult<()> {
         let subquery: &mut Subquery = match expr {
@@ -104,7 +109,7 @@ impl<'a> Rewriter<'a> {
         };
         let around = self.outer.clone();
         self.outer.extend(scope.columns.clone());
-        subquery.subquery = subquery.subquery.as_ref().clone().rewrite(self)?.data.into();
+        subquery.subquery = self.rewrite_plan(subquery.subquery.as_ref().clone())?.data.into();
         self.outer = around;
         let first = self.done.pop().and_then(|columns| columns.into_iter().next());
         scope.subqueries.push((subquery.clone(), first.unwrap_or_default()));

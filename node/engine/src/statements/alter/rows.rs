@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use arrow::array::AsArray;
 use arrow::datatypes::{FieldRef, Int64Type, Schema};
-use datafusion::common::tree_node::TreeNode;
 use datafusion::logical_expr::LogicalPlan;
 use shoal_arrow::answer_reader::read_frames;
+use shoal_arrow::walk::Walk;
 use shoal_delta::{Isolation, TableMetadata};
 use shoal_sql::{AssignedColumn, ColumnSource, QueryPart};
 use shoal_tables::snapshot::ByteSource;

@@ -1,8 +1,9 @@
 //! The calls of a cached DataFrame that draw or read the clock. They give the same values in each action.
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Expr, lit};
+use shoal_arrow::walk::Walk;
 use shoal_spark_plan::{DRAWS, PINNED_CALL};
 
 use crate::FunctionCall;

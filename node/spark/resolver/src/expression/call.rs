@@ -4,10 +4,11 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use arrow::datatypes::DataType;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{DataFusionError, Result, ScalarValue};
 use datafusion::functions_aggregate::grouping::grouping_udaf;
 use datafusion::logical_expr::{Expr, cast, lit};
+use shoal_arrow::walk::Walk;
 use shoal_spark_functions::{CallModifiers, FunctionCall, FunctionKind, LambdaArguments, TypedExpr, error, function};
 use shoal_spark_plan::{Expression, Literal, SortOrder, SparkType};
 

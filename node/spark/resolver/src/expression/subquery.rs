@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{Result, Spans};
 use datafusion::functions::core::expr_fn::r#struct;
 use datafusion::logical_expr::expr::{Exists, InSubquery};
 use datafusion::logical_expr::{Expr, Subquery};
+use shoal_arrow::walk::Walk;
 use shoal_spark_functions::{TypedExpr, coerce_all, error};
 use shoal_spark_plan::{RelationId, SubqueryKind};
 

@@ -1,9 +1,10 @@
 //! Resolves `call OVER (…)`.
 
 use datafusion::common::Result;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::logical_expr::expr::{AggregateFunction, WindowFunction};
 use datafusion::logical_expr::{Expr, WindowFrame};
+use shoal_arrow::walk::Walk;
 use shoal_spark_functions::{FunctionKind, TypedExpr, error, refusal};
 use shoal_spark_plan::{Expression, Frame, FrameBound, Literal, Window};
 

@@ -6,9 +6,9 @@
 
 use arrow::datatypes::DataType;
 use datafusion::common::Result;
-use datafusion::common::tree_node::TreeNode;
 use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::{Expr, ExprFunctionExt, LogicalPlan, cast, lit};
+use shoal_arrow::walk::Walk;
 use shoal_spark_functions::{copies, refusal, shown_text};
 use shoal_spark_plan::{Expression, Literal, RelationId};
 

@@ -1,8 +1,9 @@
 //! Resolves the keys of a grouping: expressions, aliases, positions, `ALL`, rollups, cubes and sets.
 
 use datafusion::common::Result;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::Expr;
+use shoal_arrow::walk::Walk;
 use shoal_spark_functions::{error, refusal};
 use shoal_spark_plan::{Aggregate, Expression, Grouping};
 

@@ -10,9 +10,10 @@
 use std::cell::Cell;
 
 use arrow::datatypes::DataType;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, DFSchema, JoinType, Result as DfResult};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan, Operator, SortExpr, binary_expr};
+use shoal_arrow::walk::Walk;
 
 use super::nodes::{
     UniqueNames, aggregate, all_named, as_exprs, extend, filter, join, named, not_distinct, outer_references, project,

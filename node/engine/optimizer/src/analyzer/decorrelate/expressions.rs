@@ -9,7 +9,7 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{Column, JoinType, Result as DfResult, ScalarValue, Spans, plan_err};
 use datafusion::functions::core::expr_fn::named_struct;
 use datafusion::functions_aggregate::count::count_all;
@@ -21,6 +21,7 @@ use datafusion::logical_expr::{
     BinaryExpr, Distinct, Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Operator, Subquery, binary_expr, lit,
     when,
 };
+use shoal_arrow::walk::Walk;
 use shoal_functions::only_value;
 
 use super::domain::FlatSubquery;

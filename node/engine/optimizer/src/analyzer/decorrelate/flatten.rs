@@ -11,12 +11,12 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{Column, Result as DfResult};
 use datafusion::logical_expr::utils::split_conjunction_owned;
 use datafusion::logical_expr::{
     Distinct, Expr, LogicalPlan, MaterializedCtePlan, Sort, SortExpr, SubqueryAlias, Unnest,
 };
+use shoal_arrow::walk::Walk;
 
 use super::domain::{Correlation, Domain, FlatSubquery};
 use super::nodes::{all_named, as_exprs, columns, extend, filter, project, replace_columns, values_as_union};

@@ -11,7 +11,7 @@
 use std::sync::Arc;
 
 use arrow::datatypes::DataType;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, JoinType, Result as DfResult};
 use datafusion::functions::core::expr_fn::coalesce;
 use datafusion::functions_window::row_number::row_number_udwf;
@@ -20,6 +20,7 @@ use datafusion::logical_expr::{
     Aggregate, DistinctOn, Expr, GroupingSet, Limit, LogicalPlan, Window, WindowFrame, WindowFunctionDefinition, cast,
     lit,
 };
+use shoal_arrow::walk::Walk;
 
 use super::domain::{Correlation, Domain, FlatSubquery};
 use super::nodes::{aggregate, all_named, as_exprs, columns, filter, join, keep_name, named, project, union};

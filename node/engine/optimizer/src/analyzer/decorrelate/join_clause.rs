@@ -8,9 +8,10 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{Column, JoinType, Result as DfResult};
 use datafusion::logical_expr::{Expr, Join, LogicalPlan};
+use shoal_arrow::walk::Walk;
 
 use super::domain::Domain;
 use super::expressions::{is_joined, needs_join, used_columns};

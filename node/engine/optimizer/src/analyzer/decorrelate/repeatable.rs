@@ -5,12 +5,13 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{DFSchema, Result as DfResult};
 use datafusion::logical_expr::{
     Distinct, Expr, ExprSchemable, LogicalPlan, MaterializedCte, MaterializedCteId, MaterializedCtePlan,
     MaterializedCteScan, WindowFrameUnits,
 };
+use shoal_arrow::walk::{Walk, WalkPlan};
 
 /// A larger plan is not copied. Else each of a chain of subqueries would double the plan.
 const NODES_MAX: usize = 200;
@@ -32,7 +33,7 @@ pub(super) fn is_volatile(plan: &LogicalPlan) -> DfResult<bool> {
 
 fn any_node(plan: &LogicalPlan, mut test: impl FnMut(&LogicalPlan) -> DfResult<bool>) -> DfResult<bool> {
     let mut found = false;
-    plan.apply_with_subqueries(|node| {
+    plan.dyn_apply_with_subqueries(|node| {
         found = found || test(node)?;
         Ok(if found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
     })?;

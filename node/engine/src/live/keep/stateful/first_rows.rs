@@ -2,7 +2,6 @@
 //!
 //! With a retention, a row is a first one too if its key had no row for so long before it.
 
-use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{Result as DfResult, ScalarValue};
 use datafusion::functions_window::row_number::row_number_udwf;
 use datafusion::logical_expr::expr::WindowFunction;
@@ -12,6 +11,7 @@ use datafusion::logical_expr::{
     Aggregate, BinaryExpr, Distinct, Expr, ExprSchemable, LogicalPlan, Operator, SortExpr, Window, WindowFrame,
     WindowFrameBound, WindowFrameUnits, ident, lit,
 };
+use shoal_arrow::walk::Walk;
 use shoal_optimizer::{max, min, window_start, with_columns, without_alias};
 
 use super::timed_rows::TimedRows;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use datafusion::common::Result as DfResult;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::parquet::CachedParquetFileReaderFactory;
 use datafusion::datasource::physical_plan::{
@@ -38,6 +38,7 @@ use parquet::file::page_index::column_index::ColumnIndexMetaData;
 use parquet::file::page_index::offset_index::OffsetIndexMetaData;
 use parquet::file::statistics::Statistics;
 use shoal_arrow::allowance::{READER, READER_BYTES_MIN};
+use shoal_arrow::walk::Walk;
 
 use super::checksums::verify_pages;
 use super::footer_cache;

@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use arrow::datatypes::{DataType, Field, Fields};
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{DataFusionError, Result, ScalarValue};
 use datafusion::logical_expr::expr::{HigherOrderFunction, Lambda, LambdaVariable};
 use datafusion::logical_expr::{Expr, lit};
+use shoal_arrow::walk::Walk;
 use shoal_spark_plan::SparkType;
 
 use super::function::HigherOrderKernel;
@@ -94,7 +95,7 @@ impl BoundLambda {
         let height = height(&self.body.expr)?;
         let renamed = |(at, field): (usize, &Field)| field.clone().with_name(format!("x{height}_{at}"));
         let named: Vec<Field> = self.parameters.iter().enumerate().map(renamed).collect();
-        let body = self.body.expr.transform(|expr| match &expr {
+        let body = self.body.expr.transform_up(|expr| match &expr {
             Expr::LambdaVariable(used)
                 if let Some(at) = self.parameters.iter().position(|own| *own.name() == used.name) =>
             {
