@@ -9,6 +9,7 @@
 //! | [`batches`] | sets the sizes of batches and records |
 //! | [`allowance`], [`value_size`] | bound and measure what functions and readers make |
 //! | [`answer_reader`] | decodes result frames into batches |
+//! | [`async_methods`] | writes asynchronous methods of traits that compile quickly |
 //! | [`bloom`] | filters join keys at run time |
 //! | [`fingerprint`] | hashes rows regardless of their order |
 //! | [`kernels`] | has the loops that use vector instructions and prefetches |
@@ -25,6 +26,8 @@
 pub mod allowance;
 #[doc(hidden)]
 pub mod answer_reader;
+#[doc(hidden)]
+pub mod async_methods;
 #[doc(hidden)]
 pub mod batches;
 #[doc(hidden)]

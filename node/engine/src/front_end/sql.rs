@@ -6,7 +6,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
@@ -14,6 +13,7 @@ use datafusion::optimizer::AnalyzerRule;
 use datafusion::optimizer::analyzer::type_coercion::TypeCoercion;
 use datafusion::sql::parser::Statement;
 use serde::{Deserialize, Serialize};
+use shoal_arrow::async_method;
 use shoal_arrow::error::external;
 use shoal_optimizer::{analyze, compute_in_zone, expand_samples, hash_sampled_rows, show_in_zone, volatile};
 use shoal_sql::postgres::{CatalogNeeds, SystemRelation};
@@ -193,23 +193,8 @@ impl SqlQuery {
         }
         Ok(columns)
     }
-}
 
-#[async_trait]
-impl ParsedQuery for SqlQuery {
-    fn text(&self) -> &str {
-        &self.text
-    }
-
-    fn tables(&self) -> &[TableRequest] {
-        &self.tables
-    }
-
-    fn calls_programs(&self) -> bool {
-        !self.python_functions.is_empty()
-    }
-
-    async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
+    async fn build_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
         let mut columns = self.columns_by_table(session).await?;
         let mut statement = self.statement.clone();
         if let Some(catalog) = &self.catalog {
@@ -224,6 +209,24 @@ impl ParsedQuery for SqlQuery {
         let plan = marked.as_deref().unwrap_or(session).statement_to_plan(statement).await?;
         let plan = volatile::draw_once(if self.has_samples { expand_samples(plan)? } else { plan })?;
         analyze(if self.is_summarized { summarize(plan, session)? } else { plan })
+    }
+}
+
+impl ParsedQuery for SqlQuery {
+    fn text(&self) -> &str {
+        &self.text
+    }
+
+    fn tables(&self) -> &[TableRequest] {
+        &self.tables
+    }
+
+    fn calls_programs(&self) -> bool {
+        !self.python_functions.is_empty()
+    }
+
+    async_method! {
+        fn logical_plan<'a>(self: &SqlQuery, session: &'a SessionState) -> DfResult<LogicalPlan> = SqlQuery::build_plan
     }
 
     fn finish(&self, plan: LogicalPlan, session: &SessionState) -> DfResult<LogicalPlan> {

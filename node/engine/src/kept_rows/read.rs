@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use arrow::datatypes::SchemaRef;
-use async_trait::async_trait;
 use bytes::Bytes;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::stats::Precision;
@@ -13,6 +12,7 @@ use datafusion::datasource::provider_as_source;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableType};
 use datafusion::physical_plan::ExecutionPlan;
+use shoal_arrow::scan_method;
 use shoal_tables::scan::{RecordScan, RecordScanExec, ScanSlice};
 use shoal_tables::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 use shoal_tables::table::{IpcStreamFile, MeshTable, TableSnapshot, open_streams};
@@ -131,7 +131,6 @@ struct KeptTable {
     store: Arc<SnapshotStore>,
 }
 
-#[async_trait]
 impl TableProvider for KeptTable {
     fn schema(&self) -> SchemaRef {
         self.whole.schema()
@@ -145,7 +144,11 @@ impl TableProvider for KeptTable {
         self.whole.statistics()
     }
 
-    async fn scan(
+    scan_method!(KeptTable::plan_scan);
+}
+
+impl KeptTable {
+    async fn plan_scan(
         &self,
         session: &dyn Session,
         projection: Option<&[usize]>,

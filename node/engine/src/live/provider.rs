@@ -6,13 +6,13 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{Field, FieldRef, Fields, Schema, SchemaRef};
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Result as DfResult, internal_err};
 use datafusion::datasource::{TableType, source_as_provider};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableScan, lit};
 use datafusion::physical_plan::ExecutionPlan;
+use shoal_arrow::scan_method;
 use shoal_arrow::walk::WalkPlan;
 use shoal_optimizer::{expand_time_windows, with_columns};
 use shoal_sql::HIDDEN_KEY;
@@ -64,9 +64,18 @@ impl LiveRows {
         }
         LogicalPlanBuilder::from(rows).alias(scan.table_name.clone())?.build()
     }
+
+    async fn refuse_scan(
+        &self,
+        _: &dyn Session,
+        _: Option<&[usize]>,
+        _: &[Expr],
+        _: Option<usize>,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        internal_err!("a live name was not expanded")
+    }
 }
 
-#[async_trait]
 impl TableProvider for LiveRows {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.schema)
@@ -76,15 +85,7 @@ impl TableProvider for LiveRows {
         TableType::View
     }
 
-    async fn scan(
-        &self,
-        _: &dyn Session,
-        _: Option<&[usize]>,
-        _: &[Expr],
-        _: Option<usize>,
-    ) -> DfResult<Arc<dyn ExecutionPlan>> {
-        internal_err!("a live name was not expanded")
-    }
+    scan_method!(LiveRows::refuse_scan);
 }
 
 /// Replaces the scans of live names by their plans, and the marks of time windows by operators.

@@ -1,9 +1,9 @@
 //! Runs the queries with which a front end settles another, such as those that infer a schema.
 
 use arrow::array::RecordBatch;
-use async_trait::async_trait;
 use bytes::Bytes;
 use shoal_arrow::answer_reader::read_frames;
+use shoal_arrow::async_method;
 use shoal_types::{Query, QuerySource, Result};
 
 use super::answer_cache::ANSWER_BYTES_MAX;
@@ -23,11 +23,8 @@ impl Catalog<'_> {
             None => self.prepare(source, parsed, None).await,
         }
     }
-}
 
-#[async_trait]
-impl QueryEvaluator for Catalog<'_> {
-    async fn evaluate(&self, source: QuerySource) -> Result<Vec<RecordBatch>> {
+    async fn answer(&self, source: QuerySource) -> Result<Vec<RecordBatch>> {
         let (planner, memory) = (self.planner, Query::TASK_MEMORY_BYTES);
         // Taking the snapshots checks the caller's rights, so the cache tells nobody more than the files would.
         let query = self.prepare(&source, planner.front_ends.parse(&source)?, None).await?;
@@ -41,5 +38,11 @@ impl QueryEvaluator for Catalog<'_> {
             planner.answers.0.insert(key, frames.clone());
         }
         Ok(read_frames(frames)?.1)
+    }
+}
+
+impl QueryEvaluator for Catalog<'_> {
+    async_method! {
+        fn evaluate(self: &Catalog<'_>, source: QuerySource) -> Result<Vec<RecordBatch>> = Catalog::answer
     }
 }

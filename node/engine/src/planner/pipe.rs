@@ -6,7 +6,6 @@ use std::fmt;
 use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
-use async_trait::async_trait;
 use datafusion::catalog::Session;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{DFSchema, DFSchemaRef, Result as DfResult, internal_err};
@@ -15,6 +14,7 @@ use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext
 use datafusion::logical_expr::{Expr, Extension, LogicalPlan, UserDefinedLogicalNode, UserDefinedLogicalNodeCore};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, PhysicalPlanner};
+use shoal_arrow::async_method;
 use shoal_arrow::walk::WalkPlan;
 use shoal_exec::operators::ClearEquivalencesExec;
 use shoal_exec::programs::{Pipe, PipeExec, PipeMode};
@@ -47,23 +47,25 @@ pub(super) fn needs_of_pipes(plan: &LogicalPlan) -> DfResult<BTreeSet<ProgramNee
 #[derive(Debug)]
 pub(crate) struct PipePlanner;
 
-#[async_trait]
 impl QueryPlanner for PipePlanner {
-    async fn create_physical_plan(
-        &self,
-        plan: &LogicalPlan,
-        session: &dyn Session,
-    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+    async_method! {
+        fn create_physical_plan<'a, 'b>(
+            self: &PipePlanner,
+            plan: &'a LogicalPlan,
+            session: &'b dyn Session,
+        ) -> DfResult<Arc<dyn ExecutionPlan>> = PipePlanner::plan_query
+    }
+}
+
+impl PipePlanner {
+    async fn plan_query(&self, plan: &LogicalPlan, session: &dyn Session) -> DfResult<Arc<dyn ExecutionPlan>> {
         let planner = DefaultPhysicalPlanner::with_extension_planners(vec![Arc::new(Self)]);
         let plan = split_long_chains(with_explicit_window_calls(CompareFloats::rewrite(plan)?)?)?;
         let plan = shoal_optimizer::with_size_limits(plan, crate::session::functions())?;
         planner.create_physical_plan(&plan, session).await
     }
-}
 
-#[async_trait]
-impl ExtensionPlanner for PipePlanner {
-    async fn plan_extension(
+    async fn plan_node(
         &self,
         _: &dyn PhysicalPlanner,
         node: &dyn UserDefinedLogicalNode,
@@ -82,6 +84,20 @@ impl ExtensionPlanner for PipePlanner {
             return Ok(None);
         };
         Ok(Some(Arc::new(PipeExec::try_new(Arc::clone(pipe), Arc::clone(answer), Arc::clone(input), None)?)))
+    }
+}
+
+impl ExtensionPlanner for PipePlanner {
+    async_method! {
+        fn plan_extension<'a, 'b, 'c, 'd, 'e, 'f, 'g>(
+            self: &PipePlanner,
+            planner: &'a dyn PhysicalPlanner,
+            node: &'b dyn UserDefinedLogicalNode,
+            logical_inputs: &'c [&'d LogicalPlan],
+            inputs: &'e [Arc<dyn ExecutionPlan>],
+            session: &'f dyn Session,
+            context: &'g PhysicalPlanningContext,
+        ) -> DfResult<Option<Arc<dyn ExecutionPlan>>> = PipePlanner::plan_node
     }
 }
 

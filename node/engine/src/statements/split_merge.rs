@@ -18,10 +18,10 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use datafusion::common::{Result as DfResult, ScalarValue};
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, LogicalPlanBuilder, Projection, lit};
+use shoal_arrow::async_method;
 use shoal_sql::TARGET_TABLE;
 
 use super::same_choice::chooses_same_rows;
@@ -50,7 +50,6 @@ pub(super) fn split_if_cheaper(query: PreparedQuery, config: &EngineConfig) -> P
     if is_cheaper { PreparedQuery { parsed: Box::new(SplitMerge(query.parsed)), ..query } } else { query }
 }
 
-#[async_trait]
 impl ParsedQuery for SplitMerge {
     fn text(&self) -> &str {
         self.0.text()
@@ -60,8 +59,11 @@ impl ParsedQuery for SplitMerge {
         self.0.tables()
     }
 
-    async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
-        self.0.logical_plan(session).await
+    async_method! {
+        fn logical_plan<'a>(
+            self: &SplitMerge,
+            session: &'a SessionState,
+        ) -> DfResult<LogicalPlan> = SplitMerge::build_plan
     }
 
     fn finish(&self, plan: LogicalPlan, session: &SessionState) -> DfResult<LogicalPlan> {
@@ -73,6 +75,12 @@ impl ParsedQuery for SplitMerge {
 
     fn table_options(&self) -> TableOptions {
         self.0.table_options()
+    }
+}
+
+impl SplitMerge {
+    async fn build_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
+        self.0.logical_plan(session).await
     }
 }
 

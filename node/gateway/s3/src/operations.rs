@@ -15,7 +15,7 @@ mod multipart;
 mod put;
 mod tags;
 
-use async_trait::async_trait;
+use futures::future::BoxFuture;
 use s3s::dto::*;
 use s3s::{S3, S3Request, S3Response, S3Result, s3_error};
 use shoal_runtime::Peer;
@@ -25,17 +25,27 @@ use crate::dates::AnsweredExpires;
 /// It holds no peer: each request brings one that has the rights of its key.
 pub(crate) struct Operations;
 
+type Reply<'a, T> = BoxFuture<'a, S3Result<S3Response<T>>>;
+
+/// Writes the methods of [`S3`] without `#[async_trait]`, for the reason that `shoal_arrow::async_methods` gives.
 macro_rules! operations {
     ($($module:ident::$name:ident($input:ty) -> $output:ty;)*) => {
-        #[async_trait]
         impl S3 for Operations {
-            $(async fn $name(&self, mut request: S3Request<$input>) -> S3Result<S3Response<$output>> {
-                let peer: Peer = request.extensions.remove().ok_or_else(|| s3_error!(AccessDenied))?;
-                request.trailing_headers = request.trailing_headers.take().or(request.extensions.remove());
-                let expires = AnsweredExpires::default();
-                request.extensions.insert(expires.clone());
-                let output = $module::$name(&peer, request).await?;
-                Ok(S3Response::with_headers(output, expires.into_headers()))
+            $(fn $name<'this: 'future, 'future>(&'this self, request: S3Request<$input>) -> Reply<'future, $output>
+            where
+                Self: 'future,
+            {
+                fn boxed(mut request: S3Request<$input>) -> Reply<'static, $output> {
+                    Box::pin(async move {
+                        let peer: Peer = request.extensions.remove().ok_or_else(|| s3_error!(AccessDenied))?;
+                        request.trailing_headers = request.trailing_headers.take().or(request.extensions.remove());
+                        let expires = AnsweredExpires::default();
+                        request.extensions.insert(expires.clone());
+                        let output = $module::$name(&peer, request).await?;
+                        Ok(S3Response::with_headers(output, expires.into_headers()))
+                    })
+                }
+                boxed(request)
             })*
         }
     };

@@ -1,9 +1,9 @@
 //! The front end: what the engine calls to plan a query of Spark.
 
-use async_trait::async_trait;
 use datafusion::common::Result as DfResult;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
+use shoal_arrow::async_method;
 use shoal_arrow::error::{external, planning_error};
 use shoal_engine::{
     DatabaseWrite, Evaluator, FrontEnd, FrontEndFunctions, KeptId, ParsedQuery, QueryPart, TableOptions, TableRequest,
@@ -64,7 +64,6 @@ impl FrontEnd for SparkFrontEnd {
     }
 }
 
-#[async_trait]
 impl ParsedQuery for SparkQuery {
     fn text(&self) -> &str {
         &self.query.title
@@ -105,11 +104,27 @@ impl ParsedQuery for SparkQuery {
             .is_some_and(|write| matches!(write.target, WriteTarget::Path(_)) || write.options.contains_key("path"))
     }
 
-    async fn settle(&self, evaluator: &dyn Evaluator) -> Result<Option<QuerySource>> {
+    async_method! {
+        fn settle<'a>(
+            self: &SparkQuery,
+            evaluator: &'a dyn Evaluator,
+        ) -> Result<Option<QuerySource>> = SparkQuery::settle_with
+    }
+
+    async_method! {
+        fn logical_plan<'a>(
+            self: &SparkQuery,
+            session: &'a SessionState,
+        ) -> DfResult<LogicalPlan> = SparkQuery::build_plan
+    }
+}
+
+impl SparkQuery {
+    async fn settle_with(&self, evaluator: &dyn Evaluator) -> Result<Option<QuerySource>> {
         settle(&self.query, evaluator).await.map_err(planning_error)?.map(|settled| settled.to_source()).transpose()
     }
 
-    async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
+    async fn build_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
         let tables = OpenedTables::open(&self.query, session).await?;
         stacker::grow(STACK_BYTES, || {
             let settings_of_views = settings_of_views(&self.query).map_err(external)?;

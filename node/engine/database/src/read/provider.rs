@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{Schema, SchemaRef};
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::stats::Precision;
 use datafusion::common::{DFSchema, Result as DfResult, Statistics};
@@ -13,6 +12,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::FilterExecBuilder;
 use futures::FutureExt;
 use shoal_arrow::error::external;
+use shoal_arrow::scan_method;
 
 use super::column::Column;
 use super::table::Estimate;
@@ -25,7 +25,6 @@ const RANGE_PAGES: u64 = 2048;
 /// A scan that stops after so few rows has one task.
 const SMALL_LIMIT: usize = 100_000;
 
-#[async_trait]
 impl TableProvider for DatabaseTable {
     fn schema(&self) -> SchemaRef {
         Arc::new(Schema::new(self.columns.iter().map(Column::field).collect::<Vec<_>>()))
@@ -44,7 +43,11 @@ impl TableProvider for DatabaseTable {
         Ok(filters.iter().map(|filter| self.condition(filter).map_or(Unsupported, |_| Exact)).collect())
     }
 
-    async fn scan(
+    scan_method!(DatabaseTable::plan_filtered_scan);
+}
+
+impl DatabaseTable {
+    async fn plan_filtered_scan(
         &self,
         session: &dyn Session,
         projection: Option<&[usize]>,
@@ -67,9 +70,7 @@ impl TableProvider for DatabaseTable {
         let rest = session.create_physical_expr(rest, &DFSchema::try_from(scan.schema())?)?;
         Ok(Arc::new(FilterExecBuilder::new(rest, scan).apply_projection(Some(wanted))?.build()?))
     }
-}
 
-impl DatabaseTable {
     /// Makes one task read all rows.
     #[must_use]
     pub fn in_one_task(mut self) -> Self {

@@ -10,7 +10,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use datafusion::catalog::Session;
 use datafusion::common::float_semantics::has_float_leaf;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
@@ -20,6 +19,7 @@ use datafusion::logical_expr::expr_rewriter::{NamePreserver, normalize_col};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan, Operator};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, PhysicalPlanner};
+use shoal_arrow::async_method;
 use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_functions::{normalize, normalize_nan};
 
@@ -54,16 +54,19 @@ impl CompareFloats {
             .data()?;
         plan.dyn_transform_up_with_subqueries(guard_node).data()
     }
+
+    async fn plan_query(&self, plan: &LogicalPlan, session: &dyn Session) -> DfResult<Arc<dyn ExecutionPlan>> {
+        DefaultPhysicalPlanner::default().create_physical_plan(&Self::rewrite(plan)?, session).await
+    }
 }
 
-#[async_trait]
 impl QueryPlanner for CompareFloats {
-    async fn create_physical_plan(
-        &self,
-        plan: &LogicalPlan,
-        session: &dyn Session,
-    ) -> DfResult<Arc<dyn ExecutionPlan>> {
-        DefaultPhysicalPlanner::default().create_physical_plan(&Self::rewrite(plan)?, session).await
+    async_method! {
+        fn create_physical_plan<'a, 'b>(
+            self: &CompareFloats,
+            plan: &'a LogicalPlan,
+            session: &'b dyn Session,
+        ) -> DfResult<Arc<dyn ExecutionPlan>> = CompareFloats::plan_query
     }
 }
 

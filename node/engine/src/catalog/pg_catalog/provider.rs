@@ -6,7 +6,6 @@ use std::sync::Arc;
 use arrow::array::{RecordBatch, RecordBatchOptions, StringArray, new_null_array};
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit};
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::{Result as DfResult, TableReference};
 use datafusion::datasource::memory::MemorySourceConfig;
@@ -14,6 +13,7 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, TableType};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::sql::parser::Statement;
+use shoal_arrow::scan_method;
 use shoal_sql::ColumnsByTable;
 use shoal_sql::postgres::{PG_CATALOG, SystemColumn, SystemRelation, TYPE_KEY, bind_lookups};
 
@@ -70,7 +70,6 @@ struct SystemTable {
     schema: SchemaRef,
 }
 
-#[async_trait]
 impl TableProvider for SystemTable {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.schema)
@@ -80,7 +79,11 @@ impl TableProvider for SystemTable {
         TableType::View
     }
 
-    async fn scan(
+    scan_method!(SystemTable::plan_scan);
+}
+
+impl SystemTable {
+    async fn plan_scan(
         &self,
         _: &dyn Session,
         projection: Option<&[usize]>,

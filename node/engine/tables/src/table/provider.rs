@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{Schema, SchemaRef};
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::{Result as DfResult, ScalarValue, Statistics, internal_err};
 use datafusion::datasource::TableType;
@@ -16,6 +15,7 @@ use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
+use shoal_arrow::scan_method;
 
 use super::group::{Split, partitions, scan_bytes, stable_partitions};
 use super::parquet::leading_groups::{cutoffs, group_bounds};
@@ -166,33 +166,8 @@ impl MeshTable {
             .build();
         Ok(DataSourceExec::from_data_source(config))
     }
-}
 
-#[async_trait]
-impl TableProvider for MeshTable {
-    fn schema(&self) -> SchemaRef {
-        Arc::clone(&self.table.schema)
-    }
-
-    fn table_type(&self) -> TableType {
-        TableType::Base
-    }
-
-    fn statistics(&self) -> Option<Statistics> {
-        Some(self.table.statistics.clone())
-    }
-
-    fn supports_filters_pushdown(&self, filters: &[&Expr]) -> DfResult<Vec<TableProviderFilterPushDown>> {
-        let told = if self.table.paths.fields.is_empty() && !matches!(self.table.scan_format, ScanFormat::Delta(_)) {
-            TableProviderFilterPushDown::Unsupported
-        } else {
-            // The filters may prune whole files.
-            TableProviderFilterPushDown::Inexact
-        };
-        Ok(vec![told; filters.len()])
-    }
-
-    async fn scan(
+    async fn plan_scan(
         &self,
         session: &dyn Session,
         projection: Option<&[usize]>,
@@ -229,4 +204,30 @@ impl TableProvider for MeshTable {
             }
         }
     }
+}
+
+impl TableProvider for MeshTable {
+    fn schema(&self) -> SchemaRef {
+        Arc::clone(&self.table.schema)
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::Base
+    }
+
+    fn statistics(&self) -> Option<Statistics> {
+        Some(self.table.statistics.clone())
+    }
+
+    fn supports_filters_pushdown(&self, filters: &[&Expr]) -> DfResult<Vec<TableProviderFilterPushDown>> {
+        let told = if self.table.paths.fields.is_empty() && !matches!(self.table.scan_format, ScanFormat::Delta(_)) {
+            TableProviderFilterPushDown::Unsupported
+        } else {
+            // The filters may prune whole files.
+            TableProviderFilterPushDown::Inexact
+        };
+        Ok(vec![told; filters.len()])
+    }
+
+    scan_method!(MeshTable::plan_scan);
 }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use arrow::array::{RecordBatch, RecordBatchOptions};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::functions_table::generate_series::{GenSeriesArgs, GenerateSeriesTable};
@@ -15,6 +14,7 @@ use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::union::UnionExec;
 use shoal_arrow::batches::BATCH_ROWS;
+use shoal_arrow::scan_method;
 use shoal_engine::Arrangement;
 use shoal_spark_functions::{FunctionCall, error};
 use shoal_spark_plan::{Expression, SparkType};
@@ -109,19 +109,8 @@ impl Range {
         let generator = GenerateSeriesTable::new(self.schema(), series).as_generator(BATCH_ROWS)?;
         Ok(Arc::new(LazyMemoryExec::try_new(self.schema(), vec![generator])?))
     }
-}
 
-#[async_trait]
-impl TableProvider for Range {
-    fn schema(&self) -> SchemaRef {
-        Arc::new(Schema::new(vec![Field::new("value", DataType::Int64, false)]))
-    }
-
-    fn table_type(&self) -> TableType {
-        TableType::Temporary
-    }
-
-    async fn scan(
+    async fn plan_scan(
         &self,
         _: &dyn Session,
         projection: Option<&[usize]>,
@@ -138,4 +127,16 @@ impl TableProvider for Range {
             _ => Ok(numbers),
         }
     }
+}
+
+impl TableProvider for Range {
+    fn schema(&self) -> SchemaRef {
+        Arc::new(Schema::new(vec![Field::new("value", DataType::Int64, false)]))
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::Temporary
+    }
+
+    scan_method!(Range::plan_scan);
 }
