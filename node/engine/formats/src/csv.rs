@@ -8,7 +8,6 @@
 mod columns;
 mod empties;
 mod options;
-pub mod quotes;
 mod records;
 mod simple;
 mod sniffer;
@@ -21,7 +20,9 @@ pub use columns::{ParsedColumn, column};
 pub use options::ColumnRef;
 pub use options::CsvOptions;
 pub use records::{RecordFit, RecordParser, TextRecords, line_of};
-pub use sniffer::{HEAD_BYTES, SniffError, SniffedHeader, first_records, separator};
+pub use shoal_chunker::delimiter::{HEAD_BYTES, separator};
+pub use shoal_chunker::quotes;
+pub use sniffer::{SniffError, SniffedHeader, first_records};
 pub use type_names::sql_type;
 pub use values::{ValueFormats, shorten_value, type_name};
 

@@ -6,12 +6,12 @@ use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{DecoderResult, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
+use shoal_chunker::delimiter::UTF_8_MARK;
+pub use shoal_chunker::delimiter::mark_bytes;
 use shoal_types::{Error, Result};
 
 /// UTF-16 without a byte order mark is detected from this many bytes.
 const LOOKED_AT_BYTES: usize = 1 << 10;
-
-pub(crate) const UTF_8_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// The character encoding of a file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -153,11 +153,6 @@ impl Encoding {
             }
         }
     }
-}
-
-/// Returns the length of a text's UTF-8 byte order mark, or 0 if it has none.
-pub fn mark_bytes(text: &[u8]) -> usize {
-    if text.starts_with(UTF_8_MARK) { UTF_8_MARK.len() } else { 0 }
 }
 
 /// Guesses the encoding of a text that is not UTF-8. Returns `None` if it is UTF-8, perhaps with a few broken

@@ -1,18 +1,12 @@
 //! Sniffs a CSV file's dialect and header from its first bytes.
 
 use arrow::datatypes::DataType;
+use shoal_chunker::delimiter::{HEAD_BYTES, Preamble, RECORDS_MAX, guess_delimiter, most_common_width, separator};
 use shoal_types::Format;
 
 use super::quotes::Quotes;
 use super::values::{DecimalMark, float, holds, may_be_thousands, widen_to_hold};
 use super::{CsvDialect, CsvOptions, RecordParser, ValueFormats};
-use crate::encoding::{UTF_8_MARK, mark_bytes};
-
-/// The delimiter is sniffed from this many bytes. The cutter and the reader sniff the same bytes, so they agree.
-pub const HEAD_BYTES: usize = 64 << 10;
-
-/// The sniffer reads at most this many records.
-const RECORDS_MAX: usize = 100;
 
 /// A file's sniffed dialect and column names.
 #[derive(Debug, Clone)]
@@ -30,18 +24,6 @@ pub struct SniffedHeader {
 pub struct SniffError {
     pub what: String,
     pub hint: String,
-}
-
-/// Sniffs the delimiter from the file's name and the first [`HEAD_BYTES`] of `head`. `is_whole` says that `head` is the
-/// entire file.
-pub fn separator(name: &str, head: &[u8], is_whole: bool) -> u8 {
-    let mark = mark_bytes(head);
-    // Leave room for a byte order mark, which a reader may have stripped.
-    let end = head.len().min(HEAD_BYTES - UTF_8_MARK.len() + mark);
-    let is_whole = is_whole && end == head.len();
-    let head = &head[mark..end];
-    let above = Preamble::of(head, 0, Some(b'#'), false);
-    above.separator.unwrap_or_else(|| guess_delimiter(Format::delimiter_of_name(name), &head[above.bytes..], is_whole))
 }
 
 impl SniffedHeader {
@@ -124,48 +106,6 @@ impl SniffedHeader {
     }
 }
 
-/// The bytes before the header: a byte order mark, skipped lines, blank lines, `sep=;` and comments.
-#[derive(Debug, Default)]
-struct Preamble {
-    bytes: usize,
-    separator: Option<u8>,
-    /// The offset of the last comment, if it directly precedes the records.
-    last_comment: Option<usize>,
-}
-
-impl Preamble {
-    fn of(text: &[u8], skipped_lines: usize, comment: Option<u8>, is_verbatim: bool) -> Self {
-        let mut above = Self { bytes: mark_bytes(text), ..Self::default() };
-        for _ in 0..skipped_lines {
-            above.bytes += line(&text[above.bytes..]).1;
-        }
-        loop {
-            let (first, bytes) = line(&text[above.bytes..]);
-            if bytes == 0 {
-                return above;
-            }
-            if let [b's' | b'S', b'e' | b'E', b'p' | b'P', b'=', separator] = first {
-                above.separator = Some(*separator);
-            } else if !first.is_empty() && first.first().copied() == comment {
-                above.last_comment = Some(above.bytes);
-            } else if first.iter().all(|byte| !is_verbatim && matches!(byte, b' ' | b'\t' | b',' | b';' | b'|')) {
-                // A blank line, or an empty spreadsheet row.
-                above.last_comment = None;
-            } else {
-                return above;
-            }
-            above.bytes += bytes;
-        }
-    }
-}
-
-/// Returns the first line without its line ending, and its length with the ending.
-fn line(text: &[u8]) -> (&[u8], usize) {
-    let Some(end) = memchr::memchr2(b'\n', b'\r', text) else { return (text, text.len()) };
-    let is_pair = text[end] == b'\r' && text.get(end + 1) == Some(&b'\n');
-    (&text[..end], end + 1 + usize::from(is_pair))
-}
-
 /// Parses the first records, leaving out a truncated one.
 pub fn first_records(dialect: &CsvDialect, head: &[u8], is_whole: bool) -> RecordParser {
     let mut records = RecordParser::new(dialect);
@@ -187,48 +127,8 @@ fn first_record_bytes(dialect: &CsvDialect, text: &[u8]) -> usize {
     taken + usize::from(text[..taken].ends_with(b"\r") && text.get(taken) == Some(&b'\n'))
 }
 
-/// Picks the delimiter that gives the most records the same number of fields.
-fn guess_delimiter(by_name: u8, text: &[u8], is_whole: bool) -> u8 {
-    let mut best = (0, by_name);
-    for delimiter in [by_name, b';', b'\t', b'|', b','] {
-        let records = first_records(&CsvDialect::new(delimiter), text, is_whole);
-        let width = common_width(&records);
-        if width < 2 {
-            continue;
-        }
-        let alike = (0..records.len()).filter(|record| records.width(*record) == width).count();
-        let share = alike * 1000 / records.len();
-        let beats = match delimiter {
-            // Decimal commas make the comma look like a delimiter.
-            b';' if share == best.0 => best.1 == b',' && has_only_decimal_commas(text),
-            _ => share > best.0,
-        };
-        if beats {
-            best = (share, delimiter);
-        }
-    }
-    best.1
-}
-
-fn has_only_decimal_commas(text: &[u8]) -> bool {
-    memchr::memchr_iter(b',', text).all(|at| {
-        let is_digit = |at: Option<usize>| at.and_then(|at| text.get(at)).is_some_and(u8::is_ascii_digit);
-        is_digit(at.checked_sub(1)) && is_digit(Some(at + 1))
-    })
-}
-
-/// Returns the most common number of fields.
 fn common_width(records: &RecordParser) -> usize {
-    let mut widths: Vec<usize> = (0..records.len()).map(|record| records.width(record)).collect();
-    widths.sort_unstable();
-    let mut runs: Vec<(usize, usize)> = Vec::new();
-    for width in widths {
-        match runs.last_mut() {
-            Some((count, last)) if *last == width => *count += 1,
-            _ => runs.push((1, width)),
-        }
-    }
-    runs.into_iter().max().map_or(0, |(_, width)| width)
+    most_common_width((0..records.len()).map(|record| records.width(record)).collect())
 }
 
 fn str_of(field: &[u8]) -> &str {
@@ -374,6 +274,15 @@ mod tests {
         check("name,note\nx,\"a;b\"\ny,\"c;d\"\n", ',', &["name", "note"], "x,\"a;b\"\ny,\"c;d\"\n");
         check("1,5;2,5\n3,5;4,5\n", ';', &["", ""], "1,5;2,5\n3,5;4,5\n");
         check("only\nx\n", ',', &["only"], "x\n");
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn the_cutter_counts_the_fields_that_the_reader_finds(text in "(\u{feff})?[a,;\"\r\n ]{0,60}", is_whole: bool) {
+            let records = first_records(&CsvDialect::new(b','), text.as_bytes(), is_whole);
+            let widths: Vec<usize> = (0..records.len()).map(|record| records.width(record)).collect();
+            assert_eq!(shoal_chunker::delimiter::first_widths(b',', text.as_bytes(), is_whole), widths);
+        }
     }
 
     #[test]

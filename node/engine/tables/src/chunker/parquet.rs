@@ -2,17 +2,17 @@
 
 use std::collections::VecDeque;
 use std::ops::Range;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 
-use bytes::Bytes;
-use parquet::file::metadata::ParquetMetaData;
+use bytes::{Bytes, BytesMut};
+use parquet::errors::ParquetError;
+use parquet::file::metadata::{ParquetMetaData, ParquetMetaDataReader};
+use shoal_chunker::{CutLimits, Spool, SpoolDir, SpoolStorage};
 use shoal_ports::{Cut, Cutter, CutterMemory};
 use shoal_types::{Error, Format, Result};
 
-use super::limits::CutLimits;
 use super::parquet_cuts::{Extent, cuts};
-use super::spool::{Spool, SpoolDir};
 
 /// Cuts a Parquet file between its row groups.
 ///
@@ -61,7 +61,7 @@ impl ParquetCutter {
     /// Returns the remaining cuts. The first call plans them, and needs the whole file.
     fn remaining_cuts(&mut self) -> Result<&mut VecDeque<Range<u64>>> {
         if let CutterState::TakingIn = self.state {
-            let cuts = if self.spool.len() == 0 { VecDeque::new() } else { self.plan()? };
+            let cuts = if self.spool.is_empty() { VecDeque::new() } else { self.plan()? };
             self.state = CutterState::GivingOut(cuts);
         }
         match &mut self.state {
@@ -95,7 +95,7 @@ impl ParquetCutter {
             return Err(self.bad("its footer is longer than 256 MiB"));
         }
         // The bytes are untrusted: an assertion in the decoder must not end the process.
-        let metadata = catch_unwind(AssertUnwindSafe(|| self.spool.parquet_footer()))
+        let metadata = catch_unwind(AssertUnwindSafe(|| read_footer(&mut self.spool)))
             .map_err(|_| self.bad("its footer contradicts itself"))?
             .map_err(|error| self.bad(&format!("its footer cannot be read: {error}")))?;
         let groups = self.extents(&metadata, footer)?;
@@ -208,5 +208,39 @@ impl Cutter for ParquetCutter {
             self.state = CutterState::Plain { cutter: super::cutter(&self.name, Format::Bytes, self.limits), at: 0 };
         }
         matches!(self.state, CutterState::Plain { .. })
+    }
+}
+
+/// Parses the Parquet footer at the end of a spool.
+fn read_footer(spool: &mut Spool) -> Result<ParquetMetaData, ParquetError> {
+    let reader = ParquetMetaDataReader::new();
+    match spool.storage() {
+        SpoolStorage::Memory(memory) => lend_bytes(memory, |bytes| reader.parse_and_finish(bytes)),
+        SpoolStorage::File(file) => reader.parse_and_finish(file),
+    }
+}
+
+/// Lends the buffer to `read` as shared bytes. Restores it even after a panic, because a file that turns out not to be
+/// Parquet must still be stored.
+fn lend_bytes<T>(memory: &mut BytesMut, read: impl FnOnce(&Bytes) -> T) -> T {
+    let bytes = std::mem::take(memory).freeze();
+    let answer = catch_unwind(AssertUnwindSafe(|| read(&bytes)));
+    *memory = bytes.try_into_mut().unwrap_or_else(|bytes| BytesMut::from(&bytes[..]));
+    answer.unwrap_or_else(|panic| resume_unwind(panic))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // A panic must not lose the bytes: storing them as plain bytes would fail with a range outside the spool.
+    #[test]
+    fn a_decoder_that_panics_leaves_the_bytes() {
+        let mut spool = Spool::new(100, None);
+        spool.push(b"PAR1 or so").unwrap();
+        let SpoolStorage::Memory(memory) = spool.storage() else { panic!("it is small") };
+        let caught = catch_unwind(AssertUnwindSafe(|| lend_bytes(memory, |_| resume_unwind(Box::new("odd")))));
+        assert!(caught.is_err());
+        assert_eq!(spool.read(0, 4).unwrap(), "PAR1");
     }
 }

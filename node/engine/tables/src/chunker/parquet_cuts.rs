@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::limits::CutLimits;
+use super::CutLimits;
 
 /// The byte range of a column chunk in the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -12,8 +12,8 @@ use proptest::prelude::*;
 use shoal_ports::Cutter;
 use shoal_types::{Error, Format};
 
+use super::CutLimits;
 use super::cutter;
-use super::limits::CutLimits;
 use super::parquet::ParquetCutter;
 
 const SMALL: CutLimits = CutLimits { target_bytes: 100, max_bytes: 400, min_bytes: 10 };

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use shoal_types::Format;
 
+use super::CutLimits;
 use super::cutter;
-use super::limits::CutLimits;
 
 /// The chunks of `bytes`, given in pieces that end at `ends`.
 fn chunks(format: Format, bytes: &[u8], limits: CutLimits, ends: &[usize]) -> Vec<Bytes> {

@@ -1,6 +1,5 @@
 //! Finds cuts in files that are a sequence of units: blocks, frames, members or messages.
 
-mod arrow;
 mod avro;
 mod bgzf;
 mod bzip2;
@@ -9,20 +8,17 @@ mod zstd;
 use super::limits::CutLimits;
 use super::scan::{CutDecision, FindCut, NearestBoundaries};
 
-pub(super) use self::arrow::Arrow;
 pub(super) use self::avro::Avro;
-#[cfg(feature = "avro")]
-pub(crate) use self::avro::avro_block;
-pub(crate) use self::avro::avro_bytes;
+pub use self::avro::{avro_block, avro_bytes};
 pub(super) use self::bgzf::Bgzf;
 pub(super) use self::bzip2::Bzip2;
 pub(super) use self::zstd::Zstd;
 
 /// The longest unit header (usually a schema) that is parsed. A file with a longer one is cut as plain bytes.
-const HEAD_BYTES_MAX: usize = 1 << 20;
+pub const HEAD_BYTES_MAX: usize = 1 << 20;
 
 /// Walks through a file unit by unit. Malformed input gives [`UnitStep::Lost`], never an error.
-pub(super) trait UnitWalker: Send {
+pub trait UnitWalker: Send {
     /// Parses the start of `bytes`, which begin where the previous step ended.
     fn step(&mut self, bytes: &[u8]) -> UnitStep;
 
@@ -32,7 +28,7 @@ pub(super) trait UnitWalker: Send {
 
 /// The result of one step through a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum UnitStep {
+pub enum UnitStep {
     /// This many bytes (at least one) and the byte after them lie inside a unit. They need not have arrived yet.
     Within(u64),
     /// A unit ends after this many bytes (at least one).
@@ -168,7 +164,7 @@ impl<U: UnitWalker> FindCut for UnitScan<U> {
 }
 
 /// Reads a little-endian number of `N` bytes (at most 4) at an offset.
-fn number<const N: usize>(bytes: &[u8], at: usize) -> Option<u32> {
+pub fn number<const N: usize>(bytes: &[u8], at: usize) -> Option<u32> {
     let bytes = bytes.get(at..at + N)?;
     Some(bytes.iter().rev().fold(0, |number, byte| number << 8 | u32::from(*byte)))
 }

@@ -121,7 +121,7 @@ impl UnitWalker for Avro {
 
 /// Returns the length of the file header (`is_head`), or of the next block with its sync marker. Returns `None` if
 /// `bytes` holds only part of it.
-pub(crate) fn avro_bytes(bytes: &[u8], is_head: bool) -> Result<Option<usize>, &'static str> {
+pub fn avro_bytes(bytes: &[u8], is_head: bool) -> Result<Option<usize>, &'static str> {
     let mut reader = Reader { bytes, at: 0 };
     let read = match is_head {
         true => reader.head().map(drop),
@@ -135,8 +135,7 @@ pub(crate) fn avro_bytes(bytes: &[u8], is_head: bool) -> Result<Option<usize>, &
 }
 
 /// Returns the number of rows in a whole block, and its data.
-#[cfg(feature = "avro")]
-pub(crate) fn avro_block(bytes: &[u8]) -> Option<(usize, &[u8])> {
+pub fn avro_block(bytes: &[u8]) -> Option<(usize, &[u8])> {
     let mut reader = Reader { bytes, at: 0 };
     let (rows, data_bytes) = (reader.length().ok()?, reader.length().ok()?);
     Some((usize::try_from(rows).ok()?, reader.take(data_bytes).ok()?))

@@ -11,6 +11,16 @@ pub struct CutLimits {
     pub min_bytes: usize,
 }
 
+impl CutLimits {
+    /// The nearest limits that are in order, and at least one byte.
+    #[must_use]
+    pub fn clamped(self) -> Self {
+        let max_bytes = self.max_bytes.max(1);
+        let target_bytes = self.target_bytes.clamp(1, max_bytes);
+        Self { target_bytes, max_bytes, min_bytes: self.min_bytes.clamp(1, target_bytes) }
+    }
+}
+
 impl Default for CutLimits {
     fn default() -> Self {
         Self { target_bytes: 16 << 20, max_bytes: 64 << 20, min_bytes: 1 << 20 }

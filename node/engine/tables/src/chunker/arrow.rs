@@ -1,8 +1,7 @@
 //! Finds the boundaries of Arrow IPC record batches.
 
 use arrow::ipc::{MessageHeader, root_as_message};
-
-use super::{HEAD_BYTES_MAX, UnitStep, UnitWalker, number};
+use shoal_chunker::units::{HEAD_BYTES_MAX, UnitStep, UnitWalker, number};
 
 /// Walks the record batches of an Arrow IPC stream or file (Arrow columnar format 1.5, "Encapsulated message format").
 ///

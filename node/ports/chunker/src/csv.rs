@@ -2,7 +2,7 @@
 
 use super::limits::CutLimits;
 use super::scan::{BoundaryRule, BoundaryScan, FindCut};
-use crate::csv::{HEAD_BYTES, separator};
+use crate::delimiter::{HEAD_BYTES, separator};
 
 /// Finds cuts in a CSV file, after sniffing the delimiter from its first bytes.
 pub(super) struct CsvScan {
@@ -38,8 +38,8 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::chunker::scan::ends_record;
-    use crate::csv::quotes::Quotes;
+    use crate::quotes::Quotes;
+    use crate::scan::ends_record;
 
     proptest! {
         #[test]

@@ -3,13 +3,10 @@
 use std::fs::File;
 use std::io::{ErrorKind, Write};
 use std::os::unix::fs::FileExt;
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use parquet::errors::ParquetError;
-use parquet::file::metadata::{ParquetMetaData, ParquetMetaDataReader};
 use shoal_types::{Error, PeerId, Result};
 
 /// The directory of a peer's spools.
@@ -28,14 +25,15 @@ impl SpoolDir {
 
 /// Buffers an object's bytes until all have arrived. Past a memory limit they move to an unnamed temporary file, which
 /// disappears with the process.
-pub(super) struct Spool {
+pub struct Spool {
     memory_bytes_max: usize,
     dir: Option<Arc<SpoolDir>>,
     place: SpoolStorage,
     len: u64,
 }
 
-enum SpoolStorage {
+/// Where the bytes of a [`Spool`] are.
+pub enum SpoolStorage {
     Memory(BytesMut),
     File(File),
 }
@@ -51,16 +49,20 @@ impl shoal_ports::Spool for Spool {
 }
 
 impl Spool {
-    pub(super) fn new(memory_bytes_max: usize, dir: Option<Arc<SpoolDir>>) -> Self {
+    pub fn new(memory_bytes_max: usize, dir: Option<Arc<SpoolDir>>) -> Self {
         Self { memory_bytes_max, dir, place: SpoolStorage::Memory(BytesMut::new()), len: 0 }
     }
 
-    pub(super) fn len(&self) -> u64 {
+    pub fn len(&self) -> u64 {
         self.len
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
     /// Returns the memory that it holds, or `None` if its bytes are in a file.
-    pub(super) fn memory_bytes(&self) -> Option<usize> {
+    pub fn memory_bytes(&self) -> Option<usize> {
         match &self.place {
             SpoolStorage::Memory(memory) => Some(memory.capacity()),
             SpoolStorage::File(_) => None,
@@ -68,7 +70,7 @@ impl Spool {
     }
 
     /// Moves the bytes to a file, unless they are in one.
-    pub(super) fn spill(&mut self) -> Result<()> {
+    pub fn spill(&mut self) -> Result<()> {
         if let SpoolStorage::Memory(memory) = &self.place {
             let failed = |error| complain(self.dir.as_deref(), &error, memory.len());
             let file = self.dir.as_ref().map_or_else(tempfile::tempfile, |dir| tempfile::tempfile_in(&dir.path));
@@ -79,14 +81,16 @@ impl Spool {
         Ok(())
     }
 
-    pub(super) fn push(&mut self, bytes: &[u8]) -> Result<()> {
+    pub fn push(&mut self, bytes: &[u8]) -> Result<()> {
         if self.len + bytes.len() as u64 > self.memory_bytes_max as u64 {
             self.spill()?;
         }
         match &mut self.place {
             SpoolStorage::Memory(memory) => memory.extend_from_slice(bytes),
             SpoolStorage::File(file) => {
-                file.write_all(bytes).map_err(|error| complain(self.dir.as_deref(), &error, bytes.len()))?;
+                // A write that fails half-way is overwritten by the next.
+                let written = file.write_all_at(bytes, self.len);
+                written.map_err(|error| complain(self.dir.as_deref(), &error, bytes.len()))?;
             }
         }
         self.len += bytes.len() as u64;
@@ -94,7 +98,7 @@ impl Spool {
     }
 
     /// Reads the bytes from `start` up to `end`. Both must lie within the pushed bytes.
-    pub(super) fn read(&mut self, start: u64, end: u64) -> Result<Bytes> {
+    pub fn read(&mut self, start: u64, end: u64) -> Result<Bytes> {
         match &mut self.place {
             SpoolStorage::Memory(memory) => {
                 // The bytes are in memory, so the offsets fit in usize.
@@ -109,48 +113,19 @@ impl Spool {
         }
     }
 
-    /// Parses the Parquet footer at the end of the spool.
-    pub(super) fn parquet_footer(&mut self) -> Result<ParquetMetaData, ParquetError> {
-        let reader = ParquetMetaDataReader::new();
-        match &mut self.place {
-            SpoolStorage::Memory(memory) => lend_bytes(memory, |bytes| reader.parse_and_finish(bytes)),
-            SpoolStorage::File(file) => reader.parse_and_finish(file),
-        }
+    /// Gives a reader of its own the bytes, which it must leave as they are.
+    pub fn storage(&mut self) -> &mut SpoolStorage {
+        &mut self.place
     }
 }
 
-/// Lends the buffer to `read` as shared bytes. Restores it even after a panic, because a file that turns out not to be
-/// Parquet must still be stored.
-fn lend_bytes<T>(memory: &mut BytesMut, read: impl FnOnce(&Bytes) -> T) -> T {
-    let bytes = std::mem::take(memory).freeze();
-    let answer = catch_unwind(AssertUnwindSafe(|| read(&bytes)));
-    *memory = bytes.try_into_mut().unwrap_or_else(|bytes| BytesMut::from(&bytes[..]));
-    answer.unwrap_or_else(|panic| resume_unwind(panic))
-}
-
 fn complain(dir: Option<&SpoolDir>, error: &std::io::Error, needed_bytes: usize) -> Error {
-    let why = format!("a part of an upload is kept in a temporary file, and that failed: {error}");
+    let why = format!("what does not fit into memory is kept in a temporary file, and that failed: {error}");
     match (dir, error.kind()) {
         (Some(dir), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
             Error::DiskFull { peer: dir.peer, free_bytes: 0, needed_bytes: needed_bytes as u64 }
         }
         (Some(dir), _) => Error::DiskFailed { peer: dir.peer, why },
         (None, _) => Error::invalid(why, "set TMPDIR to a directory with room for the file"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    // A panic must not lose the bytes: storing them as plain bytes would fail with a range outside the spool.
-    #[test]
-    fn a_decoder_that_panics_leaves_the_bytes() {
-        let mut spool = Spool::new(100, None);
-        spool.push(b"PAR1 or so").unwrap();
-        let SpoolStorage::Memory(memory) = &mut spool.place else { panic!("it is small") };
-        let caught = catch_unwind(AssertUnwindSafe(|| lend_bytes(memory, |_| resume_unwind(Box::new("odd")))));
-        assert!(caught.is_err());
-        assert_eq!(spool.read(0, 4).unwrap(), "PAR1");
     }
 }
