@@ -12,6 +12,7 @@ use crate::workspace::{packages, sources};
 /// Each crate, and which of ours it may depend on (tests apart).
 const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-types", &[]),
+    ("shoal-messages", &["shoal-types"]),
     ("shoal-membership", &["shoal-types"]),
     ("shoal-relay", &["shoal-types"]),
     ("shoal-placement", &["shoal-types"]),
@@ -65,6 +66,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &[
             "shoal-types",
             "shoal-ports",
+            "shoal-messages",
             "shoal-job",
             "shoal-stream",
             "shoal-cluster",
@@ -76,6 +78,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "shoal-host",
         &[
             "shoal-types",
+            "shoal-messages",
             "shoal-ports",
             "shoal-net",
             "shoal-engine",
@@ -130,6 +133,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "shoal-cli",
         &[
+            "shoal-messages",
             "shoal-formats",
             "shoal-table-guard",
             "shoal-types",
@@ -181,6 +185,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "shoal-sim",
         &[
+            "shoal-messages",
             "shoal-chunker",
             "shoal-types",
             "shoal-relay",
@@ -198,6 +203,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "shoal-fuzz",
         &[
+            "shoal-messages",
             "shoal-types",
             "shoal-relay",
             "shoal-membership",

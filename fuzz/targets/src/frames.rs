@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use shoal_messages::{Call, Capabilities, Reply};
 use shoal_placement::{PlacementKey, layout_owners};
 use shoal_relay::Envelope;
 use shoal_types::{
@@ -59,6 +60,21 @@ pub(crate) fn request(bytes: &[u8]) {
         Some(Request::Register { key, .. }) => drop(key.to_string()),
         Some(_) | None => {}
     }
+}
+
+/// A call of the family that can grow, or its reply.
+pub(crate) fn call(bytes: &[u8]) {
+    if let Ok(call) = memory::in_bounds(bytes.len(), || Call::decode(bytes)) {
+        assert_eq!(call.encode().and_then(|again| Call::decode(&again)), Ok(call));
+    }
+    if let Ok(reply) = memory::in_bounds(bytes.len(), || Reply::decode(bytes)) {
+        assert_eq!(reply.encode().and_then(|again| Reply::decode(&again)), Ok(reply));
+    }
+}
+
+pub(crate) fn calls() -> Vec<Vec<u8>> {
+    let reply = Reply::Capabilities { capabilities: Capabilities::stock() };
+    [Call::Capabilities.encode(), reply.encode()].into_iter().flatten().map(Vec::from).collect()
 }
 
 /// The answer to a call.

@@ -50,6 +50,7 @@ pub const TARGETS: &[Target] = &[
     target("envelope", frames::envelope, frames::envelopes),
     target("gossip", frames::gossip, frames::gossips),
     target("request", frames::request, frames::requests),
+    target("call", frames::call, frames::calls),
     target("answer", frames::answer, frames::answers),
     target("flow_header", frames::flow_header, frames::flow_headers),
     target("flow_answer", frames::flow_answer, frames::flow_answers),

@@ -1,0 +1,125 @@
+//! Calls whose fields have names, so that two releases understand what they have in common.
+//!
+//! ```text
+//!   +--------+------------------------------+
+//!   | MARKER | JSON: {"kind": "…", fields…} |
+//!   +--------+------------------------------+
+//! ```
+//!
+//! A reader skips the fields that it does not know, so a later field needs only `#[serde(default)]`. A kind that it
+//! does not know is `Unknown`.
+
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use shoal_types::{Error, Response, Result, wire};
+
+use crate::Capabilities;
+
+/// The first byte. Released frames begin with their version, and those of relays with another letter.
+const MARKER: u8 = b'M';
+
+/// A small call with a deadline. It is answered by one [`Reply`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum Call {
+    /// What the receiver can do.
+    Capabilities,
+    /// A call of a later release.
+    #[serde(other)]
+    Unknown,
+}
+
+/// The answer to the [`Call`] of the same name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum Reply {
+    Capabilities {
+        capabilities: Capabilities,
+    },
+    /// The receiver does not know the call, or the caller does not know the reply.
+    #[serde(other)]
+    Unknown,
+}
+
+impl Call {
+    /// Whether a frame is one of this family.
+    pub fn is_in(frame: &[u8]) -> bool {
+        frame.first() == Some(&MARKER)
+    }
+
+    pub fn encode(&self) -> Result<Bytes> {
+        encode(self)
+    }
+
+    /// # Errors
+    /// [`Error::BadFrame`] if the frame is no call.
+    pub fn decode(frame: &[u8]) -> Result<Self> {
+        decode(frame)
+    }
+}
+
+impl Reply {
+    pub fn encode(&self) -> Result<Bytes> {
+        encode(self)
+    }
+
+    /// Reads the answer to a call. A failure comes as that of a released request does.
+    ///
+    /// # Errors
+    /// The receiver's error, or [`Error::BadFrame`] if the frame is no reply.
+    pub fn decode(frame: &[u8]) -> Result<Self> {
+        if Call::is_in(frame) {
+            return decode(frame);
+        }
+        match wire::decode::<Result<Response>>(frame)? {
+            // A release before 0.5.0 takes the marker for a frame version that it does not read.
+            Ok(_) | Err(Error::BadFrame { .. }) => Ok(Self::Unknown),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+fn encode(message: &impl Serialize) -> Result<Bytes> {
+    let mut frame = vec![MARKER];
+    serde_json::to_writer(&mut frame, message).map_err(|error| Error::bug(format!("cannot encode a call: {error}")))?;
+    Ok(frame.into())
+}
+
+fn decode<T: DeserializeOwned>(frame: &[u8]) -> Result<T> {
+    let message = frame.strip_prefix(&[MARKER]).and_then(|json| serde_json::from_slice(json).ok());
+    message.ok_or_else(|| Error::BadFrame { what: format!("not a {}", std::any::type_name::<T>()) })
+}
+
+#[cfg(test)]
+mod tests {
+    use shoal_types::{PeerId, Request};
+
+    use super::*;
+
+    #[test]
+    fn a_call_and_its_reply_come_out_as_they_went_in() {
+        assert_eq!(Call::decode(&Call::Capabilities.encode().unwrap()), Ok(Call::Capabilities));
+        let reply = Reply::Capabilities { capabilities: Capabilities::stock() };
+        assert_eq!(Reply::decode(&reply.encode().unwrap()), Ok(reply));
+        assert!(!Call::is_in(&wire::encode(&Request::LayoutGet).unwrap()));
+    }
+
+    #[test]
+    fn later_fields_are_skipped_and_later_kinds_are_unknown() {
+        assert_eq!(Call::decode(br#"M{"kind":"capabilities","since":7}"#), Ok(Call::Capabilities));
+        assert_eq!(Call::decode(br#"M{"kind":"wake_actor","name":"a"}"#), Ok(Call::Unknown));
+        let later = br#"M{"kind":"capabilities","capabilities":["engine"],"gpus":[1]}"#;
+        assert_eq!(Reply::decode(later), Ok(Reply::Capabilities { capabilities: Capabilities::stock() }));
+        assert!(matches!(Call::decode(b"M{"), Err(Error::BadFrame { .. })));
+    }
+
+    #[test]
+    fn an_earlier_release_answers_that_it_does_not_know_the_call() {
+        let answer = |error| wire::encode(&Err::<Response, Error>(error)).unwrap();
+        let refusal = wire::decode::<Request>(&Call::Capabilities.encode().unwrap()).unwrap_err();
+        assert_eq!(Reply::decode(&answer(refusal)), Ok(Reply::Unknown));
+        let busy = Error::Busy { peer: PeerId::from_bytes([1; 32]), retry_after_ms: 5 };
+        assert_eq!(Reply::decode(&answer(busy.clone())), Err(busy));
+    }
+}

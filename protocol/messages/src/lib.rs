@@ -1,0 +1,15 @@
+//! Messages between peers that can grow, and the capabilities that peers announce.
+//!
+//! The messages of `shoal-types` are released: they take no new variant and no new field. A new call between peers
+//! is a [`Call`]. See `docs/design/capabilities.md`.
+//!
+//! This crate is internal to Shoal and may change in any release.
+
+mod call;
+mod capabilities;
+
+pub use call::{Call, Reply};
+pub use capabilities::{Capabilities, Capability, release_of};
+
+/// The first frame of the answer of a Rust task begins with this. That of a query begins as Arrow's IPC does.
+pub const TASK_ANSWER_MARK: &[u8] = b"shoal-values-1 ";
