@@ -1,6 +1,7 @@
 //! Runs jobs: those that this peer coordinates or stands by for, and its tasks for all coordinators.
 
 pub(crate) mod answer;
+mod capabilities;
 pub(crate) mod coordinator;
 mod exchange;
 pub(crate) mod executors;
@@ -56,6 +57,7 @@ use shoal_cluster::common::lock;
 use shoal_cluster::common::node::Node;
 use shoal_cluster::common::subscriber::Subscriber;
 use shoal_job::Relay;
+use shoal_messages::Capabilities;
 use shoal_objects::chunks::Chunks;
 use shoal_objects::gc::Gc;
 use shoal_objects::metadata::Metadata;
@@ -125,6 +127,7 @@ pub(crate) struct Jobs {
     /// Supervises the coordinators.
     supervisor: OnceLock<ActorCell>,
     live_stores: OnceLock<steps::LiveStores>,
+    pub(crate) capabilities: capabilities::KnownCapabilities,
     inner: Mutex<JobTable>,
     standbys: Standbys,
     fetched_fragments: PlanCache,
@@ -160,6 +163,7 @@ impl Jobs {
         chunks: &Arc<Chunks>,
         objects: &Arc<Objects>,
         keys: &Arc<Keys>,
+        capabilities: Capabilities,
     ) -> Self {
         Self {
             node: metadata.node.clone(),
@@ -171,6 +175,7 @@ impl Jobs {
             actor: ActorHandle::default(),
             supervisor: OnceLock::new(),
             live_stores: OnceLock::new(),
+            capabilities: capabilities::KnownCapabilities::new(capabilities, &metadata.node.config.info.version),
             inner: Mutex::default(),
             fetched_fragments: PlanCache::default(),
             standbys: Standbys::default(),

@@ -12,6 +12,7 @@ use shoal_cluster::consensus::Consensus;
 use shoal_cluster::layout::Layouts;
 use shoal_cluster::membership::Membership;
 use shoal_cluster::relay::Relays;
+use shoal_messages::Capabilities;
 use shoal_objects::chunks::Chunks;
 use shoal_objects::gc::Gc;
 use shoal_objects::metadata::Metadata;
@@ -49,7 +50,12 @@ pub(crate) struct Services {
 }
 
 impl Services {
-    pub(crate) fn new(config: PeerConfig, mut ports: Ports) -> Arc<Self> {
+    #[cfg(test)]
+    pub(crate) fn new(config: PeerConfig, ports: Ports) -> Arc<Self> {
+        Self::with_capabilities(config, ports, Capabilities::stock())
+    }
+
+    pub(crate) fn with_capabilities(config: PeerConfig, mut ports: Ports, capabilities: Capabilities) -> Arc<Self> {
         let relays = Relays::install(&config, &mut ports);
         let node = Arc::new(Node::new(config, ports));
         let consensus = Arc::new(Consensus::new(&node));
@@ -61,7 +67,7 @@ impl Services {
         let repair = Arc::new(Repair::new(&layouts, &metadata, &chunks));
         let objects = Arc::new(Objects::new(&consensus, &metadata, &chunks, &gc));
         let keys = Arc::new(Keys::new(&metadata, &objects));
-        let jobs = Arc::new(Jobs::new(&metadata, &gc, &chunks, &objects, &keys));
+        let jobs = Arc::new(Jobs::new(&metadata, &gc, &chunks, &objects, &keys, capabilities));
         let streams = Streams::new(&metadata, &gc, &objects, &jobs);
         let transfers = Arc::new(Transfers::new(&node, &metadata, &objects));
         let faces = KnownFaces::default();

@@ -29,6 +29,10 @@ use crate::graph::{self, GraphError};
 use crate::stage::Stage;
 use crate::task::{Attempt, Proof, TaskState};
 
+/// The remedy for a user's task that gives other values each time.
+pub const IMPURE_TASK_HINT: &str = "a task must give the same values for the same input: seed random numbers from \
+                                    the input, read no clock, and sort what comes out of a HashMap";
+
 /// How many failures a job survives.
 #[derive(Debug, Clone, Copy)]
 pub struct JobConfig {
@@ -148,6 +152,8 @@ pub struct Job {
     time: Option<Duration>,
     races: bool,
     shares_pins: bool,
+    /// Whether the tasks are a user's code, so that a repeat with other rows is no bug of ours.
+    may_be_impure: bool,
     patience: FailureTolerance,
     /// For each of the latest deaths, the tasks that the peer was running.
     deaths: Vec<Vec<Place>>,
@@ -181,6 +187,7 @@ impl Job {
             time: None,
             races: false,
             shares_pins: false,
+            may_be_impure: false,
             patience: FailureTolerance::None,
             deaths: Vec::new(),
             paused_until: Duration::ZERO,
@@ -192,6 +199,11 @@ impl Job {
     /// Tells the time of the next events. An owner that does so must also call [`Job::tick`].
     pub fn set_time(&mut self, now: Duration) {
         self.time = Some(now);
+    }
+
+    /// Blames the user, and not Shoal, for a task that gives other rows when it runs again.
+    pub fn expect_impure_tasks(&mut self) {
+        self.may_be_impure = true;
     }
 
     /// Handles an event.
@@ -306,7 +318,8 @@ impl Job {
         // Consumers of both attempts could together lose or repeat rows. The last stage has none.
         let earlier = self.stages[place.0].tasks[place.1].fingerprint.filter(|_| place.0 + 1 < self.stages.len());
         if earlier.is_some_and(|earlier| earlier != report.fingerprint) {
-            let error = Error::bug(format!("task {} gave other rows when it ran again", output.task));
+            let what = format!("task {} gave other rows when it ran again", output.task);
+            let error = if self.may_be_impure { Error::invalid(what, IMPURE_TASK_HINT) } else { Error::bug(what) };
             return self.give_up(error, actions);
         }
         self.measure_line(place, winner, &report);

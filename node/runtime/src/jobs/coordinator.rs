@@ -23,6 +23,7 @@ mod settlement;
 mod stage_log;
 mod summary;
 mod task_placement;
+mod task_runners;
 mod tasks;
 mod verification;
 
@@ -48,6 +49,7 @@ use self::recording::RecordState;
 use self::run::AttemptOutcome;
 use self::settlement::Settlement;
 use self::stage_log::StageLog;
+use self::task_runners::TaskRunners;
 use crate::jobs::Jobs;
 use crate::jobs::executors::Executor;
 use crate::jobs::follower::{FollowerHandle, FollowerId, FollowerReply};
@@ -174,6 +176,8 @@ pub(crate) struct CoordinatorState {
     shared_pins: BTreeMap<StageId, (Arc<PinnedInputs>, FragmentId)>,
     /// The peers that allow the job's programs, if it has any.
     permissions: Option<Permissions>,
+    /// The peers that have the job's Rust task, if it is one.
+    task_runners: Option<TaskRunners>,
     fit_peers: fit_peers::FitPeers,
     program_reports: TaskReports,
     planning_report: ProgramReport,
@@ -241,6 +245,7 @@ impl Actor for Coordinator {
             stage_traits: Vec::new(),
             shared_pins: BTreeMap::new(),
             permissions: runs_programs.then(Permissions::default),
+            task_runners: TaskRunners::of(&work, record.epoch > 0),
             fit_peers: Default::default(),
             program_reports: TaskReports::default(),
             planning_report: ProgramReport::default(),
@@ -380,6 +385,7 @@ impl CoordinatorState {
         let mut actions = self.end_if_interrupted();
         actions.extend(self.give_up_on_client());
         actions.extend(self.give_up_on_runners());
+        actions.extend(self.give_up_on_task_runners());
         actions.extend(self.locate_if_changed());
         actions.extend(self.advance_ballots());
         actions.extend(self.review_needs());

@@ -1,5 +1,6 @@
 use std::collections::BTreeMap;
 
+use shoal_messages::Capability;
 use shoal_types::{PeerId, PeerInfo};
 
 use crate::jobs::Jobs;
@@ -14,7 +15,7 @@ pub(crate) struct Executor {
     pub(super) slots: u32,
     pub(super) incarnation: u64,
     pub(super) leaves: bool,
-    pub(super) is_guest: bool,
+    pub(crate) is_guest: bool,
 }
 
 impl Executor {
@@ -33,16 +34,22 @@ impl Executor {
 }
 
 impl Jobs {
-    /// This peer and the live peers of its build. Another build might compute other bits.
-    pub(super) fn same_build(&self) -> BTreeMap<PeerId, Executor> {
-        let ours = self.info();
-        let mut present = BTreeMap::from([(ours.id, Executor::of(&ours))]);
+    /// This peer and the live peers that can coordinate the same jobs. Another release might compute other bits.
+    pub(crate) fn same_build(&self) -> BTreeMap<PeerId, Executor> {
+        let mut present = self.peers_with(&self.coordinating_capability());
+        present.entry(self.me).or_insert_with(|| Executor::of(&self.info()));
+        present
+    }
+
+    /// The live peers of this release that have a capability, perhaps this one too.
+    pub(super) fn peers_with(&self, capability: &Capability) -> BTreeMap<PeerId, Executor> {
+        let (ours, builds) = (self.info(), self.builds());
+        let versions = builds.with(capability);
         self.members.look(|table| {
             let infos = table.live().filter_map(|(peer, entry)| entry.info.as_ref().map(|info| (peer, info)));
-            let same_build = infos.filter(|(_, info)| info.version == ours.version);
-            present.extend(same_build.map(|(peer, info)| (peer, Executor::of(info))));
-        });
-        present
+            let capable = infos.chain([(ours.id, &ours)]).filter(|(_, info)| versions.contains(&info.version.as_str()));
+            capable.map(|(peer, info)| (peer, Executor::of(info))).collect()
+        })
     }
 }
 

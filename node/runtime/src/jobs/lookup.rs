@@ -8,13 +8,14 @@ use std::time::Duration;
 use futures::future::join_all;
 use futures::{StreamExt, stream};
 use shoal_cluster::common::ServiceFuture;
+use shoal_messages::TASK_ANSWER_MARK;
 use shoal_types::{
     Error, ErrorClass, JobDetails, JobGraph, JobId, JobOptions, JobStanding, JobState, JobSummary, JobWait, KeyLabel,
     PeerId, ProgramReport, Request, Response, Result,
 };
 
 use crate::jobs::Jobs;
-use crate::jobs::answer::Answer;
+use crate::jobs::answer::{Answer, Update};
 use crate::jobs::follower::Follower;
 use crate::jobs::record::{JobEnding, RECORDS, is_expired, key_of, listed_expiry};
 use crate::jobs::stored_answer::not_kept;
@@ -118,7 +119,8 @@ impl Jobs {
         if details.summary.state == JobState::Done && !details.has_answer {
             return Err(not_kept(job));
         }
-        Ok(Follower::onlooker(self, job).into_answer())
+        let answer = Follower::onlooker(self, job).into_answer();
+        Ok(if self.has_engine() { refuse_task_values(answer) } else { answer })
     }
 
     /// Cancels a job, and waits a moment for its end. Nothing happens if it is over.
@@ -134,6 +136,7 @@ impl Jobs {
                     }
                     Ok(JobLocation::Ended(_)) => return Ok(()),
                     Ok(JobLocation::Running(peer)) => self.call(peer, Request::JobCancel { job }).await.map(drop),
+                    Err(Error::NotReady { .. }) if self.cancel_stranded(job).await == Ok(true) => Ok(()),
                     Err(error) if error.class() == ErrorClass::Retry => Err(error),
                     Err(error) => return outcome.and(Err(error)),
                 };
@@ -234,6 +237,19 @@ impl Jobs {
         let same = self.same_build();
         self.members.look(|table| table.live().map(|(peer, _)| peer).filter(|peer| !same.contains_key(peer)).collect())
     }
+}
+
+/// The clients of an engine read Arrow, which the values of a Rust task are not.
+fn refuse_task_values(Answer { job, updates }: Answer) -> Answer {
+    let mut is_first = true;
+    let check = move |update| match update {
+        Ok(Update::Frame(frame)) if std::mem::take(&mut is_first) && frame.starts_with(TASK_ANSWER_MARK) => {
+            let hint = "read them with Mesh::follow of the crate shoal-mesh, or have the job store them with store_in";
+            Err(Error::invalid(format!("job {job} is done, and its results are Rust values"), hint))
+        }
+        other => other,
+    };
+    Answer { job, updates: updates.map(check).boxed() }
 }
 
 fn has_ended(state: &JobState) -> bool {

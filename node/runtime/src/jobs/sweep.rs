@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use futures::future::select;
 use futures::{StreamExt, stream};
+use shoal_messages::Capability;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_types::{Error, JobStanding, ObjectEntry, Result};
 
@@ -39,6 +40,7 @@ const SWEPT_AT_ONCE: usize = 16;
 
 impl Jobs {
     /// Sweeps for as long as this peer has the lowest id among the live peers of its build, guests apart.
+    /// Peers with and without an engine each have a sweeper, which revives the jobs that it can coordinate.
     pub(crate) async fn run_sweeps(self: Arc<Self>) {
         let (mut due, mut orphans) = (None, BTreeSet::new());
         let mut tombstones_due = self.ports.clock.now() + SWEEP_EVERY;
@@ -87,13 +89,19 @@ impl Jobs {
     }
 
     pub(super) fn is_sweeper(&self) -> bool {
-        let version = &self.config.info.version;
+        if !self.has_engine() {
+            // The peers that can revive the jobs of Rust tasks may all be guests.
+            let first = self.same_build().into_iter().map(|(peer, executor)| (executor.is_guest, peer)).min();
+            return first.is_some_and(|(_, peer)| peer == self.me);
+        }
         if self.is_guest() {
             return false;
         }
+        let builds = self.builds();
+        let versions = builds.with(&Capability::engine());
         self.members.look(|table| {
             let mut lower = table.live().take_while(|(peer, _)| *peer < self.me).filter(|(_, entry)| !entry.is_guest());
-            !lower.any(|(_, entry)| entry.info.as_ref().is_some_and(|info| info.version == *version))
+            !lower.any(|(_, entry)| entry.info.as_ref().is_some_and(|info| versions.contains(&info.version.as_str())))
         })
     }
 
@@ -127,6 +135,9 @@ impl Jobs {
                 return Ok(None);
             }
         };
+        if record.work().is_some_and(|work| !self.can_coordinate(work)) {
+            return Ok(None);
+        }
         if self.standing_at(record.coordinator, record.job).await? == JobStanding::Runs {
             return Ok(None);
         }

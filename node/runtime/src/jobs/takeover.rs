@@ -5,8 +5,11 @@ use std::sync::Arc;
 use futures::future::join_all;
 use ractor::call;
 use shoal_cluster::common::member_table::MemberEntry;
+use shoal_messages::Capability;
 use shoal_ports::{Flow, FlowWriter};
-use shoal_types::{Error, Etag, FlowHeader, JobId, JobStanding, PeerId, Request, Response, Result, Salvage, wire};
+use shoal_types::{
+    Error, Etag, FlowHeader, JobId, JobStanding, JobWork, PeerId, Request, Response, Result, Salvage, wire,
+};
 
 use crate::jobs::coordinator::{CoordinatorArgs, JobOrigin};
 use crate::jobs::executors::Executor;
@@ -75,6 +78,9 @@ impl Jobs {
     ) -> Result<()> {
         let starting = self.mark_starting(record.job).filter(|_| !self.is_stopping());
         let _starting = starting.ok_or_else(|| self.not_ready("it is taking the job over already, or stopping"))?;
+        if verdict.is_none() && record.work().is_some_and(|work| !self.can_coordinate(work)) {
+            return Err(self.not_ready("the job's coordinator is gone, and it waits for a peer of the same kind"));
+        }
         if verdict.is_none() && self.is_left_to_its_version(&record) {
             return Err(self.not_ready("the job waits for a peer of the version that planned it"));
         }
@@ -88,7 +94,7 @@ impl Jobs {
             (given, found) => given.or(found),
         };
         if let JobProgress::Running { work, version, .. } = &record.progress
-            && *version != self.info().version
+            && !self.is_own_release(version)
             && verdict.is_none()
         {
             if record.is_durable && self.is_write(work) {
@@ -112,6 +118,26 @@ impl Jobs {
         .map(drop)
     }
 
+    /// Cancels a job whose coordinator is gone, if no live peer could take it over. Returns whether it did.
+    pub(super) async fn cancel_stranded(self: &Arc<Self>, job: JobId) -> Result<bool> {
+        let Some((record, etag)) = self.read_record(job).await?.filter(|(record, _)| record.job == job) else {
+            return Ok(false);
+        };
+        let is_stranded = |work: &Arc<JobWork>| self.peers_with(&Capability::to_coordinate(work)).is_empty();
+        if !record.work().is_some_and(is_stranded)
+            || self.standing_at(record.coordinator, job).await? == JobStanding::Runs
+        {
+            return Ok(false);
+        }
+        // Only a peer of its kind could tell whether it has written anything.
+        let is_task = record.work().is_some_and(|work| Capability::task_of(work).is_some());
+        let verdict = match record.is_durable && !is_task {
+            true => Error::unknown_outcome(Error::Cancelled, ""),
+            false => Error::Cancelled,
+        };
+        self.take_over(record, etag, Some(verdict)).await.map(|()| true)
+    }
+
     /// Whether a job has a plan of another version, and a living member of that version can go on with it.
     fn is_left_to_its_version(&self, record: &JobRecord) -> bool {
         let JobProgress::Running { version, .. } = &record.progress else { return false };
@@ -119,7 +145,7 @@ impl Jobs {
             peer != record.coordinator
                 && entry.info.as_ref().is_some_and(|info| info.version == *version && !info.is_guest())
         };
-        record.is_durable && *version != self.info().version && self.members.look(|table| table.live().any(can_go_on))
+        record.is_durable && !self.is_own_release(version) && self.members.look(|table| table.live().any(can_go_on))
     }
 
     /// Whether the coordinator of a job is known as dead, or has forgotten the job by a restart.
@@ -153,7 +179,7 @@ impl Jobs {
             }
             // Another plan would run all programs again, and no log tells what they have done.
             JobProgress::Running { work, version, .. }
-                if record.is_durable && *version != self.info().version && self.calls_programs(work) =>
+                if record.is_durable && !self.is_own_release(version) && self.calls_programs(work) =>
             {
                 let what = format!("the job was planned by version {version}, and no such peer has taken it over");
                 Some(match self.is_write(work) {

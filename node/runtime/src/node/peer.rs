@@ -4,6 +4,7 @@ mod actors;
 mod admin;
 mod buckets;
 mod faces;
+mod folders;
 mod garbage;
 pub(crate) mod jobs;
 mod keys;
@@ -25,6 +26,7 @@ use ractor::{ActorRef, call};
 use shoal_cluster::common::config::PeerConfig;
 use shoal_cluster::common::shutdown::StopReason;
 use shoal_cluster::membership::members::MembersMsg;
+use shoal_messages::Capabilities;
 use shoal_ports::{Inbound, Ports};
 use shoal_types::{Caller, ChunkId, JobTerms, Layout, PeerId, Result, Secrets};
 use tokio::sync::{mpsc, watch};
@@ -52,7 +54,18 @@ pub struct Peer {
 impl Peer {
     /// Starts a peer's actors over its ports. `inbound` is the transport's.
     pub async fn start(config: PeerConfig, ports: Ports, inbound: mpsc::Receiver<Inbound>) -> Result<Peer> {
-        let services = Services::new(config, ports);
+        Self::start_with(Capabilities::stock(), config, ports, inbound).await
+    }
+
+    /// Starts a peer with other capabilities than an engine. Its version must be [theirs](Capabilities::version).
+    #[doc(hidden)]
+    pub async fn start_with(
+        capabilities: Capabilities,
+        config: PeerConfig,
+        ports: Ports,
+        inbound: mpsc::Receiver<Inbound>,
+    ) -> Result<Peer> {
+        let services = Services::with_capabilities(config, ports, capabilities);
         MeshCredentials::connect(&services);
         let (stop, stopped) = watch::channel(None);
         let start = SupervisorArgs { services: services.clone(), inbound, stopped: stop };
@@ -126,6 +139,12 @@ impl Peer {
     /// The other peers that are reachable now, by id.
     pub fn live(&self) -> Vec<PeerId> {
         self.services.members.look(|table| table.live().map(|(peer, _)| peer).collect())
+    }
+
+    /// What the peers that report this version can do; `None` for another release, and until one has said it.
+    #[doc(hidden)]
+    pub fn capabilities_of(&self, version: &str) -> Option<Capabilities> {
+        self.services.jobs.builds().of(version).cloned()
     }
 
     /// The number of [`Peer::live`] peers.

@@ -7,6 +7,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_cluster::common::rpc::{RequestHandler, read_end, send_error};
+use shoal_messages::{Call, Reply};
 use shoal_ports::Flow;
 use shoal_types::{
     FlowHeader, JobStanding, PeerId, RegisterKey, RegisterOp, Request, Response, Result, TaskTerms, wire,
@@ -145,6 +146,13 @@ impl Services {
                 Ok(Response::Done)
             }
             Request::Condition => self.condition().await.map(Response::Condition),
+        }
+    }
+
+    pub(super) fn reply_to(&self, call: Call) -> Reply {
+        match call {
+            Call::Capabilities => Reply::Capabilities { capabilities: (*self.jobs.capabilities.own).clone() },
+            Call::Unknown => Reply::Unknown,
         }
     }
 

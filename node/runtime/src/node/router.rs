@@ -10,6 +10,7 @@ use shoal_cluster::common::given_up;
 use shoal_cluster::layout::manager::LayoutMsg;
 use shoal_cluster::layout::merge::ClusterInfo;
 use shoal_cluster::membership::members::MembersMsg;
+use shoal_messages::Call;
 use shoal_ports::Inbound;
 use shoal_types::{Error, Gossip, Request, Response, wire};
 use tokio::sync::mpsc;
@@ -117,6 +118,13 @@ impl Services {
                 }
                 Err(error) => tracing::warn!(%error, from = %from.short(), "invalid gossip frame"),
             },
+            Inbound::Call { request, reply, .. } if Call::is_in(&request) => {
+                let answer = Call::decode(&request).and_then(|call| self.reply_to(call).encode());
+                match answer.or_else(|error| wire::encode(&Err::<Response, Error>(error))) {
+                    Ok(frame) => reply.send(frame),
+                    Err(error) => tracing::error!(%error, "a reply could not be encoded"),
+                }
+            }
             Inbound::Call { from, request, reply } => {
                 let services = self.clone();
                 services.clone().spawn("call", async move {

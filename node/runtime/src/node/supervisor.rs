@@ -193,6 +193,7 @@ fn connect_membership(services: &Services) {
         match event {
             MembershipEvent::Linked { peer, info } => {
                 layouts.measure_anew(peer);
+                jobs.learn_capabilities(peer, &info);
                 layouts.actor.cast(LayoutMsg::Linked { peer, theirs: ClusterInfo::of(&info) });
             }
             MembershipEvent::RoleChanged => {

@@ -1,7 +1,8 @@
 //! Which live names there are, and which peers keep each.
 //!
 //! Each live name has a marker in the mesh's own bucket. The acceptors of the marker are its
-//! keepers, in their rank. So a peer finds its names by a short scan of its own disk.
+//! keepers, in their rank. So a peer finds its names by a short scan of its own disk. An acceptor
+//! without an engine has a substitute, which lists the markers of the mesh.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -12,14 +13,14 @@ use bytes::Bytes;
 use futures::future::select;
 use futures::{StreamExt, stream};
 use shoal_cluster::common::lock;
-use shoal_cluster::common::member_table::MemberEntry;
 use shoal_cluster::common::watch::Watch;
+use shoal_messages::Capability;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::objects::request::ContentOptions;
 use shoal_ports::TaskHandle;
 use shoal_types::{
-    BucketName, Caller, Error, Format, Live, NameValue, ObjectName, PeerId, RegisterKey, RegisterKind, RegisterSpan,
-    Result, wire,
+    BucketName, Caller, Error, Format, Live, NameValue, ObjectName, PeerId, PeerInfo, RegisterKey, RegisterKind,
+    RegisterSpan, Result, wire,
 };
 
 use crate::streams::Streams;
@@ -34,6 +35,9 @@ const PAGE: usize = 500;
 
 /// How often a peer looks for markers that no hint has told it of.
 const SCAN_EVERY: Duration = Duration::from_secs(30);
+
+/// How often it lists all markers instead, while some members have no engine. A death may have made it a keeper.
+const LIST_EVERY: Duration = Duration::from_secs(10);
 
 /// An unrecorded error is shown for so long. One that lasts comes again sooner.
 const UNRECORDED_SHOWN: Duration = Duration::from_secs(30);
@@ -85,18 +89,24 @@ impl Drop for KeepersGuard<'_> {
 impl Streams {
     /// Runs a keeper for each marker here, for as long as the peer runs.
     pub(crate) async fn run_keepers(self: Arc<Self>) {
-        if self.ports.files.is_some() {
+        if self.ports.files.is_some() || !self.jobs.has_engine() {
             return;
         }
         *lock(&self.registry.0) = Some(BTreeMap::new());
         let _running = KeepersGuard(&self.registry);
         loop {
-            let seen = self.layout.version();
-            match self.marked_here().await {
+            let builds = &self.jobs.capabilities.builds;
+            let (seen_layout, seen_builds) = (self.layout.version(), builds.version());
+            let is_mixed = self.has_members_without_engine();
+            let marked = if is_mixed { self.marked().await } else { self.marked_here().await };
+            let pause = if is_mixed { LIST_EVERY } else { SCAN_EVERY };
+            match marked {
                 Ok(names) => names.iter().for_each(|name| _ = self.keep(name)),
                 Err(error) => tracing::debug!(%error, "the markers of live names could not be read"),
             }
-            select(pin!(self.layout.after(seen)), self.ports.clock.sleep(SCAN_EVERY)).await;
+            let (layout_changed, build_learned) =
+                (pin!(self.layout.after(seen_layout)), pin!(builds.after(seen_builds)));
+            select(select(layout_changed, build_learned), self.ports.clock.sleep(pause)).await;
         }
     }
 
@@ -149,28 +159,57 @@ impl Streams {
 
     /// The living keepers of a name that run this version, in their rank.
     pub(super) fn keepers(&self, name: &ObjectName) -> Vec<PeerId> {
-        self.keepers_of_versions(name, |version| version == self.config.info.version)
+        let (acceptors, builds) = (self.live_acceptors(name), self.jobs.builds());
+        let versions = builds.with(&Capability::engine());
+        let capable = acceptors.iter().filter(|info| versions.contains(&info.version.as_str()));
+        let mut keepers: Vec<PeerId> = capable.map(|info| info.id).collect();
+        let vacancies = acceptors.iter().filter(|info| builds.lacks_engine(&info.version)).count();
+        if vacancies > 0 && self.jobs.has_engine() {
+            let substitutes = self.substitutes(name, &keepers);
+            keepers.extend(substitutes.into_iter().take(vacancies));
+        }
+        keepers
+    }
+
+    /// The peers with an engine that take the places of acceptors without one, by rendezvous hashing. Guests do
+    /// only where no member has an engine.
+    fn substitutes(&self, name: &ObjectName, keepers: &[PeerId]) -> Vec<PeerId> {
+        let mut peers = self.jobs.same_build();
+        let has_member = peers.values().any(|executor| !executor.is_guest);
+        peers.retain(|peer, executor| !keepers.contains(peer) && executor.is_guest != has_member);
+        let mut peers: Vec<PeerId> = peers.into_keys().collect();
+        let hasher = blake3::Hasher::new().update(name.as_str().as_bytes()).clone();
+        peers.sort_by_cached_key(|peer| *hasher.clone().update(peer.as_bytes()).finalize().as_bytes());
+        peers
     }
 
     /// The living keepers of a name that run an earlier release.
     pub(super) fn older_keepers(&self, name: &ObjectName) -> Vec<PeerId> {
-        let numbers = |version: &str| version.split(['.', '-']).map_while(|it| it.parse().ok()).collect::<Vec<u32>>();
+        let numbers = |version: &str| {
+            version.split(['.', '-', '+']).take(3).map_while(|it| it.parse().ok()).collect::<Vec<u32>>()
+        };
         let ours = numbers(&self.config.info.version);
-        self.keepers_of_versions(name, |version| numbers(version) < ours)
+        self.live_acceptors(name).iter().filter(|info| numbers(&info.version) < ours).map(|info| info.id).collect()
     }
 
-    fn keepers_of_versions(&self, name: &ObjectName, is_wanted: impl Fn(&str) -> bool) -> Vec<PeerId> {
+    /// The living acceptors of a name's marker, in their rank.
+    fn live_acceptors(&self, name: &ObjectName) -> Vec<Arc<PeerInfo>> {
         let (Some(layout), Ok(marker)) = (self.layout(), marker_of(name)) else { return Vec::new() };
-        let mut peers = layout.acceptors(marker.as_str()).current;
-        let can_keep =
-            |entry: &MemberEntry| entry.is_live() && entry.info.as_ref().is_some_and(|info| is_wanted(&info.version));
+        let (peers, ours) = (layout.acceptors(marker.as_str()).current, self.info());
         self.members.look(|table| {
-            peers.retain(|peer| match *peer == self.me {
-                true => is_wanted(&self.config.info.version),
-                false => table.entries.get(peer).is_some_and(can_keep),
-            })
-        });
-        peers
+            let info_of = |peer: PeerId| match peer == self.me {
+                true => Some(ours.clone()),
+                false => table.entries.get(&peer).filter(|entry| entry.is_live())?.info.clone(),
+            };
+            peers.into_iter().filter_map(info_of).collect()
+        })
+    }
+
+    /// Whether this peer may be the substitute for an acceptor, whose markers are not on its disk.
+    fn has_members_without_engine(&self) -> bool {
+        let builds = self.jobs.builds();
+        let lacks_engine = |info: &Arc<PeerInfo>| !info.is_guest() && builds.lacks_engine(&info.version);
+        self.members.look(|table| table.entries.values().filter_map(|entry| entry.info.as_ref()).any(lacks_engine))
     }
 
     /// Writes the marker of a name, before the name itself. Its content is new each time, so a

@@ -254,7 +254,7 @@ impl CoordinatorState {
         let (jobs, id) = (self.jobs.clone(), self.record.job);
         let layout = jobs.layout();
         let program_peers = if self.runs_programs() { jobs.program_peers.in_turn(id) } else { Vec::new() };
-        let slots = jobs.same_build().into_iter().map(|(peer, executor)| (peer, executor.slots)).collect();
+        let slots = self.executors().into_iter().map(|(peer, executor)| (peer, executor.slots)).collect();
         let runs = task_placement::runs(plan, &slots);
         jobs.measure_all();
         let (blocks, sites) = (jobs.block_owners_for_jobs(), jobs.sites());
@@ -275,6 +275,9 @@ impl CoordinatorState {
         let mut job = job.map_err(|error| Error::bug(format!("a plan that cannot be run: {}", error.0)))?;
         job.set_time(jobs.ports.clock.now());
         job.share_long_pins();
+        if self.task_runners.is_some() {
+            job.expect_impure_tasks();
+        }
         job.set_patience(self.patience());
         if !self.runs_programs() || self.record.options.races_programs {
             job.allow_races();

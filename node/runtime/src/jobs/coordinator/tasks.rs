@@ -29,7 +29,10 @@ impl CoordinatorState {
             return vec![];
         }
         let (jobs, now) = (self.jobs.clone(), self.jobs.ports.clock.now());
-        let mut present = jobs.same_build();
+        let mut present = self.executors();
+        if let Err(error) = self.require_task_runner(&present) {
+            return vec![Action::Failed(error)];
+        }
         self.locate(&present);
         let mut actions = self.resolve_deaths(&present);
         self.excluded.retain(|_, (until, _)| *until > now);
@@ -74,7 +77,7 @@ impl CoordinatorState {
         }
         if !self.presumed_dead.is_empty() {
             // A peer that was lost just now may be known as dead, or have restarted.
-            actions.extend(self.resolve_deaths(&jobs.same_build()));
+            actions.extend(self.resolve_deaths(&self.executors()));
         }
         if !self.excluded.is_empty() {
             let myself = self.myself.clone();
@@ -139,7 +142,7 @@ impl CoordinatorState {
     pub(super) fn inherit_deaths(&mut self, note: StandbyNote) -> Vec<Action> {
         let StandbyNote { suspects, running_here: mut unconfirmed, incarnation, .. } = note;
         unconfirmed.retain(|suspect| !self.has_said_goodbye(suspect.peer));
-        let (now, present) = (self.jobs.ports.clock.now(), self.jobs.same_build());
+        let (now, present) = (self.jobs.ports.clock.now(), self.executors());
         for peer in unconfirmed.iter().map(|suspect| suspect.peer) {
             let incarnation = match self.origin {
                 JobOrigin::Takeover { predecessor, .. } if predecessor == peer => incarnation,

@@ -55,8 +55,7 @@ impl Peer {
 
     /// Refuses while a live peer runs another version.
     fn require_one_version(&self) -> Result<()> {
-        let ours = self.services.info().version.clone();
-        let is_other = |info: &PeerInfo| info.version != ours;
+        let is_other = |info: &PeerInfo| !self.services.jobs.is_own_release(&info.version);
         let other = self.services.members.look(|table| {
             table.live().find(|(_, entry)| entry.info.as_deref().is_some_and(is_other)).map(|(peer, _)| peer)
         });
