@@ -75,12 +75,31 @@ const ALLOWED: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "shoal-tasks",
+        &["shoal-types", "shoal-messages", "shoal-ports", "shoal-chunker", "shoal-table-guard", "shoal-runtime"],
+    ),
+    (
+        "shoal-mesh",
+        &[
+            "shoal-types",
+            "shoal-messages",
+            "shoal-ports",
+            "shoal-chunker",
+            "shoal-table-guard",
+            "shoal-net",
+            "shoal-store",
+            "shoal-runtime",
+            "shoal-tasks",
+        ],
+    ),
+    (
         "shoal-host",
         &[
             "shoal-types",
             "shoal-messages",
             "shoal-ports",
             "shoal-net",
+            "shoal-mesh",
             "shoal-engine",
             "shoal-programs",
             "shoal-remote",
@@ -134,6 +153,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "shoal-cli",
         &[
             "shoal-messages",
+            "shoal-mesh",
             "shoal-formats",
             "shoal-table-guard",
             "shoal-types",
@@ -149,6 +169,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "shoal-bench",
         &[
+            "shoal-mesh",
             "shoal-types",
             "shoal-placement",
             "shoal-engine",
@@ -162,6 +183,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "shoal",
         &[
+            "shoal-mesh",
             "shoal-types",
             "shoal-ports",
             "shoal-net",
@@ -187,6 +209,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &[
             "shoal-messages",
             "shoal-chunker",
+            "shoal-tasks",
             "shoal-types",
             "shoal-relay",
             "shoal-job",

@@ -1,27 +1,26 @@
 //! A mesh of one peer inside the process, for `shoal sql` where no peer runs.
 //!
 //! It is the same runtime and engine as everywhere, on ports that touch
-//! nothing: [`NullTransport`] to talk to, a [`MemoryStore`] that is gone with the
+//! nothing: nobody to talk to, a [`MemoryStore`] that is gone with the
 //! process. Tables are local files. It is there within some tens of ms.
 
 mod lazy_programs;
 mod memory_store;
-mod nobody;
 
 use std::sync::Arc;
 
 use shoal_engine::EngineConfig;
+use shoal_mesh::host::{Network, OsRng, cores, memory_bytes, this_machine};
 use shoal_ports::LocalFiles;
 use shoal_remote::{Allowed, RemoteConfig};
 use shoal_types::{PeerId, PeerInfo, Result, RoleChange};
 use tempfile::TempDir;
 
-use crate::start::{Network, Parts, RunningPeer, engine_config};
-use crate::system::{OsRng, SystemFiles, cores, memory_bytes, this_machine};
+use crate::start::{Parts, RunningPeer, engine_config};
+use crate::system::SystemFiles;
 
 use lazy_programs::LazyPrograms;
 use memory_store::MemoryStore;
-pub(crate) use nobody::NullTransport;
 
 /// A one-peer mesh that runs in this process.
 pub struct Embedded {

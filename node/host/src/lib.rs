@@ -1,4 +1,4 @@
-//! A peer on this machine: the runtime on the real clock, disk and network.
+//! A peer on this machine with the query engine. The crate `shoal-mesh` has the same peer without it.
 //!
 //! - [`Embedded`] is a mesh of one inside a program: SQL over local files, and
 //!   objects that live as long as the process.
@@ -10,22 +10,19 @@
 
 mod database_access;
 mod embedded;
-mod memory;
 mod mesh_peer;
 mod start;
 mod system;
 
 pub use embedded::Embedded;
-pub use memory::slots;
 pub use mesh_peer::MeshPeer;
+pub use shoal_mesh::host::{
+    DiskOptions, Network, OsRng, cores, host_name, machine, memory_bytes, open_disk, open_store, slots, this_machine,
+};
 pub use shoal_programs::{ProgramOffer, end_programs};
 pub use shoal_remote::{Allowed, RemoteConfig};
-pub use start::{
-    DiskOptions, Network, Parts, RunningPeer, engine_config, open_disk, open_store, programs, programs_with,
-};
-pub use system::{
-    OsRng, SystemFiles, cores, end_with_parent, host_name, leave_session, machine, memory_bytes, this_machine,
-};
+pub use start::{Parts, RunningPeer, engine_config, programs, programs_with};
+pub use system::{SystemFiles, end_with_parent, leave_session};
 
 #[deprecated(note = "use `RunningPeer`")]
 pub type Running = RunningPeer;

@@ -1,12 +1,12 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use shoal_mesh::host::{DiskOptions, Network, cores, memory_bytes, open_disk, open_store, this_machine};
 use shoal_remote::{Allowed, RemoteConfig};
 use shoal_runtime::{ready_layout, remembered_secrets};
 use shoal_types::{Layout, PeerInfo, Result, RoleChange, SecretText};
 
-use crate::start::{DiskOptions, Network, Parts, RunningPeer, engine_config, open_disk, open_store};
-use crate::system::{cores, memory_bytes, this_machine};
+use crate::start::{Parts, RunningPeer, engine_config};
 
 /// A peer of a mesh, to be started inside a program.
 #[derive(Debug, Clone)]

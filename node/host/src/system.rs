@@ -1,46 +1,8 @@
-//! The real world, as a peer's ports: time, randomness, tasks, files.
+//! What only the binary and the engine need of the machine: local files as tables, and the parent process.
 
-mod cgroup;
-mod clock;
 mod files;
-mod machine;
 mod parent;
-mod posix;
-mod process;
-mod rng;
-mod spawner;
 mod table_store;
 
-use shoal_types::{PeerId, PeerInfo};
-
-pub(crate) use clock::SystemClock;
 pub use files::SystemFiles;
-pub use machine::{cores, host_name, machine, memory_bytes};
 pub use parent::{end_with_parent, leave_session};
-pub(crate) use process::process_usage;
-pub use rng::OsRng;
-pub(crate) use spawner::TokioSpawner;
-
-/// A peer's weight if nothing is said.
-const WEIGHT: u32 = 100;
-
-/// What a peer of this process says of itself, if nothing else is asked for.
-pub fn this_machine(peer: PeerId) -> PeerInfo {
-    PeerInfo {
-        id: peer,
-        name: host_name(),
-        zone: host_name(),
-        weight: WEIGHT,
-        addresses: Vec::new(),
-        version: env!("CARGO_PKG_VERSION").into(),
-        incarnation: 0,
-        machine: machine(),
-        pid: std::process::id(),
-        slots: u32::try_from(cores()).unwrap_or(1),
-        gateway: None,
-        leaves: false,
-        revision: 0,
-        mesh: None,
-        replicas: None,
-    }
-}

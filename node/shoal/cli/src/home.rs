@@ -12,15 +12,15 @@
 //!   DIR/neighbours.json  the gateways of its mesh on this machine, if there are several
 //! ```
 
-use std::fs::{self, File, OpenOptions, Permissions};
-use std::io::{ErrorKind, Read, Write};
+use std::fs;
+use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpStream};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rand::Rng;
 use serde::{Deserialize, Serialize};
+use shoal_mesh::host::data_dir::{self, DataDir, read_secret};
 use shoal_net::Secret;
 use shoal_types::{Faces, Layout, SecretText};
 
@@ -39,8 +39,6 @@ pub const ALLOW_REMOTE_VAR: &str = "SHOAL_ALLOW_REMOTE";
 /// The environment variable with the default of `shoal up --answer-cache`.
 pub const ANSWER_CACHE_VAR: &str = "SHOAL_ANSWER_CACHE";
 
-/// The size limit of a secret file or `peer.json`, in bytes.
-const FILE_BYTES_MAX: u64 = 64 << 10;
 /// How long a gateway on this machine may take to accept a connection.
 const CONNECT_TIME_MAX: Duration = Duration::from_millis(500);
 
@@ -80,13 +78,8 @@ impl Home {
 
     /// Creates the directory, accessible only to its owner.
     pub fn create(&self) -> Result<(), Failure> {
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.dir).map_err(|error| {
-            let failure = match error.kind() {
-                ErrorKind::AlreadyExists => Failure::request(format!("'{}' is no directory", self.dir.display()), ""),
-                _ => Failure::file("make the directory", &self.dir, &error),
-            };
-            failure.hinting("a peer keeps its data there; name another directory with --dir DIR, or SHOAL_DIR")
-        })
+        let hint = "a peer keeps its data there; name another directory with --dir DIR, or SHOAL_DIR";
+        DataDir(&self.dir).create().map_err(|error| Failure::from(error).hinting(hint))
     }
 
     pub fn dir(&self) -> &Path {
@@ -102,7 +95,7 @@ impl Home {
     }
 
     pub fn spill(&self) -> PathBuf {
-        self.dir.join("spill")
+        DataDir(&self.dir).spill()
     }
 
     /// The directory in which programs run.
@@ -111,7 +104,7 @@ impl Home {
     }
 
     pub fn secret_file(&self) -> PathBuf {
-        self.dir.join("secret")
+        DataDir(&self.dir).secret_file()
     }
 
     pub fn log_file(&self) -> PathBuf {
@@ -127,18 +120,7 @@ impl Home {
 
     /// Reads the peer's key, or generates it at the first start.
     pub fn identity(&self) -> Result<[u8; 32], Failure> {
-        let path = self.dir.join("identity");
-        if let Some(bytes) = read_bounded(&path)? {
-            return <[u8; 32]>::try_from(bytes).map_err(|bytes| {
-                Failure::request(
-                    format!("'{}' is not an identity: it has {} bytes, not 32", path.display(), bytes.len()),
-                    "restore it from a copy; or remove it, and the peer comes back as a new one",
-                )
-            });
-        }
-        let identity = random::bytes::<32>()?;
-        write_private(&path, &identity)?;
-        Ok(identity)
+        Ok(DataDir(&self.dir).identity()?)
     }
 
     /// Whether a peer was ever started in this directory.
@@ -148,7 +130,7 @@ impl Home {
 
     /// Reads the stored secret, if there is one.
     pub fn stored_secret(&self) -> Result<Option<String>, Failure> {
-        read_secret(&self.secret_file())
+        Ok(DataDir(&self.dir).stored_secret()?)
     }
 
     /// Finds the mesh's secret in the environment, `file`, the invite or the directory, in this order.
@@ -198,10 +180,7 @@ impl Home {
 
     /// Stores the mesh's current secret.
     pub fn store_secret(&self, secret: &SecretText) -> Result<(), Failure> {
-        if self.stored_secret()?.as_deref() == Some(secret.reveal()) {
-            return Ok(());
-        }
-        write_private(&self.secret_file(), format!("{}\n", secret.reveal()).as_bytes())
+        Ok(DataDir(&self.dir).store_secret(secret)?)
     }
 
     /// Reads this peer's copy of the mesh's certificate authority.
@@ -288,49 +267,20 @@ impl Home {
     }
 }
 
-fn read_secret(path: &Path) -> Result<Option<String>, Failure> {
-    let Some(bytes) = read_bounded(path)? else { return Ok(None) };
-    let text = String::from_utf8(bytes)
-        .map_err(|_| Failure::request(format!("the secret in '{}' is not text", path.display()), ""))?;
-    Ok(Some(text.trim().to_owned()).filter(|text| !text.is_empty()))
-}
-
 /// Reads a small file. `None` if it does not exist.
 pub(crate) fn read_bounded(path: &Path) -> Result<Option<Vec<u8>>, Failure> {
-    let file = match File::open(path) {
-        Ok(file) => file,
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(Failure::file("open", path, &error)),
-    };
-    let mut bytes = Vec::new();
-    file.take(FILE_BYTES_MAX).read_to_end(&mut bytes).map_err(|error| Failure::file("read", path, &error))?;
-    Ok(Some(bytes))
+    Ok(data_dir::read_bounded(path)?)
 }
 
 /// Atomically writes a file that only its owner can read.
 pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
-    let fail = |error: std::io::Error| Failure::file("write", path, &error);
-    let temporary = path.with_extension(format!("{}.tmp", std::process::id()));
-    let written =
-        OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&temporary).and_then(|mut file| {
-            file.set_permissions(Permissions::from_mode(0o600))?;
-            file.write_all(bytes)?;
-            file.sync_all()
-        });
-    written.and_then(|()| fs::rename(&temporary, path)).map_err(|error| {
-        let _ = fs::remove_file(&temporary);
-        fail(error)
-    })?;
-    // Sync the directory to make the rename durable. A peer that lost its key in a crash would be a
-    // stranger to its mesh.
-    match path.parent() {
-        Some(dir) => File::open(dir).and_then(|dir| dir.sync_all()).map_err(fail),
-        None => Ok(()),
-    }
+    Ok(data_dir::write_private(path, bytes)?)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
     use super::*;
 
     fn home() -> (tempfile::TempDir, Home) {

@@ -26,6 +26,7 @@ use shoal_host::{
     DiskOptions, Network, Parts, RunningPeer, cores, end_programs, end_with_parent, engine_config, host_name,
     leave_session, memory_bytes, open_disk, open_store, programs_with, slots, this_machine,
 };
+use shoal_mesh::host::PEERS_PORT;
 use shoal_remote::{Allowed, RemoteConfig};
 use shoal_runtime::{Peer, StopReason, ready_guest, ready_layout, remembered_name, remembered_secrets};
 use shoal_types::{Layout, PeerInfo, RoleChange, SecretText};
@@ -44,8 +45,7 @@ const REQUESTS_TIME_MAX: Duration = Duration::from_secs(1);
 /// already on disk.
 const STOP_TIME_MAX: Duration = Duration::from_secs(15);
 
-/// The default ports: for other peers, and for the gateway.
-const PEERS_PORT: u16 = 7400;
+/// The default port of the gateway.
 const GATEWAY_PORT: u16 = 7480;
 
 /// A size, or 0 for no cache.

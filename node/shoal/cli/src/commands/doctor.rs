@@ -7,6 +7,7 @@ mod relays;
 use clap::Args;
 use shoal_gateway::view::{ExaminationView, StatusView};
 use shoal_gateway::{ClientError, LocalAccess};
+use shoal_messages::release_of;
 use shoal_types::{Error, Health};
 
 use crate::failure::Failure;
@@ -189,7 +190,7 @@ fn member_findings(version: &str, examination: &ExaminationView) -> Vec<Finding>
             "have both follow a time server (chrony, systemd-timesyncd); nothing is lost, but times in logs mislead",
         ));
     }
-    if examination.version != version {
+    if release_of(&examination.version) != release_of(version) {
         findings.push(Finding::new(
             "version",
             Grade::Odd,

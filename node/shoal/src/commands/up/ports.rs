@@ -1,16 +1,8 @@
-//! Chooses default ports. A second peer on the same machine takes the next free one.
+//! The addresses at which a peer listens.
 
-use std::net::{IpAddr, SocketAddr, TcpListener};
+use std::net::SocketAddr;
 
-/// The number of ports tried after the default.
-const TRIED_MAX: u16 = 16;
-
-/// Returns the first free port from `usual` on, or `usual` itself if none is free.
-pub(super) fn first_free(ip: IpAddr, usual: u16) -> SocketAddr {
-    let is_free = |address: &SocketAddr| TcpListener::bind(address).is_ok();
-    let tried = (usual..=usual.saturating_add(TRIED_MAX)).map(|port| SocketAddr::new(ip, port));
-    tried.clone().find(is_free).unwrap_or(SocketAddr::new(ip, usual))
-}
+pub(super) use shoal_mesh::host::first_free;
 
 /// Parses an address to listen at.
 pub(crate) fn parse_address(text: &str) -> Result<SocketAddr, String> {
@@ -33,13 +25,5 @@ mod tests {
             assert!(parse_address(port).unwrap_err().contains("0.0.0.0:7400"), "{port}");
         }
         assert!(parse_address("here").unwrap_err().starts_with("IP:PORT"));
-    }
-
-    #[test]
-    fn a_port_that_is_taken_is_left_to_who_has_it() {
-        let taken = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-        let _holder = TcpListener::bind(taken).unwrap();
-        let free = first_free(taken.ip(), taken.port());
-        assert!(free.port() > taken.port() && free.port() - taken.port() <= TRIED_MAX, "{free} after {taken}");
     }
 }

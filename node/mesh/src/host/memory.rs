@@ -1,6 +1,5 @@
 //! How a peer shares out its memory.
 
-use shoal_engine::EngineConfig;
 use shoal_runtime::PeerConfig;
 
 const MIB: u64 = 1 << 20;
@@ -23,7 +22,7 @@ pub fn slots(cores: usize, memory_bytes: u64) -> u32 {
 /// The shares of a peer's memory, in bytes. A quarter is left for chunks, and
 /// for what operators take before they count it.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct MemoryShares {
+pub struct MemoryShares {
     /// Verified chunks of its own disk.
     pub own_chunks: u64,
     /// Verified chunks of other peers.
@@ -43,8 +42,8 @@ pub(crate) struct MemoryShares {
 }
 
 impl MemoryShares {
-    pub(crate) fn of(bytes: u64) -> Self {
-        let exchange = (bytes / 8).clamp(32 * MIB, EngineConfig::EXCHANGE_MEMORY_BYTES);
+    pub fn of(bytes: u64) -> Self {
+        let exchange = (bytes / 8).clamp(32 * MIB, 1024 * MIB);
         Self {
             own_chunks: (bytes / 16).clamp(32 * MIB, 2048 * MIB),
             remote_chunks: (bytes / 32).clamp(32 * MIB, 256 * MIB),

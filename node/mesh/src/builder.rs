@@ -1,0 +1,276 @@
+//! The options of a peer, and its start.
+
+use std::fmt;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use shoal_chunker::SpoolDir;
+use shoal_net::Secret;
+use shoal_ports::Rng;
+use shoal_runtime::{Peer, ready_guest, ready_layout, remembered_name, remembered_secrets};
+use shoal_tasks::{TaskCompute, TaskComputeConfig, Tasks};
+use shoal_types::{Error, Layout, PeerInfo, Result, RoleChange, SecretText};
+
+use crate::host::data_dir::DataDir;
+use crate::host::invite::Invite;
+use crate::host::{self, DiskOptions, MemoryShares, Network, OsRng, PeerParts, StartedPeer, SystemPorts};
+use crate::threads::SystemThreads;
+use crate::{Mesh, joining};
+
+/// The most tasks that a peer runs at once.
+const SLOTS_MAX: u32 = 1_024;
+
+/// The options of a peer. Without an invite, its first start forms a new mesh.
+#[derive(Clone, Default)]
+#[must_use = "a builder does nothing until it is started"]
+pub struct MeshBuilder {
+    tasks: Tasks,
+    invite: Option<SecretText>,
+    dir: Option<PathBuf>,
+    is_temporary: bool,
+    is_guest: bool,
+    name: Option<String>,
+    listen: Option<SocketAddr>,
+    advertise: Vec<String>,
+    slots: Option<u32>,
+    memory_bytes: Option<u64>,
+    replicas: Option<u32>,
+    role: RoleChange,
+}
+
+impl MeshBuilder {
+    /// The tasks that this peer runs. It can submit others too.
+    pub fn tasks(self, tasks: Tasks) -> Self {
+        Self { tasks, ..self }
+    }
+
+    /// Joins the mesh of this line, from [`Mesh::invite`] or `shoal invite`.
+    ///
+    /// An invite is full trust: with it a program reads, changes and deletes all data of the mesh.
+    pub fn invite(self, line: impl Into<String>) -> Self {
+        Self { invite: Some(SecretText::new(line.into())), ..self }
+    }
+
+    /// Where the peer keeps its identity and its data. One process at a time may use a directory.
+    ///
+    /// The default is `~/.local/share/shoal-NAME` for the program `NAME`, and a temporary one for a guest.
+    pub fn dir(self, dir: impl Into<PathBuf>) -> Self {
+        Self { dir: Some(dir.into()), is_temporary: false, ..self }
+    }
+
+    /// Keeps the data in a directory that is deleted when the peer stops, for tests and trials.
+    pub fn temporary(self) -> Self {
+        Self { dir: None, is_temporary: true, ..self }
+    }
+
+    /// Makes the peer a guest: it runs tasks and submits jobs, keeps no data, and may go at any time.
+    pub fn guest(self) -> Self {
+        Self { is_guest: true, ..self }
+    }
+
+    /// What people call the peer. The default is its name of the last start, or that of the machine.
+    pub fn name(self, name: impl Into<String>) -> Self {
+        Self { name: Some(name.into()), ..self }
+    }
+
+    /// Where it listens for other peers; port 0 takes a free one. The default is `0.0.0.0:7400`, or the next free port.
+    pub fn listen(self, address: impl Into<SocketAddr>) -> Self {
+        Self { listen: Some(address.into()), ..self }
+    }
+
+    /// Adds an address, as `HOST:PORT`, at which others reach it if that is not where it listens.
+    pub fn advertise(mut self, address: impl Into<String>) -> Self {
+        self.advertise.push(address.into());
+        self
+    }
+
+    /// How many tasks it runs at once: 1 to 1,024. The default is one for each core, as far as the memory bears that.
+    pub fn slots(self, slots: u32) -> Self {
+        Self { slots: Some(slots), ..self }
+    }
+
+    /// The memory from which its caches and buffers take their shares, in bytes. The default is the machine's.
+    pub fn memory(self, bytes: u64) -> Self {
+        Self { memory_bytes: Some(bytes), ..self }
+    }
+
+    /// The copies of each chunk in the mesh that it forms or joins. The default is 3.
+    pub fn replicas(self, replicas: u32) -> Self {
+        Self { replicas: Some(replicas), ..self }
+    }
+
+    /// Peers that may fail together have one zone, and copies go to different zones. The default is the machine.
+    pub fn zone(mut self, zone: impl Into<String>) -> Self {
+        self.role.zone = Some(zone.into());
+        self
+    }
+
+    /// Its share of the data relative to the others'. The default is 100.
+    pub fn weight(mut self, weight: u32) -> Self {
+        self.role.weight = Some(weight);
+        self
+    }
+
+    /// Starts the peer on the current tokio runtime, and returns once it is in its mesh.
+    ///
+    /// # Errors
+    /// Those of the options, the directory and the address; and if the invite's mesh is not reached in 20 seconds.
+    pub fn start(self) -> BoxFuture<'static, Result<Mesh>> {
+        Box::pin(async move {
+            self.check()?;
+            let invite = self.invite.as_ref().map(|line| line.reveal().parse::<Invite>()).transpose();
+            let invite = invite.map_err(|why| Error::invalid(format!("that is no invite: {why}"), ""))?;
+            let is_temporary = self.is_temporary || self.is_guest && self.dir.is_none();
+            let temporary = is_temporary.then(temporary_dir).transpose()?;
+            let dir = match (&temporary, &self.dir) {
+                (Some(temporary), _) => temporary.path().to_owned(),
+                (None, Some(dir)) => dir.clone(),
+                (None, None) => default_dir()?,
+            };
+            let (opened_dir, given) = (dir.clone(), invite.clone());
+            let opened = tokio::task::spawn_blocking(move || self.open(&opened_dir, given.as_ref())).await;
+            let OpenedPeer { parts, system, compute, knows_mesh } =
+                opened.map_err(|error| Error::bug(error.to_string()))??;
+            let (spawner, secret) = (system.spawner(), host::secrets_of(&parts.network).current);
+            let started = StartedPeer::start(parts, system).await?;
+            let joined = joining::wait_until_joined(&started.peer, invite.as_ref(), knows_mesh).await;
+            // The secret of a mesh that was not joined is not kept.
+            if let Err(error) = joined.and_then(|()| DataDir(&dir).store_secret(&secret)) {
+                started.stop().await;
+                return Err(error);
+            }
+            spawner.spawn("secret file", Box::pin(keep_secrets(started.peer.clone(), dir)));
+            Ok(Mesh::new(started, compute, temporary))
+        })
+    }
+
+    fn check(&self) -> Result<()> {
+        let refuse = |what: String, hint: &str| Err(Error::invalid(what, hint));
+        if cfg!(panic = "abort") {
+            tracing::warn!("this program is built with panic = \"abort\", so a task that panics ends its peer");
+        }
+        if let Some(slots) = self.slots.filter(|slots| !(1..=SLOTS_MAX).contains(slots)) {
+            return refuse(format!("a peer has 1 to {SLOTS_MAX} slots, not {slots}"), "one without tasks runs none");
+        }
+        if let Some(replicas) = self.replicas.filter(|replicas| !(1..=Layout::REPLICAS_MAX).contains(replicas)) {
+            return refuse(
+                format!("a mesh keeps 1 to {} copies of each chunk, not {replicas}", Layout::REPLICAS_MAX),
+                "",
+            );
+        }
+        if self.name.as_ref().is_some_and(|name| name.is_empty() || name.len() > PeerInfo::WORD_BYTES_MAX) {
+            return refuse(format!("the name of a peer has 1 to {} bytes", PeerInfo::WORD_BYTES_MAX), "");
+        }
+        if self.is_guest && (self.replicas.is_some() || self.role != RoleChange::default()) {
+            return refuse("a guest keeps no data, so it takes no replicas, weight or zone".into(), "leave them out");
+        }
+        self.role.check()
+    }
+
+    /// Opens the directory and makes the parts of the peer. It blocks.
+    fn open(self, dir: &Path, invite: Option<&Invite>) -> Result<OpenedPeer> {
+        let (data, capabilities) = (DataDir(dir), self.tasks.capabilities()?);
+        data.create()?;
+        // The lock of the disk ensures that no other process is this peer.
+        let disk = host::open_disk(dir, DiskOptions::default()).map_err(|error| match error {
+            Error::Invalid { what, .. } => {
+                Error::invalid(what, "give each peer of a machine a MeshBuilder::dir of its own")
+            }
+            other => other,
+        })?;
+        let identity = data.identity()?;
+        let (peer, memory_bytes) =
+            (shoal_net::peer_id(&identity), self.memory_bytes.unwrap_or_else(host::memory_bytes));
+        let store = host::open_store(disk, peer, memory_bytes)?;
+        ready_layout(&*store, peer, Layout::REPLICAS, self.replicas)?;
+        let stored = data.stored_secret()?;
+        let secret = match (invite, &stored) {
+            (Some(invite), _) => invite.secret.clone(),
+            (None, Some(stored)) => stored.clone(),
+            (None, None) if self.is_guest => {
+                return Err(Error::invalid("a guest needs a mesh to join", "give it an invite"));
+            }
+            (None, None) => {
+                let rng = OsRng::new()?;
+                Secret::generate(&mut |bytes| rng.fill(bytes))
+            }
+        };
+        if self.is_guest {
+            ready_guest(&*store, peer)?;
+        }
+        let secrets = remembered_secrets(&*store, SecretText::new(secret))?;
+        let knows_mesh = stored.is_some_and(|stored| secrets.admitting().any(|known| known.reveal() == stored));
+        DataDir(&data.spill()).create()?;
+        let (system, slots) =
+            (SystemPorts::new(peer), self.slots.unwrap_or_else(|| host::slots(host::cores(), memory_bytes)));
+        let compute = TaskCompute::new(TaskComputeConfig {
+            peer,
+            tasks: self.tasks,
+            threads: Arc::new(SystemThreads::new(peer, slots)),
+            spawner: system.spawner(),
+            clock: system.clock(),
+            memory_bytes: MemoryShares::of(memory_bytes).exchange,
+            spill_dir: Some(Arc::new(SpoolDir { path: data.spill(), peer })),
+            small_chunks: None,
+        });
+        let name = self.name.or(remembered_name(&*store)?).unwrap_or_else(host::host_name);
+        let info = PeerInfo { name, slots, replicas: self.replicas, ..host::this_machine(peer) };
+        let listen = self.listen.unwrap_or_else(|| host::first_free(Ipv4Addr::UNSPECIFIED.into(), host::PEERS_PORT));
+        let mdns = !listen.ip().is_loopback();
+        let parts = PeerParts {
+            network: Network::Mesh { identity, secrets, listen: vec![listen], advertise: self.advertise, mdns },
+            store,
+            compute: Arc::new(compute.clone()),
+            capabilities,
+            memory_bytes,
+            files: None,
+            info: if self.is_guest { info.into_guest() } else { info },
+            role: self.role,
+            join: invite.map(|invite| invite.addresses.clone()).unwrap_or_default(),
+            form: invite.is_none(),
+        };
+        Ok(OpenedPeer { parts, system, compute, knows_mesh })
+    }
+}
+
+struct OpenedPeer {
+    parts: PeerParts,
+    system: SystemPorts,
+    compute: TaskCompute,
+    /// Whether the directory has had the secret before.
+    knows_mesh: bool,
+}
+
+impl fmt::Debug for MeshBuilder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("MeshBuilder").field("tasks", &self.tasks).field("dir", &self.dir).finish_non_exhaustive()
+    }
+}
+
+fn temporary_dir() -> Result<tempfile::TempDir> {
+    tempfile::Builder::new().prefix("shoal-").tempdir().map_err(|error| {
+        Error::invalid(format!("cannot make a temporary directory: {error}"), "set TMPDIR, or give MeshBuilder::dir")
+    })
+}
+
+fn default_dir() -> Result<PathBuf> {
+    let var = |name: &str| std::env::var_os(name).map(PathBuf::from).filter(|dir| dir.is_absolute());
+    let data = var("XDG_DATA_HOME").or_else(|| Some(var("HOME")?.join(".local/share")));
+    let program = std::env::current_exe().ok().and_then(|path| Some(path.file_name()?.to_str()?.to_owned()));
+    let dir = data.zip(program).map(|(data, program)| data.join(format!("shoal-{program}")));
+    dir.ok_or_else(|| Error::invalid("there is no home directory to keep data in", "name one with MeshBuilder::dir"))
+}
+
+/// Stores the mesh's secret whenever it changes.
+async fn keep_secrets(peer: Peer, dir: PathBuf) {
+    loop {
+        let ((seen, secrets), dir) = (peer.secrets(), dir.clone());
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || DataDir(&dir).store_secret(&secrets.current)).await
+        {
+            tracing::warn!(%error, "could not store the new secret");
+        }
+        peer.secrets_after(seen).await;
+    }
+}

@@ -1,0 +1,212 @@
+//! A running peer: its jobs, its mesh, and its end.
+
+use std::fmt;
+use std::time::Duration;
+
+use futures::TryStreamExt;
+use shoal_messages::release_of;
+use shoal_runtime::Peer;
+use shoal_tasks::{Function, Input, Job, Progress, Submission, Task, TaskCompute, TaskRequest, Value};
+use shoal_types::{Error, ErrorClass, JobId, PeerId, Result, RoleChange};
+use tempfile::TempDir;
+use tokio::runtime::Handle;
+
+use crate::MeshBuilder;
+use crate::host::StartedPeer;
+use crate::host::invite::Invite;
+use crate::joining::{POLL, stop_error};
+
+/// The pauses before work is tried again that has failed because a peer, a link or a disk did.
+const RETRY_PAUSES_MS: [u64; 6] = [100, 400, 1_000, 2_000, 4_000, 8_000];
+
+/// A peer of a mesh that runs in this program. Share it by reference, or in an `Arc`.
+///
+/// It opens one port, for other peers, and runs nothing but its [`Tasks`](crate::Tasks). Dropping it stops it in the
+/// background; at a program's end, await [`Mesh::stop`] so that the others need not find out by themselves.
+pub struct Mesh {
+    pub(crate) peer: Peer,
+    compute: TaskCompute,
+    /// With its directory, if that is temporary. `None` once it is stopping.
+    running: Option<(StartedPeer, Option<TempDir>)>,
+    runtime: Handle,
+}
+
+/// A live peer of the mesh.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PeerSummary {
+    pub id: PeerId,
+    pub name: String,
+    pub is_guest: bool,
+    /// How many tasks it runs at once.
+    pub slots: u32,
+    /// The names and versions of its tasks; none if it runs another release of Shoal.
+    pub tasks: Vec<(String, u32)>,
+}
+
+impl Mesh {
+    pub fn builder() -> MeshBuilder {
+        MeshBuilder::default()
+    }
+
+    pub(crate) fn new(started: StartedPeer, compute: TaskCompute, temporary: Option<TempDir>) -> Self {
+        Self { peer: started.peer.clone(), compute, running: Some((started, temporary)), runtime: Handle::current() }
+    }
+
+    /// Runs a task over its input, and returns all results. Dropping the future cancels the job.
+    ///
+    /// # Errors
+    /// The text of the function's error or panic; that no peer has the task; or a failure of the mesh that has lasted
+    /// for some seconds.
+    pub async fn run<T: Task>(&self, task: T, input: impl Input<T>) -> Result<Vec<T::Item>> {
+        let request = TaskRequest::new(task, input)?;
+        retry(|| async { Submission::new(&self.peer, Ok(request.clone())).await?.await }).await
+    }
+
+    /// Calls a function with one value, on any peer that has it.
+    pub async fn call<I: Value, O: Value>(&self, function: Function<I, O>, value: I) -> Result<O> {
+        self.run(function, [value]).await?.pop().ok_or_else(|| Error::bug("a call gave no result"))
+    }
+
+    /// Prepares a job whose results come as a stream, or are stored. Awaiting the submission starts it.
+    pub fn submit<T: Task>(&self, task: T, input: impl Input<T>) -> Submission<T::Item> {
+        Submission::new(&self.peer, TaskRequest::new(task, input))
+    }
+
+    /// The results of a detached job of this task, which any peer may have submitted. Dropping it cancels nothing.
+    pub fn follow<T: Task>(&self, task: T, job: JobId) -> Job<T::Item> {
+        Job::follow(&self.peer, task, job)
+    }
+
+    /// Waits for the end of a job that is detached or stores its results. Fails as the job does.
+    pub async fn wait(&self, job: JobId) -> Result<()> {
+        self.peer.job_result(job).await?.updates.try_for_each(async |_| Ok(())).await
+    }
+
+    /// How far a job is, wherever it runs.
+    pub async fn progress(&self, job: JobId) -> Result<Progress> {
+        Ok(Progress::from(&self.peer.job(job).await?))
+    }
+
+    /// Cancels a job, wherever it runs. Nothing happens if it is over. See [`is_cancelled`](crate::is_cancelled).
+    pub async fn cancel(&self, job: JobId) -> Result<()> {
+        self.peer.cancel(job).await
+    }
+
+    /// The id of this peer.
+    pub fn id(&self) -> PeerId {
+        self.peer.id()
+    }
+
+    /// The line by which another peer joins: see [`MeshBuilder::invite`]. It holds the mesh's secret.
+    pub fn invite(&self) -> Result<String> {
+        let addresses = self.running.as_ref().map(|(started, _)| started.addresses()).unwrap_or_default();
+        let secret = self.peer.secrets().1.current.reveal().to_owned();
+        Invite { addresses, secret }.to_text().map_err(Error::bug)
+    }
+
+    /// The peers that are reachable now, this one too. A new one is listed once its tasks are known.
+    pub async fn peers(&self) -> Result<Vec<PeerSummary>> {
+        let (members, live) = (self.peer.status().await?.members, self.peer.live());
+        let reachable = members.into_iter().filter(|member| member.is_self || live.contains(&member.id));
+        let summaries = reachable.filter_map(|member| {
+            let tasks = match self.peer.capabilities_of(&member.info.version) {
+                Some(all) => {
+                    all.iter().filter_map(|it| it.as_task()).map(|(name, version)| (name.into(), version)).collect()
+                }
+                None if release_of(&member.info.version) == env!("CARGO_PKG_VERSION") => return None,
+                None => Vec::new(),
+            };
+            let (is_guest, slots) = (member.info.is_guest(), member.info.slots);
+            Some(PeerSummary { id: member.id, name: member.info.name, is_guest, slots, tasks })
+        });
+        Ok(summaries.collect())
+    }
+
+    /// Waits until at least so many [peers](Mesh::peers) are there, and all of them but guests keep their share of
+    /// the data. It has no time limit.
+    pub async fn wait_for_peers(&self, count: usize) -> Result<()> {
+        loop {
+            let peers = self.peers().await?;
+            let is_settled = self.peer.layout().is_some_and(|layout| {
+                !layout.is_joint() && peers.iter().all(|peer| peer.is_guest || layout.involves(peer.id))
+            });
+            if peers.len() >= count && is_settled {
+                return Ok(());
+            }
+            tokio::time::sleep(POLL).await;
+        }
+    }
+
+    /// The bytes of intermediate results that this peer has written to its disk for lack of memory, since its start.
+    pub fn spilled_bytes(&self) -> u64 {
+        self.compute.spilled_bytes()
+    }
+
+    /// Serves the mesh until the peer stops by itself: it has failed, or `shoal leave` has had it leave.
+    pub async fn serve(&self) -> Result<()> {
+        stop_error(self.peer.stopped().await).map_or(Ok(()), Err)
+    }
+
+    /// Says goodbye and stops. A member's data stays in its directory, and the mesh expects it back.
+    pub async fn stop(mut self) {
+        if let Some(running) = self.running.take() {
+            stop(running).await;
+        }
+    }
+
+    /// Hands this member's data to the others, leaves the mesh for good, and stops. A guest just stops.
+    ///
+    /// # Errors
+    /// If no other member can take the data. The peer then stops, and keeps it.
+    pub async fn leave(self) -> Result<()> {
+        let leaves = RoleChange { leaves: Some(true), ..RoleChange::default() };
+        let left = async {
+            self.peer.change_role(self.id(), leaves).await?;
+            self.serve().await
+        }
+        .await;
+        self.stop().await;
+        left
+    }
+}
+
+impl Drop for Mesh {
+    fn drop(&mut self) {
+        if let Some(running) = self.running.take() {
+            self.peer.hand_over_jobs();
+            self.runtime.spawn(stop(running));
+        }
+    }
+}
+
+impl fmt::Debug for Mesh {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Mesh").field(&self.id()).finish()
+    }
+}
+
+async fn stop((started, temporary): (StartedPeer, Option<TempDir>)) {
+    started.stop().await;
+    drop(temporary);
+}
+
+/// Repeats work whose failure may pass, for about 15 seconds.
+pub(crate) async fn retry<T, F: Future<Output = Result<T>>>(work: impl Fn() -> F) -> Result<T> {
+    for pause_ms in RETRY_PAUSES_MS {
+        match work().await {
+            Err(error) if may_pass(&error) => tracing::info!(%error, "trying again"),
+            outcome => return outcome,
+        }
+        tokio::time::sleep(Duration::from_millis(pause_ms)).await;
+    }
+    work().await
+}
+
+fn may_pass(error: &Error) -> bool {
+    match error {
+        Error::Exhausted { cause, .. } => may_pass(cause),
+        Error::DiskFull { .. } => false,
+        other => other.class() == ErrorClass::Retry,
+    }
+}

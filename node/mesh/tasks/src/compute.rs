@@ -1,0 +1,132 @@
+//! The [`Compute`] of a peer that runs a user's tasks and has no query engine.
+
+mod attempt;
+mod outputs;
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use bytes::Bytes;
+use futures::future::{self, BoxFuture, FutureExt};
+use shoal_chunker::{CutLimits, SpoolDir};
+use shoal_ports::{Clock, Compute, Cut, Cutter, FrameStream, Planning, Spawner, Spool, TaskIo};
+use shoal_types::{
+    Error, Format, JobId, JobPlan, OutputId, PeerId, Query, QuerySource, Result, TaskReport, TaskSpec, wire,
+};
+
+use self::outputs::Outputs;
+use crate::request::RequestHead;
+use crate::run::MemoryBudget;
+use crate::{Tasks, plan};
+
+/// Where a user's functions run.
+pub trait TaskThreads: Send + Sync {
+    /// Starts work that may block for any time, where it delays nothing else of the peer.
+    fn start(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, Result<()>>;
+}
+
+/// What a [`TaskCompute`] is made of.
+pub struct TaskComputeConfig {
+    pub peer: PeerId,
+    pub tasks: Tasks,
+    pub threads: Arc<dyn TaskThreads>,
+    pub spawner: Arc<dyn Spawner>,
+    pub clock: Arc<dyn Clock>,
+    /// The memory for the outputs of tasks, and for what reducers have fetched. The rest is spilled.
+    pub memory_bytes: u64,
+    /// `None` stands for the system's directory for temporary files.
+    pub spill_dir: Option<Arc<SpoolDir>>,
+    /// Smaller chunks than the usual ones, and a reducer for each of them, so that a small input has many tasks.
+    pub small_chunks: Option<CutLimits>,
+}
+
+/// Plans the jobs of Rust tasks, runs those that it has, and keeps their outputs.
+#[derive(Clone)]
+pub struct TaskCompute(Arc<Shared>);
+
+struct Shared {
+    config: TaskComputeConfig,
+    budget: Arc<MemoryBudget>,
+    outputs: Outputs,
+}
+
+impl TaskCompute {
+    pub fn new(config: TaskComputeConfig) -> Self {
+        let budget = MemoryBudget::new(config.memory_bytes);
+        Self(Arc::new(Shared { config, budget, outputs: Outputs::default() }))
+    }
+
+    /// The bytes that have found no room in memory since the peer started.
+    pub fn spilled_bytes(&self) -> u64 {
+        self.0.budget.spilled_bytes.load(Relaxed)
+    }
+}
+
+impl Compute for TaskCompute {
+    fn version(&self) -> String {
+        plan::ENGINE.into()
+    }
+
+    fn plan(&self, _: Query, _: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
+        future::err(Error::invalid("this peer has no query engine", "send SQL to a peer of shoal up")).boxed()
+    }
+
+    fn plan_source(
+        &self,
+        source: QuerySource,
+        _: u64,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<JobPlan>> {
+        plan::plan(source, planning, self.0.config.small_chunks.map(|limits| limits.target_bytes as u64)).boxed()
+    }
+
+    fn is_write(&self, source: &QuerySource) -> bool {
+        wire::decode_prefix::<RequestHead>(&source.bytes).is_ok_and(|(head, _)| head.output.is_some())
+    }
+
+    fn run(&self, task: TaskSpec, fragment: Bytes, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Result<TaskReport>> {
+        attempt::run(self.0.clone(), task, fragment, io).boxed()
+    }
+
+    fn output(&self, output: OutputId, bucket: u32) -> Result<FrameStream> {
+        Ok(self.0.outputs.bucket(output, bucket, self.0.config.peer)?.into_frames(self.0.config.spawner.clone()))
+    }
+
+    fn release(&self, job: JobId) {
+        self.0.outputs.release(job);
+    }
+
+    fn forget(&self, job: JobId) {
+        self.0.outputs.forget(job);
+    }
+
+    fn cutter(&self, name: &str, format: Format) -> Box<dyn Cutter> {
+        let TaskComputeConfig { spill_dir, small_chunks, .. } = &self.0.config;
+        let cutter = shoal_chunker::cutter(spill_dir.clone(), name, format, small_chunks.unwrap_or_default());
+        cutter.unwrap_or_else(|| {
+            let what = format!("'{name}' is {}, which only a peer with the query engine can cut", format.as_str());
+            Box::new(RefusingCutter(Error::invalid(what, "put it with shoal put, at a peer of shoal up in this mesh")))
+        })
+    }
+
+    fn spool(&self) -> Option<Box<dyn Spool>> {
+        self.0.config.spill_dir.clone().map(SpoolDir::spool)
+    }
+
+    fn ends_record(&self, name: &str, format: Format, bytes: &[u8]) -> bool {
+        shoal_chunker::ends_record(name, format, bytes)
+    }
+}
+
+/// Fails a put. An object must have the same chunks whoever puts it.
+struct RefusingCutter(Error);
+
+impl Cutter for RefusingCutter {
+    fn push(&mut self, _: Bytes) -> Result<Vec<Cut>> {
+        Err(self.0.clone())
+    }
+
+    fn finish(&mut self) -> Result<Vec<Cut>> {
+        Err(self.0.clone())
+    }
+}

@@ -1,0 +1,68 @@
+//! The outputs of finished tasks, until their job is released.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Mutex;
+
+use shoal_types::{Error, JobId, OutputId, PeerId, Result};
+
+use crate::lock;
+use crate::run::{FrameStore, Run};
+
+/// Released jobs that are remembered, so that their late tasks leave nothing.
+const RELEASED_MAX: usize = 1_024;
+
+#[derive(Default)]
+pub(super) struct Outputs(Mutex<OutputsByJob>);
+
+#[derive(Default)]
+struct OutputsByJob {
+    jobs: BTreeMap<JobId, JobOutputs>,
+    released: VecDeque<JobId>,
+}
+
+struct JobOutputs {
+    /// All outputs of a job spill to one file.
+    store: FrameStore,
+    buckets: BTreeMap<OutputId, Vec<Run>>,
+}
+
+impl OutputsByJob {
+    /// `None` once the job is released. `store` is the job's if it has none yet.
+    fn of(&mut self, job: JobId, store: &FrameStore) -> Option<&mut JobOutputs> {
+        if !self.jobs.contains_key(&job) && self.released.contains(&job) {
+            return None;
+        }
+        Some(self.jobs.entry(job).or_insert_with(|| JobOutputs { store: store.clone(), buckets: BTreeMap::new() }))
+    }
+}
+
+impl Outputs {
+    /// The store of a job's outputs; `unused` if it has none yet.
+    pub(super) fn store_of(&self, job: JobId, unused: FrameStore) -> Result<FrameStore> {
+        Ok(lock(&self.0).of(job, &unused).ok_or(Error::Cancelled)?.store.clone())
+    }
+
+    pub(super) fn keep(&self, output: OutputId, buckets: Vec<Run>, store: &FrameStore) -> Result<()> {
+        lock(&self.0).of(output.task.job, store).ok_or(Error::Cancelled)?.buckets.insert(output, buckets);
+        Ok(())
+    }
+
+    pub(super) fn bucket(&self, output: OutputId, bucket: u32, holder: PeerId) -> Result<Run> {
+        let all = lock(&self.0);
+        let run = all.jobs.get(&output.task.job).and_then(|job| job.buckets.get(&output)?.get(bucket as usize));
+        run.cloned().ok_or(Error::OutputLost { output, holder })
+    }
+
+    pub(super) fn forget(&self, job: JobId) {
+        lock(&self.0).jobs.remove(&job);
+    }
+
+    pub(super) fn release(&self, job: JobId) {
+        let all = &mut *lock(&self.0);
+        all.jobs.remove(&job);
+        if all.released.len() >= RELEASED_MAX {
+            all.released.pop_front();
+        }
+        all.released.push_back(job);
+    }
+}

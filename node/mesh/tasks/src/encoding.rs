@@ -1,0 +1,108 @@
+//! Values as bytes: postcard, with hash maps and hash sets in a fixed order.
+
+mod canonical;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use shoal_types::{Error, Result};
+
+use self::canonical::Canonical;
+use crate::task::signature_of;
+
+const FORMAT_HINT: &str = "values travel without the names of their fields, so serde's flatten, untagged, tag and \
+                           skip_serializing_if do not work, nor does serde_json::Value: send such a value as a String";
+
+/// Appends a value. Equal values give equal bytes.
+pub(crate) fn encode<T: Serialize>(value: &T, bytes: &mut Vec<u8>) -> Result<()> {
+    *bytes = postcard::to_extend(&Canonical(value), std::mem::take(bytes)).map_err(|error| {
+        Error::invalid(format!("a value of the type {} cannot be sent: {error}", signature_of::<T>()), FORMAT_HINT)
+    })?;
+    Ok(())
+}
+
+/// Reads a value that fills all of the bytes.
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
+    let (why, hint) = match postcard::take_from_bytes(bytes) {
+        Ok((value, [])) => return Ok(value),
+        Err(postcard::Error::WontImplement) => ("it needs a format that describes itself".into(), FORMAT_HINT),
+        Ok((_, rest)) => (format!("{} bytes are left over", rest.len()), CHANGED_HINT),
+        Err(error) => (error.to_string(), CHANGED_HINT),
+    };
+    Err(Error::invalid(format!("a value of the type {} cannot be read: {why}", signature_of::<T>()), hint))
+}
+
+const CHANGED_HINT: &str = "if the fields of the type have changed, give its task a new version";
+
+/// Appends a value as JSON. Equal values give equal bytes.
+pub(crate) fn encode_json<T: Serialize>(value: &T, bytes: &mut Vec<u8>) -> Result<()> {
+    serde_json::to_writer(bytes, &Canonical(value)).map_err(|error| {
+        let what = format!("a value of the type {} cannot be stored as JSON: {error}", signature_of::<T>());
+        Error::invalid(what, "JSON has no NaN and no infinity, and the keys of its maps are texts or numbers")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::{BTreeMap, HashMap, HashSet};
+
+    use serde::Deserialize;
+
+    use super::*;
+
+    fn encoded<T: Serialize>(value: &T) -> Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        encode(value, &mut bytes).map(|()| bytes)
+    }
+
+    fn json<T: Serialize>(value: &T) -> Result<String> {
+        let mut bytes = Vec::new();
+        encode_json(value, &mut bytes).map(|()| String::from_utf8(bytes).unwrap())
+    }
+
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    enum Nested {
+        Tuple(u8, Option<HashSet<u32>>),
+        Fields { by_name: HashMap<String, Vec<HashMap<u8, Box<Nested>>>> },
+        Newtype(BTreeMap<u8, (HashSet<String>, f64)>),
+    }
+
+    fn nested() -> Nested {
+        let leaf = |n: u8| match n % 2 {
+            0 => Nested::Tuple(n, Some((0..20).collect())),
+            _ => Nested::Newtype([(n, ((0..20).map(|n| n.to_string()).collect(), 0.5))].into()),
+        };
+        let inner = || vec![(0..9).map(|n| (n, Box::new(leaf(n)))).collect()];
+        Nested::Fields { by_name: (0..9).map(|n| (n.to_string(), inner())).collect() }
+    }
+
+    #[test]
+    fn equal_values_have_equal_bytes_wherever_their_hash_tables_are() {
+        assert_ne!(postcard::to_stdvec(&nested()), postcard::to_stdvec(&nested()));
+        assert_eq!(encoded(&nested()), encoded(&nested()));
+        assert_eq!(json(&nested()), json(&nested()));
+        assert_eq!(decode::<Nested>(&encoded(&nested()).unwrap()), Ok(nested()));
+    }
+
+    #[test]
+    fn other_collections_keep_their_order() {
+        let value = (vec![3u32, 1, 2], BTreeMap::from([(-1i32, 'a'), (300, 'b')]), Some(None::<u8>), u128::MAX);
+        assert_eq!(encoded(&value).unwrap(), postcard::to_stdvec(&value).unwrap());
+    }
+
+    #[test]
+    fn what_would_not_read_back_is_refused() {
+        #[derive(Serialize)]
+        struct Sparse {
+            #[serde(skip_serializing_if = "Option::is_none")]
+            first: Option<u8>,
+            second: u8,
+        }
+        let sparse = Sparse { first: None, second: 0 };
+        assert!(encoded(&sparse).unwrap_err().hint().contains("skip_serializing_if"));
+        assert_eq!(json(&sparse).unwrap(), r#"{"second":0}"#);
+        assert!(decode::<serde_json::Value>(&[1]).unwrap_err().hint().contains("as a String"));
+        assert!(decode::<u8>(&[1, 2]).unwrap_err().hint().contains("new version"));
+        assert!(json(&vec![f64::NAN]).unwrap_err().to_string().contains("NaN"));
+        assert!(decode::<f64>(&encoded(&f64::NAN).unwrap()).unwrap().is_nan());
+    }
+}

@@ -1,0 +1,138 @@
+//! A running job, as the stream of its results.
+
+use std::fmt;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use bytes::Bytes;
+use futures::future::{BoxFuture, FutureExt};
+use futures::stream::{self, BoxStream, Stream, StreamExt, TryStreamExt};
+use shoal_messages::TASK_ANSWER_MARK;
+use shoal_runtime::{Answer, Peer};
+use shoal_types::{Error, JobId, JobState, JobSummary, Result};
+
+use crate::encoding::decode;
+use crate::fragment::answer_header;
+use crate::run::RecordBuffer;
+use crate::{Task, Value};
+
+/// A job that the mesh runs: a [`Stream`] of its results. Awaiting it gives all of them.
+///
+/// The results come when the last task is done, one frame in memory at a time. Dropping it cancels the job, unless
+/// that is detached.
+#[must_use = "dropping a job that is not detached cancels it"]
+pub struct Job<T> {
+    id: JobId,
+    results: BoxStream<'static, Result<T>>,
+}
+
+/// How far a job is.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Progress {
+    /// The tasks of all stages; 0 until the job is planned.
+    pub tasks: u32,
+    pub done: u32,
+    pub running: u32,
+    /// Attempts beyond the first: of work that was lost, or slow.
+    pub reruns: u32,
+    /// Whether the job has ended, however. One that is not detached ends when its results are read.
+    pub is_over: bool,
+}
+
+impl<T: Value> Job<T> {
+    /// The id by which any peer finds the job. `shoal job show` takes it too.
+    pub fn id(&self) -> JobId {
+        self.id
+    }
+
+    /// The next result; `None` after the last. Nothing follows an error.
+    pub async fn next(&mut self) -> Option<Result<T>> {
+        self.results.next().await
+    }
+
+    /// Follows the job of a task, which any peer may have submitted.
+    #[doc(hidden)]
+    pub fn follow(peer: &Peer, task: impl Task<Item = T>, id: JobId) -> Self {
+        Self::of_id(peer.clone(), id, answer_header(&task.identity(), false))
+    }
+
+    pub(crate) fn of_id(peer: Peer, id: JobId, header: Bytes) -> Self {
+        let results = async move { peer.job_result(id).await.map(|answer| Self::of_answer(answer, header)) };
+        Self { id, results: stream::once(results).try_flatten().fuse().boxed() }
+    }
+
+    /// `header` is the first frame that the answer must have.
+    pub(crate) fn of_answer(answer: Answer, header: Bytes) -> Self {
+        let id = answer.job;
+        let next = |(mut answer, mut header, mut records): (Answer, Option<Bytes>, RecordBuffer)| async move {
+            loop {
+                if let Some(value) = records.next(decode) {
+                    return Ok(Some((value?, (answer, header, records))));
+                }
+                match (answer.next_frame(|error| error).await?, header.take()) {
+                    (Some(frame), None) => records.push(&frame),
+                    (None, None) => return records.finish().map(|()| None),
+                    (found, Some(wanted)) if found.as_ref() == Some(&wanted) => {}
+                    (found, Some(wanted)) => {
+                        return Err(other_results(answer.job, &found.unwrap_or_default(), &wanted));
+                    }
+                }
+            }
+        };
+        Self { id, results: stream::try_unfold((answer, Some(header), RecordBuffer::default()), next).fuse().boxed() }
+    }
+}
+
+fn other_results(job: JobId, found: &[u8], wanted: &[u8]) -> Error {
+    let describe = |header: &[u8]| {
+        header
+            .strip_prefix(TASK_ANSWER_MARK)
+            .map_or("the rows of a query".into(), |text| String::from_utf8_lossy(text).into_owned())
+    };
+    let what = format!("job {job} gives {}; asked for were {}", describe(found), describe(wanted));
+    Error::invalid(what, "follow a job with the task that it runs; for one that stores its results, use Mesh::wait")
+}
+
+impl<T> Stream for Job<T> {
+    type Item = Result<T>;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        self.results.poll_next_unpin(context)
+    }
+}
+
+impl<T: Value> IntoFuture for Job<T> {
+    type Output = Result<Vec<T>>;
+    type IntoFuture = BoxFuture<'static, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        self.results.try_collect().boxed()
+    }
+}
+
+impl<T> fmt::Debug for Job<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Job").field(&self.id).finish()
+    }
+}
+
+impl From<&JobSummary> for Progress {
+    fn from(job: &JobSummary) -> Self {
+        let is_over = !matches!(job.state, JobState::Planning | JobState::Running);
+        job.stages.iter().fold(Self { is_over, ..Self::default() }, |sum, stage| Self {
+            tasks: sum.tasks + stage.tasks,
+            done: sum.done + stage.done,
+            running: sum.running + stage.running,
+            reruns: sum.reruns + stage.reruns,
+            is_over,
+        })
+    }
+}
+
+impl fmt::Display for Progress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {} tasks done", self.done, self.tasks)?;
+        if self.reruns > 0 { write!(f, ", {} run again", self.reruns) } else { Ok(()) }
+    }
+}

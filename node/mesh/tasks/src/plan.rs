@@ -1,0 +1,212 @@
+//! Cuts a request into stages. The number of tasks follows from the input, and never from the peers.
+//!
+//! ```text
+//!   Function    call ─────────────────────────────┐
+//!   Map         map ──────────────────────────────┼─▶ the answer, or: store ─▶ publish
+//!   MapReduce   map ══▶ reduce ─▶ merge by key ───┘   (the merge is for an answer of several parts)
+//! ```
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
+use shoal_ports::{Planning, TableFile};
+use shoal_table_guard::TableGuard;
+use shoal_types::{
+    ChunkId, Error, JobPlan, ObjectName, ProgramOutput, QuerySource, Result, StageId, StageInput, StagePlan, wire,
+};
+
+use crate::fragment::{Content, Fragment, Piece, Sink, Step};
+use crate::request::{JobInput, RequestHead};
+use crate::run::take_record;
+
+/// Up to so many values have a task each. More of them share so many tasks.
+const CALL_TASKS_MAX: u64 = 4_096;
+
+/// Small chunks share a task, so that there are about so many, each with at most the bytes of a large chunk.
+const MAP_TASKS_WANTED: u64 = 256;
+const MAP_TASK_BYTES_MAX: u64 = 16 << 20;
+
+/// The most tasks that read chunks. A plan has room for the other stages beside them.
+const MAP_TASKS_MAX: usize = 99_000;
+
+/// There is one reducer for so many bytes of input, and at most so many of them.
+const REDUCER_INPUT_BYTES: u64 = 16 << 20;
+const REDUCERS_MAX: u64 = 256;
+
+/// Names that are looked up at the same time.
+const RESOLVED_AT_ONCE: usize = 16;
+
+pub(crate) const ENGINE: &str = "shoal-tasks-1";
+
+/// The stages of a plan so far.
+struct Stages {
+    head: RequestHead,
+    stages: Vec<StagePlan>,
+}
+
+/// `reducer_input_bytes` replaces the usual share of a reducer.
+pub(crate) async fn plan(
+    source: QuerySource,
+    planning: Arc<dyn Planning>,
+    reducer_input_bytes: Option<u64>,
+) -> Result<JobPlan> {
+    let (head, input): (RequestHead, JobInput) = wire::decode(&source.bytes)?;
+    if let Some(output) = &head.output {
+        check_output(output, &planning).await?;
+    }
+    let title = head.title(&input);
+    let last_sink = head.output.clone().map_or(Sink::Answer, Sink::Folder);
+    let mut plan = Stages { head, stages: Vec::new() };
+    match input {
+        JobInput::Values { count, records } => {
+            let values_per_task = count.div_ceil(CALL_TASKS_MAX).max(1);
+            plan.first("call", Step::Call { values_per_task }, last_sink, &split_values(&records, values_per_task))?;
+        }
+        JobInput::Objects(names) => {
+            let files = resolve(names, &planning).await?;
+            let bytes: u64 = files.iter().filter_map(TableFile::manifest).map(|manifest| manifest.bytes).sum();
+            let groups = group_pieces(&files, (bytes / MAP_TASKS_WANTED).min(MAP_TASK_BYTES_MAX))?;
+            let parts = groups.iter().map(wire::encode).collect::<Result<Vec<_>>>()?;
+            let has_reduce = plan.head.task.has_reduce;
+            plan.first("map", Step::Map, if has_reduce { Sink::NextStage } else { last_sink.clone() }, &parts)?;
+            plan.stages[0].chunks = groups.iter().map(|group| chunks_of(group)).collect();
+            if has_reduce {
+                let reducers = bytes.div_ceil(reducer_input_bytes.unwrap_or(REDUCER_INPUT_BYTES));
+                plan.reduce(reducers.clamp(1, REDUCERS_MAX) as u32, last_sink)?;
+            }
+        }
+    }
+    if let Some(output) = plan.head.output.clone() {
+        plan.next("publish", Step::Publish(output), Sink::Answer, 1)?;
+    }
+    Ok(JobPlan { title, stages: plan.stages, engine: ENGINE.into() })
+}
+
+impl Stages {
+    fn first(&mut self, title: &str, step: Step, sink: Sink, parts: &[Bytes]) -> Result<()> {
+        self.push(title, step, sink, parts, Vec::new())
+    }
+
+    fn reduce(&mut self, reducers: u32, sink: Sink) -> Result<()> {
+        if reducers == 1 || matches!(sink, Sink::Folder(_)) {
+            return self.next("reduce", Step::Reduce, sink, reducers);
+        }
+        self.next("reduce", Step::Reduce, Sink::NextStage, reducers)?;
+        self.next("merge", Step::Reduce, sink, 1)
+    }
+
+    /// Adds a stage that reads the one before, which gets a bucket for each of its tasks.
+    fn next(&mut self, title: &str, step: Step, sink: Sink, partitions: u32) -> Result<()> {
+        let before = self.stages.len() - 1;
+        self.stages[before].buckets = partitions;
+        self.push(title, step, sink, &[], vec![StageInput::Partitioned(StageId(before as u32))])?;
+        self.stages[before + 1].partitions = partitions;
+        Ok(())
+    }
+
+    fn push(&mut self, title: &str, step: Step, sink: Sink, parts: &[Bytes], inputs: Vec<StageInput>) -> Result<()> {
+        let (task, partitions) = (self.head.task.clone(), parts.len() as u32);
+        let title = format!("{title} {}", task.name);
+        let fragment = Fragment { task, step, sink, parts: partitions }.encode(parts)?;
+        self.stages.push(StagePlan { title, fragment, partitions, buckets: 1, inputs, chunks: Vec::new() });
+        Ok(())
+    }
+}
+
+/// Cuts records into parts of so many. There is at least one part.
+fn split_values(records: &Bytes, values_per_task: u64) -> Vec<Bytes> {
+    let (mut parts, mut rest) = (Vec::new(), &records[..]);
+    while parts.is_empty() || !rest.is_empty() {
+        let start = records.len() - rest.len();
+        if (0..values_per_task).any(|_| take_record(&mut rest).is_none()) {
+            rest = &[];
+        }
+        parts.push(records.slice(start..records.len() - rest.len()));
+    }
+    parts
+}
+
+async fn resolve(names: Vec<String>, planning: &Arc<dyn Planning>) -> Result<Vec<TableFile>> {
+    let look_up = |name: String| {
+        let found = planning.resolve(name.clone());
+        async move {
+            found.await.map_err(|error| match error {
+                Error::NotFound { .. } => Error::not_found(
+                    format!("'{name}' names no object of the mesh"),
+                    "see what there is with Mesh::list, and bring local files in with Mesh::put",
+                ),
+                other => other,
+            })
+        }
+    };
+    let lookups: Vec<_> = names.into_iter().map(look_up).collect();
+    stream::iter(lookups).buffered(RESOLVED_AT_ONCE).try_concat().await
+}
+
+/// Groups neighbouring chunks into tasks of about so many bytes. There is at least one group.
+fn group_pieces(files: &[TableFile], task_bytes: u64) -> Result<Vec<Vec<Piece>>> {
+    let (mut groups, mut group, mut group_bytes) = (Vec::new(), Vec::new(), 0);
+    for file in files {
+        for (piece, bytes) in pieces_of(file)? {
+            if !group.is_empty() && group_bytes + bytes > task_bytes {
+                groups.push(std::mem::take(&mut group));
+                group_bytes = 0;
+            }
+            group.push(piece);
+            group_bytes += bytes;
+        }
+    }
+    groups.push(group);
+    if groups.len() > MAP_TASKS_MAX {
+        let what = format!("a job reads at most {MAP_TASKS_MAX} large chunks, and this one {}", groups.len());
+        return Err(Error::invalid(what, "run it over fewer objects at a time"));
+    }
+    Ok(groups)
+}
+
+/// The chunks of an object, each with its length.
+fn pieces_of(file: &TableFile) -> Result<Vec<(Piece, u64)>> {
+    let not_stored = || Error::invalid(format!("'{}' is not in the mesh", file.name), "put it there first");
+    let manifest = file.manifest().ok_or_else(not_stored)?;
+    let (format, object_bytes) = (manifest.format, manifest.bytes);
+    let piece = |offset, content| Piece { object: file.name.clone(), format, offset, object_bytes, content };
+    if manifest.chunks.is_empty() {
+        return Ok(vec![(piece(0, Content::Inline(manifest.inline.clone().unwrap_or_default())), object_bytes)]);
+    }
+    let pieces = manifest.offsets().enumerate().map(|(at, (offset, chunk))| {
+        let next = manifest.chunks.get(at + 1).filter(|_| !format.is_text()).cloned();
+        (piece(offset, Content::Stored { chunk: chunk.clone(), next }), u64::from(chunk.bytes))
+    });
+    Ok(pieces.collect())
+}
+
+fn chunks_of(group: &[Piece]) -> Vec<ChunkId> {
+    let stored = |piece: &Piece| match &piece.content {
+        Content::Stored { chunk, .. } => Some(chunk.id),
+        Content::Inline(_) => None,
+    };
+    group.iter().filter_map(stored).collect()
+}
+
+/// Refuses a folder that is no place for results, before any work is done.
+async fn check_output(output: &ProgramOutput, planning: &Arc<dyn Planning>) -> Result<()> {
+    let folder = output.folder.trim_end_matches('/');
+    if ObjectName::new(format!("{folder}/part")).and_then(ObjectName::for_clients).is_err() {
+        let what = format!("'{}' is no folder of the mesh", output.folder);
+        return Err(Error::invalid(what, "name a bucket, or a folder in one: counts/2026/"));
+    }
+    planning.check_write(folder)?;
+    let Some(guard) = planning.table_store().map(TableGuard) else { return Ok(()) };
+    if output.overwrites {
+        return Box::pin(guard.check_overwrite(folder)).await;
+    }
+    Box::pin(guard.check_output(folder)).await?;
+    match guard.0.list_page(folder, None, 1).await? {
+        Some((files, _)) if !files.is_empty() => Err(Error::invalid(
+            format!("there is something in '{folder}/' already"),
+            "name another folder, or replace what is there with overwrite in the place of store_in",
+        )),
+        Some(_) | None => Ok(()),
+    }
+}

@@ -1,0 +1,125 @@
+//! The tasks that a program has, by name and version.
+
+use std::fmt;
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+use shoal_messages::{Capabilities, Capability};
+use shoal_types::{Error, Result};
+
+use crate::body::{CallBody, MapBody, MapReduceBody, TaskBody};
+use crate::task::TaskIdentity;
+use crate::{Chunk, Function, Map, MapReduce, Outcome, Task, Value, Values};
+
+/// The longest name of a task, in bytes.
+const NAME_BYTES_MAX: usize = 128;
+
+/// The most tasks of one program. Their names fit into one message.
+const TASKS_MAX: usize = 1_000;
+
+/// The functions that a peer can run. Every program that is to run a task registers it.
+///
+/// A function must give the same result for the same input, since lost work runs again and slow work runs twice. It
+/// may block: it has a thread of its own. A panic or an `Err` fails its job, and never the peer.
+#[derive(Clone, Default)]
+pub struct Tasks(Vec<(TaskIdentity, Arc<dyn TaskBody>)>);
+
+impl Tasks {
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Adds a function over values.
+    #[must_use]
+    pub fn function<I: Value, O: Value, R: Outcome<O>>(
+        self,
+        task: Function<I, O>,
+        function: impl Fn(I) -> R + Send + Sync + 'static,
+    ) -> Self {
+        let function = move |input| function(input).into_value();
+        self.with(task, CallBody { function, types: PhantomData })
+    }
+
+    /// Adds a function that gives one value for each chunk.
+    #[must_use]
+    pub fn map<T: Value, R: Outcome<T>>(self, task: Map<T>, map: impl Fn(&Chunk) -> R + Send + Sync + 'static) -> Self {
+        self.flat_map(task, move |chunk| map(chunk).into_value().map(Some))
+    }
+
+    /// Adds a function that gives any number of values for each chunk.
+    #[must_use]
+    pub fn flat_map<T: Value, R: Values<T> + 'static>(
+        self,
+        task: Map<T>,
+        map: impl Fn(&Chunk) -> R + Send + Sync + 'static,
+    ) -> Self {
+        self.with(task, MapBody { map, types: PhantomData })
+    }
+
+    /// Adds a function that gives pairs for each chunk, and one that makes one value of two with the same key.
+    ///
+    /// `reduce` must be associative. It gets the earlier value first, and in the same groups on any mesh, so sums of
+    /// floats have the same bits. Keys that are equal must serialize alike.
+    #[must_use]
+    pub fn map_reduce<K: Value + Ord, V: Value, R: Values<(K, V)> + 'static, S: Outcome<V>>(
+        self,
+        task: MapReduce<K, V>,
+        map: impl Fn(&Chunk) -> R + Send + Sync + 'static,
+        reduce: impl Fn(V, V) -> S + Send + Sync + 'static,
+    ) -> Self {
+        let reduce = move |earlier, later| reduce(earlier, later).into_value();
+        self.with(task, MapReduceBody { map, reduce, types: PhantomData })
+    }
+
+    fn with(mut self, task: impl Task, body: impl TaskBody + 'static) -> Self {
+        self.0.push((task.identity(), Arc::new(body)));
+        self
+    }
+
+    /// What a peer with these tasks announces.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for too many tasks, an impossible name, or two tasks with one name and version.
+    #[doc(hidden)]
+    pub fn capabilities(&self) -> Result<Capabilities> {
+        if self.0.len() > TASKS_MAX {
+            return Err(Error::invalid(format!("a program has at most {TASKS_MAX} tasks"), "join some of them"));
+        }
+        let capabilities: Vec<Capability> = self.0.iter().map(|(task, _)| task.capability()).collect();
+        for (at, (TaskIdentity { name, .. }, _)) in self.0.iter().enumerate() {
+            if name.is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(char::is_control) {
+                let hint = format!("a name has 1 to {NAME_BYTES_MAX} bytes of printable characters");
+                return Err(Error::invalid(format!("{name:?} cannot be the name of a task"), hint));
+            }
+            if capabilities[..at].contains(&capabilities[at]) {
+                let what = format!("{} is registered twice", capabilities[at]);
+                return Err(Error::invalid(what, "give one of them another name or version"));
+            }
+        }
+        Ok(capabilities.into_iter().chain([Capability::tasks()]).collect())
+    }
+
+    /// The function of a task, if it has the same types here.
+    pub(crate) fn body_of(&self, wanted: &TaskIdentity) -> Result<Arc<dyn TaskBody>> {
+        let found = self.0.iter().find(|(task, _)| task.name == wanted.name && task.version == wanted.version);
+        match found {
+            Some((task, body)) if task == wanted => Ok(body.clone()),
+            Some((task, _)) => Err(Error::invalid(
+                format!(
+                    "{} is a {} at one peer, and a {} at another",
+                    task.capability(),
+                    wanted.signature,
+                    task.signature
+                ),
+                "give the task whose types have changed a new version",
+            )),
+            None => Err(Error::invalid(format!("a peer was given {}, which it lacks", wanted.capability()), "")),
+        }
+    }
+}
+
+impl fmt::Debug for Tasks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.0.iter().map(|(task, _)| (&task.name, task.version))).finish()
+    }
+}

@@ -1,0 +1,99 @@
+//! A job that is about to be submitted, and its options.
+
+use std::time::Duration;
+
+use futures::future::{BoxFuture, FutureExt};
+use shoal_runtime::Peer;
+use shoal_types::{JobOptions, RequestId, Result};
+
+use crate::fragment::answer_header;
+use crate::{Job, TaskRequest, Value};
+
+/// A job that is about to be submitted. Awaiting it starts the [`Job`].
+#[must_use = "a submission does nothing until it is awaited"]
+pub struct Submission<T> {
+    peer: Peer,
+    request: Result<TaskRequest<T>>,
+    options: JobOptions,
+}
+
+impl<T> Submission<T> {
+    #[doc(hidden)]
+    pub fn new(peer: &Peer, request: Result<TaskRequest<T>>) -> Self {
+        Self { peer: peer.clone(), request, options: JobOptions::default() }
+    }
+
+    /// Lets the job go on without this program, and without its [`Job`]. The mesh keeps its results for a day.
+    pub fn detached(mut self) -> Self {
+        self.options.is_detached = true;
+        self
+    }
+
+    /// Keeps the record and the results of a detached job for this long after its end.
+    pub fn keep_for(mut self, time: Duration) -> Self {
+        self.options.keep_ms = Some(millis(time));
+        self
+    }
+
+    /// Fails the job if it has not ended so long after its submission.
+    pub fn timeout(mut self, time: Duration) -> Self {
+        self.options.timeout_ms = Some(millis(time));
+        self
+    }
+
+    /// A job with a higher priority gets free slots first. The default is 0.
+    pub fn priority(mut self, priority: i32) -> Self {
+        self.options.priority = priority;
+        self
+    }
+
+    /// Makes all detached or storing submissions with this id one job, at whichever peers, while its record is kept.
+    /// A program that has lost its job's id submits it again.
+    pub fn request_id(mut self, id: &str) -> Self {
+        let hash = blake3::derive_key("shoal 2026-12 the request id of a task", id.as_bytes());
+        self.options.request_id = hash.first_chunk().copied().map(RequestId::from_bytes);
+        self
+    }
+
+    /// Stores the results in an empty folder as JSON lines, all of them or none. The job gives the objects' names.
+    ///
+    /// A pair is `{"key": …, "value": …}`, a struct or a map is its own object, and any other value `{"value": …}`.
+    pub fn store_in(self, folder: &str) -> Submission<String> {
+        self.stored(folder, false)
+    }
+
+    /// Like [`Submission::store_in`], and replaces all that is in the folder.
+    pub fn overwrite(self, folder: &str) -> Submission<String> {
+        self.stored(folder, true)
+    }
+
+    fn stored(self, folder: &str, overwrites: bool) -> Submission<String> {
+        let request = self.request.map(|request| request.stored_in(folder, overwrites));
+        Submission { peer: self.peer, request, options: self.options }
+    }
+}
+
+impl<T: Value> IntoFuture for Submission<T> {
+    type Output = Result<Job<T>>;
+    type IntoFuture = BoxFuture<'static, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        let Self { peer, request, options } = self;
+        async move {
+            let request = request?;
+            let is_stored = request.head.output.is_some();
+            if !options.is_detached && !is_stored && (options.request_id.is_some() || options.keep_ms.is_some()) {
+                let what = "request_id and keep_for are for jobs whose results are kept";
+                return Err(shoal_types::Error::invalid(what, "add detached or store_in, or leave them out"));
+            }
+            let header = answer_header(&request.head.task, is_stored);
+            let answer = peer.submit(request.to_work()?, options, Vec::new()).await?;
+            Ok(if options.is_detached { Job::of_id(peer, answer.job, header) } else { Job::of_answer(answer, header) })
+        }
+        .boxed()
+    }
+}
+
+fn millis(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
