@@ -19,6 +19,7 @@
 //! line that runs it again. [`SwimWorld`] is a mesh of failure detectors alone;
 //! [`detection`] and [`joining`] measure what it takes to notice who goes and who comes;
 //! [`forecast()`] runs the scheduler alone, through a join of terabytes.
+//! [`SimulatedMesh`] runs a program's own tasks, those of `shoal-mesh`, under deaths and partitions.
 
 mod compute;
 mod detection;
@@ -45,6 +46,7 @@ mod simulation;
 mod slots;
 mod swarm;
 mod swim;
+mod tasks;
 mod trace;
 mod voice;
 mod watch;
@@ -77,4 +79,5 @@ pub use shrink::{ShrinkStep, Shrunk, Size, shrink};
 pub use simulation::{STACK_BYTES, Simulation};
 pub use swarm::{Found, Swarm, SwarmProgress, SwarmReport, on_own_stack};
 pub use swim::{NetworkConditions, Sent, SwimWorld};
+pub use tasks::{SimulatedMesh, SimulatedRun};
 pub use watch::Watch;

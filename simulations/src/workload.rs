@@ -22,6 +22,7 @@ use crate::host::HostId;
 use crate::random::Random;
 use crate::world::World;
 pub(crate) use data::objects as data_objects;
+pub(crate) use job_client::blames_a_task;
 pub(crate) use jobs::schedule as schedule_jobs;
 pub(crate) use scratch::{BUCKET as SCRATCH, copies_of};
 

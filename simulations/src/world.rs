@@ -73,6 +73,8 @@ pub(crate) struct State {
     pub(crate) watch: Watch,
     /// What its peers log.
     pub(crate) voice: Voice,
+    /// A user's tasks, which the peers then have in the place of the simulated engine.
+    pub(crate) tasks: Option<shoal_tasks::Tasks>,
 }
 
 impl World {
@@ -90,6 +92,7 @@ impl World {
             stopped: false,
             watch: Watch::default(),
             voice: Voice::default(),
+            tasks: None,
         };
         Self(Arc::new(Shared { seed, config, state: Mutex::new(state) }))
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use shoal_messages::Capabilities;
 use shoal_ports::{Inbound, Ports, Store};
 use shoal_runtime::{Peer, PeerConfig, StopReason, next_incarnation, remembered_role, remembered_secrets};
 use shoal_store::{LocalStore, StoreConfig};
@@ -48,6 +49,7 @@ pub enum Death {
 
 /// What a peer starts with.
 struct Birth {
+    capabilities: Capabilities,
     config: PeerConfig,
     ports: Ports,
     inbound: mpsc::Receiver<Inbound>,
@@ -77,12 +79,12 @@ impl Host {
 impl World {
     /// Starts the peer of a host, unless it is up.
     pub(crate) fn start(&self, id: HostId) {
-        let Some(Birth { config, ports, inbound, incarnation }) = self.birth(id) else {
+        let Some(Birth { capabilities, config, ports, inbound, incarnation }) = self.birth(id) else {
             return;
         };
         let (world, number) = (self.clone(), incarnation.number);
         let starting = incarnation.spawn("start", async move {
-            match Peer::start(config, ports, inbound).await {
+            match Peer::start_with(capabilities, config, ports, inbound).await {
                 Ok(peer) => world.started(id, number, peer),
                 Err(error) => world.failed_to_start(id, number, &error.to_string()),
             }
@@ -130,7 +132,7 @@ impl World {
             let info = remembered_role(&*store, configured, &RoleChange::default())?;
             Ok((info, remembered_secrets(&*store, SecretText::new(SECRET))?))
         };
-        let (info, secrets) = match remembered() {
+        let (mut info, secrets) = match remembered() {
             Ok(remembered) => remembered,
             Err(error) => {
                 self.tell(Some(id), format!("its store does not work: {error}"));
@@ -149,7 +151,7 @@ impl World {
         let (sender, inbound) = mpsc::channel(self.config().inbound_max);
         #[cfg(test)]
         let kept = store.clone();
-        let ports = Ports {
+        let mut ports = Ports {
             transport: Arc::new(TransportPort::new(self.clone(), incarnation.clone(), peer)),
             store,
             compute: Arc::new(WitnessedCompute {
@@ -162,6 +164,8 @@ impl World {
             spawner: Arc::new(SpawnerPort::new(self.clone(), incarnation.clone())),
             files: None,
         };
+        let capabilities = self.install_tasks(id, number, &mut ports).unwrap_or_else(Capabilities::stock);
+        info.version = capabilities.version(&info.version);
         let mut state = self.state();
         let now = state.heap.now();
         let host = &mut state.hosts[id.index()];
@@ -185,7 +189,7 @@ impl World {
             since: now,
         });
         state.trace.line(now, Some(id), "starts".into());
-        Some(Birth { config, ports, inbound, incarnation })
+        Some(Birth { capabilities, config, ports, inbound, incarnation })
     }
 
     fn started(&self, id: HostId, number: u64, peer: Peer) {

@@ -250,7 +250,7 @@ async fn read(world: &World, peer: &Peer, mut answer: Answer) -> Result<Fingerpr
 /// Tells the failure of a job from that of the way to it.
 async fn setback(world: &World, peer: &Peer, job: JobId, error: Error) -> Setback {
     // The mesh cannot tell two deaths by chance from a task that kills its peers.
-    let may_be_chance = error.to_string().contains("takes down the peers") && world.state().ledger.jobs.deaths >= 2;
+    let may_be_chance = blames_a_task(&error) && world.state().ledger.jobs.deaths >= 2;
     if !error.is_unknown_outcome()
         && (error.class() == ErrorClass::Retry || may_be_chance)
         && let Ok(details) = peer.job_details(job).await
@@ -259,6 +259,11 @@ async fn setback(world: &World, peer: &Peer, job: JobId, error: Error) -> Setbac
         return if failure.is_unknown_outcome() { Setback::Unknown(failure) } else { Setback::JobFailed(error) };
     }
     error.into()
+}
+
+/// Whether a job has failed because peers died while they ran one of its tasks.
+pub(crate) fn blames_a_task(error: &Error) -> bool {
+    error.to_string().contains("takes down the peers")
 }
 
 /// Adds an event of a job to the run's story.

@@ -1,0 +1,55 @@
+//! The deaths and partitions that strike a user's job. Each ends, and none loses data.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::time::Duration;
+
+use crate::faults::{Crash, CrashCoordinator, FaultKind, Partition, Strike};
+use crate::host::Death;
+use crate::world::World;
+
+/// The first fault strikes within this time of the submission, and each other within this of the one before.
+const FIRST_WITHIN: Duration = Duration::from_secs(1);
+const NEXT_WITHIN: Duration = Duration::from_secs(6);
+
+/// The longest that a fault lasts. That is long enough for a death to be noticed.
+const LASTS_MAX: Duration = Duration::from_secs(20);
+
+/// So many faults at most, and how many of each kind have struck.
+#[derive(Clone)]
+pub(super) struct FaultSchedule {
+    count: u32,
+    deaths: Arc<AtomicU32>,
+    partitions: Arc<AtomicU32>,
+}
+
+impl FaultSchedule {
+    pub(super) fn new(count: u32) -> Self {
+        Self { count, deaths: Arc::default(), partitions: Arc::default() }
+    }
+
+    /// Enters the faults into the world's future. Returns the time by which all have ended.
+    pub(super) fn schedule(&self, world: &World) -> Duration {
+        let (mut random, hosts, mut at) = (world.random(&[701]), world.hosts(), Duration::ZERO);
+        for number in 0..self.count as usize {
+            at += random.time_below(if number == 0 { FIRST_WITHIN } else { NEXT_WITHIN });
+            let by = if random.chance(0.5) { Death::Kill } else { Death::Power };
+            let minority = 1 + random.below((hosts.len() as u64 / 2).max(1)) as usize;
+            let (kind, victims, counter) = match random.below(3) {
+                0 => (FaultKind::Crash(Crash { by, ..Crash::default() }), 1, &self.deaths),
+                1 => (FaultKind::CrashCoordinator(CrashCoordinator { by, ..Default::default() }), 1, &self.deaths),
+                _ => (FaultKind::Partition(Partition::default()), minority, &self.partitions),
+            };
+            let (lasts, victims) = (Some(random.time_below(LASTS_MAX)), random.sample(&hosts, victims));
+            Strike { number, at, lasts, victims, kind }.schedule(world);
+            let counter = counter.clone();
+            world.after(at, "fault counts", move |_| _ = counter.fetch_add(1, Relaxed));
+        }
+        world.now() + at + LASTS_MAX
+    }
+
+    /// The deaths and the partitions so far.
+    pub(super) fn struck(&self) -> (u32, u32) {
+        (self.deaths.load(Relaxed), self.partitions.load(Relaxed))
+    }
+}
