@@ -92,6 +92,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-tasks",
         ],
     ),
+    ("shoal-features", &[]),
+    ("word-count", &["shoal-mesh", "shoal-features"]),
     (
         "shoal-host",
         &[
