@@ -26,6 +26,17 @@ fn check_ratio(ratio: f64, ours: f64, bound: f64) {
 }
 
 #[test]
+fn rust_tasks_are_measured_beside_rayon_with_the_same_counts() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("a.txt"), "to be or not to be\n").unwrap();
+    let args = ["bench", "tasks", "--mb", "1", "--tasks", "20", "--runs", "1", "--json", "--text", "."];
+    let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();
+    assert_eq!((&report["equal"], &report["distinct_words"]), (&true.into(), &4.into()));
+    check_above_zero(&report, &["empty_tasks_per_second"]);
+    check_ratio(number(&report, "ratio"), number(&report, "mesh_seconds"), number(&report, "rayon_seconds"));
+}
+
+#[test]
 #[ignore = "slow: nine meshes"]
 fn the_store_is_told_in_figures_beside_those_of_the_machine() {
     let dir = tempfile::tempdir().unwrap();

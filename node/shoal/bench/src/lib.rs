@@ -27,6 +27,7 @@ mod statistics;
 mod store;
 mod suite;
 mod tables;
+mod tasks;
 mod text;
 mod tpcds;
 mod tpch;
@@ -52,6 +53,7 @@ pub use bench_mesh::{repeat_while_in_trouble, start_mesh};
   shoal bench scale
   shoal bench spark --python venv/bin/python
   shoal bench text --mb 256 --peers 3
+  shoal bench tasks --mb 256
   shoal bench sort --mb 1000 --peers 2
   shoal bench tables --python venv/bin/python
   shoal bench remote --python duck/bin/python
@@ -80,6 +82,7 @@ enum Benchmark {
     Scale(scale::ScaleArgs),
     Spark(spark::SparkArgs),
     Text(text::TextArgs),
+    Tasks(tasks::TasksArgs),
     Sort(sort::SortArgs),
     Tables(tables::TablesArgs),
     Remote(remote::RemoteArgs),
@@ -107,6 +110,7 @@ impl BenchArgs {
                 Benchmark::Scale(args) => args.run().await,
                 Benchmark::Spark(args) => args.run().await,
                 Benchmark::Text(args) => args.run().await,
+                Benchmark::Tasks(args) => args.run().await,
                 Benchmark::Sort(args) => args.run().await,
                 Benchmark::Tables(args) => args.run().await,
                 Benchmark::Remote(args) => args.run().await,

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
+use shoal_cli::failure::Failure;
 
 /// Directories that hold text on common systems, in the order in which they are tried.
 const TEXT_DIRS: [&str; 4] = ["/usr/share/common-licenses", "/usr/share/perl", "/usr/share/doc", "/usr/share"];
@@ -53,6 +54,15 @@ pub fn collect(dir: Option<&Path>, wanted: usize) -> anyhow::Result<(Vec<u8>, Pa
         text.truncate(end + 1);
     }
     Ok((text, dir))
+}
+
+/// Like [`collect`], for a benchmark that is given megabytes and `--text`.
+pub(crate) async fn collect_in_background(dir: Option<PathBuf>, megabytes: u16) -> Result<Vec<u8>, Failure> {
+    let made = tokio::task::spawn_blocking(move || collect(dir.as_deref(), usize::from(megabytes) * 1_000_000)).await;
+    let (text, _) = made
+        .map_err(|error| Failure::request(error, ""))?
+        .map_err(|error| Failure::request(format!("{error:#}"), "name a directory with text: --text DIR"))?;
+    Ok(text)
 }
 
 fn gather(dir: &Path, wanted: usize, depth: usize, files: &mut usize, text: &mut Vec<u8>) -> std::io::Result<()> {

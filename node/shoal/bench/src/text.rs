@@ -71,12 +71,7 @@ impl TextArgs {
     }
 
     async fn measure(&self, mesh: &LocalMesh) -> Result<Report, Failure> {
-        let (dir, wanted) = (self.text.clone(), usize::from(self.mb) * 1_000_000);
-        let made = tokio::task::spawn_blocking(move || sample_text::collect(dir.as_deref(), wanted)).await;
-        let (text, _) = made
-            .map_err(|error| Failure::request(error, ""))?
-            .map_err(|error| Failure::request(format!("{error:#}"), "name a directory with text: --text DIR"))?;
-        let text = Bytes::from(text);
+        let text = Bytes::from(sample_text::collect_in_background(self.text.clone(), self.mb).await?);
         let client = mesh.client(0)?;
         let name = ObjectName::new("text/bench.txt")?;
         let pieces: Vec<_> =
