@@ -2,7 +2,7 @@
 
 mod compute;
 mod live_compute;
-mod time_slices;
+pub(crate) mod time_slices;
 
 use std::collections::VecDeque;
 use std::future::Future;

@@ -52,6 +52,8 @@ mod catalog;
 mod config;
 mod engine;
 mod front_end;
+#[doc(hidden)]
+pub mod internals;
 mod kept_rows;
 mod live;
 mod planner;

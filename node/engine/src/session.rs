@@ -86,7 +86,7 @@ pub(crate) fn set_broadcast_by_estimate(config: &mut SessionConfig, is_on: bool)
 pub(crate) struct TableBytes(pub u64);
 
 /// The resources that a session gets from the engine or from its task.
-pub(crate) struct SessionResources<'a> {
+pub struct SessionResources<'a> {
     pub store: Arc<dyn ObjectStore>,
     pub footers: Arc<FileMetadataCache>,
     pub config: &'a EngineConfig,
@@ -127,7 +127,7 @@ fn disk(spill_dir: &Path, bytes_max: u64) -> DiskManagerBuilder {
 }
 
 /// Builds the session state in which queries are planned.
-pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
+pub fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
     let mut rules = PhysicalOptimizer::new().rules;
     let after_join_selection = rules.iter().position(|rule| rule.name() == "join_selection").map_or(0, |at| at + 1);
     rules.insert(after_join_selection, Arc::new(DemoteBroadcast));
@@ -158,7 +158,7 @@ pub(crate) fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
 }
 
 /// Builds the session state in which tasks run: settings and functions, without Shoal's planner rules.
-pub(crate) fn running_state(env: Arc<RuntimeEnv>) -> SessionState {
+pub fn running_state(env: Arc<RuntimeEnv>) -> SessionState {
     let mut state =
         SessionStateBuilder::new().with_config(settings()).with_runtime_env(env).with_default_features().build();
     register_functions(&mut state);

@@ -20,7 +20,7 @@ mod foreign_definition;
 mod history;
 mod in_session;
 mod insert;
-mod lossless;
+pub(crate) mod lossless;
 mod macros;
 mod managed_tables;
 mod optimize;

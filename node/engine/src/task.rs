@@ -1,11 +1,11 @@
 //! Runs one task: one partition of a stage's plan, from its inputs to its buckets.
 
-mod balance;
-mod budget;
+pub(crate) mod balance;
+pub(crate) mod budget;
 mod build_sides;
 mod join_keys;
 mod kept_answer;
-mod memory;
+pub(crate) mod memory;
 mod output_digest;
 mod per_stage;
 pub(crate) mod windows;

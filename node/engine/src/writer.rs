@@ -13,7 +13,7 @@
 //! Files without a name are given up with their job, so a statement that fails leaves nothing. A table in another
 //! store is the exception: its files are written in place. See `docs/design/writes.md`.
 
-mod assign;
+pub(crate) mod assign;
 mod change_data;
 mod commit;
 mod compressor;

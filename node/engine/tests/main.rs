@@ -9,6 +9,7 @@ mod delta_scans;
 mod dictionaries;
 mod formats;
 mod front_end;
+mod internals;
 mod json;
 mod large_values;
 mod live;

@@ -508,21 +508,8 @@ async fn a_task_whose_input_is_gone_names_the_output_and_its_holder() {
 #[tokio::test]
 async fn a_fragment_of_another_engine_is_for_another_peer() {
     let mesh = Mesh::new(1);
-    let fragment = shoal_engine::planner::Fragment {
-        traits: Default::default(),
-        answer_metadata: Default::default(),
-        engine: "shoal 0.0.0".into(),
-        part: shoal_engine::planner::FragmentBody::SingleTask(Box::new(shoal_engine::planner::SingleTaskFragment {
-            live: Vec::new(),
-            derivation: Default::default(),
-            sink: shoal_engine::planner::Sink::Answer,
-            source: shoal_types::QuerySource::sql("SELECT 1"),
-            views: Vec::new(),
-            tables: vec![],
-            now_us: 0,
-        })),
-    };
-    let fragment = shoal_types::wire::encode(&fragment).unwrap();
+    let source = shoal_types::QuerySource::sql("SELECT 1");
+    let fragment = shoal_engine::internals::single_task_fragment("shoal 0.0.0", source).unwrap();
     let task = TaskId { job: JobId::from_bytes([9; 10]), stage: StageId(0), partition: 0 };
     let spec = TaskSpec {
         output: OutputId { task, attempt: 0 },

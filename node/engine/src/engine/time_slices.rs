@@ -20,7 +20,7 @@ const FIRST_BUDGET: u32 = 16;
 const BUDGET_MIN: u32 = 4;
 
 /// Runs `work` in polls of about [`SLICE`].
-pub(super) async fn in_time_slices<F: Future>(work: F) -> F::Output {
+pub async fn in_time_slices<F: Future>(work: F) -> F::Output {
     let (mut work, mut budget) = (pin!(work), FIRST_BUDGET);
     poll_fn(|cx| {
         for _ in budget..BUDGET {
@@ -40,32 +40,7 @@ pub(super) async fn in_time_slices<F: Future>(work: F) -> F::Output {
 }
 
 /// Scales a budget to [`SLICE`], and at most doubles it.
-fn next_budget(budget: u32, took: Duration) -> u32 {
+pub fn next_budget(budget: u32, took: Duration) -> u32 {
     let fitting = (SLICE * budget).as_nanos() / took.as_nanos().max(1);
     u32::try_from(fitting).unwrap_or(u32::MAX).min(2 * budget).clamp(BUDGET_MIN, BUDGET)
-}
-
-#[cfg(test)]
-mod tests {
-    use std::task::Poll;
-
-    use super::*;
-
-    #[test]
-    fn a_budget_shrinks_at_once_and_grows_by_steps() {
-        let next = |budget, us| next_budget(budget, Duration::from_micros(us));
-        assert_eq!([next(128, 16_000), next(8, 1_000), next(8, 9_000_000)], [8, 8, 4]);
-        assert_eq!([next(4, 0), next(8, 10), next(128, 10)], [8, 16, 128]);
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn work_that_needs_most_of_a_budget_at_once_gets_it() {
-        let chain = poll_fn(|cx| {
-            for _ in 0..100 {
-                ready!(poll_proceed(cx)).made_progress();
-            }
-            Poll::Ready(())
-        });
-        tokio::spawn(in_time_slices(chain)).await.unwrap();
-    }
 }

@@ -25,7 +25,7 @@ tokio::task_local! {
 }
 
 /// Runs `work` so that the planning in it stops once `cancellation` is set.
-pub(crate) fn cancellable<F: Future>(cancellation: Cancellation, work: F) -> impl Future<Output = F::Output> {
+pub fn cancellable<F: Future>(cancellation: Cancellation, work: F) -> impl Future<Output = F::Output> {
     CANCELLATION.scope(cancellation, work)
 }
 
@@ -86,30 +86,5 @@ impl PhysicalOptimizerRule for CancellableRule<PhysicalRule> {
 
     fn schema_check(&self) -> bool {
         self.0.schema_check()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use datafusion::execution::runtime_env::RuntimeEnv;
-    use shoal_arrow::error::planning_error;
-
-    use super::*;
-    use crate::session::planning_state;
-
-    #[tokio::test]
-    async fn both_optimizers_stop_once_the_query_is_cancelled() {
-        let state = planning_state(Arc::new(RuntimeEnv::default()));
-        let plan = state.create_logical_plan("SELECT 1 + 1").await.unwrap();
-        let cancellation = Cancellation::default();
-        let guard = cancellation.cancel_on_drop();
-        let work = async {
-            assert!(state.create_physical_plan(&plan).await.is_ok());
-            drop(guard);
-            let logical = state.optimize(&plan).unwrap_err();
-            let physical = state.query_planner().create_physical_plan(&plan, &state).await.unwrap_err();
-            [logical, physical].map(planning_error)
-        };
-        assert!(matches!(cancellable(cancellation, work).await, [Error::Cancelled, Error::Cancelled]));
     }
 }

@@ -1,6 +1,6 @@
 //! Encodes and decodes plans: DataFusion's encoding, extended for Shoal's own nodes.
 
-mod decimal_constants;
+pub(crate) mod decimal_constants;
 mod encoder;
 mod wide_union;
 

@@ -24,7 +24,7 @@ const SHUFFLED_TASKS_MAX: usize = 50_000;
 const BOUNDED_PARTITIONS_MIN: usize = 64;
 
 /// Returns the number of shuffle partitions for `total` bytes.
-pub(super) fn shuffle_partitions(total: u64, target: u64) -> usize {
+pub fn shuffle_partitions(total: u64, target: u64) -> usize {
     if total < SMALL_BYTES.min(target) {
         return 1;
     }
@@ -54,15 +54,4 @@ pub(super) fn bound_tasks(config: &mut SessionConfig, plan: &LogicalPlan) -> DfR
 
 pub(super) fn partitions(plan: &Arc<dyn ExecutionPlan>) -> usize {
     plan.output_partitioning().partition_count()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn partitions_grow_with_the_data_into_the_thousands() {
-        let partitions = [1 << 20, 5 << 20, 400 << 20, 100 << 30, 10 << 40].map(|it| shuffle_partitions(it, 64 << 20));
-        assert_eq!(partitions, [1, 4, 8, 1600, 4096]);
-    }
 }

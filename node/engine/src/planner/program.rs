@@ -1,10 +1,10 @@
 //! Plans jobs that run programs.
 
 mod headers;
-mod input;
-mod resume;
-mod row_tasks;
-mod splits;
+pub(crate) mod input;
+pub(crate) mod resume;
+pub(crate) mod row_tasks;
+pub(crate) mod splits;
 
 use std::sync::Arc;
 

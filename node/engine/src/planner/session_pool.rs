@@ -25,10 +25,10 @@ const IDLE_MAX: usize = 8;
 
 /// The pool of idle sessions.
 #[derive(Clone, Default)]
-pub(crate) struct SessionPool(Arc<Mutex<Vec<SessionState>>>);
+pub struct SessionPool(Arc<Mutex<Vec<SessionState>>>);
 
 /// The session of one query.
-pub(crate) struct PooledSession {
+pub struct PooledSession {
     state: SessionState,
     /// The pool that the session returns to. A task's session is not pooled, since it holds the task's memory.
     home: Option<SessionPool>,
@@ -48,7 +48,7 @@ impl Planner {
 
 impl SessionPool {
     /// Returns a session without tables, set to `partitions` partitions and the time `now`.
-    pub(super) fn open(
+    pub fn open(
         &self,
         resources: &SessionResources<'_>,
         partitions: usize,
@@ -107,7 +107,7 @@ pub(crate) fn settle_types(state: &SessionState, plan: LogicalPlan) -> Result<Lo
 }
 
 /// Registers a table, and creates its catalog and schema if they are missing.
-pub(crate) fn register(state: &SessionState, reference: TableReference, table: Arc<dyn TableProvider>) -> DfResult<()> {
+pub fn register(state: &SessionState, reference: TableReference, table: Arc<dyn TableProvider>) -> DfResult<()> {
     let defaults = &state.config_options().catalog;
     let resolved = reference.resolve(&defaults.default_catalog, &defaults.default_schema);
     let catalogs = state.catalog_list();
@@ -129,40 +129,4 @@ pub(crate) fn register(state: &SessionState, reference: TableReference, table: A
     };
     schema.register_table(resolved.table.to_string(), table)?;
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use arrow::datatypes::Schema;
-    use datafusion::datasource::empty::EmptyTable;
-    use datafusion::execution::cache::default_cache::DefaultCache;
-
-    use super::*;
-    use crate::EngineConfig;
-
-    #[test]
-    fn a_session_keeps_nothing_of_the_query_before() {
-        let (sessions, config) = (SessionPool::default(), EngineConfig::new(1, "spill"));
-        let store: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
-        let open = |partitions, now| {
-            let footers = Arc::new(DefaultCache::new(0));
-            let resources = SessionResources { store: Arc::clone(&store), footers, config: &config, memory: None };
-            sessions.open(&resources, partitions, now).unwrap()
-        };
-        let first = open(4, DateTime::UNIX_EPOCH);
-        register(&first, "t".into(), Arc::new(EmptyTable::new(Arc::new(Schema::empty())))).unwrap();
-        let id = first.session_id().to_owned();
-        drop(first);
-        assert_eq!(Arc::strong_count(&store), 1);
-
-        let second = open(7, DateTime::<Utc>::MAX_UTC);
-        assert_eq!(second.session_id(), id);
-        assert!(second.catalog_list().catalog_names().is_empty());
-        assert_eq!(second.config().target_partitions(), 7);
-        assert_eq!(second.execution_props().query_execution_start_time, Some(DateTime::<Utc>::MAX_UTC));
-
-        let _held = second.task_ctx();
-        drop(second);
-        assert_ne!(open(1, DateTime::UNIX_EPOCH).session_id(), id, "its environment is still in use");
-    }
 }

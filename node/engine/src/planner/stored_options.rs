@@ -14,7 +14,7 @@ use shoal_tables::table::{PathReference, ReadOptions};
 use shoal_types::{Error, Format, Manifest, Result};
 
 /// Checks that the options are valid for a file of this name and format.
-pub(crate) fn check_reading(name: &str, format: Format, text: &str) -> Result<()> {
+pub fn check_reading(name: &str, format: Format, text: &str) -> Result<()> {
     if text.len() > Manifest::READING_BYTES_MAX {
         let what = format!("the options for '{name}' have {} bytes", text.len());
         return Err(Error::invalid(what, format!("they may have {}", Manifest::READING_BYTES_MAX)));
@@ -109,28 +109,4 @@ pub(super) fn apply_stored_options(reference: &mut PathReference, files: &[Table
         reference.options = options;
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn options_are_those_of_the_function_for_the_format() {
-        assert!(check_reading("b/x.csv", Format::Csv, "delim => ';', types => {'zip': 'VARCHAR'}").is_ok());
-        assert!(check_reading("b/x.csv.gz", Format::Gzip, "header = false").is_ok());
-        assert!(check_reading("b/x.jsonl", Format::Json, "encoding => 'latin-1'").is_ok());
-        for (name, format, text) in [
-            ("b/x.csv", Format::Csv, "delimm => ';'"),
-            ("b/x.csv", Format::Csv, "';'"),
-            ("b/x.csv", Format::Csv, ""),
-            ("b/x.csv", Format::Csv, "skip => 1) OR (1"),
-            ("b/x.txt", Format::Text, "delim => ';'"),
-            ("b/x.parquet", Format::Parquet, "header => true"),
-        ] {
-            assert!(matches!(check_reading(name, format, text), Err(Error::Invalid { .. })), "{name} {text}");
-        }
-        assert!(check_reading("b/x.csv", Format::Csv, &format!("nullstr => '{}'", "x".repeat(1000))).is_err());
-        assert_eq!(lines_above_rows("header => false, skip => 2").unwrap(), (Some(false), 2));
-    }
 }

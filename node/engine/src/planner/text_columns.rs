@@ -255,7 +255,7 @@ fn used_both_ways(column: &SpelledColumn) -> Error {
 }
 
 /// Whether `sql`, in lower case, contains the column's name as a whole word.
-fn names(sql: &str, column: &str) -> bool {
+pub fn names(sql: &str, column: &str) -> bool {
     has_word(sql, &column.to_lowercase())
 }
 
@@ -263,15 +263,4 @@ fn has_word(sql: &str, column: &str) -> bool {
     let is_part = |c: Option<char>| c.is_some_and(|c| c.is_alphanumeric() || c == '_');
     sql.match_indices(column)
         .any(|(at, _)| !is_part(sql[..at].chars().next_back()) && !is_part(sql[at + column.len()..].chars().next()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::names;
-
-    #[test]
-    fn a_column_is_named_by_a_whole_word() {
-        assert!(names("select sum(v) from t", "V") && names("v", "v") && names("select \"a b\"", "a b"));
-        assert!(!names("select average from view", "v") && !names("select v_2", "v"));
-    }
 }

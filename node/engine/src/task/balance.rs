@@ -18,11 +18,11 @@ use shoal_exec::exchange::{BUCKETS_AT_ONCE_MAX, InputPortion, ProducerSlice, Tas
 use crate::planner::{BalancedInput, Balancing};
 
 /// The sizes of one input.
-struct InputSizes {
-    input: usize,
+pub struct InputSizes {
+    pub input: usize,
     /// The most tasks that may share one of its buckets.
-    slices_max: usize,
-    buckets: Vec<u64>,
+    pub slices_max: usize,
+    pub buckets: Vec<u64>,
 }
 
 /// Asks the producers for their sizes, and returns the portions of the tasks that are needed.
@@ -45,7 +45,7 @@ async fn sizes_of(balanced: BalancedInput, inputs: &Arc<TaskInputs>, tasks: usiz
 }
 
 /// Returns at most `tasks` portions that are as small as possible. The largest come first, so that they start first.
-fn divide(sizes: &[InputSizes], tasks: usize, task_bytes_min: u64) -> Vec<InputPortion> {
+pub fn divide(sizes: &[InputSizes], tasks: usize, task_bytes_min: u64) -> Vec<InputPortion> {
     let total = sum(sizes.iter().flat_map(|input| &input.buckets).copied());
     // With a limit of `total` no bucket is split, so there are enough tasks.
     let (mut low, mut high) = (total.div_ceil(tasks as u64).max(task_bytes_min).max(1), total);
@@ -93,57 +93,4 @@ fn slices_of(sizes: &[InputSizes], bucket: usize, bytes: u64, limit: u64) -> Opt
 
 fn sum(sizes: impl Iterator<Item = u64>) -> u64 {
     sizes.fold(0, u64::saturating_add)
-}
-
-#[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-
-    fn join(build: &[u64], probe: &[u64], producers: usize) -> [InputSizes; 2] {
-        [(0, 1, build), (1, producers, probe)].map(|(input, slices_max, sizes)| InputSizes {
-            input,
-            slices_max,
-            buckets: sizes.to_vec(),
-        })
-    }
-
-    /// Returns each portion's first bucket, its number of buckets, and the number of tasks that share them.
-    fn shape(portions: &[InputPortion]) -> Vec<(u32, usize, usize)> {
-        let shape = |it: &InputPortion| (it.buckets.start, it.buckets.len(), it.slice.map_or(1, |slice| slice.count));
-        portions.iter().map(shape).collect()
-    }
-
-    #[test]
-    fn a_hot_bucket_is_split_among_the_tasks_that_small_ones_free() {
-        let portions = divide(&join(&[1; 4], &[4, 69, 9, 14], 8), 4, 0);
-        assert_eq!(shape(&portions), [(1, 1, 2), (1, 1, 2), (2, 2, 1), (0, 1, 1)]);
-    }
-
-    #[test]
-    fn even_buckets_keep_their_tasks_and_tiny_ones_share_one() {
-        let sizes = join(&[10; 4], &[100, 103, 98, 101], 8);
-        assert_eq!(shape(&divide(&sizes, 4, 0)), [(1, 1, 1), (3, 1, 1), (0, 1, 1), (2, 1, 1)]);
-        assert_eq!(shape(&divide(&sizes, 4, 1000)), [(0, 4, 1)]);
-        assert_eq!(shape(&divide(&join(&[0; 4096], &[0; 4096], 8), 4096, 0)), [(0, 2048, 1), (2048, 2048, 1)]);
-    }
-
-    proptest! {
-        #[test]
-        fn every_bucket_of_every_producer_is_read_once(
-            sizes in prop::collection::vec((0..20u64, prop_oneof![0..50u64, 0..5000u64, Just(u64::MAX)]), 2..40),
-            producers in 1..9usize,
-            task_bytes_min in 0..200u64,
-        ) {
-            let (build, probe): (Vec<_>, Vec<_>) = sizes.into_iter().unzip();
-            let portions = divide(&join(&build, &probe, producers), build.len(), task_bytes_min);
-            prop_assert!(portions.len() <= build.len());
-            for (bucket, producer) in (0..build.len() as u32).flat_map(|it| (0..producers).map(move |n| (it, n))) {
-                let has_producer = |slice: ProducerSlice| slice.input == 1 && producer % slice.count == slice.index;
-                let reads = |it: &&InputPortion| it.buckets.contains(&bucket) && it.slice.is_none_or(has_producer);
-                prop_assert_eq!(portions.iter().filter(reads).count(), 1);
-            }
-        }
-    }
 }

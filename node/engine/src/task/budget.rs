@@ -13,7 +13,7 @@ use tokio::sync::RwLock;
 
 /// Limits the memory that the operators of all tasks hold together.
 #[derive(Debug)]
-pub(crate) struct MemoryBudget {
+pub struct MemoryBudget {
     peer: PeerId,
     bytes: u64,
     used: Mutex<u64>,
@@ -23,7 +23,7 @@ pub(crate) struct MemoryBudget {
 }
 
 impl MemoryBudget {
-    pub(crate) fn new(peer: PeerId, bytes: u64, columns: Arc<ColumnCache>) -> Self {
+    pub fn new(peer: PeerId, bytes: u64, columns: Arc<ColumnCache>) -> Self {
         Self { peer, bytes, used: Mutex::new(0), columns, turn: RwLock::new(()) }
     }
 
@@ -47,13 +47,13 @@ impl MemoryBudget {
 
 /// Charges one run of a task to the budget.
 #[derive(Debug)]
-pub(crate) struct MemoryAccount {
+pub struct MemoryAccount {
     budget: Arc<MemoryBudget>,
     is_refused: AtomicBool,
 }
 
 impl MemoryAccount {
-    pub(super) fn new(budget: &Arc<MemoryBudget>) -> Arc<Self> {
+    pub fn new(budget: &Arc<MemoryBudget>) -> Arc<Self> {
         Arc::new(Self { budget: Arc::clone(budget), is_refused: AtomicBool::new(false) })
     }
 

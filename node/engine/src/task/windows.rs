@@ -29,7 +29,7 @@ use shoal_exec::exchange::{SpillDir, TaskOutputs};
 use shoal_exec::operators::{Frame, FrameAggregate, FrameEdge, FrameValue, WindowExec, WindowFunction};
 use shoal_optimizer::{ExplicitWindowFunction, FilteredAggregate, FrameAggregator};
 
-pub(super) fn with_own_windows(
+pub fn with_own_windows(
     plan: Arc<dyn ExecutionPlan>,
     context: &TaskContext,
     outputs: &Arc<TaskOutputs>,
@@ -174,6 +174,3 @@ impl FrameAggregate for Aggregator {
         self.0.evaluate(frames)
     }
 }
-
-#[cfg(test)]
-mod tests;

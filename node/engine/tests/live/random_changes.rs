@@ -9,7 +9,7 @@ use shoal_types::ViewMode::{self, Merged, Recomputed};
 use super::random_batches::Dice;
 use super::rows;
 use crate::mesh::Mesh;
-use shoal_engine::live::LiveFacts;
+use shoal_engine::internals;
 
 /// How a view is kept, the places of its key, whether a step compares only the keys that it touches, and its query.
 const CASES: [(ViewMode, &[usize], bool, &str); 9] = [
@@ -44,7 +44,7 @@ async fn views_and_their_logs_follow_inserts_updates_and_deletes() {
     for (at, (mode, key, is_narrowed, query)) in CASES.into_iter().enumerate() {
         rows(&mesh, &format!("CREATE MATERIALIZED VIEW live.v{at} AS {query}")).await;
         let view = &mesh.live(&format!("live/v{at}")).definition;
-        let found = (view.mode, view.primary_key(), !LiveFacts::of(view).unwrap().touched_by.is_empty());
+        let found = (view.mode, view.primary_key(), internals::is_narrowed(view).unwrap());
         assert_eq!(found, (Some(mode), Some(key.to_vec()), is_narrowed), "{query}");
     }
     for round in 0..8 {
@@ -126,8 +126,8 @@ async fn a_step_of_a_join_looks_up_the_rows_that_changes_touch() {
     for (at, (lookups, query)) in cases.into_iter().enumerate() {
         rows(&mesh, &format!("CREATE MATERIALIZED VIEW live.v{at} AS {query}")).await;
         rows(&mesh, &format!("CREATE SINK live.s{at} FROM live.v{at} WITH (connector = 'http')")).await;
-        let facts = LiveFacts::of(&mesh.live(&format!("live/v{at}")).definition).unwrap();
-        assert_eq!(facts.lookups.len(), lookups, "{query}");
+        let found = internals::count_lookups(&mesh.live(&format!("live/v{at}")).definition).unwrap();
+        assert_eq!(found, lookups, "{query}");
     }
     for (round, source) in ["live/o", "live/c"].repeat(5).into_iter().enumerate() {
         let change = |_| {

@@ -26,7 +26,7 @@ use super::resume::{ExistingOutput, split_id, split_output};
 use super::splits::{LineSplitter, TASKS_MAX, group_by_count};
 
 /// The longest line of `--each`. Linux takes no argument or variable of more than 128 KiB.
-const LINE_BYTES_MAX: usize = 127 << 10;
+pub const LINE_BYTES_MAX: usize = 127 << 10;
 
 /// The input of the map step.
 pub(super) struct MapInput {
@@ -194,7 +194,7 @@ impl InputPlanner<'_> {
 }
 
 /// The bytes of a line of `--each`, if a process can be given them.
-fn argument(number: u32, line: &str, has_byte_lines: bool) -> Result<Vec<u8>> {
+pub fn argument(number: u32, line: &str, has_byte_lines: bool) -> Result<Vec<u8>> {
     let refuse = |what: &str, hint: &str| Error::invalid(format!("line {number} {what}"), hint);
     let bytes: Option<Vec<u8>> =
         if has_byte_lines { line.chars().map(|char| u8::try_from(char).ok()).collect() } else { Some(line.into()) };
@@ -256,13 +256,13 @@ async fn pin_files(patterns: &[String], planning: &Arc<dyn Planning>) -> Result<
 }
 
 /// What objects that are given whole are called in the output.
-fn names_below(patterns: &[String]) -> OutputNames {
+pub fn names_below(patterns: &[String]) -> OutputNames {
     OutputNames::Below(patterns.iter().map(|pattern| folder_of(pattern)).collect())
 }
 
 /// The folder that a name, folder or pattern is in, with `/` behind it. What it
 /// stands for keeps the rest of its name.
-fn folder_of(pattern: &str) -> String {
+pub fn folder_of(pattern: &str) -> String {
     let pattern = plain_path(pattern);
     let literal = pattern.find(['*', '?', '[', '{']).unwrap_or(pattern.len());
     let end = if literal < pattern.len() || pattern.ends_with('/') {
@@ -273,43 +273,5 @@ fn folder_of(pattern: &str) -> String {
     match end {
         0 if literal == pattern.len() => format!("{pattern}/"),
         end => pattern[..end].to_owned(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_a_pattern_stands_for_keeps_the_rest_of_its_name() {
-        for (pattern, folder) in
-            [("b", "b/"), ("b/in", "b/in/"), ("b/in/", "b/in/"), ("b/in/*.jpg", "b/in/"), ("b/**", "b/"), ("*.jpg", "")]
-        {
-            assert_eq!(folder_of(pattern), folder, "{pattern}");
-        }
-    }
-
-    #[test]
-    fn output_is_called_as_the_input_and_never_leaves_its_folder() {
-        let patterns = ["b/in/", "b/one.jpg", "/data/*.jpg", "../up"].map(ToOwned::to_owned);
-        let cases = [
-            ("b/in/sub/x", "sub/x"),
-            ("b/one.jpg", "one.jpg"),
-            ("/data/x.jpg", "x.jpg"),
-            ("../up/x", "x"),
-            ("/else/x", "x"),
-        ];
-        for (input, output) in cases {
-            assert_eq!(names_below(&patterns).of(input, 0, 0), output, "{input}");
-        }
-    }
-
-    #[test]
-    fn a_line_that_no_process_can_be_given_is_refused_by_its_number() {
-        assert_eq!(argument(1, "é", false).unwrap(), "é".as_bytes());
-        assert_eq!(argument(1, "é", true).unwrap(), b"\xe9");
-        for (line, has_byte_lines) in [("a\0b", false), ("€", true), (&"x".repeat(LINE_BYTES_MAX + 1), false)] {
-            assert!(argument(7, line, has_byte_lines).unwrap_err().to_string().starts_with("line 7 "));
-        }
     }
 }

@@ -18,11 +18,11 @@ const SPLIT_ID_DIGITS: usize = 12;
 
 /// The objects in the output folder of a job that resumes; none for any other job.
 #[derive(Debug, Default)]
-pub(super) struct ExistingOutput {
+pub struct ExistingOutput {
     /// The output folder, with a trailing `/`.
-    folder: String,
+    pub folder: String,
     /// The names of existing outputs, relative to the output folder.
-    names: BTreeSet<String>,
+    pub names: BTreeSet<String>,
 }
 
 impl ExistingOutput {
@@ -54,7 +54,7 @@ impl ExistingOutput {
     }
 
     /// The numbers of the lines that are done. A list that has grown may have more digits by now.
-    pub(super) fn line_numbers(&self, ending: &str) -> BTreeSet<u32> {
+    pub fn line_numbers(&self, ending: &str) -> BTreeSet<u32> {
         self.names.iter().filter_map(|name| name.strip_suffix(ending)?.strip_suffix('.')?.parse().ok()).collect()
     }
 
@@ -62,7 +62,7 @@ impl ExistingOutput {
     ///
     /// # Errors
     /// The folder has the output of another input, whose lines would be there twice or by mistake.
-    pub(super) fn splits(&self, ids: &BTreeSet<String>) -> Result<BTreeSet<&str>> {
+    pub fn splits(&self, ids: &BTreeSet<String>) -> Result<BTreeSet<&str>> {
         let mut done = BTreeSet::new();
         for name in &self.names {
             let id = name.split(['.', '/']).next().and_then(|stem| stem.rsplit('-').next()).unwrap_or_default();
@@ -87,31 +87,6 @@ pub(super) fn split_id(snapshot: &FileSnapshot, split: &Split) -> String {
 }
 
 /// The name of a split's output: `part-00003-5d41402abc4b.txt`.
-pub(super) fn split_output(index: usize, id: &str, ending: &str) -> String {
+pub fn split_output(index: usize, id: &str, ending: &str) -> String {
     format!("part-{index:05}-{id}.{ending}")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn existing(names: &[&str]) -> ExistingOutput {
-        ExistingOutput { folder: "out/".into(), names: names.iter().map(|name| (*name).to_owned()).collect() }
-    }
-
-    #[test]
-    fn a_line_is_done_by_its_standard_output_whatever_its_digits() {
-        let numbers = existing(&["01.txt", "003.txt", "04/5.txt", "06.csv"]).line_numbers("txt");
-        assert_eq!(numbers, BTreeSet::from([1, 3]));
-    }
-
-    #[test]
-    fn a_split_is_done_by_its_id_and_the_output_of_another_input_is_refused() {
-        let ids = BTreeSet::from(["aa".to_owned(), "bb".to_owned()]);
-        let ours = existing(&[&split_output(7, "aa", "txt"), "part-00001-bb/plot.png"]);
-        assert_eq!(ours.splits(&ids).unwrap(), BTreeSet::from(["aa"]));
-        for foreign in ["part-00000-cc.txt", "part-00000.txt"] {
-            assert!(existing(&[foreign]).splits(&ids).unwrap_err().to_string().contains(foreign));
-        }
-    }
 }

@@ -53,7 +53,7 @@ pub(in crate::planner) async fn divide_rows(
 }
 
 /// The position at which each task but the first begins.
-fn task_starts(counts: &[u64], rows: u64) -> Vec<i64> {
+pub fn task_starts(counts: &[u64], rows: u64) -> Vec<i64> {
     let rows = rows.max(counts.iter().sum::<u64>().div_ceil(TASKS_MAX as u64)).max(1);
     let (mut starts, mut next) = (Vec::new(), rows);
     for (partition, count) in counts.iter().enumerate() {
@@ -74,17 +74,4 @@ fn shuffle(plan: Plan, starts: Vec<i64>) -> DfResult<Plan> {
     let points = starts.into_iter().map(|start| SplitPoint::new(vec![start.into()])).collect();
     let ranges = Partitioning::Range(RangePartitioning::try_new([key].into(), points)?);
     Ok(Arc::new(RepartitionExec::try_new(plan, ranges)?))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn tasks_span_partitions_and_are_bounded_in_number() {
-        let starts = [portion_position(0, 4), portion_position(2, 3), portion_position(3, 0)];
-        assert_eq!(task_starts(&[5, 0, 7, 4], 4), starts);
-        assert_eq!(task_starts(&[1 << 30], 1).len(), TASKS_MAX - 1);
-        assert!(task_starts(&[3, 3], u64::MAX).is_empty());
-    }
 }

@@ -21,10 +21,10 @@ const MAP_BYTES_MIN: u64 = 64 << 10;
 const STABLE_SPLIT_BYTES_MIN: u64 = 4 << 20;
 
 /// Starting a process for another object takes as long as reading so many bytes, or longer.
-const START_BYTES: u64 = 1 << 20;
+pub const START_BYTES: u64 = 1 << 20;
 
 /// The most map tasks. More items than this share tasks.
-pub(super) const TASKS_MAX: usize = 1024;
+pub const TASKS_MAX: usize = 1024;
 
 /// Cuts files at the ends of lines.
 pub(super) struct LineSplitter<'a> {
@@ -108,7 +108,7 @@ impl LineSplitter<'_> {
 
 /// Puts adjacent units into one task while they cost less than reading `target` bytes.
 /// Parts of an object that touch become one.
-fn group_by_cost(splits: &[Split], target: u64) -> Vec<Vec<Split>> {
+pub fn group_by_cost(splits: &[Split], target: u64) -> Vec<Vec<Split>> {
     let mut tasks: Vec<Vec<Split>> = Vec::new();
     let mut filled = 0;
     for split in splits {
@@ -131,7 +131,7 @@ fn group_by_cost(splits: &[Split], target: u64) -> Vec<Vec<Split>> {
 }
 
 /// Makes one task per item, or groups items to stay within [`TASKS_MAX`]. No items are one empty task.
-pub(super) fn group_by_count<T>(items: Vec<T>) -> Vec<Vec<T>> {
+pub fn group_by_count<T>(items: Vec<T>) -> Vec<Vec<T>> {
     let each = items.len().div_ceil(TASKS_MAX).max(1);
     let mut tasks: Vec<Vec<T>> = vec![Vec::new()];
     for item in items {
@@ -141,26 +141,4 @@ pub(super) fn group_by_count<T>(items: Vec<T>) -> Vec<Vec<T>> {
         }
     }
     tasks
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn small_objects_share_a_task_and_parts_of_one_are_read_as_one() {
-        let split = |file, start, end| Split { file, start, end };
-        let splits = [split(0, 0, 4), split(0, 4, 8), split(1, 0, 2), split(2, 0, 1)];
-        let target = 2 * START_BYTES + 10;
-        assert_eq!(group_by_cost(&splits, target), [vec![split(0, 0, 8), split(1, 0, 2)], vec![split(2, 0, 1)]]);
-        assert_eq!(group_by_cost(&splits[2..], START_BYTES).len(), 2);
-    }
-
-    #[test]
-    fn there_is_at_least_one_task_and_never_more_than_the_bound() {
-        assert_eq!(group_by_count(vec![1, 2]), [[1], [2]]);
-        assert_eq!(group_by_count(Vec::<u8>::new()).len(), 1);
-        let many = group_by_count((0..TASKS_MAX * 2 + 1).collect());
-        assert!(many.len() <= TASKS_MAX && many.concat().len() == TASKS_MAX * 2 + 1);
-    }
 }

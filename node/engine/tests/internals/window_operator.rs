@@ -1,15 +1,17 @@
 //! Compares Shoal's window operator with DataFusion's, on seeded rows in small batches.
 
-use arrow::array::{Float64Array, Int64Array, RecordBatch, StringViewArray};
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, Float64Array, Int64Array, RecordBatch, StringViewArray};
 use arrow::compute::{cast, concat_batches};
+use arrow::datatypes::DataType;
 use datafusion::datasource::MemTable;
-use datafusion::physical_plan::{collect, displayable};
+use datafusion::physical_plan::{ExecutionPlan, collect, displayable};
 use datafusion::prelude::SessionContext;
+use shoal_engine::internals::{running_state, with_own_windows};
+use shoal_exec::exchange::{SpillDir, TaskOutputs};
 use shoal_optimizer::with_explicit_window_calls;
 use shoal_types::PeerId;
-
-use super::*;
-use crate::session::running_state;
 
 const ROWS: usize = 100;
 
