@@ -15,6 +15,8 @@ mod access;
 mod connection;
 mod database_url;
 mod databases;
+#[doc(hidden)]
+pub mod internals;
 mod quoting;
 mod read;
 mod replication;

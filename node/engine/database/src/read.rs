@@ -1,7 +1,7 @@
 //! Reads a table from one snapshot, in ranges of its pages.
 
-mod column;
-mod decode;
+pub(crate) mod column;
+pub(crate) mod decode;
 mod exec;
 mod filter;
 mod holder;

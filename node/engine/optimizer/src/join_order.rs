@@ -17,7 +17,7 @@ mod estimate;
 mod null_aware_anti_join;
 mod null_safe_joins;
 mod region;
-mod search;
+pub(crate) mod search;
 mod semi_join_below_aggregate;
 
 use std::sync::Arc;

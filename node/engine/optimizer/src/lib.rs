@@ -34,14 +34,13 @@ mod analyzer;
 mod barriers;
 mod bounded_inlining;
 mod field_access;
+pub mod internals;
 mod join_order;
 mod lambda_variables;
 mod long_conditions;
 mod push_filters;
 mod samples;
 mod sort_unions;
-#[cfg(test)]
-mod tests;
 mod time_windows;
 mod window_calls;
 

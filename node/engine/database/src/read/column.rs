@@ -10,7 +10,7 @@ use crate::quoting::quote_name;
 pub(super) const UTC: &str = "+00:00";
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Column {
+pub struct Column {
     pub name: String,
     /// The type of its values, or of their elements.
     pub value_type: ValueType,
@@ -23,7 +23,7 @@ pub(super) struct Column {
 
 /// The types in which values travel. The server casts all others to text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum ValueType {
+pub enum ValueType {
     Boolean,
     Int16,
     Int32,
@@ -55,7 +55,7 @@ impl Column {
         Self { name, value_type, is_array, stored_type: stored.oid(), approximates }
     }
 
-    pub(super) fn field(&self) -> Field {
+    pub fn field(&self) -> Field {
         let value = self.value_type.to_arrow();
         Field::new(&self.name, if self.is_array { DataType::new_list(value, true) } else { value }, true)
     }

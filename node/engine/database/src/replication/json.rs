@@ -6,15 +6,15 @@ use super::spec::DeclaredColumn;
 use super::table::CatalogColumn;
 
 /// How the values of one column are written.
-pub(super) struct JsonField {
-    name: String,
+pub struct JsonField {
+    pub name: String,
     /// Those of a list that takes an array, and else 0.
-    dimensions: usize,
-    conversion: Conversion,
+    pub dimensions: usize,
+    pub conversion: Conversion,
 }
 
 #[derive(Clone, Copy)]
-enum Conversion {
+pub enum Conversion {
     None,
     /// `char(n)` loses its padding, as in a query.
     Unpad,
@@ -28,7 +28,7 @@ enum Conversion {
 }
 
 /// A change as a JSON object that is still open.
-pub(super) struct JsonRow(Vec<u8>);
+pub struct JsonRow(Vec<u8>);
 
 impl JsonField {
     /// `None` if the declared type is of another kind than the stored one.
@@ -107,7 +107,7 @@ impl JsonField {
 }
 
 impl JsonRow {
-    pub(super) fn upsert() -> Self {
+    pub fn upsert() -> Self {
         Self(br#"{"_deleted":false"#.to_vec())
     }
 
@@ -115,7 +115,7 @@ impl JsonRow {
         Self(br#"{"_deleted":true"#.to_vec())
     }
 
-    pub(super) fn push(&mut self, field: &JsonField, text: Option<&str>) {
+    pub fn push(&mut self, field: &JsonField, text: Option<&str>) {
         self.0.push(b',');
         write_string(&mut self.0, &field.name);
         self.0.push(b':');
@@ -130,7 +130,7 @@ impl JsonRow {
         self.0.len()
     }
 
-    pub(super) fn finish(mut self) -> Bytes {
+    pub fn finish(mut self) -> Bytes {
         self.0.push(b'}');
         self.0.into_boxed_slice().into()
     }
@@ -139,34 +139,4 @@ impl JsonRow {
 fn write_string(json: &mut Vec<u8>, text: &str) {
     // Writing a string to memory cannot fail.
     _ = serde_json::to_writer(json, text);
-}
-
-#[cfg(test)]
-mod tests {
-    use proptest::collection::vec;
-    use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
-    use serde_json::{Value, json};
-
-    use super::*;
-
-    fn print(element: &Option<String>) -> String {
-        match element.as_deref() {
-            None => "NULL".into(),
-            Some(text) if !matches!(text, "" | "NULL") && text.chars().all(char::is_alphabetic) => text.into(),
-            Some(text) => format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"")),
-        }
-    }
-
-    proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
-        #[test]
-        fn an_array_keeps_its_elements(list in vec(proptest::option::of(r#"NULL|[aé{},"\\ \n]{0,4}"#), 0..5)) {
-            let field = JsonField { name: "a".into(), dimensions: 1, conversion: Conversion::None };
-            let mut row = JsonRow::upsert();
-            row.push(&field, Some(&format!("{{{}}}", Vec::from_iter(list.iter().map(print)).join(","))));
-            prop_assert_eq!(serde_json::from_slice::<Value>(&row.finish())?, json!({"_deleted": false, "a": list}));
-        }
-    }
 }

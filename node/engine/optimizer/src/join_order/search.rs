@@ -13,14 +13,14 @@ pub(super) type RelationSet = u64;
 
 /// A join order. The left side of each join has fewer rows.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum JoinTree {
+pub enum JoinTree {
     Relation(usize),
     Join(Box<JoinTree>, Box<JoinTree>),
 }
 
 /// An equivalence class: a value that must be equal in all these relations.
 #[derive(Debug, Clone)]
-pub(super) struct EquivalenceClass {
+pub struct EquivalenceClass {
     pub relations: RelationSet,
     /// The number of distinct values.
     pub domain: f64,
@@ -28,14 +28,14 @@ pub(super) struct EquivalenceClass {
 
 /// A condition on several relations.
 #[derive(Debug, Clone)]
-pub(super) struct JoinCondition {
+pub struct JoinCondition {
     pub relations: RelationSet,
     /// Its selectivity.
     pub share: f64,
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct JoinGraph {
+pub struct JoinGraph {
     pub rows: Vec<f64>,
     pub equal: Vec<EquivalenceClass>,
     pub conditions: Vec<JoinCondition>,
@@ -43,8 +43,8 @@ pub(super) struct JoinGraph {
 
 /// The cost of a join order. Fewer cross joins always win.
 #[derive(Debug, Clone, Copy, PartialEq, PartialOrd)]
-pub(super) struct JoinCost {
-    cross_joins: u32,
+pub struct JoinCost {
+    pub cross_joins: u32,
     rows: f64,
 }
 
@@ -81,11 +81,11 @@ impl JoinGraph {
         JoinCost { cross_joins: u32::from(!is_keyed), rows: rows + small + large * small.log2() * PROBE_ROWS }
     }
 
-    pub(super) fn cost(&self, tree: &JoinTree) -> JoinCost {
+    pub fn cost(&self, tree: &JoinTree) -> JoinCost {
         self.cost_of(tree).1
     }
 
-    fn cost_of(&self, tree: &JoinTree) -> (RelationSet, JoinCost) {
+    pub fn cost_of(&self, tree: &JoinTree) -> (RelationSet, JoinCost) {
         match tree {
             JoinTree::Relation(at) => (1 << at, JoinCost::NONE),
             JoinTree::Join(left, right) => {
@@ -98,7 +98,7 @@ impl JoinGraph {
     }
 
     /// Returns the cheapest order, or a greedy one if there are too many relations.
-    pub(super) fn best(&self) -> JoinTree {
+    pub fn best(&self) -> JoinTree {
         if self.rows.len() <= EXHAUSTIVE_MAX { self.exhaustive() } else { self.greedy() }
     }
 
@@ -164,58 +164,4 @@ fn tree_of(set: usize, best: &[(JoinCost, usize)], rows: &[f64]) -> JoinTree {
 fn join_smaller_first((one, one_rows): (JoinTree, f64), (other, other_rows): (JoinTree, f64)) -> JoinTree {
     let (small, large) = if other_rows < one_rows { (other, one) } else { (one, other) };
     JoinTree::Join(Box::new(small), Box::new(large))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// A fact table with dimensions, of which the last one is filtered most.
-    fn star(dimensions: usize) -> JoinGraph {
-        let mut rows = vec![1e6];
-        rows.extend((1..=dimensions).map(|at| 1000.0 - 50.0 * at as f64));
-        let equal = (1..=dimensions).map(|at| EquivalenceClass { relations: 1 | 1 << at, domain: 1000.0 }).collect();
-        JoinGraph { rows, equal, conditions: Vec::new() }
-    }
-
-    fn depth_of(tree: &JoinTree, relation: usize) -> Option<usize> {
-        match tree {
-            JoinTree::Relation(at) => (*at == relation).then_some(0),
-            JoinTree::Join(left, right) => {
-                depth_of(left, relation).or_else(|| depth_of(right, relation)).map(|depth| depth + 1)
-            }
-        }
-    }
-
-    #[test]
-    fn what_drops_most_rows_is_joined_first() {
-        for dimensions in [4, 12] {
-            let tree = star(dimensions).best();
-            let depths: Vec<_> = (1..=dimensions).map(|at| depth_of(&tree, at).unwrap()).collect();
-            assert!(depths.is_sorted(), "{depths:?}");
-            assert_eq!(depths[dimensions - 1], dimensions);
-        }
-    }
-
-    #[test]
-    fn every_relation_is_joined_once_and_no_written_order_is_cheaper() {
-        let graph = star(5);
-        let best = graph.cost(&graph.best());
-        let mut written = JoinTree::Relation(0);
-        for at in 1..=5 {
-            written = JoinTree::Join(Box::new(written), Box::new(JoinTree::Relation(at)));
-        }
-        assert!(best < graph.cost(&written));
-        assert_eq!(graph.cost_of(&graph.best()).0, 0b11_1111);
-    }
-
-    #[test]
-    fn a_cross_join_comes_only_where_nothing_connects() {
-        let mut graph = star(2);
-        graph.rows.push(1.0);
-        let tree = graph.best();
-        assert_eq!(graph.cost(&tree).cross_joins, 1);
-        let connected = star(3);
-        assert_eq!(connected.cost(&connected.best()).cross_joins, 0);
-    }
 }

@@ -8,8 +8,8 @@ use datafusion::prelude::SessionContext;
 /// Returns the values of a query's first column, between spaces.
 async fn answer(sql: &str) -> DfResult<String> {
     let mut state = SessionStateBuilder::new().with_default_features().build();
-    crate::register(&mut state);
-    let plan = crate::analyze(state.create_logical_plan(sql).await?)?;
+    shoal_optimizer::register(&mut state);
+    let plan = shoal_optimizer::analyze(state.create_logical_plan(sql).await?)?;
     let batches = SessionContext::new_with_state(state).execute_logical_plan(plan).await?.collect().await?;
     let values =
         batches.iter().flat_map(|batch| (0..batch.num_rows()).map(|row| array_value_to_string(batch.column(0), row)));
