@@ -20,6 +20,7 @@ mod command;
 mod cursor;
 mod exception;
 mod grpc;
+pub mod internals;
 mod listings;
 mod messages;
 mod operation;

@@ -1,6 +1,6 @@
 //! A session: what a client has said earlier, and later plans depend on.
 
-mod config;
+pub(crate) mod config;
 mod findings;
 mod first_views;
 mod memory;

@@ -18,7 +18,7 @@ mod moments;
 mod pandas;
 mod percentiles;
 mod picks;
-mod quantile_summary;
+pub(crate) mod quantile_summary;
 mod row_format;
 mod running;
 mod sketches;

@@ -5,9 +5,9 @@
 
 mod arrays;
 mod legacy;
-mod numbers;
-mod parse;
-mod print;
+pub(crate) mod numbers;
+pub(crate) mod parse;
+pub(crate) mod print;
 mod rules;
 
 use arrow::array::ArrayRef;

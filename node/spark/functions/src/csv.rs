@@ -9,10 +9,10 @@
 
 mod functions;
 mod infer;
-mod options;
+pub(crate) mod options;
 mod read;
-mod split;
-mod write;
+pub(crate) mod split;
+pub(crate) mod write;
 
 pub(crate) use functions::{FAMILY, TO};
 pub(crate) use infer::{column_names, infer, merge};

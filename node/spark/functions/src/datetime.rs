@@ -15,7 +15,7 @@ mod pattern;
 mod scanner;
 mod sessions;
 mod steps;
-mod text;
+pub(crate) mod text;
 mod time_of_day;
 mod wall_clock;
 mod windows;

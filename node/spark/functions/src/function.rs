@@ -33,7 +33,7 @@ pub enum FunctionKind {
 }
 
 /// The functions of one file, and the kernels that they call.
-pub(crate) struct FunctionFamily {
+pub struct FunctionFamily {
     pub functions: &'static [SparkFunction],
     pub kernels: &'static [Kernel],
 }

@@ -23,6 +23,7 @@ mod conditionals;
 mod csv;
 mod datetime;
 mod function;
+pub mod internals;
 mod kernel;
 mod literal;
 mod math;

@@ -3,8 +3,8 @@
 mod arithmetic;
 mod bitwise;
 mod comparison;
-mod decimals;
-mod kernels;
+pub(crate) mod decimals;
+pub(crate) mod kernels;
 mod logic;
 mod operands;
 

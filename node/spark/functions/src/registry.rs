@@ -10,7 +10,7 @@ use crate::function::FunctionFamily;
 use crate::{ExprContext, FunctionCall, Kernel, SparkFunction, TypedExpr, refusal};
 use crate::{aggregates, barrier, cast, collections, conditionals, datetime, math, operators, records, rows, strings};
 
-fn families() -> impl Iterator<Item = &'static FunctionFamily> {
+pub fn families() -> impl Iterator<Item = &'static FunctionFamily> {
     [
         aggregates::FAMILIES,
         cast::FAMILIES,
@@ -42,7 +42,7 @@ pub fn function_names() -> impl Iterator<Item = &'static str> {
     BY_NAME.keys().copied()
 }
 
-fn kernels() -> impl Iterator<Item = &'static Kernel> {
+pub fn kernels() -> impl Iterator<Item = &'static Kernel> {
     families().flat_map(|family| family.kernels)
 }
 
@@ -79,19 +79,4 @@ pub fn window_functions() -> Vec<Arc<WindowUDF>> {
 /// Like [`scalar_functions`].
 pub fn higher_order_functions() -> Vec<Arc<HigherOrderUDF>> {
     collections::higher_order_implementations()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_name_stands_for_two_functions_or_kernels() {
-        let names = families().flat_map(|family| family.functions).flat_map(|function| function.names.iter().copied());
-        for mut names in [names.collect::<Vec<_>>(), kernels().map(|kernel| kernel.name).collect()] {
-            names.sort_unstable();
-            let twice: Vec<_> = names.windows(2).filter(|pair| pair[0] == pair[1]).collect();
-            assert!(twice.is_empty(), "{twice:?}");
-        }
-    }
 }

@@ -116,7 +116,7 @@ fn known(key: &str) -> Option<(&'static str, ValueRule)> {
     KEYS.iter().find(|(known, ..)| *known == key).map(|(_, default, rule)| (*default, *rule))
 }
 
-fn check(key: &str, value: &str) -> Result<()> {
+pub fn check(key: &str, value: &str) -> Result<()> {
     let is_among = |values: &[&str]| values.iter().any(|known| known.eq_ignore_ascii_case(value));
     let invalid = |class: &str, wanted: &str| -> Error {
         let message = format!("The value '{value}' in the config \"{key}\" is invalid. It should be {wanted}.");
@@ -157,38 +157,4 @@ fn parse_idle_time(text: &str) -> Option<Duration> {
     let (_, seconds) = [("s", 1), ("m", 60), ("min", 60), ("h", 3_600)].into_iter().find(|(name, _)| *name == unit)?;
     let time = Duration::from_secs(number.parse::<u64>().ok()?.checked_mul(seconds)?);
     (!time.is_zero() && time <= IDLE_TIME_MAX).then_some(time)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::check;
-
-    #[test]
-    fn a_setting_that_may_change_a_result_is_refused_and_one_that_tunes_is_kept() {
-        for (key, value) in [
-            ("spark.databricks.delta.write.txnVersion.autoReset.enabled", "true"),
-            ("spark.hadoop.mapreduce.input.fileinputformat.input.dir.recursive", "true"),
-            ("spark.sql.files.ignoredPathSegmentRegex", "^x"),
-            ("spark.sql.legacy.followThreeValuedLogicInArrayExists", "false"),
-            ("spark.sql.ofALaterRelease.enabled", "true"),
-        ] {
-            assert!(check(key, value).is_err_and(|error| error.to_string().contains(key)), "{key}");
-        }
-        for (key, value) in [
-            ("spark.executor.memory", "4g"),
-            ("my.own.key", "1"),
-            ("spark.databricks.delta.write.txnVersion", "1"),
-            ("spark.databricks.delta.properties.defaults.appendOnly", "true"),
-            ("spark.databricks.delta.commitInfo.userMetadata", "nightly"),
-            ("spark.sql.adaptive.skewJoin.enabled", "true"),
-            ("spark.sql.extensions", "io.delta.sql.DeltaSparkSessionExtension"),
-            ("spark.sql.crossJoin.enabled", "true"),
-            ("spark.databricks.delta.optimizeWrite.enabled", "true"),
-            ("spark.hadoop.fs.s3a.endpoint", "x"),
-            ("spark.hadoop.google.cloud.auth.service.account.enable", "true"),
-            ("spark.sql.dynamicPartitionPruning.enabled", "true"),
-        ] {
-            assert!(check(key, value).is_ok(), "{key}");
-        }
-    }
 }

@@ -9,15 +9,15 @@ use super::method::{put_words, words};
 const WAITING_MAX: usize = 50_000;
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct QuantileSummary {
-    samples: Vec<Sample>,
+pub struct QuantileSummary {
+    pub samples: Vec<Sample>,
     /// The values that the samples stand for.
     count: u64,
     waiting: Vec<f64>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Sample {
+pub struct Sample {
     value: f64,
     /// Its least possible rank, minus that of the sample before.
     gap: u64,
@@ -26,19 +26,19 @@ struct Sample {
 }
 
 impl QuantileSummary {
-    pub(super) fn add(&mut self, value: f64, error: f64) {
+    pub fn add(&mut self, value: f64, error: f64) {
         self.waiting.push(value);
         if self.waiting.len() >= WAITING_MAX.max(self.samples.len()) {
             self.settle(error);
         }
     }
 
-    pub(super) fn encode(&mut self, error: f64, out: &mut Vec<u8>) {
+    pub fn encode(&mut self, error: f64, out: &mut Vec<u8>) {
         self.settle(error);
         put_words(out, self.samples.iter().flat_map(|sample| [sample.value.to_bits(), sample.gap, sample.slack]));
     }
 
-    pub(super) fn merge(&mut self, encoded: &[u8], error: f64) {
+    pub fn merge(&mut self, encoded: &[u8], error: f64) {
         let words: Vec<u64> = words(encoded).collect();
         let sample =
             |[value, gap, slack]: &[u64; 3]| Sample { value: f64::from_bits(*value), gap: *gap, slack: *slack };
@@ -51,7 +51,7 @@ impl QuantileSummary {
     }
 
     /// Returns a value whose rank is near `share × count`, or `None` if there are no values.
-    pub(super) fn quantile(&mut self, share: f64, error: f64) -> Option<f64> {
+    pub fn quantile(&mut self, share: f64, error: f64) -> Option<f64> {
         self.settle(error);
         let (first, last) = (self.samples.first()?, self.samples.last()?);
         if share <= error || share >= 1.0 - error {
@@ -110,32 +110,4 @@ fn compress(samples: &[Sample], width: f64) -> Vec<Sample> {
     kept.push(*first);
     kept.reverse();
     kept
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn merged_summaries_stay_small_and_within_their_error() {
-        const COUNT: u64 = 300_007;
-        const ERROR: f64 = 0.001;
-        let mut parts = vec![QuantileSummary::default(); 5];
-        for at in 0..COUNT {
-            let value = at * 7_919 % COUNT;
-            parts[(value * value % 7).min(4) as usize].add(value as f64, ERROR);
-        }
-        let mut all = QuantileSummary::default();
-        for mut part in parts {
-            let mut encoded = Vec::new();
-            part.encode(ERROR, &mut encoded);
-            all.merge(&encoded, ERROR);
-        }
-        for percent in 0..=100 {
-            let share = f64::from(percent) / 100.0;
-            let rank = all.quantile(share, ERROR).unwrap() + 1.0;
-            assert!((rank - share * COUNT as f64).abs() <= ERROR * COUNT as f64 + 1.0, "{share}: {rank}");
-        }
-        assert!(all.samples.len() < 10_000, "{}", all.samples.len());
-    }
 }

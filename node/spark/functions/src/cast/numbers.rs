@@ -122,7 +122,7 @@ pub(crate) fn power_of_ten(exponent: i32) -> Option<i128> {
 }
 
 /// Changes the scale of a decimal. A half is rounded away from zero.
-pub(crate) fn rescale(value: i128, from: i8, to: i8) -> Option<i128> {
+pub fn rescale(value: i128, from: i8, to: i8) -> Option<i128> {
     let gained = i32::from(to) - i32::from(from);
     let unit = power_of_ten(gained.abs())?;
     if gained >= 0 {

@@ -137,7 +137,7 @@ pub(crate) fn hex_text(bytes: &[u8], separator: &str) -> String {
 }
 
 /// Returns all digits of a decimal, without an exponent.
-pub(crate) fn decimal_text(unscaled: i128, scale: i8) -> String {
+pub fn decimal_text(unscaled: i128, scale: i8) -> String {
     let Ok(scale @ 1..) = usize::try_from(scale) else { return unscaled.to_string() };
     let digits = format!("{:01$}", unscaled.unsigned_abs(), scale + 1);
     let (whole, fraction) = digits.split_at(digits.len() - scale);
@@ -145,12 +145,12 @@ pub(crate) fn decimal_text(unscaled: i128, scale: i8) -> String {
 }
 
 /// Returns Java's text of a double: `1.0`, `0.001`, `1.0E7`.
-pub(crate) fn double_text(value: f64) -> String {
+pub fn double_text(value: f64) -> String {
     java_text(value)
 }
 
 /// Like [`double_text`].
-pub(crate) fn float_text(value: f32) -> String {
+pub fn float_text(value: f32) -> String {
     java_text(value)
 }
 

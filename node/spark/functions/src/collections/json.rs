@@ -11,7 +11,7 @@
 mod functions;
 mod infer;
 mod options;
-mod parse;
+pub(crate) mod parse;
 mod path;
 mod print;
 mod read;
@@ -28,7 +28,7 @@ pub(crate) use read::{malformed_record, read_records};
 
 /// A value of JSON.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum Json<'a> {
+pub enum Json<'a> {
     Null,
     Boolean(bool),
     /// A number that is printed as it stands. The parser gives it for whole numbers.

@@ -8,7 +8,7 @@ use crate::datetime::SparkTimeZone;
 use crate::{error, refusal};
 
 #[derive(Debug, Clone)]
-pub(crate) struct CsvOptions {
+pub struct CsvOptions {
     pub delimiter: String,
     /// NUL where there is none, as in Spark.
     pub quote: u8,
@@ -41,7 +41,7 @@ pub(crate) struct CsvOptions {
 
 impl CsvOptions {
     /// Reads options, and refuses unknown ones. `time_zone` is the session's.
-    pub(crate) fn new(options: &FormatOptions, time_zone: &str) -> Result<Self> {
+    pub fn new(options: &FormatOptions, time_zone: &str) -> Result<Self> {
         let mut this = Self {
             delimiter: ",".into(),
             quote: b'"',

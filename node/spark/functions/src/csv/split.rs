@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::CsvOptions;
 
 /// Returns the fields of a record. One that is empty and has no quotes is `None`.
-pub(super) fn split<'a>(record: &'a str, options: &'a CsvOptions) -> impl Iterator<Item = Option<Cow<'a, str>>> {
+pub fn split<'a>(record: &'a str, options: &'a CsvOptions) -> impl Iterator<Item = Option<Cow<'a, str>>> {
     let mut rest = Some(record);
     std::iter::from_fn(move || {
         let mut text = rest?;
@@ -76,30 +76,4 @@ fn quoted<'a>(mut text: &'a str, options: &CsvOptions) -> (Cow<'a, str>, Option<
 fn closes(text: &str, options: &CsvOptions) -> bool {
     let behind = skip_blanks(text.trim_start_matches(char::from(options.quote)), options);
     behind.is_empty() || behind.starts_with(&options.delimiter)
-}
-
-#[cfg(test)]
-mod tests {
-    use shoal_spark_plan::FormatOptions;
-
-    use super::*;
-    use crate::csv::join;
-
-    #[test]
-    fn what_is_joined_is_split_again_and_no_text_makes_the_splitter_fail() {
-        const LETTERS: [char; 6] = ['a', 'é', ',', '"', '\\', ' '];
-        let text = |number: usize| -> String { (0..5).map(|at| LETTERS[number / 6_usize.pow(at) % 6]).collect() };
-        for escape in ["\\", "\""] {
-            let given =
-                [("escape", escape), ("ignoreleadingwhitespace", "false"), ("ignoretrailingwhitespace", "false")];
-            let options =
-                CsvOptions::new(&FormatOptions::from(given.map(|(name, it)| (name.into(), it.into()))), "UTC").unwrap();
-            for field in (0..6_usize.pow(5)).map(text) {
-                assert!(split(&field, &options).count() > 0);
-                let record = join([Some(field.as_str()), None, Some("")], &options);
-                let wanted = [Some(Cow::from(&field)), None, Some("".into())];
-                assert_eq!(split(&record, &options).collect::<Vec<_>>(), wanted, "{record}");
-            }
-        }
-    }
 }

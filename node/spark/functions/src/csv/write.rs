@@ -51,7 +51,7 @@ fn texts(column: &ArrayRef, options: &CsvOptions, time_zone: &str) -> Result<Str
 }
 
 /// Returns the record of these fields, with quotes where they need them.
-pub(crate) fn join<'a>(fields: impl IntoIterator<Item = Option<&'a str>>, options: &CsvOptions) -> String {
+pub fn join<'a>(fields: impl IntoIterator<Item = Option<&'a str>>, options: &CsvOptions) -> String {
     let (quote, escape, mut record) = (char::from(options.quote), char::from(options.escape), String::new());
     for (at, field) in fields.into_iter().enumerate() {
         if at > 0 {

@@ -14,7 +14,7 @@ pub(crate) fn parse_date(text: &str) -> Option<i32> {
 }
 
 /// Parses a date, perhaps with a time and a zone, which overrides `zone`. A time alone is one of today.
-pub(crate) fn parse_timestamp(text: &str, zone: SparkTimeZone) -> Option<i64> {
+pub fn parse_timestamp(text: &str, zone: SparkTimeZone) -> Option<i64> {
     let (date, time, named) = scan_timestamp(text)?;
     let zone = named.unwrap_or(zone);
     let today = || Some(split(zone.to_local(chrono::Utc::now().timestamp_micros())?).0);
@@ -89,7 +89,7 @@ pub(crate) fn write_date(out: &mut String, days: i32) {
 }
 
 /// Writes `2026-01-31 12:00:00.25`.
-pub(crate) fn write_timestamp(out: &mut String, instant: i64, zone: SparkTimeZone) {
+pub fn write_timestamp(out: &mut String, instant: i64, zone: SparkTimeZone) {
     let (days, time) = split_local(instant, zone);
     write_date(out, days as i32);
     out.push(' ');

@@ -53,7 +53,7 @@ pub(super) fn result_type(
 
 /// The scales of two operands and of their result.
 #[derive(Clone, Copy)]
-pub(super) struct DecimalScales {
+pub struct DecimalScales {
     pub left: i8,
     pub right: i8,
     pub result: i8,
@@ -61,7 +61,7 @@ pub(super) struct DecimalScales {
 
 impl DecimalScales {
     /// Computes an unscaled result, with a half rounded away from zero. It is `None` on overflow or for a zero divisor.
-    pub(super) fn compute(self, operation: ArithmeticOperation, left: i128, right: i128) -> Option<i128> {
+    pub fn compute(self, operation: ArithmeticOperation, left: i128, right: i128) -> Option<i128> {
         self.in_128_bits(operation, left, right).or_else(|| self.in_256_bits(operation, left, right))
     }
 

@@ -25,7 +25,7 @@ pub(super) const NEGATIVE: Kernel = Kernel { name: "spark_negate", run: |argumen
 pub(super) const ABSOLUTE: Kernel = Kernel { name: "spark_absolute", run: |arguments| change_signs(arguments, true) };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ArithmeticOperation {
+pub enum ArithmeticOperation {
     Add,
     Subtract,
     Multiply,
@@ -195,7 +195,7 @@ impl Operands {
 }
 
 /// Multiplies without checks, if all factors have 64 bits. Their products have at most 38 digits.
-fn short_products(left: &Decimal128Array, right: &Decimal128Array) -> Option<Decimal128Array> {
+pub fn short_products(left: &Decimal128Array, right: &Decimal128Array) -> Option<Decimal128Array> {
     let (mut products, mut are_short) = (vec![0; left.len()], true);
     for ((product, &left), &right) in products.iter_mut().zip(&left.values()[..]).zip(&right.values()[..]) {
         let (low_left, low_right) = (left as i64 as i128, right as i64 as i128);
@@ -233,34 +233,5 @@ fn change_signs(arguments: &KernelArguments<'_>, keeps_positive: bool) -> Result
         DataType::Float64 => change::<Float64Type>(&array, keeps_positive, wraps),
         DataType::Decimal128(..) => change::<Decimal128Type>(&array, keeps_positive, wraps),
         other => internal_err!("{other} has no sign"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn short_products_are_those_of_the_long_way() {
-        let extremes = [i64::MIN, -1, 0, 1, i64::MAX];
-        let spread = (1..40_i64).map(|at| at.wrapping_mul(0x5851_f42d_4c95_7f2d) >> at);
-        let factors: Vec<_> = extremes.into_iter().chain(spread).map(|it| Some(i128::from(it))).chain([None]).collect();
-        let pairs = factors.iter().flat_map(|left| factors.iter().map(move |right| (*left, *right)));
-        let left: Decimal128Array = pairs.clone().map(|pair| pair.0).collect();
-        let right: Decimal128Array = pairs.map(|pair| pair.1).collect();
-        for (start, rows) in [(0, left.len()), (7, 100), (3, 0)] {
-            let (left, right) = (left.slice(start, rows), right.slice(start, rows));
-            let long_way = |(left, right): (Option<i128>, Option<i128>)| {
-                let product = DecimalScales { left: 2, right: 2, result: 4 }.compute(
-                    ArithmeticOperation::Multiply,
-                    left?,
-                    right?,
-                );
-                product.filter(|product| Decimal128Type::is_valid_decimal_precision(*product, 38))
-            };
-            assert!(short_products(&left, &right).unwrap().iter().eq(left.iter().zip(&right).map(long_way)));
-        }
-        let (long, one) = (Decimal128Array::from(vec![1 << 63]), Decimal128Array::from(vec![1]));
-        assert!(short_products(&long, &one).is_none() && short_products(&one, &long).is_none());
     }
 }

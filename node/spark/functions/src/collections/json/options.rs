@@ -27,7 +27,7 @@ pub(crate) struct JsonOptions {
 
 /// What becomes of a malformed record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ParseMode {
+pub enum ParseMode {
     Permissive,
     DropMalformed,
     FailFast,

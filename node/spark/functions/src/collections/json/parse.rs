@@ -7,11 +7,11 @@ use shoal_spark_plan::with_stack;
 use super::{Json, special_double};
 
 /// A deeper text is malformed, as in Spark.
-const DEPTH_MAX: usize = 1000;
+pub const DEPTH_MAX: usize = 1000;
 
 /// What a text may have beyond the standard.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct JsonSyntax {
+pub struct JsonSyntax {
     pub comments: bool,
     pub unquoted_names: bool,
     pub single_quotes: bool,
@@ -22,10 +22,10 @@ pub(crate) struct JsonSyntax {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Malformed;
+pub struct Malformed;
 
 /// Gives the values of a text one after the other. It ends after one that is malformed.
-pub(crate) struct JsonParser<'a> {
+pub struct JsonParser<'a> {
     rest: &'a str,
     syntax: JsonSyntax,
 }
@@ -42,7 +42,7 @@ impl<'a> Iterator for JsonParser<'a> {
 }
 
 impl<'a> JsonParser<'a> {
-    pub(crate) fn new(text: &'a str, syntax: JsonSyntax) -> Self {
+    pub fn new(text: &'a str, syntax: JsonSyntax) -> Self {
         Self { rest: text, syntax }
     }
 
@@ -189,92 +189,4 @@ impl<'a> JsonParser<'a> {
 /// Reads the four hexadecimal digits with which a text begins.
 fn code_unit(text: &str) -> Option<u16> {
     u16::from_str_radix(text.get(..4).filter(|digits| !digits.starts_with('+'))?, 16).ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const PIECES: [&str; 28] = [
-        "[",
-        "]",
-        "{",
-        "}",
-        ",",
-        ":",
-        "\"",
-        "\"a\":",
-        "\"é\"",
-        "\"\\n\"",
-        "\"\\ud83d\\ude00\"",
-        "\\",
-        "\\u00",
-        "'",
-        " ",
-        "\n",
-        "0",
-        "12",
-        "-",
-        ".5",
-        "e+1",
-        "null",
-        "true",
-        "NaN",
-        "/*",
-        "*/",
-        "//",
-        "ü",
-    ];
-
-    fn texts() -> impl Iterator<Item = String> {
-        (0..50_000_u64).map(|seed| {
-            let draw = |nth: u64| twox_hash::XxHash64::oneshot(seed, &nth.to_le_bytes()) as usize;
-            (1..=1 + draw(0) as u64 % 6).map(|nth| PIECES[draw(nth) % PIECES.len()]).collect()
-        })
-    }
-
-    fn only_value(text: &str, syntax: JsonSyntax) -> Option<Json<'_>> {
-        let mut parser = JsonParser::new(text, syntax);
-        parser.next()?.ok().filter(|_| parser.next().is_none())
-    }
-
-    #[test]
-    fn without_liberties_it_takes_what_serde_json_takes() {
-        let mut valid = 0;
-        for text in texts() {
-            let is_valid = serde_json::from_str::<&serde_json::value::RawValue>(&text).is_ok();
-            assert_eq!(only_value(&text, JsonSyntax::default()).is_some(), is_valid, "{text}");
-            valid += usize::from(is_valid);
-        }
-        assert!(valid > 1000, "{valid}");
-    }
-
-    #[test]
-    fn what_it_takes_with_all_liberties_is_printed_as_standard_json() {
-        let all = JsonSyntax {
-            comments: true,
-            unquoted_names: true,
-            single_quotes: true,
-            leading_zeros: true,
-            special_doubles: true,
-            any_escape: true,
-            control_characters: true,
-        };
-        for text in texts() {
-            if let Some(printed) = only_value(&text, all).map(|json| json.compact()) {
-                assert_eq!(
-                    only_value(&printed, JsonSyntax::default()).map(|json| json.compact()),
-                    Some(printed),
-                    "{text}"
-                );
-            }
-        }
-    }
-
-    #[test]
-    fn a_text_beyond_the_greatest_depth_is_malformed() {
-        let nested = |depth| "[".repeat(depth) + &"]".repeat(depth);
-        assert!(only_value(&nested(DEPTH_MAX), JsonSyntax::default()).is_some());
-        assert!(only_value(&nested(100 * DEPTH_MAX), JsonSyntax::default()).is_none());
-    }
 }

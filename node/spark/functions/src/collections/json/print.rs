@@ -10,7 +10,7 @@ use crate::cast::double_text;
 
 impl Json<'_> {
     /// Returns the text of a part of parsed JSON. There, unlike in `to_json`, Spark escapes surrogate pairs.
-    pub(super) fn compact(&self) -> String {
+    pub fn compact(&self) -> String {
         let mut out = String::new();
         for character in self.text(false).chars() {
             match character.encode_utf16(&mut [0; 2]) {
