@@ -8,7 +8,7 @@ use s3s::dto::{self, ChecksumAlgorithm, ChecksumType};
 use s3s::{S3Result, s3_error};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Algorithm {
+pub enum Algorithm {
     Crc32,
     Crc32c,
     Crc64Nvme,
@@ -18,13 +18,13 @@ pub(crate) enum Algorithm {
 
 /// A checksum as S3 writes it: base64, and `-N` behind a checksum of the checksums of N parts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Checksum {
-    pub(crate) algorithm: Algorithm,
-    pub(crate) value: String,
+pub struct Checksum {
+    pub algorithm: Algorithm,
+    pub value: String,
 }
 
 /// Computes a checksum of bytes that come in pieces.
-pub(crate) struct Hasher {
+pub struct Hasher {
     algorithm: Algorithm,
     state: ChecksumHasher,
 }
@@ -88,7 +88,7 @@ impl Algorithm {
         Some(Checksum { algorithm: self, value: String::from_utf8_lossy(value.as_bytes()).into_owned() })
     }
 
-    pub(crate) fn hasher(self) -> Hasher {
+    pub fn hasher(self) -> Hasher {
         let mut state = ChecksumHasher::default();
         match self {
             Self::Crc32 => state.crc32 = Some(Default::default()),
@@ -112,11 +112,11 @@ impl Algorithm {
 }
 
 impl Hasher {
-    pub(crate) fn update(&mut self, bytes: &[u8]) {
+    pub fn update(&mut self, bytes: &[u8]) {
         self.state.update(bytes);
     }
 
-    pub(crate) fn finish(self) -> Checksum {
+    pub fn finish(self) -> Checksum {
         let fields = self.state.finalize();
         checksum_in!(fields).unwrap_or(Checksum { algorithm: self.algorithm, value: String::new() })
     }
@@ -141,7 +141,7 @@ impl Checksum {
     }
 
     /// The checksum of the parts' checksums.
-    pub(crate) fn composite(algorithm: Algorithm, parts: &[(Self, u64)]) -> Self {
+    pub fn composite(algorithm: Algorithm, parts: &[(Self, u64)]) -> Self {
         let mut hasher = algorithm.hasher();
         for (part, _) in parts {
             hasher.update(&part.digest());
@@ -150,7 +150,7 @@ impl Checksum {
     }
 
     /// The CRC of the parts' bytes, from the CRC and the length of each. `None` if the algorithm is no CRC.
-    pub(crate) fn of_full_object(algorithm: Algorithm, parts: &[(Self, u64)]) -> Option<Self> {
+    pub fn of_full_object(algorithm: Algorithm, parts: &[(Self, u64)]) -> Option<Self> {
         let crc = algorithm.crc()?;
         let number = |part: &Self| part.digest().into_iter().fold(0, |high: u64, low| (high << 8) | u64::from(low));
         let ((first, _), rest) = parts.split_first()?;
@@ -160,7 +160,7 @@ impl Checksum {
     }
 
     /// Checks that a client has computed the same. Some leave the number of parts out.
-    pub(crate) fn verify(&self, claimed: &Self) -> S3Result<()> {
+    pub fn verify(&self, claimed: &Self) -> S3Result<()> {
         let without_count = self.value.split('-').next();
         if self == claimed || (self.algorithm == claimed.algorithm && without_count == Some(claimed.value.as_str())) {
             return Ok(());
@@ -198,37 +198,5 @@ impl Checksum {
 
     fn digest(&self) -> Vec<u8> {
         BASE64.decode(self.value.as_bytes()).unwrap_or_default()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn checksum(algorithm: Algorithm, bytes: &[u8]) -> Checksum {
-        let mut hasher = algorithm.hasher();
-        hasher.update(bytes);
-        hasher.finish()
-    }
-
-    #[test]
-    fn the_crcs_of_parts_give_that_of_the_whole() {
-        let whole = b"the quick brown fox jumps over the lazy dog";
-        for algorithm in [Algorithm::Crc32, Algorithm::Crc32c, Algorithm::Crc64Nvme] {
-            for cut in [0, 1, 20, whole.len()] {
-                let parts = [&whole[..cut], &whole[cut..]].map(|part| (checksum(algorithm, part), part.len() as u64));
-                assert_eq!(Checksum::of_full_object(algorithm, &parts), Some(checksum(algorithm, whole)));
-            }
-        }
-    }
-
-    #[test]
-    fn a_composite_checksum_is_verified_with_or_without_its_count() {
-        let parts = [(checksum(Algorithm::Sha256, &[b'A'; 1024]), 1024)];
-        let composite = Checksum::composite(Algorithm::Sha256, &parts);
-        let claim = |value: &str| composite.verify(&Checksum { algorithm: Algorithm::Sha256, value: value.into() });
-        assert!(claim("Ok6Cs5b96ux6+MWQkJO7UBT5sKPBeXBLwvj/hK89smg=-1").is_ok());
-        assert!(claim("Ok6Cs5b96ux6+MWQkJO7UBT5sKPBeXBLwvj/hK89smg=").is_ok());
-        assert!(claim("Ok6Cs5b96ux6+MWQkJO7UBT5sKPBeXBLwvj/hK89smg=-2").is_err());
     }
 }

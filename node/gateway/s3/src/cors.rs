@@ -91,24 +91,10 @@ pub(crate) async fn rules_of(peer: &Peer, bucket: &BucketName) -> S3Result<Vec<C
 }
 
 /// Whether a pattern with at most one `*` matches, in any capitals.
-fn matches(pattern: &str, text: &str) -> bool {
+pub fn matches(pattern: &str, text: &str) -> bool {
     let (pattern, text) = (pattern.to_ascii_lowercase(), text.to_ascii_lowercase());
     match pattern.split_once('*') {
         Some((start, end)) => text.strip_prefix(start).is_some_and(|rest| rest.ends_with(end)),
         None => pattern == text,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_star_stands_for_any_text_between_the_two_ends() {
-        assert!(matches("*", "null") && matches("https://*.example.org", "https://App.example.org"));
-        for other in ["https://example.org", "http://a.example.org", "https://a.example.org.test"] {
-            assert!(!matches("https://*.example.org", other), "{other}");
-        }
-        assert!(!matches("ab*bc", "abc") && !matches("https://a", "https://ab"));
     }
 }

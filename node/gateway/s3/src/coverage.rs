@@ -42,7 +42,7 @@ const V2_PARAMETERS: [&str; 17] = [
 
 /// Returns a part of a request that would have an effect and is not signed, as in "the header cache-control". It removes
 /// an unsigned `Cache-Control` that concerns only the request.
-pub(crate) fn find_unsigned(method: &Method, uri: &Uri, headers: &mut HeaderMap) -> Option<String> {
+pub fn find_unsigned(method: &Method, uri: &Uri, headers: &mut HeaderMap) -> Option<String> {
     let is_form = headers.get_all("content-type").iter().any(|kind| {
         method == Method::POST && kind.as_bytes().trim_ascii().to_ascii_lowercase().starts_with(b"multipart/form-data")
     });
@@ -102,51 +102,4 @@ fn unsigned_in_v2_link(method: &Method, uri: &Uri, headers: &HeaderMap) -> Optio
         .iter()
         .find(|(name, value)| needs_signature(name.as_str()) && str::from_utf8(value.as_bytes()).is_err())?;
     Some(format!("the header {name}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use http::HeaderValue;
-
-    use super::*;
-
-    const V4: &str = "/b/k?X-Amz-Signature=s&X-Amz-SignedHeaders=expires%3Bhost%3Bx-amz-meta-a";
-    const V2: &str = "/b/k?AWSAccessKeyId=i&Expires=1&Signature=s";
-
-    fn is_covered(method: &Method, uri: &str, headers: &[(&'static str, &'static str)]) -> bool {
-        let mut map = HeaderMap::new();
-        for (name, value) in headers {
-            map.insert(*name, HeaderValue::from_static(value));
-        }
-        find_unsigned(method, &uri.parse().unwrap(), &mut map).is_none()
-    }
-
-    #[test]
-    fn a_link_allows_only_the_headers_that_it_signs() {
-        assert!(is_covered(&Method::PUT, V4, &[("x-amz-meta-a", "1"), ("expires", "0"), ("content-type", "text/csv")]));
-        assert!(!is_covered(&Method::PUT, V4, &[("x-amz-copy-source", "b/other")]));
-        for link in [V2, V4] {
-            assert!(!is_covered(&Method::PUT, link, &[("content-disposition", "inline")]));
-            assert!(!is_covered(&Method::PUT, link, &[("cache-control", "max-age=9")]));
-            assert!(is_covered(&Method::PUT, link, &[("cache-control", "no-cache")]));
-            assert!(is_covered(&Method::GET, link, &[("cache-control", "max-age=9")]));
-        }
-    }
-
-    #[test]
-    fn a_v2_link_allows_only_the_parameters_that_it_signs() {
-        let put = |more: &str, headers| is_covered(&Method::PUT, &format!("{V2}&{more}"), headers);
-        assert!(put("uploadId=1&partNumber=2", &[]) && put("x-amz-meta-a=1", &[("x-amz-meta-a", "1")]));
-        for more in ["x-amz-meta-a=2", "X-Amz-Tagging=a", "tagging&tagging", "retention"] {
-            assert!(!put(more, &[("x-amz-meta-a", "1")]), "{more}");
-        }
-    }
-
-    #[test]
-    fn a_form_has_nothing_beside_its_fields() {
-        let form = ("content-type", "Multipart/Form-Data; boundary=cut");
-        assert!(is_covered(&Method::POST, "/b", &[form]));
-        assert!(!is_covered(&Method::POST, "/b?x-amz-meta-a=1", &[form]));
-        assert!(!is_covered(&Method::POST, "/b", &[form, ("x-amz-checksum-crc32", "AAAAAA==")]));
-    }
 }

@@ -19,7 +19,7 @@ const CONDITIONS: [&str; 4] = [
 ];
 
 /// The condition of a deletion. It is never ignored.
-const DELETION_CONDITION: &str = "x-amz-if-match-last-modified-time";
+pub const DELETION_CONDITION: &str = "x-amz-if-match-last-modified-time";
 
 pub(crate) const RESPONSE_EXPIRES: &str = "response-expires";
 
@@ -59,7 +59,7 @@ pub(crate) fn other_response_expires(uri: &Uri) -> Option<String> {
 }
 
 /// Gives conditions the form that s3s reads, and removes those that are no dates. Returns an `Expires` that it removed.
-pub(crate) fn rewrite(headers: &mut HeaderMap) -> Option<String> {
+pub fn rewrite(headers: &mut HeaderMap) -> Option<String> {
     for name in CONDITIONS.into_iter().chain([DELETION_CONDITION]) {
         let Some(text) = other_form(headers, name) else { continue };
         if let Some(date) = to_usual_form(&text) {
@@ -87,32 +87,4 @@ fn to_usual_form(text: &str) -> Option<HeaderValue> {
     let time = httpdate::parse_http_date(text).ok().or_else(of_mail)?;
     let text = DateTime::<chrono::Utc>::from(time).format("%a, %d %b %Y %H:%M:%S GMT").to_string();
     HeaderValue::try_from(text).ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn rewritten(name: &'static str, value: &'static str) -> Option<String> {
-        let mut headers = HeaderMap::new();
-        headers.insert(name, HeaderValue::from_static(value));
-        rewrite(&mut headers);
-        header::text(&headers, name).map(String::from)
-    }
-
-    #[test]
-    fn every_form_of_a_date_is_read() {
-        let usual = "Sun, 06 Nov 1994 08:49:37 GMT";
-        for date in
-            [usual, "Sunday, 06-Nov-94 08:49:37 GMT", "Sun Nov  6 08:49:37 1994", "Sun, 6 Nov 1994 09:49:37 +0100"]
-        {
-            assert_eq!(rewritten("if-modified-since", date).as_deref(), Some(usual), "{date}");
-        }
-    }
-
-    #[test]
-    fn a_condition_that_is_no_date_is_ignored_except_on_a_deletion() {
-        assert_eq!(rewritten("if-unmodified-since", "0"), None);
-        assert_eq!(rewritten(DELETION_CONDITION, "0").as_deref(), Some("0"));
-    }
 }

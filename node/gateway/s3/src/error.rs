@@ -7,7 +7,7 @@ use shoal_types::{Error, ErrorClass};
 use crate::names::xml_text;
 
 /// What can be tried again is `SlowDown`, which every client does try again.
-pub(crate) fn to_s3(error: Error) -> S3Error {
+pub fn to_s3(error: Error) -> S3Error {
     let code = match &error {
         Error::Unauthenticated { .. } => S3ErrorCode::InvalidAccessKeyId,
         Error::Forbidden { .. } => S3ErrorCode::AccessDenied,
@@ -49,19 +49,5 @@ pub(crate) trait OrS3<T> {
 impl<T> OrS3<T> for shoal_types::Result<T> {
     fn or_s3(self) -> S3Result<T> {
         self.map_err(to_s3)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_can_be_tried_again_stays_so() {
-        let status = |error| to_s3(error).status_code().unwrap().as_u16();
-        assert_eq!(status(Error::NoQuorum { what: "a name".into(), answered: 1, needed: 2 }), 503);
-        assert_eq!(status(Error::Conflict { name: "b/k".into(), found: Error::IN_DOUBT.into() }), 503);
-        assert_eq!(status(Error::invalid("wrong", "")), 400);
-        assert_eq!(status(Error::forbidden("no", "")), 403);
     }
 }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use http::{HeaderMap, Uri};
 
 /// A header, if it is there and ASCII.
-pub(crate) fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+pub fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     headers.get(name)?.to_str().ok()
 }
 

@@ -17,11 +17,11 @@ const OF_A_BUCKET: [&str; 8] =
 
 /// The names of this peer, in small letters.
 #[derive(Clone)]
-pub(crate) struct Hosts(Arc<[String]>);
+pub struct Hosts(Arc<[String]>);
 
 impl Hosts {
     /// Each name also counts with `s3.` before it. Amazon has no bucket as short as that.
-    pub(crate) fn new(names: &[String]) -> Self {
+    pub fn new(names: &[String]) -> Self {
         let names = names.iter().map(|name| name.to_ascii_lowercase()).chain(["localhost".into()]);
         Self(names.flat_map(|name| [format!("s3.{name}"), name]).collect())
     }
@@ -51,7 +51,7 @@ impl Hosts {
     }
 
     /// What stands before the longest of the peer's names.
-    fn bucket_before_name<'a>(&self, host: &'a str) -> Option<&'a str> {
+    pub fn bucket_before_name<'a>(&self, host: &'a str) -> Option<&'a str> {
         let host = host.rsplit_once(':').map_or(host, |(name, _)| name).trim_end_matches('.');
         let lower = host.to_ascii_lowercase();
         if self.0.contains(&lower) {
@@ -69,21 +69,5 @@ impl S3Host for Hosts {
             Some(bucket) => VirtualHost::new(host).with_bucket(bucket),
             None => VirtualHost::new(host),
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_name_below_one_of_the_peers_has_a_bucket() {
-        let hosts = Hosts::new(&["mesh.example".into(), "one.mesh.example".into()]);
-        for host in ["a.b.localhost:9000", "a.b.Mesh.Example.", "a.b.one.mesh.example", "a.b.s3.mesh.example:443"] {
-            assert_eq!(hosts.bucket_before_name(host), Some("a.b"), "{host}");
-        }
-        for host in ["localhost", "s3.localhost", "one.mesh.example", "a.other.example", "amesh.example", "[::1]:9"] {
-            assert_eq!(hosts.bucket_before_name(host), None, "{host}");
-        }
     }
 }

@@ -26,6 +26,8 @@ mod header_rewrite;
 mod health;
 mod history;
 mod hosts;
+#[doc(hidden)]
+pub mod internals;
 mod limits;
 mod names;
 mod operations;

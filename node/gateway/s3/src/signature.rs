@@ -10,7 +10,7 @@ use crate::header;
 use crate::limits::{CLOCK_SKEW_MAX, LINK_TIME_MAX};
 
 /// Checks a request before its signature is verified.
-pub(crate) fn check(uri: &Uri, headers: &HeaderMap, now: SystemTime) -> S3Result<()> {
+pub fn check(uri: &Uri, headers: &HeaderMap, now: SystemTime) -> S3Result<()> {
     if header::parameter(uri, "X-Amz-SignedHeaders").is_some() {
         let seconds = header::parameter(uri, "X-Amz-Expires").and_then(|seconds| seconds.parse().ok());
         if seconds.is_none_or(|seconds| Duration::from_secs(seconds) > LINK_TIME_MAX) {
@@ -44,38 +44,4 @@ fn parse_date(text: &str) -> Option<SystemTime> {
     let basic = NaiveDateTime::parse_from_str(text, "%Y%m%dT%H%M%SZ").map(|date| date.and_utc().timestamp());
     let seconds = basic.or_else(|_| DateTime::parse_from_rfc2822(text).map(|date| date.timestamp())).ok()?;
     SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(seconds.try_into().ok()?))
-}
-
-#[cfg(test)]
-mod tests {
-    use http::HeaderValue;
-
-    use super::*;
-
-    /// The code with which a request is refused at 2026-01-01 00:00.
-    fn refusal(uri: &'static str, headers: &[(&'static str, &'static str)]) -> Option<String> {
-        let mut map = HeaderMap::new();
-        for (name, value) in headers {
-            map.insert(*name, HeaderValue::from_static(value));
-        }
-        let now = SystemTime::UNIX_EPOCH + Duration::from_secs(1_767_225_600);
-        check(&Uri::from_static(uri), &map, now).err().map(|error| error.code().as_str().to_owned())
-    }
-
-    #[test]
-    fn a_request_is_good_for_a_quarter_of_an_hour() {
-        let at = |date| refusal("/b/k", &[("authorization", "AWS id:signature"), ("x-amz-date", date)]);
-        assert_eq!(at("20260101T001400Z"), None);
-        assert_eq!(at("Wed, 31 Dec 2025 23:50:00 GMT"), None);
-        assert_eq!(at("Wed, 31 Dec 2025 23:50:00 +0000"), None);
-        assert_eq!(at("20260101T001600Z").as_deref(), Some("RequestTimeTooSkewed"));
-        assert_eq!(at("Wed, 31 Dec 2025 23:40:00 GMT").as_deref(), Some("RequestTimeTooSkewed"));
-        assert_eq!(at("yesterday").as_deref(), Some("AccessDenied"));
-    }
-
-    #[test]
-    fn a_link_lasts_a_week_at_most() {
-        assert_eq!(refusal("/b/k?X-Amz-Expires=604800&X-Amz-SignedHeaders=host", &[]), None);
-        assert_eq!(refusal("/b/k?X-Amz-Expires=604801&X-Amz-SignedHeaders=host", &[]).as_deref(), Some("AccessDenied"));
-    }
 }

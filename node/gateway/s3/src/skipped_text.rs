@@ -8,10 +8,10 @@ const CDATA: &[u8; 9] = b"<![CDATA[";
 
 /// Watches a document while it streams. It holds the last bytes that are no white space.
 #[derive(Default)]
-pub(crate) struct SkippedText([u8; CDATA.len()]);
+pub struct SkippedText([u8; CDATA.len()]);
 
 impl SkippedText {
-    pub(crate) fn check(&mut self, piece: &[u8]) -> S3Result<()> {
+    pub fn check(&mut self, piece: &[u8]) -> S3Result<()> {
         for byte in piece.iter().filter(|byte| !byte.is_ascii_whitespace()) {
             self.0.rotate_left(1);
             self.0[CDATA.len() - 1] = *byte;
@@ -29,26 +29,5 @@ impl SkippedText {
             }
         }
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn skipped_text_is_found_wherever_the_pieces_end() {
-        for (document, is_taken) in [
-            ("<Key>a<![CDATA[&b]]></Key>", false),
-            ("<Filter> tmp/ </Filter>", false),
-            ("<Key>a&lt;![CDATA[</Key>", true),
-            ("<Filter>\n  <Prefix>tmp/</Prefix></Filter><Filter> </Filter>", true),
-        ] {
-            for bytes in [1, 4, 100] {
-                let mut watched = SkippedText::default();
-                let outcome = document.as_bytes().chunks(bytes).try_for_each(|piece| watched.check(piece));
-                assert_eq!(outcome.is_ok(), is_taken, "{document}");
-            }
-        }
     }
 }

@@ -7,6 +7,8 @@
 mod bench;
 mod detection;
 mod forecast;
+#[doc(hidden)]
+pub mod internals;
 mod joining;
 mod options;
 mod planted_bug;

@@ -114,7 +114,7 @@ pub(super) async fn run(simulation: &Simulation) -> Result<RunOutcome, Failure> 
 }
 
 /// Describes a run's simulated time, phase and event rate.
-fn describe_progress(seen: &Watch, wall: Duration, duration: Duration, heal: Duration) -> String {
+pub fn describe_progress(seen: &Watch, wall: Duration, duration: Duration, heal: Duration) -> String {
     let time = |time: Duration| units::duration(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
     let (now, events) = (seen.simulated(), seen.events());
     let doing = match seen.begun().map(|begun| now.saturating_sub(begun)) {
@@ -130,16 +130,4 @@ fn describe_progress(seen: &Watch, wall: Duration, duration: Duration, heal: Dur
 pub(super) async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Failure> {
     let done = tokio::task::spawn_blocking(move || on_own_stack(work)).await;
     Ok(done.map_err(|error| Failure::request(format!("the simulation ended early: {error}"), ""))??)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_run_that_has_just_begun_says_what_it_does() {
-        let minute = Duration::from_secs(60);
-        let said = describe_progress(&Watch::default(), minute, minute, minute);
-        assert_eq!(said, "0 ms simulated: the mesh forms and takes its data in; 0 events, 0 a second");
-    }
 }
