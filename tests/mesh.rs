@@ -267,7 +267,7 @@ pub(crate) fn complained(code: i32, args: &[&str], output: Output) -> String {
     stderr
 }
 
-/// Asks until there is an answer.
+/// Asks until there is an answer, and less often the longer that takes: most questions start a process.
 pub(crate) fn wait<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> T {
     let started = Instant::now();
     loop {
@@ -275,6 +275,6 @@ pub(crate) fn wait<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> T {
             return answer;
         }
         assert!(started.elapsed() < PATIENCE, "waited in vain for {what}");
-        std::thread::sleep(Duration::from_millis(50));
+        std::thread::sleep((started.elapsed() / 8).clamp(Duration::from_millis(50), Duration::from_millis(500)));
     }
 }
