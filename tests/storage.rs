@@ -266,7 +266,7 @@ fn a_minority_refuses_to_change_names_within_a_bounded_time() {
 #[test]
 fn a_minority_reads_chunks_by_their_hashes_where_no_name_can_be_asked_for() {
     let mut mesh = Mesh::of(3);
-    let content: Vec<u8> = (0..40_000_000_u64).map(|at| (at.wrapping_mul(0x9e37_79b9) >> 19) as u8).collect();
+    let content = noise(20 << 20, 13);
     let file = mesh.file("f.bin", &content);
     mesh.peers[0].ok(&["put", &file, "b/f.bin"]);
     let manifest = mesh.peers[1].json(&["stat", "b/f.bin", "--json"]);
