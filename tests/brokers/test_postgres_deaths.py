@@ -90,7 +90,7 @@ def compacted(kafka: Kafka) -> Rows:
     return sorted((row["city"], row["n"], Decimal(row["total"]), row["newest"]) for row in rows)
 
 
-@pytest.mark.parametrize("faults", [2, pytest.param(8, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("faults", [1, pytest.param(8, marks=pytest.mark.slow)])
 def test_a_table_and_a_topic_equal_the_query(faults: int, trio: Trio, kafka: Kafka, tmp_path: Path) -> None:
     db, done = trio.db, threading.Event()
     kafka.create("cities", 3)

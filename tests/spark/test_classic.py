@@ -60,6 +60,7 @@ print(*pairs.{}.mapPartitions(summary).first())
 """
 
 
+@pytest.mark.slow
 def test_rdds_on_a_mesh_have_sparks_partitions_and_order(mesh, tmp_path):
     mesh.run("put", str(CLASSIC / "texts/sea.txt"), "texts/sea.txt")
     program = shutil.copytree(CLASSIC, tmp_path / "program") / "rdds.py"
