@@ -36,3 +36,11 @@ fn a_phase_that_fails_in_the_background_fails_the_script() {
     assert!(!passed);
     assert_eq!(rows[0], "behind FAILED");
 }
+
+#[test]
+fn lanes_run_every_call_and_one_that_fails_fails_the_script() {
+    let (passed, mut rows) = run("each() { [ $1 != early ]; phase $1 $1; }; in_lanes 3 each false early true");
+    assert!(!passed);
+    rows[..3].sort();
+    assert_eq!(rows[..3], ["early FAILED", "false FAILED", "true"]);
+}

@@ -34,6 +34,21 @@ side_by_side() {
   cat "$log"
 }
 
+# in_lanes COUNT FUNCTION ARGUMENT...: calls the function with each argument in turn, so many calls at once.
+# The output of each comes when it ends.
+in_lanes() {
+  local argument log
+  for argument in "${@:3}"; do
+    while [ "$(jobs -rp | wc -l)" -ge "$1" ]; do sleep 1; done
+    log=$(mktemp -p "$phases")
+    (
+      trap '[ $? = 0 ] || echo "1 0 0 0 $argument" >>"$phases/table"; cat "$log" >&4' EXIT
+      "$2" "$argument"
+    ) 4>&1 >"$log" 2>&1 &
+  done
+  wait
+}
+
 print_phases() {
   local status=$?
   touch "$phases/table"
