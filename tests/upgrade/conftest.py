@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -11,13 +10,12 @@ import pytest
 
 pytest.register_assert_rewrite("load", "mixed_mesh")
 
-from mixed_mesh import NEW, OLD, MixedMesh
+from mixed_mesh import NEW, OLD, MixedMesh, release_of
 
 
 @pytest.fixture(scope="session", autouse=True)
 def two_releases() -> None:
-    old, new = (subprocess.check_output([binary, "--version"]) for binary in (OLD, NEW))
-    assert old != new, "both binaries are of one release"
+    assert release_of(OLD) < release_of(NEW), "the old binary is not of an earlier release"
 
 
 @pytest.fixture

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import subprocess
 import time
 from collections.abc import Callable
 from contextlib import ExitStack
@@ -14,6 +15,12 @@ from typing import Any
 from harness import PATIENCE_SECONDS, Peer, Shoal, free_port, is_settled, peer, wait
 
 OLD, NEW = os.environ["OLD_SHOAL"], os.environ["SHOAL"]
+
+
+def release_of(binary: str) -> tuple[int, ...]:
+    """The numbers of a binary's version, such as (0, 4, 0)."""
+    version = subprocess.check_output([binary, "--version"], text=True).split()[1]
+    return tuple(map(int, version.split(".")))
 
 
 def eventually(what: str, look: Callable[[], Any]) -> Any:

@@ -6,7 +6,7 @@ import re
 import shlex
 from dataclasses import replace
 
-from mixed_mesh import NEW, OLD, MixedMesh
+from mixed_mesh import NEW, OLD, MixedMesh, release_of
 
 EVERYDAY = """
 status
@@ -60,15 +60,20 @@ def test_a_key_has_its_rights_and_its_end_at_every_peer(mesh: MixedMesh) -> None
 def test_what_needs_the_new_release_is_refused_until_all_run_it(mesh: MixedMesh) -> None:
     mesh.form(OLD, NEW)
     mesh[0].run("put", "-", "files/a.txt", stdin=b"a\n")
+    # Each command, with the release that all peers need for it. A source needs them to run the same one.
     commands = [
-        ["gc"],
-        ["settings", "--repair-delay", "1h"],
-        ["bucket", "set", "files", "--quota", "1GiB"],
-        ["sql", "CREATE SOURCE live.events (n BIGINT)"],
+        (["gc"], (0, 4, 0)),
+        (["settings", "--repair-delay", "1h"], (0, 4, 0)),
+        (["bucket", "set", "files", "--quota", "1GiB"], (0, 4, 0)),
+        (["sql", "CREATE SOURCE live.events (n BIGINT)"], release_of(NEW)),
     ]
-    refusals = [replace(mesh[n], binary=NEW).attempt(*command) for command in commands for n in mesh.peers]
-    for refusal in refusals:
-        assert refusal.returncode == 1 and re.search(b"hint: .*(upgrade|update)", refusal.stderr), refusal
+    for command, needed in commands:
+        for number in mesh.peers:
+            done = replace(mesh[number], binary=NEW).attempt(*command)
+            if needed <= release_of(OLD):
+                assert done.returncode == 0, done
+            else:
+                assert done.returncode == 1 and re.search(b"hint: .*(upgrade|update)", done.stderr), done
     mesh.restart(0, NEW)
-    for command in commands:
+    for command, _ in commands:
         mesh[0].run(*command)

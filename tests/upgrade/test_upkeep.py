@@ -50,7 +50,7 @@ def test_both_releases_collect_garbage_and_nothing_else(mesh: MixedMesh) -> None
     mesh.restart(1, NEW)
     with load.running():
         load.pass_every_peer()
-    # The old release knows no dropped tables.
+    # Only `UNDROP` needs the files of a dropped table.
     mesh[1].sql("CREATE TABLE shop.dropped AS FROM range(10000); DROP TABLE shop.dropped")
     for n in range(2):
         mesh[n].run("rm", f"garbage/{n}.bin")
