@@ -16,6 +16,7 @@ from ._http import Gateway, PeerLost, PeersLost
 from ._listing import Object
 from ._read_only import statements_of
 from ._state import ConnectionState, Transaction, part_of
+from ._worker.copies import copy_table
 
 _Answered = TypeVar("_Answered")
 
@@ -132,7 +133,7 @@ class Backend(ABC):
 
         found = referenced_frames(words, seen, tables_read, self._is_table)
         # Taken as they are now: the program may change them before the query runs again.
-        return {name: to_arrow(frame, name) for name, frame in {**found, **given}.items()}
+        return {name: copy_table(to_arrow(frame, name)) for name, frame in {**found, **given}.items()}
 
 
 def _tables_of(gateway: Gateway, query: str) -> list[str]:

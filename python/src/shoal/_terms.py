@@ -24,6 +24,11 @@ class Terms:
     no_reuse: bool = False
     verify: bool = False
 
+    def __post_init__(self) -> None:
+        # A job may start long after it was described.
+        if isinstance(self.labels, Mapping):
+            object.__setattr__(self, "labels", dict(self.labels))
+
     def parameters(self) -> dict[str, object]:
         """The terms that are set, as the gateway takes them."""
         labels = self.labels or {}

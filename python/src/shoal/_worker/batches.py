@@ -10,6 +10,7 @@ from typing import Any, Callable
 
 import pyarrow as pa
 
+from .copies import copy_table
 from .refusal import Refusal
 
 #: With ``on_error="null"``, the column that has the exception of each failed row.
@@ -43,11 +44,14 @@ def _joined(parts: list[pa.RecordBatch]) -> list[pa.RecordBatch]:
 
 
 class BatchCalls:
-    """Calls a function for the batches of one task, and treats its exceptions as ``on_error`` says."""
+    """Calls a function for the batches of one task, and treats its exceptions as ``on_error`` says.
+
+    ``call`` hands each result over before the function goes on, which may then fill the same arrays again.
+    """
 
     def __init__(
         self,
-        call: Callable[[pa.RecordBatch], Iterable[Any]],
+        call: Callable[[pa.RecordBatch, Callable[[Any], None]], None],
         table_of: Callable[[Any, pa.Schema], pa.Table],
         on_error: str,
         consecutive_max: int | None,
@@ -59,13 +63,17 @@ class BatchCalls:
     def tables_of(self, batch: pa.RecordBatch) -> list[pa.Table]:
         """The function's tables. A batch that fails is halved until its bad rows stand alone."""
         tables, is_converting = [], False
+
+        def take(value: Any) -> None:
+            nonlocal is_converting
+            is_converting = True
+            tables.append(copy_table(self._table_of(value, batch.schema)))
+            if self._on_error == "null" and ERROR_COLUMN in tables[-1].column_names:
+                raise TypeError(f"on_error='null' adds the column '{ERROR_COLUMN}': leave it out, or rename it")
+            is_converting = False
+
         try:
-            for value in self._call(batch):
-                is_converting = True
-                tables.append(self._table_of(value, batch.schema))
-                if self._on_error == "null" and ERROR_COLUMN in tables[-1].column_names:
-                    raise TypeError(f"on_error='null' adds the column '{ERROR_COLUMN}': leave it out, or rename it")
-                is_converting = False
+            self._call(batch, take)
             self._consecutive = 0
             return tables
         except Exception as error:

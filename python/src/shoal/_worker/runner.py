@@ -159,11 +159,15 @@ class Runner:
     def _table_for(self, function: Callable[..., Any], batches: Iterable[pa.RecordBatch]) -> pa.Table:
         """Also spools the number of failed rows, if there are any."""
 
-        def call(batch: pa.RecordBatch) -> Iterable[Any]:
+        def call(batch: pa.RecordBatch, take: Callable[[Any], None]) -> None:
             value = self._call(partial(function, batch))
             if isinstance(value, types.AsyncGeneratorType):
-                return list(self._call(partial(_collect, value)))
-            return value if isinstance(value, types.GeneratorType) else [value]
+                self._call(partial(_take_each_async, value, take))
+            elif isinstance(value, types.GeneratorType):
+                for each in value:
+                    take(each)
+            else:
+                take(value)
 
         def table_of(value: Any, given: pa.Schema) -> pa.Table:
             is_guessed = self._request["is_stored"] and type(value).__module__.startswith("pandas")
@@ -228,5 +232,6 @@ class Runner:
         garbage.collect()
 
 
-async def _collect(values: AsyncIterator[Any]) -> list[Any]:
-    return [value async for value in values]
+async def _take_each_async(values: AsyncIterator[Any], take: Callable[[Any], None]) -> None:
+    async for value in values:
+        take(value)
