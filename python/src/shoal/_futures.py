@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import hashlib
 import threading
 from collections import deque
 from concurrent.futures import CancelledError, Future, InvalidStateError
@@ -10,8 +11,10 @@ from contextlib import suppress
 from typing import Any, Callable
 
 from ._blobs import Blob, RecentBlobs
+from ._error import Error
 from ._function import Function, recent_arguments
 from ._packing import Packed, pack_value
+from ._worker.outcomes import ATOMS, load
 
 #: Gives the packed value of a future that is done, or raises what that has raised.
 Input = Callable[[], Packed]
@@ -34,6 +37,8 @@ class Call(Future[Any]):
         self._losses: list[str] = []
         #: Told of its end before those who wait for it, who might change the result. ``None`` once they are told.
         self._followers: list[Callable[[Input], None]] | None = []
+        #: The pickle of a result that can change in place, and the classes and sentinels that it may name.
+        self._returned: tuple[bytes, list[Any]] | None = None
 
     def running(self) -> bool:
         """Whether it was sent, and has no result yet."""
@@ -54,6 +59,20 @@ class Call(Future[Any]):
     def _named(self) -> list[Any]:
         """The classes and sentinels that it takes along."""
         return [*self._function.packed.all_named(), *self._arguments.all_named()]
+
+    def _end_with_result(self, value: Any, pickled: bytes | memoryview) -> None:
+        """Gives it the value that was loaded from this pickle."""
+        if type(value) not in ATOMS and not self.done():
+            self._returned = bytes(pickled), self._named()
+        self._end(value)
+
+    def _result_as_returned(self) -> Any:
+        """Waits for the result, and gives a copy that the program has not changed."""
+        value = self.result()
+        if self._returned is None:
+            return value
+        pickled, named = self._returned
+        return load(pickled, lambda: named)
 
     def _end(self, value: Any = None, error: BaseException | None = None) -> None:
         """Gives it its result, or its exception, unless it was cancelled."""
@@ -84,6 +103,19 @@ class Scattered(Future[Any]):
             if isinstance(part, Blob):
                 part.is_stored = True
         self.set_result(value)
+
+    def _value_to_hash(self) -> Any:
+        """The original while it equals the copy: its hash is the same in every process. Else the copy's digest."""
+        digest = _digest_of(self._packed)
+        with suppress(Error):
+            if _digest_of(with_inputs(pack_value(self.result(), "the value", RecentBlobs()))) == digest:
+                return self.result()
+        return Scattered.__name__, digest
+
+
+def value_to_hash(future: Future[Any]) -> Any:
+    """Stands for what calls get of a future, whatever the program has done to its result since."""
+    return future._value_to_hash() if isinstance(future, Scattered) else _result_of(future)
 
 
 def with_inputs(packed: Packed) -> Packed:
@@ -131,7 +163,18 @@ def _follow(future: Future[Any], follower: Callable[[Input], None]) -> None:
 
 
 def _input_of(future: Future[Any]) -> Packed:
-    return future._packed if isinstance(future, Scattered) else _pack_outcome(future.result(), None)
+    return future._packed if isinstance(future, Scattered) else _pack_outcome(_result_of(future), None)
+
+
+def _result_of(future: Future[Any]) -> Any:
+    return future._result_as_returned() if isinstance(future, Call) else future.result()
+
+
+def _digest_of(packed: Packed) -> str:
+    digest = hashlib.sha256()
+    for part in packed.parts():
+        digest.update(hashlib.sha256(part.data if isinstance(part, Blob) else part).digest())
+    return digest.hexdigest()
 
 
 def _pack_outcome(value: Any, error: BaseException | None) -> Packed:

@@ -18,6 +18,7 @@ from concurrent.futures import Future
 from functools import cached_property
 from typing import Any, NamedTuple
 
+from ._futures import value_to_hash
 from ._packing import value_reducer
 from ._worker import scope
 from ._worker.outcomes import ATOMS
@@ -105,7 +106,7 @@ class _Hasher:
             return [value.text]
         if self._is_sort_key and issubclass(kind, (type, types.FunctionType)):
             return [value.__qualname__]
-        return [value.result()] if issubclass(kind, Future) else None
+        return [value_to_hash(value)] if issubclass(kind, Future) else None
 
     def _name_class(self, found: re.Match[str]) -> str:
         """Replaces the id of a class by its name, and leaves other numbers."""

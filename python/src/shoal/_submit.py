@@ -242,7 +242,7 @@ class Calls:
                 call._end(error=Error(why, "have the same packages here and there"))
                 continue
             if kind == Outcome.VALUE:
-                call._end(value)
+                call._end_with_result(value, data)
             else:
                 call._end(error=error_of_outcome(Outcome(kind), value, call._function))
 

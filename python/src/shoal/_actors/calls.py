@@ -82,7 +82,10 @@ class ActorCall(Call):
             value, failure = None, Error(why, "have the same packages here and there")
         else:
             failure = None if kind == Outcome.VALUE else error_of_outcome(Outcome(kind), value, self._function)
-        self._end(value, failure)
+        if failure is None:
+            self._end_with_result(value, data)
+        else:
+            self._end(error=failure)
         return failure
 
 
