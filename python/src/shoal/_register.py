@@ -12,6 +12,7 @@ import re
 import sys
 import types
 import typing
+import uuid
 import zlib
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -42,7 +43,9 @@ _SQL_TYPES = {
 #: The modules of the worker that restore a function. Each imports only earlier ones.
 _LOADER = ("wire", "outcomes", "classes", "scope", "registered")
 
+#: Peers keep a process for each source. With an id of its own, a function that is registered again is built again.
 _SOURCE = """
+# registration {id}
 import base64, pickle, sys, types, zlib
 if sys.version_info[:2] != {version}:
     raise RuntimeError("it was registered from Python %d.%d; register it from the peers' version" % {version})
@@ -115,7 +118,7 @@ def body(function: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str,
     pickled = zlib.compress(pickle.dumps((loader, (first, tuple(buffers), ()))))
     if len(pickled) > PICKLE_BYTES_MAX:
         raise Error(f"the function and its values have {len(pickled)} bytes; the limit is {PICKLE_BYTES_MAX}", hint)
-    source = _SOURCE.format(version=sys.version_info[:2], pickled=base64.b64encode(pickled).decode())
+    source = _SOURCE.format(id=uuid.uuid4().hex, version=sys.version_info[:2], pickled=base64.b64encode(pickled).decode())
     return f" HANDLER 'handler' AS $${source}$$"
 
 
