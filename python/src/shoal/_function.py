@@ -12,7 +12,8 @@ from typing import Any, NamedTuple
 from ._blobs import BLOB_BYTES_MIN, RecentBlobs
 from ._error import Error
 from ._own_modules import is_installed, own_imports
-from ._packing import Packed, pack_value
+from ._packed import Packed
+from ._packing import pack_value
 from ._worker.log_levels import LogLevels, log_levels
 from ._worker.outcomes import ATOMS
 
@@ -61,11 +62,12 @@ def pack(function: Any) -> Function:
     levels = log_levels()
     if is_constant and (kept := _kept.get(id(function))) and kept[1] == levels:
         before, _, packed = kept
-        if len(before) == len(constants) and all(its is other for its, other in zip(before, constants)):
+        is_same = len(before) == len(constants) and all(its is other for its, other in zip(before, constants))
+        if is_same and (packed.packed.bundle is None or packed.packed.bundle.is_current()):
             return packed
     name = _name_of(function)
     packed = Function(name, pack_value(function, f"the function '{name}'", _recent_variables, levels))
-    if is_constant and isinstance(packed.packed.body, bytes):
+    if is_constant and isinstance(packed.packed.body, bytes) and not packed.packed.handed_out:
         if len(_kept) >= KEPT_MAX:
             _kept.clear()
         _kept[id(function)] = (constants, levels, packed)

@@ -13,7 +13,8 @@ from typing import Any, Callable
 from ._blobs import Blob, RecentBlobs
 from ._error import Error
 from ._function import Function, recent_arguments
-from ._packing import Packed, pack_value
+from ._packed import Packed, bytes_of
+from ._packing import pack_value
 from ._worker.outcomes import ATOMS, load
 
 #: Gives the packed value of a future that is done, or raises what that has raised.
@@ -173,7 +174,7 @@ def _result_of(future: Future[Any]) -> Any:
 def _digest_of(packed: Packed) -> str:
     digest = hashlib.sha256()
     for part in packed.parts():
-        digest.update(hashlib.sha256(part.data if isinstance(part, Blob) else part).digest())
+        digest.update(hashlib.sha256(bytes_of(part)).digest())
     return digest.hexdigest()
 
 

@@ -19,7 +19,8 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from ._futures import value_to_hash
-from ._packing import value_reducer
+from ._packing import taken_apart
+from ._top_level import run_by_import
 from ._worker import scope
 from ._worker.outcomes import ATOMS
 
@@ -40,8 +41,15 @@ _CLASS_ID = re.compile(r"(?<=\w):(\d{7,20})\b")
 
 def identity_of(value: Any) -> str:
     """The hash of a value that has been packed."""
-    with value_reducer() as reduce:
-        return _Hasher(reduce).hash(value)
+    with taken_apart() as parts:
+        hasher = _Hasher(parts.reduce)
+        digest = hasher.hash(value)
+        versions, handed_out = parts.imports()
+        if not versions:
+            return digest
+        texts = run_by_import([its.statements for its in versions])
+        files = [_ModuleFile(getattr(its.module, "__file__", None), text.encode()) for its, text in zip(versions, texts)]
+        return hasher.hash((digest, files, handed_out))
 
 
 class _ModuleFile(NamedTuple):

@@ -44,7 +44,7 @@ def own_imports(function: types.FunctionType) -> tuple[list[types.ModuleType], d
     """
     modules: dict[str, types.ModuleType] = {}
     sources: dict[str, Source] = {}
-    names = list(_imports(function.__code__, function.__globals__.get("__package__")))
+    names = list(imports_of_code(function.__code__, function.__globals__.get("__package__")))
     while names:
         name = names.pop()
         if name in own_modules():
@@ -132,13 +132,13 @@ def _source_of(name: str) -> Source | None:
 @functools.lru_cache(maxsize=256)
 def _imports_of_text(text: bytes, package: str) -> tuple[str, ...]:
     with suppress(SyntaxError, ValueError):
-        return _imports(compile(text, "", "exec", dont_inherit=True), package)
+        return imports_of_code(compile(text, "", "exec", dont_inherit=True), package)
     # The call that imports it raises that.
     return ()
 
 
 @functools.lru_cache(maxsize=REMEMBERED_MAX)
-def _imports(code: types.CodeType, package: str | None) -> tuple[str, ...]:
+def imports_of_code(code: types.CodeType, package: str | None) -> tuple[str, ...]:
     """What the import statements of some code may load, with the packages above."""
     names: dict[str, None] = {}
     for name in _imported_names(code, package):

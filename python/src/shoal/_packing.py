@@ -12,9 +12,9 @@ import threading
 import types
 import typing
 import uuid
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from concurrent.futures import Future
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any, NamedTuple
 
 import cloudpickle
@@ -25,10 +25,11 @@ from ._error import Error
 from ._generators import reduce_generator
 from ._mesh import Mesh
 from ._own_modules import is_installed, own_imports, own_modules, variables_of
+from ._packed import Packed
+from ._sources import Bundle, ModuleVersion, bundle_of
 from ._worker import scope
 from ._worker.log_levels import LogLevels, WithLogLevels
 from ._worker.outcomes import name_class, reduce_exception, reduce_member
-from ._worker.wire import Part, Wire
 
 #: So many arrays of one value are blobs of their own. The others are part of its pickle.
 BUFFERS_MAX = 8
@@ -39,6 +40,8 @@ _DISPATCHER_CODE = getattr(functools.singledispatch(len), "__code__", None)
 _turn = threading.RLock()
 #: Variables of own modules that cannot be pickled, with the reason: by module and name.
 _unsendable: dict[tuple[str, str], tuple[Any, str]] = {}
+#: The own modules that are registered with cloudpickle while a value is packed.
+_registered: frozenset[str] = frozenset()
 
 
 def _unlock() -> None:
@@ -50,66 +53,33 @@ def _unlock() -> None:
 os.register_at_fork(after_in_child=_unlock)
 
 
-class Packed(NamedTuple):
-    """A value as it was when it was packed."""
+def pack_value(value: Any, what: str, recent: RecentBlobs, levels: LogLevels = (), *, imports: bool = True) -> Packed:
+    """A value with all that it refers to. Functions and classes of the program's own files go along whole.
 
-    body: bytes | Blob
-    buffers: tuple[Blob, ...] = ()
-    #: The futures in it. It can be sent once ``inputs`` has their values.
-    futures: tuple[Future[Any], ...] = ()
-    inputs: tuple[Packed, ...] = ()
-    #: The code that goes along, of which a peer does not know the files.
-    codes: tuple[types.CodeType, ...] = ()
-    #: The classes and sentinels that it names by their identity. They must live as long as it does.
-    named: tuple[Any, ...] = ()
-
-    def parts(self) -> Iterator[bytes | Blob]:
-        """All that it is made of."""
-        yield self.body
-        yield from self.buffers
-        for its in self.inputs:
-            yield from its.parts()
-
-    def all_named(self) -> Iterator[Any]:
-        """The classes and sentinels that it names, and those of its inputs."""
-        yield from self.named
-        for its in self.inputs:
-            yield from its.all_named()
-
-    def wire(self, stored: dict[Blob, None]) -> Wire:
-        """What is sent of it. Adds the blobs that it only names."""
-        if isinstance(self.body, bytes) and not self.buffers and not self.inputs:
-            return self.body
-
-        def part_of(part: bytes | Blob) -> Part:
-            if isinstance(part, bytes):
-                return part
-            if not part.is_stored:
-                return part.data
-            stored[part] = None
-            return part.id
-
-        return part_of(self.body), tuple(map(part_of, self.buffers)), tuple(its.wire(stored) for its in self.inputs)
+    So do the sources of their modules, unless ``imports`` is false.
+    """
+    with _turn, _own_modules_by_value() as by_value:
+        try:
+            packed, names = _pack(WithLogLevels(value, levels) if levels else value, recent)
+        except Exception as error:
+            raise _refusal(value, what, error) from error
+        if bundle := bundle_of(names, by_value if imports else own_modules()):
+            packed = packed._replace(bundle=bundle, handed_out=_pack_handed_out(bundle, recent))
+        recent.forget_old(but=sum(isinstance(part, Blob) for part in packed.parts()) or 1)
+        return packed
 
 
-def pack_value(value: Any, what: str, recent: RecentBlobs, levels: LogLevels = ()) -> Packed:
-    """A value with all that it refers to. Functions and classes of the program's own files go along whole."""
-    with _turn, _own_modules_by_value():
-        while True:
-            packer = _Packer(recent)
-            try:
-                packed = packer.pack(WithLogLevels(value, levels) if levels else value)
-            except Exception as error:
-                if _find_unsendable(packer.modules):
-                    continue
-                raise _refusal(value, what, error) from error
-            recent.forget_old(but=len(packed.buffers) + 1)
-            return packed
+class TakenApart(NamedTuple):
+    """Takes values apart as packing does."""
+
+    #: Answers for one value as ``__reduce__``.
+    reduce: Callable[[Any], Any]
+    #: For all values so far: the versions of the modules that peers import, and the variables that those need.
+    imports: Callable[[], tuple[Sequence[ModuleVersion], Any]]
 
 
 @contextmanager
-def value_reducer() -> Iterator[Callable[[Any], Any]]:
-    """Gives a function that takes one value apart as packing does, and answers as ``__reduce__``."""
+def taken_apart() -> Iterator[TakenApart]:
     packer = _Packer(RecentBlobs())
 
     def reduce(value: Any) -> Any:
@@ -122,21 +92,63 @@ def value_reducer() -> Iterator[Callable[[Any], Any]]:
             return value.__qualname__
         return value.__reduce_ex__(pickle.HIGHEST_PROTOCOL)
 
-    with _turn, _own_modules_by_value():
-        yield reduce
+    def imports() -> tuple[Sequence[ModuleVersion], Any]:
+        bundle = bundle_of(packer.module_names, by_value)
+        if bundle is None:
+            return (), None
+        versions = sorted((its for its in bundle.versions if its.source), key=lambda its: its.module.__name__)
+        return versions, _HandedOut(bundle.handed_out()) if _pack_handed_out(bundle, RecentBlobs()) else None
+
+    with _turn, _own_modules_by_value() as by_value:
+        yield TakenApart(reduce, imports)
+
+
+def _pack(value: Any, recent: RecentBlobs) -> tuple[Packed, Collection[str]]:
+    """Also returns the names of the own modules that it refers to."""
+    while True:
+        packer = _Packer(recent)
+        try:
+            return packer.pack(value), packer.module_names
+        except Exception:
+            if not _find_unsendable(packer.modules):
+                raise
+
+
+class _HandedOut(NamedTuple):
+    """Is unpickled as the variables of the code that the imports of these modules hand to libraries."""
+
+    modules: list[tuple[types.ModuleType, dict[str, Any]]]
+
+
+def _pack_handed_out(bundle: Bundle, recent: RecentBlobs) -> Packed | None:
+    if modules := bundle.handed_out():
+        # The value itself is complete without them.
+        with suppress(Exception):
+            packed, _ = _pack(_HandedOut(modules), recent)
+            return None if packed.futures else packed
+    return None
 
 
 @contextmanager
-def _own_modules_by_value() -> Iterator[None]:
-    names = own_modules() - cloudpickle.list_registry_pickle_by_value()
-    modules = list(filter(None, map(sys.modules.get, names)))
+def _own_modules_by_value() -> Iterator[frozenset[str]]:
+    """Gives the modules that the program itself has told cloudpickle to send by value."""
+    global _registered
+    before, listed = _registered, frozenset(cloudpickle.list_registry_pickle_by_value())
+    modules = list(filter(None, map(sys.modules.get, own_modules() - listed)))
     for module in modules:
         cloudpickle.register_pickle_by_value(module)
+    _registered = before | {module.__name__ for module in modules}
     try:
-        yield
+        yield _with_submodules(listed - before)
     finally:
+        _registered = before
         for module in modules:
             cloudpickle.unregister_pickle_by_value(module)
+
+
+def _with_submodules(names: frozenset[str]) -> frozenset[str]:
+    below = tuple(f"{name}." for name in names)
+    return names | {name for name in own_modules() if name.startswith(below)} if names else names
 
 
 class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
@@ -161,7 +173,9 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         self._futures: list[Future[Any]] = []
         self._codes: list[types.CodeType] = []
         self._named: list[Any] = []
+        #: The modules whose variables it has taken, and the names of all that it has taken something from.
         self.modules: list[types.ModuleType] = []
+        self.module_names: set[str] = set()
 
     def pack(self, value: Any) -> Packed:
         self.dump(value)
@@ -177,6 +191,8 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
             return self._reduce_class(value)
         if kind is types.ModuleType and value.__name__ in own_modules():
             return self._reduce_module(value)
+        if kind is _HandedOut:
+            return self._reduce_handed_out(value)
         if issubclass(kind, Future):
             self._futures.append(value)
             return scope.future_value, (len(self._futures) - 1,)
@@ -214,6 +230,7 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         if is_installed(module):
             return reduced
         if module in sys.modules and vars(sys.modules[module]) is variables:
+            self.module_names.add(module)
             known = {key: variables[key] for key in ("__file__", "__package__") if key in variables}
             listed_as = name if variables.get(name) is function else None
             make, args = scope.make_function, (make, (args[0], known, *args[2:]), module, listed_as)
@@ -232,18 +249,33 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         is_listed = not is_installed(module) and getattr(sys.modules.get(module), value.__name__, None) is value
         token = name_class(value, uuid.uuid4().hex)
         given = fill, state, module if is_listed else None
-        return scope.make_class, (token, make, args), given, None, None, scope.fill_class
+        place = None
+        if module in own_modules() and _is_found_by_name(value):
+            self.module_names.add(module)
+            place = module, value.__qualname__, value.__bases__
+        return scope.make_class, (token, make, args, place), given, None, None, scope.fill_class
 
     def _reduce_module(self, module: types.ModuleType) -> Any:
+        self.module_names.add(module.__name__)
+        state = self._split_variables(module, {} if self._is_trial else variables_of(module))
+        return scope.module_named, (module.__name__,), state, None, None, scope.fill_module
+
+    def _reduce_handed_out(self, value: _HandedOut) -> Any:
+        split = ((module, *self._split_variables(module, wanted)) for module, wanted in value.modules)
+        modules = [(module.__name__, variables, list(reasons)) for module, variables, reasons in split]
+        return scope.fill_handed_out, (modules,)
+
+    def _split_variables(self, module: types.ModuleType, every: dict[str, Any]) -> tuple[dict[str, Any], dict[str, str]]:
+        """The variables of a module that can be sent, and why the others cannot."""
         self.modules.append(module)
         variables, reasons = {}, {}
-        for name, value in () if self._is_trial else variables_of(module).items():
+        for name, value in every.items():
             known = _unsendable.get((module.__name__, name))
             if known is not None and known[0] is value:
                 reasons[name] = known[1]
             else:
                 variables[name] = value
-        return scope.module_named, (module.__name__,), (variables, reasons), None, None, scope.fill_module
+        return variables, reasons
 
 
 class _MeshInCall(TypeError):
@@ -256,6 +288,13 @@ def _is_empty_instance(value: Any) -> bool:
     if kind.__bases__ != (object,) or getattr(value, "__dict__", None) != {}:
         return False
     return not any(name.startswith(("__reduce", "__getstate", "__getnewargs", "__slots")) for name in vars(kind))
+
+
+def _is_found_by_name(kind: type) -> bool:
+    found: Any = sys.modules.get(kind.__module__)
+    for name in kind.__qualname__.split("."):
+        found = getattr(found, name, None)
+    return found is kind
 
 
 def _goes_along(function: Any) -> bool:

@@ -41,7 +41,7 @@ _SQL_TYPES = {
 }
 
 #: The modules of the worker that restore a function. Each imports only earlier ones.
-_LOADER = ("wire", "outcomes", "classes", "scope", "registered")
+_LOADER = ("wire", "outcomes", "classes", "module_table", "imports", "scope", "registered")
 
 #: Peers keep a process for each source. With an id of its own, a function that is registered again is built again.
 _SOURCE = """
@@ -113,9 +113,8 @@ def body(function: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str,
     packed = pack_value((function, tuple(args), dict(kwargs or {})), "the function", RecentBlobs())
     if packed.futures:
         raise Error("a function of SQL cannot refer to a future", hint)
-    first, *buffers = (part if isinstance(part, bytes) else part.data for part in packed.parts())
     loader = {name: (Path(__file__).with_name("_worker") / f"{name}.py").read_bytes() for name in _LOADER}
-    pickled = zlib.compress(pickle.dumps((loader, (first, tuple(buffers), ()))))
+    pickled = zlib.compress(pickle.dumps((loader, packed.inline())))
     if len(pickled) > PICKLE_BYTES_MAX:
         raise Error(f"the function and its values have {len(pickled)} bytes; the limit is {PICKLE_BYTES_MAX}", hint)
     source = _SOURCE.format(id=uuid.uuid4().hex, version=sys.version_info[:2], pickled=base64.b64encode(pickled).decode())

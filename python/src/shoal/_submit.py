@@ -18,6 +18,7 @@ from ._error import Error
 from ._function import Function, pack, pack_arguments
 from ._futures import Call, await_inputs
 from ._http import Gateway, PeersLost
+from ._packed import bytes_of
 from ._printed import Printed
 from ._raised import error_of_outcome, explained, refusal_of
 from ._run import BLOB_FILES, Work, run, stream_of, tables_of
@@ -161,6 +162,7 @@ class Calls:
         task: list[Call] = []
         seconds, size, now = 0.0, 0, time.monotonic()
         before, takes = None, None
+        counted: set[int] = set()
         while self._waiting:
             call = self._waiting[0]
             if call.done():
@@ -181,7 +183,10 @@ class Calls:
                     stored |= blobs
                 break
             seconds += takes
-            size += sum(len(part.data if isinstance(part, Blob) else part) for part in parts if part not in blobs)
+            # The pickle of a task has each object once, such as the sources that many arguments share.
+            new = {id(part): part for part in parts if part not in blobs and id(part) not in counted}
+            counted.update(new)
+            size += sum(len(bytes_of(part)) for part in new.values())
             if task and (seconds > TASK_SECONDS or size > TASK_BYTES_MAX or len(task) >= TASK_CALLS_MAX):
                 break
             task.append(self._waiting.popleft())

@@ -6,16 +6,14 @@ import pickle
 import threading
 from typing import Any
 
-from .._blobs import Blob
 from .._error import Error
 from .._function import Function
 from .._futures import Call
-from .._packing import Packed
+from .._packed import Packed, bytes_of
 from .._raised import error_of_outcome
 from .._worker.actor_process import CALL, MESSAGE_HEAD
 from .._worker.control import Outcome
 from .._worker.outcomes import load
-from .._worker.wire import Wire
 from .unread_errors import UnreadError
 
 #: About what a future takes of this program's memory, in bytes.
@@ -32,7 +30,7 @@ class ActorCall(Call):
     def __init__(self, function: Function, arguments: Packed, method: str | None = None) -> None:
         super().__init__(function, arguments)
         self._method = method
-        self._bytes = FUTURE_BYTES + sum(len(_bytes_of(part)) for part in arguments.parts())
+        self._bytes = FUTURE_BYTES + sum(len(bytes_of(part)) for part in arguments.parts())
         self._is_withdrawn = False
 
     def result(self, timeout: float | None = None) -> Any:
@@ -68,8 +66,8 @@ class ActorCall(Call):
             if self._is_withdrawn or self._followers is None:
                 return []
             self._attempts = 1
-        target = self._method or _inline(self._function.packed)
-        data = pickle.dumps((target, _inline(self._arguments)), pickle.HIGHEST_PROTOCOL)
+        target = self._method or self._function.packed.inline()
+        data = pickle.dumps((target, self._arguments.inline()), pickle.HIGHEST_PROTOCOL)
         return [MESSAGE_HEAD.pack(CALL, len(data)), data]
 
     def _take_reply(self, kind: int, data: bytes) -> BaseException | None:
@@ -87,14 +85,3 @@ class ActorCall(Call):
         else:
             self._end(error=failure)
         return failure
-
-
-def _inline(packed: Packed) -> Wire:
-    """A value with all of its bytes: an actor reads no stored blobs."""
-    if isinstance(packed.body, bytes) and not packed.buffers and not packed.inputs:
-        return packed.body
-    return _bytes_of(packed.body), tuple(map(_bytes_of, packed.buffers)), tuple(map(_inline, packed.inputs))
-
-
-def _bytes_of(part: bytes | Blob) -> bytes:
-    return part.data if isinstance(part, Blob) else part

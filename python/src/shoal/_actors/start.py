@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, get_origin
 from .._error import Error
 from .._function import Function, pack, pack_arguments
 from .._futures import with_inputs
-from .._packing import Packed
+from .._packed import Packed
 from .._terms import Terms
 from .calls import ActorCall
 from .connection import Connection

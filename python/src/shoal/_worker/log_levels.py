@@ -5,12 +5,15 @@ from __future__ import annotations
 import logging
 from typing import Any
 
+from .imports import attempted
 from .wire import hook
 
 #: The name and level of each logger that has a level.
 LogLevels = tuple[tuple[str, int], ...]
 
 _applied: LogLevels = ()
+#: The number of imports by then. A later one may have set levels that the program has changed since.
+_imports = 0
 
 
 def log_levels() -> LogLevels:
@@ -36,11 +39,11 @@ class WithLogLevels:
 @hook
 def set_log_levels(value: Any, levels: LogLevels) -> Any:
     """Sets the levels, and returns the value. Records without a handler are printed."""
-    global _applied
-    if levels != _applied:
+    global _applied, _imports
+    if (levels, len(attempted)) != (_applied, _imports):
         for name, level in {**dict.fromkeys(dict(_applied), logging.NOTSET), **dict(levels)}.items():
             logging.getLogger(name).setLevel(level)
         if logging.lastResort is not None:
             logging.lastResort.setLevel(logging.NOTSET)
-        _applied = levels
+        _applied, _imports = levels, len(attempted)
     return value

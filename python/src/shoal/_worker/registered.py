@@ -5,22 +5,29 @@ from __future__ import annotations
 import sys
 from typing import Any
 
-from .scope import Scope, _is_importable
+from .scope import Scope
 from .wire import Wire
 
 
 class BatchScope(Scope):
     """Is entered for each batch, since the functions of one process may have different modules of the same name."""
 
+    _claimed: frozenset[str] = frozenset()
+
     def __enter__(self) -> BatchScope:  # noqa: PYI034, typing has no Self in Python 3.9
         super().__enter__()
-        sys.modules.update({name: its for name, its in self.modules.items() if _is_importable(name)})
+        for name in self._claimed:
+            self.table.claim(name)
+        for name, module in self.modules.items():
+            self.table.add(name, module)
         if self.sources:
-            sys.meta_path.append(self)
+            sys.meta_path.insert(0, self)
         return self
 
     def __exit__(self, *_: object) -> None:
         kept = {**{name: sys.modules[name] for name in self.sources if name in sys.modules}, **self.modules}
+        # The function keeps the modules that it has borrowed.
+        self._claimed, self.borrowed = frozenset(self.table.claimed), []
         super().__exit__()
         self.modules = kept
 

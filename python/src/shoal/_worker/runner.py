@@ -151,6 +151,8 @@ class Runner:
 
             self._loop = asyncio.new_event_loop()
             asyncio.set_event_loop(self._loop)
+            # An import may have seeded all processes alike.
+            self._surroundings.reseed()
             self._instance = self._call(function)
             # Its modules stay with it.
             task.pop_all()
@@ -164,8 +166,7 @@ class Runner:
             if isinstance(value, types.AsyncGeneratorType):
                 self._call(partial(_take_each_async, value, take))
             elif isinstance(value, types.GeneratorType):
-                for each in value:
-                    take(each)
+                self._call(partial(_take_each, value, take), reseeds=False)
             else:
                 take(value)
 
@@ -199,16 +200,18 @@ class Runner:
                 f"have the same packages there and here; cloudpickle is {self._request['cloudpickle']} here",
             ) from None
 
-    def _call(self, function: Callable[[], Any]) -> Any:
+    def _call(self, function: Callable[[], Any], *, reseeds: bool = True) -> Any:
         if self._request.get("is_class"):
             return self._call_in_place(function)
-        self._surroundings.reseed()
+        if reseeds:
+            self._surroundings.reseed()
         # The context has settings such as the precision of decimals.
-        value = contextvars.copy_context().run(function)
+        context = _new_context()
+        value = context.run(function)
         if isinstance(value, types.CoroutineType):
             import asyncio
 
-            return asyncio.run(value)
+            return context.run(asyncio.run, value)
         return value
 
     def _call_in_place(self, function: Callable[[], Any]) -> Any:
@@ -230,6 +233,19 @@ class Runner:
             return
         self._surroundings.restore()
         garbage.collect()
+
+
+def _new_context() -> contextvars.Context:
+    """A copy of the settings that imports have made. Those of ``decimal`` are changed in place."""
+    context = contextvars.copy_context()
+    if decimal := sys.modules.get("decimal"):
+        context.run(decimal.setcontext, decimal.getcontext().copy())
+    return context
+
+
+def _take_each(values: Iterable[Any], take: Callable[[Any], None]) -> None:
+    for value in values:
+        take(value)
 
 
 async def _take_each_async(values: AsyncIterator[Any], take: Callable[[Any], None]) -> None:

@@ -8,7 +8,6 @@ from __future__ import annotations
 import functools
 import gc
 import importlib.machinery
-import importlib.util
 import mmap
 import os
 import pickle
@@ -16,9 +15,12 @@ import sys
 import types
 import weakref
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any, Callable
 
-from .outcomes import class_named, name_class
+from .imports import ImportedModule, import_modules, read_bundle
+from .module_table import ModuleTable, SourceFinder, installed_folders, run_source
+from .outcomes import class_named, has_token, name_class
 from .wire import Part, Source, Wire, hook
 
 #: Functions whose caches (``functools.lru_cache``) are kept for their next call.
@@ -30,6 +32,9 @@ GARBAGE_BYTES_MAX = 64 << 20
 
 #: Copies of cloudpickle by which a function may send its own functions to other processes.
 _PICKLERS = ("cloudpickle", "joblib.externals.cloudpickle")
+
+#: The module and the qualified name by which the program finds a class, and its bases.
+ClassPlace = tuple[str, str, tuple[type, ...]]
 
 _current: Scope
 #: By the value that has them, in the order in which it loads them; the last one that was used is last.
@@ -56,15 +61,21 @@ class Garbage:
 garbage = Garbage()
 
 
-class Scope:
+class Scope(SourceFinder):
     """The modules of the program as one call has them. They can be imported until it ends."""
 
     def __init__(self, paths: Mapping[str, str]) -> None:
         self._paths = paths
-        self._main = sys.modules["__main__"]
+        self.table = ModuleTable()
         self.modules: dict[str, types.ModuleType] = {}
         self.sentinels: dict[int, Any] = {}
+        #: Modules that the program has not imported. The call imports them when it needs them.
         self.sources: dict[str, Source] = {}
+        #: The modules that this process has imported for the call's values, and those that the call has borrowed.
+        self.imported: dict[str, ImportedModule] = {}
+        self.borrowed: list[ImportedModule] = []
+        #: The variables that could not be sent and are those of the import, by module and name.
+        self.from_imports: set[tuple[str, str]] = set()
         #: What is being loaded, the values of its futures, and how many caches it had so far.
         self.loading: Wire = b""
         self.inputs: list[Any] = []
@@ -76,13 +87,12 @@ class Scope:
         return self
 
     def __exit__(self, *_: object) -> None:
-        for name in (*self.modules, *self.sources):
-            if _is_importable(name):
-                sys.modules.pop(name, None)
-        sys.modules["__main__"] = self._main
+        self.table.restore()
         if self in sys.meta_path:
             sys.meta_path.remove(self)
-        self.modules, self.inputs = {}, []
+        for imported in self.borrowed:
+            imported.give_back()
+        self.modules, self.inputs, self.borrowed = {}, [], []
 
     def wire(self, value: str) -> Wire:
         """A value that went along as a file."""
@@ -94,12 +104,27 @@ class Scope:
         if isinstance(wire, bytes):
             self.loading, self.caches = wire, 0
             return pickle.loads(wire)
-        body, buffers, inputs = wire
-        self.inputs = [self.load(its) for its in inputs]
-        self.loading, self.caches = wire, 0
+        body, buffers, inputs, bundle, handed_out = wire
+        values = [self.load(its) for its in inputs]
+        if bundle is not None:
+            self._import(bundle)
+        if handed_out is not None and self.imported:
+            # These may need a package that the peer lacks, and the value itself does not.
+            with suppress(Exception):
+                self.load(handed_out)
+        self.inputs, self.loading, self.caches = values, wire, 0
         pickled = self._read(body)
         garbage.bytes += len(pickled)
         return pickle.loads(pickled, buffers=map(self._read, buffers))
+
+    def _import(self, bundle: Part) -> None:
+        names, sources = read_bundle(bundle if isinstance(bundle, bytes) else _read_blob(bundle, self._paths[bundle]))
+        for name, imported in import_modules(names, sources).items():
+            if self.imported.get(name) is not imported:
+                self.imported[name] = imported
+                imported.set_environment()
+        for name in sources:
+            self.table.claim(name)
 
     def _read(self, part: Part) -> Any:
         """Bytes that may be written to. Pages of a file are copied only when they are."""
@@ -117,32 +142,19 @@ class Scope:
 
     def find_spec(self, name: str, *_: object) -> importlib.machinery.ModuleSpec | None:
         """As a finder of ``sys.meta_path``."""
-        if name not in self.sources:
-            return None
-        loader: Any = self
-        return importlib.machinery.ModuleSpec(name, loader, is_package=self.sources[name][2])
-
-    def create_module(self, _: object) -> None:
-        """As a loader: a plain module will do."""
+        return self.spec_of(name, is_package=self.sources[name][2]) if name in self.sources else None
 
     def exec_module(self, module: types.ModuleType) -> None:
         """As a loader."""
-        module.__file__, text, _ = self.sources[module.__name__]
-        if module.__file__ and module.__spec__ is not None:
-            module.__spec__.origin = module.__file__
-            module.__spec__.loader = importlib.machinery.SourceFileLoader(module.__name__, module.__file__)
-        exec(compile(text, module.__file__, "exec", dont_inherit=True), vars(module))  # noqa: S102
+        self.table.add(module.__name__, module)
+        run_source(module, *self.sources[module.__name__][:2])
 
 
-def _is_importable(name: str) -> bool:
-    """Whether a module of the program may be found by its name: it never hides one that is installed here."""
-    return name == "__main__" or not _is_installed(name.partition(".")[0])
-
-
-@functools.lru_cache(maxsize=1024)
-def _is_installed(package: str) -> bool:
-    """Asked before the program's module of that name can be found."""
-    return package in sys.modules or (package.isidentifier() and importlib.util.find_spec(package) is not None)
+@functools.lru_cache(maxsize=CACHES_MAX)
+def _read_blob(_id: str, path: str) -> bytes:
+    """The id is part of the cache's key: a later job has another blob at the same path."""
+    with open(path, "rb") as file:
+        return file.read()
 
 
 def _set_spec(module: types.ModuleType, file: str | None) -> None:
@@ -165,11 +177,16 @@ def module_named(name: str) -> types.ModuleType:
     """The call's copy of a module of the program. All of its functions have their globals there."""
     module = _current.modules.get(name)
     if module is None:
-        module = _current.modules[name] = types.ModuleType(name)
-        if "." in name:
-            module_named(name.rpartition(".")[0]).__path__ = []
-        if _is_importable(name):
-            sys.modules[name] = module
+        imported = _current.imported.get(name)
+        if imported is None or imported.is_lent:
+            module = types.ModuleType(name)
+        else:
+            module = imported.lend()
+            _current.borrowed.append(imported)
+        _current.modules[name] = module
+        if parent := name.rpartition(".")[0]:
+            module_named(parent).__path__ = installed_folders(parent)
+        if _current.table.add(name, module):
             for pickler in filter(None, map(sys.modules.get, _PICKLERS)):
                 pickler.register_pickle_by_value(module)
     return module
@@ -179,7 +196,12 @@ def module_named(name: str) -> types.ModuleType:
 def fill_module(module: types.ModuleType, state: tuple[dict[str, Any], dict[str, str]]) -> None:
     """Gives a module its variables. Of those that could not be sent, it tells why."""
     variables, reasons = state
+    for name in reasons:
+        if (module.__name__, name) not in _current.from_imports:
+            vars(module).pop(name, None)
     vars(module).update(variables)
+    if "__path__" in variables:
+        module.__path__ = installed_folders(module.__name__)
     _set_spec(module, variables.get("__file__"))
     fallback = variables.get("__getattr__")
 
@@ -192,6 +214,16 @@ def fill_module(module: types.ModuleType, state: tuple[dict[str, Any], dict[str,
 
     if reasons:
         vars(module)["__getattr__"] = missing
+
+
+@hook
+def fill_handed_out(modules: list[tuple[str, dict[str, Any], list[str]]]) -> None:
+    """Sets the variables of code that imports have handed to libraries. Those that were not sent are the import's."""
+    for name, variables, unsent in modules:
+        if imported := _current.imported.get(name):
+            kept = {its: imported.variables[its] for its in unsent if its in imported.variables}
+            vars(module_named(name)).update(kept, **variables)
+            _current.from_imports.update((name, its) for its in kept)
 
 
 @hook
@@ -212,20 +244,34 @@ def fill_function(function: Any, given: tuple[Callable[..., Any], Any, Any, dict
     """Completes a function that imports modules of the program: those that came with it, and these."""
     fill, state, _modules, sources = given
     fill(function, state)
-    _current.sources.update({name: source for name, source in sources.items() if _is_importable(name)})
+    _current.sources.update(sources)
+    for name in sources:
+        _current.table.claim(name)
     if sources and _current not in sys.meta_path:
-        sys.meta_path.append(_current)
+        sys.meta_path.insert(0, _current)
 
 
 @hook
-def make_class(token: str, make: Callable[..., type], args: tuple[Any, ...]) -> type:
+def make_class(token: str, make: Callable[..., type], args: tuple[Any, ...], place: ClassPlace | None) -> type:
     """A class of the program, made once: another one would take its place where its base keeps a registry."""
     try:
         return class_named(token)
     except KeyError:
-        made = make(*args)
+        made = (_imported_class(*place) if place else None) or make(*args)
         name_class(made, token)
         return made
+
+
+def _imported_class(module: str, qualname: str, bases: tuple[type, ...]) -> type | None:
+    """The class that an import has made, and may have registered with libraries."""
+    imported = _current.imported.get(module)
+    first, *inner = qualname.split(".")
+    found = imported.variables.get(first) if imported else None
+    for name in inner:
+        found = getattr(found, name, None)
+    if not isinstance(found, type) or has_token(found):
+        return None
+    return found if (found.__module__, found.__qualname__, found.__bases__) == (module, qualname, bases) else None
 
 
 @hook

@@ -5,17 +5,21 @@ from __future__ import annotations
 import struct
 import sys
 import types
-from typing import TYPE_CHECKING, Any, Callable, TypeVar, Union
+from typing import TYPE_CHECKING, Any, Callable, Optional, TypeVar, Union
 
 if TYPE_CHECKING:
     import pyarrow as pa
 
 #: Bytes, or the id of a large value that has them.
 Part = Union[bytes, str]
-#: A value: its pickle, the buffers of that, and the values of the futures in it. Often the pickle alone.
-Wire = Union[bytes, tuple[Part, tuple[Part, ...], tuple["Wire", ...]]]
-#: A module that the program has not imported: its file, its text, and whether it is a package.
+#: A value: its pickle, the buffers of that, and the values of the futures in it. Then the sources of its own
+#: modules, and the variables that their imports need. Often the pickle alone.
+Wire = Union[bytes, tuple[Part, tuple[Part, ...], tuple["Wire", ...], Optional[Part], Optional["Wire"]]]
+#: An own module: its file, its text, and whether it is a package.
 Source = tuple[str, bytes, bool]
+
+#: A process prints a line that begins so, and the program shows it once.
+IMPORT_WARNING = "warning: a peer cannot import"
 
 
 def batch_of(data: bytes | memoryview) -> pa.RecordBatch:

@@ -1,0 +1,162 @@
+"""Imports the program's own modules from their text, once in each process.
+
+An import sets things up outside of its module: it configures libraries, and registers functions and classes with
+them. The module's variables do not come from here. A call borrows the module without them, and its pickle fills it.
+"""
+
+from __future__ import annotations
+
+import functools
+import importlib
+import importlib.machinery
+import importlib.util
+import linecache
+import os
+import pickle
+import sys
+import tempfile
+import types
+from collections.abc import Iterable
+from contextlib import ExitStack, suppress
+from typing import Any
+
+from .module_table import ModuleTable, SourceFinder, run_source
+from .wire import IMPORT_WARNING, Source
+
+#: Lists of sources that are kept unpickled.
+BUNDLES_MAX = 64
+
+#: The modules that a value needs, by name: an id of the version, and the source unless it cannot be imported.
+Sources = dict[str, tuple[str, "Source | None"]]
+
+
+class ImportedModule:
+    """A module as its import has left it."""
+
+    def __init__(self, module: types.ModuleType, environment: dict[str, str | None]) -> None:
+        self.module = module
+        self.variables = dict(vars(module))
+        self.is_lent = False
+        #: What the import has changed in ``os.environ``, which is reset after each call.
+        self._environment = environment
+        self._definitions: dict[str, Any] | None = None
+
+    def lend(self) -> types.ModuleType:
+        """The module without its data, which may be out of date. It must be given back before it is lent again."""
+        if self._definitions is None:
+            self._definitions = {name: its for name, its in self.variables.items() if _is_definition(name, its)}
+        self.is_lent = True
+        _replace_variables(self.module, self._definitions)
+        return self.module
+
+    def give_back(self) -> None:
+        self.is_lent = False
+        _replace_variables(self.module, self.variables)
+
+    def set_environment(self) -> None:
+        for name, value in self._environment.items():
+            if value is None:
+                os.environ.pop(name, None)
+            else:
+                os.environ[name] = value
+
+    def note_variables(self) -> None:
+        """Takes over what the imports of other modules have assigned."""
+        self.variables, self._definitions = dict(vars(self.module)), None
+
+
+#: By the id of a version: its module, or ``None`` if it cannot be imported here.
+attempted: dict[str, ImportedModule | None] = {}
+
+
+@functools.lru_cache(maxsize=BUNDLES_MAX)
+def read_bundle(pickled: bytes) -> tuple[tuple[str, ...], Sources]:
+    """The modules that a value refers to, and the sources of these and of all that they may import."""
+    bundle: tuple[tuple[str, ...], Sources] = pickle.loads(pickled)
+    return bundle
+
+
+def import_modules(names: Iterable[str], sources: Sources) -> dict[str, ImportedModule]:
+    """Imports those that this process has not tried yet. Returns all of the sources that are imported."""
+    missing = [name for name in names if sources[name][1] is not None and sources[name][0] not in attempted]
+    if missing:
+        _Importer(sources).run(missing)
+    return _imported_of(sources)
+
+
+class _Importer(SourceFinder):
+    """Runs imports in which the program's modules see each other as imported, and not as a call has them."""
+
+    def __init__(self, sources: Sources) -> None:
+        self._sources = sources
+        self._table = ModuleTable()
+
+    def run(self, names: list[str]) -> None:
+        with ExitStack() as undo:
+            self._prepare(undo)
+            for name in names:
+                try:
+                    importlib.import_module(name)
+                except BaseException as error:  # noqa: BLE001, a script may even exit
+                    attempted[self._sources[name][0]] = None
+                    why = " ".join(f"{type(error).__name__}: {error}".split())
+                    what = "its functions and variables go along, but what its import sets up may be missing"
+                    print(f"{IMPORT_WARNING} '{name}' ({why}): {what}", file=sys.stderr)
+            for imported in _imported_of(self._sources).values():
+                imported.note_variables()
+
+    def _prepare(self, undo: ExitStack) -> None:
+        undo.callback(self._table.restore)
+        for name in self._sources:
+            self._table.claim(name)
+        for name, imported in _imported_of(self._sources).items():
+            if imported.is_lent:
+                undo.callback(_replace_variables, imported.module, dict(vars(imported.module)))
+                _replace_variables(imported.module, imported.variables)
+            else:
+                imported.set_environment()
+            self._table.add(name, imported.module)
+        sys.meta_path.insert(0, self)
+        undo.callback(sys.meta_path.remove, self)
+        # The first call too begins in an empty folder.
+        undo.callback(os.chdir, os.getcwd())
+        os.chdir(tempfile.mkdtemp(prefix="imports-"))
+
+    def find_spec(self, name: str, *_: object) -> importlib.machinery.ModuleSpec | None:
+        """As a finder of ``sys.meta_path``."""
+        if name not in self._sources:
+            return None
+        version, source = self._sources[name]
+        if source is None or version in attempted:
+            raise ImportError(f"it needs '{name}', which is not imported here")
+        return self.spec_of(name, is_package=source[2])
+
+    def exec_module(self, module: types.ModuleType) -> None:
+        """As a loader."""
+        name, before = module.__name__, dict(os.environ)
+        version, source = self._sources[name]
+        assert source is not None
+        file, text, _ = source
+        # Compilers such as Numba's and PyTorch's read the source of what they decorate.
+        with suppress(SyntaxError, ValueError):
+            linecache.cache[file] = len(text), None, importlib.util.decode_source(text).splitlines(keepends=True), file
+        attempted[version] = None
+        self._table.add(name, module)
+        run_source(module, file, text)
+        changed = {key: os.environ.get(key) for key in {*before, *os.environ} if os.environ.get(key) != before.get(key)}
+        attempted[version] = ImportedModule(module, changed)
+
+
+def _imported_of(sources: Sources) -> dict[str, ImportedModule]:
+    return {name: its for name, (version, _) in sources.items() if (its := attempted.get(version))}
+
+
+def _is_definition(name: str, value: Any) -> bool:
+    return name[:2] == name[-2:] == "__" or issubclass(type(value), (type, types.FunctionType, types.ModuleType))
+
+
+def _replace_variables(module: types.ModuleType, variables: dict[str, Any]) -> None:
+    """Functions of the module keep their globals, so the dict must stay the same."""
+    vars(module).update(variables)
+    for name in vars(module).keys() - variables.keys():
+        del vars(module)[name]
