@@ -53,6 +53,7 @@ class Mesh(Session):
         login: Login | None = None,
     ) -> None:
         self._peers = Peers(address, login or Login())
+        self._key = login.key if login else None
         self._state = ConnectionState()
         self._python = Python(python or "python3", memory, threads)
         self._frames: str | None = None if login and login.key else f"{FRAMES_BUCKET}/"

@@ -213,6 +213,9 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
                 return reduce_installed_sentinel(value)
             self._named.append(value)
             return scope.sentinel, (id(value), kind)
+        if value is os.environ or value is os.environb:
+            # However it was imported, it stands for the variables of the process that runs the function.
+            return scope.module_variable, ("os", "environ" if value is os.environ else "environb")
         if kind is Mesh:
             raise _MeshInCall("a mesh is not there inside of a call")
         return reduce_generator(value)

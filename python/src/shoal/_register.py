@@ -2,30 +2,19 @@
 
 from __future__ import annotations
 
-import base64
 import collections.abc
 import dataclasses
 import datetime
 import inspect
-import pickle
 import re
-import sys
 import types
 import typing
-import uuid
-import zlib
 from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
 from typing import Any
 
 import pyarrow as pa
 
-from ._blobs import RecentBlobs
 from ._error import Error
-from ._packing import pack_value
-
-#: A statement has at most 1 MiB.
-PICKLE_BYTES_MAX = 512 << 10
 
 _RESULT = "the result"
 
@@ -39,25 +28,6 @@ _SQL_TYPES = {
     datetime.time: "TIME",
     datetime.datetime: "TIMESTAMP",
 }
-
-#: The modules of the worker that restore a function. Each imports only earlier ones.
-_LOADER = ("wire", "outcomes", "classes", "module_table", "imports", "scope", "registered")
-
-#: Peers keep a process for each source. With an id of its own, a function that is registered again is built again.
-_SOURCE = """
-# registration {id}
-import base64, pickle, sys, types, zlib
-if sys.version_info[:2] != {version}:
-    raise RuntimeError("it was registered from Python %d.%d; register it from the peers' version" % {version})
-loader, wire = pickle.loads(zlib.decompress(base64.b64decode(
-    "{pickled}"
-)))
-for name, text in loader.items():
-    module = sys.modules[__name__ + "." + name] = types.ModuleType(__name__ + "." + name)
-    module.__package__ = __name__
-    exec(compile(text, "<worker>", "exec"), vars(module))
-handler, __shoal_context__ = module.restore(wire)
-"""
 
 
 def heading(function: Callable[..., Any], name: str | None, *, replace: bool) -> str:
@@ -103,22 +73,6 @@ def signature(
 
 def clauses(**settings: object) -> str:
     return "".join(f" {name.upper()} {_text(value)}" for name, value in settings.items() if value is not None)
-
-
-def body(function: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any] | None) -> str:
-    """Source that restores the function, with the values that it refers to now."""
-    if isinstance(args, (str, bytes)) or ((args or kwargs) and not isinstance(function, type)):
-        raise Error("args and kwargs are a list and a dict that build a class", "for a function, use functools.partial")
-    hint = "register a class, and load or open what it needs in __init__"
-    packed = pack_value((function, tuple(args), dict(kwargs or {})), "the function", RecentBlobs())
-    if packed.futures:
-        raise Error("a function of SQL cannot refer to a future", hint)
-    loader = {name: (Path(__file__).with_name("_worker") / f"{name}.py").read_bytes() for name in _LOADER}
-    pickled = zlib.compress(pickle.dumps((loader, packed.inline())))
-    if len(pickled) > PICKLE_BYTES_MAX:
-        raise Error(f"the function and its values have {len(pickled)} bytes; the limit is {PICKLE_BYTES_MAX}", hint)
-    source = _SOURCE.format(id=uuid.uuid4().hex, version=sys.version_info[:2], pickled=base64.b64encode(pickled).decode())
-    return f" HANDLER 'handler' AS $${source}$$"
 
 
 def _annotated(function: Callable[..., Any]) -> tuple[list[inspect.Parameter], Any]:

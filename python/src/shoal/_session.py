@@ -53,6 +53,8 @@ class Session(Backend, PackageStore):
     _python: Python
     #: Whether jobs outlive the process that takes them.
     _is_mesh = False
+    #: The key that it shows to the peers.
+    _key: str | None = None
     _calls: Calls | None = None
     _blobs: BlobStore | None = None
 
@@ -228,6 +230,7 @@ class Session(Backend, PackageStore):
         memory: int | None = None,
         labels: Mapping[str, str] | None = None,
         concurrency: int | None = None,
+        allow_secrets: bool = False,
     ) -> _Registered:
         """Lets SQL call a function or a class, and returns it. So it is a decorator too.
 
@@ -236,12 +239,17 @@ class Session(Backend, PackageStore):
         In the ``style`` ``"arrow"`` or ``"pandas"`` it gets whole columns. If it is ``strict``, a NULL argument gives
         NULL without a call; it is so unless a parameter is declared to take ``None``.
 
+        A function that would be stored with a password or a key of this program is refused, unless ``allow_secrets``.
         ``packages`` replace those of the connection. The other options are those of :meth:`map`.
         """
-        from ._register import body, clauses, heading, signature
+        from ._register import clauses, heading, signature
+        from ._secrets import find_secret
+        from ._stored_source import body
 
         head = heading(function, name, replace=replace) + signature(function, parameters, returns, style, strict)
-        source, schema = body(function, args, kwargs), (name or "").lower().rpartition(".")[0]
+        schema = (name or "").lower().rpartition(".")[0]
+        is_checked = schema and not allow_secrets
+        source = body(function, args, kwargs, lambda packed: find_secret(packed, self._key) if is_checked else None)
         lock = self._lasting_lock(packages, schema) if schema else self._packages_lock(packages)
         settings = clauses(
             packages=lock,
