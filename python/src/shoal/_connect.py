@@ -18,6 +18,7 @@ from ._http import CONNECT_SECONDS_MAX, Gateway
 from ._login import CERTIFICATE_BYTES_MAX, Login, checked_key, stored_login, trusting_issuers, trusting_mesh
 from ._mesh import Mesh
 from ._packages import Packages
+from ._worker.control import ACTOR_VAR, JOB_VAR
 
 
 def connect(
@@ -39,6 +40,7 @@ def connect(
     files of the program's folder, and a line on standard error says so.
     If this machine has a peer that is down, writes are refused: they are meant
     for the mesh. ``shoal.Folder()`` writes to the folder in any case.
+    Inside of a call that Shoal runs, a peer must be named.
 
     ``key`` is one from ``shoal key new``: by default ``SHOAL_KEY``, or the
     login's. A mesh with certificates of its own is trusted by the ``pin`` that
@@ -58,6 +60,11 @@ def connect(
     if login is None:
         if key or pin:
             raise Error("there is a key or a pin, but no peer", 'name one: shoal.connect("https://HOST:PORT", key=…)')
+        if JOB_VAR in os.environ or ACTOR_VAR in os.environ:
+            raise Error(
+                "inside of a call, connect() has no mesh, and its folder is deleted with all that is stored there",
+                "return the value, and store it in the program; or name a peer: connect(ADDRESS, key=…)",
+            )
         print(f"no peer runs here: tables are the files of {os.getcwd()}; start one with: shoal up -d", file=sys.stderr)
         folder, home = Folder(python, memory, threads, packages=packages), _home()
         if home and (home / "identity").exists():

@@ -7,6 +7,8 @@ import threading
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, Callable, TypeVar
 
+from ._dask import shuffle_by_tasks
+
 if TYPE_CHECKING:
     from ._session import Session
 
@@ -21,6 +23,7 @@ class Executor(concurrent.futures.Executor):
         self._turn = threading.Lock()
         self._pending: set[Future[Any]] = set()
         self._is_shut_down = False
+        self._settings = shuffle_by_tasks()
 
     def submit(self, fn: Callable[..., _Result], /, *args: Any, **kwargs: Any) -> Future[_Result]:
         """See :meth:`shoal.Mesh.submit`."""
@@ -36,6 +39,7 @@ class Executor(concurrent.futures.Executor):
         """Takes no more calls. Waits for its own, and with ``cancel_futures`` cancels those that were not sent yet."""
         with self._turn:
             self._is_shut_down = True
+            self._settings.close()
             pending = self._pending.copy()
         if cancel_futures:
             for future in pending:

@@ -21,7 +21,9 @@ import cloudpickle
 
 from ._blobs import BLOB_BYTES_MIN, Blob, RecentBlobs
 from ._classes import correct_class, reduce_installed_sentinel
+from ._dask import DISK_SHUFFLE, DISK_SHUFFLE_HINT, is_disk_store
 from ._error import Error
+from ._folder import Folder
 from ._generators import reduce_generator
 from ._mesh import Mesh
 from ._own_modules import is_installed, own_imports, own_modules, variables_of
@@ -216,8 +218,11 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         if value is os.environ or value is os.environb:
             # However it was imported, it stands for the variables of the process that runs the function.
             return scope.module_variable, ("os", "environ" if value is os.environ else "environb")
-        if kind is Mesh:
-            raise _MeshInCall("a mesh is not there inside of a call")
+        if kind is Mesh or kind is Folder:
+            hint = "submit from the program, and give one call the future of another as an argument"
+            raise _Unsendable(f"a {kind.__name__.lower()} is not there inside of a call", hint)
+        if is_disk_store(kind):
+            raise _Unsendable(DISK_SHUFFLE, DISK_SHUFFLE_HINT)
         return reduce_generator(value)
 
     def _reduce_function(self, function: Any) -> Any:
@@ -281,8 +286,12 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         return variables, reasons
 
 
-class _MeshInCall(TypeError):
-    """A function refers to the mesh."""
+class _Unsendable(TypeError):
+    """A value could be pickled, but would mean something else on a peer."""
+
+    def __init__(self, why: str, hint: str) -> None:
+        super().__init__(why)
+        self.hint = hint
 
 
 def _is_empty_instance(value: Any) -> bool:
@@ -327,8 +336,8 @@ def _find_unsendable(modules: Sequence[types.ModuleType]) -> bool:
 
 def _refusal(value: Any, what: str, error: Exception) -> Error:
     hint = "make or open it inside the function, or refer to less: from module import name"
-    if isinstance(error, _MeshInCall):
-        hint = "submit from the program, and give one call the future of another as an argument"
+    if isinstance(error, _Unsendable):
+        hint = error.hint
     through = ""
     if isinstance(value, types.FunctionType):
         named = {name: value.__globals__[name] for name in value.__code__.co_names if name in value.__globals__}

@@ -1,0 +1,24 @@
+"""Dask's shuffles on an executor. By default they meet in a folder, of which each peer would see only its own part."""
+
+from __future__ import annotations
+
+import sys
+from contextlib import ExitStack
+
+_METHOD = "dataframe.shuffle.method"
+
+#: Why a store of that shuffle is not sent, and the remedy.
+DISK_SHUFFLE = "Dask shuffles through a folder, and the peers do not share their disks"
+DISK_SHUFFLE_HINT = f"have it shuffle by tasks: dask.config.set({{'{_METHOD}': 'tasks'}})"
+
+
+def shuffle_by_tasks() -> ExitStack:
+    """Makes that Dask's default until the stack is closed, unless the program has chosen a method."""
+    stack, config = ExitStack(), getattr(sys.modules.get("dask"), "config", None)
+    if config is not None and config.get(_METHOD, None) is None:
+        stack.enter_context(config.set({_METHOD: "tasks"}))
+    return stack
+
+
+def is_disk_store(kind: type) -> bool:
+    return (kind.__module__, kind.__name__) == ("partd.file", "File")
