@@ -12,7 +12,8 @@ from typing import Any, Callable
 import pyarrow as pa
 
 from ._error import Error
-from ._worker.tables import as_table, is_instance
+from ._worker.columns import is_instance
+from ._worker.tables import as_table
 
 
 def is_frame(value: Any) -> bool:

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import datetime
-import sys
 from typing import Any
 
 import pyarrow as pa
 
+from .columns import column_of, has_times, is_instance
 
-def is_instance(value: Any, module: str, *classes: str) -> bool:
-    """Whether a value is of one of a module's classes. It imports nothing, and another thread may be importing it."""
-    return any(isinstance(value, getattr(sys.modules.get(module), name, ())) for name in classes)
+
+class Repeated(list[Any]):
+    """A column that has one value for all rows, so their order does not matter to it."""
 
 
 def as_table(value: Any) -> pa.Table | None:
@@ -21,10 +20,10 @@ def as_table(value: Any) -> pa.Table | None:
     elif isinstance(value, pa.RecordBatch):
         table = pa.Table.from_batches([value])
     elif isinstance(value, dict):
-        table = pa.table(value)
+        table = _of_columns(value)
     elif isinstance(value, list) and all(isinstance(row, dict) for row in value):
         names = dict.fromkeys(name for row in value for name in row)
-        table = pa.table({name: _column_of([row.get(name) for row in value]) for name in names})
+        table = _of_columns({name: [row.get(name) for row in value] for name in names})
     elif is_instance(value, "pandas", "DataFrame", "Series"):
         table = _of_pandas(value)
     elif is_instance(value, "polars", "DataFrame", "LazyFrame", "Series"):
@@ -108,22 +107,32 @@ def _is_alike(one: pa.DataType, other: pa.DataType) -> bool:
     return bool(one == other or {one, other} == {pa.string(), pa.large_string()})
 
 
-def _column_of(values: list[Any]) -> pa.Array:
-    """Values in a type that loses nothing of any. Arrow takes that of the first date or time."""
-    kinds = set(map(type, values))
-    if datetime.date in kinds and any(issubclass(kind, datetime.datetime) for kind in kinds):
-        midnight = datetime.time()
-        values = [datetime.datetime.combine(its, midnight) if type(its) is datetime.date else its for its in values]
-    try:
-        column = pa.array(values)
-    except OverflowError:
-        return pa.array(values, pa.uint64())
-    except (pa.ArrowException, TypeError, ValueError):
-        # Rows of pandas have NaN, NaT or NA for what is missing.
-        column = pa.array(values, from_pandas=True)
-    if pa.types.is_timestamp(column.type) and any(getattr(its, "nanosecond", 0) > 0 for its in values):
-        return pa.array(values, pa.timestamp("ns", column.type.tz), from_pandas=True)
-    return column
+def _of_columns(columns: dict[str, Any]) -> pa.Table:
+    """Series of pandas are matched by their index, as in a frame. All else is matched by position."""
+    series = {name: its for name, its in columns.items() if is_instance(its, "pandas", "Series")}
+    index: Any = next((its.index for its in series.values()), None)
+    for name, its in series.items():
+        if not its.index.equals(index):
+            is_unique = its.index.is_unique and index.is_unique
+            places = its.index.get_indexer(index) if is_unique else None
+            if places is None or len(places) != len(its) or (places < 0).any():
+                hint = "to match them by index, give pandas.DataFrame(…); by position, give each as .to_numpy()"
+                raise ValueError(f"the series '{name}' has another index than '{next(iter(series))}': {hint}")
+            if any(key not in series and not isinstance(other, Repeated) for key, other in columns.items()):
+                hint = "give all columns as series, or each series as .to_numpy()"
+                raise ValueError(f"the index of the series '{name}' has another order than the other columns: {hint}")
+            columns = {**columns, name: its.iloc[places]}
+    return pa.table({name: _as_column(its) for name, its in columns.items()})
+
+
+def _as_column(values: Any) -> Any:
+    if is_instance(values, "pandas", "Series", "Index", "Categorical"):
+        import pandas
+
+        return _of_pandas(pandas.Series(values).reset_index(drop=True).rename("values")).column(0)
+    if is_instance(values, "polars", "Series"):
+        return _of_polars(values).column(0)
+    return column_of(values) if isinstance(values, (list, tuple)) or is_instance(values, "numpy", "ndarray") else values
 
 
 def _of_pandas(value: Any) -> pa.Table:
@@ -146,10 +155,10 @@ def _of_pandas(value: Any) -> pa.Table:
             frame.isetitem(at, frame.iloc[:, at].sparse.to_dense())
     table = pa.Table.from_pandas(frame, preserve_index=False).replace_schema_metadata(None)
     for at, (field, dtype) in enumerate(zip(table.schema, frame.dtypes)):
-        if pa.types.is_date(field.type) and dtype.name == "object":
-            # Behind a date, Arrow cuts off the time of each datetime.
+        if has_times(field.type) and dtype.name == "object":
+            # Arrow guesses the unit of times from the first one.
             column = frame.iloc[:, at]
-            table = table.set_column(at, field.name, _column_of(column.where(column.notna(), None).tolist()))
+            table = table.set_column(at, field.name, column_of(column.where(column.notna(), None).tolist()))
     return table
 
 
@@ -172,7 +181,7 @@ def _of_polars(value: Any) -> pa.Table:
     for at, (name, kind) in enumerate(value.schema.items()):
         if kind == polars.Object:
             # Polars gives the addresses of such values.
-            table = table.set_column(at, name, _column_of(value[name].to_list()))
+            table = table.set_column(at, name, column_of(value[name].to_list()))
     return table
 
 
