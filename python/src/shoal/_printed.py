@@ -69,9 +69,13 @@ class Printed(Progress):
         gateway, path = self._log
         # What is wrong is told by the job's own request.
         with suppress(Error):
-            found = [line for log in gateway.json("GET", path) for line in PRINTED_LINE.findall(log["stderr"])]
-            for task, lines in groupby(found, lambda line: line[0]):
-                self._show(task, ((int(number), text) for _, number, text in lines))
+            for log in gateway.json("GET", path):
+                self.take_log(log["stderr"])
+
+    def take_log(self, text: str) -> None:
+        """Takes the end of what a process has written."""
+        for task, lines in groupby(PRINTED_LINE.findall(text), lambda line: line[0]):
+            self._show(task, ((int(number), text) for _, number, text in lines))
 
     def take_answer(self, schema: pa.Schema) -> None:
         """Shows the lines that come with a task's answer."""

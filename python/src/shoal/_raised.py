@@ -20,6 +20,8 @@ _RAISED = re.compile(r"^raised: ([\w+/=]+)$", re.MULTILINE)
 #: The same where the peer's Python cannot run the function.
 _REFUSED = re.compile(r"^python: (.*)\nhint: (.*)$", re.MULTILINE)
 _PLACE_WITHOUT_SOURCE = re.compile(r'^  File "(.+)", line (\d+), in (.+)\n(?!    )', re.MULTILINE)
+#: A note of an overdue task, whose start may be cut off.
+_NOTE = re.compile(r"^(overdue task: [\w+/=]+|…?[\w+/=]{1000,})$\n?", re.MULTILINE)
 #: How a peer calls a process of the worker.
 _PROCESS = re.compile(r"^map 'export PYTHONHASHSEED.*' on partition \d+")
 #: What helps in Python, for the option of the command that a hint names.
@@ -64,7 +66,7 @@ def refusal_of(error: Error) -> Error | None:
 
 def explained(error: Error, function: Function) -> Error:
     """An error of a job in the words of Python, where the peer has those of the command."""
-    message = _PROCESS.sub(lambda _: f"the process of '{function.name}'", PRINTED_LINE.sub(r"\3", error.message))
+    message = _PROCESS.sub(lambda _: f"the process of '{function.name}'", PRINTED_LINE.sub(r"\3", _NOTE.sub("", error.message)))
     hint = next((hint for option, hint in _HINTS.items() if option in error.hint), error.hint)
     return Error(message, hint, error.kind)
 

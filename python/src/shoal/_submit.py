@@ -17,13 +17,12 @@ from ._blobs import Blob
 from ._error import Error
 from ._function import Function, pack, pack_arguments
 from ._futures import Call, await_inputs
+from ._gathered import Gathered, Unwanted, end_call
 from ._http import Gateway, PeersLost
 from ._packed import bytes_of
-from ._printed import Printed
-from ._raised import error_of_outcome, explained, refusal_of
+from ._raised import explained, refusal_of
 from ._run import BLOB_FILES, Work, run, stream_of, tables_of
-from ._worker.control import Outcome, outcomes_in
-from ._worker.outcomes import load
+from ._worker.control import CALLS_SECONDS_MAX, Outcome, outcomes_in
 from ._worker.wire import Wire, batch_of
 
 if TYPE_CHECKING:
@@ -198,27 +197,28 @@ class Calls:
         calls = [call for task in tasks for call in task]
         for call in calls:
             call._attempts += 1
-        watch = _Watch(calls)
+        watch = Gathered(tasks, self._free)
         losses = max((call._losses for call in calls), key=len).copy()
         for call in calls:
             call._losses = losses
         try:
             work = _work_of(tasks)
             answer = self._session._with_failover(lambda gateway: self._ask(gateway, work, watch), losses=losses)
-            self._deliver(tasks, answer)
-        except _Unwanted:
+            self._deliver(tasks, answer, watch)
+        except Unwanted:
             pass
         except PeersLost as error:
-            for call in calls:
+            for call in watch.remove(calls):
                 call._end(error=error.with_traceback(None))
         except Error as error:
-            self._fail(calls, error, watch)
+            if failed := watch.remove(calls):
+                self._fail(failed, error, watch)
         except BaseException as error:  # noqa: BLE001
             # Nobody is to wait for ever.
-            for call in calls:
+            for call in watch.remove(calls):
                 call._end(error=error)
 
-    def _ask(self, gateway: Gateway, work: Work, watch: _Watch) -> memoryview:
+    def _ask(self, gateway: Gateway, work: Work, watch: Gathered) -> memoryview:
         """The outcomes of all tasks."""
         records = run(self._session, gateway, work, watch)
         try:
@@ -227,8 +227,8 @@ class Calls:
         finally:
             records.close()
 
-    def _deliver(self, tasks: list[list[Call]], answer: memoryview) -> None:
-        outcomes = outcomes_in(answer)
+    def _deliver(self, tasks: list[list[Call]], answer: memoryview, watch: Gathered) -> None:
+        outcomes = (its for its in outcomes_in(answer) if its[0] != Outcome.DEADLINE)
         ended: list[tuple[Call, tuple[int, float, memoryview]]] = []
         left: list[Call] = []
         for task in tasks:
@@ -238,18 +238,15 @@ class Calls:
             ended += zip(task, own)
             left += task[len(own) :]
         self._learn([(call._function, seconds) for call, (kind, seconds, _) in ended if kind != Outcome.DIED])
-        self._take_back(left)
+        self._take_back(watch.remove(left))
         for call, (kind, _, data) in ended:
-            try:
-                value = load(data, call._named)
-            except Exception as error:  # noqa: BLE001, a pickle can raise anything
-                why = f"the result of '{call._function.name}' cannot be read here: {error}"
-                call._end(error=Error(why, "have the same packages here and there"))
-                continue
-            if kind == Outcome.VALUE:
-                call._end_with_result(value, data)
-            else:
-                call._end(error=error_of_outcome(Outcome(kind), value, call._function))
+            if watch.remove([call]):
+                end_call(call, kind, data)
+
+    def _free(self, calls: list[Call], slow: Call) -> None:
+        """Sends calls again that wait behind a slow one. More of its function may be slow, so the next go alone."""
+        self._learn([(slow._function, CALLS_SECONDS_MAX)])
+        self._take_back(calls)
 
     def _take_back(self, calls: list[Call]) -> None:
         """Has calls wait again that their task did not get to."""
@@ -273,7 +270,7 @@ class Calls:
                 mean = sum(all_seconds) / len(all_seconds)
                 self._seconds[key] = (self._seconds.get(key, mean) + mean) / 2
 
-    def _fail(self, calls: list[Call], error: Error, watch: _Watch) -> None:
+    def _fail(self, calls: list[Call], error: Error, watch: Gathered) -> None:
         """Sends calls again that may do better; the others fail."""
         reason = refusal_of(error)
         is_transient = error.kind in _TRANSIENT or _OTHER_RESULTS in error.message
@@ -298,34 +295,17 @@ class Calls:
             self._wake()
 
 
-class _Unwanted(Exception):
-    """All calls of a job were cancelled."""
-
-
-class _Watch(Printed):
-    """Looks on while a job runs, and draws nothing."""
-
-    def __init__(self, calls: list[Call]) -> None:
-        super().__init__()
-        self._calls = calls
-
-    def tick(self) -> None:
-        if all(call.done() for call in self._calls):
-            raise _Unwanted
-        self.follow_log()
-
-
 def _work_of(tasks: list[list[Call]]) -> Work:
     """Each task as one pickle, in which a function that comes again stands once."""
     blobs: dict[Blob, None] = {}
     functions: dict[Wire, Wire] = {}
     batches, size = [], 0
-    for task in tasks:
+    for number, task in enumerate(tasks):
         calls = []
         for call in task:
             function = call._function.packed.wire(blobs)
             calls.append((call._function.name, functions.setdefault(function, function), call._arguments.wire(blobs)))
-        data = pickle.dumps(calls, pickle.HIGHEST_PROTOCOL)
+        data = pickle.dumps((number, calls), pickle.HIGHEST_PROTOCOL)
         if size + len(data) > TABLE_BYTES_MAX:
             blob = Blob(data)
             blobs[blob], data = None, pickle.dumps(blob.id)

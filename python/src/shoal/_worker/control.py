@@ -22,6 +22,9 @@ BEGUN, DONE, FAILED = b"b", b"d", b"f"
 #: A line that was printed, in a job's log: its task, its number, its text.
 PRINTED_LINE = re.compile(r"^\[([0-9a-f]{8}) (\d+)\] ?(.*)$", re.MULTILINE)
 
+#: After so many seconds, the calls that a task has left go back: they take longer than was thought.
+CALLS_SECONDS_MAX = 1.0
+
 #: Before each outcome: its kind, the seconds that the call took, and its length.
 OUTCOME_HEAD = struct.Struct("<BdQ")
 
@@ -39,6 +42,8 @@ class Outcome(IntEnum):
     DIED = 3
     #: No outcome: the task is over. Calls without one have not begun.
     END = 4
+    #: No outcome, and only first: its seconds are the time after which no call begins, its bytes the task's number.
+    DEADLINE = 5
 
 
 def outcomes_in(data: memoryview) -> Iterator[tuple[int, float, memoryview]]:

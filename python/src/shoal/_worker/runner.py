@@ -10,7 +10,6 @@ import os
 import pickle
 import platform
 import sys
-import time
 import types
 from collections.abc import AsyncIterator, Iterable
 from contextlib import ExitStack, suppress
@@ -21,17 +20,16 @@ import pyarrow as pa
 
 from . import classes, log_levels  # noqa: F401, pickles name their hooks
 from .batches import BatchCalls, cut
-from .control import ANSWER, BEGUN, DONE, FAILED, OUTCOME_HEAD, REQUEST_FILE, Outcome
+from .control import ANSWER, BEGUN, CALLS_SECONDS_MAX, DONE, FAILED, OUTCOME_HEAD, REQUEST_FILE, Outcome
 from .outcomes import dump, dump_raised, raised_lines
 from .refusal import Refusal
 from .results import table_of_result
 from .scope import Scope, garbage
+from .slow_calls import shared_clock
 from .surroundings import Surroundings
 from .tables import concatenate, without_guessed_types
 from .wire import Wire, batch_of
 
-#: After so many seconds, the calls that a task has left go back: they take longer than was thought.
-CALLS_SECONDS_MAX = 1.0
 #: An answer goes in batches of about so many bytes.
 BATCH_BYTES_TARGET = 8 << 20
 
@@ -73,7 +71,8 @@ class Runner:
                 return self._map_batches(batches)
             tasks = [piece.as_py() for batch in batches for piece in batch["bytes"]]
         os.write(control, BEGUN)
-        self._make_calls(call for task in tasks for call in self._calls_of(task))
+        for task in tasks:
+            self._make_calls(*self._calls_of(task))
         return True
 
     def _answer(self, metadata: dict[str, str] | None) -> None:
@@ -90,25 +89,29 @@ class Runner:
                 writer.write_batch(batch)
         self._sink.flush()
 
-    def _calls_of(self, task: bytes) -> list[tuple[str, Wire, Wire]]:
-        """The name, function and arguments of each call. A task that is large is a value."""
+    def _calls_of(self, task: bytes) -> tuple[int, list[tuple[str, Wire, Wire]]]:
+        """The task's number, and the name, function and arguments of each call. A task that is large is a value."""
         calls = pickle.loads(task)
         if isinstance(calls, str):
             with open(self._paths[calls], "rb") as file:
                 calls = pickle.load(file)
-        return list(calls)
+        number, listed = calls
+        return number, listed
 
-    def _make_calls(self, calls: Iterable[tuple[str, Wire, Wire]]) -> None:
+    def _make_calls(self, task: int, calls: list[tuple[str, Wire, Wire]]) -> None:
         """Writes each outcome at once: the next call may end the process."""
         until = None
         for name, function, arguments in calls:
-            began = time.perf_counter()
+            began = shared_clock()
             with Scope(self._paths) as scope:
                 try:
                     call = self._load(scope, name, function, arguments)
                     if until is None:
                         # What the first one imports says nothing of how long calls take.
-                        began = time.perf_counter()
+                        began = shared_clock()
+                        until = began + CALLS_SECONDS_MAX
+                        if len(calls) > 1:
+                            self._write_outcome(Outcome.DEADLINE, until, b"%d" % task)
                     kind, data = Outcome.VALUE, dump(self._call(call), scope.sentinels)
                 except Refusal as refusal:
                     kind, data = Outcome.REFUSED, dump(refusal.args)
@@ -116,13 +119,15 @@ class Runner:
                     kind, data = Outcome.RAISED, dump_raised(error)
                 call = None
             self._tidy()
-            now = time.perf_counter()
-            self._spool.write(OUTCOME_HEAD.pack(kind, now - began, len(data)))
-            self._spool.write(data)
-            self._spool.flush()
+            self._write_outcome(kind, shared_clock() - began, data)
             until = until or began + CALLS_SECONDS_MAX
-            if now > until:
+            if shared_clock() > until:
                 return
+
+    def _write_outcome(self, kind: Outcome, seconds: float, data: bytes) -> None:
+        self._spool.write(OUTCOME_HEAD.pack(kind, seconds, len(data)))
+        self._spool.write(data)
+        self._spool.flush()
 
     def _map_batches(self, batches: Iterable[pa.RecordBatch]) -> bool:
         """Keeps what the function gives for all batches, as one table; or spools its error."""

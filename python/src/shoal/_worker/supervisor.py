@@ -19,6 +19,7 @@ from typing import NoReturn
 from .control import ANSWER, BEGUN, DONE, FAILED, FAILED_ROWS, OUTCOME_HEAD, REQUEST_FILE, TASK, Outcome, outcomes_in
 from .prints import Prints
 from .refusal import Refusal
+from .slow_calls import OverdueWatch
 
 #: Runners of other programs that are kept, so that programs which take turns do not import everything again.
 OTHER_RUNNERS_MAX = 2
@@ -58,7 +59,7 @@ class Supervisor:
 
     def _do_task(self, program: str, is_class: bool, is_stored: bool) -> None:
         runner, prints = self._runner_of(program, is_class), Prints()
-        said = runner.tell(TASK, prints)
+        said = runner.tell(TASK, prints, OverdueWatch(self._spooled) if self._kind == "calls" else None)
         printed = prints.end()
         if FAILED in said:
             sys.exit(bytes(self._spooled()).decode())
@@ -130,7 +131,7 @@ class RunnerProcess:
         its_control.close()
         os.close(its_output)
 
-    def tell(self, line: bytes, prints: Prints) -> bytes:
+    def tell(self, line: bytes, prints: Prints, watch: OverdueWatch | None = None) -> bytes:
         """Has it do something. Returns what it said meanwhile; if that is no end, it has died."""
         said, watched = b"", [self._control.fileno(), self._output]
         with suppress(ConnectionError):
@@ -140,6 +141,8 @@ class RunnerProcess:
             if self._output in ready and not self._read_output(prints):
                 watched.remove(self._output)
             prints.add(b"")
+            if watch is not None and self._control.fileno() not in ready:
+                watch.look()
             if self._control.fileno() in ready:
                 heard = b""
                 with suppress(ConnectionError):

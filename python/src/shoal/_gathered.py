@@ -1,0 +1,67 @@
+"""The calls of one job while it runs, and their outcomes."""
+
+from __future__ import annotations
+
+import threading
+from typing import Callable
+
+from ._error import Error
+from ._futures import Call
+from ._printed import Printed
+from ._raised import error_of_outcome
+from ._worker.control import Outcome
+from ._worker.outcomes import load
+from ._worker.slow_calls import notes_in
+
+
+class Unwanted(Exception):
+    """All calls of a job were cancelled, or have their outcomes."""
+
+
+class Gathered(Printed):
+    """Looks on while a job runs, and draws nothing. Each call leaves it once: with an outcome, or to be sent again."""
+
+    def __init__(self, tasks: list[list[Call]], take_back: Callable[[list[Call], Call], None]) -> None:
+        super().__init__()
+        self._tasks = tasks
+        #: Gets the calls that a task will not begin, and the slow one in their way.
+        self._take_back = take_back
+        self._calls_turn = threading.Lock()
+        self._open = {call for task in tasks for call in task}
+
+    def tick(self) -> None:
+        with self._calls_turn:
+            if all(call.done() for call in self._open):
+                raise Unwanted
+        self.follow_log()
+
+    def remove(self, calls: list[Call]) -> list[Call]:
+        """Returns those of the calls that have not left before."""
+        with self._calls_turn:
+            found = [call for call in calls if call in self._open]
+            self._open.difference_update(found)
+        return found
+
+    def take_log(self, text: str) -> None:
+        super().take_log(text)
+        for note in notes_in(text):
+            task = self._tasks[note.task]
+            if left := self.remove(task[note.begun :]):
+                self._take_back(left, task[note.begun - 1])
+            for at, kind, data in note.outcomes:
+                for call in self.remove([task[at]]):
+                    end_call(call, kind, data)
+
+
+def end_call(call: Call, kind: int, data: bytes | memoryview) -> None:
+    """Gives a call the outcome that a peer has sent."""
+    try:
+        value = load(data, call._named)
+    except Exception as error:  # noqa: BLE001, a pickle can raise anything
+        why = f"the result of '{call._function.name}' cannot be read here: {error}"
+        call._end(error=Error(why, "have the same packages here and there"))
+        return
+    if kind == Outcome.VALUE:
+        call._end_with_result(value, data)
+    else:
+        call._end(error=error_of_outcome(Outcome(kind), value, call._function))
