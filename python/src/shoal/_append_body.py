@@ -19,7 +19,7 @@ import pyarrow as pa
 from ._error import Error
 from ._files import existing_file
 from ._frames import is_frame, to_arrow
-from ._worker.tables import is_instance
+from ._worker.columns import is_instance
 
 _FORMATS = {".csv": "csv", ".json": "json", ".jsonl": "json", ".ndjson": "json"}
 
