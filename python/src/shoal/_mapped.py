@@ -33,7 +33,7 @@ from ._reuse import identity_for_reuse
 from ._run import Work, detach_work, run, stream_of, tables_of
 from ._state import part_of
 from ._submission import Duration, JobOptions
-from ._tables import Mode, Target, choose_target
+from ._tables import Mode, Target, choose_target, table_name
 from ._terms import Terms
 from ._verification import is_finding
 from ._worker.batches import ERROR_COLUMN
@@ -132,7 +132,7 @@ class Mapped(Answer):
         options = replace(self._work.options, detach=detach, keep=keep)
         work = replace(self._work, kind="stored", head=head, options=options)
         if detach:
-            return detach_work(self._session, work)
+            return detach_work(self._session, self._with_table(work))
         self._ask(work, store)
         return self._session.ls(folder)
 
@@ -147,9 +147,18 @@ class Mapped(Answer):
             what = "map does not see the transaction, settings or temporary tables of its connection"
             raise Error(what, "give it the rows: map(function, mesh.sql(…)); or use another connection")
 
+    def _with_table(self, work: Work) -> Work:
+        """Takes an input such as ``shop.orders`` for a table of SQL, unless a file or a bucket has that name."""
+        head = dict(work.head)
+        if not re.fullmatch(r"[\w-]+(\.[\w-]+){1,2}", head.get("input", "")) or self._session._exists(head["input"]):
+            return work
+        head["sql"] = f"SELECT * FROM {table_name(head.pop('input'))}"
+        return replace(work, head=head)
+
     def _ask(self, work: Work, read: Callable[[Records, Printed], Any]) -> Any:
         """Runs a job, and reads all of its answer. What the function raised is raised here."""
         self._check_session()
+        work = self._with_table(work)
 
         def ask(gateway: Gateway) -> Any:
             with run(self._session, gateway, work, printed) as records:

@@ -304,7 +304,7 @@ class Session(Backend, PackageStore):
     ) -> Mapped:
         """Gives each batch of a table to a function, on the peers that have it.
 
-        ``source`` is a table as a query names it (``"events/"``), or a frame;
+        ``source`` is a table as a query names it (``"events/"``, ``"shop.orders"``), or a frame;
         ``sql`` is a query instead, whose rows are given. The function gets a
         ``pyarrow.RecordBatch``, and gives one, a table, a frame of pandas or
         polars, a dict of columns, or ``None``. Nothing runs before the rows are

@@ -27,7 +27,7 @@ class Target:
     def __init__(self, table: str | os.PathLike[str], mode: Mode, partition_by: str | Sequence[str]) -> None:
         if mode not in get_args(Mode):
             raise Error(f"there is no mode {mode!r}", "there are: " + ", ".join(get_args(Mode)))
-        self._name = _table_name(table)
+        self._name = table_name(table)
         self._mode = mode
         self._partition_by = [partition_by] if isinstance(partition_by, str) else list(partition_by or ())
 
@@ -80,7 +80,7 @@ def choose_target(
     return name
 
 
-def _table_name(table: str | os.PathLike[str]) -> str:
+def table_name(table: str | os.PathLike[str]) -> str:
     """``schema.table`` as quoted names; a path, which has a slash, as a text."""
     if isinstance(table, os.PathLike) or "/" in table:
         return _text(os.fspath(table))
