@@ -6,6 +6,7 @@ The binary carries this file and runs it as a program, so it uses only the stand
 
 from __future__ import annotations
 
+import base64
 import hashlib
 import importlib.metadata
 import importlib.util
@@ -18,13 +19,16 @@ import sys
 import sysconfig
 import tempfile
 import time
-from collections.abc import Mapping, Sequence
+import zipfile
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 #: Names the platform of the peers, where it is not that of this machine.
 PLATFORM_VAR = "SHOAL_PACKAGES_PLATFORM"
+#: Names packages, with commas between, that are taken from pip's index even if others of their names are installed.
+TRUSTED_VAR = "SHOAL_PACKAGES_FROM_INDEX"
 #: What the cache has not used for so many seconds is removed.
 UNUSED_SECONDS_MAX = 30 * 24 * 3600
 #: The folder of the cache from which nothing is removed.
@@ -37,6 +41,12 @@ _FILE_ENDINGS = (".txt", ".in", ".lock", ".pip")
 _FOREIGN_FILE = re.compile(r"(.*/)?((uv|poetry|pdm|pixi|Pipfile)\.lock|Pipfile|setup\.(py|cfg)|.*\.(toml|ya?ml))")
 #: A line that may mean something else tomorrow: a path, a URL, or another file.
 _CHANGEABLE = re.compile(r"\.|-[rcef]|--(req|con|edi|find)|[^-].*(/|\.(whl|zip|gz)\b)|/")
+#: These install public packages, and patch them.
+_DISTRIBUTORS = ("conda", "debian", "dpkg", "rpm")
+_NAMESAKE_HINT = (
+    "if it is your own, name its wheel, folder or URL, or give pip its index with PIP_INDEX_URL; "
+    f"if the one in pip's index is right, set {TRUSTED_VAR}={{}}"
+)
 
 
 class PinningError(Exception):
@@ -109,12 +119,13 @@ def _wheels_of(
 ) -> list[dict[str, Any]]:
     """The wheels of the last time, unless the request or the installed version of one has changed."""
     lines = [line for item in wanted for line in (_lines_of(Path(item)) if item.endswith(_FILE_ENDINGS) else [item])]
-    settings = sorted(its for its in os.environ.items() if its[0].startswith((PLATFORM_VAR, "PIP_")))
+    settings = sorted(its for its in os.environ.items() if its[0].startswith((PLATFORM_VAR, TRUSTED_VAR, "PIP_")))
     request = json.dumps([sorted(lines), list(also), settings, sys.version, sys.prefix, sysconfig.get_platform()])
     note = cache / f"{hashlib.sha256(request.encode()).hexdigest()}.pins"
 
-    def installed_of(wheels: list[dict[str, Any]]) -> list[str | None]:
-        return [installed.get(_release_of(wheel["file"])[0]) for wheel in wheels]
+    def installed_of(wheels: list[dict[str, Any]]) -> list[list[str | None]]:
+        names = [_release_of(wheel["file"])[0] for wheel in wheels]
+        return [[installed.get(name), _fingerprint(name)] for name in names]
 
     wheels: list[dict[str, Any]]
     with suppress(OSError, ValueError):
@@ -126,7 +137,11 @@ def _wheels_of(
             return list(wheels)
     print("pinning packages, and fetching their wheels", file=sys.stderr)
     with tempfile.TemporaryDirectory(dir=cache) as scratch:
-        _fetch(wanted, also, lines, installed, Path(scratch))
+        guarded = _guarded_packages(lines)
+        _fetch(wanted, also, lines, installed, Path(scratch), _unbuilt_packages(guarded))
+        for path in sorted(Path(scratch).glob("*.whl")):
+            if own := guarded.get(_release_of(path.name)[0]):
+                _refuse_namesake(path, own)
         wheels = [_keep(path, cache) for path in sorted(Path(scratch).glob("*.whl"))]
     _write(note, json.dumps([wheels, installed_of(wheels)]))
     _remove_unused(cache)
@@ -134,14 +149,19 @@ def _wheels_of(
 
 
 def _fetch(
-    wanted: Sequence[str], also: Sequence[str], lines: list[str], installed: Mapping[str, str], into: Path
+    wanted: Sequence[str],
+    also: Sequence[str],
+    lines: list[str],
+    installed: Mapping[str, str],
+    into: Path,
+    unbuilt: Collection[str],
 ) -> None:
-    """Prefers the versions that are installed here, since pickles depend on them."""
+    """Prefers the versions that are installed here, since pickles depend on them. Takes only wheels of ``unbuilt``."""
     arguments = [part for item in wanted for part in (["-r", item] if item.endswith(_FILE_ENDINGS) else [item])]
     required: dict[str, str] = {}
     if any("--hash" in line for line in lines):
         # Beside requirements with hashes, pip takes none without.
-        _run_pip(arguments, {}, into)
+        _run_pip(arguments, {}, into, unbuilt)
         arguments, required = [], dict(_release_of(path.name) for path in into.glob("*.whl"))
     arguments += [name for name in also if name not in required]
     if not arguments:
@@ -149,7 +169,7 @@ def _fetch(
     preferred = dict(installed)
     while True:
         try:
-            return _run_pip(arguments, {**preferred, **required}, into)
+            return _run_pip(arguments, {**preferred, **required}, into, unbuilt)
         except PinningError as error:
             blamed = {_normal(name) for name in re.findall(r"\(constraint\) ([\w.-]+)", error.args[0])}
             if not preferred:
@@ -158,13 +178,14 @@ def _fetch(
             preferred = {name: its for name, its in preferred.items() if has_culprit and name not in blamed}
 
 
-def _run_pip(arguments: list[str], versions: Mapping[str, str], into: Path) -> None:
+def _run_pip(arguments: list[str], versions: Mapping[str, str], into: Path, unbuilt: Collection[str]) -> None:
     constraints = into / "constraints.txt"
     constraints.write_text("".join(f"{name}=={version}\n" for name, version in versions.items()))
     if platform := os.environ.get(PLATFORM_VAR):
         action = ["download", "--only-binary=:all:", f"--dest={into}", *(f"--platform={p}" for p in _tags(platform))]
     else:
         action = ["wheel", "--prefer-binary", f"--wheel-dir={into}"]
+        action += [f"--only-binary={','.join(sorted(unbuilt))}"] if unbuilt else []
     done = subprocess.run(
         [*_pip(), *action, "--disable-pip-version-check", "--no-input", "-c", str(constraints), *arguments],
         # A wheel that is built here has the same bytes each time.
@@ -177,12 +198,116 @@ def _run_pip(arguments: list[str], versions: Mapping[str, str], into: Path) -> N
     if done.returncode:
         conflict = done.stdout.partition("The conflict is caused by:")[2].strip("\n").partition("\n\n")[0]
         said = "\n".join([*done.stderr.strip().splitlines()[-ERROR_LINES_MAX:], *conflict.splitlines()])
-        raise PinningError(f"pip cannot fetch the packages:\n{said}", "check their names and versions, and pip's index")
+        missing = {_normal(name) for name in re.findall(r"(?:found for|Cannot install) ([\w.-]+)", said)} & {*unbuilt}
+        hint = "check their names and versions, and pip's index"
+        if missing:
+            hint = f"pip has not installed {min(missing)} here, so only a wheel of it is taken; "
+            hint += _NAMESAKE_HINT.format(min(missing))
+        raise PinningError(f"pip cannot fetch the packages:\n{said}", hint)
     # For another platform, pip takes a project or its archive and makes no wheel of it.
     fetched = map(_normal, done.stdout.partition("Successfully downloaded")[2].partition("\n")[0].split())
-    if unbuilt := sorted({*fetched} - {_release_of(path.name)[0] for path in into.glob("*.whl")}):
+    if archives := sorted({*fetched} - {_release_of(path.name)[0] for path in into.glob("*.whl")}):
         hint = "build one, as in: pip wheel --no-deps ./project, and name that"
-        raise PinningError(f"with {PLATFORM_VAR}, a wheel is needed of: {', '.join(unbuilt)}", hint)
+        raise PinningError(f"with {PLATFORM_VAR}, a wheel is needed of: {', '.join(archives)}", hint)
+
+
+def _guarded_packages(lines: list[str]) -> dict[str, importlib.metadata.Distribution]:
+    """The installed packages for which pip might fetch a stranger's package of the same name.
+
+    Pip knows neither the settings of uv and others, nor the options of an earlier ``pip install``.
+    """
+    if any("--hash" in line for line in lines):
+        return {}
+    exempt = {*map(_normal, os.environ.get(TRUSTED_VAR, "").replace(",", " ").split())}
+    exempt.update(name for line in lines for name in _names_with_place(line))
+    guarded = {}
+    for found in importlib.metadata.distributions():
+        about = found.metadata
+        name = _normal(about["Name"]) if about and "Name" in about and "Version" in about else ""
+        if name and name not in exempt and found.read_text("RECORD") and _installer_of(found) not in _DISTRIBUTORS:
+            guarded[name] = found
+        # The first on the path is the one that is imported.
+        exempt.add(name)
+    return guarded
+
+
+def _names_with_place(line: str) -> list[str]:
+    """The names that the package of a line may have, if the line tells where it lies."""
+    line = re.sub(r"^(-e|--editable)[ =]*", "", line)
+    if named := re.match(r"([\w.-]+)\s*(\[.*\])?\s*@", line) or re.search(r"[#&]egg=([\w.-]+)", line):
+        return [_normal(named[1])]
+    if line.startswith("-") or not _CHANGEABLE.match(line):
+        return []
+    place = re.sub(r"\[.*\]$", "", line.partition(";")[0].strip()).removeprefix("file://")
+    names = [re.sub(r"-\d.*|(\.git)?([@#].*)?$", "", os.path.basename(os.path.abspath(place)))]
+    for settings in ("pyproject.toml", "setup.cfg", "setup.py"):
+        with suppress(OSError, ValueError):
+            names += re.findall(r"""\bname\s*=\s*["']?([\w.-]+)""", Path(place, settings).read_text())[:1]
+    return [_normal(name) for name in names]
+
+
+def _unbuilt_packages(guarded: Mapping[str, importlib.metadata.Distribution]) -> list[str]:
+    """Those that pip has not fetched by name. To build a namesake would run its code before it can be compared."""
+    return [name for name, its in guarded.items() if _installer_of(its) != "pip" or its.read_text("direct_url.json")]
+
+
+def _refuse_namesake(wheel: Path, own: importlib.metadata.Distribution) -> None:
+    """Compares a wheel with what is installed. For another version, the index must also have the installed one."""
+    (name, version), own_version = _release_of(wheel.name), own.version.partition("+")[0]
+    if version.partition("+")[0] == own_version:
+        why = _difference(wheel, own)
+    else:
+        with tempfile.TemporaryDirectory(dir=wheel.parent) as folder:
+            try:
+                _run_pip(["--no-deps", f"{name}=={own_version}"], {}, Path(folder), _unbuilt_packages({name: own}))
+                why = _difference(next(Path(folder).glob("*.whl")), own)
+            except PinningError:
+                why = f"pip finds {version}, but no {own_version}"
+    if why:
+        what = f"the {name} in pip's index is not the {name} {own.version} that is installed here: {why}"
+        raise PinningError(what, _NAMESAKE_HINT.format(name))
+
+
+def _difference(wheel: Path, own: importlib.metadata.Distribution) -> str | None:
+    """Tells how a wheel's code differs from an installed package."""
+    rows = (line.rsplit(",", 2) for line in (own.read_text("RECORD") or "").splitlines())
+    recorded = {row[0]: row[1] for row in rows if len(row) == 3}
+
+    def is_installed(file: str, content: bytes) -> bool:
+        algorithm, _, noted = recorded.get(file, "").partition("=")
+        if algorithm in hashlib.algorithms_guaranteed:
+            digest = hashlib.new(algorithm, content).digest()
+            if noted.rstrip("=") in (base64.urlsafe_b64encode(digest).decode().rstrip("="), digest.hex()):
+                return True
+        with suppress(OSError):
+            return Path(str(own.locate_file(file))).read_bytes() == content
+        return False
+
+    with zipfile.ZipFile(wheel) as archive:
+        files = {re.sub(r"^[^/]+\.data/(pure|plat)lib/", "", its): its for its in archive.namelist()}
+        files = {file: its for file, its in files.items() if not re.match(r"[^/]+\.(data|dist-info)/", file)}
+        code = [file for file in files if file.endswith(".py")]
+        differing = [file for file in code if not is_installed(file, archive.read(files[file]))]
+    if not code and _installer_of(own) != "pip":
+        tops = {re.split(r"[/.]", file)[0] for file in recorded}
+        differing = [file for file in files if re.split(r"[/.]", file)[0] not in tops]
+    # Builds for other platforms or devices have a few generated files of their own.
+    is_same_build = wheel.name.endswith("-any.whl") and "-none-any" in (own.read_text("WHEEL") or "")
+    if differing and (is_same_build or 2 * len(differing) > len(code)):
+        return f"its file {differing[0]} differs"
+    return None
+
+
+def _installer_of(package: importlib.metadata.Distribution) -> str:
+    return (package.read_text("INSTALLER") or "").strip().lower()
+
+
+def _fingerprint(name: str) -> str | None:
+    """Changes when a package is installed again with other files."""
+    try:
+        return hashlib.sha256((importlib.metadata.distribution(name).read_text("RECORD") or "").encode()).hexdigest()
+    except importlib.metadata.PackageNotFoundError:
+        return None
 
 
 def _pip() -> list[str]:
