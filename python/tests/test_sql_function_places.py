@@ -105,3 +105,14 @@ def test_a_key_with_a_call_keeps_the_hash_join(engines: tuple[Any, Any]) -> None
 def test_other_places_are_refused(engines: tuple[Any, Any], query: str) -> None:
     with pytest.raises(shoal.Error, match="Python function cannot be called"):
         engines[0].sql(query).arrow()
+
+
+@pytest.mark.parametrize("keyword", ["", "MATERIALIZED"])
+def test_all_readers_of_a_with_query_see_the_same_rows(engines: tuple[Any, Any], keyword: str) -> None:
+    body = "import random; return random.random() < 0.5"
+    engines[0].sql(f"CREATE OR REPLACE FUNCTION coin(i BIGINT) RETURNS BOOLEAN LANGUAGE python AS '{body}'")
+    query = f"""
+        WITH thrown AS {keyword} (SELECT i, coin(i) AS heads FROM range(200) r(i))
+        SELECT count(*), count(DISTINCT i)
+        FROM (SELECT i FROM thrown WHERE heads UNION ALL SELECT i FROM thrown WHERE NOT heads)"""
+    assert engines[0].sql(query).rows() == [(200, 200)]

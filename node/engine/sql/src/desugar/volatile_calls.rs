@@ -6,7 +6,8 @@
 //! ```
 //!
 //! Each use of a CTE or an alias is planned as a copy, which would draw its own values. The optimizer's `volatile`
-//! module gives one value to all copies of a marked call.
+//! module gives one value to all copies of a marked call. A CTE that calls Python is materialized too: the function may
+//! be costly, and may give another value each time.
 
 use std::ops::ControlFlow;
 
@@ -16,6 +17,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use shoal_types::{Error, Result};
 
+use crate::macros::PythonFunction;
 use crate::tree::call;
 use crate::walk::{rewrite_expressions, visit_expressions, walk};
 
@@ -23,7 +25,7 @@ const VOLATILE: [&str; 3] = ["random", "rand", "uuid"];
 
 pub(super) fn desugar(statement: &mut Statement) -> Result<()> {
     match statement {
-        Statement::Statement(statement) if has_volatile_call(statement) => {
+        Statement::Statement(statement) if has_expression(statement, is_unrepeatable_call) => {
             walk(statement, &mut VolatileMarker::default())
         }
         _ => Ok(()),
@@ -35,7 +37,7 @@ struct VolatileMarker {
     marks: u64,
     /// The number of expressions and lateral subqueries around the visited node.
     nesting: usize,
-    /// The CTEs that draw values, themselves or through another CTE.
+    /// The CTEs that draw values or call Python, themselves or through another CTE.
     volatile_ctes: Vec<Ident>,
 }
 
@@ -63,7 +65,7 @@ impl VisitorMut for VolatileMarker {
         for cte in &mut with.cte_tables {
             let inputs = tables_read(&mut cte.query);
             let reads_volatile = self.volatile_ctes.iter().any(|name| count(&inputs, name) > 0);
-            if !reads_volatile && !has_volatile_call(&cte.query) {
+            if !reads_volatile && !has_expression(&cte.query, is_unrepeatable_call) {
                 continue;
             }
             let name = cte.alias.name.clone();
@@ -153,6 +155,13 @@ fn has_volatile_call(node: &impl Visit) -> bool {
 fn has_expression(node: &impl Visit, is_wanted: impl Fn(&Expr) -> bool) -> bool {
     let check = |expr: &Expr| if is_wanted(expr) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) };
     visit_expressions(node, check).is_break()
+}
+
+/// Whether a call draws a value, or is one of a Python function.
+fn is_unrepeatable_call(expr: &Expr) -> bool {
+    let Expr::Function(function) = expr else { return false };
+    let name = function.name.0.last().and_then(|part| part.as_ident());
+    is_volatile_call(expr) || name.is_some_and(|name| name.value.starts_with(PythonFunction::MARKER))
 }
 
 fn is_volatile_call(expr: &Expr) -> bool {
