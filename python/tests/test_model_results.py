@@ -90,3 +90,12 @@ def test_concurrency_gives_each_small_file_a_task(workers: shoal.Mesh) -> None:
         workers.put(ROWS, f"small/in/{number}.parquet")
     assert len(workers.map(lambda batch: batch, "small/in/").save("small/one/")) == 1
     assert len(workers.map(lambda batch: batch, "small/in/", concurrency=2).save("small/three/")) == 3
+
+
+def test_concurrency_gives_each_small_file_a_task_in_sql_too(workers: shoal.Mesh) -> None:
+    for number in range(3):
+        workers.put(ROWS, f"spread/in/{number}.parquet")
+    workers.register(abs, "spread", parameters=[int], returns=int, concurrency=2)
+    answer = workers.sql("SELECT spread(n) FROM 'spread/in/'")
+    assert len(answer.rows()) == 18 and answer.job is not None
+    assert max(stage["tasks"] for stage in answer.job["stages"]) == 3

@@ -73,6 +73,12 @@ pub trait ParsedQuery: Send + Sync {
         false
     }
 
+    /// Whether it calls a model: a program whose cost is in rows. Its scans then have a task for each file.
+    #[doc(hidden)]
+    fn calls_models(&self) -> bool {
+        false
+    }
+
     /// Builds the logical plan in a session that has these tables. It may be called several times.
     ///
     /// The front end applies its own analyzer rules, since languages differ in

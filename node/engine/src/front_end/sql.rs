@@ -24,7 +24,7 @@ use shoal_sql::{
     parse_table_statement, parse_with, setting_statement_tag, table_refs,
 };
 use shoal_tables::table::{PathReference, ReadOptions};
-use shoal_types::{Error, QuerySource, Result};
+use shoal_types::{Error, JobTerms, QuerySource, Result};
 
 use super::{FrontEnd, IcebergOptions, ParsedQuery, TableRequest};
 use crate::catalog::CatalogFacts;
@@ -223,6 +223,14 @@ impl ParsedQuery for SqlQuery {
 
     fn calls_programs(&self) -> bool {
         !self.python_functions.is_empty()
+    }
+
+    fn calls_models(&self) -> bool {
+        self.python_functions.iter().any(|function| {
+            let mut terms = JobTerms::default();
+            terms.needs = function.needs.clone();
+            terms.scans_splits_apart()
+        })
     }
 
     async_method! {

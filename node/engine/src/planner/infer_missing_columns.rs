@@ -57,7 +57,7 @@ pub(super) async fn search_json_tables(
         }
         let source = ByteSource::Planning(Arc::clone(planning));
         let (state, store, ..) = planner
-            .open_session(std::slice::from_ref(table), (&[], &[]), source, None, now_us, &DataType::Utf8View)
+            .open_session(std::slice::from_ref(table), (&[], &[]), (source, false), None, now_us, &DataType::Utf8View)
             .await?;
         let open = open_table(table, &store, &planner.footers, planner.config.scan_bytes_target).await?;
         if !open.guesses.may_have_more {

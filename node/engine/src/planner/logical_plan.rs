@@ -53,8 +53,9 @@ impl Planner {
         // Columns without any value are tried as text first, then as integers.
         for unseen in [DataType::Utf8View, DataType::Int64] {
             let memory = task.map(|(memory, _)| Arc::clone(memory));
+            let reading = (source.clone(), query.parsed.calls_models());
             let (mut state, store, mut texts, has_unseen) = self
-                .open_session(&query.tables, (&query.live, &query.views), source.clone(), memory, query.now_us, &unseen)
+                .open_session(&query.tables, (&query.live, &query.views), reading, memory, query.now_us, &unseen)
                 .await?;
             volatile::register(&mut state, task.map_or_else(|| planning_seed(query, &source), |(_, seed)| seed));
             match Box::pin(texts.plan(query.parsed.as_ref(), &state)).await {
@@ -85,7 +86,7 @@ impl Planner {
         &self,
         tables: &[TableSnapshot],
         (live, views): (&[LiveSnapshot], &[ViewSnapshot]),
-        source: ByteSource,
+        (source, feeds_models): (ByteSource, bool),
         memory: Option<Arc<TaskMemory>>,
         now_us: i64,
         unseen: &DataType,
@@ -96,7 +97,7 @@ impl Planner {
         let live_bytes: u64 = files.iter().map(|file| file.bytes).sum();
         files.extend(tables.iter().flat_map(|table| &table.snapshots).cloned());
         let file_bytes = files.iter().map(|file| file.bytes).sum();
-        let store = Arc::new(SnapshotStore::new(files, source));
+        let store = Arc::new(SnapshotStore::new(files, source).feeding_models(feeds_models));
         let resources = SessionResources {
             store: Arc::clone(&store) as _,
             footers: Arc::clone(&self.footers),

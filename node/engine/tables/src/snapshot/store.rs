@@ -48,6 +48,8 @@ pub struct SnapshotStore {
     ahead: ReadAhead,
     /// The member of a zip that was last unpacked, by its key.
     unpacked: tokio::sync::Mutex<Option<(String, Bytes)>>,
+    /// Whether the query that is planned calls a model.
+    feeds_models: bool,
 }
 
 impl SnapshotStore {
@@ -55,12 +57,21 @@ impl SnapshotStore {
         let snapshots = snapshots.into_iter().map(|snapshot| (snapshot.key.clone(), Arc::new(snapshot))).collect();
         let counters = Arc::<ScanCounters>::default();
         let ahead = ReadAhead::new(source.clone(), Arc::clone(&counters));
-        Self { snapshots, source, counters, ahead, chunks: Mutex::default(), unpacked: Default::default() }
+        let (chunks, unpacked) = (Mutex::default(), Default::default());
+        Self { snapshots, source, counters, ahead, chunks, unpacked, feeds_models: false }
+    }
+
+    /// Says whether the rows go to a model. Scans are then planned with a task for each file, row group or chunk.
+    #[must_use]
+    pub fn feeding_models(mut self, feeds_models: bool) -> Self {
+        self.feeds_models = feeds_models;
+        self
     }
 
     /// Whether a job is planned in which the batches of each file must not depend on other files.
     pub(crate) fn needs_stable_scans(&self) -> bool {
-        matches!(&self.source, ByteSource::Planning(planning) if planning.terms().scans_splits_apart())
+        let ByteSource::Planning(planning) = &self.source else { return false };
+        self.feeds_models || planning.terms().scans_splits_apart()
     }
 
     pub fn counters(&self) -> &Arc<ScanCounters> {
