@@ -23,7 +23,7 @@ class Gathered(Printed):
 
     def __init__(self, tasks: list[list[Call]], take_back: Callable[[list[Call], Call], None]) -> None:
         super().__init__()
-        self._tasks = tasks
+        self._calls_by_task = tasks
         #: Gets the calls that a task will not begin, and the slow one in their way.
         self._take_back = take_back
         self._calls_turn = threading.Lock()
@@ -45,7 +45,7 @@ class Gathered(Printed):
     def take_log(self, text: str) -> None:
         super().take_log(text)
         for note in notes_in(text):
-            task = self._tasks[note.task]
+            task = self._calls_by_task[note.task]
             if left := self.remove(task[note.begun :]):
                 self._take_back(left, task[note.begun - 1])
             for at, kind, data in note.outcomes:

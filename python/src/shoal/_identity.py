@@ -48,7 +48,9 @@ def identity_of(value: Any) -> str:
         if not versions:
             return digest
         texts = run_by_import([its.statements for its in versions])
-        files = [_ModuleFile(getattr(its.module, "__file__", None), text.encode()) for its, text in zip(versions, texts)]
+        files = [
+            _ModuleFile(getattr(its.module, "__file__", None), text.encode()) for its, text in zip(versions, texts)
+        ]
         return hasher.hash((digest, files, handed_out))
 
 

@@ -273,7 +273,9 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         modules = [(module.__name__, variables, list(reasons)) for module, variables, reasons in split]
         return scope.fill_handed_out, (modules,)
 
-    def _split_variables(self, module: types.ModuleType, every: dict[str, Any]) -> tuple[dict[str, Any], dict[str, str]]:
+    def _split_variables(
+        self, module: types.ModuleType, every: dict[str, Any]
+    ) -> tuple[dict[str, Any], dict[str, str]]:
         """The variables of a module that can be sent, and why the others cannot."""
         self.modules.append(module)
         variables, reasons = {}, {}

@@ -66,7 +66,9 @@ def refusal_of(error: Error) -> Error | None:
 
 def explained(error: Error, function: Function) -> Error:
     """An error of a job in the words of Python, where the peer has those of the command."""
-    message = _PROCESS.sub(lambda _: f"the process of '{function.name}'", PRINTED_LINE.sub(r"\3", _NOTE.sub("", error.message)))
+    message = _PROCESS.sub(
+        lambda _: f"the process of '{function.name}'", PRINTED_LINE.sub(r"\3", _NOTE.sub("", error.message))
+    )
     hint = next((hint for option, hint in _HINTS.items() if option in error.hint), error.hint)
     return Error(message, hint, error.kind)
 

@@ -61,7 +61,9 @@ def body(
         pickled = _checked_pickle(pack_value(value, "the function", RecentBlobs(), imports=False), find_secret)
         what = "the function goes without the source of its modules, so it lacks what their imports set up"
         warnings.warn(f"{what}; with it, {error.message}", stacklevel=3)
-    source = _SOURCE.format(id=uuid.uuid4().hex, version=sys.version_info[:2], pickled=base64.b64encode(pickled).decode())
+    source = _SOURCE.format(
+        id=uuid.uuid4().hex, version=sys.version_info[:2], pickled=base64.b64encode(pickled).decode()
+    )
     return f" HANDLER 'handler' AS $${source}$$"
 
 

@@ -93,7 +93,9 @@ def _outside_definitions(nodes: Iterable[ast.AST]) -> Iterator[ast.AST]:
 
 
 def _hands_out(node: ast.AST) -> bool:
-    is_stored = isinstance(node, ast.Assign) and any(isinstance(it, (ast.Attribute, ast.Subscript)) for it in node.targets)
+    is_stored = isinstance(node, ast.Assign) and any(
+        isinstance(it, (ast.Attribute, ast.Subscript)) for it in node.targets
+    )
     return is_stored or isinstance(node, ast.Call)
 
 

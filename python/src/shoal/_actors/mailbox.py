@@ -16,7 +16,7 @@ from .._error import Error
 from .._function import Function
 from .._futures import await_inputs
 from .._http import PIECE_BYTES, TICK_SECONDS
-from .._packing import Packed
+from .._packed import Packed
 from .._raised import error_of_outcome, explained
 from .._worker.actor_process import PRINTED
 from .._worker.control import Outcome

@@ -65,7 +65,8 @@ class OverdueWatch:
         if kind != Outcome.DEADLINE or now <= deadline:
             return
         # The runner reads the clock after each outcome. So it ends with the first call that has none yet.
-        done, noted, size = list(outcomes), [], 0
+        done, size = list(outcomes), 0
+        noted: list[tuple[int, int, bytes]] = []
         for kind, _, data in done[self._told :]:
             if len(data) <= NOTE_BYTES_MAX:
                 size += len(data) + 8
