@@ -18,7 +18,6 @@ from ._http import CONNECT_SECONDS_MAX, Gateway
 from ._login import CERTIFICATE_BYTES_MAX, Login, checked_key, stored_login, trusting_issuers, trusting_mesh
 from ._mesh import Mesh
 from ._packages import Packages
-from ._worker.control import ACTOR_VAR, JOB_VAR
 
 
 def connect(
@@ -60,7 +59,7 @@ def connect(
     if login is None:
         if key or pin:
             raise Error("there is a key or a pin, but no peer", 'name one: shoal.connect("https://HOST:PORT", key=…)')
-        if JOB_VAR in os.environ or ACTOR_VAR in os.environ:
+        if _is_run_by_peer():
             raise Error(
                 "inside of a call, connect() has no mesh, and its folder is deleted with all that is stored there",
                 "return the value, and store it in the program; or name a peer: connect(ADDRESS, key=…)",
@@ -81,6 +80,12 @@ def connect(
     mesh.status()
     mesh._use_packages(packages)
     return mesh
+
+
+def _is_run_by_peer() -> bool:
+    """A peer gives each process one scratch folder as its home and for temporary files. Tasks also get their job."""
+    home = os.environ.get("HOME")
+    return "SHOAL_JOB" in os.environ or ("SHOAL_CACHE" in os.environ and home == os.environ.get("TMPDIR", ""))
 
 
 def _find(address: str | None) -> Login | None:

@@ -16,7 +16,7 @@ import traceback
 from typing import Any, BinaryIO
 
 from .__main__ import THREADS_VARS, add_user_packages
-from .control import ACTOR_VAR, Outcome
+from .control import Outcome
 from .refusal import Refusal
 
 #: Before each message, in either direction: its kind and its length.
@@ -32,7 +32,6 @@ CHECK_SECONDS = 0.2
 
 def main(calls: BinaryIO, version: str, threads: int) -> None:
     os.environ.update(dict.fromkeys(THREADS_VARS, str(threads)))
-    os.environ.setdefault(ACTOR_VAR, "1")
     if cache := os.environ.get("SHOAL_CACHE"):
         os.environ.setdefault("XDG_CACHE_HOME", cache)
     prints, printer = os.pipe()

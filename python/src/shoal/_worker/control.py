@@ -9,8 +9,6 @@ from enum import IntEnum
 
 #: The file that says, as JSON, which program asks and where its large values lie.
 REQUEST_FILE = "shoal-request"
-#: One of these variables is set in each process that a peer runs for a job or an actor.
-JOB_VAR, ACTOR_VAR = "SHOAL_JOB", "SHOAL_ACTOR"
 #: The group and name of the counter for rows that ``on_error`` passes over.
 FAILED_ROWS = ("map", "failed rows")
 
