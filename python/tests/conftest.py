@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib
 import os
 import shutil
 import subprocess
@@ -18,6 +19,9 @@ from shoal._process import command
 
 #: How long anything may take before a test gives up on it, in seconds.
 PATIENCE_SECONDS = 60.0
+
+#: Writes files, given by their names and texts.
+Write = Callable[[dict[str, str]], None]
 
 # Tests repeat queries to see them computed again, as after a death.
 os.environ["SHOAL_ANSWER_CACHE"] = "0"
@@ -87,6 +91,24 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """An empty folder, in which the test runs."""
     monkeypatch.chdir(tmp_path)
     return tmp_path
+
+
+@pytest.fixture
+def write(folder: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Write]:
+    """Writes modules where only this program finds them."""
+    names = set()
+
+    def write(files: dict[str, str]) -> None:
+        for name, text in files.items():
+            (folder / name).parent.mkdir(parents=True, exist_ok=True)
+            (folder / name).write_text(text)
+            names.add(name.partition("/")[0].removesuffix(".py"))
+        importlib.invalidate_caches()
+
+    monkeypatch.syspath_prepend(str(folder))
+    yield write
+    for name in [name for name in sys.modules if name.partition(".")[0] in names]:
+        del sys.modules[name]
 
 
 def need(tool: str) -> str:

@@ -173,6 +173,25 @@ def test_calls_that_take_longer_than_the_first_ones_do_not_wait_for_each_other(m
     assert sum(job.title.startswith("work") for job in mesh.jobs()) > 2, "they were one task"
 
 
+def test_quick_calls_do_not_wait_for_a_slow_one_of_their_task(mesh: shoal.Mesh, folder: Path) -> None:
+    def solve(number: int) -> int:
+        with open(folder / "runs", "a") as runs:
+            print(number, file=runs)
+        while number == 3 and not (folder / "release").exists():
+            time.sleep(0.02)
+        return 6 // (number - 2)
+
+    assert mesh.submit(solve, 0).result() == -3
+    futures = [mesh.submit(solve, number) for number in range(1, 7)]
+    try:
+        assert not wait(futures[:2] + futures[3:], PATIENCE_SECONDS).not_done and not futures[2].done()
+    finally:
+        (folder / "release").touch()
+    assert isinstance(futures.pop(1).exception(), ZeroDivisionError)
+    assert [future.result() for future in futures] == [-6, 6, 3, 2, 1]
+    assert sorted(map(int, (folder / "runs").read_text().split())) == list(range(7))
+
+
 def test_a_call_can_be_cancelled_also_while_it_runs(mesh: shoal.Mesh, folder: Path) -> None:
     def work(begun: str) -> None:
         Path(begun).touch()

@@ -6,35 +6,13 @@ import functools
 import importlib
 import multiprocessing
 import sys
-from collections.abc import Callable, Iterator
-from pathlib import Path
 from typing import Any, ClassVar
 
 import pytest
 
 import shoal
 
-from .conftest import in_turn
-
-Write = Callable[[dict[str, str]], None]
-
-
-@pytest.fixture
-def write(folder: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Write]:
-    """Writes modules where only this program finds them."""
-    names = set()
-
-    def write(files: dict[str, str]) -> None:
-        for name, text in files.items():
-            (folder / name).parent.mkdir(parents=True, exist_ok=True)
-            (folder / name).write_text(text)
-            names.add(name.partition("/")[0].removesuffix(".py"))
-        importlib.invalidate_caches()
-
-    monkeypatch.syspath_prepend(str(folder))
-    yield write
-    for name in [name for name in sys.modules if name.partition(".")[0] in names]:
-        del sys.modules[name]
+from .conftest import Write, in_turn
 
 
 def square(number: int) -> int:

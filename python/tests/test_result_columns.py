@@ -1,0 +1,60 @@
+"""The same values give the same column, in whichever form a function returns them."""
+
+from __future__ import annotations
+
+import datetime as dt
+from typing import Any, Callable
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from shoal._worker.copies import copy_table
+from shoal._worker.results import table_of_result
+
+DAY, EVENING = dt.date(2024, 5, 1), dt.datetime(2024, 5, 2, 17, 30)
+MIDNIGHT = dt.datetime.combine(DAY, dt.time())
+TICK, WAIT = pd.Timestamp(1_700_000_000_000_000_321), pd.Timedelta(321)
+
+FORMS: dict[str, Callable[[list[Any]], Any]] = {
+    "rows": lambda values: [{"x": its} for its in values],
+    "list": lambda values: {"x": values},
+    "array": lambda values: {"x": pd.Series(values, dtype=object).to_numpy()},
+    "series": lambda values: {"x": pd.Series(values, dtype=object)},
+    "frame": lambda values: pd.DataFrame({"x": pd.Series(values, dtype=object)}),
+}
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_times_stay_whole(form: str) -> None:
+    cases: list[tuple[list[Any], list[Any]]] = [
+        ([DAY, EVENING, None], [MIDNIGHT, EVENING, None]),
+        ([EVENING, TICK, pd.NaT], [EVENING, TICK, None]),
+        ([dt.timedelta(1), WAIT], [dt.timedelta(1), WAIT]),
+        ([[DAY], None, [EVENING, TICK], []], [[MIDNIGHT], None, [EVENING, TICK], []]),
+        ([{"at": DAY}, None, {"at": TICK}], [{"at": MIDNIGHT}, None, {"at": TICK}]),
+    ]
+    for values, expected in cases:
+        assert copy_table(table_of_result(FORMS[form](values)))["x"].to_pylist() == expected
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_times_that_no_type_fits_are_refused(form: str) -> None:
+    for values, said in [
+        ([EVENING, EVENING.replace(tzinfo=dt.timezone.utc)], "with a time zone and times without"),
+        ([dt.time(1, tzinfo=dt.timezone.utc)], "cannot keep its time zone"),
+        ([EVENING, 5], "both times and numbers"),
+    ]:
+        with pytest.raises(TypeError, match=said):
+            table_of_result(FORMS[form](values))  # type: ignore[arg-type]
+
+
+def test_series_are_matched_by_their_index() -> None:
+    price, sold = pd.Series({"fig": 10, "tea": 20}), pd.Series({"tea": 2, "fig": 1})
+    rows = table_of_result({"price": price, "sold": sold, "shop": "Oslo"}).to_pydict()
+    assert rows == {"price": [10, 20], "sold": [1, 2], "shop": ["Oslo"] * 2}
+    twice = pd.Series([1, 2], ["a", "a"])
+    assert table_of_result({"a": twice, "b": twice, "c": [3, 4]}).num_rows == 2
+    for others in ({"sold": sold[:1]}, {"sold": sold.reset_index(drop=True)}, {"sold": sold, "at": np.arange(2)}):
+        with pytest.raises(ValueError, match="index"):
+            table_of_result({"price": price, **others})

@@ -1,0 +1,87 @@
+"""A stored function holds no secret by accident."""
+
+from __future__ import annotations
+
+import base64
+import importlib
+import os
+import pickle
+import re
+import zlib
+from pathlib import Path
+from typing import Any
+
+import cloudpickle
+import pytest
+
+import shoal
+from shoal._blobs import RecentBlobs
+from shoal._packing import pack_value
+from shoal._secrets import find_secret
+
+from .conftest import Write
+
+KEY = "made-up-key-0123456789"
+
+
+def secret_in(value: Any) -> str | None:
+    return find_secret(pack_value(value, "it", RecentBlobs()), "key-of-a-connection")
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "is_secret"),
+    [
+        ("DIARY_PASSWORD", "tulip", True),
+        ("SERVICE_API_KEY", KEY, True),
+        ("DATABASE_URL", "postgres://ada:tulip@db/shop", True),
+        ("DATABASE_URL", "postgres://db/shop", False),
+        ("PAD_TOKEN", "<|end_of_text|>", False),
+        ("SORT_KEY", "customer_number", False),
+    ],
+)
+def test_a_secret_is_named_and_not_shown(
+    monkeypatch: pytest.MonkeyPatch, name: str, value: str, is_secret: bool
+) -> None:
+    monkeypatch.setenv(name, value)
+    assert secret_in({"setting": value}) == (f"the value of the environment variable {name}" if is_secret else None)
+    assert secret_in([os.environ, os.environb, os.environ.get]) is None
+
+
+def test_a_copy_of_the_environment_and_the_key_of_the_connection_are_secrets() -> None:
+    assert secret_in(dict(os.environ)) == "a copy of os.environ"
+    assert secret_in("Bearer key-of-a-connection") == "the key of this connection"
+
+
+def test_a_stored_function_has_only_the_secrets_that_it_is_allowed(workers: shoal.Mesh, write: Write) -> None:
+    text = """
+from os import environ
+LOGIN = {"password": "made-up-tulip"}
+def home() -> str: return environ["HOME"]
+def password() -> str: return LOGIN["password"]
+"""
+    write({"vault.py": text})
+    vault = importlib.import_module("vault")
+    with pytest.raises(shoal.Error, match=r"would hold the value of vault.LOGIN\['password'\]") as refused:
+        workers.register(vault.password, "vault.password")
+    assert "tulip" not in str(refused.value)
+    workers.register(vault.password, "vault.password", allow_secrets=True)
+    with pytest.warns(UserWarning, match="goes without the source of its modules"):
+        workers.register(vault.home, "vault.home")
+    [(home, password)] = workers.sql("SELECT vault.home(), vault.password()").rows()
+    assert home != os.environ["HOME"] and password == "made-up-tulip"
+    stored = re.search(rb"[\w+/=]{1000,}", workers.get("vault/_shoal_macros/home.json") or b"")
+    assert stored and b"tulip" not in zlib.decompress(base64.b64decode(stored[0]))
+
+
+def test_the_manual_finds_functions_that_hold_an_environment(
+    workers: shoal.Mesh, capsys: pytest.CaptureFixture[str]
+) -> None:
+    # As 0.4.0 packed `from os import environ`.
+    pickled = base64.b64encode(zlib.compress(pickle.dumps(({}, (cloudpickle.dumps(os.environb), (), ())))))
+    source = f'loader, wire = pickle.loads(zlib.decompress(base64.b64decode(\n    "{pickled.decode()}"\n)))'
+    workers.sql(f"CREATE FUNCTION audit.old() RETURNS INT LANGUAGE python HANDLER 'handler' AS $${source}$$")
+    environ = os.environ
+    workers.register(lambda: len(environ), "audit.new", parameters=[], returns=int)
+    page = (Path(__file__).parents[2] / "docs/sql-functions.md").read_text().partition("## Secrets")[2]
+    exec(page.partition("```python")[2].partition("```")[0], {"mesh": workers})  # noqa: S102
+    assert capsys.readouterr().out == "audit.old\n"
