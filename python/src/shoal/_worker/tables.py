@@ -126,6 +126,8 @@ def _of_columns(columns: dict[str, Any]) -> pa.Table:
 
 
 def _as_column(values: Any) -> Any:
+    if is_instance(values, "pandas", "Series") and is_instance(values.dtype, "numpy", "dtype") and values.dtype != "O":
+        return pa.array(values)
     if is_instance(values, "pandas", "Series", "Index", "Categorical"):
         import pandas
 
