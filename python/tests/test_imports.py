@@ -13,7 +13,9 @@ import cloudpickle
 import pytest
 
 import shoal
+from shoal._function import pack
 from shoal._identity import identity_of
+from shoal._packed import bytes_of
 from shoal._worker.module_table import ModuleTable
 
 from .conftest import Write, in_turn
@@ -65,6 +67,12 @@ def stored(length):
     for module.SCALE in (1, 1000):
         assert workers.submit(module.stored, module.Length(2)).result() == 2 * module.SCALE
     assert type(workers.submit(module.Length, 1).result()) is module.Length
+
+
+def test_a_variable_of_a_decorated_function_is_sent_once(write: Write) -> None:
+    text = "import atexit\nMODEL = bytes(50_000)\n@atexit.register\ndef predict(): return len(MODEL)"
+    packed = pack(load(write, "decorated", text).predict).packed
+    assert packed.handed_out and sum(len(bytes_of(part)) for part in packed.parts()) < 60_000
 
 
 def test_variables_and_classes_that_no_name_leads_to_go_along(workers: shoal.Mesh, write: Write) -> None:

@@ -39,9 +39,12 @@ BUFFERS_MAX = 8
 _CACHE = type(functools.lru_cache(len))
 _DISPATCHER_CODE = getattr(functools.singledispatch(len), "__code__", None)
 
+#: The names of a module and of its variable.
+_Variable = tuple[str, str]
+
 _turn = threading.RLock()
 #: Variables of own modules that cannot be pickled, with the reason: by module and name.
-_unsendable: dict[tuple[str, str], tuple[Any, str]] = {}
+_unsendable: dict[_Variable, tuple[Any, str]] = {}
 #: The own modules that are registered with cloudpickle while a value is packed.
 _registered: frozenset[str] = frozenset()
 
@@ -62,11 +65,11 @@ def pack_value(value: Any, what: str, recent: RecentBlobs, levels: LogLevels = (
     """
     with _turn, _own_modules_by_value() as by_value:
         try:
-            packed, names = _pack(WithLogLevels(value, levels) if levels else value, recent)
+            packed, packer = _pack(WithLogLevels(value, levels) if levels else value, recent)
         except Exception as error:
             raise _refusal(value, what, error) from error
-        if bundle := bundle_of(names, by_value if imports else own_modules()):
-            packed = packed._replace(bundle=bundle, handed_out=_pack_handed_out(bundle, recent))
+        if bundle := bundle_of(packer.module_names, by_value if imports else own_modules()):
+            packed = packed._replace(bundle=bundle, handed_out=_pack_handed_out(bundle, recent, packer.variables))
         recent.forget_old(but=sum(isinstance(part, Blob) for part in packed.parts()) or 1)
         return packed
 
@@ -99,18 +102,18 @@ def taken_apart() -> Iterator[TakenApart]:
         if bundle is None:
             return (), None
         versions = sorted((its for its in bundle.versions if its.source), key=lambda its: its.module.__name__)
-        return versions, _HandedOut(bundle.handed_out()) if _pack_handed_out(bundle, RecentBlobs()) else None
+        return versions, _HandedOut(bundle.handed_out()) if _pack_handed_out(bundle, RecentBlobs(), packer.variables) else None
 
     with _turn, _own_modules_by_value() as by_value:
         yield TakenApart(reduce, imports)
 
 
-def _pack(value: Any, recent: RecentBlobs) -> tuple[Packed, Collection[str]]:
-    """Also returns the names of the own modules that it refers to."""
+def _pack(value: Any, recent: RecentBlobs, left_out: Collection[_Variable] = ()) -> tuple[Packed, _Packer]:
+    """Also returns the packer, which knows what it has taken from own modules."""
     while True:
-        packer = _Packer(recent)
+        packer = _Packer(recent, left_out=left_out)
         try:
-            return packer.pack(value), packer.module_names
+            return packer.pack(value), packer
         except Exception:
             if not _find_unsendable(packer.modules):
                 raise
@@ -122,11 +125,12 @@ class _HandedOut(NamedTuple):
     modules: list[tuple[types.ModuleType, dict[str, Any]]]
 
 
-def _pack_handed_out(bundle: Bundle, recent: RecentBlobs) -> Packed | None:
+def _pack_handed_out(bundle: Bundle, recent: RecentBlobs, sent: Collection[_Variable]) -> Packed | None:
+    """Leaves out the variables that are sent with the value itself: a model must not go twice."""
     if modules := bundle.handed_out():
         # The value itself is complete without them.
         with suppress(Exception):
-            packed, _ = _pack(_HandedOut(modules), recent)
+            packed, _ = _pack(_HandedOut(modules), recent, sent)
             return None if packed.futures else packed
     return None
 
@@ -156,7 +160,7 @@ def _with_submodules(names: frozenset[str]) -> frozenset[str]:
 class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
     """cloudpickle, with the hooks of the worker's ``scope``."""
 
-    def __init__(self, recent: RecentBlobs, *, is_trial: bool = False) -> None:
+    def __init__(self, recent: RecentBlobs, *, is_trial: bool = False, left_out: Collection[_Variable] = ()) -> None:
         buffers: list[Blob] = []
 
         def is_in_band(buffer: pickle.PickleBuffer) -> bool:
@@ -178,6 +182,9 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         #: The modules whose variables it has taken, and the names of all that it has taken something from.
         self.modules: list[types.ModuleType] = []
         self.module_names: set[str] = set()
+        #: The variables that it has taken, and those that it leaves to another pickle.
+        self.variables: set[_Variable] = set()
+        self._left_out = left_out
 
     def pack(self, value: Any) -> Packed:
         self.dump(value)
@@ -239,6 +246,8 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
             return reduced
         if module in sys.modules and vars(sys.modules[module]) is variables:
             self.module_names.add(module)
+            attributes, slots = state
+            state = attributes, {**slots, "__globals__": self._take_variables(module, slots["__globals__"])}
             known = {key: variables[key] for key in ("__file__", "__package__") if key in variables}
             listed_as = name if variables.get(name) is function else None
             make, args = scope.make_function, (make, (args[0], known, *args[2:]), module, listed_as)
@@ -285,7 +294,12 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
                 reasons[name] = known[1]
             else:
                 variables[name] = value
-        return variables, reasons
+        return self._take_variables(module.__name__, variables), reasons
+
+    def _take_variables(self, module: str, variables: dict[str, Any]) -> dict[str, Any]:
+        taken = {name: its for name, its in variables.items() if (module, name) not in self._left_out}
+        self.variables.update((module, name) for name in taken)
+        return taken
 
 
 class _Unsendable(TypeError):
