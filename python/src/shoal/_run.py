@@ -45,6 +45,17 @@ _MODULE = "shoal_worker"
 #: This file tells a peer which model a process holds.
 _MODEL_FILE = "shoal-model"
 _PROGRAM = uuid.uuid4().hex
+#: The worker's ``__init__.py``. Python's own importer would compile each module once more, only to name its file.
+_PACKAGE = b"""
+import sys, zipimport
+
+class Importer(zipimport.zipimporter):
+    def get_filename(self, name):
+        return f"{self.archive}/{name.rpartition('.')[2]}.py"
+
+__path__.append(__path__[0] + "/modules.zip")
+sys.path_importer_cache[__path__[-1]] = Importer(__path__[-1])
+"""
 
 
 @dataclass(frozen=True)
@@ -178,5 +189,4 @@ def _worker_files() -> dict[str, bytes]:
     with zipfile.ZipFile(archive, "w") as modules:
         for path in sorted(Path(__file__).with_name("_worker").glob("*.py")):
             modules.writestr(zipfile.ZipInfo(path.name), path.read_bytes(), zipfile.ZIP_DEFLATED)
-    package = b"__path__.append(__path__[0] + '/modules.zip')\n"
-    return {f"{_MODULE}/__init__.py": package, f"{_MODULE}/modules.zip": archive.getvalue()}
+    return {f"{_MODULE}/__init__.py": _PACKAGE, f"{_MODULE}/modules.zip": archive.getvalue()}
