@@ -70,6 +70,7 @@ def test_a_scattered_value_is_hashed_as_it_was() -> None:
     assert identity_of(first) != identity_of(second)
 
 
+@pytest.mark.slow
 def test_a_class_that_is_registered_again_is_built_again(folder: Path) -> None:
     class Model:
         def __init__(self, file: Path) -> None:

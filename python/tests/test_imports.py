@@ -149,6 +149,7 @@ def test_names_that_were_lent_are_given_back() -> None:
     assert sys.modules == before
 
 
+@pytest.mark.slow
 def test_actors_and_functions_of_sql_import_their_modules(workers: shoal.Mesh, write: Write) -> None:
     text = """
 import mimetypes

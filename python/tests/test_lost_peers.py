@@ -66,8 +66,8 @@ class FragileMesh:
 
 
 @pytest.fixture
-def fragile(local_mesh: LocalMesh) -> Iterator[FragileMesh]:
-    mesh = FragileMesh(shoal.Mesh(local_mesh.gateways[0]).status().details)
+def fragile(peers: LocalMesh) -> Iterator[FragileMesh]:
+    mesh = FragileMesh(shoal.Mesh(peers.gateways[0]).status().details)
     yield mesh
     for server in mesh.servers:
         server.shutdown()

@@ -25,7 +25,7 @@ import shoal
 
 from .conftest import PATIENCE_SECONDS, Write
 
-SEEDS = [seed if seed < 3 else pytest.param(seed, marks=pytest.mark.slow) for seed in range(100)]
+SEEDS = [seed if seed < 2 else pytest.param(seed, marks=pytest.mark.slow) for seed in range(100)]
 ROUTES = ("argument", "variable", "scattered", "future", "module")
 
 MODULE = """
