@@ -102,7 +102,9 @@ def taken_apart() -> Iterator[TakenApart]:
         if bundle is None:
             return (), None
         versions = sorted((its for its in bundle.versions if its.source), key=lambda its: its.module.__name__)
-        return versions, _HandedOut(bundle.handed_out()) if _pack_handed_out(bundle, RecentBlobs(), packer.variables) else None
+        return versions, _HandedOut(bundle.handed_out()) if _pack_handed_out(
+            bundle, RecentBlobs(), packer.variables
+        ) else None
 
     with _turn, _own_modules_by_value() as by_value:
         yield TakenApart(reduce, imports)
