@@ -69,6 +69,23 @@ def stored(length):
     assert type(workers.submit(module.Length, 1).result()) is module.Length
 
 
+def test_classes_are_the_programs_though_the_import_goes_another_way_on_a_peer(
+    workers: shoal.Mesh, write: Write, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    text = """
+import enum, os
+DOSE = int(os.environ.get("DOSE", 1))
+class Dose(enum.IntEnum):
+    HIGH = DOSE
+class Trial:
+    if DOSE == 1:
+        is_pilot = True
+def look(): return int(Dose.HIGH), Dose(7).name, hasattr(Trial, "is_pilot")
+"""
+    monkeypatch.setenv("DOSE", "7")
+    assert set(in_turn(workers, load(write, "doses", text).look, times=3)) == {(7, "HIGH", False)}
+
+
 def test_a_variable_of_a_decorated_function_is_sent_once(write: Write) -> None:
     text = "import atexit\nMODEL = bytes(50_000)\n@atexit.register\ndef predict(): return len(MODEL)"
     packed = pack(load(write, "decorated", text).predict).packed

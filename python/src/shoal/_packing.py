@@ -271,7 +271,7 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         place = None
         if module in own_modules() and _is_found_by_name(value):
             self.module_names.add(module)
-            place = module, value.__qualname__, value.__bases__
+            place = module, value.__qualname__, value.__bases__, scope.plain_names(value)
         return scope.make_class, (token, make, args, place), given, None, None, scope.fill_class
 
     def _reduce_module(self, module: types.ModuleType) -> Any:

@@ -74,6 +74,14 @@ def fill_enum(made: Any, state: tuple[dict[str, Any], Callable[..., Any], dict[s
         vars(made[name]).update(given)
 
 
+def has_members(made: Any, members: list[Member]) -> bool:
+    """Whether an enum has just these names and values, in this order."""
+    with suppress(Exception):
+        found = [(name, type(its._value_), its._value_) for name, its in made.__members__.items()]
+        return found == [(name, type(value), value) for name, value, _ in members]
+    return False
+
+
 def member_attributes(member: Any) -> dict[str, Any]:
     """The attributes of an enum's member, without those that ``enum`` itself sets."""
     return {name: value for name, value in vars(member).items() if not (name[0] == name[-1] == "_")}

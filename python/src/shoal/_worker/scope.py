@@ -18,6 +18,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, Callable
 
+from .classes import has_members, make_enum
 from .imports import ImportedModule, import_modules, read_bundle
 from .module_table import ModuleTable, SourceFinder, installed_folders, run_source
 from .outcomes import class_named, has_token, name_class
@@ -33,8 +34,8 @@ GARBAGE_BYTES_MAX = 64 << 20
 #: Copies of cloudpickle by which a function may send its own functions to other processes.
 _PICKLERS = ("cloudpickle", "joblib.externals.cloudpickle")
 
-#: The module and the qualified name by which the program finds a class, and its bases.
-ClassPlace = tuple[str, str, tuple[type, ...]]
+#: The module and the qualified name by which the program finds a class, its bases, and its ``plain_names``.
+ClassPlace = tuple[str, str, tuple[type, ...], tuple[str, ...]]
 
 _current: Scope
 #: By the value that has them, in the order in which it loads them; the last one that was used is last.
@@ -257,13 +258,23 @@ def make_class(token: str, make: Callable[..., type], args: tuple[Any, ...], pla
     try:
         return class_named(token)
     except KeyError:
-        made = (_imported_class(*place) if place else None) or make(*args)
+        made = _imported_class(*place) if place else None
+        if made is None or (make is make_enum and not has_members(made, args[-1])):
+            made = make(*args)
         name_class(made, token)
         return made
 
 
-def _imported_class(module: str, qualname: str, bases: tuple[type, ...]) -> type | None:
-    """The class that an import has made, and may have registered with libraries."""
+def plain_names(kind: type) -> tuple[str, ...]:
+    """The attributes of a class, without those that Python and ``abc`` add to it."""
+    return tuple(sorted(name for name in vars(kind) if not name[:1] == name[-1:] == "_" and name != "_abc_impl"))
+
+
+def _imported_class(module: str, qualname: str, bases: tuple[type, ...], names: tuple[str, ...]) -> type | None:
+    """The class that an import has made, and may have registered with libraries.
+
+    An import may go another way here than in the program, so the class loses what the program's does not have.
+    """
     imported = _current.imported.get(module)
     first, *inner = qualname.split(".")
     found = imported.variables.get(first) if imported else None
@@ -271,7 +282,11 @@ def _imported_class(module: str, qualname: str, bases: tuple[type, ...]) -> type
         found = getattr(found, name, None)
     if not isinstance(found, type) or has_token(found):
         return None
-    return found if (found.__module__, found.__qualname__, found.__bases__) == (module, qualname, bases) else None
+    if (found.__module__, found.__qualname__, found.__bases__) != (module, qualname, bases):
+        return None
+    for name in set(plain_names(found)).difference(names):
+        type.__delattr__(found, name)
+    return found
 
 
 @hook
