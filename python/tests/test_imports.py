@@ -7,6 +7,7 @@ import importlib
 import os
 import sys
 import types
+from pathlib import Path
 from typing import Any
 
 import cloudpickle
@@ -128,6 +129,20 @@ def test_a_module_that_a_peer_cannot_import_still_goes_along(
     module = load(write, "taxes", "with open('rate.txt') as file: RATE = int(file.read())\ndef rate(): return RATE")
     assert set(in_turn(workers, module.rate, times=4)) == {19}
     assert capsys.readouterr().err.count("a peer cannot import 'taxes' (FileNotFoundError") == 1
+
+
+def test_an_import_on_a_peer_leaves_the_programs_files_alone(workers: shoal.Mesh, write: Write, folder: Path) -> None:
+    starts = {
+        "opens": "open(OUT / 'results', 'w').close()",
+        "clears": "shutil.rmtree(OUT, ignore_errors=True); OUT.mkdir()",
+        "logs": "logging.FileHandler(OUT / 'results', 'w').close()",
+    }
+    (folder / "out").mkdir()
+    head = "import logging, pathlib, shutil\nOUT = pathlib.Path(__file__).with_name('out')"
+    ones = [load(write, name, f"{head}\n{start}\ndef one(): return 1").one for name, start in starts.items()]
+    write({"out/results": "a day of work"})
+    assert workers.submit(lambda: [one() for one in ones]).result() == [1, 1, 1]
+    assert (folder / "out/results").read_text() == "a day of work"
 
 
 def test_a_module_that_is_registered_by_value_is_not_imported(workers: shoal.Mesh, write: Write) -> None:

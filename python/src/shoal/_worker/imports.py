@@ -20,6 +20,7 @@ from collections.abc import Iterable
 from contextlib import ExitStack, suppress
 from typing import Any
 
+from .import_guard import guard_files
 from .module_table import ModuleTable, SourceFinder, run_source
 from .wire import IMPORT_WARNING, Source
 
@@ -121,6 +122,7 @@ class _Importer(SourceFinder):
         # The first call too begins in an empty folder.
         undo.callback(os.chdir, os.getcwd())
         os.chdir(tempfile.mkdtemp(prefix="imports-"))
+        undo.enter_context(guard_files(self._sources))
 
     def find_spec(self, name: str, *_: object) -> importlib.machinery.ModuleSpec | None:
         """As a finder of ``sys.meta_path``."""
