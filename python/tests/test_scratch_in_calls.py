@@ -6,6 +6,7 @@ import sys
 import types
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -30,6 +31,16 @@ def test_connect_is_refused_inside_of_a_call_unless_it_names_a_peer(workers: sho
     assert all("inside of a call, connect() has no mesh" in its for its in said), said
     address = workers._gateway().address
     assert workers.submit(lambda: shoal.connect(address).sql("SELECT 1").rows()).result() == [(1,)]
+
+
+def test_a_program_of_a_job_still_connects_to_its_folder(
+    folder: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("SHOAL_JOB", "a-job")
+    for name in [its for its in sys.modules if its.startswith("shoal_worker")]:
+        monkeypatch.delitem(sys.modules, name)
+    assert isinstance(shoal.connect(), shoal.Folder)
+    assert f"{folder}; it is deleted" in capsys.readouterr().err
 
 
 def test_a_folder_does_not_go_along(workers: shoal.Mesh) -> None:

@@ -59,12 +59,13 @@ def connect(
     if login is None:
         if key or pin:
             raise Error("there is a key or a pin, but no peer", 'name one: shoal.connect("https://HOST:PORT", key=…)')
-        if _is_run_by_peer():
+        if _is_in_call():
             raise Error(
                 "inside of a call, connect() has no mesh, and its folder is deleted with all that is stored there",
                 "return the value, and store it in the program; or name a peer: connect(ADDRESS, key=…)",
             )
-        print(f"no peer runs here: tables are the files of {os.getcwd()}; start one with: shoal up -d", file=sys.stderr)
+        remark = "it is deleted with all that is stored there" if _is_run_by_peer() else "start one with: shoal up -d"
+        print(f"no peer runs here: tables are the files of {os.getcwd()}; {remark}", file=sys.stderr)
         folder, home = Folder(python, memory, threads, packages=packages), _home()
         if home and (home / "identity").exists():
             folder._stopped_peer = home
@@ -80,6 +81,11 @@ def connect(
     mesh.status()
     mesh._use_packages(packages)
     return mesh
+
+
+def _is_in_call() -> bool:
+    """Whether this is the worker of functions, actors or SQL, and not a program with a working folder of its own."""
+    return _is_run_by_peer() and any(its.startswith(("shoal_worker", "shoal_function_")) for its in list(sys.modules))
 
 
 def _is_run_by_peer() -> bool:
