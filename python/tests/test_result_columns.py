@@ -55,6 +55,14 @@ def test_series_are_matched_by_their_index() -> None:
     assert rows == {"price": [10, 20], "sold": [1, 2], "shop": ["Oslo"] * 2}
     twice = pd.Series([1, 2], ["a", "a"])
     assert table_of_result({"a": twice, "b": twice, "c": [3, 4]}).num_rows == 2
-    for others in ({"sold": sold[:1]}, {"sold": sold.reset_index(drop=True)}, {"sold": sold, "at": np.arange(2)}):
+    for others in ({"sold": sold[:1]}, {"sold": sold.rename({"fig": "jam"})}, {"sold": sold, "at": np.arange(2)}):
         with pytest.raises(ValueError, match="index"):
             table_of_result({"price": price, **others})
+
+
+def test_series_with_other_row_numbers_are_matched_by_position() -> None:
+    x = pd.Series([5, 6, 7, 8])
+    assert table_of_result({"x": x[x > 6], "y": pd.Series([1, 2])}).to_pydict() == {"x": [7, 8], "y": [1, 2]}
+    assert table_of_result({"x": x[1:-1], "next": x[2:]}).to_pydict() == {"x": [6, 7], "next": [7, 8]}
+    with pytest.raises(ValueError, match="index"):
+        table_of_result({"x": x[:2].rename_axis("shop"), "y": x[2:].rename_axis("shop")})

@@ -111,11 +111,15 @@ def _of_columns(columns: dict[str, Any]) -> pa.Table:
     """Series of pandas are matched by their index, as in a frame. All else is matched by position."""
     series = {name: its for name, its in columns.items() if is_instance(its, "pandas", "Series")}
     index: Any = next((its.index for its in series.values()), None)
+    differ = any(not its.index.equals(index) and _places_of(index, its) is None for its in series.values())
+    if differ and all(len(its) == len(index) for its in series.values()):
+        # Row numbers that differ are no labels, as in a filtered column beside `Series(predictions)`.
+        series = {name: its for name, its in series.items() if not _has_row_numbers(its)}
+        index = next((its.index for its in series.values()), None)
     for name, its in series.items():
         if not its.index.equals(index):
-            is_unique = its.index.is_unique and index.is_unique
-            places = its.index.get_indexer(index) if is_unique else None
-            if places is None or len(places) != len(its) or (places < 0).any():
+            places = _places_of(index, its)
+            if places is None:
                 hint = "to match them by index, give pandas.DataFrame(…); by position, give each as .to_numpy()"
                 raise ValueError(f"the series '{name}' has another index than '{next(iter(series))}': {hint}")
             if any(key not in series and not isinstance(other, Repeated) for key, other in columns.items()):
@@ -123,6 +127,18 @@ def _of_columns(columns: dict[str, Any]) -> pa.Table:
                 raise ValueError(f"the index of the series '{name}' has another order than the other columns: {hint}")
             columns = {**columns, name: its.iloc[places]}
     return pa.table({name: _as_column(its) for name, its in columns.items()})
+
+
+def _places_of(index: Any, series: Any) -> Any:
+    """Where a series has each label of an index; ``None`` unless both have the same labels, each once."""
+    if len(index) != len(series) or not (index.is_unique and series.index.is_unique):
+        return None
+    places = series.index.get_indexer(index)
+    return None if (places < 0).any() else places
+
+
+def _has_row_numbers(series: Any) -> bool:
+    return series.index.name is None and series.index.dtype.kind == "i"
 
 
 def _as_column(values: Any) -> Any:
