@@ -35,6 +35,8 @@ CASES: list[tuple[str, str, str, str, list[Any]]] = [
         [{"a": BIG}, {"a": None}],
     ),
     ("TEXT", "TEXT" + PANDAS, "return list(x)", "big", [str(BIG), None]),
+    ("INT", "INT" + PANDAS, "return x.sort_values(ascending=False) * 10", "i", [10, 20]),
+    ("INT", "INT" + PANDAS, "import pandas; return pandas.Series([7, 8])[2 - x]", "i", [8, 7]),
     ("INT", "INT" + PANDAS, "x[x > 1] = 0; return x", "i", [1, 0]),
     ("INT", "MAP(TEXT, INT)" + PANDAS, "return x.map(lambda v: {str(v): v})", "i", [[("1", 1)], [("2", 2)]]),
     ("MAP(TEXT, INT)", "INT" + PANDAS, "return x.map(lambda v: v['a'])", "MAP {'a': i}", [1, 2]),

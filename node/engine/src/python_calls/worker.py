@@ -67,6 +67,7 @@ class Function:
         self.handler: Any = None
         #: Entered for each batch. A registered function lends the modules of its program by it.
         self.context: Any = contextlib.nullcontext()
+        self.has_index_of_arguments: bool | None = None
 
     def column(self, guard: Any, arguments: list[Any], to: Any) -> Any:
         """The results for a batch; NULL outside the guard."""
@@ -98,16 +99,33 @@ class Function:
         for start in range(0, rows, size):
             columns = [its.slice(start, size) for its in arguments]
             try:
-                result = self.handler(*(map(to_series, columns) if is_pandas else columns))
-                if isinstance(result, UNFINISHED):
-                    result = finished(result)
+                result = self.call(list(map(to_series, columns)) if is_pandas else columns)
             except BaseException as error:  # noqa: BLE001
                 self.report("failed", error)
+            if is_pandas and is_shuffled(result) and self.keeps_index(columns):
+                result = result.sort_index()
             if is_pandas and isinstance(result, list):
                 result = without_nans(result)
             # This copies it: the next call may write to the same buffer.
             parts.append(pa.concat_arrays([self.converted(result, len(columns[0]), to)]))
         return pa.concat_arrays(parts)
+
+    def call(self, arguments: list[Any]) -> Any:
+        result = self.handler(*arguments)
+        return finished(result) if isinstance(result, UNFINISHED) else result
+
+    def keeps_index(self, columns: list[Any]) -> bool:
+        """Whether a result's index is that of the arguments, as after a sort. One call with other labels tells.
+
+        After a lookup such as ``prices[ids]`` it is not, though it may have the same numbers.
+        """
+        if self.has_index_of_arguments is None:
+            self.has_index_of_arguments = False
+            labels = range(len(columns[0]), 2 * len(columns[0]))
+            with contextlib.suppress(Exception):
+                result = self.call([to_series(its).set_axis(labels) for its in columns])
+                self.has_index_of_arguments = sorted(result.index) == list(labels)
+        return self.has_index_of_arguments
 
     def by_row(self, arguments: list[Any], rows: int, to: Any) -> Any:
         handler, results, classes = self.handler, [], fitting_classes(to)
@@ -226,6 +244,13 @@ def to_series(column: Any) -> Any:
     if column.null_count and pa.types.is_integer(column.type):
         return series.astype(f"{'U' * pa.types.is_unsigned_integer(column.type)}Int{column.type.bit_width}")
     return series.copy()
+
+
+def is_shuffled(result: Any) -> bool:
+    """Whether it is a series or a frame whose index has the numbers of its rows in another order."""
+    if not hasattr(result, "iloc") or result.index.dtype.kind != "i" or result.index.is_monotonic_increasing:
+        return False
+    return bool(result.index.is_unique and result.index.min() == 0 and result.index.max() == len(result) - 1)
 
 
 def without_nans(values: Any) -> list[Any]:
