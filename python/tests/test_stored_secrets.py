@@ -17,7 +17,8 @@ import pytest
 import shoal
 from shoal._blobs import RecentBlobs
 from shoal._packing import pack_value
-from shoal._secrets import find_secret
+from shoal._secrets import SecretFinder
+from shoal._stored_source import body
 
 from .conftest import Write
 
@@ -25,7 +26,14 @@ KEY = "made-up-key-0123456789"
 
 
 def secret_in(value: Any) -> str | None:
-    return find_secret(pack_value(value, "it", RecentBlobs()), "key-of-a-connection")
+    return SecretFinder("key-of-a-connection", {}).find(pack_value(value, "it", RecentBlobs()))
+
+
+def stored_bytes(function: Any, *args: Any, **kwargs: Any) -> bytes:
+    """What the readers of a schema could see of a function."""
+    found = re.search(r"[\w+/=]{1000,}", body(function, args, kwargs, None, allow_secrets=False))
+    assert found
+    return zlib.decompress(base64.b64decode(found[0]))
 
 
 @pytest.mark.parametrize(
@@ -37,6 +45,13 @@ def secret_in(value: Any) -> str | None:
         ("DATABASE_URL", "postgres://db/shop", False),
         ("PAD_TOKEN", "<|end_of_text|>", False),
         ("SORT_KEY", "customer_number", False),
+        ("S3_KEY", "trips/2024/part-1.parquet", False),
+        ("CACHE_KEY", "model-v2-2024", False),
+        ("MAPS_KEY", "a81kd03mzq77xw4p", True),
+        ("FIRST_PASS", "median", False),
+        ("DB_PASS", "tulip", True),
+        ("PASSWORD", r"password=\S+", False),
+        ("PASSWORD", "[REDACTED]", False),
     ],
 )
 def test_a_secret_is_named_and_not_shown(
@@ -85,3 +100,45 @@ def test_the_manual_finds_functions_that_hold_an_environment(
     page = (Path(__file__).parents[2] / "docs/sql-functions.md").read_text().partition("## Secrets")[2]
     exec(page.partition("```python")[2].partition("```")[0], {"mesh": workers})  # noqa: S102
     assert capsys.readouterr().out == "audit.old\n"
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "CONFIG = {'db': [{'password': 'made-up-tulip'}]}",
+        "def upload(): print(password='made-up-tulip')",
+        "if __name__ == '__main__': print('postgres://ada:made-up-tulip@db/shop')",
+        "# API_KEY = 'made-up-tulip-123'",
+        "def login(): return os.environ.get('DB_PASSWORD', 'made-up-tulip')",
+    ],
+)
+def test_a_source_with_a_secret_is_not_stored(write: Write, line: str) -> None:
+    write({"lab.py": f"{line}\ndef one(): return 1"})
+    with pytest.warns(UserWarning, match="goes without the source of its modules"):
+        assert b"tulip" not in stored_bytes(importlib.import_module("lab").one)
+
+
+def test_secrets_in_arguments_and_closures_are_refused() -> None:
+    class Client:
+        def __init__(self, password: str) -> None:
+            self.login = {"password": password}
+
+    password = "made-up-tulip"
+    for function, args in [(Client, [password]), (Client(password), []), (lambda: password, [])]:
+        with pytest.raises(shoal.Error, match="would hold the value of .*password"):
+            stored_bytes(function, *args)
+
+
+def test_a_module_is_stored_without_the_secrets_that_the_function_does_not_use(
+    workers: shoal.Mesh, write: Write, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("DIARY_PASSWORD", "made-up-tulip")
+    text = "import os\nRATE, ENV, LOGIN = 19, dict(os.environ), os.getenv('DIARY_PASSWORD')\ndef login(): return LOGIN"
+    write({"config.py": text})
+    config = importlib.import_module("config")
+    assert b"tulip" not in stored_bytes(lambda: config.RATE)
+    workers.register(lambda: config.RATE, "config.rate", parameters=[], returns=int)
+    assert workers.sql("SELECT config.rate()").rows() == [(19,)]
+    for function in (lambda: config.LOGIN, lambda: config.login()):
+        with pytest.raises(shoal.Error, match="would hold"):
+            stored_bytes(function)

@@ -58,20 +58,40 @@ def _unlock() -> None:
 os.register_at_fork(after_in_child=_unlock)
 
 
-def pack_value(value: Any, what: str, recent: RecentBlobs, levels: LogLevels = (), *, imports: bool = True) -> Packed:
+def pack_value(
+    value: Any,
+    what: str,
+    recent: RecentBlobs,
+    levels: LogLevels = (),
+    *,
+    imports: bool = True,
+    withheld: Collection[_Variable] = (),
+) -> Packed:
     """A value with all that it refers to. Functions and classes of the program's own files go along whole.
 
-    So do the sources of their modules, unless ``imports`` is false.
+    So do the sources of their modules, unless ``imports`` is false. Modules go without the ``withheld`` variables.
     """
     with _turn, _own_modules_by_value() as by_value:
         try:
-            packed, packer = _pack(WithLogLevels(value, levels) if levels else value, recent)
+            packed, packer = _pack(WithLogLevels(value, levels) if levels else value, recent, withheld=withheld)
         except Exception as error:
             raise _refusal(value, what, error) from error
         if bundle := bundle_of(packer.module_names, by_value if imports else own_modules()):
             packed = packed._replace(bundle=bundle, handed_out=_pack_handed_out(bundle, recent, packer.variables))
         recent.forget_old(but=sum(isinstance(part, Blob) for part in packed.parts()) or 1)
         return packed
+
+
+def variables_holding(value: Any, find: Callable[[Packed], object]) -> set[_Variable]:
+    """Of the modules that go along whole with a value, the variables in whose pickles ``find`` finds something."""
+    found = set()
+    with _turn, _own_modules_by_value():
+        for module in _pack(value, RecentBlobs())[1].modules:
+            for name, its in variables_of(module).items():
+                with suppress(Exception):
+                    if find(_Packer(RecentBlobs(), is_trial=True).pack(its)):
+                        found.add((module.__name__, name))
+    return found
 
 
 class TakenApart(NamedTuple):
@@ -110,10 +130,12 @@ def taken_apart() -> Iterator[TakenApart]:
         yield TakenApart(reduce, imports)
 
 
-def _pack(value: Any, recent: RecentBlobs, left_out: Collection[_Variable] = ()) -> tuple[Packed, _Packer]:
+def _pack(
+    value: Any, recent: RecentBlobs, left_out: Collection[_Variable] = (), withheld: Collection[_Variable] = ()
+) -> tuple[Packed, _Packer]:
     """Also returns the packer, which knows what it has taken from own modules."""
     while True:
-        packer = _Packer(recent, left_out=left_out)
+        packer = _Packer(recent, left_out=left_out, withheld=withheld)
         try:
             return packer.pack(value), packer
         except Exception:
@@ -162,7 +184,14 @@ def _with_submodules(names: frozenset[str]) -> frozenset[str]:
 class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
     """cloudpickle, with the hooks of the worker's ``scope``."""
 
-    def __init__(self, recent: RecentBlobs, *, is_trial: bool = False, left_out: Collection[_Variable] = ()) -> None:
+    def __init__(
+        self,
+        recent: RecentBlobs,
+        *,
+        is_trial: bool = False,
+        left_out: Collection[_Variable] = (),
+        withheld: Collection[_Variable] = (),
+    ) -> None:
         buffers: list[Blob] = []
 
         def is_in_band(buffer: pickle.PickleBuffer) -> bool:
@@ -187,6 +216,7 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         #: The variables that it has taken, and those that it leaves to another pickle.
         self.variables: set[_Variable] = set()
         self._left_out = left_out
+        self._withheld = withheld
 
     def pack(self, value: Any) -> Packed:
         self.dump(value)
@@ -294,6 +324,8 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
             known = _unsendable.get((module.__name__, name))
             if known is not None and known[0] is value:
                 reasons[name] = known[1]
+            elif (module.__name__, name) in self._withheld:
+                reasons[name] = "it holds a secret, and the function was registered without allow_secrets=True"
             else:
                 variables[name] = value
         return self._take_variables(module.__name__, variables), reasons

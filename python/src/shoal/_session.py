@@ -243,13 +243,11 @@ class Session(Backend, PackageStore):
         ``packages`` replace those of the connection. The other options are those of :meth:`map`.
         """
         from ._register import clauses, heading, signature
-        from ._secrets import find_secret
         from ._stored_source import body
 
         head = heading(function, name, replace=replace) + signature(function, parameters, returns, style, strict)
         schema = (name or "").lower().rpartition(".")[0]
-        is_checked = schema and not allow_secrets
-        source = body(function, args, kwargs, lambda packed: find_secret(packed, self._key) if is_checked else None)
+        source = body(function, args, kwargs, self._key, allow_secrets=allow_secrets or not schema)
         lock = self._lasting_lock(packages, schema) if schema else self._packages_lock(packages)
         settings = clauses(
             packages=lock,
