@@ -277,7 +277,7 @@ def test_without_a_peer_functions_run_on_this_machine(folder: Path) -> None:
     assert here.sql("SELECT sum(n) FROM 'doubled/*.parquet'").rows() == [(12,)]
 
 
-@pytest.mark.parametrize("which", [0, 1], ids=["that was asked", "that works"])
+@pytest.mark.parametrize("which", [0, pytest.param(1, marks=pytest.mark.slow)], ids=["that was asked", "that works"])
 def test_when_a_peer_dies_every_result_comes_once(which: int) -> None:
     own_mesh = LocalMesh(3, "--allow-exec")
     try:

@@ -75,7 +75,9 @@ class Statements:
         return f"({self._random.choice(conditions)})"
 
 
-@pytest.mark.parametrize(("seed", "place"), [(1, "folder"), (2, "folder"), (3, "folder"), (4, "mesh")])
+@pytest.mark.parametrize(
+    ("seed", "place"), [(1, "folder"), (2, "folder"), pytest.param(3, "folder", marks=pytest.mark.slow), (4, "mesh")]
+)
 def test_a_table_changes_as_in_duckdb(seed: int, place: str, folder: Path, request: pytest.FixtureRequest) -> None:
     session = request.getfixturevalue("mesh") if place == "mesh" else shoal.Folder()
     model, statements = duckdb.connect(), Statements(seed)

@@ -132,7 +132,8 @@ def test_it_does_not_matter_how_output_comes_through_the_pipe(trio: list[Peer]) 
     assert (done.returncode, done.stdout.count("\n"), outvoted(done.stderr)) == (0, 400001, []), done.stderr
 
 
-@pytest.mark.parametrize("is_saved", [False, pytest.param(True, marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("is_saved", [False, True])
 def test_python_warns_of_the_peer_whose_function_differs(trio: list[Peer], is_saved: bool) -> None:
     def shifted(batch: pa.RecordBatch) -> Any:
         print(os.getpid())
@@ -152,6 +153,7 @@ def test_python_warns_of_the_peer_whose_function_differs(trio: list[Peer], is_sa
 @pytest.mark.parametrize("odd", [("at", "ms"), pytest.param(("time", "s"), marks=pytest.mark.slow)])
 def test_equal_bits_under_another_name_or_type_differ(trio: list[Peer], odd: tuple[str, str]) -> None:
     def times(batch: pa.RecordBatch) -> Any:
+        print(os.getpid())
         name, unit = odd if "/peer-3/" in os.getcwd() else ("at", "s")
         return {name: batch["id"].cast(pa.timestamp(unit))}
 
