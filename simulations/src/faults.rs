@@ -38,7 +38,7 @@ mod slow_peer;
 mod strike;
 mod sync_fails;
 mod sync_lies;
-#[cfg(test)]
+#[cfg(all(test, not(feature = "planted")))]
 mod tests;
 mod victims;
 

@@ -21,6 +21,9 @@
 //! [`forecast()`] runs the scheduler alone, through a join of terabytes.
 //! [`SimulatedMesh`] runs a program's own tasks, those of `shoal-mesh`, under deaths and partitions.
 
+// A build with planted bugs leaves out the tests of `world` and `faults`, which use none and take long to compile.
+#![cfg_attr(all(test, feature = "planted"), allow(dead_code, unused_imports))]
+
 mod compute;
 mod detection;
 mod disk;
@@ -41,6 +44,8 @@ mod random;
 mod replay;
 mod report;
 mod scenario;
+#[cfg(test)]
+mod seeds;
 mod shrink;
 mod simulation;
 mod slots;

@@ -5,7 +5,7 @@ mod event;
 mod run;
 mod verdict;
 
-#[cfg(test)]
+#[cfg(all(test, not(feature = "planted")))]
 mod tests;
 
 use std::future::Future;
