@@ -15,6 +15,7 @@ use shoal_types::{Format, Manifest, ObjectName};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::mesh::{Mesh, Peer, wait};
+use crate::seeds;
 
 /// Bytes of an object that rides in its manifest, and of one with a chunk.
 const SMALL: usize = 500;
@@ -174,7 +175,7 @@ fn what_was_acknowledged_survives_kill_nine_of_all_peers_at_once_again_and_again
     const { assert!(SMALL <= Manifest::INLINE_BYTES_MAX && LARGE > Manifest::INLINE_BYTES_MAX) };
     let mut mesh = Mesh::of(5);
     let acknowledged = Acknowledged::default();
-    for round in 0..3 {
+    for round in seeds::sample_of(2, 0..3) {
         acknowledged.until(round, &mut mesh.peers, kill_at_once);
         for at in 0..mesh.peers.len() {
             mesh.restart(at);
@@ -188,7 +189,7 @@ fn what_was_acknowledged_survives_kill_nine_of_all_peers_at_once_again_and_again
 #[test]
 fn what_was_acknowledged_survives_the_loss_of_any_two_of_five_disks() {
     // Over so many objects every pair of peers is hit, whichever two these are.
-    for lost in [[0, 1], [2, 4]] {
+    for lost in seeds::sample([[0, 1], [2, 4]]) {
         let mut mesh = Mesh::of(5);
         let acknowledged = Acknowledged::default();
         acknowledged.until(0, &mut mesh.peers, |peers| {

@@ -9,6 +9,8 @@
 mod browser;
 mod lan;
 mod mesh;
+#[path = "../simulations/src/seeds.rs"]
+mod seeds;
 mod small_disk;
 
 mod admission;

@@ -5,7 +5,7 @@ mod streams;
 use std::time::Duration;
 
 use super::*;
-use crate::Span;
+use crate::{Span, seeds};
 
 fn scenario(peers: u32) -> Scenario {
     Scenario { peers, duration: Span(Duration::from_secs(20)), ..Scenario::default() }
@@ -106,7 +106,7 @@ fn what_comes_over_slow_lines_is_not_collected_on_its_way() {
         "#,
     )
     .unwrap();
-    for seed in 1..4 {
+    for seed in seeds::sample(1..4) {
         let report = Simulation::new(scenario.clone(), seed).run().unwrap();
         assert_eq!(report.violations, [], "{}", report.to_table());
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{Report, Scenario, Simulation};
+use crate::{Report, Scenario, Simulation, seeds};
 
 /// Runs a scenario in which every job must end right.
 fn run(scenario: Scenario, seed: u64) -> Report {
@@ -14,7 +14,7 @@ fn run(scenario: Scenario, seed: u64) -> Report {
 
 #[test]
 fn writes_outlive_their_coordinator_and_a_death_every_ten_seconds() {
-    for seed in 1..=4 {
+    for seed in seeds::sample(1..=4) {
         let report = run(Scenario::named("takeover").unwrap(), seed);
         for invariant in ["jobs-go-on", "work-is-kept", "writes-once", "failed-is-unmade", "no-orphans"] {
             assert!(report.checks.contains_key(invariant), "{invariant} was not judged: {:?}", report.checks);
@@ -118,7 +118,7 @@ fn a_wide_job_is_right_although_peers_that_pass_its_plan_on_die() {
         "#,
     )
     .unwrap();
-    for seed in 1..3 {
+    for seed in seeds::sample(1..3) {
         assert_eq!(run(scenario.clone(), seed).jobs.len(), 1);
     }
 }

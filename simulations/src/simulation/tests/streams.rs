@@ -1,6 +1,6 @@
 //! Streams stay right while their keepers die.
 
-use crate::{Scenario, Simulation};
+use crate::{Scenario, Simulation, seeds};
 
 #[test]
 fn each_event_counts_once_and_every_view_catches_up() {
@@ -48,7 +48,7 @@ for = "6s"
 
 #[test]
 fn a_clock_that_jumps_ahead_takes_no_rows_from_views_and_sinks() {
-    for seed in 1..4 {
+    for seed in seeds::sample(1..4) {
         let report = Simulation::new(Scenario::parse(CLOCKS_AHEAD).unwrap(), seed).run().unwrap();
         assert_eq!(report.violations, [], "{}", report.to_table());
     }

@@ -13,6 +13,7 @@ use super::*;
 use crate::host::Death;
 use crate::network::{HostSet, Rule};
 use crate::random::Random;
+use crate::seeds;
 
 const PEERS: u32 = 4;
 
@@ -139,7 +140,7 @@ fn a_history_that_was_turned_off_is_freed_at_once() {
 
 #[test]
 fn collections_beside_puts_appends_copies_deaths_and_partitions_lose_nothing() {
-    (1..=2).for_each(race);
+    seeds::sample(1..=2).for_each(race);
 }
 
 #[test]

@@ -12,6 +12,7 @@ use shoal_types::{BucketChange, Error, Etag, Manifest, RequestId, Result};
 use super::asking::{Mesh, SECOND, mesh, mesh_of, mesh_with, name};
 use super::*;
 use crate::host::Death;
+use crate::seeds;
 
 /// What one peer came to: between two changes it took so long at most.
 #[derive(Debug, Clone, Default)]
@@ -90,7 +91,7 @@ impl Busy {
 fn peers_that_change_one_name_take_turns() {
     let cases =
         [("b/put", Change::Put), ("b/append", Change::Append), ("h/put", Change::Put), ("b/swap", Change::Swap)];
-    for (peers, (name, change)) in [4, 9].into_iter().flat_map(|peers| cases.map(|case| (peers, case))) {
+    for (peers, (name, change)) in seeds::sample([9, 4]).flat_map(|peers| cases.map(|case| (peers, case))) {
         mesh_of(peers, 31, |mesh| async move {
             let (peer, bucket) = (mesh.peer(0), "h".parse().unwrap());
             let history = BucketChange { history_s: Some(1_000_000), ..BucketChange::default() };
@@ -182,7 +183,7 @@ impl Mesh {
 
 #[test]
 fn what_is_said_of_a_change_is_true_whoever_stands_still_or_dies() {
-    for (seed, replicas) in [(41, 2), (42, 3), (43, 2), (44, 3)] {
+    for (seed, replicas) in seeds::sample_of(2, [(41, 2), (42, 3), (43, 2), (44, 3)]) {
         mesh_with(
             4,
             |config| config.replicas = replicas,

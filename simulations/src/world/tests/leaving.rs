@@ -6,6 +6,7 @@ use shoal_types::{Error, Format, RoleChange};
 use super::asking::{CHUNKS, GRACE, Mesh, SECOND, content, mesh_of, name, slowly};
 use super::*;
 use crate::host::Death;
+use crate::seeds;
 
 const LEAVES: RoleChange = RoleChange { zone: None, weight: None, leaves: Some(true) };
 
@@ -68,7 +69,7 @@ fn who_was_away_when_it_was_let_go_of_hands_over_before_it_goes() {
 // and took that for having handed over.
 #[test]
 fn who_is_started_again_while_it_hands_over_hands_over_before_it_goes() {
-    for seed in 51..54 {
+    for seed in seeds::sample(51..54) {
         mesh_of(5, seed, |mesh| async move {
             mesh.keep("scratch", 1, 0).await;
             for n in 0..4 {

@@ -7,6 +7,7 @@ use shoal_types::{Error, LayoutId, RegisterKind, RegisterSpan, Request, Response
 use super::asking::{Mesh, SECOND, mesh_in, mesh_with, name};
 use super::*;
 use crate::host::Death;
+use crate::seeds;
 
 /// Short against the sync of a disk and the way between two hosts.
 const STEP: Duration = Duration::from_micros(20);
@@ -50,7 +51,7 @@ impl Mesh {
 // asked the others found the name as it was before.
 #[test]
 fn what_was_listed_is_there_though_the_one_acceptor_that_knew_of_it_goes() {
-    for seed in 1..4 {
+    for seed in seeds::sample(1..4) {
         mesh(seed, 3, |mesh| async move {
             mesh.put_bytes(0, "b/x", Bytes::from_static(b"x"), PutCondition::Always).await.unwrap();
             mesh.leave_a_removal_in_doubt().await;

@@ -8,6 +8,7 @@ use shoal_types::{MeshId, Result};
 
 use super::asking::{Mesh, SECOND, mesh_in};
 use super::*;
+use crate::seeds;
 
 pub(super) struct Meeting {
     pub(super) mesh: Mesh,
@@ -112,7 +113,7 @@ impl Meeting {
 
 #[test]
 fn a_mesh_without_data_becomes_part_of_the_other_whichever_that_is() {
-    for (seed, holder) in [(1, 0), (2, 0), (3, 3), (4, 3)] {
+    for (seed, holder) in seeds::sample_of(2, [(1, 0), (3, 3), (2, 0), (4, 3)]) {
         meeting(seed, [3, 3], 0, |meeting| async move {
             meeting.put(holder, "b/kept").await.unwrap();
             let mesh = meeting.mesh.peer(holder).layout().unwrap().mesh;
@@ -133,7 +134,7 @@ fn a_mesh_without_data_becomes_part_of_the_other_whichever_that_is() {
 
 #[test]
 fn two_meshes_without_data_become_one() {
-    for seed in 1..5 {
+    for seed in seeds::sample(1..5) {
         meeting(seed, [2, 3], 0, |meeting| async move {
             meeting.meet(4);
             meeting.until("one mesh", |meeting| (0..5).all(|host| meeting.members(host) == Some(5))).await;
@@ -191,7 +192,7 @@ fn what_is_put_while_a_mesh_gives_itself_up_is_not_lost() {
 
 #[test]
 fn a_newcomer_that_two_meshes_take_in_is_of_one_and_the_other_lets_go_of_it() {
-    for seed in 1..6 {
+    for seed in seeds::sample(1..6) {
         meeting(seed, [3, 3], 1, |meeting| async move {
             meeting.put(0, "b/first").await.unwrap();
             meeting.put(3, "b/second").await.unwrap();

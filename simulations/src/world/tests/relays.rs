@@ -5,6 +5,7 @@ use shoal_types::{LinkRoute, PeerLink};
 use super::asking::{CHUNKS, Mesh, SECOND, content, mesh_in};
 use super::*;
 use crate::host::Death;
+use crate::seeds;
 
 /// Runs a test on a new mesh: first the open hosts, then so many behind each NAT.
 fn behind_nats(seed: u64, open: u32, nats: &[u32], test: impl AsyncFnOnce(Mesh)) {
@@ -65,7 +66,8 @@ fn a_relayed_pair_keeps_all_replicas_is_named_and_goes_direct_when_a_port_opens(
 
 #[test]
 fn the_death_of_a_relay_is_not_that_of_the_peers_behind_it() {
-    for (seed, death) in (1..=6).zip([Some(Death::Kill), Some(Death::Power), None].into_iter().cycle()) {
+    let deaths = [Some(Death::Kill), Some(Death::Power), None];
+    for (seed, death) in seeds::sample_of(deaths.len(), 1..=6).zip(deaths.into_iter().cycle()) {
         behind_nats(seed, 2, &[1; 6], async |mesh| {
             let relay = relay_between(&mesh, 2, 3).await;
             match death {

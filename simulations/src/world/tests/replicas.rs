@@ -6,6 +6,7 @@ use shoal_types::{ChunkId, Error};
 use super::asking::{Mesh, SECOND, content, mesh_in};
 use super::meeting::meeting_of;
 use super::*;
+use crate::seeds;
 
 /// Runs a test on so many peers that the first of them has made a mesh of,
 /// with two copies of each chunk. Of one more nobody has started.
@@ -32,7 +33,7 @@ fn members(mesh: &Mesh, host: u32) -> usize {
 
 #[test]
 fn whoever_joins_without_a_number_has_that_of_the_mesh_and_all_agree_on_owners() {
-    for seed in 1..4 {
+    for seed in seeds::sample(1..4) {
         mesh(seed, 5, |mesh| async move {
             mesh.put(4, "b/x", 1).await;
             for host in 0..5 {
@@ -57,7 +58,7 @@ fn whoever_joins_without_a_number_has_that_of_the_mesh_and_all_agree_on_owners()
 
 #[test]
 fn a_peer_that_was_started_with_another_number_stops_and_is_never_a_member() {
-    for seed in 1..4 {
+    for seed in seeds::sample(1..4) {
         mesh(seed, 3, |mesh| async move {
             let layout = mesh.peer(0).layout().unwrap();
             mesh.world.state().hosts[3].replicas = Some(5);
@@ -81,7 +82,7 @@ fn a_peer_that_was_started_with_another_number_stops_and_is_never_a_member() {
 
 #[test]
 fn a_mesh_without_data_takes_the_number_of_the_one_that_it_joins() {
-    for (seed, holder) in [(1, 0), (2, 0), (3, 2), (4, 2)] {
+    for (seed, holder) in seeds::sample_of(2, [(1, 0), (3, 2), (2, 0), (4, 2)]) {
         let mut replicas = [None; 2];
         replicas[holder / 2] = Some(2);
         meeting_of(seed, [2, 3], 0, replicas, |meeting| async move {
@@ -96,7 +97,7 @@ fn a_mesh_without_data_takes_the_number_of_the_one_that_it_joins() {
 /// Neither has data, so that either could give itself up.
 #[test]
 fn of_two_meshes_the_one_goes_that_was_told_no_number_and_two_that_were_told_different_ones_stay_apart() {
-    for seed in 1..5 {
+    for seed in seeds::sample(1..5) {
         let told = [Some(2), None];
         meeting_of(seed, [2, 3], 0, told, |meeting| async move {
             meeting.meet(4);
