@@ -2,6 +2,9 @@
 # Chooses and runs Rust tests. The reason of `#[ignore = "…"]` says who runs a test:
 # `needs …` is for .ci/run, `slow: …` for .ci/slow and `planted bugs: …` for .ci/planted.
 
+# Options of cargo that optimise the peer and the simulator. They repay their minutes only over many seeds.
+optimised_peer=(--config="profile.dev.package.shoal-"{cluster,objects,runtime,sim}'.opt-level="s"')
+
 # Lists the ignored tests, each as its name and its reason.
 ignored_tests() {
   (cd "$root" && find protocol node simulations examples fuzz/targets tests -name '*.rs' -exec awk '
