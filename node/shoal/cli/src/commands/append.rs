@@ -23,7 +23,7 @@ use self::body::body;
 use self::splice::ExistingRows;
 use self::to_source::{AppendTotals, SourceAppend};
 use self::to_table::TableAppend;
-use super::streams::find_dotted;
+use super::streams::{find_dotted, is_stream};
 use crate::compression::HEAD_BYTES;
 use crate::failover::Failover;
 use crate::failure::Failure;
@@ -105,7 +105,7 @@ impl AppendArgs {
             *last = name.into();
         }
         let word = self.files_and_name.last().and_then(|name| name.to_str()).unwrap_or_default();
-        if let Some((client, name)) = find_dotted(word, &self.target).await {
+        if let Some((client, name)) = find_dotted(word, &self.target).await? {
             return self.append_to_source(client, name).await;
         }
         if let Some((client, table)) = self.find_table(word).await? {
@@ -113,8 +113,7 @@ impl AppendArgs {
         }
         let (name, sources) = self.sources()?;
         let client = self.target.client()?;
-        // If this cannot be found out now, the append says what is wrong.
-        if client.stream(&name).await.is_ok() {
+        if is_stream(&client, &name).await? {
             return self.append_to_source(client, name).await;
         }
         mesh_guard(&client, &[]).await?.check_append(name.as_str()).await?;

@@ -35,7 +35,7 @@ pub struct StatArgs {
 
 impl StatArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        if let Some((client, name)) = find_dotted(&self.name, &self.target).await {
+        if let Some((client, name)) = find_dotted(&self.name, &self.target).await? {
             return self.show_stream(&client, &name).await;
         }
         let name = object_name::parse(&self.name)?;

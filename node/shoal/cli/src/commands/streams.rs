@@ -50,10 +50,18 @@ impl StreamsArgs {
 }
 
 /// Finds the stream that a word names as SQL does, such as `live.bids`. Objects have no such names.
-pub(super) async fn find_dotted(word: &str, target: &Target) -> Option<(Client, ObjectName)> {
-    let name = object_name::parse_stream(word).ok().filter(|_| !word.contains('/'))?;
-    let client = target.client().ok()?;
-    client.stream(&name).await.is_ok().then_some((client, name))
+pub(super) async fn find_dotted(word: &str, target: &Target) -> Result<Option<(Client, ObjectName)>, Failure> {
+    let Some(name) = object_name::parse_stream(word).ok().filter(|_| !word.contains('/')) else { return Ok(None) };
+    let Ok(client) = target.client() else { return Ok(None) };
+    Ok(is_stream(&client, &name).await?.then_some((client, name)))
+}
+
+/// Whether a stream has this name. Trouble in the mesh is no answer: the next request may reach another peer.
+pub(super) async fn is_stream(client: &Client, name: &ObjectName) -> Result<bool, Failure> {
+    match client.stream(name).await.map_err(Failure::from) {
+        Err(failure) if failure.is_mesh_error() => Err(failure),
+        answer => Ok(answer.is_ok()),
+    }
 }
 
 /// The lines of `shoal stat`. Those without a value are not shown.
@@ -112,5 +120,19 @@ const fn mode_in_words(mode: ViewMode) -> &'static str {
         ViewMode::Merged => "as partial results, which each read merges",
         ViewMode::Appended => "as a log of its rows",
         ViewMode::Closing => "as a log of its closed windows",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_peer_that_goes_away_has_not_said_that_there_is_no_stream() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let client = Client::new(&listener.local_addr().unwrap().to_string()).unwrap();
+        tokio::spawn(async move { while listener.accept().await.is_ok() {} });
+        let answer = is_stream(&client, &ObjectName::new("live/events").unwrap()).await;
+        assert!(answer.is_err_and(|failure| failure.is_mesh_error()));
     }
 }
