@@ -23,7 +23,7 @@ fn counts_are_right_whoever_dies_and_wherever_the_text_is_cut() {
     let mut expected = BTreeMap::<String, u64>::new();
     text().split_whitespace().for_each(|word| *expected.entry(word.into()).or_default() += 2);
     let (mut deaths, mut partitions) = (0, 0);
-    for seed in 0..2 {
+    for seed in crate::seeds::sample_of(2, 0..12) {
         let mesh = SimulatedMesh::new(Tasks::new().map_reduce(WORDS, count_words, |a, b| a + b), seed);
         let run = mesh.put("texts/a.txt", text()).put("texts/b", text()).run(WORDS, "texts/").unwrap();
         assert_eq!(run.results, Vec::from_iter(expected.clone()), "seed {seed}\n{}", run.story);
