@@ -8,6 +8,8 @@ fn crates_of(package: &str) -> BTreeSet<String> {
     let output = Command::new(env!("CARGO"))
         .args(["tree", "--offline", "--edges", "normal,build", "--prefix", "none", "--format", "{p} {f}", "--package"])
         .args([package, "--manifest-path", concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml")])
+        // Without a target, the tree has a crate only once that both macros and the program use.
+        .args(["--target", "host-tuple"])
         .output()
         .unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

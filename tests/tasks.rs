@@ -37,7 +37,7 @@ fn sql_reads_what_a_program_has_put_and_stored_and_a_program_cannot_damage_a_tab
     let file = mesh.file("notes.csv", format!("id;note\n{csv}").as_bytes());
     runtime.block_on(member.put("by-program/", &file)).unwrap();
     engine.ok(&["put", &file, "by-shoal/"]);
-    let chunks = |name| engine.json(&["stat", name, "--json"])["chunks"].clone();
+    let chunks = |name| engine.json(&["stat", name, "--json"])["chunk_list"].clone();
     assert_eq!(chunks("by-program/notes.csv").as_array().unwrap().len(), 2);
     assert_eq!(chunks("by-program/notes.csv"), chunks("by-shoal/notes.csv"));
     let sql = "SELECT count(*), sum(id), min(octet_length(note)) FROM 'by-program/notes.csv'";
