@@ -2,6 +2,7 @@
 //! on any number of peers, whatever they have read before, and whoever dies.
 
 use crate::mesh::{Mesh, wait};
+use crate::seeds;
 
 /// Numbers of very different sizes, so that each order of adding them gives another sum.
 fn doubles(rows: u64, from: u64) -> Vec<u8> {
@@ -46,8 +47,7 @@ fn answer(peers: usize, kill: bool) -> Vec<String> {
 #[test]
 fn sums_of_doubles_are_the_same_to_the_last_bit_on_any_number_of_peers() {
     let mut answers = answer(1, false);
-    answers.extend(answer(3, true));
-    answers.extend(answer(7, true));
+    answers.extend(seeds::sample([3, 7]).flat_map(|peers| answer(peers, true)));
     assert_eq!(answers[0].lines().count(), 14);
     for (at, other) in answers.iter().enumerate() {
         assert_eq!(*other, answers[0], "answer {at}");
