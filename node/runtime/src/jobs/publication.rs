@@ -71,7 +71,7 @@ impl Jobs {
             .map(|(name, manifest)| Ok((in_folder(&output.folder, &name)?, self.dated_now(manifest))))
             .collect::<Result<BTreeMap<_, _>>>()?;
         let list = in_folder(&output.folder, LIST)?;
-        let others = self.others_in(&list, &objects).await?;
+        let others = self.others_in(&list, &objects, output.overwrites).await?;
         if others.contains(&list)
             && let Some((etag, begun)) = self.publication(&list).await?
             && begun.job == job
@@ -79,13 +79,13 @@ impl Jobs {
             return self.name_all(&list, &etag, &begun).await;
         }
         if let Some(other) = others.first().filter(|_| !output.overwrites) {
-            return Err(Error::invalid(
-                format!("'{other}' was put while the job ran, and its output goes to an empty folder"),
-                "name another folder, or replace what is there with --overwrite",
-            ));
+            return Err(put_meanwhile(other));
         }
         if let (1, true, Some((name, manifest))) = (objects.len(), others.is_empty(), objects.first_key_value()) {
-            return self.objects.name(name, manifest).await;
+            return match output.overwrites {
+                true => self.objects.name(name, manifest).await,
+                false => self.name_if_free(name, manifest).await,
+            };
         }
         let publication = Publication { job, overwrites: output.overwrites, objects };
         let etag = self.decide(&list, &publication).await?;
@@ -98,6 +98,18 @@ impl Jobs {
             let _ = told.send(outcome);
         });
         outcome.await.map_err(|_| self.not_ready("it is stopping"))?
+    }
+
+    /// Gives an object its name, unless other content has it. An earlier attempt may have named it.
+    async fn name_if_free(&self, name: &ObjectName, manifest: &Manifest) -> Result<()> {
+        match self.objects.name_if(name, manifest, PutCondition::IfAbsent).await {
+            Err(Error::Conflict { .. }) => match self.metadata.read(name).await? {
+                Some(there) if there.etag == manifest.etag => Ok(()),
+                Some(_) => Err(put_meanwhile(name)),
+                None => self.objects.name(name, manifest).await,
+            },
+            named => named,
+        }
     }
 
     /// Gives one object of a job's output its name, whatever else is in the folder.
@@ -233,7 +245,7 @@ impl Jobs {
             stream::iter(some.to_vec()).map(name).buffer_unordered(NAMES_AT_ONCE).try_collect::<()>().await?;
         }
         if publication.overwrites {
-            let mut others = self.others_in(list, &publication.objects).await?;
+            let mut others = self.others_in(list, &publication.objects, true).await?;
             others.remove(list);
             let remove = |other: ObjectName| {
                 let metadata = self.metadata.clone();
@@ -248,22 +260,32 @@ impl Jobs {
         }
     }
 
-    /// What else is in the folder of an output.
+    /// What else is in the folder of an output. Unless it overwrites, that includes other content under its own names.
     async fn others_in(
         &self,
         list: &ObjectName,
         ours: &BTreeMap<ObjectName, Manifest>,
+        overwrites: bool,
     ) -> Result<BTreeSet<ObjectName>> {
         let folder = list.as_str().trim_end_matches(LIST);
         let (mut others, mut after) = (BTreeSet::new(), None::<String>);
         loop {
             let (entries, more) = self.metadata.list(folder, after.as_deref(), PAGE).await?;
             after = entries.last().map(|entry| entry.name.to_string());
-            let is_ours = |name: &ObjectName| ours.contains_key(name);
-            others.extend(entries.into_iter().map(|entry| entry.name).filter(|name| !is_ours(name)));
+            let is_ours = |entry: &ObjectEntry| {
+                ours.get(&entry.name).is_some_and(|manifest| overwrites || manifest.etag == entry.manifest.etag)
+            };
+            others.extend(entries.into_iter().filter(|entry| !is_ours(entry)).map(|entry| entry.name));
             if !more || after.is_none() {
                 return Ok(others);
             }
         }
     }
+}
+
+fn put_meanwhile(name: &ObjectName) -> Error {
+    Error::invalid(
+        format!("'{name}' was put while the job ran, and its output goes to an empty folder"),
+        "name another folder, or replace what is there with --overwrite, in Rust with overwrite()",
+    )
 }
