@@ -21,6 +21,9 @@ use crate::jobs::{Jobs, messages};
 /// The most coordinators that a job may lose. It also bounds the numbers of attempts.
 const TAKEOVERS_MAX: u32 = 10_000;
 
+/// The same for a job of Rust tasks whose only peer has ended under it.
+const UNWITNESSED_ENDS_MAX: u32 = 3;
+
 /// The most successors that may die while they plan a job.
 const PLANNING_TRIES_MAX: u32 = 3;
 
@@ -158,12 +161,28 @@ impl Jobs {
         matches!(answer, Ok(Response::JobStanding(standing)) if standing != JobStanding::Runs)
     }
 
+    /// Whether work runs a user's code in this process, and no standby could see which task ends it.
+    fn runs_alone(&self, work: &JobWork) -> bool {
+        Capability::task_of(work).is_some()
+            && self.peers_with(&Capability::to_coordinate(work)).keys().all(|peer| *peer == self.me)
+    }
+
     /// Why a job must not go on.
     fn verdict(&self, record: &JobRecord) -> Option<Error> {
         let since = |began_ms: u64| self.ports.clock.wall_ms().saturating_sub(began_ms);
         match &record.progress {
             _ if record.epoch >= TAKEOVERS_MAX => {
                 Some(Error::invalid(format!("the job has lost {TAKEOVERS_MAX} coordinators"), "see: shoal doctor"))
+            }
+            JobProgress::Running { work, .. }
+                if record.epoch + 1 >= UNWITNESSED_ENDS_MAX
+                    && record.coordinator == self.me
+                    && self.runs_alone(work) =>
+            {
+                Some(Error::invalid(
+                    format!("the job's only peer has ended {UNWITNESSED_ENDS_MAX} times while it ran"),
+                    "if nobody stopped it, a function ends its process: see its output. Then submit the job again",
+                ))
             }
             JobProgress::Planning { work, tries, began_ms }
                 if is_script(work)
