@@ -64,6 +64,8 @@ fn sql_reads_what_a_program_has_put_and_stored_and_a_program_cannot_damage_a_tab
         "{refusals:?}"
     );
     assert_eq!(rows(engine, "FROM shop.t"), ["1"]);
+    let refusal = runtime.block_on(member.run(QUOTES, "shop/")).unwrap_err().to_string();
+    assert!(refusal.contains("is a part of a table"), "{refusal}");
 }
 
 #[test]

@@ -6,6 +6,7 @@
 //!   MapReduce   map ══▶ reduce ─▶ merge by key ───┘   (the merge is for an answer of several parts)
 //! ```
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -127,6 +128,7 @@ fn split_values(records: &Bytes, values_per_task: u64) -> Vec<Bytes> {
     parts
 }
 
+/// The objects that the names stand for, each once.
 async fn resolve(names: Vec<String>, planning: &Arc<dyn Planning>) -> Result<Vec<TableFile>> {
     let look_up = |name: String| {
         let found = planning.resolve(name.clone());
@@ -140,8 +142,28 @@ async fn resolve(names: Vec<String>, planning: &Arc<dyn Planning>) -> Result<Vec
             })
         }
     };
-    let lookups: Vec<_> = names.into_iter().map(look_up).collect();
-    stream::iter(lookups).buffered(RESOLVED_AT_ONCE).try_concat().await
+    let lookups: Vec<_> = names.iter().cloned().map(look_up).collect();
+    let mut files: Vec<TableFile> = stream::iter(lookups).buffered(RESOLVED_AT_ONCE).try_concat().await?;
+    let mut seen = BTreeSet::new();
+    files.retain(|file| seen.insert(file.name.clone()));
+    Box::pin(refuse_tables(&files, &names, planning)).await?;
+    Ok(files)
+}
+
+/// Refuses the files of a table, unless they are named one by one. Its folder also holds rows that were deleted.
+async fn refuse_tables(files: &[TableFile], names: &[String], planning: &Arc<dyn Planning>) -> Result<()> {
+    let Some(guard) = planning.table_store().map(TableGuard) else { return Ok(()) };
+    let named: BTreeSet<&str> = names.iter().map(String::as_str).collect();
+    let mut found: Vec<&str> = files.iter().map(|file| file.name.as_str()).collect();
+    found.retain(|name| name.ends_with(".parquet") && !named.contains(name));
+    let plain = guard.plain_files(&found).await?;
+    match found.iter().find(|name| !plain.contains(*name)) {
+        Some(name) => Err(Error::invalid(
+            format!("'{name}' is a part of a table, whose folder also has the files of earlier versions"),
+            "write its rows to a folder of their own with COPY of shoal sql, and run the task over that",
+        )),
+        None => Ok(()),
+    }
 }
 
 /// Groups neighbouring chunks into tasks of about so many bytes. There is at least one group.

@@ -28,7 +28,8 @@ pub trait Input<T> {
 /// The objects that a job reads: a text, or a list of texts. Each is the name of an object, a folder (`texts/`) or a
 /// pattern (`texts/**/*.md`).
 ///
-/// As in SQL, a folder or a pattern leaves out the names that begin with `.` or `_`.
+/// As in SQL, a folder or a pattern leaves out the names that begin with `.` or `_`. An object is read once, however
+/// many of the texts stand for it.
 pub trait ObjectNames {
     #[doc(hidden)]
     fn into_names(self) -> Vec<String>;

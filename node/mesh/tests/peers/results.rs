@@ -1,10 +1,12 @@
 //! What the kinds of task give, and in which order.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
 
 use shoal_mesh::{Chunk, Function, Map, MapReduce, Tasks};
 
-use crate::{SQUARE, WORDS, counts, mesh_of, peer, tasks};
+use crate::{SQUARE, WORDS, counts, mesh_of, peer, tasks, wait_until};
 
 #[tokio::test]
 async fn a_function_gives_its_results_in_the_order_of_its_values_at_any_peer() {
@@ -36,6 +38,7 @@ async fn a_map_gives_its_results_in_the_order_of_the_chunks() {
     );
     assert_eq!(mesh.run(LETTERS, ["b/*.txt", "b/_hidden"]).await.unwrap(), ['x', 'y', 'z', 'h']);
     assert_eq!(mesh.run(WORDS, "b/*.md").await.unwrap(), counts([("be", 1), ("to", 2)]));
+    assert_eq!(mesh.run(WORDS, ["b/*.md", "b/1*"]).await.unwrap(), counts([("be", 1), ("to", 2)]));
     assert_eq!(mesh.run(WORDS, Vec::<String>::new()).await, Ok(vec![]));
     assert_eq!(mesh.run(WORDS, "c/").await.unwrap_err().to_string(), "'c/' names no object of the mesh");
 }
@@ -81,6 +84,31 @@ async fn results_are_stored_as_json_lines_in_an_empty_folder_or_in_the_place_of_
     let job = mesh.submit(TABLE, [3]).overwrite("out").detached().await.unwrap();
     mesh.wait(job.id()).await.unwrap();
     assert_eq!(stored(job.await.unwrap()).await, "{\"1\":3,\"2\":3,\"3\":3}\n");
+}
+
+#[tokio::test]
+async fn a_job_does_not_replace_what_a_faster_one_has_stored_under_the_same_names() {
+    const SLOW: Function<u64, u64> = Function::new("slow");
+    static HAS_BEGUN: AtomicBool = AtomicBool::new(false);
+    static IS_RELEASED: AtomicBool = AtomicBool::new(false);
+    let slow = |n| {
+        HAS_BEGUN.store(true, Relaxed);
+        while !IS_RELEASED.load(Relaxed) {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        n
+    };
+    let [mesh] = mesh_of([peer(tasks().function(SLOW, slow)).slots(3)]).await;
+    for (folder, values) in [("one", vec![2]), ("two", vec![2, 3])] {
+        [&HAS_BEGUN, &IS_RELEASED].iter().for_each(|flag| flag.store(false, Relaxed));
+        let slow = mesh.submit(SLOW, values.clone()).store_in(folder).await.unwrap();
+        wait_until("the slow job to run", async || HAS_BEGUN.load(Relaxed)).await;
+        let names = mesh.submit(SQUARE, values).store_in(folder).await.unwrap().await.unwrap();
+        IS_RELEASED.store(true, Relaxed);
+        let error = slow.await.unwrap_err();
+        assert!(error.to_string().contains("was put while the job ran") && !error.is_unknown_outcome(), "{error}");
+        assert_eq!(mesh.get(&names[0]).await.unwrap(), b"{\"value\":4}\n");
+    }
 }
 
 #[tokio::test]
