@@ -121,7 +121,8 @@ impl MeshBuilder {
         Box::pin(async move {
             self.check()?;
             let invite = self.invite.as_ref().map(|line| line.reveal().parse::<Invite>()).transpose();
-            let invite = invite.map_err(|why| Error::invalid(format!("that is no invite: {why}"), ""))?;
+            let hint = "give the text of Mesh::invite, or that of shoal invite, with nothing before or after it";
+            let invite = invite.map_err(|why| Error::invalid(format!("that is no invite: {why}"), hint))?;
             let is_temporary = self.is_temporary || self.is_guest && self.dir.is_none();
             let temporary = is_temporary.then(temporary_dir).transpose()?;
             let dir = match (&temporary, &self.dir) {

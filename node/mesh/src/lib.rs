@@ -8,8 +8,8 @@
 //!
 //! let tasks = Tasks::new().map_reduce(WORDS, count_words, |a, b| a + b);
 //! let mesh = Mesh::builder().tasks(tasks).invite(line).start().await?;   // on each machine
-//! mesh.put("texts/", folder).await?;
-//! let counts = mesh.run(WORDS, "texts/").await?;                         // from any peer
+//! let files = mesh.put("texts/", folder).await?;
+//! let counts = mesh.run(WORDS, files).await?;                            // from any peer
 //! ```
 //!
 //! - A task has a typed name: a [`Function`], a [`Map`] or a [`MapReduce`]. [`Tasks`] gives names their functions.

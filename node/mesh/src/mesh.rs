@@ -148,7 +148,8 @@ impl Mesh {
         stop_error(self.peer.stopped().await).map_or(Ok(()), Err)
     }
 
-    /// Says goodbye and stops. A member's data stays in its directory, and the mesh expects it back.
+    /// Says goodbye and stops. A member's data stays in its directory, and the mesh expects it back: of two members,
+    /// the other can neither read nor write meanwhile. See [`Mesh::leave`] and [`MeshBuilder::guest`].
     pub async fn stop(mut self) {
         if let Some(running) = self.running.take() {
             stop(running).await;

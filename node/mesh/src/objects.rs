@@ -79,7 +79,10 @@ impl Mesh {
 
     /// The bytes of an object piece by piece, each verified.
     pub async fn get_stream(&self, name: &str) -> Result<BoxStream<'static, Result<Bytes>>> {
-        Ok(self.peer.get(object_name(name)?, None).await?.1)
+        match self.peer.get(object_name(name)?, None).await {
+            Err(Error::NotFound { what, .. }) => Err(Error::not_found(what, "see what there is with Mesh::list")),
+            found => Ok(found?.1),
+        }
     }
 
     /// The names of the objects that begin with `prefix`, in order.

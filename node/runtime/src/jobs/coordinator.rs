@@ -377,7 +377,10 @@ impl CoordinatorState {
         self.tick_after(if matches!(self.phase, CoordinatorPhase::Queued) { QUEUED_TICK } else { TICK });
         if let Some(ms) = self.record.options.timeout_ms.filter(|ms| self.age() >= Duration::from_millis(*ms)) {
             let what = format!("the job has not ended within its timeout of {:?}", Duration::from_millis(ms));
-            let hint = "give it more time: --timeout of shoal sql, --job-timeout of shoal run";
+            let hint = match shoal_messages::Capability::task_of(&self.work) {
+                Some(_) => "give it more time with Submission::timeout",
+                None => "give it more time: --timeout of shoal sql, --job-timeout of shoal run",
+            };
             self.interruption.get_or_insert((Error::invalid(what, hint), self.jobs.ports.clock.now()));
         }
         self.record_if_long();
