@@ -49,6 +49,7 @@ def look():
         module = load(write, "measures", text)
     module.SEEN.append(0)
     assert set(in_turn(workers, module.look, times=6)) == {("text/knots", "km", "0.33333", 2)}
+    assert set(in_turn(workers, lambda: decimal.getcontext().prec)) == {28}
 
 
 def test_code_that_a_library_calls_has_the_variables_and_classes_of_the_call(workers: shoal.Mesh, write: Write) -> None:

@@ -10,6 +10,7 @@ import functools
 import importlib
 import importlib.machinery
 import importlib.util
+import itertools
 import linecache
 import os
 import pickle
@@ -20,6 +21,7 @@ from collections.abc import Iterable
 from contextlib import ExitStack, suppress
 from typing import Any
 
+from .context import Settings, apply_settings, changed_settings, settings_now
 from .import_guard import guard_files
 from .module_table import ModuleTable, SourceFinder, run_source
 from .wire import IMPORT_WARNING, Source
@@ -34,12 +36,17 @@ Sources = dict[str, tuple[str, "Source | None"]]
 class ImportedModule:
     """A module as its import has left it."""
 
-    def __init__(self, module: types.ModuleType, environment: dict[str, str | None]) -> None:
+    _numbers = itertools.count()
+
+    def __init__(self, module: types.ModuleType, environment: dict[str, str | None], settings: Settings) -> None:
         self.module = module
+        #: Of two imports that set the same thing, the one that has ended later counts.
+        self.number = next(self._numbers)
         self.variables = dict(vars(module))
         self.is_lent = False
         #: What the import has changed in ``os.environ``, which is reset after each call.
         self._environment = environment
+        self._settings = settings
         self._definitions: dict[str, Any] | None = None
 
     def lend(self) -> types.ModuleType:
@@ -55,6 +62,7 @@ class ImportedModule:
         _replace_variables(self.module, self.variables)
 
     def set_environment(self) -> None:
+        apply_settings(self._settings)
         for name, value in self._environment.items():
             if value is None:
                 os.environ.pop(name, None)
@@ -135,7 +143,7 @@ class _Importer(SourceFinder):
 
     def exec_module(self, module: types.ModuleType) -> None:
         """As a loader."""
-        name, before = module.__name__, dict(os.environ)
+        name, before, settings = module.__name__, dict(os.environ), settings_now()
         version, source = self._sources[name]
         assert source is not None
         file, text, _ = source
@@ -146,11 +154,12 @@ class _Importer(SourceFinder):
         self._table.add(name, module)
         run_source(module, file, text)
         changed = {key: os.environ.get(key) for key in {*before, *os.environ} if os.environ.get(key) != before.get(key)}
-        attempted[version] = ImportedModule(module, changed)
+        attempted[version] = ImportedModule(module, changed, changed_settings(settings))
 
 
 def _imported_of(sources: Sources) -> dict[str, ImportedModule]:
-    return {name: its for name, (version, _) in sources.items() if (its := attempted.get(version))}
+    found = [(name, its) for name, (version, _) in sources.items() if (its := attempted.get(version))]
+    return dict(sorted(found, key=lambda pair: pair[1].number))
 
 
 def _is_definition(name: str, value: Any) -> bool:

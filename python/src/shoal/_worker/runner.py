@@ -20,6 +20,7 @@ import pyarrow as pa
 
 from . import classes, log_levels  # noqa: F401, pickles name their hooks
 from .batches import BatchCalls, cut
+from .context import copy_of_context
 from .control import ANSWER, BEGUN, CALLS_SECONDS_MAX, DONE, FAILED, OUTCOME_HEAD, REQUEST_FILE, Outcome
 from .outcomes import dump, dump_raised, raised_lines
 from .refusal import Refusal
@@ -48,6 +49,8 @@ class Runner:
         #: The object of a mapped class, and the event loop of its calls.
         self._instance: Any = None
         self._loop: Any = None
+        #: The settings that the imports of the current function have made.
+        self._context = contextvars.Context()
         self._surroundings = Surroundings(os.path.expanduser("~/work"))
         faulthandler.enable(2)
 
@@ -192,11 +195,16 @@ class Runner:
     def _load(self, scope: Scope, name: str, function: Wire, arguments: Wire | None) -> Any:
         """A function with its arguments, as a copy that no other call has."""
         what = "an argument of"
+        self._context = contextvars.Context()
+
+        def load(wire: Wire) -> Any:
+            return scope.load(wire) if self._request.get("is_class") else self._context.run(scope.load, wire)
+
         try:
-            args, kwargs = ((), {}) if arguments is None else scope.load(arguments)
+            args, kwargs = ((), {}) if arguments is None else load(arguments)
             what = "the function"
             # It comes last, so its variables replace those of values that were packed earlier.
-            return partial(scope.load(function), *args, **kwargs)
+            return partial(load(function), *args, **kwargs)
         except ModuleNotFoundError as missing:
             raise Refusal.without(missing) from None
         except Exception as error:  # noqa: BLE001, a pickle can raise anything
@@ -211,7 +219,7 @@ class Runner:
         if reseeds:
             self._surroundings.reseed()
         # The context has settings such as the precision of decimals.
-        context = _new_context()
+        context = self._context.run(copy_of_context)
         value = context.run(function)
         if isinstance(value, types.CoroutineType):
             import asyncio
@@ -238,14 +246,6 @@ class Runner:
             return
         self._surroundings.restore()
         garbage.collect()
-
-
-def _new_context() -> contextvars.Context:
-    """A copy of the settings that imports have made. Those of ``decimal`` are changed in place."""
-    context = contextvars.copy_context()
-    if decimal := sys.modules.get("decimal"):
-        context.run(decimal.setcontext, decimal.getcontext().copy())
-    return context
 
 
 def _take_each(values: Iterable[Any], take: Callable[[Any], None]) -> None:
