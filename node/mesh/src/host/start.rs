@@ -25,7 +25,7 @@ const TASKS_END_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// How a peer reaches others.
 pub enum Network {
-    /// Over TCP, with whoever knows the secret.
+    /// Over TCP, with the peers that have the secret.
     Mesh { identity: [u8; 32], secrets: Secrets, listen: Vec<SocketAddr>, advertise: Vec<String>, mdns: bool },
     /// Not at all.
     Alone(PeerId),

@@ -118,7 +118,7 @@ impl Compute for TaskCompute {
     }
 }
 
-/// Fails a put. An object must have the same chunks whoever puts it.
+/// Fails a put. Every kind of peer must cut an object into the same chunks.
 struct RefusingCutter(Error);
 
 impl Cutter for RefusingCutter {

@@ -12,7 +12,7 @@
 //! ```
 //!
 //! A cut depends on the content alone, never on the pieces in which it came: the same object has the same chunks
-//! whoever puts it. The cutters of Parquet and Arrow IPC need those libraries, and are the engine's.
+//! on every peer. The cutters of Parquet and Arrow IPC need those libraries, and are the engine's.
 //!
 //! This crate is internal to Shoal and may change in any release.
 
