@@ -9,10 +9,15 @@ pub(crate) const REFUSALS_MAX: usize = 16;
 /// long before.
 const TOLD_TICKS: u64 = 1_500;
 
+/// How many ticks a dial may still be under way: half a minute.
+const DIAL_TICKS: u64 = 150;
+
 /// Failed connections by address: when the last one was, and why.
 #[derive(Debug, Default)]
 pub(super) struct ConnectionErrors {
     by_address: BTreeMap<String, Refusal>,
+    /// Former addresses of peers that were linked lately, and when that was.
+    vacated: BTreeMap<String, u64>,
     is_changed: bool,
 }
 
@@ -25,6 +30,9 @@ struct Refusal {
 impl ConnectionErrors {
     /// Notes an error; returns whether it is new.
     pub(super) fn note(&mut self, tick: u64, address: String, why: String) -> bool {
+        if self.vacated.contains_key(&address) {
+            return false;
+        }
         if self.by_address.len() >= REFUSALS_MAX && !self.by_address.contains_key(&address) {
             let oldest = self.by_address.iter().min_by_key(|(_, refusal)| refusal.tick);
             if let Some(oldest) = oldest.map(|(address, _)| address.clone()) {
@@ -46,8 +54,17 @@ impl ConnectionErrors {
         });
     }
 
+    /// A peer is alive at `present`. A dial of one of its `former` addresses may fail later, and is no error then.
+    pub(super) fn moved(&mut self, tick: u64, former: &[String], present: &[String]) {
+        let vacated: Vec<String> = former.iter().filter(|address| !present.contains(address)).cloned().collect();
+        self.linked(&vacated);
+        self.vacated.extend(vacated.into_iter().map(|address| (address, tick)));
+        self.vacated.retain(|address, _| !present.contains(address));
+    }
+
     /// Drops errors that have not been repeated for long.
     pub(super) fn at(&mut self, tick: u64) {
+        self.vacated.retain(|_, since| tick.saturating_sub(*since) <= DIAL_TICKS);
         self.forget(|_, refusal| tick.saturating_sub(refusal.tick) > TOLD_TICKS);
     }
 
@@ -93,6 +110,19 @@ mod tests {
         assert_eq!(refusals.take_changed(), None, "one that is the same again is no news");
         refusals.at(TOLD_TICKS + 2);
         assert_eq!(refusals.take_changed(), Some(vec![("c:1".into(), "connection refused".into())]));
+    }
+
+    #[test]
+    fn a_dial_that_fails_after_its_peer_is_linked_elsewhere_is_not_told() {
+        let mut refusals = ConnectionErrors::default();
+        note(&mut refusals, 1, "a:1");
+        refusals.moved(2, &["a:1".into(), "b:1".into()], &["a:2".into(), "b:1".into()]);
+        note(&mut refusals, 3, "a:1");
+        note(&mut refusals, 3, "b:1");
+        assert_eq!(refusals.take_changed(), Some(vec![("b:1".into(), "connection refused".into())]));
+        refusals.at(3 + DIAL_TICKS);
+        note(&mut refusals, 4 + DIAL_TICKS, "a:1");
+        assert_eq!(refusals.len(), 2, "somebody still wants that address");
     }
 
     #[test]

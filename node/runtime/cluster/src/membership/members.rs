@@ -254,10 +254,10 @@ impl MembersState {
         self.refusals.linked(&info.addresses);
         let known = self.swim.get(peer);
         if let Some((before, _)) = known {
-            self.refusals.linked(&before.addresses);
+            self.refusals.moved(self.ticks, &before.addresses, &info.addresses);
         }
         if let Some(before) = self.book.get(peer) {
-            self.refusals.linked(before);
+            self.refusals.moved(self.ticks, before, &info.addresses);
         }
         let identity = match known {
             // One copy of its addresses is enough.
@@ -445,6 +445,9 @@ impl MembersState {
                 Action::Up(identity) => {
                     tracing::info!(peer = %identity.peer.short(), "alive");
                     self.membership.ports.transport.learn(identity.peer, &identity.addresses);
+                    if let Some(before) = self.book.get(identity.peer) {
+                        self.refusals.moved(self.ticks, before, &identity.addresses);
+                    }
                     if self.met.get(&identity.peer).is_none_or(|met| !met.info.is_guest()) {
                         self.book.enter(identity.peer, &identity.addresses);
                     }
