@@ -9,6 +9,8 @@ target=$(cd "$root" && realpath -m "${CARGO_TARGET_DIR:-target}")
 cache=$(realpath -m "${SHOAL_BUILD_CACHE:-${XDG_CACHE_HOME:-$(echo ~)/.cache}/shoal-build}")
 mkdir -p "$cache/installed"
 source "$root/.ci/lib/dependencies.sh"
+# Most processes of tests end before a huge page has repaid its zeroing.
+export MIMALLOC_ALLOW_THP=0
 
 # Runs an installation, unless the same one has succeeded before.
 once() {

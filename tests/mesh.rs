@@ -11,7 +11,7 @@ use serde_json::Value;
 pub(crate) const SHOAL: &str = env!("CARGO_BIN_EXE_shoal");
 
 /// The secret of every mesh here that is not told another.
-pub(crate) const SECRET: &str = "a secret that only the tests know";
+pub(crate) const SECRET: &str = "a secret that only these tests know";
 
 /// How long the mesh may take for anything before a test gives up on it. No
 /// test claims a speed: a busy machine may need most of this.
@@ -46,8 +46,10 @@ impl Peer {
         // What an earlier process of this peer left would be taken for this one's.
         let _ = std::fs::remove_file(peer_dir.join("peer.json"));
         let log_file = std::fs::OpenOptions::new().create(true).append(true).open(&log).unwrap();
+        let listen: &[&str] = if extra.contains(&"--listen") { &[] } else { &["--listen", "127.0.0.1:0"] };
         let child = isolated(SHOAL)
-            .args(["up", "--listen", "127.0.0.1:0", "--gateway", "127.0.0.1:0", "--no-mdns", "--slots", "2"])
+            .args(["up", "--gateway", "127.0.0.1:0", "--no-mdns", "--slots", "2"])
+            .args(listen)
             .args(["--name", name, "--dir"])
             .arg(&peer_dir)
             .args(extra)
@@ -131,10 +133,24 @@ impl Peer {
         let output = self.shoal(&["status", "--json"]);
         output.status.success().then(|| serde_json::from_slice(&output.stdout).unwrap())
     }
+
+    /// Prints its status and the end of its log, which go with the test's folder.
+    fn print_state(&self) {
+        let mut status = isolated("timeout");
+        let status = status.args(["10", SHOAL, "status"]).env("SHOAL_PEER", &self.gateway).output();
+        let status = status.map(|output| [output.stdout, output.stderr].concat()).unwrap_or_default();
+        let log = std::fs::read_to_string(self.dir.with_extension("log")).unwrap_or_default();
+        let lines: Vec<&str> = log.lines().collect();
+        let last = lines[lines.len().saturating_sub(15)..].join("\n");
+        eprintln!("{} at {}:\n{}{last}\n", self.name, self.address, String::from_utf8_lossy(&status));
+    }
 }
 
 impl Drop for Peer {
     fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.print_state();
+        }
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -172,20 +188,16 @@ impl Mesh {
     /// settled layout of all of them.
     pub(crate) fn settle(&self) {
         let count = self.peers.len();
-        let mut seen = Value::Null;
         for peer in &self.peers {
             let settled = || {
                 let status = peer.status()?;
                 let alive = status["members"].as_array()?.iter().filter(|m| m["state"] == "alive").count();
                 let layout = &status["layout"];
                 let members = layout["members"].as_array().map_or(0, Vec::len);
-                let done = alive == count && members == count && layout["joint"] == false;
-                seen = status;
-                done.then_some(())
+                (alive == count && members == count && layout["joint"] == false).then_some(())
             };
             wait(&format!("{} to see {count} peers settled", peer.name), settled);
         }
-        drop(seen);
     }
 
     /// Starts the peer at `at` again, on its own data.
@@ -217,6 +229,8 @@ pub(crate) fn isolated(program: &str) -> Command {
     }
     // Tests repeat queries to see them computed again, as after a death.
     command.env("SHOAL_ANSWER_CACHE", "0");
+    // Most commands end before a huge page has repaid its zeroing.
+    command.env("MIMALLOC_ALLOW_THP", "0");
     command.env("XDG_CONFIG_HOME", "/no settings here").env_remove("RUST_LOG");
     command
 }

@@ -6,7 +6,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::mesh::{Mesh, Peer, SECRET, SHOAL, complained, feed, isolated, said, wait};
+use crate::mesh::{Mesh, Peer, SHOAL, complained, feed, isolated, said, wait};
 
 /// Version 0.1.0: layouts as of protocol version 7, chunks in files that are
 /// named by their hashes and numbers of copies, registers in a log before redb.
@@ -15,15 +15,25 @@ const MESH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/me
 /// Version 0.3.0: what is kept on top of objects, with the token of a key and the id of a job beside the peers.
 const MESH_WITH_TABLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/mesh-0.3.0.tar.gz");
 
+/// Version 0.4.0: peers that did not stop cleanly, with a keyed stream, macros, a function and versions.
+const MESH_WITH_LOGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/mesh-0.4.0.tar.gz");
+
+/// The secret of the archived meshes, and of no other test's.
+const SECRET: &str = "a secret that only the tests know";
+
+/// The archived peers dial ports of 127.0.0.1, where those of another archive must not be.
+const LISTEN: &str = "127.0.0.2:0";
+
 /// The mesh of an archive, running.
 fn open(archive: &str) -> Mesh {
     let dir = tempfile::tempdir().unwrap();
     let unpacked = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(dir.path()).status().unwrap();
     assert!(unpacked.success(), "tar cannot unpack {archive}");
-    let mut peers = vec![Peer::start(dir.path(), "peer-1", SECRET, &[])];
+    let mut peers = vec![Peer::start(dir.path(), "peer-1", SECRET, &["--listen", LISTEN])];
     let join = peers[0].address.clone();
     // They remember each other where they were, which is not where they are.
-    peers.extend(["peer-2", "peer-3"].map(|name| Peer::start(dir.path(), name, SECRET, &["--join", &join])));
+    let options = ["--listen", LISTEN, "--join", &join];
+    peers.extend(["peer-2", "peer-3"].map(|name| Peer::start(dir.path(), name, SECRET, &options)));
     let mesh = Mesh { peers, dir };
     mesh.settle();
     mesh
@@ -104,4 +114,22 @@ fn tables_streams_keys_and_jobs_of_an_earlier_release_go_on() {
     assert_eq!(said(&allowed, with_key(&allowed)), "n\n67\n");
     let forbidden = ["cat", "files/words.txt"];
     assert!(complained(1, &forbidden, with_key(&forbidden)).contains("reader"));
+}
+
+#[test]
+fn keyed_streams_macros_and_versions_in_the_log_of_an_earlier_release_go_on() {
+    let mesh = open(MESH_WITH_LOGS);
+    let [first, second, third] = &mesh.peers[..] else { panic!("three peers") };
+    let csv = |query: &str| second.ok(&["sql", "--format", "csv", query]);
+
+    assert_eq!(csv("USE shop; SELECT gross(4) AS a, hex(1) AS b").lines().last(), Some("8,own 1"));
+    assert!(csv("SHOW FUNCTIONS LIKE 'shop.%'").contains("shop.next"));
+
+    first.ok(&["sql", "INSERT INTO live.customers VALUES (3, 'Lima')"]);
+    assert_eq!(csv("FROM live.cities ORDER BY city"), "city,n\nLima,2\nOslo,18\n");
+
+    let versions = first.json(&["ls", "--versions", "--json", "kept/"]);
+    let etags = versions.as_array().unwrap().iter().map(|version| version["etag"].as_str().unwrap());
+    let texts: Vec<String> = etags.map(|etag| third.ok(&["cat", "kept/note.txt", "--version", etag])).collect();
+    assert_eq!(texts, ["one\n", "two\n", "one\n"]);
 }
