@@ -5,6 +5,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use crate::mesh::{Mesh, Peer, SHOAL, isolated};
+use crate::seeds;
 
 /// Of the object. A peer that gathered it, on its way in or out, would need as much.
 const BYTES: usize = 1 << 30;
@@ -71,7 +72,7 @@ fn an_object_goes_through_peers_that_could_not_hold_it_in_memory() {
     let mesh = Mesh::with(2, &["--replicas", "1"]);
     put(&mesh.peers[0], "b/large.bin");
     // Half of the chunks are elsewhere, whoever is asked.
-    mesh.peers.iter().for_each(|peer| read(peer, "b/large.bin"));
+    seeds::sample(mesh.peers.iter().rev()).for_each(|peer| read(peer, "b/large.bin"));
     for peer in &mesh.peers {
         let most = peer.memory("VmHWM");
         assert!(most < MEMORY_BYTES, "{} needed {most} bytes", peer.name);

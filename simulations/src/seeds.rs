@@ -1,4 +1,4 @@
-//! How many of its seeds or rounds a test runs. The tests of real processes include this file too.
+//! How many of its seeds or rounds a test runs. The tests of the engine and of real processes include this file too.
 
 /// Returns the first of a test's seeds, or all of them if `SHOAL_SEEDS` is `all`.
 pub(crate) fn sample<T>(seeds: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {

@@ -19,6 +19,9 @@ mod mesh;
 mod parquet;
 mod records;
 mod repeated;
+#[path = "../../../simulations/src/seeds.rs"]
+#[allow(dead_code, reason = "these tests need one of its functions")]
+mod seeds;
 mod several;
 mod shapes;
 mod slt;

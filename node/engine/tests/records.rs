@@ -81,7 +81,7 @@ async fn a_file_whose_first_record_is_longer_than_any_sample_is_refused_beside_o
     mesh.put("b/c.csv.gz", packed("gz", format!("\"{long}\n1\n").as_bytes()).await);
     mesh.put("b/a.jsonl", "{\"id\": 5}\n");
     mesh.put("b/b.jsonl.gz", packed("gz", format!("{{\"id\": \"{long}\"}}\n").as_bytes()).await);
-    for table in ["'b/*.csv*'", "'b/c.csv*'", "'b/*.jsonl*'"] {
+    for table in crate::seeds::sample_of(2, ["'b/c.csv*'", "'b/*.jsonl*'", "'b/*.csv*'"]) {
         let failed = mesh.sql(&format!("SELECT id FROM {table}")).await.map(|answer| answer.text());
         assert!(
             matches!(&failed, Err(Error::BadData { what, .. }) if what == "its first record is longer than 64 MiB"),

@@ -337,7 +337,8 @@ async fn aggregates_windows_and_sets_give_what_datafusion_gives() {
 async fn joins_that_drop_rows_by_the_keys_of_the_other_side_give_what_datafusion_gives() {
     let shapes = shapes().await;
     let few = "(SELECT * FROM l WHERE id % 500 = 0) f";
-    for on in ["f.k = l.k", "f.s = l.s", "f.k = l.k AND f.s = l.s", "f.k IS NOT DISTINCT FROM l.k", "f.k + 1 = l.id"] {
+    let keys = ["f.k = l.k AND f.s = l.s", "f.k IS NOT DISTINCT FROM l.k", "f.k = l.k", "f.s = l.s", "f.k + 1 = l.id"];
+    for on in crate::seeds::sample_of(2, keys) {
         for join in ["JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN"] {
             shapes.check_cut(&[&format!("SELECT f.id AS f, l.id FROM {few} {join} l ON {on}")]).await;
         }

@@ -49,13 +49,12 @@ mod tests {
                         since: 0,
                     })
                     .collect();
+                let keys = (0..20_000u64).map(|n| PlacementKey::from_u64(n.wrapping_mul(0x9e37_79b9_7f4a_7c15)));
+                let placed: Vec<_> = keys.map(|key| owners(key, &members, 5)).collect();
                 for away in [&[][..], &[3], &[0, 7], &[0, 1, 2, 3], &[0, 5, 10, 15], &[1, 2, 6, 7, 11, 12]] {
                     let is_away = |peer| away.iter().any(|n: &usize| members[*n].id == peer);
                     let most = max_owners_within(&members, 5, |member| is_away(member.id));
-                    let found = (0..20_000u64)
-                        .map(|n| owners(PlacementKey::from_u64(n.wrapping_mul(0x9e37_79b9_7f4a_7c15)), &members, 5))
-                        .map(|owners| owners.into_iter().filter(|owner| is_away(*owner)).count())
-                        .max();
+                    let found = placed.iter().map(|owners| owners.iter().filter(|it| is_away(**it)).count()).max();
                     assert!(found <= Some(most), "{zones} zones: {found:?} of at most {most}");
                     // Unequal weights make the worst key rare, and zones may hold too few for it.
                     if weights.len() == 1 && zones >= 4 {

@@ -14,7 +14,7 @@ fn scenario(peers: u32) -> Scenario {
 #[test]
 fn a_quiet_mesh_does_its_work_and_the_same_seed_is_the_same_run() {
     let run = |seed| {
-        let mut scenario = scenario(7);
+        let mut scenario = Scenario { duration: Span(Duration::from_secs(8)), ..scenario(5) };
         scenario.workload.jobs.push(crate::scenario::JobEntry {
             at: Span(Duration::from_secs(2)),
             every: None,

@@ -47,7 +47,7 @@ async fn views_and_their_logs_follow_inserts_updates_and_deletes() {
         let found = (view.mode, view.primary_key(), internals::is_narrowed(view).unwrap());
         assert_eq!(found, (Some(mode), Some(key.to_vec()), is_narrowed), "{query}");
     }
-    for round in 0..8 {
+    for round in crate::seeds::sample_of(5, 0..8) {
         let change = |_| {
             let (id, is_deleted, x) = (dice.below(10), dice.below(4) == 0, dice.value());
             table.insert(id, (!is_deleted).then(|| format!("{id}|{}", x.map_or("NULL".into(), |x| x.to_string()))));

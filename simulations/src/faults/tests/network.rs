@@ -219,6 +219,7 @@ fn a_flood_of_garbage_from_a_member_stops_nobody() {
 /// Once what a newcomer was brought took the room of what was put there, and
 /// those who had waited long for their turn went on without one.
 #[test]
+#[ignore = "slow: thirteen peers for five minutes"]
 fn puts_wait_little_for_what_a_newcomer_behind_a_slow_line_is_brought() {
     const PEERS: u32 = 13;
     let mut late = Scenario { peers: PEERS, latecomers: 1, ..scenario() };

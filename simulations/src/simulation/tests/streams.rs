@@ -3,21 +3,18 @@
 use crate::{Scenario, Simulation, seeds};
 
 #[test]
-fn each_event_counts_once_and_every_view_catches_up() {
-    let report = Simulation::new(Scenario::named("streams").unwrap(), 1).run().unwrap();
-    assert_eq!(report.violations, [], "{}", report.to_table());
-    for invariant in ["views-are-right", "streams-catch-up"] {
-        assert!(report.checks.contains_key(invariant), "{invariant} was not judged: {:?}", report.checks);
+fn each_event_counts_once_every_view_catches_up_and_cleaning_changes_no_row() {
+    // With three appenders there is a source with a primary key, which is cleaned.
+    for appenders in seeds::sample([3, 2]) {
+        let mut scenario = Scenario::named("streams").unwrap();
+        scenario.workload.appenders = appenders;
+        let report = Simulation::new(scenario, 1).run().unwrap();
+        assert_eq!(report.violations, [], "{}", report.to_table());
+        let cleaning = (appenders == 3).then_some("cleaning-keeps-rows");
+        for invariant in ["views-are-right", "streams-catch-up"].into_iter().chain(cleaning) {
+            assert!(report.checks.contains_key(invariant), "{invariant} was not judged: {:?}", report.checks);
+        }
     }
-}
-
-#[test]
-fn cleaning_changes_no_row_of_a_source_or_of_its_views() {
-    let mut scenario = Scenario::named("streams").unwrap();
-    scenario.workload.appenders = 3;
-    let report = Simulation::new(scenario, 1).run().unwrap();
-    assert_eq!(report.violations, [], "{}", report.to_table());
-    assert!(report.checks.contains_key("cleaning-keeps-rows"), "nothing was cleaned: {:?}", report.checks);
 }
 
 /// Clocks jump further ahead than retention waits for a reader, and a peer stands still.

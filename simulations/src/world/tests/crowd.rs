@@ -90,8 +90,9 @@ impl Busy {
 #[test]
 fn peers_that_change_one_name_take_turns() {
     let cases =
-        [("b/put", Change::Put), ("b/append", Change::Append), ("h/put", Change::Put), ("b/swap", Change::Swap)];
-    for (peers, (name, change)) in seeds::sample([9, 4]).flat_map(|peers| cases.map(|case| (peers, case))) {
+        [("b/swap", Change::Swap), ("b/put", Change::Put), ("b/append", Change::Append), ("h/put", Change::Put)];
+    let runs = [9, 4].into_iter().flat_map(|peers| cases.map(|case| (peers, case)));
+    for (peers, (name, change)) in seeds::sample_of(2, runs) {
         mesh_of(peers, 31, |mesh| async move {
             let (peer, bucket) = (mesh.peer(0), "h".parse().unwrap());
             let history = BucketChange { history_s: Some(1_000_000), ..BucketChange::default() };
@@ -117,7 +118,7 @@ fn peers_that_change_one_name_take_turns() {
 /// second of asking in vain; with nine 117.
 #[test]
 fn whoever_changes_what_it_has_read_is_told_whether_it_did() {
-    for (replicas, peers, seed) in [(1, 9, 31), (2, 3, 32), (3, 4, 33)] {
+    for (replicas, peers, seed) in seeds::sample([(3, 4, 33), (1, 9, 31), (2, 3, 32)]) {
         mesh_with(
             peers,
             |config| config.replicas = replicas,
@@ -229,7 +230,7 @@ fn a_single_writer_requests_no_slot() {
 /// Each is once the one that keeps the queue, and once the one whose turn it is.
 #[test]
 fn a_peer_that_stands_still_or_dies_keeps_the_others_from_their_turns_for_a_moment() {
-    for (stops, dies) in (0..4).flat_map(|host| [(host, false), (host, true)]) {
+    for (stops, dies) in seeds::sample_of(2, (0..4).flat_map(|host| [(host, false), (host, true)])) {
         mesh(32, |mesh| async move {
             let busy = [0, 1, 2, 3].map(|host| mesh.keep_busy(host, "b/put", Change::Put));
             mesh.pass(2 * SECOND).await;

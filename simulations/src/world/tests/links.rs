@@ -4,6 +4,7 @@ use super::repair::{INTERVAL, mesh_of_copies};
 use super::*;
 use crate::host::Death;
 use crate::network::{HostSet, Rule};
+use crate::seeds;
 
 /// Nothing gets from one to the other, nor back.
 fn part(world: &World, one: u32, other: u32) {
@@ -17,7 +18,7 @@ fn part(world: &World, one: u32, other: u32) {
 #[test]
 fn two_without_a_link_bring_to_nobody_what_the_other_has() {
     // Of two copies the two are all the owners that some chunks have.
-    for replicas in [2, 3] {
+    for replicas in seeds::sample([2, 3]) {
         bring_to_nobody(replicas);
     }
 }

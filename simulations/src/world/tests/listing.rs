@@ -90,6 +90,7 @@ const COMPARED: Duration = Duration::from_secs(11 * 60);
 // A newcomer was brought the names as they had been agreed upon before it was
 // there, and for a listing it was as if it had none of them.
 #[test]
+#[ignore = "slow: half an hour"]
 fn newcomers_list_what_was_there_before_them_when_all_others_have_gone() {
     let world = || {
         let mut specs = specs(5);

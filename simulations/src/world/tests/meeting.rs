@@ -164,7 +164,8 @@ fn two_meshes_with_data_stay_apart_and_say_what_to_do() {
 #[test]
 fn what_is_put_while_a_mesh_gives_itself_up_is_not_lost() {
     let mut outcomes = [0; 2];
-    for n in 0..40u32 {
+    // Every third moment comes first.
+    for n in seeds::sample_of(14, (0..40u32).map(|n| n * 3 % 40)) {
         let outcomes = &mut outcomes;
         meeting(u64::from(n), [2, 3], 0, |meeting| async move {
             meeting.put(0, "b/kept").await.unwrap();

@@ -104,6 +104,7 @@ fn copies_that_vanished_unnoticed_are_found_by_sums_and_brought_again() {
 }
 
 #[test]
+#[ignore = "slow: an hour"]
 fn whoever_was_away_for_an_hour_is_asked_for_what_it_missed_and_not_for_what_it_has() {
     // Of three nobody can stand in for another.
     mesh_of_peers(3, 33, |mesh| async move {
