@@ -27,7 +27,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use shoal_delta::{DeltaLog, Snapshot, walk_folder};
 use shoal_ports::{LiveStore, Planning, StoredFile, TableFile, TableStore};
 use shoal_sql::{INFORMATION_SCHEMA, Session, TEMPORARY_SCHEMA, TableName, ViewBody};
-use shoal_types::{Error, Live, LiveKind, Result, is_remote_url};
+use shoal_types::{Error, ErrorCode, Live, LiveKind, Result, is_remote_url};
 
 pub use self::entry_lookup::{EntryFacts, EntryLookup};
 pub(crate) use self::function_list::is_built_in;
@@ -292,7 +292,7 @@ impl<'a> Catalog<'a> {
 pub(crate) fn half_dropped(name: &TableName) -> Error {
     let sql = name.as_sql();
     Error::not_found(
-        format!("there is no table {name}: it is being dropped or undropped, or renamed"),
+        ErrorCode::UndefinedTable.message(&[&name]) + ": it is being dropped or undropped, or renamed",
         format!(
             "if that was interrupted, finish it with DROP TABLE {sql} or UNDROP TABLE {sql}; \
              a rename is finished when a key that may write both names reads one"
@@ -301,5 +301,5 @@ pub(crate) fn half_dropped(name: &TableName) -> Error {
 }
 
 pub(crate) fn no_table(name: &TableName) -> Error {
-    Error::not_found(format!("there is no table {name}"), "see what there is with: SHOW TABLES")
+    Error::not_found(ErrorCode::UndefinedTable.message(&[&name]), "see what there is with: SHOW TABLES")
 }

@@ -5,7 +5,7 @@ use axum::http::header::{RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
-use shoal_types::Error;
+use shoal_types::{Error, ErrorCode};
 
 use crate::view::ErrorView;
 
@@ -86,7 +86,7 @@ pub(crate) fn status_of(error: &Error) -> StatusCode {
 /// The answer where there is no route.
 pub(crate) async fn no_route(uri: Uri) -> ErrorReply {
     Error::not_found(
-        format!("there is nothing at {}", uri.path()),
+        ErrorCode::UnknownRoute.message(&[&uri.path().trim_start_matches('/')]),
         "the routes are under /v1: status, health, scrub, objects, manifests, jobs, sql, run",
     )
     .into()

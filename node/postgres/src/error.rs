@@ -1,7 +1,7 @@
 //! Errors as PostgreSQL's clients expect them: with a SQLSTATE, a hint and a position.
 
 use arrow::error::ArrowError;
-use shoal_types::{Error, ErrorClass};
+use shoal_types::{Error, ErrorClass, ErrorCode};
 
 use crate::statement::Sql;
 
@@ -41,48 +41,6 @@ pub(crate) mod state {
     pub(crate) const QUERY_CANCELED: &str = "57014";
     pub(crate) const ADMIN_SHUTDOWN: &str = "57P01";
 }
-
-/// The SQLSTATEs of the engine's refusals, by how a message begins and what it has later. The first that fits counts.
-const REFUSALS: &[(&str, &str, &str)] = &[
-    ("expected ", "", "42601"),
-    ("Unterminated", "", "42601"),
-    ("there is no table", "", "42P01"),
-    ("there is no view", "", "42P01"),
-    ("there is nothing named", "", "42P01"),
-    ("there is no schema", "", "3F000"),
-    ("there is no column", "", "42703"),
-    ("there is no function", "", "42883"),
-    ("", "No function matches the given name", "42883"),
-    ("Unsupported SQL type", "", "42704"),
-    ("a subquery used as a value gave more", "", "21000"),
-    ("cannot take square root", "", "2201F"),
-    ("Error parsing timestamp", "", "22007"),
-    ("Invalid input syntax for type interval", "", "22007"),
-    ("Regular expression did not compile", "", "2201B"),
-    ("there is no time zone", "", "22023"),
-    ("there is no savepoint", "", "3B001"),
-    ("there is no setting", "", "42704"),
-    ("SHOW ", "is not there", "42704"),
-    ("division by zero", "", "22012"),
-    ("a result is too large", "", "22003"),
-    ("Can't cast value", "", "22003"),
-    ("the value NULL", "NOT NULL", "23502"),
-    ("the value '", "is too long for the column", "22001"),
-    ("the value '", "does not fit", "22P02"),
-    ("the ", "does not fit the column", "22003"),
-    ("a row violates", "", "23514"),
-    ("'", "' is no DATE", "22007"),
-    ("'", "' is no ", "22P02"),
-    ("the schema ", "exists already", "42P06"),
-    ("the ", "exists already", "42P07"),
-    ("a transaction can change only", "", "0A000"),
-    ("", "has no column", "42703"),
-    ("", "may mean several columns", "42702"),
-    ("", "is neither in GROUP BY", "42803"),
-    ("", "in a read-only transaction", "25006"),
-    ("", "cannot run inside a transaction", "25001"),
-    ("", "not supported", "0A000"),
-];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PgError {
@@ -163,10 +121,8 @@ impl From<ArrowError> for PgError {
 fn state_of(error: &Error) -> &'static str {
     match error {
         Error::Invalid { .. } | Error::Conflict { .. } if error.is_in_doubt() => state::UNKNOWN_OUTCOME,
-        Error::Invalid { what, .. } | Error::NotFound { what, .. } => {
-            let known = REFUSALS.iter().find(|(start, part, _)| what.starts_with(start) && what.contains(part));
-            known.map_or(if matches!(error, Error::NotFound { .. }) { "42704" } else { "42000" }, |known| known.2)
-        }
+        Error::Invalid { .. } => error.code().and_then(state_of_code).unwrap_or("42000"),
+        Error::NotFound { .. } => error.code().and_then(state_of_code).unwrap_or("42704"),
         Error::Conflict { .. } => "40001",
         Error::BadData { .. } | Error::WrongGuess { .. } => state::INVALID_DATA,
         Error::OutOfMemory { .. } => "53200",
@@ -178,4 +134,36 @@ fn state_of(error: &Error) -> &'static str {
         _ if error.class() == ErrorClass::Retry => "57P03",
         _ => "XX000",
     }
+}
+
+fn state_of_code(code: ErrorCode) -> Option<&'static str> {
+    Some(match code {
+        ErrorCode::Syntax => state::SYNTAX_ERROR,
+        ErrorCode::UndefinedTable | ErrorCode::UndefinedFile => "42P01",
+        ErrorCode::UndefinedSchema => "3F000",
+        ErrorCode::UndefinedColumn | ErrorCode::MissingColumn => "42703",
+        ErrorCode::UndefinedFunction => "42883",
+        ErrorCode::UndefinedType | ErrorCode::UndefinedSetting => "42704",
+        ErrorCode::UndefinedTimeZone => "22023",
+        ErrorCode::UndefinedSavepoint => "3B001",
+        ErrorCode::TypeMismatch => "42804",
+        ErrorCode::SeveralRows => "21000",
+        ErrorCode::NegativeRoot => "2201F",
+        ErrorCode::InvalidPattern => "2201B",
+        ErrorCode::DivisionByZero => "22012",
+        ErrorCode::Overflow | ErrorCode::OutOfRange => state::OUT_OF_RANGE,
+        ErrorCode::NullViolation => "23502",
+        ErrorCode::TooLong => "22001",
+        ErrorCode::InvalidTime => "22007",
+        ErrorCode::InvalidText => state::INVALID_TEXT,
+        ErrorCode::CheckViolation => "23514",
+        ErrorCode::DuplicateSchema => "42P06",
+        ErrorCode::DuplicateName => "42P07",
+        ErrorCode::AmbiguousColumn => "42702",
+        ErrorCode::Ungrouped => "42803",
+        ErrorCode::ReadOnlyTransaction => "25006",
+        ErrorCode::ActiveTransaction => state::ACTIVE_TRANSACTION,
+        ErrorCode::NotSupported => state::NOT_SUPPORTED,
+        _ => return None,
+    })
 }

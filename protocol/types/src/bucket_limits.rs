@@ -118,7 +118,7 @@ impl Error {
 
     /// Whether a bucket's quota has refused a write.
     pub fn is_over_quota(&self) -> bool {
-        matches!(self, Self::Invalid { what, .. } if what.starts_with(Self::OVER_QUOTA))
+        matches!(self, Self::Invalid { .. }) && self.is(crate::ErrorCode::OverQuota)
     }
 }
 

@@ -1,10 +1,12 @@
 //! Errors that survive the wire and say what to do next.
 
 mod cause;
+mod code;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+pub use self::code::ErrorCode;
 use crate::{ChunkId, MeshId, OutputId, PeerId};
 
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -167,7 +169,7 @@ impl Error {
 
     /// Whether this is an [unknown outcome](Self::unknown_outcome).
     pub fn is_unknown_outcome(&self) -> bool {
-        matches!(self, Self::Invalid { what, .. } if what.starts_with(Self::IN_DOUBT))
+        matches!(self, Self::Invalid { .. }) && self.is_in_doubt()
     }
 
     /// This error, met after a write may have taken effect. One that is retried stays as it is: the next attempt
@@ -185,15 +187,17 @@ impl Error {
     pub fn is_in_doubt(&self) -> bool {
         match self {
             Self::Timeout { .. } | Self::Unreachable { .. } => true,
-            Self::Conflict { found, .. } => found.starts_with(Self::IN_DOUBT),
-            _ => self.is_unknown_outcome(),
+            Self::Conflict { .. } | Self::Invalid { .. } => {
+                matches!(self.code(), Some(ErrorCode::UnknownOutcome | ErrorCode::LostSightOf))
+            }
+            _ => false,
         }
     }
 
     /// Whether the outcome can no longer be determined. If the write is repeated, even under
     /// the same id, it may be made twice.
     pub fn is_lost_sight_of(&self) -> bool {
-        matches!(self, Self::Conflict { found, .. } if found.starts_with(Self::LOST_SIGHT_OF))
+        matches!(self, Self::Conflict { .. }) && self.is(ErrorCode::LostSightOf)
     }
 
     pub fn class(&self) -> ErrorClass {

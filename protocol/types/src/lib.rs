@@ -50,7 +50,7 @@ pub use bucket::{BucketChange, BucketName, BucketSettings};
 pub use bucket_limits::{BucketLimits, ExpiryRule, LimitsChange};
 pub use condition::{DiskState, Garbage, LastScrub, PeerCondition, ScrubProgress};
 pub use disaster::{RecoveryRecord, Survivor};
-pub use error::{Error, ErrorClass, Result};
+pub use error::{Error, ErrorClass, ErrorCode, Result};
 pub use former_names::*;
 pub use hashed::HashedChunk;
 pub use ids::{

@@ -9,6 +9,12 @@ from typing import Any
 _PLACE = re.compile(r"\(line (\d+), column (\d+)\)$")
 _CONTROL = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 
+#: The codes that this package acts on, and their messages at peers before 0.5.0, which send no codes.
+_EARLIER = [
+    ("unknown_outcome", r"(?s).*whether the change was made is unknown"),
+    ("unknown_parameter", r"POST /v1/\S* takes no parameter '"),
+]
+
 
 class Error(Exception):
     """A request that failed.
@@ -20,6 +26,8 @@ class Error(Exception):
     #: What kind of error it is, for programs: ``invalid``, ``not_found``,
     #: ``no_quorum``, … The manual's page on HTTP lists them.
     kind: str
+    #: Its cause, where the kind does not tell it: ``undefined_table``, ``division_by_zero``, …
+    code: str | None = None
     #: What happened.
     message: str
     #: What to do next; may be empty.
@@ -45,9 +53,18 @@ class Error(Exception):
         return _CONTROL.sub(lambda control: repr(control[0])[1:-1], "\n".join(parts).replace("\r\n", "\n"))
 
 
+def unknown_outcome(cause: str, hint: str, kind: str = "invalid") -> Error:
+    """The error of a job that may have taken effect."""
+    error = Error(f"the outcome of the job is unknown: {cause}", hint, kind)
+    error.code = "unknown_outcome"
+    return error
+
+
 def error_of(view: Mapping[str, Any], query: str | None = None) -> Error:
     """The error that a peer tells as JSON."""
-    return Error(str(view.get("message", "")), str(view.get("hint", "")), str(view.get("kind", "bug")), query)
+    error = Error(str(view.get("message", "")), str(view.get("hint", "")), str(view.get("kind", "bug")), query)
+    error.code = view.get("code") or next((code for code, words in _EARLIER if re.match(words, error.message)), None)
+    return error
 
 
 def _excerpt(query: str, message: str) -> str | None:

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 COMMIT_TRIES = 3
 COMMIT_PAUSE_SECONDS = 1.0
 _REFUSALS = {"invalid", "not_found", "conflict", "forbidden", "unauthenticated", "bad_data"}
-_IN_DOUBT = ("whether the change was made is unknown", "the outcome of the job is unknown")
+_IN_DOUBT = {"unknown_outcome", "lost_sight_of"}
 
 
 @dataclass(frozen=True)
@@ -138,13 +138,14 @@ class Statement:
             try:
                 return self._run_in(transaction)
             except Error as error:
-                if error.kind in _REFUSALS and not any(words in error.message for words in _IN_DOUBT):
+                if error.kind in _REFUSALS and error.code not in _IN_DOUBT:
                     with suppress(Error):
                         Statement(self.connection, self.gateway, "ROLLBACK")._run_in(transaction)
                     raise
                 if tries == COMMIT_TRIES:
                     hint = "the transaction may have been committed; before you repeat it, look at DESCRIBE HISTORY"
-                    raise Error(error.message, hint, error.kind) from None
+                    error.hint, error.code = hint, "unknown_outcome"
+                    raise error from None
             tries += 1
             time.sleep(COMMIT_PAUSE_SECONDS)
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Literal, Union
 
-from ._error import Error
+from ._error import Error, unknown_outcome
 from ._http import Gateway, PeerLost, PeersLost, Tick
 from ._terms import NO_TERMS, Terms
 from ._verification import warn_of_findings
@@ -136,7 +136,7 @@ class Submission:
         """Turns to another peer after one that may have the request. Raises if it must not or cannot be sent again."""
         if self._is_write and self._is_unnamed:
             hint = "it was not sent again; before you repeat it, see whether it took effect: DESCRIBE HISTORY 'TABLE'"
-            raise Error(f"the outcome of the job is unknown: {lost.message}", hint, lost.kind) from None
+            raise unknown_outcome(lost.message, hint, lost.kind) from None
         self._is_resent = True
         self._losses.append(lost.message)
         self._switch(lost)
@@ -158,11 +158,11 @@ class Submission:
         try:
             return self.gateway.ask("POST", self._path, {**self._parameters, **resent}, body=self._body, tick=tick)
         except Error as error:
-            if not (error.message.startswith("POST /v1/") and " takes no parameter '" in error.message):
+            if error.code != "unknown_parameter":
                 raise
         older = f"the peer at {self.gateway.address} is older than this package"
         if self._is_resent and self._is_write:
-            raise Error(f"the outcome of the job is unknown: {older}, and cannot continue it", self._remedy())
+            raise unknown_outcome(f"{older}, and cannot continue it", self._remedy())
         if terms := self._terms.parameters():
             raise Error(f"{older}, and does not take: {', '.join(terms)}", "update the peer")
         if self._needs_options:

@@ -7,7 +7,7 @@ use futures::StreamExt;
 use futures::channel::oneshot;
 use shoal_runtime::{Answer, Peer, Update};
 use shoal_types::{
-    Error, ErrorClass, Fingerprint, JobEvent, JobId, JobOptions, JobState, JobWork, Query, RequestId, Result,
+    Error, ErrorClass, ErrorCode, Fingerprint, JobEvent, JobId, JobOptions, JobState, JobWork, Query, RequestId, Result,
 };
 
 use crate::compute::{ClientKind, JobSpec, decode_answer, fingerprint, write_answer};
@@ -263,7 +263,7 @@ async fn setback(world: &World, peer: &Peer, job: JobId, error: Error) -> Setbac
 
 /// Whether a job has failed because peers died while they ran one of its tasks.
 pub(crate) fn blames_a_task(error: &Error) -> bool {
-    error.to_string().contains("takes down the peers")
+    error.is(ErrorCode::DeadlyTask)
 }
 
 /// Adds an event of a job to the run's story.

@@ -7,7 +7,7 @@ use std::error::Error as StdError;
 use arrow::error::ArrowError;
 use datafusion::common::DataFusionError;
 use parquet::errors::ParquetError;
-use shoal_types::Error;
+use shoal_types::{Error, ErrorCode};
 
 pub use diagnostics::{parser_message, parser_stop, refuse_unknown_schemes, source_position};
 
@@ -148,11 +148,13 @@ fn is_arithmetic_error(error: &ArrowError) -> bool {
 /// Converts an arithmetic or cast error to a user error with a hint.
 fn arithmetic_error(error: &ArrowError) -> Error {
     let (what, hint) = match error {
-        ArrowError::DivideByZero => ("division by zero".to_owned(), "nullif(…, 0) as the divisor gives NULL instead"),
+        ArrowError::DivideByZero => {
+            (ErrorCode::DivisionByZero.message(&[]), "nullif(…, 0) as the divisor gives NULL instead")
+        }
         ArrowError::ArithmeticOverflow(what) => {
             let what = what.trim_start_matches("Overflow happened on: ");
             (
-                format!("a result is too large for its type: {what}"),
+                ErrorCode::Overflow.message(&[&what]),
                 "cast one side first, as: cast(… AS DECIMAL(38, 0)); one with a fraction as DOUBLE",
             )
         }

@@ -7,7 +7,7 @@ use arrow::datatypes::{DataType, Int64Type};
 use datafusion::common::{Result as DfResult, ScalarValue, exec_err, plan_err};
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
 use shoal_arrow::error::external;
-use shoal_types::Error;
+use shoal_types::{Error, ErrorCode};
 
 /// Returns a function that unwraps a struct of value and row count. It fails if the count exceeds one.
 pub fn only_value() -> Arc<ScalarUDF> {
@@ -16,7 +16,7 @@ pub fn only_value() -> Arc<ScalarUDF> {
 
 /// Builds the error for a scalar subquery with several rows.
 pub fn several_rows_error() -> Error {
-    Error::invalid("a subquery used as a value gave more than one row", "add LIMIT 1, an aggregate, or use IN")
+    Error::invalid(ErrorCode::SeveralRows.message(&[]), "add LIMIT 1, an aggregate, or use IN")
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]

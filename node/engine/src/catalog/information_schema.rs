@@ -3,7 +3,7 @@
 use arrow::datatypes::SchemaRef;
 use shoal_arrow::type_names::sql_type_name;
 use shoal_sql::{CATALOG, ViewBody};
-use shoal_types::{Error, ErrorClass, Result};
+use shoal_types::{Error, ErrorClass, ErrorCode, Result};
 
 use super::{Catalog, CatalogEntry};
 use crate::front_end::QueryDerivation;
@@ -19,7 +19,7 @@ pub(super) async fn rows(catalog: &Catalog<'_>, table: &str) -> Result<ViewBody>
         "columns" => &["column_name", "ordinal_position", "data_type", "is_nullable", "comment"],
         "schemata" => return schemata(catalog).await,
         _ => {
-            let what = format!("there is no table information_schema.{table}");
+            let what = ErrorCode::UndefinedTable.message(&[&format!("information_schema.{table}")]);
             return Err(Error::not_found(what, "it has: schemata, tables, views, columns"));
         }
     };

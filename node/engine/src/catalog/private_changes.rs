@@ -4,7 +4,7 @@ use std::sync::{MutexGuard, PoisonError};
 
 use shoal_delta::PendingPlace;
 use shoal_sql::{NameChange, StoredKind, TableName};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 use uuid::Uuid;
 
 use super::scratch::{SCRATCH_LIFETIME_MS, new_scratch_id, scratch_root, temporary_root};
@@ -38,7 +38,7 @@ impl Catalog<'_> {
     pub(crate) fn check_change(&self, name: &TableName) -> Result<()> {
         self.check_write(&name.folder)?;
         if self.with_transaction(|it| it.is_read_only) == Some(true) && self.temporary_name(&name.folder).is_none() {
-            let what = format!("{name} cannot be changed in a read-only transaction");
+            let what = ErrorCode::ReadOnlyTransaction.message(&[&format!("{name} cannot be")]);
             return Err(Error::invalid(what, "end it, and BEGIN without READ ONLY"));
         }
         Ok(())

@@ -10,7 +10,7 @@ use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, Sca
 use shoal_arrow::error::external;
 use shoal_sql::postgres::{ColumnType, Lookup, array_elements, parse_ident, quote_ident, respelled_time};
 use shoal_sql::{CATALOG, quoted_text};
-use shoal_types::Error;
+use shoal_types::{Error, ErrorCode};
 
 use super::TIME_TEXT;
 use super::numerics::{DIGITS, digits};
@@ -136,7 +136,7 @@ fn look_up(lookup: &str, key: &str, answers: &HashMap<String, String>) -> DfResu
     let has_catalog = parts.len() == 3 && parts[0] == CATALOG;
     match answers.get(&parts[usize::from(has_catalog)..].join(".")) {
         None if lookup == Lookup::Oid => Err(external(Error::not_found(
-            format!("there is no table {key}"),
+            ErrorCode::UndefinedTable.message(&[&key]),
             "to_regclass gives NULL for such a name",
         ))),
         oid => Ok(oid.cloned()),

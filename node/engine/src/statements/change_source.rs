@@ -7,7 +7,7 @@ use arrow::datatypes::{DataType, Field, Schema};
 use shoal_arrow::answer_reader::read_frames;
 use shoal_ports::Records;
 use shoal_sql::{QueryPart, RowChange};
-use shoal_types::{Error, Format, JobPlan, LiveDefinition, LiveKind, Result};
+use shoal_types::{Error, ErrorCode, Format, JobPlan, LiveDefinition, LiveKind, Result};
 
 use super::request::StatementRequest;
 use crate::catalog::CatalogEntry;
@@ -36,7 +36,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     let part = QueryPart::SourceChanges(fields.iter().map(|field| field.name().clone()).collect());
     let job = request.job(&request.prepare(part, None).await?, Sink::Answer).await?;
     let frames = request.catalog.planning.evaluate(job).await.map_err(|error| match error {
-        Error::Invalid { what, .. } if what.contains("should give one value") => Error::invalid(
+        error if error.is(ErrorCode::SubqueryTooLarge) => Error::invalid(
             format!("these are too many rows for one {} of a source", change.operation),
             "change fewer at a time, with a WHERE on ranges of the key",
         ),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use shoal_sql::{CreateView, IfExists, Parameters, QueryPart, SessionSettings, TEMPORARY_SCHEMA, table_folder};
-use shoal_types::{Error, JobPlan, Result, is_remote_url};
+use shoal_types::{Error, ErrorCode, JobPlan, Result, is_remote_url};
 
 use super::create_table::{claim_folder, name_is_taken};
 use super::repeated::is_written;
@@ -119,7 +119,7 @@ pub(super) async fn schema(request: &StatementRequest<'_>, if_not_exists: bool) 
         request.catalog.with_transaction(|it| it.changes.schemas.insert(name.folder.clone(), true));
     }
     if !is_new && !if_not_exists && !is_written(request, &file, &content).await? {
-        return Err(Error::invalid(format!("the schema {name} exists already"), "say CREATE SCHEMA IF NOT EXISTS"));
+        return Err(Error::invalid(ErrorCode::DuplicateSchema.message(&[&name]), "say CREATE SCHEMA IF NOT EXISTS"));
     }
     request.summary(None)
 }

@@ -6,7 +6,7 @@ use shoal_database::{DatabaseUrl, DatabaseWrite, IfTableExists};
 use shoal_formats::write::WriteOptions;
 use shoal_ports::CommitSearch;
 use shoal_sql::{Parameters, TableAction, TableStatement, is_database_url, parse_table_statement};
-use shoal_types::{Error, JobPlan, QuerySource, Result};
+use shoal_types::{Error, ErrorCode, JobPlan, QuerySource, Result};
 
 use super::CatalogChange;
 use super::repeated::transaction_id;
@@ -39,7 +39,7 @@ pub(super) async fn plan(
     planning.check_write(&write.url.to_string())?;
     if catalog.is_in_transaction() {
         let hint = "ROLLBACK could not undo it: run it after COMMIT, or turn autocommit on";
-        return Err(Error::invalid("COPY to a database cannot run inside a transaction", hint));
+        return Err(Error::invalid(ErrorCode::ActiveTransaction.message(&[&"COPY to a database"]), hint));
     }
     let query = match SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) {
         true => Box::pin(catalog.prepare_sql(source, QueryDerivation::rows(), None)).await?.0,

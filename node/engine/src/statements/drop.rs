@@ -4,7 +4,7 @@ use arrow::array::{RecordBatch, new_null_array};
 use arrow::datatypes::DataType;
 use shoal_delta::DropEnd;
 use shoal_sql::{DropKind, TableName};
-use shoal_types::{Error, JobPlan, LiveKind, Result};
+use shoal_types::{Error, ErrorCode, JobPlan, LiveKind, Result};
 
 use super::request::{StatementRequest, rows_in};
 use super::undrop::delete_expired;
@@ -153,7 +153,7 @@ pub(super) fn schema_in_use(schema: &TableName, name: &str, entry: &CatalogEntry
 
 pub(super) fn no_schema(name: &TableName) -> Error {
     Error::not_found(
-        format!("there is no schema {name}"),
+        ErrorCode::UndefinedSchema.message(&[&name]),
         "one that CREATE SCHEMA has not made ends with its last table",
     )
 }

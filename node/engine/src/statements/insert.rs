@@ -8,7 +8,7 @@ use shoal_arrow::answer_reader::read_frames;
 use shoal_delta::Isolation;
 use shoal_ports::Records;
 use shoal_sql::{Insert, InsertColumns, QueryPart, TargetDefinition};
-use shoal_types::{Error, Format, JobPlan, LiveDefinition, LiveKind, Result};
+use shoal_types::{Error, ErrorCode, Format, JobPlan, LiveDefinition, LiveKind, Result};
 
 use super::request::{ColumnMapping, StatementRequest, find_column, names, rows_in};
 use super::rules::target_definition;
@@ -65,7 +65,7 @@ async fn append(request: &StatementRequest<'_>, insert: &Insert, source: &LiveDe
     let query = request.assigned_rows(query, &given, &mapping, &schema).await?;
     let answer = request.catalog.planning.evaluate(request.job(&query, Sink::Answer).await?).await;
     let frames = answer.map_err(|error| match error {
-        Error::Invalid { what, .. } if what.contains("should give one value") => Error::invalid(
+        error if error.is(ErrorCode::SubqueryTooLarge) => Error::invalid(
             "these are too many rows for one INSERT into a source",
             format!("insert fewer, or write them to a file and send that: shoal append FILE {}", request.name.folder),
         ),

@@ -7,7 +7,7 @@ use shoal_sql::{
     CreateMacro, IfExists, MacroDefinition, MacroExpansion, MacroName, MacroStatement, Parameters, SessionSettings,
     TEMPORARY_SCHEMA, TableName, Views, is_database_url, needs_session,
 };
-use shoal_types::{Error, JobPlan, Result};
+use shoal_types::{Error, ErrorCode, JobPlan, Result};
 
 use super::in_session::status;
 use crate::catalog::{Catalog, is_built_in, macro_file};
@@ -81,7 +81,7 @@ async fn create(catalog: &Catalog<'_>, text: &str, settings: &SessionSettings, c
     let exists = || match if_exists {
         IfExists::Keep => Ok(()),
         _ => Err(Error::invalid(
-            format!("the {noun} {name} exists already"),
+            ErrorCode::DuplicateName.message(&[&noun, &name]),
             format!("say CREATE OR REPLACE {}", noun.to_uppercase()),
         )),
     };
@@ -159,7 +159,7 @@ fn set_temporary(catalog: &Catalog<'_>, name: &str, definition: Option<&str>) ->
 
 fn check_change(catalog: &Catalog<'_>, name: &MacroName, file: &str) -> Result<()> {
     if catalog.is_in_transaction() {
-        let what = format!("a change of the stored function or macro {name} cannot run inside a transaction");
+        let what = ErrorCode::ActiveTransaction.message(&[&format!("a change of the stored function or macro {name}")]);
         return Err(Error::invalid(what, "run it after COMMIT, or make it TEMP"));
     }
     catalog.check_write(file.split_once('/').map_or(file, |(schema, _)| schema))

@@ -2,7 +2,7 @@
 
 use shoal_ports::StoredFile;
 use shoal_sql::{Rename, TableName, with_view_name};
-use shoal_types::{Error, JobPlan, Result, is_remote_url};
+use shoal_types::{Error, ErrorCode, JobPlan, Result, is_remote_url};
 
 use super::create_table::claim_folder;
 use super::repeated::{is_written, own_commit};
@@ -29,7 +29,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, rename: &Rename) -> Res
         Some(_) if is_ours => {}
         Some(entry) => {
             let hint = format!("choose another name, or say DROP {} {} first", entry.keywords(), to.as_sql());
-            return Err(Error::invalid(format!("the {} {to} exists already", entry.kind()), hint));
+            return Err(Error::invalid(ErrorCode::DuplicateName.message(&[&entry.kind(), &to]), hint));
         }
         None => claim_folder(target).await?,
     }

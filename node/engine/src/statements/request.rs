@@ -6,7 +6,7 @@ use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_delta::{ColumnRules, DataFile, Isolation, Snapshot, StreamProgress, TableMetadata, Transaction};
 use shoal_sql::{QueryPart, TableName, TargetDefinition};
-use shoal_types::{Error, JobPlan, QuerySource, Result};
+use shoal_types::{Error, ErrorCode, JobPlan, QuerySource, Result};
 
 use crate::catalog::Catalog;
 use crate::front_end::QueryDerivation;
@@ -166,7 +166,10 @@ impl<'a> StatementRequest<'a> {
     /// Finds a column of the table, whatever its capitals.
     pub(super) fn column(&self, schema: &Schema, name: &str) -> Result<usize> {
         find_column(schema, name).ok_or_else(|| {
-            Error::invalid(format!("{} has no column {name}", self.name), format!("its columns are: {}", names(schema)))
+            Error::invalid(
+                ErrorCode::MissingColumn.message(&[&self.name, &name]),
+                format!("its columns are: {}", names(schema)),
+            )
         })
     }
 }

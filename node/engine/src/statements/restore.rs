@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::array::{Int64Array, StringArray};
 use shoal_delta::Isolation;
 use shoal_sql::TableVersion;
-use shoal_types::{Error, JobPlan, Result};
+use shoal_types::{Error, ErrorCode, JobPlan, Result};
 
 use super::request::{StatementRequest, batch, rows_in};
 use crate::catalog::CatalogTable;
@@ -16,7 +16,7 @@ pub(super) async fn restore(request: &StatementRequest<'_>, version: TableVersio
     let CatalogTable { log, snapshot: latest } = request.catalog.table(request.name).await?;
     let earlier = request.catalog.table_in(&request.name.folder, Some(version)).await?;
     let Some(CatalogTable { snapshot: earlier, .. }) = earlier else {
-        return Err(Error::not_found(format!("there is no table {}", request.name), "it was dropped just now"));
+        return Err(Error::not_found(ErrorCode::UndefinedTable.message(&[&request.name]), "it was dropped just now"));
     };
     let mut transaction = request.begin("RESTORE", Some(&latest), Isolation::Replaces);
     log.plan_restore(&mut transaction, &latest, &earlier).await?;

@@ -11,7 +11,7 @@ use shoal_sql::{
     OpenTransaction, Parameters, Session, TableAction, TableName, TableStatement, TransactionControl,
     parse_transaction_control,
 };
-use shoal_types::{Error, QuerySource, Result};
+use shoal_types::{Error, ErrorCode, QuerySource, Result};
 
 use self::fate::Fate;
 pub(super) use self::journal::finish_commits;
@@ -74,7 +74,7 @@ pub(super) async fn check_allowed(catalog: &Catalog<'_>, statement: &TableStatem
         return Ok(());
     }
     if catalog.with_transaction(|it| it.is_read_only) == Some(true) && !is_temporary {
-        let what = format!("{name} cannot be changed in a read-only transaction");
+        let what = ErrorCode::ReadOnlyTransaction.message(&[&format!("{name} cannot be")]);
         return Err(Error::invalid(what, "end it, and BEGIN without READ ONLY"));
     }
     if matches!(action, TableAction::ChangeRows(_)) {
@@ -93,7 +93,7 @@ pub(super) async fn check_allowed(catalog: &Catalog<'_>, statement: &TableStatem
         _ => return Ok(()),
     };
     Err(match catalog.is_in_transaction() {
-        true => Error::invalid(format!("{what} cannot run inside a transaction"), "run it after COMMIT"),
+        true => Error::invalid(ErrorCode::ActiveTransaction.message(&[&what]), "run it after COMMIT"),
         false => Error::invalid(format!("{what} cannot have the temporary name {name}"), "name another schema"),
     })
 }

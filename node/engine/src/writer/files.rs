@@ -22,7 +22,7 @@ use shoal_delta::{
 use shoal_exec::programs::ProgramRunner;
 use shoal_formats::hive::FolderEscapes;
 use shoal_sql::RowAction;
-use shoal_types::{Error, Manifest, Result, is_remote_url};
+use shoal_types::{Error, ErrorCode, Manifest, Result, is_remote_url};
 use uuid::Uuid;
 
 use super::assign::assign;
@@ -147,7 +147,7 @@ pub(super) fn conform(rows: &RecordBatch, sources: &[Option<usize>], schema: &Sc
             None => new_null_array(field.data_type(), rows.num_rows()),
         };
         if !field.is_nullable() && values.logical_null_count() > 0 {
-            let what = format!("the value NULL does not fit the column {}, which is NOT NULL", field.name());
+            let what = ErrorCode::NullViolation.message(&[&field.name()]);
             return Err(external(Error::invalid(what, "nothing was changed; give a value, or leave those rows out")));
         }
         columns.push(values);

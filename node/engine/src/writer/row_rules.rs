@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use shoal_arrow::error::{external, planning_error};
 use shoal_delta::TableMetadata;
 use shoal_sql::{RuleExpression, RuleUse, rule_names_column, shown_check, shown_rule};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use super::PartitionCondition;
 use super::assign::assign;
@@ -140,7 +140,7 @@ impl RowRule {
             return Ok(());
         }
         let (row, schema) = (holds.iter().take_while(|holds| *holds == Some(true)).count(), rows.schema());
-        let (mut what, mut before) = (format!("a row violates {}", self.describe(&schema)), ':');
+        let (mut what, mut before) = (ErrorCode::CheckViolation.message(&[&self.describe(&schema)]), ':');
         for at in (0..rows.num_columns()).filter(|at| self.uses(*at, &schema)) {
             let values = ArrayFormatter::try_new(rows.column(at), &FormatOptions::new().with_null("NULL"))?;
             what += &format!("{before} {} is {:.80}", schema.field(at).name(), values.value(row).try_to_string()?);

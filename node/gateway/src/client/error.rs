@@ -1,4 +1,4 @@
-use shoal_types::{Error, ErrorClass};
+use shoal_types::{Error, ErrorClass, ErrorCode};
 
 /// Why a request came to nothing.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -69,7 +69,7 @@ impl ClientError {
             Self::Silent { .. } => "look at that machine, or ask another peer with --peer HOST:PORT".into(),
             Self::Strange { .. } => "name a peer's gateway as --peer HOST:PORT; shoal up prints its own".into(),
             // This client asks only for routes that its own release has.
-            Self::Shoal(Error::NotFound { what, .. }) if what.starts_with("there is nothing at /v1/") => {
+            Self::Shoal(error) if error.is(ErrorCode::UnknownRoute) => {
                 "that peer may run an earlier release, as shoal status shows: upgrade it".into()
             }
             Self::Shoal(error) => error.hint(),
@@ -86,8 +86,7 @@ impl ClientError {
 
     /// Whether the peer is older than the options of jobs, and has started nothing.
     pub fn refuses_job_options(&self) -> bool {
-        matches!(self, Self::Shoal(Error::Invalid { what, .. })
-            if what.starts_with("POST /v1/") && what.contains(" takes no parameter '"))
+        matches!(self, Self::Shoal(error) if error.is(ErrorCode::UnknownParameter))
     }
 
     pub(super) fn from_http(address: &str, error: &reqwest::Error) -> Self {

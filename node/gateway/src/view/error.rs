@@ -1,10 +1,11 @@
 use data_encoding::BASE64;
-use serde::{Deserialize, Serialize};
+use serde::ser::SerializeMap;
+use serde::{Deserialize, Serialize, Serializer};
 use shoal_types::{Error, wire};
 
-/// An error, for people (`message`, `hint`), scripts (`kind`) and our own
+/// An error, for people (`message`, `hint`), scripts (`kind`, and in JSON `code`) and our own
 /// client (`detail`).
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct ErrorView {
     /// The error's variant, in snake case: `not_found`, `no_quorum`, …
     pub kind: String,
@@ -13,7 +14,7 @@ pub struct ErrorView {
     pub hint: String,
     /// The typed error as a wire frame in base64, so that nothing is lost on
     /// the way to a client that knows the type.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default)]
     pub detail: Option<String>,
 }
 
@@ -31,6 +32,22 @@ impl ErrorView {
             None if self.kind == "not_found" => Error::NotFound { what: self.message, hint: self.hint },
             None => Error::Invalid { what: self.message, hint: self.hint },
         }
+    }
+}
+
+impl Serialize for ErrorView {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut keys = serializer.serialize_map(None)?;
+        keys.serialize_entry("kind", &self.kind)?;
+        if let Some(code) = self.clone().into_error().code() {
+            keys.serialize_entry("code", code.as_str())?;
+        }
+        keys.serialize_entry("message", &self.message)?;
+        keys.serialize_entry("hint", &self.hint)?;
+        if let Some(detail) = &self.detail {
+            keys.serialize_entry("detail", detail)?;
+        }
+        keys.end()
     }
 }
 
@@ -89,6 +106,13 @@ mod tests {
         };
         let json = serde_json::to_string(&ErrorView::from(&error)).unwrap();
         assert_eq!(serde_json::from_str::<ErrorView>(&json).unwrap().into_error(), error);
+    }
+
+    #[test]
+    fn json_has_the_code_of_an_error_that_has_one() {
+        let code = |error: Error| serde_json::to_value(ErrorView::from(&error)).unwrap().get("code").cloned();
+        assert_eq!(code(Error::unknown_outcome("a peer died", "")), Some("unknown_outcome".into()));
+        assert_eq!(code(Error::Cancelled), None);
     }
 
     #[test]

@@ -12,8 +12,8 @@ use shoal_cluster::common::lock;
 use shoal_objects::gc::holds::Hold;
 use shoal_ports::{BoxFuture, LiveStore, Planning, TableFile, TableSource, TableStore};
 use shoal_types::{
-    Caller, ChunkId, Error, JobId, JobPlan, JobTerms, ObjectName, ProgramReport, Query, QuerySource, Reach, RemoteFile,
-    ReplicationFactor, Result, is_remote_url,
+    Caller, ChunkId, Error, ErrorCode, JobId, JobPlan, JobTerms, ObjectName, ProgramReport, Query, QuerySource, Reach,
+    RemoteFile, ReplicationFactor, Result, is_remote_url,
 };
 
 use crate::jobs::kept_answers::{Claim, Lookup};
@@ -184,7 +184,7 @@ impl Planning for Tables {
                     bytes += frame.len();
                     if bytes > bound {
                         return Err(Error::invalid(
-                            format!("a subquery that should give one value gives more than {bound} bytes"),
+                            ErrorCode::SubqueryTooLarge.message(&[&bound]),
                             "add an aggregate or LIMIT 1 to it",
                         ));
                     }
@@ -377,7 +377,7 @@ pub(super) fn has_hidden_part(path: &str) -> bool {
 fn some(files: Vec<TableFile>, table: &str) -> Result<Vec<TableFile>> {
     if files.is_empty() {
         return Err(Error::not_found(
-            format!("there is no table '{table}': no object of the mesh has that name"),
+            ErrorCode::UndefinedTable.message(&[&format!("'{table}': no object of the mesh has that name")]),
             "see what there is with: shoal ls; bring a local file in with: shoal put FILE BUCKET/",
         ));
     }

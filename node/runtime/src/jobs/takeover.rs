@@ -8,7 +8,7 @@ use shoal_cluster::common::member_table::MemberEntry;
 use shoal_messages::Capability;
 use shoal_ports::{Flow, FlowWriter};
 use shoal_types::{
-    Error, Etag, FlowHeader, JobId, JobStanding, JobWork, PeerId, Request, Response, Result, Salvage, wire,
+    Error, ErrorCode, Etag, FlowHeader, JobId, JobStanding, JobWork, PeerId, Request, Response, Result, Salvage, wire,
 };
 
 use crate::jobs::coordinator::{CoordinatorArgs, JobOrigin};
@@ -33,18 +33,16 @@ const SCRIPT_TRIES_MAX: u32 = 20;
 /// A successor that dies so soon after it began to plan was most likely killed by the statement.
 const FATAL_PLANNING_MS: u64 = 5_000;
 
-const SUPERSEDED: &str = "another coordinator has taken it over";
-
 /// What the workers have of a job, by peer.
 pub(crate) type SalvageByPeer = Vec<(PeerId, Executor, Vec<Salvage>)>;
 
 /// A worker's answer to a coordinator of an earlier epoch.
 pub(super) fn superseded(job: JobId) -> Error {
-    Error::Conflict { name: format!("job {job}"), found: SUPERSEDED.into() }
+    Error::Conflict { name: format!("job {job}"), found: ErrorCode::Superseded.message(&[]) }
 }
 
 pub(super) fn is_superseded(error: &Error) -> bool {
-    matches!(error, Error::Conflict { found, .. } if found == SUPERSEDED)
+    error.is(ErrorCode::Superseded)
 }
 
 impl Jobs {

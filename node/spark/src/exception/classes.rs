@@ -1,6 +1,6 @@
 //! Which exception, and which SQLSTATE, Spark has for a class of errors.
 
-use shoal_types::Error;
+use shoal_types::{Error, ErrorCode};
 
 use self::Exception::*;
 
@@ -149,15 +149,16 @@ pub(super) fn exception_of(class: Option<&str>, message: &str, error: &Error) ->
 /// Returns Spark's class for an error that the engine raises by itself, in the words of Shoal's SQL.
 pub(super) fn of_engine_error(error: &Error, text: &str) -> Option<&'static str> {
     let begins = |starts: &[&str]| starts.iter().any(|start| text.starts_with(start));
+    let code = ErrorCode::of_message(text);
     Some(match error {
-        Error::Invalid { .. } if begins(&["a result is too large", "a sum is too large"]) => "ARITHMETIC_OVERFLOW",
-        Error::Invalid { .. } if begins(&["division by zero"]) => "DIVIDE_BY_ZERO",
-        Error::Invalid { .. } if begins(&["a subquery used as a value gave more"]) => "SCALAR_SUBQUERY_TOO_MANY_ROWS",
-        Error::Invalid { .. } if begins(&["a row of the table matches several"]) => {
+        Error::Invalid { .. } if code == Some(ErrorCode::Overflow) => "ARITHMETIC_OVERFLOW",
+        Error::Invalid { .. } if code == Some(ErrorCode::DivisionByZero) => "DIVIDE_BY_ZERO",
+        Error::Invalid { .. } if code == Some(ErrorCode::SeveralRows) => "SCALAR_SUBQUERY_TOO_MANY_ROWS",
+        Error::Invalid { .. } if code == Some(ErrorCode::SeveralMatches) => {
             "DELTA_MULTIPLE_SOURCE_ROW_MATCHING_TARGET_ROW_IN_MERGE"
         }
-        Error::NotFound { .. } if begins(&["there is no schema"]) => "SCHEMA_NOT_FOUND",
-        Error::NotFound { .. } if begins(&["there is no table", "there is no view"]) && !text.contains('\'') => {
+        Error::NotFound { .. } if code == Some(ErrorCode::UndefinedSchema) => "SCHEMA_NOT_FOUND",
+        Error::NotFound { .. } if code == Some(ErrorCode::UndefinedTable) && !text.contains('\'') => {
             "TABLE_OR_VIEW_NOT_FOUND"
         }
         Error::NotFound { .. } if begins(&["there is no", "cannot read"]) => "PATH_NOT_FOUND",

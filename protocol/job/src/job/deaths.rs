@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use shoal_types::{Error, JobEvent, OutputId, PeerId, Suspect};
+use shoal_types::{Error, ErrorCode, JobEvent, OutputId, PeerId, Suspect};
 
 use super::{Action, Job, Place};
 use crate::task::{Death, Proof};
@@ -166,7 +166,11 @@ impl Job {
         if self.time.is_some() && !is_stormy && is_pattern(&deaths) {
             let peers: Vec<String> = deaths.iter().map(|death| death.peer.short().to_string()).collect();
             return Some(Error::invalid(
-                format!("task {id} ({}) takes down the peers that run it: {}", stage.title(), peers.join(", ")),
+                format!(
+                    "{}: {}",
+                    ErrorCode::DeadlyTask.message(&[&format!("{id} ({})", stage.title())]),
+                    peers.join(", ")
+                ),
                 "their logs tell why; if they ran out of memory, lower --task-memory, or limit a program's memory",
             ));
         }

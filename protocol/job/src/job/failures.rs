@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use shoal_types::{Error, ErrorClass, JobEvent, OutputId, PeerId};
+use shoal_types::{Error, ErrorClass, ErrorCode, JobEvent, OutputId, PeerId};
 
 use super::{Action, Job, Phase, Place};
 use crate::task::TaskState;
@@ -123,5 +123,5 @@ impl Job {
 }
 
 fn may_pass(error: &Error) -> bool {
-    error.class() == ErrorClass::Retry || error.hint() == Error::KILLED_PROCESS_HINT
+    error.class() == ErrorClass::Retry || error.is(ErrorCode::KilledProcess)
 }

@@ -7,7 +7,7 @@
 use datafusion::common::utils::datafusion_strsim::levenshtein;
 use datafusion::common::{Column, DataFusionError, SchemaError};
 use datafusion::sql::sqlparser::tokenizer::{Location, Span};
-use shoal_types::Error;
+use shoal_types::{Error, ErrorCode};
 
 const LOOK: &str = "see what a table holds with: SELECT * FROM '…' LIMIT 5";
 
@@ -88,12 +88,12 @@ fn schema(error: &SchemaError) -> (String, String) {
                 0 => "a text is written in single quotes: 'abc'".to_owned(),
                 _ => format!("there are: {}; a text is written in single quotes", list_columns(valid_fields)),
             };
-            (format!("there is no column {}", format_column(field)), hint)
+            (ErrorCode::UndefinedColumn.message(&[&format_column(field)]), hint)
         }
         SchemaError::AmbiguousReference { field } => {
             let name = field.name();
             let hint = format!("say of which, as in: a.{name}; of two in the answer, name one with AS");
-            (format!("{name} may mean several columns"), hint)
+            (ErrorCode::AmbiguousColumn.message(&[&name]), hint)
         }
         SchemaError::DuplicateQualifiedField { name, .. } | SchemaError::DuplicateUnqualifiedField { name } => {
             (format!("two columns are called {name}"), "name one of them with AS".to_owned())
@@ -130,7 +130,7 @@ fn list_columns(columns: &[Column]) -> String {
 fn plan(message: &str) -> (String, String) {
     if let Some(column) = between(message, "column \"", "\" must appear in the GROUP BY") {
         let column = column.rsplit('.').next().unwrap_or(column);
-        let what = format!("{column} is neither in GROUP BY nor within an aggregate");
+        let what = ErrorCode::Ungrouped.message(&[&column]);
         return (what, format!("add it to GROUP BY, or take one value of each group: any_value({column})"));
     }
     if let Some(name) = between(message, "Invalid function '", "'") {
@@ -140,7 +140,19 @@ fn plan(message: &str) -> (String, String) {
             Some(other) => format!("did you mean {other}?"),
             None => "SQL's functions are listed in docs/sql.md".to_owned(),
         };
-        return (format!("there is no function {name}"), hint);
+        return (ErrorCode::UndefinedFunction.message(&[&name]), hint);
+    }
+    if let Some(name) = between(message, "table function '", "' not found") {
+        let hint = "SHOW FUNCTIONS lists them; files are listed by shoal ls, and read by their pattern: FROM '*.csv'";
+        return (ErrorCode::UndefinedFunction.message(&[&name]), hint.to_owned());
+    }
+    if let Some(name) = message.strip_prefix("Unsupported SQL type ") {
+        let hint = "docs/sql.md lists the types; the widest whole number is DECIMAL(38, 0)";
+        return (format!("Unsupported SQL type {}", plain(name)), hint.to_owned());
+    }
+    if message.contains("min/max was called with") {
+        let hint = "greatest(a, b) and least(a, b) choose among values, and ORDER BY … LIMIT n gives the first n";
+        return ("min and max take one argument".to_owned(), hint.to_owned());
     }
     if message.contains("Projections require unique expression names") {
         let name = between(message, "the expression \"", "\" at position").unwrap_or("the same");

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures::FutureExt;
 use serde::{Deserialize, Serialize};
 use shoal_ports::Planning;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use super::Snapshot;
 use super::column::Column;
@@ -134,7 +134,7 @@ async fn find_table(connection: &Connection, url: &DatabaseUrl) -> Result<String
     let Some(found) = connection.rows(FIND_TABLE, &[url.table()?]).await?.pop() else {
         let hint =
             "a name with capitals needs double quotes; to list the tables, read ?table=information_schema.tables";
-        return Err(Error::not_found(format!("there is no table '{url}'"), hint).into());
+        return Err(Error::not_found(ErrorCode::UndefinedTable.message(&[&format!("'{url}'")]), hint).into());
     };
     Ok(format!("{}.{}", quote_name(found.try_get(0)?), quote_name(found.try_get(1)?)))
 }

@@ -13,7 +13,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use regex::Regex;
 use shoal_arrow::error::source_position;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use super::nested_types::fields_of;
 use super::scope::{self, Scope, WildcardColumn};
@@ -223,7 +223,7 @@ fn there_are(all: &[WildcardColumn]) -> String {
 fn column<'a>(name: &Ident, all: &'a [WildcardColumn]) -> Result<&'a WildcardColumn> {
     let exact = all.iter().find(|column| column.name == name.value);
     exact.or_else(|| all.iter().find(|column| scope::matches(name, &column.name))).ok_or_else(|| {
-        Error::invalid(format!("there is no column {}{}", name.value, source_position(name.span)), there_are(all))
+        Error::invalid(ErrorCode::UndefinedColumn.message(&[&name.value]) + &source_position(name.span), there_are(all))
     })
 }
 

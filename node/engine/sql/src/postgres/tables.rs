@@ -12,7 +12,7 @@ use datafusion::sql::sqlparser::ast::{
     Expr, Ident, ObjectName, Query, Select, SelectItem, SelectItemQualifiedWildcardKind, TableAliasColumnDef,
     TableFactor, VisitorMut,
 };
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use super::{PG_CATALOG, SystemRelation};
 use crate::binder::normalize_name;
@@ -65,7 +65,7 @@ impl TableResolver<'_> {
         }
         let find = |key: &str| {
             let hint = "see what the catalogue has with: SELECT relname FROM pg_class WHERE oid < 16384";
-            SystemRelation::find(key).ok_or_else(|| Error::not_found(format!("there is no table {name}"), hint))
+            SystemRelation::find(key).ok_or_else(|| Error::not_found(ErrorCode::UndefinedTable.message(&[&name]), hint))
         };
         let system = match &normalized_path(name)[..] {
             [bare] if self.named.contains(bare) => None,

@@ -4,7 +4,7 @@ use arrow::datatypes::{self as arrow_types, Fields, Schema};
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, CastKind, DataType, ExactNumberInfo, Expr, Ident, TimezoneInfo, UnaryOperator, Value,
 };
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use super::functions::{as_call, text_literal};
 use super::value_kind::ValueKind;
@@ -174,7 +174,7 @@ impl PortabilityCheck<'_> {
             else {
                 let names: Vec<_> = self.columns.fields().iter().map(|field| field.name().as_str()).collect();
                 let hint = format!("the table's columns are: {}", names.join(", "));
-                return Err(Error::invalid(format!("there is no column {}", name.value), hint));
+                return Err(Error::invalid(ErrorCode::UndefinedColumn.message(&[&name.value]), hint));
             };
             (*name, kind) = (tree::quoted(field.name()), ValueKind::of(field.data_type()));
             fields = match field.data_type() {

@@ -1,7 +1,7 @@
 //! A script that runs as one job.
 
 use datafusion::sql::sqlparser::tokenizer::Location;
-use shoal_types::{Error, QuerySource, Result};
+use shoal_types::{Error, ErrorCode, QuerySource, Result};
 
 use super::temporary_name::{NameDefinition, NameStatement};
 use super::{ScriptStatement, split, statement};
@@ -34,7 +34,10 @@ impl ScriptJob {
         }
         let session = Session::decode(&session.unwrap_or_default())?;
         if session.transaction.is_some() {
-            return Err(Error::invalid("a script cannot run inside a transaction", "write BEGIN and COMMIT into it"));
+            return Err(Error::invalid(
+                ErrorCode::ActiveTransaction.message(&[&"a script"]),
+                "write BEGIN and COMMIT into it",
+            ));
         }
         let parts: Vec<_> = split(&sql).into_iter().map(|(text, place)| (text.to_owned(), place)).collect();
         if !(1..=STATEMENTS_MAX).contains(&parts.len()) {

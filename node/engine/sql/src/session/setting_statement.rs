@@ -2,7 +2,7 @@
 
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use super::control::modes;
 use super::known_settings::{DEFAULT_ISOLATION, DEFAULT_READ_ONLY, ISOLATION, READ_ONLY};
@@ -98,7 +98,7 @@ impl Session {
             SettingStatement::Use(schema) => self.change_lasting(|it| it.set("search_path", &quoted_name(schema))),
             SettingStatement::ResetAll => self.change_lasting(SessionSettings::reset_all),
             SettingStatement::DiscardAll if self.transaction.is_some() => {
-                Err(Error::invalid("DISCARD ALL cannot run inside a transaction", "run it after COMMIT"))
+                Err(Error::invalid(ErrorCode::ActiveTransaction.message(&[&"DISCARD ALL"]), "run it after COMMIT"))
             }
             SettingStatement::DiscardAll => {
                 self.temporary.clear();

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use super::{Session, SessionSettings, TransactionModes};
 
@@ -113,7 +113,9 @@ impl OpenTransaction {
 
     fn savepoint_at(&self, name: &str) -> Result<usize> {
         let found = self.savepoints.iter().rposition(|(known, _)| known == name);
-        found.ok_or_else(|| Error::invalid(format!("there is no savepoint {name}"), "make one with: SAVEPOINT name"))
+        found.ok_or_else(|| {
+            Error::invalid(ErrorCode::UndefinedSavepoint.message(&[&name]), "make one with: SAVEPOINT name")
+        })
     }
 }
 

@@ -19,7 +19,7 @@ use datafusion::sql::sqlparser::ast::{
     TableFactor, TableWithJoins, UnaryOperator, Value, VisitorMut, WindowSpec, WindowType,
 };
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use super::qualifiers::{last_of, qualifier_of};
 use super::row_change::{ChangeClause, ClauseEffect, ClauseRows, NewValues, RowChange};
@@ -295,7 +295,10 @@ impl RowChange {
                 for (name, value) in values {
                     let Some(index) = columns.iter().position(|column| column.to_lowercase() == name.to_lowercase())
                     else {
-                        return Err(Error::invalid(format!("{} has no column {name}", self.target.value), hint()));
+                        return Err(Error::invalid(
+                            ErrorCode::MissingColumn.message(&[&self.target.value, &name]),
+                            hint(),
+                        ));
                     };
                     if assigned.iter().any(|(earlier, _)| *earlier == index) {
                         return Err(Error::invalid(format!("{name} gets two values"), "leave one out"));

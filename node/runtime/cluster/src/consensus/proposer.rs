@@ -109,7 +109,8 @@ impl Consensus {
         match (result, refusal) {
             // The acceptors answered, and could not write.
             (Err(Error::NoQuorum { .. }), Some(refusal)) => Err(refusal),
-            (Err(Error::Conflict { name, found }), Some(refusal)) if found.starts_with(Error::IN_DOUBT) => {
+            (Err(ref doubt @ Error::Conflict { ref name, .. }), Some(refusal)) if doubt.is_in_doubt() => {
+                let name = name.clone();
                 Err(Error::Conflict { name, found: format!("{}: {refusal}; {}", Error::IN_DOUBT, refusal.hint()) })
             }
             (result, _) => result,

@@ -2,7 +2,7 @@ use bytes::Bytes;
 use futures::stream::BoxStream;
 use shoal_gateway::view::{RunOptions, RunRequest};
 use shoal_gateway::{Client, ClientError, Rows};
-use shoal_types::{Error, JobOptions, Query};
+use shoal_types::{Error, ErrorCode, JobOptions, Query};
 
 /// Reads the files that go along with programs, each time from their start.
 pub type Files = Box<dyn Fn() -> BoxStream<'static, Result<Bytes, Error>> + Send + Sync>;
@@ -68,8 +68,7 @@ impl JobRequest {
 
 /// Explains the refusal of a peer that knows no sessions.
 fn if_older(error: ClientError, client: &Client) -> ClientError {
-    const REFUSAL: &str = "the body is not a query: unknown field";
-    if !matches!(&error, ClientError::Shoal(Error::Invalid { what, .. }) if what.starts_with(REFUSAL)) {
+    if !matches!(&error, ClientError::Shoal(error) if error.is(ErrorCode::UnknownField)) {
         return error;
     }
     let what = format!("the peer at {} is older than this command, and has no sessions", client.address());

@@ -324,7 +324,7 @@ mod tests {
         };
         const CELLS: [&str; 8] =
             ["word", "\"a, b\"", "\"one\ntwo\"", "\"c,d\ne,f\ng\"", "\"say \"\"no\"\"\"", "", "7", "\"\n\""];
-        for _ in 0..60 {
+        for _ in 0..if std::env::var_os("SHOAL_SEEDS").is_some() { 60 } else { 8 } {
             let columns = 2 + random(3);
             let mut table = (0..columns).map(|n| format!("column{n}")).collect::<Vec<_>>().join(",") + "\n";
             for _ in 0..1 + random(5) {

@@ -12,7 +12,7 @@ use shoal_gateway::view::JobStateView;
 use shoal_gateway::{Client, SqlUpdate};
 use shoal_ports::STAGING_FOLDER;
 use shoal_runtime::{ContentOptions, PutCondition};
-use shoal_types::{Error, Format, JobOptions, ObjectName, Query, RequestId};
+use shoal_types::{Error, ErrorCode, Format, JobOptions, ObjectName, Query, RequestId};
 
 use super::to_source::{format_of_name, read_in_background};
 use crate::failover::Failover;
@@ -112,7 +112,7 @@ impl TableAppend {
                 for (name, origin) in staged.iter().zip(origins) {
                     message = message.replace(name.as_str(), origin.to_string().trim_matches('\''));
                 }
-                if hint.contains('…') || message.contains(" has no column ") {
+                if hint.contains('…') || ErrorCode::of_message(&message) == Some(ErrorCode::MissingColumn) {
                     let command = append_by_query("SELECT … FROM …", self.table.as_str());
                     hint += &format!("; to append what a query makes of the file: {command}");
                 }
