@@ -35,8 +35,8 @@ use shoal_arrow::fingerprint::Fingerprinter;
 use shoal_arrow::walk::Walk;
 use shoal_exec::exchange::{BucketWriter, Fetcher, Gatherer, InputPortion, SpillDir, TaskInputs, TaskOutputs};
 use shoal_exec::operators::{
-    Cancellation, Partitioner, plain_batches, plain_schema, with_cancellation, with_coded_inputs, with_grace_joins,
-    with_hash_aggregates, with_shared_tables, with_stable_sorts,
+    Cancellation, Partitioner, plain_batches, plain_schema, with_bounded_unnests, with_cancellation, with_coded_inputs,
+    with_grace_joins, with_guarded_windows, with_hash_aggregates, with_shared_tables, with_stable_sorts,
 };
 use shoal_exec::programs::{PipeExec, ProgramExec, ProgramRunner};
 use shoal_optimizer::volatile;
@@ -291,7 +291,7 @@ impl TaskRunner {
         Ok(tasks / portion.buckets.len().max(1))
     }
 
-    /// Adds shared hash tables, cancellation, Grace joins, hash aggregates and stable sorts to a plan.
+    /// Adds shared hash tables, cancellation, Grace joins, hash aggregates, windows, bounds and stable sorts to a plan.
     async fn with_own_operators(
         &self,
         plan: Arc<dyn ExecutionPlan>,
@@ -317,6 +317,7 @@ impl TaskRunner {
         let plan = with_shared_tables(plan, shared_table)?;
         let plan = with_coded_inputs(with_hash_aggregates(plan, outputs, spill_dir)?, with_coded_keys)?;
         let plan = windows::with_own_windows(plan, context, outputs, spill_dir)?;
+        let plan = with_bounded_unnests(with_guarded_windows(plan, &self.cancellation)?)?;
         with_stable_sorts(plan, self.task.memory_bytes, outputs, spill_dir)
     }
 
