@@ -9,12 +9,14 @@
 //! The planner knows no query language. A job that runs in one task carries its
 //! [`QuerySource`], so every peer needs the same front ends.
 
+mod exact_arithmetic;
 mod functions;
 mod iceberg_options;
 mod registry;
 mod sql;
 mod table_options;
 mod table_request;
+mod text_casts;
 mod write_request;
 
 use arrow::array::RecordBatch;
@@ -24,6 +26,7 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use shoal_database::DatabaseWrite;
 use shoal_sql::{QueryPart, TargetDefinition};
+use shoal_tables::spelling::SpelledColumn;
 use shoal_types::{QuerySource, Result};
 
 pub use self::functions::FrontEndFunctions;
@@ -34,6 +37,7 @@ pub(crate) use self::sql::{QueryDerivation, SqlQuery};
 pub use self::table_options::{ChangeShape, TableOptions};
 pub(crate) use self::table_request::{DeclaredSchemas, OptionalTable, TableFiles};
 pub use self::table_request::{FileChooser, TableRequest, declared_schema, partition_columns, table_files};
+pub(crate) use self::text_casts::text_cast_functions;
 pub use self::write_request::{WriteCodec, WriteFormat, WriteMode, WriteRequest};
 
 /// Parses the queries of one language. See [`Engine::with_front_ends`](crate::Engine::with_front_ends).
@@ -84,6 +88,18 @@ pub trait ParsedQuery: Send + Sync {
     /// The front end applies its own analyzer rules, since languages differ in
     /// what a cast or a subquery means.
     async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan>;
+
+    /// Whether a text column has the meaning that its reader found. Else it is text like any other.
+    #[doc(hidden)]
+    fn heeds(&self, column: &SpelledColumn) -> bool {
+        !column.is_plain() && !column.is_stored
+    }
+
+    /// Whether its values meet by Shoal's table of conversions, and its answer tells the spellings of its columns.
+    #[doc(hidden)]
+    fn converts_types(&self) -> bool {
+        false
+    }
 
     /// Completes the plan, once the engine has settled how it reads the text columns of files.
     #[doc(hidden)]

@@ -73,6 +73,7 @@ use shoal_arrow::error::planning_error;
 use shoal_arrow::walk::Walk;
 use shoal_ports::Planning;
 use shoal_tables::snapshot::ByteSource;
+use shoal_tables::spelling::SPELLINGS_KEY;
 use shoal_types::{Error, FragmentId, JobPlan, ProgramNeeds, Result};
 
 pub use arrange::Arrangement;
@@ -103,10 +104,18 @@ use self::partition_counts::shuffle_partitions;
 use self::physical_rules::finish_physical_plan;
 use self::reuse_stages::ReusedStages;
 use self::stage_draft::StageDraft;
+use self::text_columns::OutputSpellings;
 use crate::session::set_broadcast_by_estimate;
 
 /// Workers take no longer fragment.
 const FRAGMENT_BYTES_MAX: usize = 128 << 20;
+
+/// What a job needs of its logical plan, whether it has stages or one task.
+#[derive(Default)]
+struct PlanFindings {
+    pipes: BTreeSet<ProgramNeeds>,
+    answer_spellings: Option<String>,
+}
 
 impl Planner {
     /// Plans a query, or returns its cached plan if its tables have not changed.
@@ -160,13 +169,16 @@ impl Planner {
         sink: Sink,
     ) -> Result<PlannedJob> {
         let identity = key.map(|key| PlanIdentity::new(&query.source, key));
-        let mut pipes = BTreeSet::new();
-        let planned =
-            match Box::pin(self.plan_stages(query, identity, task_memory_bytes, planning, &sink, &mut pipes)).await {
+        let mut found = PlanFindings::default();
+        let mut planned =
+            match Box::pin(self.plan_stages(query, identity, task_memory_bytes, planning, &sink, &mut found)).await {
                 Ok(planned) => planned,
                 Err(Fallback::Failed(error)) => return Err(error),
-                Err(Fallback::SingleTask(why)) => self.single_task_job(query, &why, sink, pipes)?,
+                Err(Fallback::SingleTask(why)) => self.single_task_job(query, &why, sink, found.pipes)?,
             };
+        if let Some(spellings) = found.answer_spellings {
+            planned.job = with_answer_metadata(planned.job, SPELLINGS_KEY, spellings)?;
+        }
         if planned.job.stages.iter().any(|stage| stage.fragment.len() > FRAGMENT_BYTES_MAX) {
             let what = format!("a stage's plan has more than {} MiB", FRAGMENT_BYTES_MAX >> 20);
             return Err(Error::invalid(what, "rows that come with a query are part of it: put them into a file"));
@@ -174,7 +186,7 @@ impl Planner {
         Ok(planned)
     }
 
-    /// Sets `pipes` also if the plan cannot be cut.
+    /// Sets `found` also if the plan cannot be cut.
     async fn plan_stages(
         &self,
         query: &PreparedQuery,
@@ -182,13 +194,14 @@ impl Planner {
         task_memory_bytes: u64,
         planning: &Arc<dyn Planning>,
         sink: &Sink,
-        pipes: &mut BTreeSet<ProgramNeeds>,
+        found: &mut PlanFindings,
     ) -> Result<PlannedJob, Fallback> {
         let source = ByteSource::Planning(Arc::clone(planning));
         let (mut state, store, logical) = self.logical_plan(query, source, None).await?;
         check_cancelled()?;
-        *pipes = pipe::needs_of_pipes(&logical).map_err(planning_error)?;
-        let has_pipes = !pipes.is_empty();
+        found.pipes = pipe::needs_of_pipes(&logical).map_err(planning_error)?;
+        found.answer_spellings = OutputSpellings::of(&state).filter(|_| matches!(sink, Sink::Answer));
+        let has_pipes = !found.pipes.is_empty();
         if has_pipes {
             // Describing a query submits no job, and may yet run a part of it.
             planning.caller().check_exec()?;

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use datafusion::execution::registry::FunctionRegistry;
 use datafusion::execution::session_state::SessionState;
 
+pub(crate) use self::numerics::WHOLE_NUMERIC;
 pub(crate) use self::text_input::TIME_TEXT;
 
 pub(crate) fn register(state: &mut SessionState) {

@@ -26,6 +26,7 @@ use shoal_optimizer::{JoinOrder, volatile};
 use shoal_tables::snapshot::STORE_URL;
 
 use crate::config::EngineConfig;
+use crate::front_end::text_cast_functions;
 use crate::planner::{CancellableRule, PipePlanner};
 use crate::task::TaskMemory;
 use crate::writer::{assign_function, single_match_function, z_order_function};
@@ -184,7 +185,8 @@ pub(crate) fn task_context(settings: SessionConfig, env: Arc<RuntimeEnv>) -> Tas
 fn register_functions(state: &mut SessionState) {
     shoal_optimizer::register(state);
     crate::postgres::register(state);
-    for function in shoal_tables::functions().chain([assign_function(), single_match_function(), z_order_function()]) {
+    let of_writers = [assign_function(), single_match_function(), z_order_function()];
+    for function in shoal_tables::functions().chain(of_writers).chain(text_cast_functions()) {
         // Registering fails only where functions cannot be registered at all.
         let _ = state.register_udf(function);
     }

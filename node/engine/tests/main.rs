@@ -17,6 +17,7 @@ mod long_queries;
 mod memory;
 mod mesh;
 mod parquet;
+mod pivots;
 mod records;
 mod repeated;
 #[path = "../../../simulations/src/seeds.rs"]

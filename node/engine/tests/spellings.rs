@@ -103,3 +103,29 @@ async fn names_that_differ_in_capitals_from_file_to_file_are_one_column() {
     check(&files, "SELECT * FROM 'b/*.csv' ORDER BY id", &["1,Oslo", "2,Bern"]).await;
     check(&files, "SELECT \"city\" FROM 'b/*.csv' ORDER BY \"ID\"", &["Oslo", "Bern"]).await;
 }
+
+#[tokio::test]
+async fn plain_texts_are_compared_by_their_meaning_and_shown_as_written() {
+    let file: (&str, &[u8]) = (
+        "b/t.csv",
+        b"id,sent,n\n1,2026-01-05T10:30:00+02:00,9\n2,2026-01-05T09:00:00Z,100\n3,2026-01-04T23:00:00-05:00,NA\n",
+    );
+    for (sql, wanted) in [
+        ("SELECT id, n FROM T ORDER BY sent DESC", &["2,100", "1,9", "3,NA"][..]),
+        ("SELECT min(n), max(n), max(sent) FROM T", &["9,100,2026-01-05T09:00:00Z"]),
+        (
+            "SELECT id FROM T WHERE sent BETWEEN '2026-01-05' AND '2026-01-05 08:45' AND (n < 10 OR n = 'NA')",
+            &["1", "3"],
+        ),
+        ("SELECT max(n) OVER (ORDER BY id), greatest(n, '20') FROM T WHERE id < 3 ORDER BY id", &["9,20", "100,100"]),
+        ("SELECT id FROM T WHERE sent = '2026-01-05 08:30:00' AND sent LIKE '%+02:00'", &["1"]),
+        ("SELECT arg_max(id, n), count(*) FILTER (sent < (SELECT '2026-01-05 08:45')) FROM T", &["2,2"]),
+        ("SELECT coalesce(nullif(n, '9'), 'open') AS m FROM T ORDER BY m", &["100", "open", "NA"]),
+        ("SELECT count(*) FROM T a JOIN T b ON coalesce(nullif(a.sent, a.sent), '') = left(b.sent, 0)", &["9"]),
+        ("SELECT string_agg(DISTINCT n, ' ' ORDER BY n) FROM T", &["100 9 NA"]),
+        ("SELECT max(CAST(n AS VARCHAR)) FROM T", &["NA"]),
+        ("SELECT sum(n), hour(min(sent)) FROM read_csv('b/t.csv', real_types => true)", &["109.0,4"]),
+    ] {
+        check(&[file], &sql.replace(" T ", " 'b/t.csv' ").replace("FROM T", "FROM 'b/t.csv'"), wanted).await;
+    }
+}

@@ -25,3 +25,12 @@ pub const WITH_LITERALS: &str = "with literals";
 
 /// The functions whose result is one of their arguments.
 pub const CHOOSING_FUNCTIONS: [&str; 6] = ["coalesce", "nvl", "ifnull", "nullif", "greatest", "least"];
+
+/// The operator behind arithmetic on ranks or lengths, which makes them signed there.
+pub const SIGNED: &str = "signed";
+
+/// The functions that take JSON as a document.
+pub const JSON_MERGE: &str = "__json_merge";
+pub const JSON_CANONICAL: &str = "__json_canonical";
+pub const JSON_CONTAINS: &str = "__json_contains";
+pub const JSON_DELETE: &str = "__json_delete";

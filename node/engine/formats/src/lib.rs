@@ -6,6 +6,7 @@
 //! - [`detection`] tells the format of rows that come without a name.
 //! - [`encoding`] detects the encoding of a text, and transcodes it.
 //! - [`hive`] writes and parses the names of partition folders.
+//! - [`spelling`] parses dates and numbers in local spellings.
 //! - [`write`](mod@write) writes rows as CSV and JSON, and checks the options of `COPY`.
 //!
 //! This crate is internal to Shoal and may change in any release.
@@ -14,4 +15,5 @@ pub mod csv;
 pub mod detection;
 pub mod encoding;
 pub mod hive;
+pub mod spelling;
 pub mod write;

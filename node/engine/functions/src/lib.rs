@@ -5,8 +5,8 @@
 //! | subject | modules |
 //! |---|---|
 //! | times | `at_time_zone`, `clock`, `date_diff`, `date_part`, `date_trunc`, `in_zone`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
-//! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split` |
-//! | other scalars | `coalesce`, `decimal_*`, `flat_key`, `normalize`, `only_value`, `range_key`, `row_hash`, `size_limit`, `type_of` |
+//! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split`, `text_tools` |
+//! | other scalars | `coalesce`, `decimal_*`, `flat_key`, `normalize`, `number_tools`, `only_value`, `range_key`, `row_hash`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
 //! | aggregates | `avg`, `co_moments`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
 //! | `exp`, `sin` and their kin, for the whole program | `c_math` |
 //! | random values | [`volatile`] |
@@ -26,6 +26,7 @@ mod date_diff;
 mod date_part;
 mod date_trunc;
 mod decimal_divide;
+mod decimal_floats;
 mod decimal_literals;
 mod expressions;
 mod flat_key;
@@ -36,6 +37,7 @@ mod kernel;
 mod length;
 mod min_max;
 mod normalize;
+mod number_tools;
 mod only_value;
 mod patterns;
 mod percentile;
@@ -44,22 +46,28 @@ mod regexp_extract;
 mod regexp_replace;
 mod registry;
 mod row_hash;
+mod signed_counts;
 mod size_limit;
 mod sliding;
 mod string_split;
 mod sum;
+mod text_tools;
 mod time_arithmetic;
 mod time_bucket;
 mod time_format;
 mod timestamp_casts;
 mod type_of;
 pub mod volatile;
+mod wide_decimals;
 mod window_bounds;
 mod zoned_series;
 
 pub use at_time_zone::UTC;
 pub use clock::TIMESTAMP;
 pub use co_moments::{CoMoments, moment_ratio};
+pub use decimal_floats::{
+    DOUBLE_DIGITS, float_as_decimal, is_wide_decimal, nearest_double, nearest_doubles, shortest_decimals,
+};
 pub use expressions::{compared_operands, count_nodes, without_alias};
 pub use flat_key::{flat_key, has_flat_key};
 pub use in_zone::{add_in_zone, depends_on_zone, in_zone};
@@ -73,5 +81,7 @@ pub use registry::{aggregate_function, register, register_exact_division};
 pub use row_hash::{row_hash, sample_mark};
 pub use size_limit::{limit_all_sizes, with_folding_limit, with_size_limit};
 pub use sliding::FrameAggregator;
+pub use time_arithmetic::refuse_span_without_unit;
 pub use timestamp_casts::{TIMESTAMP_CAST, clamped_nanoseconds, exact_microseconds, expand_timestamp_cast, with_unit};
+pub use wide_decimals::{STORED_QUOTIENT_SCALE, exact_digits, is_quotient, wide_product, wide_quotient};
 pub use window_bounds::{later_by, window_start, window_starts};

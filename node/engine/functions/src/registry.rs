@@ -8,10 +8,11 @@ use datafusion::functions_aggregate::bool_and_or::{bool_and_udaf, bool_or_udaf};
 use datafusion::logical_expr::AggregateUDF;
 
 use crate::{
-    at_time_zone, avg, coalesce, date_diff, date_part, date_trunc, decimal_divide, decimal_literals, flat_key, format,
-    in_zone, intervals, length, min_max, normalize, only_value, patterns, percentile, range_key, regexp_extract,
-    regexp_replace, row_hash, size_limit, sliding, string_split, sum, time_arithmetic, time_bucket, time_format,
-    timestamp_casts, type_of, window_bounds, zoned_series,
+    at_time_zone, avg, coalesce, date_diff, date_part, date_trunc, decimal_divide, decimal_floats, decimal_literals,
+    flat_key, format, in_zone, intervals, length, min_max, normalize, number_tools, only_value, patterns, percentile,
+    range_key, regexp_extract, regexp_replace, row_hash, signed_counts, size_limit, sliding, string_split, sum,
+    text_tools, time_arithmetic, time_bucket, time_format, timestamp_casts, type_of, wide_decimals, window_bounds,
+    zoned_series,
 };
 
 /// Registers Shoal's functions, for both planning and execution.
@@ -51,9 +52,15 @@ pub fn register(state: &mut SessionState) {
         format::printf(),
         regexp_extract::first_match(),
         regexp_extract::all_matches(),
+        decimal_floats::nearest_double(),
+        decimal_floats::shortest_decimal(),
+        wide_decimals::wide_product(),
+        wide_decimals::wide_quotient(),
     ];
     let families = date_part::epochs().into_iter().chain(time_format::functions()).chain(window_bounds::functions());
-    for function in functions.into_iter().chain(families) {
+    for function in
+        functions.into_iter().chain(families).chain(text_tools::functions()).chain(number_tools::functions())
+    {
         // Registration fails only for a read-only registry.
         let _ = state.register_udf(function);
     }
@@ -77,6 +84,7 @@ pub fn register(state: &mut SessionState) {
     }
     let _ = state.register_expr_planner(Arc::new(time_arithmetic::TimeArithmeticPlanner));
     let _ = state.register_expr_planner(Arc::new(decimal_literals::DecimalLiteralPlanner));
+    let _ = state.register_expr_planner(Arc::new(signed_counts::SignedCountPlanner));
     register_exact_division(state);
     size_limit::limit_sizes(state);
 }

@@ -10,6 +10,7 @@
 mod checked_arithmetic;
 mod compare_floats;
 mod compare_intervals;
+mod conversions;
 mod count_nested;
 mod decorrelate;
 mod intersect_except_all;
@@ -30,7 +31,9 @@ mod time_units;
 
 pub use checked_arithmetic::check_arithmetic;
 pub use compare_floats::CompareFloats;
+pub use conversions::convert_types;
 pub use overflow::{CheckConstantOverflow, fail_on_overflow};
+pub use rewrite_expressions::rewrite_expressions;
 pub use session_zone::{compute_in_zone, show_in_zone};
 pub(crate) use short_circuit::can_fail;
 pub use size_limits::with_size_limits;
@@ -40,6 +43,7 @@ use datafusion::logical_expr::LogicalPlan;
 
 /// Applies the analyzer rules to an unoptimized plan.
 pub fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+    let plan = convert_types(plan)?;
     let plan = lateral_unnest::analyze(plan)?;
     let plan = keep_order::analyze(plan)?;
     let plan = intersect_except_all::analyze(plan)?;

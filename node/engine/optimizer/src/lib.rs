@@ -46,7 +46,7 @@ mod window_calls;
 
 pub use analyzer::{
     CheckConstantOverflow, CompareFloats, analyze, analyze_without_dialect, check_arithmetic, compute_in_zone,
-    fail_on_overflow, show_in_zone, with_size_limits,
+    convert_types, fail_on_overflow, rewrite_expressions, show_in_zone, with_size_limits,
 };
 pub use barriers::BARRIER_COLUMN;
 pub use bounded_inlining::BoundedInlining;
@@ -57,9 +57,10 @@ pub use long_conditions::ReshapeLongConditions;
 pub use push_filters::PushFilters;
 pub use samples::{expand_samples, hash_sampled_rows};
 pub use shoal_functions::{
-    FrameAggregator, UTC, add_in_zone, aggregate_function, as_interval, clamped_nanoseconds, comparable_values,
-    depends_on_zone, later_by, limit_all_sizes, max, min, normalize, register, register_exact_division,
-    several_rows_error, volatile, window_start, without_alias,
+    FrameAggregator, STORED_QUOTIENT_SCALE, UTC, add_in_zone, aggregate_function, as_interval, clamped_nanoseconds,
+    comparable_values, compared_operands, depends_on_zone, exact_digits, is_quotient, is_wide_decimal, later_by,
+    limit_all_sizes, max, min, nearest_double, nearest_doubles, normalize, register, register_exact_division,
+    several_rows_error, shortest_decimals, volatile, wide_product, wide_quotient, window_start, without_alias,
 };
 pub use sort_unions::SortUnions;
 pub use time_windows::{TimeWindow, WindowShape, expand_time_windows, join_intervals, with_columns};

@@ -6,6 +6,7 @@ mod duplicate_aggregates;
 mod exact_numbers;
 mod function_macros;
 mod interval_arithmetic;
+mod json_rows;
 mod output_names;
 mod pivot;
 mod row_comparisons;
@@ -15,14 +16,17 @@ mod timestamps;
 mod tuple_in;
 mod volatile_calls;
 mod window_macros;
+mod yielding_macros;
 
 use datafusion::sql::parser::Statement;
 use shoal_types::Result;
 
 pub(crate) use self::exact_numbers::{as_decimal, number_literal, with_point};
-pub(crate) use self::function_macros::{RULES, unit_as_text};
+pub(crate) use self::function_macros::{RULES, array_of_rows, unit_as_text};
 pub(crate) use self::interval_arithmetic::unwrap_counts;
+pub(crate) use self::json_rows::makes_rows_of_text;
 pub(crate) use self::output_names::name_outputs;
+pub(crate) use self::yielding_macros::{OTHER_NAMES, YIELDING_RULES};
 
 pub(crate) use table_functions::{SERIES_COLUMN, series};
 

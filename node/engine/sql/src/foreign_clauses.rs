@@ -18,7 +18,7 @@ const TEMPORAL: &str = "for an earlier version of a table, write a constant time
 /// The verb of the statement or none for any, the clause's first words, its name, and the hint.
 #[rustfmt::skip]
 const CLAUSES: &[(&str, &str, &str, &str)] = &[
-    ("", "PIVOT", "PIVOT … ON", "name the values that become columns: FROM t PIVOT (sum(x) FOR kind IN ('a', 'b'))"),
+    ("", "PIVOT", "this form of PIVOT", "write PIVOT t ON kind USING sum(x) GROUP BY city"),
     ("", "UNPIVOT", "UNPIVOT … ON", "write it behind the table: FROM t UNPIVOT (value FOR name IN (jan, feb))"),
     ("", "USING SAMPLE", "this form of USING SAMPLE", SAMPLE),
     ("", "SAMPLE", "this form of USING SAMPLE", SAMPLE),

@@ -2,7 +2,7 @@
 
 use shoal_arrow::table_kind::TableKind;
 
-use crate::desugar::RULES;
+use crate::desugar::{OTHER_NAMES, RULES, YIELDING_RULES};
 
 const SCALAR: [(&str, &str); 7] = [
     ("columns(pattern)", "The columns whose names match."),
@@ -36,19 +36,31 @@ const TABLES: [(&str, &str); 19] = [
     ("words(files)", "A row for each word."),
 ];
 
+/// A user's own macro may have one of these names.
+const YIELDING_TABLES: [(&str, &str); 2] = [
+    ("json_each(json)", "A row with key and value for each member or item."),
+    ("json_each_text(json)", "The same, with strings as plain texts."),
+];
+
 /// Returns the name, the kind, the usage and a description of each.
 pub fn rewritten_functions(is_aggregate: impl Fn(&str) -> bool) -> Vec<[String; 4]> {
     let row =
         |kind: &str, usage: &str, description: &str| [name_of(usage), kind, usage, description].map(str::to_owned);
-    let rules = RULES.iter().map(|(usage, meaning)| {
+    let rules = RULES.iter().chain(YIELDING_RULES).map(|(usage, meaning)| {
         row(
-            if is_aggregate(name_of(meaning)) { "aggregate" } else { "scalar" },
+            if meaning.starts_with('(') || is_aggregate(name_of(meaning)) { "aggregate" } else { "scalar" },
             usage,
             &format!("Stands for {meaning}."),
         )
     });
     let scalar = SCALAR.iter().map(|(usage, description)| row("scalar", usage, description));
-    rules.chain(scalar).chain(TABLES.iter().map(|(usage, description)| row("table", usage, description))).collect()
+    let others =
+        OTHER_NAMES.iter().map(|(name, known)| row("scalar", &format!("{name}(…)"), &format!("Stands for {known}.")));
+    rules
+        .chain(scalar)
+        .chain(others)
+        .chain(TABLES.iter().chain(&YIELDING_TABLES).map(|(usage, description)| row("table", usage, description)))
+        .collect()
 }
 
 pub fn is_rewritten_function(name: &str) -> bool {

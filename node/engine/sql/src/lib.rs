@@ -37,6 +37,8 @@
 //! | `desugar` | rewrites the functions and clauses of other dialects |
 //! | `binder` | binds each name to a column |
 //! | `decimal_literals` | marks the literals that may meet a DECIMAL |
+//! | `exact_arithmetic` | marks the arithmetic of ranks, and of exact quotients |
+//! | `pivot_on` | reads `PIVOT … ON`, whose columns come from its rows |
 //! | `tree` | builds syntax trees |
 //! | `walk` | walks syntax trees |
 //!
@@ -49,6 +51,7 @@ mod decimal_literals;
 mod desugar;
 mod dialect;
 mod duration;
+mod exact_arithmetic;
 mod foreign_clauses;
 mod function_list;
 mod hidden_columns;
@@ -56,6 +59,7 @@ mod keyword_names;
 mod limits;
 mod macros;
 mod parameters;
+mod pivot_on;
 pub mod postgres;
 mod reader_arguments;
 mod rule;
@@ -84,6 +88,7 @@ pub use decimal_literals::mark_decimal_literals;
 pub use desugar::desugar;
 pub use dialect::ShoalDialect;
 pub use duration::duration_us;
+pub use exact_arithmetic::{has_exact_arithmetic, mark_exact_arithmetic, unmark_exact_arithmetic};
 pub use function_list::{is_rewritten_function, rewritten_functions};
 pub use hidden_columns::{APPEND_COLUMN, AT_COLUMN, HIDDEN_KEY, HiddenColumns};
 pub use limits::STACK_BYTES;
@@ -91,6 +96,7 @@ pub use macros::{
     CreateMacro, MacroDefinition, MacroExpansion, MacroName, MacroStatement, PythonFunction, parse_macro_statement,
 };
 pub use parameters::Parameters;
+pub use pivot_on::bind_pivot_values;
 pub use rule::{RuleExpression, RuleUse, rule_names_column, shown_check, shown_rule};
 pub use samples::has_samples;
 pub use script::renamed_view::with_view_name;

@@ -134,6 +134,27 @@ pub(crate) fn complete_subqueries(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSp
     completed
 }
 
+/// Puts WHERE into `sum(x) FILTER (condition)`.
+pub(crate) fn complete_filters(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    let mut completed = Vec::with_capacity(tokens.len());
+    // How many of `)`, FILTER and `(` have just passed.
+    let mut seen = 0;
+    for token in tokens {
+        if seen == 3 && !matches!(token.token, Token::Whitespace(_)) && !is_word(&token.token, "WHERE") {
+            completed.push(TokenWithSpan::new(Token::make_keyword("WHERE"), token.span));
+        }
+        seen = match (seen, &token.token) {
+            (_, Token::Whitespace(_)) => seen,
+            (_, Token::RParen) => 1,
+            (1, word) if is_word(word, "FILTER") => 2,
+            (2, Token::LParen) => 3,
+            _ => 0,
+        };
+        completed.push(token);
+    }
+    completed
+}
+
 /// Gives each ASOF join the MATCH_CONDITION that the parser wants, which also tells whether it is a left join.
 pub(crate) fn complete_asof_joins(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     let keyword =

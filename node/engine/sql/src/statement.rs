@@ -14,7 +14,7 @@ use crate::session::{needs_session, show_query, variable_query};
 use crate::table_name::plain_path;
 use crate::time_travel::clauses_as_arguments;
 use crate::words::{blank, leading_words};
-use crate::{limits, samples, shorthand, time_windows, unsupported};
+use crate::{limits, pivot_on, samples, shorthand, time_windows, unsupported};
 
 /// The longest query, in bytes.
 const QUERY_BYTES_MAX: usize = 1 << 20;
@@ -112,7 +112,7 @@ pub(crate) fn tokenize(sql: &str, parameters: &Parameters) -> Result<Vec<TokenWi
     let tokens = parameters.bind(tokens);
     limits::check_tokens(&tokens)?;
     time_windows::refuse_flink_form(&tokens)?;
-    let tokens = samples::mark_samples(tokens)?;
+    let tokens = shorthand::complete_filters(pivot_on::complete_pivots(samples::mark_samples(tokens)?));
     let tokens = shorthand::complete_subqueries(shorthand::complete_asof_joins(keywords_as_names(tokens)));
     let mut tokens = clauses_as_arguments(unwrap_counts(tokens));
     parameters.settings().iter().try_for_each(|settings| settings.complete_version_times(&mut tokens))?;

@@ -83,6 +83,7 @@ impl VisitorMut for IgnoredClauses {
         const SAMPLE: &str = "there are TABLESAMPLE (1 PERCENT) and (100 ROWS), each with REPEATABLE (seed)";
         alias_of(factor).into_iter().try_for_each(plain_alias)?;
         match factor {
+            _ if crate::desugar::makes_rows_of_text(factor) => ControlFlow::Continue(()),
             TableFactor::Table {
                 sample, version, with_ordinality, partitions, json_path, with_hints, args, ..
             } => {

@@ -19,13 +19,17 @@ use shoal_optimizer::{analyze, compute_in_zone, expand_samples, hash_sampled_row
 use shoal_sql::postgres::{CatalogNeeds, SystemRelation};
 use shoal_sql::{
     ColumnsByTable, HiddenColumns, KEEP_SPELLINGS, MacroExpansion, Parameters, ParsedStatement, PythonFunction,
-    QueryPart, RowAction, Session, StatementKind, TableAction, TableRef, TargetDefinition, Views, bind_names,
-    bind_session_functions, desugar, has_samples, inline_views, mark_decimal_literals, needs_session,
-    parse_table_statement, parse_with, setting_statement_tag, table_refs,
+    QueryPart, RowAction, Session, SessionSettings, SqlDialect, StatementKind, TableAction, TableRef, TargetDefinition,
+    Views, bind_names, bind_pivot_values, bind_session_functions, desugar, has_exact_arithmetic, has_samples,
+    inline_views, mark_decimal_literals, mark_exact_arithmetic, needs_session, parse_table_statement, parse_with,
+    setting_statement_tag, table_refs, unmark_exact_arithmetic,
 };
+use shoal_tables::spelling::SpelledColumn;
 use shoal_tables::table::{PathReference, ReadOptions};
 use shoal_types::{Error, JobTerms, QuerySource, Result};
 
+use super::exact_arithmetic::{Quotients, with_bare_numerics, with_plain_types};
+use super::text_casts::read_cast_texts;
 use super::{FrontEnd, IcebergOptions, ParsedQuery, TableRequest};
 use crate::catalog::CatalogFacts;
 use crate::catalog::is_built_in;
@@ -60,6 +64,10 @@ pub(crate) struct QueryDerivation {
     pub target: TargetDefinition,
     /// What it sees of PostgreSQL's catalogue, if it uses that.
     pub catalog: Option<CatalogFacts>,
+    /// The values of each PIVOT that names none.
+    pub pivot_values: Vec<Vec<String>>,
+    /// Whether it is the query for the values of the next such PIVOT, if there is one.
+    pub asks_for_pivot_values: bool,
 }
 
 impl QueryDerivation {
@@ -99,6 +107,11 @@ pub(crate) struct SqlQuery {
     is_shown: bool,
     /// Whether a literal that meets a DECIMAL is one.
     pub(crate) has_decimal_literals: bool,
+    /// Whether plain texts have their meaning, and arithmetic is exact.
+    pub(crate) has_meanings: bool,
+    quotients: Quotients,
+    /// Whether it stands for the query that gives the values of a PIVOT.
+    pub(crate) gives_pivot_values: bool,
 }
 
 impl SqlQuery {
@@ -123,12 +136,25 @@ impl SqlQuery {
         }
         let is_shown = derivation.part.is_none() && setting_tag.is_none() && !text.ends_with(KEEP_SPELLINGS);
         let mut matches_rows = false;
+        let is_postgres = settings.is_some_and(|it| it.dialect == SqlDialect::Postgres);
+        let is_exact = settings.is_some_and(SessionSettings::has_exact_quotients);
+        let mut quotients = if is_exact { Quotients::Shown } else { Quotients::Floats };
         let ParsedStatement { mut statement, kind } = match &derivation.part {
             None => parse_with(&text, &parameters)?,
             Some(part) => {
                 let whole = parse_table_statement(&text, &parameters)?;
                 let mut whole = whole.ok_or_else(|| Error::invalid("the statement is not about a table", ""))?;
                 matches_rows = matches!(&whole.action, TableAction::ChangeRows(change) if change.has_source());
+                quotients = match (&whole.action, part) {
+                    (TableAction::CreateTable(create), QueryPart::Rows | QueryPart::AssignedRows(_))
+                        if is_postgres && create.columns.is_none() =>
+                    {
+                        Quotients::Created
+                    }
+                    (TableAction::CreateTable(_) | TableAction::Insert(_), _) if is_postgres => Quotients::Assigned,
+                    // Whoever reads a view decides.
+                    _ => Quotients::Floats,
+                };
                 whole.complete_for(&derivation.target)?;
                 ParsedStatement { statement: whole.query(part)?, kind: StatementKind::Query }
             }
@@ -142,6 +168,10 @@ impl SqlQuery {
         inline_views(&mut statement, &derivation.views, macros)?;
         bind_session_functions(&mut statement, settings, is_shown)?;
         settings.iter().try_for_each(|settings| settings.apply_zone(&mut statement))?;
+        let gives_pivot_values = !bind_pivot_values(&mut statement, &derivation.pivot_values)?;
+        if gives_pivot_values && !derivation.asks_for_pivot_values {
+            return Err(Error::invalid("this PIVOT needs a list of values", "name them: ON kind IN ('a', 'b')"));
+        }
         desugar(&mut statement)?;
         let hidden = HiddenColumns::of(&statement);
         let (catalog_needs, catalog) = (CatalogNeeds::of(&mut statement)?, derivation.catalog.clone().map(Arc::new));
@@ -151,7 +181,7 @@ impl SqlQuery {
         let tables = tables.into_iter().map(|table| table_request(table, hidden));
         let tables = tables.collect::<Result<_>>()?;
         let (has_samples, zone) = (has_samples(&statement), settings.and_then(|it| it.time_zone.clone()));
-        let is_summarized = kind == StatementKind::Summarize;
+        let is_summarized = kind == StatementKind::Summarize && !gives_pivot_values;
         Ok((
             Box::new(Self {
                 text,
@@ -166,6 +196,9 @@ impl SqlQuery {
                 zone,
                 is_shown,
                 has_decimal_literals: true,
+                has_meanings: true,
+                quotients,
+                gives_pivot_values,
             }),
             kind,
         ))
@@ -202,9 +235,22 @@ impl SqlQuery {
         }
         let is_aggregate = &|name: &str| session.aggregate_functions().contains_key(name);
         bind_names(&mut statement, &columns, is_aggregate).map_err(external)?;
-        if self.has_decimal_literals {
-            mark_decimal_literals(&mut statement, is_aggregate).map_err(external)?;
+        let mut exact = has_exact_arithmetic(&mut statement).then(|| statement.clone());
+        if exact.is_some() {
+            unmark_exact_arithmetic(&mut statement);
         }
+        for statement in exact.iter_mut().chain([&mut statement]).filter(|_| self.has_decimal_literals) {
+            mark_decimal_literals(statement, is_aggregate).map_err(external)?;
+        }
+        let mut plan = self.plan_statement(statement, session).await;
+        if let Some(mut exact) = exact.filter(|_| self.has_meanings) {
+            mark_exact_arithmetic(&mut exact);
+            plan = with_plain_types(self.plan_statement(exact, session).await, plan, self.quotients, session);
+        }
+        if self.quotients == Quotients::Created { with_bare_numerics(plan?, session) } else { plan }
+    }
+
+    async fn plan_statement(&self, statement: Statement, session: &SessionState) -> DfResult<LogicalPlan> {
         let marked = self.calls_programs().then(|| with_markers(session, &self.python_functions)).transpose()?;
         let plan = marked.as_deref().unwrap_or(session).statement_to_plan(statement).await?;
         let plan = volatile::draw_once(if self.has_samples { expand_samples(plan)? } else { plan })?;
@@ -237,7 +283,16 @@ impl ParsedQuery for SqlQuery {
         fn logical_plan<'a>(self: &SqlQuery, session: &'a SessionState) -> DfResult<LogicalPlan> = SqlQuery::build_plan
     }
 
+    fn heeds(&self, column: &SpelledColumn) -> bool {
+        self.has_meanings || !column.is_plain()
+    }
+
+    fn converts_types(&self) -> bool {
+        true
+    }
+
     fn finish(&self, plan: LogicalPlan, session: &SessionState) -> DfResult<LogicalPlan> {
+        let plan = read_cast_texts(plan)?;
         let plan = if self.has_samples { hash_sampled_rows(plan)? } else { plan };
         let plan = self.in_zone(plan, session)?;
         if self.calls_programs() { extract_python_calls(plan) } else { Ok(plan) }

@@ -40,8 +40,12 @@ pub(crate) async fn define_view(
         let hint = "call it in the query that reads the view, or store its results with CREATE TABLE … AS";
         return Err(Error::invalid("a materialized view cannot call a Python function", hint));
     }
+    if !query.derivation.pivot_values.is_empty() {
+        let what = "a materialized view has fixed columns, so its PIVOT needs a list of values";
+        return Err(Error::invalid(what, "name them: ON kind IN ('a', 'b')"));
+    }
     let views = query.derivation.views.clone().into_iter().collect();
-    let mut facts = LiveFacts { views, has_decimal_literals: true, ..LiveFacts::default() };
+    let mut facts = LiveFacts { views, has_decimal_literals: true, has_meanings: true, ..LiveFacts::default() };
     facts.keep_settings(&query.source, view)?;
     facts.note_widths(&query.live);
     note_inputs(catalog, query, view, &mut facts).await?;

@@ -42,6 +42,8 @@ pub(crate) struct LiveFacts {
     pub tables: Vec<String>,
     /// Whether a literal that meets a DECIMAL is one. A view of 0.3.0 has kept its rows with DOUBLEs there.
     pub has_decimal_literals: bool,
+    /// Whether plain texts have their meaning, and arithmetic is exact. A view of 0.4.0 has kept its rows without that.
+    pub has_meanings: bool,
     /// Tables that had files outside their own bucket, each with a file that stands for such a bucket.
     pub outside_files: Vec<(String, String)>,
     /// Columns of a view's key, each with the column of its runs or of its source that tells which values of it
@@ -140,7 +142,7 @@ impl LiveFacts {
             None => QuerySource::sql(&definition.statement),
         };
         let (mut query, _) = SqlQuery::derive(&source, &derivation)?;
-        query.has_decimal_literals = self.has_decimal_literals;
+        (query.has_decimal_literals, query.has_meanings) = (self.has_decimal_literals, self.has_meanings);
         Ok(query)
     }
 

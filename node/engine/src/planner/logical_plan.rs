@@ -59,7 +59,10 @@ impl Planner {
                 .await?;
             volatile::register(&mut state, task.map_or_else(|| planning_seed(query, &source), |(_, seed)| seed));
             match Box::pin(texts.plan(query.parsed.as_ref(), &state)).await {
-                Ok(plan) => return check_is_query(&plan).map(|()| (state, store, plan)),
+                Ok(plan) => {
+                    state.config_mut().set_extension(Arc::new(texts.outputs));
+                    return check_is_query(&plan).map(|()| (state, store, plan));
+                }
                 Err(error) if failure.is_none() => {
                     missing = infer_missing_columns::unknown_names(&error);
                     let explained = Box::pin(texts.explain(&error, query.parsed.as_ref(), &state, &store)).await;
@@ -212,7 +215,7 @@ impl TableOpener<'_> {
         for (snapshot, mut open) in tables.iter().zip(opened) {
             let reference = snapshot.reference.table_reference();
             open.read_carried_spellings();
-            let findings = TextFindings::take_from(&mut open.guesses);
+            let findings = TextFindings::take_from(&mut open.guesses, snapshot.reference.options.has_real_types());
             has_unseen |= !open.guesses.unseen.is_empty();
             open.take_unseen_as(self.unseen);
             let table = self.provider(open).opened_from(snapshot);

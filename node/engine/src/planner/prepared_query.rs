@@ -2,9 +2,12 @@
 
 use std::sync::Arc;
 
-use arrow::datatypes::SchemaRef;
+use arrow::array::AsArray;
+use arrow::compute::cast;
+use arrow::datatypes::{DataType, SchemaRef};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+use shoal_arrow::answer_reader::read_frames;
 use shoal_arrow::error::refuse_unknown_schemes;
 use shoal_delta::AsOf;
 use shoal_ports::{Planning, TableFile};
@@ -12,14 +15,17 @@ use shoal_sql::{
     Session, StatementKind, TARGET_TABLE, TableName, TableVersion, ViewBody, is_database_url, table_folder, tables_of,
 };
 use shoal_tables::snapshot::{ByteSource, FileSnapshot};
+use shoal_tables::spelling::SPELLINGS_KEY;
 use shoal_tables::table::{
     PathReference, SchemaCorrection, TABLE_FILES_MAX, TableSnapshot, expand_archives, split_archive_path,
 };
-use shoal_types::{Error, Format, FragmentId, QuerySource, Result, wire};
+use shoal_types::{Error, ErrorCode, Format, FragmentId, Query, QuerySource, Result, wire};
 
+use super::Sink;
 use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder};
 use super::session_pool::settle_types;
 use super::stored_options::apply_stored_options;
+use super::text_columns::OutputSpellings;
 use super::view_snapshot::ViewSnapshot;
 use crate::catalog::{Catalog, CatalogEntry, CatalogTable, no_table};
 use crate::front_end::{ParsedQuery, QueryDerivation, SqlQuery, TableRequest};
@@ -76,6 +82,7 @@ impl Catalog<'_> {
         mut derivation: QueryDerivation,
         target: Option<TargetFiles<'_>>,
     ) -> Result<(PreparedQuery, StatementKind)> {
+        derivation.asks_for_pivot_values = true;
         // Each round finds the views that those of the last one read. Inlining bounds their depth.
         loop {
             let (mut parsed, kind) = Box::pin(self.derive_with_macros(source, &mut derivation)).await?;
@@ -95,9 +102,32 @@ impl Catalog<'_> {
                     derivation.catalog = Some(self.facts(needs).await?);
                     parsed.catalog = derivation.catalog.clone().map(Arc::new);
                 }
-                return Ok((PreparedQuery { derivation, ..self.prepare(source, parsed, target).await? }, kind));
+                if !parsed.gives_pivot_values {
+                    derivation.asks_for_pivot_values = false;
+                    return Ok((PreparedQuery { derivation, ..self.prepare(source, parsed, target).await? }, kind));
+                }
+                let values = Box::pin(self.pivot_values(source, derivation.clone(), parsed)).await?;
+                derivation.pivot_values.push(values);
             }
         }
+    }
+
+    /// Runs the query that tells the columns of a PIVOT.
+    async fn pivot_values(
+        &self,
+        source: &QuerySource,
+        derivation: QueryDerivation,
+        parsed: Box<SqlQuery>,
+    ) -> Result<Vec<String>> {
+        let query = PreparedQuery { derivation, ..self.prepare(source, parsed, None).await? };
+        let job = self.planner.plan_job(&query, Query::TASK_MEMORY_BYTES, self.planning, Sink::Answer).await?.job;
+        let mut values = Vec::new();
+        for batch in read_frames(self.planning.evaluate(job).await?)?.1 {
+            let texts = cast(batch.column(0), &DataType::Utf8).map_err(|error| Error::bug(error.to_string()))?;
+            values.extend(texts.as_string::<i32>().iter().flatten().map(str::to_owned));
+        }
+        values.sort_unstable();
+        Ok(values)
     }
 
     /// Parses a query, and adds the stored macros that it calls to `derivation`.
@@ -193,11 +223,14 @@ impl Catalog<'_> {
         }
     }
 
-    /// Returns the columns of a query without running it.
+    /// Returns the columns of a query without running it. Their spellings are in the metadata.
     pub(crate) async fn schema_of(&self, query: &PreparedQuery) -> Result<SchemaRef> {
         let source = ByteSource::Planning(Arc::clone(self.planning));
         let (state, _, plan) = self.planner.logical_plan(query, source, None).await?;
-        Ok(Arc::clone(settle_types(&state, plan)?.schema().inner()))
+        let mut schema = settle_types(&state, plan)?.schema().as_arrow().clone();
+        schema.metadata.remove(SPELLINGS_KEY);
+        schema.metadata.extend(OutputSpellings::of(&state).map(|spellings| (SPELLINGS_KEY.to_owned(), spellings)));
+        Ok(Arc::new(schema))
     }
 
     /// Returns the folder in which a request may find a table or a view.
@@ -283,7 +316,7 @@ async fn snapshot_files(
             && Format::of_name(pattern) == Format::Bytes
         {
             return Err(Error::not_found(
-                format!("there is no table {pattern}"),
+                ErrorCode::UndefinedTable.message(&[&pattern]),
                 "see what there is with: SHOW TABLES",
             ));
         }
@@ -326,7 +359,7 @@ async fn files_named(pattern: &str, planning: &Arc<dyn Planning>) -> Result<Vec<
     let found = planning.resolve(pattern.to_owned()).await?;
     if found.is_empty() {
         return Err(Error::not_found(
-            format!("there is nothing named '{pattern}'"),
+            ErrorCode::UndefinedFile.message(&[&pattern]),
             "see what there is with: shoal ls",
         ));
     }

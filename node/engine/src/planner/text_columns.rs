@@ -13,6 +13,7 @@
 
 mod operands;
 mod origins;
+mod plain_operands;
 mod uses;
 
 use std::sync::Arc;
@@ -22,9 +23,10 @@ use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue, Table
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, ident, lit};
 use shoal_arrow::error::external;
+use shoal_optimizer::convert_types;
 use shoal_sql::{KEEP_SPELLINGS, TARGET_TABLE};
 use shoal_tables::snapshot::SnapshotStore;
-use shoal_tables::spelling::{SpelledColumn, carrier_name};
+use shoal_tables::spelling::{SpelledColumn, carrier_name, encode_spellings};
 use shoal_tables::table::{ComputedColumns, TextFallback, TypeGuesses};
 use shoal_types::Error;
 
@@ -41,12 +43,35 @@ pub(super) struct TextColumns {
     spelled: Vec<SpelledOrigin>,
     /// Each with the index of its table.
     fallbacks: Vec<(usize, TextFallback)>,
+    /// Those of the plan that was made last.
+    pub(super) outputs: OutputSpellings,
+}
+
+/// The encoded spellings of the text columns of a query's answer. Its session has them as an extension.
+#[derive(Clone, Default)]
+pub(super) struct OutputSpellings(pub Option<String>);
+
+impl OutputSpellings {
+    pub(super) fn of(state: &SessionState) -> Option<String> {
+        state.config().get_extension::<Self>()?.0.clone()
+    }
 }
 
 struct TextTable {
     name: TableReference,
     files: Arc<dyn TableProvider>,
     computed: ComputedColumns,
+    /// The columns that the option `real_types` reads.
+    typed: Vec<SpelledColumn>,
+}
+
+impl TextTable {
+    fn register(&self, state: &SessionState, convert: impl Fn(&str) -> Option<Expr>) -> DfResult<()> {
+        let read = |name: &str| Some(self.typed.iter().find(|it| it.name == name)?.read_or_missing(ident(name)));
+        let table =
+            self.computed.over(&self.name, Arc::clone(&self.files), |name| read(name).or_else(|| convert(name)));
+        register(state, self.name.clone(), table?)
+    }
 }
 
 struct SpelledOrigin {
@@ -55,12 +80,19 @@ struct SpelledOrigin {
 }
 
 /// What [`TextColumns::register`] needs of a table's guesses.
-pub(super) struct TextFindings(ComputedColumns, Vec<SpelledColumn>, Vec<TextFallback>);
+pub(super) struct TextFindings {
+    computed: ComputedColumns,
+    spelled: Vec<SpelledColumn>,
+    typed: Vec<SpelledColumn>,
+    fallbacks: Vec<TextFallback>,
+}
 
 impl TextFindings {
-    pub(super) fn take_from(guesses: &mut TypeGuesses) -> Self {
+    pub(super) fn take_from(guesses: &mut TypeGuesses, has_real_types: bool) -> Self {
         use std::mem::take;
-        Self(take(&mut guesses.computed), take(&mut guesses.spelled), take(&mut guesses.text_fallbacks))
+        let is_typed = |it: &SpelledColumn| has_real_types && !it.is_documents() && it.check_but_placeholders().is_ok();
+        let (typed, spelled) = take(&mut guesses.spelled).into_iter().partition(is_typed);
+        Self { computed: take(&mut guesses.computed), spelled, typed, fallbacks: take(&mut guesses.text_fallbacks) }
     }
 }
 
@@ -71,26 +103,40 @@ impl TextColumns {
         state: &SessionState,
         name: TableReference,
         files: Arc<dyn TableProvider>,
-        TextFindings(computed, spelled, fallbacks): TextFindings,
+        TextFindings { computed, spelled, typed, fallbacks }: TextFindings,
     ) -> DfResult<()> {
-        register(state, name.clone(), computed.over(&name, Arc::clone(&files), |_| None)?)?;
         self.spelled.extend(spelled.into_iter().map(|column| SpelledOrigin { table: name.clone(), column }));
         self.fallbacks.extend(fallbacks.into_iter().map(|fallback| (self.tables.len(), fallback)));
-        self.tables.push(TextTable { name, files, computed });
+        let table = TextTable { name, files, computed, typed };
+        table.register(state, |_| None)?;
+        self.tables.push(table);
         Ok(())
     }
 
     /// Plans a query, and reads spelled columns wherever it uses them as dates or numbers.
     pub(super) async fn plan(&mut self, query: &dyn ParsedQuery, state: &SessionState) -> DfResult<LogicalPlan> {
-        let plan = query.finish(Box::pin(self.plan_with_readers(query, state)).await?, state)?;
-        match !self.spelled.is_empty() && query.text().ends_with(KEEP_SPELLINGS) {
-            true => self.with_spellings(plan),
-            false => Ok(plan),
+        self.spelled.retain(|it| query.heeds(&it.column));
+        let mut plan = Box::pin(self.plan_with_readers(query, state)).await?;
+        if !self.spelled.is_empty() {
+            plan = uses::rewrite_plain(plan, &self.spelled)?;
+            // The columns that were read meet other values now.
+            plan = if query.converts_types() { convert_types(plan)? } else { plan };
+            self.outputs = OutputSpellings(self.spellings_of_outputs(&plan, query)?);
         }
+        let plan = query.finish(plan, state)?;
+        let Some(spellings) = self.outputs.0.as_ref().filter(|_| query.text().ends_with(KEEP_SPELLINGS)) else {
+            return Ok(plan);
+        };
+        // One more column tells a temporary table which of its texts spell dates or numbers.
+        let carrier = lit(ScalarValue::Boolean(None)).alias(carrier_name(spellings));
+        let columns = plan.schema().columns().into_iter().map(Expr::Column);
+        LogicalPlanBuilder::from(plan).project(columns.chain([carrier]))?.build()
     }
 
-    /// Adds the column that tells a temporary table which of its texts spell dates or numbers.
-    fn with_spellings(&self, plan: LogicalPlan) -> DfResult<LogicalPlan> {
+    fn spellings_of_outputs(&self, plan: &LogicalPlan, query: &dyn ParsedQuery) -> DfResult<Option<String>> {
+        if !query.converts_types() || !plan.schema().fields().iter().any(|field| field.data_type().is_string()) {
+            return Ok(None);
+        }
         let mut spelled = Vec::new();
         for (field, origins) in plan.schema().fields().iter().zip(uses::output_origins(plan.clone(), &self.spelled)?) {
             for at in origins.into_iter().filter(|_| field.data_type().is_string()) {
@@ -99,9 +145,7 @@ impl TextColumns {
                 spelled.push(column);
             }
         }
-        let Some(name) = carrier_name(spelled) else { return Ok(plan) };
-        let columns = plan.schema().columns().into_iter().map(Expr::Column);
-        LogicalPlanBuilder::from(plan).project(columns.chain([lit(ScalarValue::Boolean(None)).alias(name)]))?.build()
+        Ok(encode_spellings(spelled))
     }
 
     async fn plan_with_readers(&mut self, query: &dyn ParsedQuery, state: &SessionState) -> DfResult<LogicalPlan> {
@@ -120,11 +164,14 @@ impl TextColumns {
             Ok(plan) => (Vec::new(), plan),
             Err(error) => self.plan_with_fewest_typed(query, state).await.ok_or(error)?,
         };
-        let (rewritten, uses) = uses::rewrite(plan, &self.spelled)?;
+        let (rewritten, uses) = uses::rewrite(plan, &self.spelled, &typed)?;
         let required = typed.len();
         for (at, (SpelledOrigin { table, column }, mut used)) in self.spelled.iter().zip(uses).enumerate() {
             // A statement that changes rows writes this text again.
             used.as_text |= table.table() == TARGET_TABLE;
+            if used.is_misread {
+                return Err(external(column.other_spelling()));
+            }
             let is_typed = typed.contains(&at);
             if is_typed || used.as_value {
                 column.check().map_err(external)?;
@@ -140,7 +187,7 @@ impl TextColumns {
         if typed.len() > required
             && let Ok(plan) = self.plan_with_typed(query, state, &typed).await
         {
-            return Ok(uses::rewrite(plan, &self.spelled)?.0);
+            return Ok(uses::rewrite(plan, &self.spelled, &typed)?.0);
         }
         Ok(rewritten)
     }
@@ -152,7 +199,9 @@ impl TextColumns {
         state: &SessionState,
     ) -> Option<(Vec<usize>, LogicalPlan)> {
         let sql = query.text().to_lowercase();
-        let named = (0..self.spelled.len()).filter(|at| names(&sql, &self.spelled[*at].column.name));
+        let has_type = |it: &SpelledColumn| !it.is_plain() || !it.is_documents() && !it.has_misfit();
+        let is_suspect = |column: &SpelledColumn| has_type(column) && names(&sql, &column.name);
+        let named = (0..self.spelled.len()).filter(|at| is_suspect(&self.spelled[*at].column));
         let all: Vec<usize> = named.take(SUSPECTS_MAX).collect();
         let without = |columns: &[usize], one: usize| columns.iter().copied().filter(|at| *at != one).collect();
         let mut attempts: Vec<Vec<usize>> = vec![all.clone()];
@@ -238,9 +287,9 @@ impl TextColumns {
 
     /// Registers all tables again. `convert` gives the expression for a column of a table, unless it stays text.
     fn replace_tables(&self, state: &SessionState, convert: impl Fn(usize, &str) -> Option<Expr>) -> DfResult<()> {
-        for (at, TextTable { name, files, computed }) in self.tables.iter().enumerate() {
-            state.schema_for_ref(name.clone())?.deregister_table(name.table())?;
-            register(state, name.clone(), computed.over(name, Arc::clone(files), |column| convert(at, column))?)?;
+        for (at, table) in self.tables.iter().enumerate() {
+            state.schema_for_ref(table.name.clone())?.deregister_table(table.name.table())?;
+            table.register(state, |column| convert(at, column))?;
         }
         Ok(())
     }

@@ -9,12 +9,14 @@ use arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
 use datafusion::common::{DFSchema, Result as DfResult};
 use datafusion::functions::encoding::expr_fn::decode;
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
-use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
+use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast, lit};
 use datafusion::sql::sqlparser::ast::BinaryOperator;
+use shoal_arrow::function_names::{JSON_CONTAINS, JSON_DELETE};
 use shoal_optimizer::UTC;
 use shoal_sql::postgres::{BARE_NUMERIC, ColumnType, TypedRewrite};
+use shoal_tables::json::documents;
 
-use super::numerics::{WHOLE_NUMERIC, cast_to_numeric, rounded};
+use super::numerics::{WHOLE_NUMERIC, approximate, average, cast_to_numeric, product, quotient, rounded};
 use super::text_input::{respell_time, type_literals, type_operand};
 use super::{functions, output_text};
 
@@ -48,7 +50,30 @@ fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
     // An expression without a type is reported later.
     let type_of = |expr: &Expr| expr.get_type(schema).unwrap_or(DataType::Null);
     let as_text = |expr| output_text::function().call(vec![expr]);
+    let mut expr = expr;
+    let inexact = match (rewrite, &mut expr) {
+        (Text | Output | Float, value) => vec![value],
+        (Concatenated, Expr::BinaryExpr(both)) => vec![both.left.as_mut(), both.right.as_mut()],
+        (Inexact, Expr::ScalarFunction(call)) => call.args.iter_mut().collect(),
+        (Inexact, Expr::AggregateFunction(call)) => call.params.args.iter_mut().collect(),
+        (Inexact, Expr::WindowFunction(call)) => call.params.args.iter_mut().collect(),
+        _ => Vec::new(),
+    };
+    inexact.into_iter().for_each(|value| approximate(value, &type_of));
     match (rewrite, type_of(&expr), expr) {
+        (Exact, _, computed) => {
+            let exact = match &computed {
+                Expr::BinaryExpr(both) if both.op == Operator::Multiply => product(&both.left, &both.right, &type_of),
+                Expr::BinaryExpr(both) if both.op == Operator::Divide => quotient(&both.left, &both.right, &type_of),
+                // A quotient of decimals has been planned as a call.
+                Expr::ScalarFunction(call) => match &call.args[..] {
+                    [above, below] => quotient(above, below, &type_of),
+                    _ => None,
+                },
+                call => average(call, &type_of),
+            };
+            exact.unwrap_or(computed)
+        }
         (Text | Output, of, expr) if output_text::differs(&of) => as_text(expr),
         (Output, DataType::Boolean, expr) => as_text(expr),
         (Concatenated, _, Expr::BinaryExpr(mut both)) => {
@@ -77,6 +102,13 @@ fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
         }
         (Rounded, _, Expr::ScalarFunction(call)) => rounded(call, &type_of),
         (Float, of, expr) if of.is_decimal() => cast(expr, DataType::Float64),
+        (Arithmetic, _, Expr::BinaryExpr(both))
+            if both.op == Operator::Minus
+                && [&both.left, &both.right].iter().all(|side| type_of(side).is_string())
+                && both.left.as_literal().is_none() =>
+        {
+            documents::function(JSON_DELETE).call(vec![*both.left, *both.right])
+        }
         (Arithmetic, _, Expr::BinaryExpr(mut both)) => {
             type_operand(&mut both, &type_of);
             let counts_days = [&both.right, &both.left].iter().all(|side| type_of(side) == DataType::Date32);
@@ -122,6 +154,10 @@ fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
                 *time = as_text(std::mem::take(time));
             }
             Expr::ScalarFunction(call)
+        }
+        (Contains, _, Expr::BinaryExpr(both)) if [&both.left, &both.right].iter().all(|it| type_of(it).is_string()) => {
+            let sides = if both.op == Operator::AtArrow { [both.left, both.right] } else { [both.right, both.left] };
+            documents::function(JSON_CONTAINS).call(sides.map(|side| *side).into())
         }
         (Comparison, _, mut comparison) => {
             // The planner of times has cast the text beside an interval already.

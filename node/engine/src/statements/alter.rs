@@ -60,9 +60,8 @@ pub(super) async fn comment(
         (CatalogEntry::Table(table), Some(column)) => {
             let schema = table.snapshot.metadata.schema()?;
             let (mut fields, at) = (fields_of(&schema), request.column(&schema, column)?);
-            let comment: std::collections::HashMap<_, _> =
-                text.map(|text| ("comment".to_owned(), text)).into_iter().collect();
-            fields[at].set_metadata(comment);
+            fields[at].metadata_mut().remove("comment");
+            fields[at].metadata_mut().extend(text.map(|text| ("comment".to_owned(), text)));
             let metadata = table.snapshot.metadata.with_schema(&Schema::new(fields))?;
             commit(request, &table, ("CHANGE COLUMN", Isolation::BlindAppend), metadata).await
         }

@@ -6,6 +6,7 @@
 use arrow::datatypes::{DataType, FieldRef, Schema};
 use shoal_optimizer::depends_on_zone;
 use shoal_sql::{AssignedColumn, QueryPart};
+use shoal_tables::spelling::{spellings_of_file, stored_spelling};
 use shoal_types::Result;
 
 use super::request::{ColumnMapping, StatementRequest};
@@ -20,9 +21,13 @@ impl StatementRequest<'_> {
         mapping: &ColumnMapping,
         table: &Schema,
     ) -> Result<PreparedQuery> {
+        refuse_other_spellings(given, mapping, table)?;
         let mut stored = vec![None; given.fields().len()];
         for (field, at) in table.fields().iter().zip(&mapping.sources) {
-            at.iter().for_each(|at| stored[*at] = Some(field.data_type().clone()));
+            // A date goes into a column of spelled dates in the standard spelling, not in that of its file.
+            let is_respelled =
+                |at: &&usize| given.field(**at).data_type().is_temporal() && stored_spelling(field).is_some();
+            at.iter().filter(|at| !is_respelled(at)).for_each(|at| stored[*at] = Some(field.data_type().clone()));
         }
         // A union may hide what was inferred of one of its files.
         let is_converted = |(to, from): (&Option<DataType>, &FieldRef)| match to {
@@ -66,4 +71,16 @@ impl StatementRequest<'_> {
         }
         self.prepare_like(&rows, QueryPart::AssignedRows(targets), None).await
     }
+}
+
+/// A text column has one spelling for all its rows, so `01/02/2026` must be the same day in the new ones.
+fn refuse_other_spellings(given: &Schema, mapping: &ColumnMapping, table: &Schema) -> Result<()> {
+    let spelled = spellings_of_file(given);
+    for (field, at) in table.fields().iter().zip(&mapping.sources) {
+        let new = at.and_then(|at| spelled.iter().find(|column| column.name == *given.field(at).name()));
+        if let Some((new, _)) = new.zip(stored_spelling(field)).filter(|(new, stored)| new.contradicts(stored)) {
+            return Err(new.other_spelling());
+        }
+    }
+    Ok(())
 }

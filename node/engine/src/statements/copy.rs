@@ -47,7 +47,8 @@ pub(super) async fn plan(request: &StatementRequest<'_>, copy: &CopyTo) -> Resul
         let stored = storable_type(field.data_type()).filter(|_| partition_columns.contains(&at));
         Field::new(field.name(), stored.unwrap_or_else(|| field.data_type().clone()), true)
     };
-    let schema = Schema::new(given.fields().iter().enumerate().map(field).collect::<Vec<_>>());
+    let fields: Vec<_> = given.fields().iter().enumerate().map(field).collect();
+    let schema = Schema::new_with_metadata(fields, given.metadata().clone());
     let ColumnMapping { sources, action } = ColumnMapping::in_order(schema.fields().len());
     let schema = encode_schema(&schema).map_err(planning_error)?;
     let files = FileLayout {

@@ -6,8 +6,8 @@ use arrow::datatypes::{Field, Schema};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_delta::{DropEnd, Isolation, TableMetadata, storable_type};
 use shoal_sql::{CreateTable, DeclaredColumns, IfExists, QueryPart, StoredKind};
-use shoal_tables::spelling::store_spellings;
-use shoal_types::{Error, JobPlan, Result};
+use shoal_tables::spelling::{mark_documents, store_spellings};
+use shoal_types::{Error, ErrorCode, JobPlan, Result};
 
 use super::request::{ColumnMapping, StatementRequest, names, rows_in};
 use crate::catalog::CatalogEntry;
@@ -36,7 +36,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
         }
     };
     let width = fields.len();
-    store_spellings(&mut fields);
+    store_spellings(&mut fields, given.as_deref().filter(|_| create.columns.is_none()));
     let schema = Schema::new(fields);
     if let Some(given) = given.as_ref().filter(|given| given.fields().len() != width) {
         let what = format!("the table has the columns {}, and the query gives {}", names(&schema), names(given));
@@ -84,9 +84,14 @@ pub(super) async fn declared_fields(request: &StatementRequest<'_>, columns: &De
     let schema = request.schema_of(&request.prepare(QueryPart::Columns, None).await?).await?;
     let declared = schema.fields().iter().zip(&columns.is_nullable).zip(&columns.comments);
     declared
-        .map(|((field, is_nullable), comment)| {
+        .enumerate()
+        .map(|(at, ((field, is_nullable), comment))| {
             let metadata: HashMap<_, _> = comment.iter().map(|text| ("comment".to_owned(), text.clone())).collect();
-            Ok(storable_field(field)?.with_nullable(*is_nullable).with_metadata(metadata))
+            let mut field = storable_field(field)?.with_nullable(*is_nullable).with_metadata(metadata);
+            if columns.is_document(at) {
+                mark_documents(&mut field);
+            }
+            Ok(field)
         })
         .collect()
 }
@@ -111,7 +116,7 @@ pub(super) fn name_is_taken(request: &StatementRequest<'_>, by: &CatalogEntry) -
             by.keywords()
         ),
     };
-    Error::invalid(format!("the {kind} {name} exists already"), hint)
+    Error::invalid(ErrorCode::DuplicateName.message(&[&kind, &name]), hint)
 }
 
 /// Makes sure that a new table or view hides no files, and meets no rest of a dropped table.

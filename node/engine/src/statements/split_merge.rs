@@ -23,6 +23,7 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, LogicalPlanBuilder, Projection, lit};
 use shoal_arrow::async_method;
 use shoal_sql::TARGET_TABLE;
+use shoal_tables::spelling::SpelledColumn;
 
 use super::same_choice::chooses_same_rows;
 use crate::config::EngineConfig;
@@ -64,6 +65,14 @@ impl ParsedQuery for SplitMerge {
             self: &SplitMerge,
             session: &'a SessionState,
         ) -> DfResult<LogicalPlan> = SplitMerge::build_plan
+    }
+
+    fn heeds(&self, column: &SpelledColumn) -> bool {
+        self.0.heeds(column)
+    }
+
+    fn converts_types(&self) -> bool {
+        self.0.converts_types()
     }
 
     fn finish(&self, plan: LogicalPlan, session: &SessionState) -> DfResult<LogicalPlan> {

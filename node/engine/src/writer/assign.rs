@@ -14,9 +14,11 @@ use datafusion::common::{Result as DfResult, ScalarValue, exec_err};
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
 use shoal_arrow::error::external;
 use shoal_arrow::type_names::sql_type_name;
+use shoal_formats::spelling::date::without_offset;
+use shoal_optimizer::{is_quotient, nearest_doubles, shortest_decimals};
 use shoal_sql::RowAction;
 use shoal_tables::intake::{can_take, parse_json_texts};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 /// An error shows this many characters of a value.
 const SHOWN_CHARS_MAX: usize = 80;
@@ -37,7 +39,10 @@ pub fn assign(values: &ArrayRef, to: &DataType, name: &str) -> Result<ArrayRef> 
         let value = (!rows.is_empty()).then(|| array_value_to_string(&rows, 0).ok()).flatten().unwrap_or_default();
         let value: String = value.chars().take(SHOWN_CHARS_MAX).collect();
         // Literals of any kind arrive as texts.
-        let from = if values.data_type().is_string() { String::new() } else { sql_type_name(values.data_type()) + " " };
+        let misfit = match values.data_type() {
+            from if from.is_string() => ErrorCode::InvalidText.message(&[&value, &name]),
+            from => ErrorCode::OutOfRange.message(&[&sql_type_name(from), &value, &name]),
+        };
         // CAST knows no structs or maps, and would take a number for days.
         let remedy = match () {
             () if to.is_nested() => String::new(),
@@ -47,7 +52,7 @@ pub fn assign(values: &ArrayRef, to: &DataType, name: &str) -> Result<ArrayRef> 
         let to = sql_type_name(to);
         let reason = if let ArrowError::SchemaError(reason) = error { format!(": {reason}") } else { String::new() };
         Error::invalid(
-            format!("the {from}value '{value}' does not fit the column {name}, which is {to}{reason}"),
+            format!("{misfit}, which is {to}{reason}"),
             format!("nothing was changed; correct the value{remedy}"),
         )
     })
@@ -84,14 +89,12 @@ fn convert(values: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
             let rounded: Float64Array = doubles.as_primitive::<Float64Type>().unary(f64::round_ties_even);
             strictly(&rounded, to)
         }
-        // By its shortest digits, 1.255 rounds up as it does on paper.
-        (DataType::Float64, _) if to.is_decimal() => {
-            let digits = values.as_primitive::<Float64Type>().iter().map(|value| value.map(|value| value.to_string()));
-            strictly(&digits.collect::<StringArray>(), to)
-        }
-        (DataType::Float32, _) if to.is_decimal() => {
-            let digits = values.as_primitive::<Float32Type>().iter().map(|value| value.map(|value| value.to_string()));
-            strictly(&digits.collect::<StringArray>(), to)
+        _ if from.is_floating() && to.is_decimal() => shortest_decimals(values, to),
+        (_, DataType::Float64) if from.is_decimal() => nearest_doubles(values),
+        _ if is_quotient(from) && to.is_string() => strictly(&nearest_doubles(values)?, to),
+        (_, DataType::Date32) if from.is_string() => {
+            let texts = cast(values, &DataType::Utf8View)?;
+            strictly(&texts.as_string_view().iter().map(|it| it.map(without_offset)).collect::<StringArray>(), to)
         }
         _ if from.is_decimal() && to.is_integer() => strictly(&strictly(values, &DataType::Decimal128(38, 0))?, to),
         (DataType::Float64, DataType::Float32) => {
@@ -112,7 +115,7 @@ fn convert(values: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
         _ if from.is_string() && to.is_nested() && can_take(to) => parse_json_texts(values, to),
         // Arrow would take a number for days or microseconds, and a value for a list of one.
         _ if from.is_numeric() && to.is_temporal() || from.is_temporal() && to.is_numeric() => Err(unrelated()),
-        _ if to.is_nested() && !from.is_nested() => Err(unrelated()),
+        _ if to.is_nested() && !from.is_nested() || from.is_numeric() && to.is_binary() => Err(unrelated()),
         _ => strictly(values, to),
     }
 }

@@ -6,6 +6,7 @@
 //! from strings.
 
 mod column;
+pub mod documents;
 mod functions;
 mod kind;
 mod objects;

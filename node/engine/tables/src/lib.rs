@@ -50,5 +50,7 @@ pub mod workbook;
 
 /// Returns the SQL functions that read files' values: those for JSON, and those that tables and the planner call.
 pub fn functions() -> impl Iterator<Item = std::sync::Arc<datafusion::logical_expr::ScalarUDF>> {
-    json::functions().chain(spelling::functions().chain([table::uuid_text()]).map(std::sync::Arc::new))
+    json::functions()
+        .chain(json::documents::functions())
+        .chain(spelling::functions().chain([table::uuid_text()]).map(std::sync::Arc::new))
 }

@@ -1,26 +1,30 @@
-//! Recognises text columns that hold dates or numbers in a local spelling, such as `01/20/2026` or `1.250,40`.
+//! Recognises text columns that hold dates or numbers, such as `01/20/2026`, `1.250,40` or `2026-01-20T08:30+02:00`.
 //!
 //! Such a column stays text, with every value as it was written. Sampling records which spellings fit its values. If a
 //! query orders, compares or computes with the column, the planner reads it by the one spelling that fits, or refuses.
+//!
+//! A *plain* column has no local spelling: it is text because of its format, an offset, or an `NA` among its values.
 
 mod carrier;
-mod date;
 mod function;
-mod number;
+mod plain;
 mod refusal;
 
 use arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{Expr, lit};
 use serde::{Deserialize, Serialize};
+use shoal_formats::spelling::{Spelling, date, is_date, is_number, is_placeholder, number};
 
 use crate::csv::shorten_value;
 use crate::csv::values::DecimalMark;
 pub(crate) use carrier::stored_spellings;
-pub use carrier::{carrier_name, store_spellings};
-use function::SpelledType;
-pub(crate) use function::functions;
+pub use carrier::{
+    SPELLINGS_KEY, carrier_name, encode_spellings, mark_documents, spellings_of_file, store_spellings, stored_spelling,
+};
 pub use function::is_reader;
+use function::{OR_MISSING, SpelledType};
+pub use plain::PlainFunction;
 pub(crate) use refusal::reader_of;
 
 /// A column is given up once its lead falls this far below zero.
@@ -29,35 +33,7 @@ const MISFITS_AHEAD_MAX: isize = 32;
 /// Any text has a number here and there, so it takes this many numbers to outweigh a value that is none.
 const NUMBERS_PER_MISFIT: isize = 4;
 
-/// Texts that stand for a missing value. They say nothing about the kind of the others.
-const PLACEHOLDERS: [&str; 10] = ["n/a", "#n/a", "na", "null", "none", "nan", "unknown", "-", "--", "?"];
-
-/// The order of the numbers in a date, or the decimal mark of a number.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Spelling {
-    MonthFirst,
-    DayFirst,
-    YearFirst,
-    DecimalPoint,
-    DecimalComma,
-}
-
-impl Spelling {
-    const DATES: [Self; 3] = [Self::MonthFirst, Self::DayFirst, Self::YearFirst];
-    const NUMBERS: [Self; 2] = [Self::DecimalPoint, Self::DecimalComma];
-
-    fn name(self) -> &'static str {
-        match self {
-            Self::MonthFirst => "month first",
-            Self::DayFirst => "day first",
-            Self::YearFirst => "year first",
-            Self::DecimalPoint => "decimal point",
-            Self::DecimalComma => "decimal comma",
-        }
-    }
-}
-
-/// A text column whose sampled values are mostly dates, or mostly numbers, and not all in standard spelling.
+/// A text column whose sampled values are mostly dates, or mostly numbers; or one that is declared as `jsonb`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct SpelledColumn {
     pub name: String,
@@ -76,6 +52,19 @@ pub struct SpelledColumn {
     with_unit: Option<String>,
     /// The number of values that fit, less the weight of those that do not.
     lead: isize,
+    /// A value in standard spelling; one with a point, if there is any.
+    #[serde(default)]
+    plain_example: Option<String>,
+    /// Whether a misfit is no placeholder.
+    #[serde(default)]
+    has_words: bool,
+    /// Whether a table or a Parquet file has recorded all this, so that no option of a reader changes it.
+    #[serde(skip)]
+    pub is_stored: bool,
+}
+
+pub(crate) fn functions() -> impl Iterator<Item = datafusion::logical_expr::ScalarUDF> {
+    function::functions().chain(plain::functions())
 }
 
 /// Collects the evidence in a sample of one column.
@@ -91,15 +80,9 @@ impl SpellingSniffer {
     /// `date_format` is the one that the query gave; `decimal` is the file's mark, if that is known.
     pub(crate) fn new(date_format: Option<&str>, decimal: Option<DecimalMark>) -> Self {
         let column = |target, spellings: &[Spelling], preferred| SpelledColumn {
-            name: String::new(),
-            file: String::new(),
-            target,
             spellings: spellings.to_vec(),
             preferred,
-            example: None,
-            misfit: None,
-            with_unit: None,
-            lead: 0,
+            ..SpelledColumn::new(target)
         };
         let mark = decimal.and_then(|decimal| match decimal {
             DecimalMark::Point => Some(Spelling::DecimalPoint),
@@ -124,7 +107,8 @@ impl SpellingSniffer {
             if self.dates.see(text, &Spelling::DATES, fits, date.as_ref().is_some_and(|date| !date.is_iso))
                 && let Some(date) = date.filter(|date| date.time.is_some())
             {
-                self.dates.target = SpelledType::Timestamp;
+                let target = if date.offset.is_some() { SpelledType::Moment } else { SpelledType::Timestamp };
+                self.dates.target = self.dates.target.max(target);
                 if date.has_more {
                     self.dates.with_unit.get_or_insert_with(|| shorten_value(text));
                 }
@@ -141,13 +125,31 @@ impl SpellingSniffer {
         }
     }
 
+    /// Notes that the column has values of this type too, which were not seen as texts.
+    pub(crate) fn see_values_of(&mut self, data_type: &DataType) {
+        if data_type.is_numeric() {
+            self.numbers.plain_example.get_or_insert_default();
+        } else if matches!(data_type, DataType::Date32 | DataType::Timestamp(..)) {
+            self.dates.plain_example.get_or_insert_default();
+            let target = if *data_type == DataType::Date32 { SpelledType::Date } else { SpelledType::Timestamp };
+            self.dates.target = self.dates.target.max(target);
+        }
+    }
+
+    /// Whether a text is a date or a marked number like all that were seen.
+    pub(crate) fn is_like_others(&self, text: &str) -> bool {
+        let are_all = |column: &SpelledColumn| column.lead > 0 && !column.has_words;
+        are_all(&self.dates) && is_date(text)
+            || are_all(&self.numbers) && is_number(text) && text.parse::<i64>().is_err()
+    }
+
     pub(crate) fn has_given_up(&self) -> bool {
         !self.dates.is_open() && !self.numbers.is_open()
     }
 
     pub(crate) fn finish(self, name: &str, file: &str) -> Option<SpelledColumn> {
-        let found =
-            [self.dates, self.numbers].into_iter().find(|column| column.lead >= 0 && column.example.is_some())?;
+        let is_found = |column: &SpelledColumn| column.lead >= 0 && (!column.is_plain() || column.has_only_values());
+        let found = [self.dates, self.numbers].into_iter().find(is_found)?;
         Some(SpelledColumn { name: name.to_owned(), file: file.to_owned(), ..found })
     }
 }
@@ -160,7 +162,12 @@ pub(crate) fn merge_evidence(known: &mut Vec<SpelledColumn>, more: impl IntoIter
             continue;
         };
         if known.is_dates() != column.is_dates() {
-            known.misfit = known.misfit.take().or(column.example);
+            if known.is_plain() && !column.is_plain() {
+                *known = column;
+            } else {
+                known.misfit = known.misfit.take().or(column.example);
+                known.has_words = true;
+            }
             continue;
         }
         known.spellings.retain(|spelling| column.spellings.contains(spelling));
@@ -168,15 +175,91 @@ pub(crate) fn merge_evidence(known: &mut Vec<SpelledColumn>, more: impl IntoIter
         column.example.iter().for_each(|example| known.take_example(example));
         known.misfit = known.misfit.take().or(column.misfit);
         known.with_unit = known.with_unit.take().or(column.with_unit);
-        if column.target == SpelledType::Timestamp {
-            known.target = SpelledType::Timestamp;
-        }
+        known.target = known.target.max(column.target);
+        known.has_words |= column.has_words;
+        known.is_stored |= column.is_stored;
+        column.plain_example.iter().for_each(|example| known.take_plain_example(example));
     }
 }
 
+/// Concludes from the evidence of all columns of a table. Numbers that are all in quotes, as in JSON, are codes unless
+/// `has_numbers_as_text`.
+pub(crate) fn settle_evidence(columns: &mut Vec<SpelledColumn>, has_numbers_as_text: bool) {
+    let shows = |mark| {
+        let is_evident = |it: &SpelledColumn| it.is_numbers() && !it.has_words && it.spellings == [mark];
+        columns.iter().any(|it| is_evident(it) && (mark == Spelling::DecimalPoint || !it.is_plain()))
+    };
+    // Beside `99,95`, the `1.500` of another column is fifteen hundred.
+    if shows(Spelling::DecimalComma) && !shows(Spelling::DecimalPoint) {
+        for column in
+            columns.iter_mut().filter(|it| it.is_numbers() && it.preferred.is_none() && it.spellings.len() > 1)
+        {
+            column.preferred = Some(Spelling::DecimalComma);
+            column.example = column.example.take().or(column.plain_example.clone().filter(|it| it.contains('.')));
+        }
+    }
+    let are_codes = |column: &SpelledColumn| column.is_numbers() && column.misfit.is_none() && !has_numbers_as_text;
+    columns
+        .retain(|column| !column.is_plain() || column.is_documents() || column.has_only_values() && !are_codes(column));
+}
+
 impl SpelledColumn {
+    fn new(target: SpelledType) -> Self {
+        Self {
+            name: String::new(),
+            file: String::new(),
+            target,
+            spellings: Vec::new(),
+            preferred: None,
+            example: None,
+            misfit: None,
+            with_unit: None,
+            lead: 0,
+            plain_example: None,
+            has_words: false,
+            is_stored: false,
+        }
+    }
+
     pub fn is_dates(&self) -> bool {
-        self.target != SpelledType::Number
+        matches!(self.target, SpelledType::Date | SpelledType::Timestamp | SpelledType::Moment)
+    }
+
+    pub fn is_numbers(&self) -> bool {
+        self.target == SpelledType::Number
+    }
+
+    pub fn is_documents(&self) -> bool {
+        self.target == SpelledType::Document
+    }
+
+    /// Whether no value has a local spelling. Answers show such a column as it was written, however it is used.
+    pub fn is_plain(&self) -> bool {
+        self.example.is_none()
+    }
+
+    /// Whether a text such as `NA` stands among the values.
+    pub fn has_misfit(&self) -> bool {
+        self.misfit.is_some()
+    }
+
+    /// Whether a text of this column and one of the other mean the same only if they are the same.
+    pub fn is_equal_as_text(&self, other: &Self) -> bool {
+        [self, other]
+            .iter()
+            .all(|column| column.target == SpelledType::Date && column.is_plain() && !column.has_misfit())
+    }
+
+    /// Whether some text would have another meaning in the other column.
+    pub fn contradicts(&self, other: &Self) -> bool {
+        let is_local =
+            |column: &Self| depends_on_spelling(column.example.as_deref().unwrap_or_default(), column.is_dates());
+        let differs = self.is_unambiguous() && self.spelling() != other.spelling();
+        self.is_dates() == other.is_dates() && is_local(self) && other.spelling().is_some() && differs
+    }
+
+    fn has_only_values(&self) -> bool {
+        self.plain_example.is_some() && !self.has_words && self.with_unit.is_none() && !self.spellings.is_empty()
     }
 
     /// Whether values of this type are what the column spells.
@@ -202,13 +285,28 @@ impl SpelledColumn {
         self.target.function().call(vec![text, lit(self.assumed_spelling().name()), lit(column)])
     }
 
+    /// Returns the expression that reads `text` in the column's own type. A placeholder such as `NA` is NULL.
+    pub fn read_or_missing(&self, text: Expr) -> Expr {
+        self.read_as(self.target, text)
+    }
+
+    /// Like [`Self::read_or_missing`], with dates as timestamps, since a value that no sample had may have a time.
+    pub fn read_to_compare(&self, text: Expr) -> Expr {
+        self.read_as(if self.target == SpelledType::Date { SpelledType::Timestamp } else { self.target }, text)
+    }
+
+    fn read_as(&self, target: SpelledType, text: Expr) -> Expr {
+        let spelling = format!("{}{OR_MISSING}", self.assumed_spelling().name());
+        target.function().call(vec![text, lit(spelling), lit(&self.name)])
+    }
+
     /// Returns a value in standard spelling, if the column has one spelling and that fits.
     pub(crate) fn standardize(&self, text: &str) -> Option<String> {
         let spelling = self.spelling().filter(|_| self.with_unit.is_none())?;
         if !self.is_dates() {
             return number::standardize(text.trim(), spelling);
         }
-        let date = date::WrittenDate::parse(text).filter(|date| !date.has_more)?;
+        let date = date::WrittenDate::parse(text).filter(|date| !date.has_more && date.offset.is_none())?;
         let time = date.read(spelling)?;
         Some(if date.time.is_some() { time.to_string() } else { time.date().to_string() })
     }
@@ -223,7 +321,10 @@ impl SpelledColumn {
         let date = date::WrittenDate::parse(text).filter(|date| !date.has_more)?;
         let time = date.read(spelling)?;
         let value = match date.time {
-            Some(_) => ScalarValue::TimestampMicrosecond(Some(time.and_utc().timestamp_micros()), None),
+            Some(_) => {
+                let zone = date.offset.map(|_| function::UTC.into());
+                ScalarValue::TimestampMicrosecond(Some(time.and_utc().timestamp_micros()), zone)
+            }
             None => ScalarValue::Date32(Some(date::days(time))),
         };
         Some((value, date.is_iso))
@@ -255,7 +356,8 @@ impl SpelledColumn {
     /// Takes a value, and returns whether any of `all` spellings fits it.
     fn see(&mut self, text: &str, all: &[Spelling], fits: impl Fn(Spelling) -> bool, is_marked: bool) -> bool {
         if !all.iter().any(|spelling| fits(*spelling)) {
-            if !PLACEHOLDERS.iter().any(|placeholder| placeholder.eq_ignore_ascii_case(text.trim())) {
+            if !is_placeholder(text) {
+                self.has_words = true;
                 self.lead -= if self.is_dates() { 1 } else { NUMBERS_PER_MISFIT };
             }
             self.misfit.get_or_insert_with(|| shorten_value(text));
@@ -265,8 +367,16 @@ impl SpelledColumn {
         self.spellings.retain(|spelling| fits(*spelling));
         if is_marked {
             self.take_example(text);
+        } else {
+            self.take_plain_example(text);
         }
         true
+    }
+
+    fn take_plain_example(&mut self, text: &str) {
+        if self.plain_example.as_deref().is_none_or(|known| !known.contains('.') && text.contains('.')) {
+            self.plain_example = Some(shorten_value(text.trim()));
+        }
     }
 
     /// Keeps the first example, or the first whose value depends on the spelling.

@@ -33,6 +33,7 @@ pub(crate) mod uuids;
 mod view;
 mod workbooks;
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
@@ -44,7 +45,7 @@ use shoal_types::Format;
 use crate::csv::ColumnRef;
 use crate::scan::{Compression, RecordFormat, ScanFile};
 use crate::snapshot::FileSnapshot;
-use crate::spelling::SpelledColumn;
+use crate::spelling::{SpelledColumn, settle_evidence};
 
 pub use align::align_to_records;
 pub use align_remote::align_remote_to_records;
@@ -187,11 +188,12 @@ pub struct TypeGuesses {
 }
 
 impl TypeGuesses {
-    /// Forgets the spelling of columns that are not text, or that the query wants as text.
-    fn keep_spelled_texts(&mut self, schema: &Schema, told: &ReadOptions) {
-        let is_text = |name: &str| schema.field_with_name(name).is_ok_and(|field| field.data_type().is_string());
-        self.spelled
-            .retain(|column| !told.csv.is_all_text && is_text(&column.name) && !self.told.contains(&column.name));
+    /// Forgets the spelling of columns that are not text, or that the query wants as text, and settles the others.
+    fn keep_spelled_texts(&mut self, schema: &Schema, told: &ReadOptions, has_numbers_as_text: bool) {
+        let texts = schema.fields().iter().filter(|field| field.data_type().is_string());
+        let texts: HashSet<&String> = texts.map(|field| field.name()).collect();
+        self.spelled.retain(|it| !told.csv.is_all_text && texts.contains(&it.name) && !self.told.contains(&it.name));
+        settle_evidence(&mut self.spelled, has_numbers_as_text);
     }
 }
 

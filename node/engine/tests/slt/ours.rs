@@ -18,8 +18,8 @@ macro_rules! scripts {
 }
 
 scripts! {
-    columns correlated functions grouping joins names nested numbers order patterns random sets sizes subqueries times
-    using
+    columns conversions correlated everyday functions grouping joins names nested numbers order patterns random sets
+    sizes subqueries times using
 }
 
 fn folder() -> PathBuf {

@@ -7,6 +7,8 @@ use shoal_types::Format;
 use super::quotes::Quotes;
 use super::values::{DecimalMark, float, holds, may_be_thousands, widen_to_hold};
 use super::{CsvDialect, CsvOptions, RecordParser, ValueFormats};
+use crate::spelling::number::strip_unit;
+use crate::spelling::{is_date, is_number, is_placeholder};
 
 /// A file's sniffed dialect and column names.
 #[derive(Debug, Clone)]
@@ -66,10 +68,10 @@ impl SniffedHeader {
         }
         let mut records = read(&dialect, &text[begin..]);
         // The preamble's last comment is the header if it has as many fields as the rows.
-        let is_number = |field: &[u8]| float(str_of(field), DecimalMark::Point).is_some();
+        let is_float = |field: &[u8]| float(str_of(field), DecimalMark::Point).is_some();
         if let Some(comment) = above.last_comment
             && told.comment.is_none()
-            && (is_data(&records, &dialect.spelling) || records.len() == 1 && records.fields(0).any(is_number))
+            && (is_data(&records, &dialect.spelling) || records.len() == 1 && records.fields(0).any(is_float))
         {
             let with_comment = read(&dialect, &text[comment..]);
             if with_comment.len() > 1 && with_comment.width(0) == with_comment.width(1) {
@@ -158,7 +160,10 @@ fn is_data(records: &RecordParser, spelling: &ValueFormats) -> bool {
     let first: Vec<&str> = records.fields(0).map(str_of).collect();
     let below = types(records, 1, first.len(), spelling);
     let fits = |(field, known): (&&str, &DataType)| {
-        field.is_empty() || matches!(known, DataType::Null | DataType::Utf8View) || holds(known, field, spelling)
+        field.is_empty()
+            || matches!(known, DataType::Null | DataType::Utf8View)
+            || holds(known, field, spelling)
+            || is_spelled_like(known, field) && widen_to_hold(&DataType::Null, field, spelling) == DataType::Utf8View
     };
     if records.width(1) != first.len() || !first.iter().zip(&below).all(fits) {
         return false;
@@ -169,14 +174,42 @@ fn is_data(records: &RecordParser, spelling: &ValueFormats) -> bool {
         numbers.len() > 2 && numbers.len() < first.len() && numbers.windows(2).all(|pair| pair[1] == pair[0] + 1);
     let is_year = |field: &str| field.parse().is_ok_and(|number: i64| (1900..2100).contains(&number));
     let has_years = |column| (1..records.len()).all(|record| is_year(str_of(records.field(record, column))));
-    first.iter().zip(&below).enumerate().any(|(column, (field, known))| {
-        !matches!(known, DataType::Null | DataType::Utf8View)
-            && match widen_to_hold(&DataType::Null, field, spelling) {
-                DataType::Int64 => !counts && (!is_year(field) || has_years(column)),
-                DataType::Float64 | DataType::Date32 | DataType::Timestamp(..) => true,
-                _ => false,
-            }
-    })
+    let is_value = |(column, (field, known)): (usize, (&&str, &DataType))| match known {
+        DataType::Null => false,
+        DataType::Utf8View => spelled_kind(records, column).is_some_and(|is_such| is_such(field)) && is_no_name(field),
+        _ => match widen_to_hold(&DataType::Null, field, spelling) {
+            DataType::Int64 => !counts && (!is_year(field) || has_years(column)),
+            DataType::Float64 | DataType::Date32 | DataType::Timestamp(..) => true,
+            DataType::Utf8View => is_spelled_like(known, field) && is_no_name(field),
+            _ => false,
+        },
+    };
+    let is_name = |(column, field): (usize, &&str)| {
+        let is_word = !field.trim().is_empty() && !is_placeholder(field);
+        is_word
+            && below[column] == DataType::Utf8View
+            && spelled_kind(records, column).is_some_and(|is_such| !is_such(field))
+    };
+    first.iter().zip(&below).enumerate().any(is_value) && !first.iter().enumerate().any(is_name)
+}
+
+/// Whether a text is a date, or an amount with its cents. Columns may well be called `10%`, `1,000` or `2025.1`.
+fn is_no_name(field: &str) -> bool {
+    let has_cents = matches!(strip_unit(field).0.as_bytes(), [.., b'.' | b',', _, _]);
+    is_date(field) || has_cents && field.trim().parse::<f64>().is_err()
+}
+
+/// Whether a text such as `2,400.00` spells a value like those of a column's type.
+fn is_spelled_like(known: &DataType, field: &str) -> bool {
+    known.is_numeric() && is_number(field) || known.is_temporal() && is_date(field)
+}
+
+/// Returns the test that all values below the first record pass, if they spell dates or numbers.
+fn spelled_kind(records: &RecordParser, column: usize) -> Option<fn(&str) -> bool> {
+    let fields = (1..records.len()).map(|record| str_of(records.field(record, column)));
+    let values = fields.filter(|field| !field.trim().is_empty() && !is_placeholder(field));
+    values.clone().next()?;
+    [is_date as fn(&str) -> bool, is_number].into_iter().find(|is_such| values.clone().all(is_such))
 }
 
 /// Whether a space follows every delimiter outside quotes. Values that contain the delimiter are exempt: they are
@@ -219,14 +252,26 @@ fn reject_title(
 ) -> Result<(), SniffError> {
     let named = |record: usize| records.fields(record).filter(|name| !name.trim_ascii().is_empty()).count();
     let is_narrow = records.width(0) < width && records.width(0) == 1;
+    // As `Source,Yearly figures`.
+    let is_labelled = records.width(0) < width && named(0) <= 2;
     let is_alone = records.width(0) == width && named(0) < width && records.len() > 2;
-    if !is_narrow && !is_alone {
+    if !is_narrow && !is_alone && !is_labelled {
         return Ok(());
     }
-    let Some(header) = (1..records.len()).find(|record| records.width(*record) == width && named(*record) == width)
-    else {
+    let columns = (1..records.len()).filter(|it| records.width(*it) == width).map(named).max().unwrap_or(width);
+    let names_all = |record: &usize| named(*record) == if is_labelled && !is_narrow { columns } else { width };
+    let Some(header) = (1..records.len()).filter(|record| records.width(*record) == width).find(names_all) else {
         return Ok(());
     };
+    // Rows that are wider than their header have values like the narrow ones before them, or none at all.
+    let has_value = |record: usize, column| is_number(str_of(records.field(record, column)));
+    let has_values = |record: usize| records.fields(record).map(str_of).any(|field| is_number(field) || is_date(field));
+    let is_row = header == 1 && has_values(header)
+        || (0..records.width(header - 1).min(width)).any(|at| has_value(header, at) && has_value(header - 1, at))
+        || !(header..records.len()).any(has_values);
+    if !is_narrow && is_labelled && (named(header) <= records.width(0) || is_row) {
+        return Ok(());
+    }
     if is_alone {
         // The candidate must look like a header: one of its fields does not fit the type of the rows below.
         let below = types(records, header + 1, width, &dialect.spelling);
@@ -319,6 +364,15 @@ mod tests {
             ("region,1,2,3\nNord,5,6,7\n", true),
             ("1,2,3\n", true),
             ("id,1.5\n7,2.5\n", true),
+            ("01/15/2026,Salary,\"2,400.00\"\n01/16/2026,Rent,\"-1,200.00\"\n", false),
+            ("Salary,\"2,400.00\"\nTea,-3.00\n", false),
+            ("2026-01-05T08:00:00Z,in\n2026-01-05T09:00:00Z,out\n", false),
+            ("day,amount\n01/16/2026,\"-1,200.00\"\n", true),
+            ("size,10%,50%\nS,1.5,2.5\n", true),
+            ("item,\"1,000\",$5\nbolt,0.5,4\n", true),
+            ("region,2025.1\nn,12.5\ns,NA\n", true),
+            ("day,7\n01/16/2026,8\n", true),
+            ("region,2024\nNord,\"1,200\"\n", true),
         ] {
             assert_eq!(of(text).unwrap().has_header, has_header, "{text:?}");
         }
@@ -330,6 +384,7 @@ mod tests {
             ("Sales 2024\nregion,amount\nNord,5\nOst,6\n", 1),
             ("Sales 2024\n\nregion,amount\nNord,5\nOst,6\n", 2),
             ("\nSales 2024,,\n,,\nregion,amount,day\nNord,5,6\nOst,6,7\n", 3),
+            ("Sales 2024,by land,\n\nUpdated,today,\n\nland,code,2024,2025,\na,b,1.5,2,\nc,d,3,4,\n", 4),
             ("Sales 2024,,Costs\nregion,amount,day\nNord,5,6\nOst,6,7\n", 1),
         ] {
             let complaint = of(text).unwrap_err();

@@ -40,7 +40,7 @@ fn rewrite(mut expr: Expr, inputs: &DFSchema) -> DfResult<Transformed<Expr>> {
     let has_intervals = to_intervals(&mut merged(&mut expr, inputs));
     let mut is_changed = has_intervals | for_comparison(&mut compared(&mut expr, inputs));
     is_changed |= normalize_keys(keys(&mut expr, inputs));
-    is_changed |= rewrite_in_subquery(&mut expr, inputs, for_comparison)?;
+    is_changed |= rewrite_in_subquery(&mut expr, inputs, |operands| Ok(for_comparison(operands)))?;
     match &mut expr {
         Expr::ScalarFunction(call) if has_intervals && call.name() == "greatest" => call.func = longest_interval(),
         Expr::ScalarFunction(call) if has_intervals && call.name() == "least" => call.func = shortest_interval(),

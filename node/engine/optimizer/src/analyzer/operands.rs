@@ -97,7 +97,7 @@ pub(super) fn join_keys(node: &mut LogicalPlan) -> Vec<[Operand<'_>; 2]> {
 pub(super) fn rewrite_in_subquery(
     expr: &mut Expr,
     inputs: &DFSchema,
-    rewrite: fn(&mut [Operand]) -> bool,
+    rewrite: fn(&mut [Operand]) -> DfResult<bool>,
 ) -> DfResult<bool> {
     let (value, subquery) = match expr {
         Expr::InSubquery(test) => (&mut test.expr, &mut test.subquery.subquery),
@@ -108,7 +108,7 @@ pub(super) fn rewrite_in_subquery(
     let [field] = &rows.schema().fields()[..] else { return Ok(false) };
     let (name, plain) = (field.name().clone(), Expr::from(rows.schema().qualified_field(0)));
     let mut column = plain.clone();
-    let is_changed = rewrite(&mut [Operand::new(value, inputs), Operand::new(&mut column, rows.schema())]);
+    let is_changed = rewrite(&mut [Operand::new(value, inputs), Operand::new(&mut column, rows.schema())])?;
     if column != plain {
         *subquery = Arc::new(LogicalPlan::Projection(Projection::try_new(vec![column.alias(name)], rows)?));
     }

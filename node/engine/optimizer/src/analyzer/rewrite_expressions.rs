@@ -11,7 +11,7 @@ type Rewrite = fn(Expr, &DFSchema) -> DfResult<Transformed<Expr>>;
 /// Applies `rewrite` to each expression, bottom up and in subqueries too. Columns keep their names.
 ///
 /// `rewrite` also gets the columns of the inputs of the node that holds the expression.
-pub(super) fn rewrite_expressions(plan: LogicalPlan, rewrite: Rewrite) -> DfResult<LogicalPlan> {
+pub fn rewrite_expressions(plan: LogicalPlan, rewrite: Rewrite) -> DfResult<LogicalPlan> {
     plan.dyn_transform_up_with_subqueries(|node| rewrite_node(node, rewrite)).data()
 }
 

@@ -71,7 +71,7 @@ fn rewrite(mut expr: Expr, inputs: &DFSchema) -> DfResult<Transformed<Expr>> {
         _ => false,
     };
     is_changed |= for_comparison(&mut compared(&mut expr, inputs));
-    is_changed |= rewrite_in_subquery(&mut expr, inputs, for_comparison)?;
+    is_changed |= rewrite_in_subquery(&mut expr, inputs, |operands| Ok(for_comparison(operands)))?;
     is_changed |= for_merging(&mut merged(&mut expr, inputs));
     Ok(Transformed::new_transformed(expr, is_changed))
 }

@@ -177,6 +177,7 @@ fn one_select(select: &mut Select) -> Result<()> {
     if select.into.is_some() {
         return Err(unsupported_clause("SELECT … INTO", at, "write CREATE TABLE shop.t AS SELECT …"));
     }
+    super::json_rows::desugar(select);
     table_functions::desugar(&mut select.from)?;
     if let Some(condition) = &mut select.selection {
         tuple_in::in_condition(condition);

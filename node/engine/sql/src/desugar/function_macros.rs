@@ -11,14 +11,14 @@ use std::sync::LazyLock;
 
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
-    Array, BinaryOperator, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Query, Select,
-    Value, VisitorMut,
+    Array, BinaryOperator, CastKind, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
+    Query, Select, TableAlias, TableAliasColumnDef, Value, VisitorMut,
 };
 use datafusion::sql::sqlparser::parser::Parser;
 use shoal_arrow::function_names::{JSON_EXTRACT, JSON_EXTRACT_TEXT};
 use shoal_types::{Error, Result};
 
-use super::{interval_arithmetic, output_names, time_formats, timestamps, window_macros};
+use super::{OTHER_NAMES, YIELDING_RULES, interval_arithmetic, output_names, time_formats, timestamps, window_macros};
 use crate::dialect::ShoalDialect;
 use crate::walk::{count_expressions, rewrite_expressions, walk};
 use crate::{limits, tree};
@@ -139,7 +139,7 @@ struct FunctionMacro {
 /// Parsed macros, keyed by name and number of arguments.
 type Macros = HashMap<(String, usize), FunctionMacro>;
 
-static BY_NAME: LazyLock<Macros> = LazyLock::new(|| parse_macros(RULES, false));
+static BY_NAME: LazyLock<Macros> = LazyLock::new(|| parse_macros(&[RULES, YIELDING_RULES].concat(), false));
 static WINDOWS_BY_NAME: LazyLock<Macros> = LazyLock::new(|| parse_macros(window_macros::RULES, true));
 
 fn parse_macros(rules: &[(&str, &str)], has_window: bool) -> Macros {
@@ -183,8 +183,19 @@ impl VisitorMut for MacroExpander {
             *expr = tree::call(name, [left.as_ref().clone(), right.as_ref().clone()]);
             return ControlFlow::Continue(());
         }
-        if let Expr::Cast { data_type, .. } = expr {
+        if let Expr::Cast { data_type, kind, .. } = expr {
+            let is_uuid = *data_type == DataType::Uuid && !matches!(kind, CastKind::TryCast | CastKind::SafeCast);
             plain_type(data_type);
+            if is_uuid {
+                *data_type = DataType::Varchar(None);
+                *expr = tree::call("pg_uuid", [tree::take(expr)]);
+            }
+        }
+        if let Expr::Function(call) = expr {
+            respell(call);
+            if let Some(list) = array_of_rows(call) {
+                *expr = list;
+            }
         }
         if let Some(mut several) = several_percentiles(expr) {
             if let Err(error) = walk(&mut several, self) {
@@ -239,6 +250,41 @@ fn plain_type(data_type: &mut DataType) {
         DataType::JSON | DataType::JSONB => *data_type = DataType::Varchar(None),
         _ => {}
     }
+}
+
+/// Gives a call the name that DataFusion knows. `list_aggregate(l, 'min')` is `list_min(l)`.
+fn respell(call: &mut Function) {
+    let name = tree::function_name(call);
+    let known = match (name.as_str(), &tree::arguments(call)[..]) {
+        (
+            "list_aggregate" | "list_aggr" | "array_aggregate" | "array_aggr" | "aggregate",
+            [_, Expr::Value(function)],
+        ) => {
+            let Some(function) = function.value.clone().into_string() else { return };
+            if let FunctionArguments::List(list) = &mut call.args {
+                list.args.truncate(1);
+            }
+            format!("list_{}", function.to_lowercase())
+        }
+        _ => match OTHER_NAMES.iter().find(|(other, _)| *other == name) {
+            Some((_, known)) => (*known).to_owned(),
+            None => return,
+        },
+    };
+    call.name = vec![Ident::new(known)].into();
+}
+
+/// Expands `ARRAY(query)` as `coalesce((SELECT array_agg(element) FROM (query) AS elements (element)), [])`.
+pub(crate) fn array_of_rows(call: &Function) -> Option<Expr> {
+    let (FunctionArguments::Subquery(query), "array") = (&call.args, tree::function_name(call).as_str()) else {
+        return None;
+    };
+    let element = tree::quoted("__element");
+    let columns = vec![TableAliasColumnDef { name: element.clone(), data_type: None }];
+    let rows = tree::derived(query.as_ref().clone(), Some(TableAlias { columns, ..tree::alias("__elements") }));
+    let list = tree::named(tree::call("array_agg", [Expr::Identifier(element)]), "array");
+    let list = Expr::Subquery(Box::new(tree::query_of(tree::select(vec![list], Some(rows)))));
+    Some(tree::call("coalesce", [list, tree::call("make_array", [])]))
 }
 
 /// Expands `quantile_cont(x, [0.25, 0.75])` into a list of two calls.
@@ -349,7 +395,7 @@ mod tests {
 
     #[test]
     fn every_rule_can_be_read() {
-        assert_eq!(BY_NAME.len(), RULES.len());
+        assert_eq!(BY_NAME.len(), RULES.len() + YIELDING_RULES.len());
         assert_eq!(WINDOWS_BY_NAME.len(), window_macros::RULES.len());
     }
 

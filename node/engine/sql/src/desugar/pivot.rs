@@ -19,6 +19,7 @@ use datafusion::sql::sqlparser::ast::{
 use shoal_types::{Error, Result};
 
 use crate::binder::normalize_name;
+use crate::pivot_on::PIVOT_ON;
 use crate::walk::visit_expressions;
 use crate::{limits, tree};
 
@@ -64,6 +65,12 @@ fn unsupported_error(what: &str, hint: &str) -> Error {
 
 /// Builds a query with one filtered aggregate per value, grouped by all other columns.
 fn pivot(table: TableFactor, aggregates: &[ExprWithAlias], by: &Expr, values: &[ExprWithAlias]) -> Result<Query> {
+    let (groups, aggregates) = match aggregates.split_last() {
+        Some((ExprWithAlias { expr: Expr::Function(mark), .. }, others)) if tree::function_name(mark) == PIVOT_ON => {
+            (Some(tree::arguments(mark)), others)
+        }
+        _ => (None, aggregates),
+    };
     limits::check_columns("the PIVOT", values.len() * aggregates.len())?;
     let (mut used, mut size) = (Vec::<Ident>::new(), 0);
     for expr in aggregates.iter().map(|aggregate| &aggregate.expr).chain([by]) {
@@ -75,7 +82,10 @@ fn pivot(table: TableFactor, aggregates: &[ExprWithAlias], by: &Expr, values: &[
         });
     }
     limits::check_expressions(size * values.len())?;
-    let mut items = vec![tree::wildcard(used)];
+    let mut items = match groups.as_deref() {
+        None | Some([]) => vec![tree::wildcard(used)],
+        Some(groups) => groups.iter().map(|group| SelectItem::UnnamedExpr((*group).clone())).collect(),
+    };
     for value in values {
         let of = label(value);
         for ExprWithAlias { expr, alias } in aggregates {
@@ -89,7 +99,7 @@ fn pivot(table: TableFactor, aggregates: &[ExprWithAlias], by: &Expr, values: &[
             let own = function.filter.take().map(Expr::Nested);
             function.filter = Some(Box::new(tree::all(std::iter::once(is_value).chain(own))));
             let name = match alias {
-                Some(alias) if aggregates.len() > 1 => format!("{of}_{}", alias.value),
+                Some(alias) if aggregates.len() > 1 || groups.is_some() => format!("{of}_{}", alias.value),
                 None if aggregates.len() > 1 => format!("{of}_{expr}"),
                 _ => of.clone(),
             };

@@ -8,9 +8,10 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Query, Select, SelectItem,
-    SetExpr, TableAlias, TableAliasColumnDef, TableFactor, TimezoneInfo, Value, VisitorMut,
+    BinaryOperator, DataType, Expr, FunctionArg, FunctionArgExpr, Query, Select, SelectItem, SetExpr, TableFactor,
+    TimezoneInfo, Value, VisitorMut,
 };
+use shoal_arrow::function_names::{JSON_CANONICAL, JSON_MERGE};
 use shoal_types::{Error, Result};
 
 use super::casts::{self, constant_text, literal_text};
@@ -18,11 +19,11 @@ use super::functions::{self, expanded, keyword_function};
 use super::output_names::column_of;
 use super::time_literals::{respell_zone, respelled_time};
 use super::{PgType, SystemRelation, aggregates, patterns};
-use crate::desugar::{as_decimal, number_literal, series};
+use crate::desugar::{array_of_rows, as_decimal, number_literal, series};
 use crate::session::SessionSettings;
 use crate::table_statement::{cast, text};
 use crate::tree;
-use crate::walk::{flow, walk};
+use crate::walk::{any_expression, flow, walk};
 
 /// The most keys behind `#>`.
 const JSON_PATH_MAX: usize = 32;
@@ -65,6 +66,12 @@ pub enum TypedRewrite {
     Moment,
     /// An argument for which a `numeric` becomes a float.
     Float,
+    /// A quotient, a product or an average, which is exact for a `numeric`.
+    Exact,
+    /// A call that takes an exact quotient as a float.
+    Inexact,
+    /// `@>` or `<@`, which takes texts as documents.
+    Contains,
 }
 
 impl TypedRewrite {
@@ -88,6 +95,9 @@ impl TypedRewrite {
             Arithmetic,
             Moment,
             Float,
+            Exact,
+            Inexact,
+            Contains,
         ];
         all.into_iter().find(|it| matches!(operator, BinaryOperator::Custom(_)) && it.operator() == *operator)
     }
@@ -96,7 +106,7 @@ impl TypedRewrite {
         BinaryOperator::Custom(format!("<postgres {self:?}>"))
     }
 
-    pub(super) fn mark(self, expr: &mut Expr) {
+    pub(crate) fn mark(self, expr: &mut Expr) {
         *expr = tree::binary(tree::take(expr), self.operator(), text(None));
     }
 }
@@ -163,7 +173,8 @@ impl VisitorMut for ExpressionRewriter<'_> {
         if let Some(function) = keyword_function(expr) {
             *expr = tree::call(function, []);
         }
-        flow(refuse_json_operator(expr).and_then(|()| functions::expand_shorthand(expr)))?;
+        take_as_documents(expr);
+        flow(functions::expand_shorthand(expr))?;
         casts::show_name_in_text(expr);
         super::time_literals::respell(expr);
         ControlFlow::Continue(())
@@ -181,9 +192,9 @@ fn rewrite_one(expr: &mut Expr, settings: &SessionSettings) -> Result<()> {
     }
     match expr {
         Expr::Cast { .. } => casts::rewrite(expr)?,
-        Expr::Function(call) => match &call.args {
-            FunctionArguments::Subquery(query) if tree::function_name(call) == "array" => *expr = array_of(query),
-            _ => functions::rewrite(expr, settings)?,
+        Expr::Function(call) => match array_of_rows(call) {
+            Some(list) => *expr = list,
+            None => functions::rewrite(expr, settings)?,
         },
         Expr::BinaryOp { .. } => rewrite_operator(expr)?,
         Expr::Extract { .. } => TypedRewrite::Fractional.mark(expr),
@@ -231,14 +242,30 @@ fn test_each_field(expr: &mut Expr) {
     }
 }
 
-/// JSON is a text here, so `||` would not merge it.
-fn refuse_json_operator(expr: &Expr) -> Result<()> {
-    let is_json = |side| matches!(tree::without_parentheses(side), Expr::Cast { data_type: DataType::JSONB, .. });
-    match expr {
-        Expr::BinaryOp { left, op: BinaryOperator::StringConcat, right } if is_json(left) || is_json(right) => {
-            Err(Error::invalid("|| of jsonb is not supported", "build the object with to_json({'a': x, 'b': y})"))
+/// JSON is a text here, so an operator must see a cast to `jsonb` before that is rewritten.
+fn take_as_documents(expr: &mut Expr) {
+    let is_json = |side: &Expr| match tree::without_parentheses(side) {
+        Expr::Cast { data_type, .. } => *data_type == DataType::JSONB,
+        Expr::BinaryOp { left, op: BinaryOperator::Minus, .. } => {
+            matches!(tree::without_parentheses(left), Expr::Cast { data_type: DataType::JSONB, .. })
         }
-        _ => Ok(()),
+        Expr::Function(call) => {
+            [JSON_MERGE, "to_jsonb", "jsonb_build_object"].contains(&tree::function_name(call).as_str())
+        }
+        _ => false,
+    };
+    let Expr::BinaryOp { left, op, right } = expr else { return };
+    if *op == BinaryOperator::StringConcat {
+        take_as_documents(left);
+    }
+    match op {
+        BinaryOperator::Question => *expr = tree::call("__json_has_key", [tree::take(left), tree::take(right)]),
+        _ if !is_json(left) && !is_json(right) => {}
+        BinaryOperator::StringConcat => *expr = tree::call(JSON_MERGE, [tree::take(left), tree::take(right)]),
+        BinaryOperator::Eq | BinaryOperator::NotEq => {
+            [left, right].into_iter().for_each(|side| **side = tree::call(JSON_CANONICAL, [tree::take(side)]));
+        }
+        _ => {}
     }
 }
 
@@ -271,16 +298,6 @@ fn seconds_of(expr: &Expr) -> Option<(&Expr, u32)> {
     }
 }
 
-/// `coalesce((SELECT array_agg(element) FROM (query) AS elements (element)), [])`.
-fn array_of(query: &Query) -> Expr {
-    let element = tree::quoted("__element");
-    let columns = vec![TableAliasColumnDef { name: element.clone(), data_type: None }];
-    let rows = tree::derived(query.clone(), Some(TableAlias { columns, ..tree::alias("__elements") }));
-    let list = tree::named(tree::call("array_agg", [Expr::Identifier(element)]), "array");
-    let list = Expr::Subquery(Box::new(tree::query_of(tree::select(vec![list], Some(rows)))));
-    tree::call("coalesce", [list, tree::call("make_array", [])])
-}
-
 fn rewrite_operator(expr: &mut Expr) -> Result<()> {
     use BinaryOperator::{Divide, Eq, Gt, GtEq, Lt, LtEq, Minus, Modulo, Multiply, NotEq, Plus, StringConcat};
     let Expr::BinaryOp { left, op, right } = expr else { return Ok(()) };
@@ -295,9 +312,14 @@ fn rewrite_operator(expr: &mut Expr) -> Result<()> {
         Plus | Minus | Multiply | Divide | Modulo => {
             let has_text = literal_text(left).or(literal_text(right)).is_some();
             let may_have_dates = *op == Minus && number_literal(left).or(number_literal(right)).is_none();
+            let has_interval = |side: &Expr| any_expression(side, |part| matches!(part, Expr::Interval(_)));
+            let may_be_long = matches!(op, Multiply | Divide) && !has_interval(left) && !has_interval(right);
             [left, right].into_iter().for_each(|side| casts::type_number(side));
             if has_text || may_have_dates {
                 TypedRewrite::Arithmetic.mark(expr);
+            }
+            if may_be_long {
+                TypedRewrite::Exact.mark(expr);
             }
         }
         BinaryOperator::HashArrow | BinaryOperator::HashLongArrow => {
@@ -319,7 +341,13 @@ fn rewrite_operator(expr: &mut Expr) -> Result<()> {
         Eq | NotEq | Lt | LtEq | Gt | GtEq if may_need_type(left) || may_need_type(right) => {
             TypedRewrite::Comparison.mark(expr)
         }
-        BinaryOperator::AtArrow | BinaryOperator::ArrowAt => casts::read_array(right)?,
+        BinaryOperator::AtArrow | BinaryOperator::ArrowAt => {
+            let is_document = |text: &str| text.trim_start().starts_with('[') || text.contains("\":");
+            if !constant_text(right).is_some_and(is_document) {
+                casts::read_array(right)?;
+            }
+            TypedRewrite::Contains.mark(expr);
+        }
         BinaryOperator::PGOverlap => {
             casts::read_array(right)?;
             *expr = tree::call("array_has_any", [tree::take(left), tree::take(right)]);

@@ -216,6 +216,10 @@ pub(super) fn rewrite(expr: &mut Expr, settings: &SessionSettings) -> Result<()>
             change_arguments(call, type_number);
             TypedRewrite::Sum.mark(expr);
         }
+        ("avg", _) => {
+            change_arguments(call, crate::desugar::as_decimal);
+            TypedRewrite::Exact.mark(expr);
+        }
         ("round" | "trunc", _) => {
             change_arguments(call, crate::desugar::as_decimal);
             TypedRewrite::Rounded.mark(expr);

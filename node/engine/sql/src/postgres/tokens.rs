@@ -30,7 +30,8 @@ pub(crate) fn normalize_tokens(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithS
     without(without(with_operators(tokens), schema_of_builtin), words_without_effect)
 }
 
-/// Finds the operators that were taken for names: in `x ISNULL`, `json#>>path` and `list@>items`.
+/// Finds the operators that were taken for names: in `x ISNULL`, `json#>>path` and `list@>items`. In `json ? 'key'` one was
+/// taken for a parameter.
 fn with_operators(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     let mut out: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
     for mut next in tokens {
@@ -39,6 +40,12 @@ fn with_operators(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         {
             out.push(TokenWithSpan::new(Token::make_keyword("IS"), next.span));
             next.token = Token::make_keyword("NULL");
+        } else if let Token::SingleQuotedString(_) | Token::Placeholder(_) = next.token {
+            let before = out.iter_mut().map(|it| &mut it.token).rfind(|it| !matches!(it, Token::Whitespace(_)));
+            before
+                .into_iter()
+                .filter(|it| matches!(it, Token::Placeholder(mark) if mark == "?"))
+                .for_each(|it| *it = Token::Question);
         } else if let Some(Token::Word(name)) = out.last_mut().map(|it| &mut it.token) {
             let operator = match (name.quote_style, name.value.chars().last(), &next.token) {
                 (None, Some('#'), Token::Gt) => Some(Token::HashArrow),

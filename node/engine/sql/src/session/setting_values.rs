@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use datafusion::sql::sqlparser::ast::ObjectName;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
-use super::known_settings::{DEFAULT_ISOLATION, DEFAULT_READ_ONLY, ISOLATION, OFF, ON, READ_ONLY, SettingKind};
+use super::known_settings::{
+    DEFAULT_ISOLATION, DEFAULT_READ_ONLY, EXACT_QUOTIENTS, ISOLATION, OFF, ON, READ_ONLY, SettingKind,
+};
 use super::zone_names::{parse_zone, shown_zone};
 use super::{SessionSettings, Setting, SqlDialect, TEMPORARY_SCHEMA, TransactionModes};
 use crate::table_name::{INFORMATION_SCHEMA, TableName, quoted_name};
@@ -33,6 +35,11 @@ impl SessionSettings {
         })
     }
 
+    /// Whether an answer has the quotients of decimals as decimals.
+    pub fn has_exact_quotients(&self) -> bool {
+        self.of_client.contains_key(EXACT_QUOTIENTS)
+    }
+
     /// Changes a setting. A name with a dot, as in `app.tenant`, is the user's own and takes any text.
     ///
     /// # Errors
@@ -52,6 +59,10 @@ impl SessionSettings {
             (_, value) if setting.name == "statement_timeout" && value != "0" && self.dialect == SqlDialect::Shoal => {
                 let what = "statement_timeout is only heeded on a Postgres connection";
                 return Err(Error::invalid(what, "cancel the job from the client"));
+            }
+            (_, value) if setting.name == EXACT_QUOTIENTS && value != "off" && self.dialect == SqlDialect::Shoal => {
+                let what = "exact_quotients is only heeded on a Postgres connection";
+                return Err(Error::invalid(what, "cast the quotient to a DECIMAL"));
             }
             _ if [ISOLATION, READ_ONLY].contains(&setting.name) => {
                 let what = format!("{name} belongs to a transaction");
@@ -173,5 +184,8 @@ fn is_users_own(name: &str) -> bool {
 }
 
 fn unknown(name: &str) -> Error {
-    Error::invalid(format!("there is no setting {name}"), "SHOW ALL lists the settings; SET VARIABLE keeps a value")
+    Error::invalid(
+        ErrorCode::UndefinedSetting.message(&[&name]),
+        "SHOW ALL lists the settings; SET VARIABLE keeps a value",
+    )
 }

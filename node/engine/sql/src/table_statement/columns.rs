@@ -32,6 +32,11 @@ impl DeclaredColumns {
         refuse(format!("{kind} has no DEFAULT, CHECK or GENERATED"), "declare them on a table that takes its rows")
     }
 
+    /// Whether the column at this place is declared as `jsonb`.
+    pub fn is_document(&self, at: usize) -> bool {
+        matches!(self.samples.get(at), Some(Expr::Cast { data_type: DataType::JSONB, .. }))
+    }
+
     /// `SELECT CAST(NULL AS type) AS name, …`: types mean what they mean in a query.
     pub(super) fn query(&self) -> Box<Query> {
         let columns = self.names.iter().zip(&self.samples).map(|(name, sample)| named(sample.clone(), &name.value));

@@ -168,6 +168,11 @@ impl<'a> Operands<'a> {
             return;
         }
         if let (RowAction::ASSIGN, [value, column, _]) = (name, &mut call.args[..]) {
+            if let Some(stored) = self.column(column).filter(|_| self.data_type(value).is_string()) {
+                for at in self.scope.origins(value) {
+                    self.uses[at].is_misread |= self.spelled[at].column.contradicts(stored);
+                }
+            }
             return self.cast(value, &self.data_type(column), false);
         }
         if let (crate::postgres::TIME_TEXT, [operand, _]) = (name, &mut call.args[..]) {

@@ -2,14 +2,16 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use datafusion::common::{Column, DFSchema};
+use datafusion::common::{Column, DFSchema, TableReference};
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, Subquery};
-use shoal_tables::spelling::is_reader;
-
-use super::SpelledOrigin;
+use shoal_arrow::function_names::{JSON_DELETE, JSON_EXTRACT, JSON_MERGE};
+use shoal_tables::spelling::{PlainFunction, is_reader};
 
 /// The indexes of the spelled columns whose values an expression or a column has.
 pub(super) type Origins = BTreeSet<usize>;
+
+/// The index of each spelled column that a pass follows, by its table and its name.
+pub(super) type FollowedColumns = HashMap<TableReference, HashMap<String, usize>>;
 
 /// Functions that return one of their arguments.
 const CHOOSERS: [&str; 4] = ["coalesce", "nvl", "ifnull", "nullif"];
@@ -26,6 +28,8 @@ pub(super) struct OriginScope {
     pub outer: HashMap<Column, Origins>,
     /// The first column of each subquery in the node's expressions.
     pub subqueries: Vec<(Subquery, Origins)>,
+    /// Whether `min`, `max` and their kin pass a column on. They do unless they read it.
+    pub follows_extremes: bool,
 }
 
 impl OriginScope {
@@ -37,7 +41,7 @@ impl OriginScope {
             let all = input.schema().columns().into_iter().zip(origins.iter().cloned());
             columns.extend(all.filter(|(_, origins)| !origins.is_empty()));
         }
-        Self { schema, columns, outer: outer.clone(), subqueries: Vec::new() }
+        Self { schema, columns, outer: outer.clone(), subqueries: Vec::new(), follows_extremes: false }
     }
 
     pub(super) fn origins(&self, expr: &Expr) -> Origins {
@@ -59,6 +63,7 @@ impl OriginScope {
             Expr::WindowFunction(call) if PICKERS.contains(&call.fun.name()) => {
                 of_all(&mut call.params.args.iter().take(1))
             }
+            _ if self.follows_extremes => of_all(&mut chosen_among(expr).iter()),
             _ => Origins::new(),
         }
     }
@@ -79,7 +84,7 @@ impl OriginScope {
         &self,
         node: &LogicalPlan,
         inputs: &[Vec<Origins>],
-        spelled: &[SpelledOrigin],
+        followed: &FollowedColumns,
     ) -> Vec<Origins> {
         let of_exprs = |exprs: &[Expr]| exprs.iter().map(|expr| self.origins(expr)).collect::<Vec<_>>();
         let columns = node.schema().columns();
@@ -93,9 +98,11 @@ impl OriginScope {
         };
         match node {
             LogicalPlan::TableScan(scan) => {
-                let is_it =
-                    |at: &usize, name: &str| spelled[*at].table == scan.table_name && spelled[*at].column.name == name;
-                columns.iter().map(|column| (0..spelled.len()).filter(|at| is_it(at, &column.name)).collect()).collect()
+                let of_table = followed.get(&scan.table_name);
+                columns
+                    .iter()
+                    .map(|column| of_table.and_then(|it| it.get(&column.name)).copied().into_iter().collect())
+                    .collect()
             }
             LogicalPlan::Projection(projection) => of_exprs(&projection.expr),
             LogicalPlan::Distinct(Distinct::On(distinct)) => of_exprs(&distinct.select_expr),
@@ -119,4 +126,28 @@ impl OriginScope {
 
 pub(super) fn is_chooser(function: &str) -> bool {
     CHOOSERS.contains(&function)
+}
+
+/// Returns the operands of which a call gives the least or the greatest, or a document that it makes of them.
+fn chosen_among(call: &Expr) -> &[Expr] {
+    use PlainFunction::{NumberChoice, TextOfChoice, TimeChoice};
+    let (name, args) = match call {
+        Expr::ScalarFunction(own)
+            if matches!(PlainFunction::of(call), Some(TimeChoice | NumberChoice | TextOfChoice)) =>
+        {
+            return &own.args;
+        }
+        Expr::ScalarFunction(call) => (call.name(), &call.args),
+        Expr::AggregateFunction(call) => (call.func.name(), &call.params.args),
+        Expr::WindowFunction(call) => (call.fun.name(), &call.params.args),
+        // A key's text gets its earlier type.
+        Expr::Cast(given) if PlainFunction::of(&given.expr) == Some(TextOfChoice) => {
+            return std::slice::from_ref(&given.expr);
+        }
+        _ => return &[],
+    };
+    match name {
+        "min" | "max" | "greatest" | "least" | JSON_MERGE | JSON_DELETE | JSON_EXTRACT => args,
+        _ => &[],
+    }
 }

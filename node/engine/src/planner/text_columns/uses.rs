@@ -12,7 +12,8 @@ use shoal_arrow::walk::{Walk, WalkPlan};
 
 use super::SpelledOrigin;
 use super::operands::Operands;
-use super::origins::{OriginScope, Origins};
+use super::origins::{FollowedColumns, OriginScope, Origins};
+use super::plain_operands::{PlainOperands, with_texts_of_keys};
 
 /// The ways in which a plan uses a column.
 #[derive(Debug, Clone, Copy, Default)]
@@ -23,23 +24,53 @@ pub(super) struct ColumnUse {
     pub as_text: bool,
     /// It is used as a value at a place where no expression can stand, such as `USING`.
     pub needs_type: bool,
+    /// Its texts are stored in a column that has another spelling.
+    pub is_misread: bool,
 }
 
-/// Returns the plan with spelled columns read where their values are used, and the uses of each column.
-pub(super) fn rewrite(plan: LogicalPlan, spelled: &[SpelledOrigin]) -> DfResult<(LogicalPlan, Vec<ColumnUse>)> {
-    let mut rewriter = Rewriter::new(spelled);
-    Ok((rewriter.rewrite_plan(plan)?.data, rewriter.uses))
+/// Returns the plan with spelled columns read where their values are used, and the uses of each column. Of the plain
+/// columns it follows those that are `typed`.
+pub(super) fn rewrite(
+    plan: LogicalPlan,
+    spelled: &[SpelledOrigin],
+    typed: &[usize],
+) -> DfResult<(LogicalPlan, Vec<ColumnUse>)> {
+    let mut rewriter =
+        Rewriter::new(spelled, Pass::Spelled, |at| !spelled[at].column.is_plain() || typed.contains(&at));
+    let plan = if rewriter.followed.is_empty() { plan } else { rewriter.rewrite_plan(plan)?.data };
+    Ok((plan, rewriter.uses))
+}
+
+/// Returns the plan with plain columns read where they are ordered or compared.
+pub(super) fn rewrite_plain(plan: LogicalPlan, spelled: &[SpelledOrigin]) -> DfResult<LogicalPlan> {
+    let mut rewriter = Rewriter::new(spelled, Pass::Plain, |at| spelled[at].column.is_plain());
+    if rewriter.followed.is_empty() {
+        return Ok(plan);
+    }
+    let rewritten = rewriter.rewrite_plan(plan.clone())?.data;
+    Ok(if rewriter.is_changed { rewritten } else { plan })
 }
 
 /// Returns the origins of each column of a plan.
 pub(super) fn output_origins(plan: LogicalPlan, spelled: &[SpelledOrigin]) -> DfResult<Vec<Origins>> {
-    let mut rewriter = Rewriter::new(spelled);
+    let mut rewriter = Rewriter::new(spelled, Pass::Origins, |_| true);
     rewriter.rewrite_plan(plan).map(|_| rewriter.done.pop().unwrap_or_default())
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pass {
+    Spelled,
+    Plain,
+    Origins,
 }
 
 struct Rewriter<'a> {
     spelled: &'a [SpelledOrigin],
+    pass: Pass,
+    followed: FollowedColumns,
     uses: Vec<ColumnUse>,
+    /// Whether a plain column has been read.
+    is_changed: bool,
     /// The origins of the columns of each node whose parent is still to come.
     done: Vec<Vec<Origins>>,
     outer: HashMap<Column, Origins>,
@@ -60,38 +91,54 @@ impl TreeNodeRewriter for Rewriter<'_> {
     fn f_up(&mut self, node: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {
         let mut inputs = self.done.split_off(self.done.len().saturating_sub(node.inputs().len()));
         let mut scope = OriginScope::of(&node, &inputs, &self.outer);
+        scope.follows_extremes = self.pass != Pass::Spelled;
+        let types: Vec<_> = node.schema().fields().iter().map(|field| field.data_type().clone()).collect();
         let names = NamePreserver::new(&node);
         let mut node = node
             .dyn_map_expressions(|expr| {
                 let name = names.save(&expr);
                 let rewritten = expr.transform_up(|mut expr| {
                     self.enter_subquery(&mut expr, &mut scope)?;
-                    Operands { spelled: self.spelled, uses: &mut self.uses, scope: &scope }.of_expr(&mut expr);
+                    let (spelled, scope, is_changed) = (self.spelled, &scope, &mut self.is_changed);
+                    match self.pass {
+                        Pass::Spelled => Operands { spelled, uses: &mut self.uses, scope }.of_expr(&mut expr),
+                        Pass::Plain => PlainOperands { spelled, scope, is_changed }.of_expr(&mut expr),
+                        Pass::Origins => {}
+                    }
                     Ok(Transformed::yes(expr))
                 })?;
                 Ok(rewritten.update_data(|expr| name.restore(expr)))
             })?
             .data;
-        self.node_operands(&mut node, &inputs, &scope);
+        match self.pass {
+            Pass::Spelled => self.node_operands(&mut node, &inputs, &scope),
+            Pass::Plain => PlainOperands { spelled: self.spelled, scope: &scope, is_changed: &mut self.is_changed }
+                .of_node(&mut node),
+            Pass::Origins => {}
+        }
         // `max` of a column that is read has another type.
-        let node = node.recompute_schema()?;
+        let node = if self.pass == Pass::Spelled || self.is_changed { node.recompute_schema()? } else { node };
         let outputs = match &node {
             LogicalPlan::MaterializedCte(MaterializedCtePlan::Cte(_)) => inputs.pop().unwrap_or_default(),
             LogicalPlan::MaterializedCte(MaterializedCtePlan::Scan(scan)) => {
                 let body = self.ctes.iter().rfind(|(id, _)| *id == scan.id).and_then(|(_, at)| self.done.get(*at));
                 body.cloned().unwrap_or_default()
             }
-            node => scope.outputs(node, &inputs, self.spelled),
+            node => scope.outputs(node, &inputs, &self.followed),
         };
         self.done.push(outputs);
-        Ok(Transformed::yes(node))
+        Ok(Transformed::yes(if self.pass == Pass::Plain { with_texts_of_keys(node, &types)? } else { node }))
     }
 }
 
 impl<'a> Rewriter<'a> {
-    fn new(spelled: &'a [SpelledOrigin]) -> Self {
-        let uses = vec![ColumnUse::default(); spelled.len()];
-        Self { spelled, uses, done: Vec::new(), outer: HashMap::new(), ctes: Vec::new() }
+    fn new(spelled: &'a [SpelledOrigin], pass: Pass, is_followed: impl Fn(usize) -> bool) -> Self {
+        let mut followed = FollowedColumns::new();
+        for (at, SpelledOrigin { table, column }) in spelled.iter().enumerate().filter(|(at, _)| is_followed(*at)) {
+            followed.entry(table.clone()).or_default().insert(column.name.clone(), at);
+        }
+        let (uses, outer) = (vec![ColumnUse::default(); spelled.len()], HashMap::new());
+        Self { spelled, pass, followed, uses, is_changed: false, done: Vec::new(), outer, ctes: Vec::new() }
     }
 
     fn rewrite_plan(&mut self, plan: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {

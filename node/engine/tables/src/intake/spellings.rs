@@ -33,7 +33,7 @@ impl FileSpellings {
         }
         let mut sniffer = SpellingSniffer::new(None, self.decimal);
         texts.iter().flatten().for_each(|text| sniffer.see(text));
-        merge_evidence(&mut self.columns, sniffer.finish(field.name(), ""));
+        merge_evidence(&mut self.columns, sniffer.finish(field.name(), "").filter(|it| !it.is_plain()));
         let column = self.columns.iter().find(|column| column.name == *field.name() && column.spells(to));
         // One odd value must not make a thousand of the 1.250 that a program wrote.
         let is_changed = |column: &SpelledColumn, text: &str| {

@@ -186,7 +186,7 @@ fn extract_values(texts: &StringViewArray, paths: &StringViewArray, unquoted: bo
     Ok(values.finish())
 }
 
-fn no_json(text: &str, read_error: &JsonReadError) -> datafusion::error::DataFusionError {
+pub(super) fn no_json(text: &str, read_error: &JsonReadError) -> datafusion::error::DataFusionError {
     let shown: String = text.chars().take(SHOWN_CHARS_MAX).collect();
     let what = match read_error {
         JsonReadError::Syntax { what, .. } => what.as_str(),

@@ -1,12 +1,13 @@
-//! Carries the spellings of an answer's columns into the temporary table that is made of it.
+//! Carries the spellings of an answer's columns into the tables and files that are made of it.
 //!
-//! The answer gets one more column, of NULLs, whose name holds the spellings. A name passes unchanged through every
-//! plan, exchange and file. The table takes the spellings from it, and hides the column. A temporary table
-//! that is changed becomes a Delta table, which has each spelling in the metadata of its column.
+//! An answer, and a Parquet file of it, has them in the metadata of its schema. A Delta table has each in the metadata
+//! of its column. The rows of a script's temporary table get one more column, of NULLs, whose name holds them: the
+//! table takes the spellings from it, and hides it.
 
-use arrow::datatypes::{Field, FieldRef, Schema};
+use arrow::datatypes::{Field, Schema};
+pub use shoal_formats::spelling::SPELLINGS_KEY;
 
-use super::{SpelledColumn, merge_evidence};
+use super::{SpelledColumn, SpelledType, merge_evidence};
 use crate::table::{OpenTable, TableSnapshot};
 
 const PREFIX: &str = "__shoal_spellings ";
@@ -14,34 +15,60 @@ const PREFIX: &str = "__shoal_spellings ";
 /// The key in a column's metadata. `shoal-delta` keeps it.
 const METADATA_KEY: &str = "shoal.spelling";
 
-/// Returns the name of the column that carries these spellings, unless there are none.
-pub fn carrier_name(columns: Vec<SpelledColumn>) -> Option<String> {
+/// Returns the value of [`SPELLINGS_KEY`], unless there are no spellings.
+pub fn encode_spellings(columns: Vec<SpelledColumn>) -> Option<String> {
     let mut merged = Vec::new();
     merge_evidence(&mut merged, columns);
-    serde_json::to_string(&merged).ok().filter(|_| !merged.is_empty()).map(|json| format!("{PREFIX}{json}"))
+    serde_json::to_string(&merged).ok().filter(|_| !merged.is_empty())
 }
 
-/// Moves the spellings from the last column, if that carries them, into the metadata of their columns.
-pub fn store_spellings(fields: &mut Vec<Field>) {
+/// Returns the name of the column that carries these encoded spellings.
+pub fn carrier_name(encoded: &str) -> String {
+    format!("{PREFIX}{encoded}")
+}
+
+/// Gives the columns of a new table the spellings of its rows, and drops the last column if it carries them.
+pub fn store_spellings(fields: &mut Vec<Field>, rows: Option<&Schema>) {
     let carried = fields.last().and_then(|last| serde_json::from_str(last.name().strip_prefix(PREFIX)?).ok());
-    let Some(spelled): Option<Vec<SpelledColumn>> = carried else { return };
-    fields.pop();
-    for column in spelled {
-        if let Some(field) = fields.iter_mut().find(|field| *field.name() == column.name)
-            && let Ok(json) = serde_json::to_string(&column)
-        {
-            field.metadata_mut().insert(METADATA_KEY.to_owned(), json);
+    let spelled: Vec<SpelledColumn> = match carried {
+        Some(spelled) => {
+            fields.pop();
+            spelled
         }
+        None => rows.map(spellings_of_file).unwrap_or_default(),
+    };
+    for column in spelled {
+        fields.iter_mut().filter(|field| *field.name() == column.name).for_each(|field| store(field, &column));
     }
 }
 
-/// Returns the spellings in the metadata of a table's columns.
+/// Records that a column holds JSON documents.
+pub fn mark_documents(field: &mut Field) {
+    store(field, &SpelledColumn::new(SpelledType::Document));
+}
+
+fn store(field: &mut Field, column: &SpelledColumn) {
+    if let Ok(json) = serde_json::to_string(column) {
+        field.metadata_mut().insert(METADATA_KEY.to_owned(), json);
+    }
+}
+
+/// Returns the spelling in the metadata of a table's column.
+pub fn stored_spelling(field: &Field) -> Option<SpelledColumn> {
+    let column: SpelledColumn = serde_json::from_str(field.metadata().get(METADATA_KEY)?).ok()?;
+    field.data_type().is_string().then(|| SpelledColumn { name: field.name().clone(), is_stored: true, ..column })
+}
+
 pub(crate) fn stored_spellings(schema: &Schema) -> Vec<SpelledColumn> {
-    let spelled = |field: &FieldRef| {
-        let column: SpelledColumn = serde_json::from_str(field.metadata().get(METADATA_KEY)?).ok()?;
-        field.data_type().is_string().then(|| SpelledColumn { name: field.name().clone(), ..column })
-    };
-    schema.fields().iter().filter_map(spelled).collect()
+    schema.fields().iter().filter_map(|field| stored_spelling(field)).collect()
+}
+
+/// Returns the spellings in the metadata of the schema of an answer or a file.
+pub fn spellings_of_file(schema: &Schema) -> Vec<SpelledColumn> {
+    let encoded = schema.metadata().get(SPELLINGS_KEY);
+    let columns: Vec<SpelledColumn> = encoded.and_then(|it| serde_json::from_str(it).ok()).unwrap_or_default();
+    let is_text = |it: &SpelledColumn| schema.field_with_name(&it.name).is_ok_and(|it| it.data_type().is_string());
+    columns.into_iter().filter(is_text).map(|column| SpelledColumn { is_stored: true, ..column }).collect()
 }
 
 impl TableSnapshot {

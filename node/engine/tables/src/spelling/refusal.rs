@@ -1,8 +1,9 @@
 //! Says why a column cannot be read as dates or numbers, and what helps.
 
+use shoal_formats::spelling::{Spelling, date};
 use shoal_types::{Error, Format};
 
-use super::{SpelledColumn, Spelling, date};
+use super::SpelledColumn;
 use crate::scan::Compression;
 
 impl SpelledColumn {
@@ -19,7 +20,7 @@ impl SpelledColumn {
         } else if let Some(value) = &self.misfit {
             let hint = match value.contains(|sign: char| sign.is_ascii_digit()) {
                 true => format!("mend that value; for the order of texts: {}", self.as_text()),
-                false if read == "read_json" => format!(
+                false if read == "read_json" || self.is_stored => format!(
                     "to have NULL for it: try_cast(\"{name}\" AS {})",
                     if self.is_dates() { "TIMESTAMP" } else { "DOUBLE" }
                 ),
@@ -40,7 +41,13 @@ impl SpelledColumn {
                 Spelling::DecimalComma => "thousands => '.', decimal_separator => ','".to_owned(),
                 order => format!("dateformat => '{}'", date::format_of(example, *order)),
             };
-            let options: Vec<_> = self.spellings.iter().map(|one| format!("{read}('…', {})", option(one))).collect();
+            let call = |spelling: &Spelling| match spelling {
+                _ if !self.is_stored => format!("{read}('…', {})", option(spelling)),
+                Spelling::DecimalPoint => format!("CAST(replace(\"{name}\", ',', '') AS DOUBLE)"),
+                Spelling::DecimalComma => format!("CAST(translate(\"{name}\", ',.', '.') AS DOUBLE)"),
+                order => format!("strptime(\"{name}\", '{}')", date::format_of(example, *order)),
+            };
+            let options: Vec<_> = self.spellings.iter().map(call).collect();
             let doubt = if self.is_dates() {
                 "which number is the day; dateformat says it"
             } else {
@@ -54,6 +61,20 @@ impl SpelledColumn {
             return Ok(());
         };
         Err(Error::BadData { object: file.clone(), what, hint })
+    }
+
+    /// Like [`Self::check`], where placeholders are NULL.
+    pub fn check_but_placeholders(&self) -> Result<(), Error> {
+        Self { misfit: self.misfit.clone().filter(|_| self.has_words), ..self.clone() }.check()
+    }
+
+    /// Says that its texts cannot go into a column that it [contradicts](Self::contradicts).
+    pub fn other_spelling(&self) -> Error {
+        let what = format!(
+            "the texts of '{}' are spelled otherwise than those of the column that would store them",
+            self.name
+        );
+        Error::invalid(what, "give that column its real type: make the table from read_csv('…', real_types => true)")
     }
 
     /// Says how to take the unit off. Parentheses stand for a minus.

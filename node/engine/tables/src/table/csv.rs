@@ -149,7 +149,10 @@ impl ColumnGuess {
                 self.text_at = Some((record, shorten_value(text)));
                 None
             }
-            (DataType::Utf8View, was) => Some((record, shorten_value(text), type_name(&was))),
+            (DataType::Utf8View, was) => {
+                self.sniffer.see_values_of(&was);
+                Some((record, shorten_value(text), type_name(&was)))
+            }
             _ => None,
         }
     }

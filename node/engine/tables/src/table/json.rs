@@ -1,5 +1,7 @@
 //! Infers the schema of JSON files from samples.
 
+use std::collections::HashSet;
+
 use arrow::datatypes::{DataType, Field, Schema};
 use indexmap::IndexMap;
 use shoal_types::Result;
@@ -54,18 +56,23 @@ pub(super) fn sample(
     opened.sampled_rows += rows;
     opened.schema = InferredType::of_columns(&opened.schema).and(kind).schema();
     let mut sniffers = IndexMap::new();
+    let mut with_numbers = HashSet::new();
     // A sample may end inside an object, and the scan reports what else is wrong.
-    let _ = sniff_texts(sample, told, &mut sniffers);
+    let _ = sniff_texts(sample, told, &mut sniffers, &mut with_numbers);
+    for (_, sniffer) in sniffers.iter_mut().filter(|(name, _)| with_numbers.contains(*name)) {
+        sniffer.see_values_of(&DataType::Float64);
+    }
     let spelled = sniffers.into_iter().filter_map(|(name, sniffer)| sniffer.finish(&name, &snapshot.name));
     merge_evidence(&mut opened.spelled, spelled);
     Ok(())
 }
 
-/// Shows the texts among the members of each row to a sniffer for that member.
+/// Shows the texts among the members of each row to a sniffer for that member, and notes those with numbers.
 fn sniff_texts(
     sample: &[u8],
     told: &CsvOptions,
     sniffers: &mut IndexMap<String, SpellingSniffer>,
+    with_numbers: &mut HashSet<String>,
 ) -> Result<(), JsonReadError> {
     let (mut objects, mut at) = (ObjectFinder::default(), 0);
     for rows in 0.. {
@@ -75,10 +82,14 @@ fn sniff_texts(
         row.peek()?;
         let mut next = row.object()?.map(str::to_owned);
         while let Some(name) = next {
-            if row.peek()? == JsonType::String {
+            let kind = row.peek()?;
+            if kind == JsonType::String {
                 let new = || SpellingSniffer::new(told.date.as_deref(), told.decimal);
                 sniffers.entry(name).or_insert_with(new).see(row.string()?);
             } else {
+                if kind == JsonType::Number && !with_numbers.contains(&name) {
+                    with_numbers.insert(name);
+                }
                 row.skip()?;
             }
             next = row.next_name()?.map(str::to_owned);

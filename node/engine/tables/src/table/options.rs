@@ -32,6 +32,8 @@ pub struct ReadOptions {
     pub has_columns_of_first: bool,
     /// Keeps the columns of Parquet files apart whose names differ only in capitals.
     pub is_case_sensitive: bool,
+    /// Gives the text columns that spell dates or numbers their types.
+    pub(crate) has_real_types: bool,
 }
 
 /// Options of `read_csv`, each with its other names.
@@ -56,6 +58,7 @@ const CSV: &[&str] = &[
     "ignore_errors",
     "encoding",
     "compression",
+    "real_types",
     "filename",
     "hive_partitioning",
 ];
@@ -69,6 +72,7 @@ const JSON: &[&str] = &[
     "ignore_errors",
     "encoding",
     "compression",
+    "real_types",
     "filename",
     "hive_partitioning",
 ];
@@ -81,6 +85,7 @@ const WORKBOOK: &[&str] = &[
     "nullstr",
     "dateformat",
     "decimal_separator",
+    "real_types",
     "filename",
     "hive_partitioning",
 ];
@@ -112,6 +117,11 @@ impl ReadOptions {
     /// Returns the `header` option, if given, and the number of lines to skip before the header.
     pub fn header_and_skipped_lines(&self) -> (Option<bool>, usize) {
         (self.csv.header, self.csv.skipped_lines)
+    }
+
+    /// Whether the text columns that spell dates or numbers have their types.
+    pub fn has_real_types(&self) -> bool {
+        self.has_real_types
     }
 
     #[doc(hidden)]
@@ -151,6 +161,9 @@ impl ReadOptions {
         );
         match name.to_ascii_lowercase().as_str() {
             "hive_partitioning" if has_columns => self.no_paths = !option.truth()?,
+            "real_types" if has_columns && !matches!(kind, TableKind::Avro | TableKind::Orc) => {
+                self.has_real_types = option.truth()?
+            }
             "filename" if has_columns => self.with_names = option.truth()?,
             // Columns are always matched by name.
             "union_by_name"

@@ -9,6 +9,7 @@ mod sanitize_statistics;
 pub(super) mod shared_fields;
 mod statistics;
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use arrow::datatypes::{Schema, SchemaRef, TimeUnit};
@@ -30,6 +31,7 @@ use super::{
     ComputedColumns, OpenTable, PathColumns, ReadOptions, ScanFormat, TableSnapshot, TypeGuesses, column_names, uuids,
 };
 use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
+use crate::spelling::{SPELLINGS_KEY, SpelledColumn, merge_evidence, spellings_of_file};
 
 pub(crate) use memory::{batch_rows, decoded_file_bytes, rows_that_fit};
 pub(crate) use sanitize_statistics::SanitizingReaderFactory;
@@ -51,6 +53,8 @@ struct ParquetFile {
     metadata: Arc<ParquetMetaData>,
     /// The file's columns, converted to table types.
     schema: SchemaRef,
+    /// The spellings that the file has from the query that made it.
+    spelled: Vec<SpelledColumn>,
 }
 
 pub(super) async fn open(
@@ -61,7 +65,11 @@ pub(super) async fn open(
     let open = |snapshot: FileSnapshot| async move {
         let metadata = footer(&snapshot, store, footers).await?;
         let schema = Arc::new(columns(&snapshot, &metadata, &table.reference.options)?);
-        Ok::<_, Error>(ParquetFile { metadata, schema })
+        let mut keys = metadata.file_metadata().key_value_metadata().into_iter().flatten();
+        let recorded = keys.find(|it| it.key == SPELLINGS_KEY).and_then(|it| Some((it.key.clone(), it.value.clone()?)));
+        let spelled =
+            spellings_of_file(&Schema::new_with_metadata(schema.fields().clone(), HashMap::from_iter(recorded)));
+        Ok::<_, Error>(ParquetFile { metadata, schema, spelled })
     };
     let files: Vec<ParquetFile> = stream::iter(table.snapshots.clone())
         .map(open)
@@ -98,7 +106,9 @@ pub(super) async fn open(
     let namesakes = || ComputedColumns::of_files(&schema, files.iter().map(|file| file.schema.as_ref()));
     let computed = if told.is_case_sensitive { ComputedColumns::default() } else { namesakes() }
         .with_uuids(files.iter().flat_map(|file| uuids::in_parquet(file.metadata.file_metadata().schema_descr())));
-    let guesses = TypeGuesses { computed, ..TypeGuesses::default() };
+    let mut guesses = TypeGuesses { computed, ..TypeGuesses::default() };
+    merge_evidence(&mut guesses.spelled, files.iter().flat_map(|file| file.spelled.iter().cloned()));
+    guesses.keep_spelled_texts(&schema, told, true);
     let open = OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths };
     Ok(open.with_paths(table, |name| files.iter().all(|file| file.schema.column_with_name(name).is_some())))
 }

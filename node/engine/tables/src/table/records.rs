@@ -164,11 +164,12 @@ pub(super) async fn open(
         let mut files = table.snapshots.iter().zip(&opened);
         if let Some((snapshot, file)) = files.find(|(snapshot, _)| snapshot.key == fallback.file) {
             let mut sniffer = csv::spelling_sniffer(&file.dialect, &told.csv);
+            sniffer.see_values_of(&fallback.earlier_type());
             sniffer.see(&fallback.value);
             merge_evidence(&mut guesses.spelled, sniffer.finish(&fallback.column, &snapshot.name));
         }
     }
-    guesses.keep_spelled_texts(&schema, told);
+    guesses.keep_spelled_texts(&schema, told, false);
     guesses.text_fallbacks = opened.into_iter().flat_map(|file| file.text_fallbacks).collect();
     guesses.text_fallbacks.extend(table.corrections.iter().flat_map(|correction| correction.text_fallbacks.clone()));
     let (snapshots, paths) = (table.snapshots.clone(), PathColumns::default());

@@ -42,7 +42,7 @@ pub(super) async fn open(table: &TableSnapshot, store: &Arc<SnapshotStore>) -> R
             region: Some(region),
         });
     }
-    guesses.keep_spelled_texts(&schema, &table.reference.options);
+    guesses.keep_spelled_texts(&schema, &table.reference.options, true);
     let scan_format = ScanFormat::Records { reader: RecordFormat::Workbook, files };
     let (snapshots, paths) = (table.snapshots.clone(), PathColumns::default());
     Ok(OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths })

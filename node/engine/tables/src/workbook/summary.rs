@@ -114,6 +114,7 @@ fn see(columns: &mut BTreeMap<u32, ColumnSummary>, at: u32, row: &Row, told: &Cs
             }
             other => {
                 column.first_type.get_or_insert_with(|| other.data_type());
+                column.spelling.see_values_of(&other.data_type());
                 if column.first_text.is_some() {
                     column.spelling.see(&other.to_string());
                 }
@@ -140,7 +141,7 @@ fn is_data(first: &Row, columns: &BTreeMap<u32, ColumnSummary>) -> bool {
         match cell {
             Cell::Error(_) => {}
             _ if !fits && below.data_type != DataType::Utf8View => return false,
-            Cell::Text(_) => {}
+            Cell::Text(text) => has_value |= below.spelling.is_like_others(text),
             // `region, 2025, 2026` is a header.
             _ => has_value |= fits && (!cell.is_year() || below.has_only_years),
         }

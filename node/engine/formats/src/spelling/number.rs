@@ -1,6 +1,7 @@
 //! Parses numbers as people write them: `1,234.50`, `1.250,40`, `1'000`, `($12.00)`.
 
 use super::Spelling;
+use crate::csv::values::{DecimalMark, float};
 
 /// A `DOUBLE` holds every whole number of this many digits.
 const DIGITS_MAX: usize = 15;
@@ -13,7 +14,7 @@ const UNITS: [char; 12] = ['$', '€', '£', '¥', '₹', '₩', '₽', '₺', '
 const CURRENCIES: [&str; 12] = ["USD", "EUR", "GBP", "CHF", "JPY", "CAD", "AUD", "INR", "US$", "R$", "kr", "zł"];
 
 /// Takes a currency, a percent sign or parentheses off a number, and returns whether it had any. The sign goes with them.
-pub(super) fn strip_unit(text: &str) -> (&str, bool) {
+pub fn strip_unit(text: &str) -> (&str, bool) {
     let text = text.trim();
     let is_around = |sign: char| sign.is_whitespace() || matches!(sign, '(' | ')' | '-');
     let bare = text.trim_matches(is_around);
@@ -26,7 +27,7 @@ pub(super) fn strip_unit(text: &str) -> (&str, bool) {
 }
 
 /// Whether a number has marks that a plain one lacks. Telephone numbers and IP addresses do not count.
-pub(super) fn is_marked(text: &str, has_points: bool) -> bool {
+pub fn is_marked(text: &str, has_points: bool) -> bool {
     let points = text.matches('.').count();
     text.contains(',')
         || text.contains(&SPACES[1..])
@@ -35,12 +36,14 @@ pub(super) fn is_marked(text: &str, has_points: bool) -> bool {
 }
 
 /// Reads a number whose thousands are set apart by the other mark, by a space or by an apostrophe.
-pub(super) fn read(text: &str, spelling: Spelling) -> Option<f64> {
-    standardize(text, spelling)?.parse().ok()
+pub fn read(text: &str, spelling: Spelling) -> Option<f64> {
+    let as_programs_write =
+        || float(text, DecimalMark::Point).filter(|it| it.is_finite() && spelling != Spelling::DecimalComma);
+    standardize(text, spelling).and_then(|digits| digits.parse().ok()).or_else(as_programs_write)
 }
 
 /// Returns the digits of such a number, with a decimal point.
-pub(super) fn standardize(text: &str, spelling: Spelling) -> Option<String> {
+pub fn standardize(text: &str, spelling: Spelling) -> Option<String> {
     let (decimal, thousands) = if spelling == Spelling::DecimalComma { (',', '.') } else { ('.', ',') };
     let unsigned = text.strip_prefix('-').unwrap_or(text);
     let (whole, fraction) = unsigned.split_once(decimal).unwrap_or((unsigned, "0"));

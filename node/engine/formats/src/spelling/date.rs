@@ -1,6 +1,6 @@
 //! Parses dates as people write them: `01/20/2026`, `20.1.26 8:30`, `28-FEB-2026`, `Jan 5, 2026 9:05 PM`.
 
-use chrono::{Month, NaiveDate, NaiveDateTime, NaiveTime, Weekday};
+use chrono::{Month, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, Weekday};
 
 use super::Spelling;
 
@@ -9,12 +9,14 @@ const CENTURY_PIVOT: u32 = 69;
 
 /// A date whose three parts are not yet known as day, month and year.
 #[derive(Debug)]
-pub(super) struct WrittenDate {
+pub struct WrittenDate {
     parts: [DatePiece; 3],
     separator: char,
     pub time: Option<NaiveTime>,
     pub is_iso: bool,
-    /// A time zone or other text follows the time. The value is a date, but not one that can be read here.
+    /// The seconds by which an ISO time is ahead of UTC, if it says so.
+    pub offset: Option<i32>,
+    /// Another time zone or other text follows the time. The value is a date, but not one that can be read here.
     pub has_more: bool,
 }
 
@@ -25,7 +27,7 @@ enum DatePiece {
 }
 
 impl WrittenDate {
-    pub(super) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let text = text.trim_ascii();
         let (first, rest) = part(without_weekday(text))?;
         let (separator, rest) = separator(rest)?;
@@ -44,16 +46,17 @@ impl WrittenDate {
             }
         };
         let is_iso = separator == '-' && parts.map(DatePiece::digits) == [4, 2, 2];
-        Some(Self { parts, separator, time, is_iso, has_more: !more.is_empty() })
+        let offset = offset(more).filter(|_| is_iso);
+        Some(Self { parts, separator, time, is_iso, offset, has_more: !more.is_empty() && offset.is_none() })
     }
 
     /// Whether the parts are numbers with no year of four digits in front.
-    pub(super) fn needs_order(&self) -> bool {
+    pub fn needs_order(&self) -> bool {
         matches!(self.parts.map(DatePiece::digits), [1 | 2, 1 | 2, 1..=4])
     }
 
-    /// Reads the date. `order` counts only if the date [needs one](Self::needs_order).
-    pub(super) fn read(&self, order: Spelling) -> Option<NaiveDateTime> {
+    /// Reads the date, in UTC if it has an offset. `order` counts only if the date [needs one](Self::needs_order).
+    pub fn read(&self, order: Spelling) -> Option<NaiveDateTime> {
         let [first, second, third] = self.parts;
         let (year, month, day) = match (self.parts.map(DatePiece::digits), order) {
             ([4, ..], _) => (first, second, third),
@@ -75,7 +78,8 @@ impl WrittenDate {
             return None;
         };
         let DatePiece::Number { value: day, digits: 1 | 2 } = day else { return None };
-        Some(NaiveDate::from_ymd_opt(year as i32, month, day)?.and_time(self.time.unwrap_or_default()))
+        let written = NaiveDate::from_ymd_opt(year as i32, month, day)?.and_time(self.time.unwrap_or_default());
+        written.checked_sub_signed(TimeDelta::seconds(self.offset.unwrap_or(0).into()))
     }
 }
 
@@ -129,14 +133,43 @@ fn time(text: &str) -> Option<(NaiveTime, &str)> {
     numbers.next().is_none().then_some((time, more))
 }
 
+/// Parses `Z`, `UTC`, `+02`, `-0530` or `+02:00`.
+fn offset(text: &str) -> Option<i32> {
+    let text = text.trim_ascii_start();
+    if matches!(text, "Z" | "z" | "UTC" | "GMT") {
+        return Some(0);
+    }
+    let two = |tens: u8, ones: u8| {
+        (tens.is_ascii_digit() && ones.is_ascii_digit()).then(|| i32::from(tens - b'0') * 10 + i32::from(ones - b'0'))
+    };
+    let [sign @ (b'+' | b'-'), tens, ones, ref rest @ ..] = *text.as_bytes() else { return None };
+    let minutes = match *rest {
+        [] => 0,
+        [tens, ones] | [b':', tens, ones] => two(tens, ones).filter(|minutes| *minutes < 60)?,
+        _ => return None,
+    };
+    let seconds = two(tens, ones).filter(|hours| *hours < 24)? * 3600 + minutes * 60;
+    Some(if sign == b'-' { -seconds } else { seconds })
+}
+
+/// Returns an ISO time without its offset, and any other text as it is.
+pub fn without_offset(text: &str) -> &str {
+    if text.len() <= "2026-01-31".len() || WrittenDate::parse(text).is_none_or(|date| date.offset.is_none()) {
+        return text;
+    }
+    let text = text.trim_ascii();
+    let end = text.char_indices().skip("2026-01-31T".len()).find(|(_, sign)| "+-ZzUG".contains(*sign));
+    end.map_or(text, |(end, _)| text[..end].trim_ascii_end())
+}
+
 /// Returns the days since 1970.
-pub(super) fn days(time: NaiveDateTime) -> i32 {
+pub fn days(time: NaiveDateTime) -> i32 {
     // A year has at most four digits.
     time.date().signed_duration_since(NaiveDate::default()).num_days() as i32
 }
 
 /// Returns the `dateformat` that reads `example` in an order.
-pub(super) fn format_of(example: &str, order: Spelling) -> String {
+pub fn format_of(example: &str, order: Spelling) -> String {
     let date = WrittenDate::parse(example);
     let year = if date.as_ref().is_some_and(|date| date.parts[2].digits() == 2) { "%y" } else { "%Y" };
     let parts = match order {
@@ -148,7 +181,7 @@ pub(super) fn format_of(example: &str, order: Spelling) -> String {
 }
 
 /// Returns the order of day, month and year in a `dateformat`.
-pub(super) fn order_of_format(format: &str) -> Option<Spelling> {
+pub fn order_of_format(format: &str) -> Option<Spelling> {
     let mut fields =
         format.split('%').skip(1).filter_map(|field| field.trim_start_matches(['-', '_', '0']).chars().next());
     fields.find_map(|field| match field {
@@ -174,6 +207,17 @@ mod tests {
         }
     }
 
+    #[test]
+    fn an_iso_time_with_an_offset_is_a_moment_and_has_a_written_day() {
+        for offset in ["-05:00", "-0500", " -05"] {
+            let text = format!("2026-01-05T23:30:00{offset}");
+            let moment = WrittenDate::parse(&text).and_then(|date| date.read(Spelling::DayFirst));
+            assert_eq!(moment.unwrap().to_string(), "2026-01-06 04:30:00");
+            assert_eq!(without_offset(&text), "2026-01-05T23:30:00");
+        }
+        assert!(WrittenDate::parse("01/20/2026 8:30 +0100").unwrap().has_more);
+    }
+
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
@@ -195,7 +239,8 @@ mod tests {
         }
 
         #[test]
-        fn no_text_panics(text in "[0-9]{1,5}[-./, é][0-9a-z]{1,3}[-./, ]{1,2}[0-9]{1,4}[ T]?[0-9:.é]{0,24}") {
+        fn no_text_panics(text in "[0-9]{1,5}[-./, é][0-9a-z]{1,3}[-./, ]{1,2}[0-9]{1,4}[ T]?[0-9:.é+Z-]{0,24}") {
+            prop_assert!(text.contains(without_offset(&text)));
             if let Some(date) = WrittenDate::parse(&text) {
                 prop_assert!(Spelling::NUMBERS.iter().all(|mark| !date.needs_order() || date.read(*mark).is_none()));
             }
