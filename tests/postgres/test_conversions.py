@@ -1,0 +1,154 @@
+"""Where PostgreSQL and DuckDB agree, Shoal gives their answer or refuses. A copy of a file answers as the file does."""
+
+import collections
+import datetime
+import json
+import random
+
+import openpyxl
+import psycopg
+import pytest
+from conversion_cases import cases
+from conversion_engines import DIALECTS, REFUSED, Oracles, Refusal, outcome, shoal_engine, store_sources
+from conversion_exceptions import reason
+
+
+@pytest.fixture(scope="module")
+def sources(mesh):
+    store_sources(mesh)
+
+
+@pytest.mark.parametrize("dialect", DIALECTS)
+@pytest.mark.parametrize("count", [150, pytest.param(20_000, marks=pytest.mark.slow)])
+def test_two_types_meet_as_in_both_oracles(mesh, oracle, sources, dialect, count):
+    ask, counts, wrong = shoal_engine(mesh, dialect), collections.Counter(), []
+    with Oracles(oracle) as oracles:
+        for case in random.Random(dialect).sample(list(cases()), count):
+            if (wanted := oracles.agreed(case)) is None:
+                continue
+            got = ask(case.texts(case.source or "kinds"))
+            if isinstance(got, Refusal) and not got.is_bug:
+                counts["same" if wanted == REFUSED else "refused"] += 1
+            elif got == wanted and not isinstance(got, Refusal):
+                counts["same"] += 1
+            elif not isinstance(got, Refusal) and reason(case, dialect, wanted == REFUSED):
+                counts["excepted"] += 1
+            else:
+                wrong.append(f"{case.source}: {case.statements[-2:]}: {got}, not {wanted}")
+    print(dict(counts))
+    assert not wrong, "\n".join(wrong)
+    assert counts["same"] > 5 * (counts["refused"] + counts["excepted"])
+
+
+def spelled_columns(draw):
+    """For each column its values, the same as texts, and a bound in their middle as an SQL literal."""
+    start = datetime.datetime(2025, 12, 13, tzinfo=datetime.UTC)
+    times = [start + datetime.timedelta(hours=hours) for hours in draw.sample(range(24, 2_000, 25), 40)]
+    zones = [datetime.timezone(datetime.timedelta(hours=draw.randint(-11, 11))) for _ in times]
+    numbers = draw.sample(range(-900, 90_000), 40)
+    missing = [None if at % 7 == 3 else number for at, number in enumerate(numbers)]
+    middle, german = sorted(times)[20], str.maketrans(",.", ".,")
+    return {
+        "us": (times, [f"{it:%m/%d/%Y}" for it in times], f"'{middle:%Y-%m-%d}'"),
+        "sent": (times, [it.astimezone(zone).isoformat() for it, zone in zip(times, zones)], f"'{middle:%F %T}'"),
+        "gaps": (missing, ["NA" if it is None else str(it) for it in missing], sorted(numbers)[20]),
+        "euros": (numbers, [f"{it:,.2f}".translate(german) for it in numbers], sorted(numbers)[20]),
+    }
+
+
+def write_texts(path, rows):
+    if path.suffix == ".csv":
+        path.write_text("".join(";".join(map(str, row)) + "\n" for row in rows))
+    elif path.suffix == ".jsonl":
+        path.write_text("".join(json.dumps(dict(zip(rows[0], row))) + "\n" for row in rows[1:]))
+    else:
+        book = openpyxl.Workbook()
+        for row in rows:
+            book.active.append(row)
+        book.save(path)
+
+
+@pytest.mark.parametrize(
+    "format", ["csv", *(pytest.param(format, marks=pytest.mark.slow) for format in ("jsonl", "xlsx"))]
+)
+def test_what_is_made_of_a_file_filters_and_sorts_as_its_values_do(mesh, db, tmp_path, format):
+    columns, file, name = spelled_columns(random.Random(format)), f"spelled/a.{format}", f"spelled_{format}"
+    path = tmp_path / f"a.{format}"
+    write_texts(path, [("id", *columns), *zip(range(40), *(texts for _, texts, _ in columns.values()))])
+    mesh.run("put", str(path), file)
+    reader = {"csv": "read_csv", "jsonl": "read_json", "xlsx": "read_xlsx"}[format]
+    mesh.sql(f"CREATE TABLE public.{name} AS FROM '{file}'")
+    mesh.sql(f"CREATE TABLE public.{name}_typed AS FROM {reader}('{file}', real_types => true)")
+    mesh.sql(f"COPY (FROM public.{name}) TO 'shoal://{file}.parquet'")
+    mesh.run("sql", f"FROM '{file}'", "-o", str(tmp_path / "saved.parquet"))
+    mesh.run("put", str(tmp_path / "saved.parquet"), f"{file}.saved.parquet")
+
+    def ids(query):
+        return [row[0] for row in db.execute(query)]
+
+    for table in f"'{file}'", name, f"{name}_typed", f"'{file}.parquet'", f"'{file}.saved.parquet'":
+        for column, (values, _, bound) in columns.items():
+            order = sorted((at for at, value in enumerate(values) if value is not None), key=values.__getitem__)
+            least = bound if isinstance(bound, int) else sorted(values)[20]
+            later = [at for at in order if values[at] >= least]
+            assert ids(f"SELECT id FROM {table} WHERE {column} >= {bound} ORDER BY {column}") == later, (table, column)
+            assert ids(f"SELECT id FROM {table} WHERE {column} = (SELECT max({column}) FROM {table})") == order[-1:]
+
+
+def test_dates_of_another_spelling_are_not_stored_among_those_of_a_table(mesh, db, tmp_path):
+    for name, days in ("us", "1,01/20/2026"), ("eu", "7,03/04/2026\n8,25/04/2026"):
+        (tmp_path / "days.csv").write_text(f"id,day\n{days}\n")
+        mesh.run("put", str(tmp_path / "days.csv"), f"spelled/{name}.csv")
+    db.execute("CREATE TABLE us_days AS FROM 'spelled/us.csv'")
+    db.execute("COMMENT ON COLUMN us_days.day IS 'as ordered'")
+    for statement in [
+        "INSERT INTO us_days FROM 'spelled/eu.csv'",
+        "UPDATE us_days t SET day = s.day FROM 'spelled/eu.csv' s WHERE s.id = 7",
+        "MERGE INTO us_days t USING 'spelled/eu.csv' s ON t.id = s.id WHEN NOT MATCHED THEN INSERT VALUES (s.id, s.day)",
+    ]:
+        with pytest.raises(psycopg.Error, match="spelled otherwise"):
+            db.execute(statement)
+    db.execute("INSERT INTO us_days FROM read_csv('spelled/eu.csv', dateformat => '%d/%m/%Y')")
+    assert db.execute("SELECT id FROM us_days WHERE day = '2026-04-03'").fetchall() == [(7,)]
+
+
+MONEY = """
+    CREATE TEMP TABLE cents AS SELECT i AS net, i % 7 + 1 AS pieces FROM generate_series(1, 300) g (i);
+    CREATE TEMP TABLE euros AS SELECT net::numeric(12, 2) / 100 AS net, pieces, 0.2 AS rate FROM cents;
+    INSERT INTO euros VALUES (0.123456, 3, 0.195);
+    CREATE TEMP TABLE thirds AS SELECT net, net / 3.0 AS third FROM cents;
+    CREATE TEMP TABLE wide (a numeric, b numeric(38, 18), doc jsonb);
+    INSERT INTO wide VALUES (20.5, 19.99, '{"b": 1, "a": [1, 2]}'), (0.1, 30, '{"a":[1,2.0],"b":1}')
+"""
+
+QUERIES = [
+        "SELECT count(*) FROM cents WHERE net / 100.0 + 20 / 100.0 <> (net + 20) / 100.0",
+        "SELECT count(*) FROM cents WHERE floor(net::numeric / 100 * 100) <> net",
+        "SELECT count(*) FROM (SELECT 0.1 AS x FROM cents) t WHERE x = (SELECT avg(0.1) FROM cents)",
+        "SELECT sum(net * rate), round(avg(net / pieces), 4), sqrt(max(net / pieces)), power(min(net / 2), 2) FROM euros",
+        "SELECT pieces / 4.0, (sum(net::numeric) / 8)::numeric(12, 3) FROM cents GROUP BY pieces / 4.0",
+        "SELECT count(*) FROM thirds t JOIN cents c USING (net) WHERE t.third = c.net / 3.0",
+    "SELECT b / 3 * 2.5::real, b / 3 < 'Infinity', coalesce(b / nullif(a, a), 'NaN')::text FROM wide",
+    "SELECT ((doc - 'a') || '{\"c\": 1}')::text FROM wide",
+    "SELECT a * a * a * a, b * b, (a / 8)::float8::text FROM wide",
+        "SELECT (doc || '{\"b\": 2}')::text, (doc - 'a')::text, doc ? 'b', doc @> '{\"a\": [2]}' FROM wide",
+        "SELECT count(*) FROM wide WHERE doc = '{\"a\": [1, 2], \"b\": 1}'",
+        "SELECT key, value::text FROM wide, jsonb_each_text(doc - 'a')",
+        "SELECT sum(item::numeric) FROM wide, jsonb_array_elements_text(doc -> 'a') item",
+]
+
+
+def test_money_and_documents_are_those_of_postgresql(db, oracle):
+    with oracle.connect() as theirs:
+        for connection in db, theirs:
+            for statement in MONEY.split(";"):
+                connection.execute(statement)
+        for query in QUERIES:
+            assert outcome(db.execute(query)) == outcome(theirs.execute(query)), query
+
+
+def test_a_quotient_is_a_float_unless_the_session_asks(db):
+    query = "SELECT 1.0 / 8, avg(x) FROM (VALUES (0.1), (0.2)) v (x)"
+    assert [type(it).__name__ for it in db.execute(query).fetchone()] == ["float", "float"]
+    db.execute("SET exact_quotients = on")
+    assert [str(it.normalize()) for it in db.execute(query).fetchone()] == ["0.125", "0.15"]
