@@ -219,7 +219,7 @@ def test_a_view_keeps_its_dialect(mesh: Server, db: Any) -> None:
         ("CREATE UNIQUE INDEX i ON t (a)", "an index is not supported"),
         ("CREATE INDEX ON nothing (a)", "there is no table"),
         ("SELECT count(b.*) FROM pg_am a LEFT JOIN pg_am b ON false", "over an outer join"),
-        ("SELECT '{}'::jsonb || '{}'", "of jsonb is not supported"),
+        ("SELECT 'tea'::jsonb || '{}'", "JSON"),
         ("GRANT SELECT ON t TO ada", "GRANT is not supported"),
         ("SELECT 'nothing'::regclass", "there is no table nothing"),
         ("SELECT * FROM pg_catalog.pg_nothing", "there is no table"),

@@ -130,6 +130,7 @@ QUERIES = [
         "SELECT count(*) FROM thirds t JOIN cents c USING (net) WHERE t.third = c.net / 3.0",
     "SELECT b / 3 * 2.5::real, b / 3 < 'Infinity', coalesce(b / nullif(a, a), 'NaN')::text FROM wide",
     "SELECT ((doc - 'a') || '{\"c\": 1}')::text FROM wide",
+    "SELECT ('{}'::jsonb || '{\"a\": 1}' || '{\"b\": [2]}')::text",
     "SELECT a * a * a * a, b * b, (a / 8)::float8::text FROM wide",
         "SELECT (doc || '{\"b\": 2}')::text, (doc - 'a')::text, doc ? 'b', doc @> '{\"a\": [2]}' FROM wide",
         "SELECT count(*) FROM wide WHERE doc = '{\"a\": [1, 2], \"b\": 1}'",
