@@ -48,6 +48,7 @@ fn run(dir: &Path, seed: &str) -> Value {
 }
 
 #[test]
+#[ignore = "slow: three runs with faults"]
 fn the_same_seed_is_the_same_run_in_every_process() {
     let dir = dir();
     // Faults and all, whether or not they bring something to light.

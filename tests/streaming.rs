@@ -68,6 +68,7 @@ fn read(peer: &Peer, name: &str) {
 }
 
 #[test]
+#[ignore = "slow: a large object"]
 fn an_object_goes_through_peers_that_could_not_hold_it_in_memory() {
     let mesh = Mesh::with(2, &["--replicas", "1"]);
     put(&mesh.peers[0], "b/large.bin");

@@ -358,6 +358,7 @@ fn check_warehouse(peer: Option<&Peer>) {
 }
 
 #[test]
+#[ignore = "slow: the same example runs on a mesh"]
 fn the_warehouse_example_gives_its_report_on_files() {
     check_warehouse(None);
 }

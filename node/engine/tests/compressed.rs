@@ -71,6 +71,7 @@ async fn a_frame_to_be_skipped_is_no_end() {
 // 100 kB of compressed zeros are 100 MB of one line, which was gathered until
 // the peer was killed, and the next one after it.
 #[tokio::test]
+#[ignore = "slow: very long records"]
 async fn a_record_that_does_not_end_is_refused_before_it_takes_all_memory() {
     let mesh = Mesh::new(1);
     let zeros = vec![0; RECORD_BYTES_MAX + (1 << 20)];

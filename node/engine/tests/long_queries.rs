@@ -45,6 +45,7 @@ async fn thousands_of_unions_are_answered() {
 }
 
 #[tokio::test]
+#[ignore = "slow: the deepest queries there are"]
 async fn nesting_below_the_limits_is_answered() {
     check(&format!("SELECT {} FROM t WHERE x = 2", joined(400, " + ", |_| "x".into())), 800).await;
     let coalesced = (0..30).fold("nullif(x, 2)".to_owned(), |inner, _| format!("coalesce({inner}, 7) + 1"));

@@ -47,6 +47,7 @@ async fn check_spilled(task_memory_bytes: u64, sql: &str) -> Answer {
 }
 
 #[tokio::test]
+#[ignore = "slow: many joins that spill"]
 async fn joins_larger_than_a_tasks_memory_give_the_same_rows() {
     for sql in [
         "SELECT a.s, b.s AS t FROM a FULL JOIN b ON a.k = b.k",

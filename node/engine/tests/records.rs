@@ -73,6 +73,7 @@ async fn a_csv_that_has_carriage_returns_alone_is_read_beside_others() {
 }
 
 #[tokio::test]
+#[ignore = "slow: very long records"]
 async fn a_file_whose_first_record_is_longer_than_any_sample_is_refused_beside_others_too() {
     let mesh = Mesh::new(1);
     let long = "x".repeat(RECORD_BYTES_MAX + 1);

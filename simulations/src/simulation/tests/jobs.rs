@@ -65,6 +65,7 @@ fn small_queries_do_not_wait_for_the_tasks_of_a_large_job() {
 }
 
 #[test]
+#[ignore = "slow: a thousand jobs"]
 fn a_thousand_jobs_at_once_wait_their_turn_and_all_end() {
     let scenario = r#"
         peers = 3

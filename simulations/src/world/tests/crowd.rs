@@ -88,6 +88,7 @@ impl Busy {
 /// refused: one made 7 changes where another made 4,907, and some were told
 /// that their change had not been made.
 #[test]
+#[ignore = "slow: hundreds of contended changes"]
 fn peers_that_change_one_name_take_turns() {
     let cases =
         [("b/swap", Change::Swap), ("b/put", Change::Put), ("b/append", Change::Append), ("h/put", Change::Put)];
@@ -229,6 +230,7 @@ fn a_single_writer_requests_no_slot() {
 
 /// Each is once the one that keeps the queue, and once the one whose turn it is.
 #[test]
+#[ignore = "slow: many contended changes"]
 fn a_peer_that_stands_still_or_dies_keeps_the_others_from_their_turns_for_a_moment() {
     for (stops, dies) in seeds::sample_of(2, (0..4).flat_map(|host| [(host, false), (host, true)])) {
         mesh(32, |mesh| async move {

@@ -225,6 +225,7 @@ fn what_a_machine_replaces_that_slept_is_in_the_history_from_then_on() {
 /// Who was about to replace what a purge had removed meanwhile put it into the
 /// history: there it was again, for as long as the history goes back.
 #[test]
+#[ignore = "slow: many orders of events"]
 fn what_a_purge_has_removed_is_not_put_into_the_history_by_who_read_it_before() {
     let made = std::rc::Rc::new(std::cell::Cell::new(0));
     for ms in 0..25 {

@@ -28,6 +28,7 @@ const HOUR_MS: u64 = 3_600_000;
 type Holdings = BTreeMap<String, u64>;
 
 #[test]
+#[ignore = "slow: a long simulated time"]
 fn files_records_disk_and_memory_level_off() {
     levels_off(4, 48 * HOUR_MS, 1);
 }

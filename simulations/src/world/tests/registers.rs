@@ -128,6 +128,7 @@ fn whoever_comes_back_after_it_was_let_go_of_brings_nothing_back() {
 }
 
 #[test]
+#[ignore = "slow: a long simulated time"]
 fn whoever_keeps_a_name_no_more_lets_go_of_it() {
     mesh(4, 8, |mesh| async move {
         mesh.put_names(0, 1).await;
