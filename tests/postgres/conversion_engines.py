@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from decimal import Decimal
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 import duckdb
 import fastavro
@@ -69,7 +69,7 @@ class Oracles:
         for engine in self.postgres, self.duckdb:
             engine.execute(f"CREATE TEMP TABLE kinds AS {rows_query(list(COLUMNS))}")
 
-    def __enter__(self) -> Oracles:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

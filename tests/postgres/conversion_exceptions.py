@@ -11,6 +11,8 @@ TIMES = {"opens", "seen", "sent", "pause"}
 #: The contexts that make one column of two values.
 MERGING = {"CASE THEN", "coalesce", "nullif", "greatest", "list", "UNION", "EXCEPT", "lag"}
 
+COMPARING = {"=", "<", ">=", "IS DISTINCT FROM", "BETWEEN", "IN", "CASE WHEN", "JOIN"}
+
 #: These formats have no moments, and JSON has no times at all.
 TIMES_AS_TEXT = {"'kinds/a.csv'": {"sent"}, "'kinds/a.xlsx'": {"sent"}, "'kinds/a.jsonl'": {"born", "seen", "sent"}}
 
@@ -19,9 +21,8 @@ def reason(case: Case, dialect: str, is_refused: bool) -> str | None:
     """Why a case is excepted, if it is. `is_refused` says that both oracles refuse it."""
     operands = set(case.operands)
     has_text = any(name in TEXTS or name.startswith("'") for name in operands)
-    if operands & TIMES_AS_TEXT.get(case.source or "", set()):
-        if is_refused or case.context not in {"=", "<", ">=", "IS DISTINCT FROM", "BETWEEN", "IN", "CASE WHEN", "JOIN"}:
-            return "a time that its file has as text is text, but in comparisons and in order"
+    if operands & TIMES_AS_TEXT.get(case.source or "", set()) and (is_refused or case.context not in COMPARING):
+        return "a time that its file has as text is text, but in comparisons and in order"
     if is_refused:
         if has_text:
             return "a text is read as the value beside it, or makes text of a column, as released"

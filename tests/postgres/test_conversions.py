@@ -1,9 +1,13 @@
 """Where PostgreSQL and DuckDB agree, Shoal gives their answer or refuses. A copy of a file answers as the file does."""
 
+from __future__ import annotations
+
 import collections
 import datetime
 import json
 import random
+from pathlib import Path
+from typing import Any
 
 import openpyxl
 import psycopg
@@ -11,17 +15,21 @@ import pytest
 from conversion_cases import cases
 from conversion_engines import DIALECTS, REFUSED, Oracles, Refusal, outcome, shoal_engine, store_sources
 from conversion_exceptions import reason
+from servers import Server
 
 
 @pytest.fixture(scope="module")
-def sources(mesh):
+def sources(mesh: Server) -> None:
     store_sources(mesh)
 
 
 @pytest.mark.parametrize("dialect", DIALECTS)
 @pytest.mark.parametrize("count", [150, pytest.param(20_000, marks=pytest.mark.slow)])
-def test_two_types_meet_as_in_both_oracles(mesh, oracle, sources, dialect, count):
-    ask, counts, wrong = shoal_engine(mesh, dialect), collections.Counter(), []
+def test_two_types_meet_as_in_both_oracles(
+    mesh: Server, oracle: Server, sources: None, dialect: str, count: int
+) -> None:
+    ask, wrong = shoal_engine(mesh, dialect), []
+    counts: collections.Counter[str] = collections.Counter()
     with Oracles(oracle) as oracles:
         for case in random.Random(dialect).sample(list(cases()), count):
             if (wanted := oracles.agreed(case)) is None:
@@ -40,7 +48,7 @@ def test_two_types_meet_as_in_both_oracles(mesh, oracle, sources, dialect, count
     assert counts["same"] > 5 * (counts["refused"] + counts["excepted"])
 
 
-def spelled_columns(draw):
+def spelled_columns(draw: random.Random) -> dict[str, tuple[list[Any], list[str], Any]]:
     """For each column its values, the same as texts, and a bound in their middle as an SQL literal."""
     start = datetime.datetime(2025, 12, 13, tzinfo=datetime.UTC)
     times = [start + datetime.timedelta(hours=hours) for hours in draw.sample(range(24, 2_000, 25), 40)]
@@ -56,7 +64,7 @@ def spelled_columns(draw):
     }
 
 
-def write_texts(path, rows):
+def write_texts(path: Path, rows: list[tuple[Any, ...]]) -> None:
     if path.suffix == ".csv":
         path.write_text("".join(";".join(map(str, row)) + "\n" for row in rows))
     elif path.suffix == ".jsonl":
@@ -71,7 +79,9 @@ def write_texts(path, rows):
 @pytest.mark.parametrize(
     "format", ["csv", *(pytest.param(format, marks=pytest.mark.slow) for format in ("jsonl", "xlsx"))]
 )
-def test_what_is_made_of_a_file_filters_and_sorts_as_its_values_do(mesh, db, tmp_path, format):
+def test_what_is_made_of_a_file_filters_and_sorts_as_its_values_do(
+    mesh: Server, db: Any, tmp_path: Path, format: str
+) -> None:
     columns, file, name = spelled_columns(random.Random(format)), f"spelled/a.{format}", f"spelled_{format}"
     path = tmp_path / f"a.{format}"
     write_texts(path, [("id", *columns), *zip(range(40), *(texts for _, texts, _ in columns.values()))])
@@ -83,7 +93,7 @@ def test_what_is_made_of_a_file_filters_and_sorts_as_its_values_do(mesh, db, tmp
     mesh.run("sql", f"FROM '{file}'", "-o", str(tmp_path / "saved.parquet"))
     mesh.run("put", str(tmp_path / "saved.parquet"), f"{file}.saved.parquet")
 
-    def ids(query):
+    def ids(query: str) -> list[int]:
         return [row[0] for row in db.execute(query)]
 
     for table in f"'{file}'", name, f"{name}_typed", f"'{file}.parquet'", f"'{file}.saved.parquet'":
@@ -95,7 +105,7 @@ def test_what_is_made_of_a_file_filters_and_sorts_as_its_values_do(mesh, db, tmp
             assert ids(f"SELECT id FROM {table} WHERE {column} = (SELECT max({column}) FROM {table})") == order[-1:]
 
 
-def test_dates_of_another_spelling_are_not_stored_among_those_of_a_table(mesh, db, tmp_path):
+def test_dates_of_another_spelling_are_not_stored_among_those_of_a_table(mesh: Server, db: Any, tmp_path: Path) -> None:
     for name, days in ("us", "1,01/20/2026"), ("eu", "7,03/04/2026\n8,25/04/2026"):
         (tmp_path / "days.csv").write_text(f"id,day\n{days}\n")
         mesh.run("put", str(tmp_path / "days.csv"), f"spelled/{name}.csv")
@@ -122,24 +132,24 @@ MONEY = """
 """
 
 QUERIES = [
-        "SELECT count(*) FROM cents WHERE net / 100.0 + 20 / 100.0 <> (net + 20) / 100.0",
-        "SELECT count(*) FROM cents WHERE floor(net::numeric / 100 * 100) <> net",
-        "SELECT count(*) FROM (SELECT 0.1 AS x FROM cents) t WHERE x = (SELECT avg(0.1) FROM cents)",
-        "SELECT sum(net * rate), round(avg(net / pieces), 4), sqrt(max(net / pieces)), power(min(net / 2), 2) FROM euros",
-        "SELECT pieces / 4.0, (sum(net::numeric) / 8)::numeric(12, 3) FROM cents GROUP BY pieces / 4.0",
-        "SELECT count(*) FROM thirds t JOIN cents c USING (net) WHERE t.third = c.net / 3.0",
+    "SELECT count(*) FROM cents WHERE net / 100.0 + 20 / 100.0 <> (net + 20) / 100.0",
+    "SELECT count(*) FROM cents WHERE floor(net::numeric / 100 * 100) <> net",
+    "SELECT count(*) FROM (SELECT 0.1 AS x FROM cents) t WHERE x = (SELECT avg(0.1) FROM cents)",
+    "SELECT sum(net * rate), round(avg(net / pieces), 4), sqrt(max(net / pieces)), power(min(net / 2), 2) FROM euros",
+    "SELECT pieces / 4.0, (sum(net::numeric) / 8)::numeric(12, 3) FROM cents GROUP BY pieces / 4.0",
+    "SELECT count(*) FROM thirds t JOIN cents c USING (net) WHERE t.third = c.net / 3.0",
     "SELECT b / 3 * 2.5::real, b / 3 < 'Infinity', coalesce(b / nullif(a, a), 'NaN')::text FROM wide",
     "SELECT ((doc - 'a') || '{\"c\": 1}')::text FROM wide",
     "SELECT ('{}'::jsonb || '{\"a\": 1}' || '{\"b\": [2]}')::text",
     "SELECT a * a * a * a, b * b, (a / 8)::float8::text FROM wide",
-        "SELECT (doc || '{\"b\": 2}')::text, (doc - 'a')::text, doc ? 'b', doc @> '{\"a\": [2]}' FROM wide",
-        "SELECT count(*) FROM wide WHERE doc = '{\"a\": [1, 2], \"b\": 1}'",
-        "SELECT key, value::text FROM wide, jsonb_each_text(doc - 'a')",
-        "SELECT sum(item::numeric) FROM wide, jsonb_array_elements_text(doc -> 'a') item",
+    "SELECT (doc || '{\"b\": 2}')::text, (doc - 'a')::text, doc ? 'b', doc @> '{\"a\": [2]}' FROM wide",
+    'SELECT count(*) FROM wide WHERE doc = \'{"a": [1, 2], "b": 1}\'',
+    "SELECT key, value::text FROM wide, jsonb_each_text(doc - 'a')",
+    "SELECT sum(item::numeric) FROM wide, jsonb_array_elements_text(doc -> 'a') item",
 ]
 
 
-def test_money_and_documents_are_those_of_postgresql(db, oracle):
+def test_money_and_documents_are_those_of_postgresql(db: Any, oracle: Server) -> None:
     with oracle.connect() as theirs:
         for connection in db, theirs:
             for statement in MONEY.split(";"):
@@ -148,7 +158,7 @@ def test_money_and_documents_are_those_of_postgresql(db, oracle):
             assert outcome(db.execute(query)) == outcome(theirs.execute(query)), query
 
 
-def test_a_quotient_is_a_float_unless_the_session_asks(db):
+def test_a_quotient_is_a_float_unless_the_session_asks(db: Any) -> None:
     query = "SELECT 1.0 / 8, avg(x) FROM (VALUES (0.1), (0.2)) v (x)"
     assert [type(it).__name__ for it in db.execute(query).fetchone()] == ["float", "float"]
     db.execute("SET exact_quotients = on")
