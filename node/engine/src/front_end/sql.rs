@@ -152,7 +152,7 @@ impl SqlQuery {
                         Quotients::Created
                     }
                     (TableAction::CreateTable(_) | TableAction::Insert(_), _) if is_postgres => Quotients::Assigned,
-                    // Whoever reads a view decides.
+                    // Other statements keep their released types. A view gets its types from the query that reads it.
                     _ => Quotients::Floats,
                 };
                 whole.complete_for(&derivation.target)?;
