@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use arrow::array::{Int64Array, StringArray};
 use chrono::Utc;
-use shoal_types::{Error, JobPlan, Result};
+use shoal_types::{Error, ErrorCode, JobPlan, Result};
 
 use super::request::{StatementRequest, batch};
 use super::undrop::delete_expired;
@@ -27,12 +27,8 @@ pub(super) async fn plan(
             least_ms if asked_ms >= least_ms => asked_ms,
             least_ms => {
                 return Err(Error::invalid(
-                    format!(
-                        "{} keeps removed files for {} hours; a shorter retention can delete the files of a write \
-                         under way",
-                        request.name,
-                        hours(least_ms)
-                    ),
+                    ErrorCode::ShortRetention.message(&[&request.name, &hours(least_ms)])
+                        + "; a shorter retention can delete the files of a write under way",
                     format!(
                         "if nothing else uses the table now, say VACUUM {name} RETAIN {} HOURS FORCE",
                         hours(asked_ms)

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use shoal_types::{Error, Result, shown_url};
+use shoal_types::{Error, ErrorCode, Result, shown_url};
 use url::Host;
 
 use crate::location::{Location, Prefix, Service};
@@ -57,7 +57,7 @@ impl Guard {
         }
         match &self.0 {
             Some(prefixes) if !prefixes.iter().any(|prefix| prefix.covers(&location)) => Err(Error::invalid(
-                format!("the peer is not allowed to reach '{}'", shown_url(url)),
+                ErrorCode::RemoteNotAllowed.message(&[&shown_url(url)]),
                 format!("its owner allows that by starting it with: shoal up --allow-remote {}", location.base),
             )),
             _ => Ok(location),

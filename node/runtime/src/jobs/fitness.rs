@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shoal_types::{Error, ErrorClass, Fitness, PeerId, ProgramNeeds, Request, Response};
+use shoal_types::{Error, ErrorClass, ErrorCode, Fitness, PeerId, ProgramNeeds, Request, Response};
 
 use crate::jobs::Jobs;
 use crate::jobs::worker::io::WorkerIo;
@@ -24,7 +24,10 @@ impl Jobs {
     pub(crate) async fn fitness_here(self: &Arc<Self>, needs: ProgramNeeds) -> Fitness {
         match self.ports.compute.programs() {
             Some(programs) => programs.fitness(needs, Arc::new(WorkerIo::new(self.clone()))).await,
-            None => Fitness::Unfit(Error::invalid("it runs no programs", "start it with: shoal up --allow-exec")),
+            None => Fitness::Unfit(Error::invalid(
+                ErrorCode::RunsNoPrograms.message(&[]),
+                "start it with: shoal up --allow-exec",
+            )),
         }
     }
 }

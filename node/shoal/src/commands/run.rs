@@ -20,7 +20,7 @@ use shoal_gateway::ClientError;
 use shoal_gateway::view::{JobView, RunFeed, RunOptions, RunRequest};
 use shoal_host::Embedded;
 use shoal_runtime::Peer;
-use shoal_types::{Error, JobOptions, JobTerms, JobWork, ProgramFile, ProgramJob, ProgramOptions};
+use shoal_types::{Error, ErrorCode, JobOptions, JobTerms, JobWork, ProgramFile, ProgramJob, ProgramOptions};
 
 use self::each::EachLines;
 use self::ended_job::EndedJob;
@@ -291,8 +291,9 @@ impl RunArgs {
 
     /// Gives the error of a failed process the hints that only this side knows.
     fn with_better_hint(&self, error: Error) -> Error {
+        let is_not_found = error.is(ErrorCode::CommandNotFound);
         match error {
-            Error::Invalid { what, hint } if what.contains(" ended with exit code 127") => {
+            Error::Invalid { what, hint } if is_not_found => {
                 let hint = match files::failed_crlf_script(&what) {
                     Some(script) => format!("'{script}' has Windows line ends, which break its #! line: dos2unix it"),
                     None if self.each.is_some() && what.starts_with("map '{}' ") => {

@@ -8,7 +8,7 @@ use shoal_spark_plan::{
     Expression, FormatOptions, SaveMode, StoredDefinition, StructField, TableAddress, spark_error, unsupported,
 };
 use shoal_spark_resolver::table_version;
-use shoal_types::{Error, QuerySource, RequestId, Result, shown_url};
+use shoal_types::{Error, ErrorCode, QuerySource, RequestId, Result, shown_url};
 
 use super::json_rows::{counts, json_rows};
 use super::partitions::{find_key, joined};
@@ -65,8 +65,8 @@ impl PlanRunner {
         let retain = retain_hours.map(|hours| format!("RETAIN {hours} HOURS{}", if is_forced { " FORCE" } else { "" }));
         let clauses = retain.unwrap_or_default() + if is_dry_run { " DRY RUN" } else { "" };
         let files = self.run_statement("VACUUM", &folder, &clauses, request).await.map_err(|error| match error {
-            Error::Invalid { what, hint } if hint.ends_with("FORCE") => Error::invalid(
-                format!("[DELTA_VACUUM_RETENTION_PERIOD_TOO_SHORT] {what}"),
+            short if short.is(ErrorCode::ShortRetention) => Error::invalid(
+                format!("[DELTA_VACUUM_RETENTION_PERIOD_TOO_SHORT] {short}"),
                 format!("if nothing else uses the table now, set {RETENTION_CHECK} to false"),
             ),
             other => other,

@@ -52,6 +52,14 @@ codes! {
     Superseded = "superseded", ["another coordinator has taken it over"];
     /// The peers that run a task die of it.
     DeadlyTask = "deadly_task", ["task {} takes down the peers that run it", "the statement takes down the peers"];
+    /// A peer's directory is a copy, or was rolled back.
+    ForgottenPromises = "forgotten_promises", ["peer {} has forgotten what it promised"];
+    /// The way to a peer carries short packets, and drops long ones.
+    LongPacketsLost = "long_packets_lost", ["short messages pass, but one of {} does not"];
+    /// The peer was started without `--allow-exec`.
+    RunsNoPrograms = "runs_no_programs", ["it runs no programs"];
+    /// The peer's `--allow-remote` does not cover a URL.
+    RemoteNotAllowed = "remote_not_allowed", ["the peer is not allowed to reach '{}'"];
     UnknownRoute = "unknown_route", ["there is nothing at /{}"];
     UnknownParameter = "unknown_parameter", ["{} /{} takes no parameter '{}'"];
     UnknownField = "unknown_field", ["the body is not a query: unknown field"];
@@ -61,6 +69,10 @@ codes! {
     UndefinedFile = "undefined_file", ["there is nothing named '{}'"];
     UndefinedSchema = "undefined_schema", ["there is no schema {}"];
     UndefinedColumn = "undefined_column", ["there is no column {}"];
+    /// The shell has not found a program.
+    CommandNotFound = "command_not_found", ["{} ended with exit code 127"];
+    /// A vacuum would delete files that a write may still need.
+    ShortRetention = "short_retention", ["{} keeps removed files for {} hours"];
     UndefinedFunction = "undefined_function", ["there is no function {}", "{}No function matches the given name"];
     UndefinedType = "undefined_type", ["Unsupported SQL type {}"];
     UndefinedTimeZone = "undefined_time_zone", ["there is no time zone '{}'"];

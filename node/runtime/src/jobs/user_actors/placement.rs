@@ -11,7 +11,7 @@ use futures::{FutureExt, StreamExt, TryStreamExt};
 use serde::de::DeserializeOwned;
 use shoal_cluster::common::rpc::{first_frame, send_frames};
 use shoal_ports::{ByteStream, Flow};
-use shoal_types::{Error, FlowHeader, PeerId, Result, wire};
+use shoal_types::{Error, ErrorCode, FlowHeader, PeerId, Result, wire};
 
 use super::host::Admission;
 use super::seats::Seat;
@@ -117,7 +117,7 @@ impl Jobs {
 
     fn no_host(&self, mut refusals: Vec<(PeerId, Error)>) -> Error {
         // Peers that run no programs at all explain least.
-        refusals.sort_by_key(|(_, error)| error.hint().contains("--allow-exec"));
+        refusals.sort_by_key(|(_, error)| error.is(ErrorCode::RunsNoPrograms));
         let mut what = "no peer can run the actor".to_owned();
         for (peer, error) in refusals.iter().take(REFUSALS_SHOWN_MAX) {
             what += &format!("\n  {}: {error}", self.host_name(*peer));

@@ -13,7 +13,7 @@ use shoal_engine::{ScriptStatement, SqlSession, TransactionControl};
 use shoal_gateway::view::{EventView, JobView, RunReport};
 use shoal_gateway::{Client, ClientError, parse_request_id};
 use shoal_host::Embedded;
-use shoal_types::{Error, JobOptions, JobTerms, JobWork, Query};
+use shoal_types::{Error, ErrorCode, JobOptions, JobTerms, JobWork, Query};
 use tokio::sync::OnceCell;
 
 use super::carried_session::CarriedSession;
@@ -194,10 +194,9 @@ impl Session {
         match self.receive(statement, receiver).await {
             Ok(job) => Ok(job),
             Err(SubmissionError::Here(failure)) => Err(failure),
-            Err(SubmissionError::Peer(ClientError::Shoal(Error::Invalid { what, hint })))
-                if hint.contains("--allow-remote") =>
-            {
-                Err(Error::invalid(what, format!("{hint}; with --local, this process reads it instead")).into())
+            Err(SubmissionError::Peer(ClientError::Shoal(error))) if error.is(ErrorCode::RemoteNotAllowed) => {
+                let hint = format!("{}; with --local, this process reads it instead", error.hint());
+                Err(Error::invalid(error.to_string(), hint).into())
             }
             Err(SubmissionError::Peer(error)) => {
                 let is_missing = matches!(&error, ClientError::Shoal(Error::NotFound { .. }));
