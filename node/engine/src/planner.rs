@@ -43,6 +43,7 @@ mod prepared_query;
 pub(crate) mod program;
 mod program_chain;
 mod range_sort;
+mod requests;
 mod reusable;
 mod reuse_stages;
 mod roundtrip_check;

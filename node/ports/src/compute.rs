@@ -11,7 +11,9 @@ use shoal_types::{
     ResultKey, StagePlan, StageTraits, TaskReport, TaskSpec, shown_url,
 };
 
-use crate::{ByteStream, LiveCompute, LiveStore, Programs, RemoteStores, TableCompute, TableDelivery, TableStore};
+use crate::{
+    ByteStream, LiveCompute, LiveStore, Programs, RemoteStores, TableCompute, TableDelivery, TableStore, UntypedMessage,
+};
 
 /// The frames of one bucket of an output: an Arrow IPC stream cut at its
 /// messages. The first frame is the schema message; the end-of-stream mark is
@@ -52,6 +54,11 @@ pub trait Compute: Send + Sync {
     ) -> BoxFuture<'static, Result<SourceDescription>> {
         let what = format!("this engine describes no query of the front end '{}'", source.front_end);
         futures::future::ready(Err(Error::invalid(what, ""))).boxed()
+    }
+
+    /// Answers a [`ComputeRequest`](crate::ComputeRequest) with a value of its type `Answer`.
+    fn answer(&self, _: UntypedMessage, _: Arc<dyn Planning>) -> BoxFuture<'static, Result<UntypedMessage>> {
+        futures::future::ready(Err(Error::invalid("this engine takes no requests", ""))).boxed()
     }
 
     /// The plan that adds appends to a Delta table, which it creates if need be. Each append gets

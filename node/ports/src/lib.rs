@@ -6,6 +6,7 @@
 
 mod clock;
 mod compute;
+mod compute_request;
 mod connector;
 mod disk;
 mod programs;
@@ -26,6 +27,7 @@ pub use compute::{
     CommitSearch, Compute, Cut, Cutter, DescriptionDetail, FrameStream, LocalFiles, Planning, SourceDescription,
     TableFile, TableSource, TaskIo,
 };
+pub use compute_request::{ComputeRequest, UntypedMessage};
 pub use connector::{
     Connector, Direction, Endpoint, Envelope, Fetch, FetchedRecords, Offsets, PartitionRecords, Record, RecordReader,
     RowWriter, TableDelivery, WriterSchema,

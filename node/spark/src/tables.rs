@@ -17,7 +17,6 @@ mod writes;
 
 use serde_json::Value;
 use shoal_engine::{EntryFacts, EntryLookup, catalog_folder};
-use shoal_runtime::DescriptionDetail;
 use shoal_spark_plan::{
     ExternalTable, Plan, RelationKind, StoredDefinition, StructField, TableAddress, TableCommand, spark_error,
 };
@@ -173,12 +172,7 @@ impl PlanRunner {
     }
 
     async fn facts(&self, folder: &str, commits: usize) -> Result<EntryFacts> {
-        self.look_up_entry(EntryLookup { folder: folder.into(), commits, changes: None }).await
-    }
-
-    async fn look_up_entry(&self, lookup: EntryLookup) -> Result<EntryFacts> {
-        let source = lookup.to_source()?;
-        EntryLookup::facts_in(&self.peer.describe_source(source, DescriptionDetail::Columns).await?)
+        self.peer.ask(EntryLookup { folder: folder.into(), commits, changes: None }).await
     }
 }
 

@@ -8,7 +8,7 @@ use futures::future::{BoxFuture, FutureExt};
 use shoal_exec::operators::Cancellation;
 use shoal_ports::{
     CommitSearch, Compute, Cutter, DescriptionDetail, FrameStream, LiveCompute, Planning, Programs, RemoteStores,
-    SourceDescription, TableCompute, TableDelivery, TaskIo,
+    SourceDescription, TableCompute, TableDelivery, TaskIo, UntypedMessage,
 };
 use shoal_sql::{ScriptJob, Session, may_write, tables_of};
 use shoal_tables::chunker::{CutLimits, cutter_in, ends_record};
@@ -65,6 +65,15 @@ impl Compute for Engine {
     ) -> BoxFuture<'static, Result<SourceDescription>> {
         let worker = Arc::clone(&self.worker);
         self.spawn(async move { worker.planner.describe_source(&source, detail, &planning).await })
+    }
+
+    fn answer(
+        &self,
+        request: UntypedMessage,
+        planning: Arc<dyn Planning>,
+    ) -> BoxFuture<'static, Result<UntypedMessage>> {
+        let worker = Arc::clone(&self.worker);
+        self.spawn(async move { worker.planner.answer(request, &planning).await })
     }
 
     fn plan_delivery(

@@ -14,7 +14,7 @@ use shoal_types::{Error, Query, QuerySource, Result};
 
 use super::Sink;
 use super::state::Planner;
-use crate::catalog::{Catalog, EntryLookup};
+use crate::catalog::Catalog;
 use crate::statements::stage_texts;
 
 impl Planner {
@@ -25,14 +25,10 @@ impl Planner {
         planning: &Arc<dyn Planning>,
     ) -> Result<SourceDescription> {
         let (catalog, source) = &Catalog::of_source(self, planning, source).await?;
-        if source.front_end == EntryLookup::FRONT_END {
-            return Box::pin(catalog.describe_entry(source)).await;
+        if let Some(answer) = super::requests::describe_request(catalog, source).await? {
+            return Ok(answer);
         }
         let mut description = SourceDescription::default();
-        if source.front_end == crate::StreamRequest::FRONT_END {
-            description.schema = Box::pin(catalog.answer_stream_request(source)).await?;
-            return Ok(description);
-        }
         if source.front_end == Session::FRONT_END {
             let (text, parameters) = Parameters::decode(source)?;
             // The columns depend on these types, so the caller asks again with them.

@@ -1,7 +1,6 @@
 //! What the streaming queries of a front end need of the store: new files, new versions and checkpoints.
 //!
-//! A query polls several times a second, so these requests are no jobs. They arrive as sources to describe, which
-//! gives them the caller's rights, and the description's `schema` holds the encoded answer.
+//! A query polls several times a second, so these requests are no jobs.
 
 mod checkpoint;
 mod sources;
@@ -10,6 +9,7 @@ mod staged_files;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use shoal_delta::{BatchLimit, DeltaSlice};
+use shoal_ports::ComputeRequest;
 use shoal_types::{QuerySource, Result, wire};
 
 pub use self::sources::{DeltaHead, NewFileInfo};
@@ -18,7 +18,7 @@ use crate::catalog::Catalog;
 /// The hidden folder that holds a checkpoint's files, and a sink's until they are published.
 pub const STREAM_FOLDER: &str = "_shoal-stream";
 
-/// A `reader` is a query of one table. Each comment ends with the type of the answer.
+/// A `reader` is a query of one table. Each comment ends with the type that the answer encodes.
 #[derive(Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum StreamRequest {
@@ -46,9 +46,14 @@ pub enum StreamRequest {
     FindProgress { reader: QuerySource, query: String },
 }
 
+impl ComputeRequest for StreamRequest {
+    type Answer = Bytes;
+}
+
 impl StreamRequest {
     pub(crate) const FRONT_END: &str = "stream-request";
 
+    /// A query whose description has the answer as its `schema`. `Peer::ask` needs none.
     pub fn to_source(&self) -> Result<QuerySource> {
         Ok(QuerySource { front_end: Self::FRONT_END.into(), bytes: wire::encode(self)? })
     }
@@ -61,9 +66,9 @@ pub(crate) fn is_in_stream_folder(name: &str) -> bool {
 }
 
 impl Catalog<'_> {
-    pub(super) async fn answer_stream_request(&self, source: &QuerySource) -> Result<Bytes> {
+    pub(super) async fn answer_stream_request(&self, request: StreamRequest) -> Result<Bytes> {
         use StreamRequest::*;
-        match wire::decode(&source.bytes)? {
+        match request {
             ListFiles { reader } => wire::encode(&self.source_files(&reader).await?),
             FindFiles { names } => wire::encode(&self.find_new_files(names).await?),
             FindVersion { reader, before_ms } => wire::encode(&self.delta_head(&reader, before_ms).await?),

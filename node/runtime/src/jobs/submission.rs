@@ -6,7 +6,7 @@ use futures::{StreamExt, stream};
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_objects::objects::unpublished::UnpublishedObject;
-use shoal_ports::{DescriptionDetail, SourceDescription};
+use shoal_ports::{DescriptionDetail, SourceDescription, UntypedMessage};
 use shoal_types::{
     Caller, Error, ErrorClass, Etag, JobId, JobOptions, JobPlan, JobTerms, JobWork, ProgramReport, Query, QuerySource,
     Reach, RequestId, Result, wire,
@@ -119,8 +119,30 @@ impl Jobs {
         detail: DescriptionDetail,
         terms: Arc<JobTerms>,
     ) -> Result<SourceDescription> {
-        self.check_caller(&caller)?;
-        let (id, runs_programs) = (self.new_job_id(None), self.ports.compute.calls_programs(&source));
+        let runs_programs = self.ports.compute.calls_programs(&source);
+        let (id, planning) = self.planning_without_job(&caller, runs_programs, terms)?;
+        let described = self.ports.compute.describe_source(source, detail, planning);
+        described.await.inspect_err(|error| audit::job_failure(&caller, id, error))
+    }
+
+    pub(crate) async fn ask(
+        self: &Arc<Self>,
+        caller: Caller,
+        request: UntypedMessage,
+        terms: Arc<JobTerms>,
+    ) -> Result<UntypedMessage> {
+        let (id, planning) = self.planning_without_job(&caller, false, terms)?;
+        self.ports.compute.answer(request, planning).await.inspect_err(|error| audit::job_failure(&caller, id, error))
+    }
+
+    fn planning_without_job(
+        self: &Arc<Self>,
+        caller: &Caller,
+        runs_programs: bool,
+        terms: Arc<JobTerms>,
+    ) -> Result<(JobId, Arc<Tables>)> {
+        self.check_caller(caller)?;
+        let id = self.new_job_id(None);
         let planned = PlannedJob {
             id,
             priority: 0,
@@ -131,9 +153,7 @@ impl Jobs {
             reach: Reach::ALL,
             terms,
         };
-        let query = Query::new(format!("a subquery of the front end {}", source.front_end));
-        let described = self.ports.compute.describe_source(source, detail, Arc::new(Tables::of(self, query, planned)));
-        described.await.inspect_err(|error| audit::job_failure(&caller, id, error))
+        Ok((id, Arc::new(Tables::of(self, Query::new("a subquery of a description"), planned))))
     }
 
     fn check_caller(&self, caller: &Caller) -> Result<()> {

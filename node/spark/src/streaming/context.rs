@@ -9,7 +9,6 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use shoal_engine::StreamRequest;
 use shoal_ports::{Connector, Programs};
-use shoal_runtime::DescriptionDetail;
 use shoal_spark_plan::{Expression, Plan, Query, RelationId, RelationKind, Settings, StructField, Write};
 use shoal_types::{Error, Result, wire};
 
@@ -99,7 +98,7 @@ impl StreamContext {
     }
 
     pub(super) async fn ask<T: DeserializeOwned>(&self, request: StreamRequest) -> Result<T> {
-        wire::decode(&self.runner.peer.describe_source(request.to_source()?, DescriptionDetail::Columns).await?.schema)
+        wire::decode(&self.runner.peer.ask(request).await?)
     }
 
     /// Returns the session's setting `spark.sql.streaming.NAME`.

@@ -72,7 +72,7 @@ impl PlanRunner {
         }
         let table = self.delta_table(&address).await?;
         let lookup = EntryLookup { folder: table.folder.clone(), commits: 0, changes: Some((start, end)) };
-        let EntryFacts::Table { changes, description, .. } = self.look_up_entry(lookup).await? else {
+        let EntryFacts::Table { changes, description, .. } = self.peer.ask(lookup).await? else {
             return Err(no_delta_table(&table.folder));
         };
         let mut columns = parse_schema(description["schemaString"].as_str().unwrap_or_default())?;

@@ -6,10 +6,11 @@ use bytes::Bytes;
 use futures::future::join_all;
 use futures::stream::BoxStream;
 use shoal_objects::objects::unpublished::UnpublishedObject;
-use shoal_ports::{DescriptionDetail, SourceDescription};
+use shoal_ports::{ComputeRequest, DescriptionDetail, SourceDescription};
 use shoal_types::{
-    JobDetails, JobGraph, JobId, JobOptions, JobSummary, JobTerms, JobWork, KeyLabel, KeyName, ObjectName, PeerId,
-    ProgramJob, ProgramLog, ProgramOptions, ProgramReport, Query, QuerySource, Request, RequestId, Response, Result,
+    Error, JobDetails, JobGraph, JobId, JobOptions, JobSummary, JobTerms, JobWork, KeyLabel, KeyName, ObjectName,
+    PeerId, ProgramJob, ProgramLog, ProgramOptions, ProgramReport, Query, QuerySource, Request, RequestId, Response,
+    Result,
 };
 
 use super::Peer;
@@ -116,6 +117,13 @@ impl Peer {
         }
         self.services.require_layout()?;
         self.services.jobs.describe(self.caller.clone(), source, detail, self.terms.clone()).await
+    }
+
+    /// Makes a request of this peer's engine, with the caller's rights and without a job.
+    pub async fn ask<R: ComputeRequest>(&self, request: R) -> Result<R::Answer> {
+        self.services.require_layout()?;
+        let answer = self.services.jobs.ask(self.caller.clone(), Box::new(request), self.terms.clone()).await?;
+        answer.downcast().map(|answer| *answer).map_err(|_| Error::bug("the engine's answer has another type"))
     }
 
     /// Runs programs. This peer coordinates it; `files` are those that go along.
