@@ -144,6 +144,10 @@ QUERIES = [
     "SELECT a * a * a * a, b * b, (a / 8)::float8::text FROM wide",
     "SELECT (doc || '{\"b\": 2}')::text, (doc - 'a')::text, doc ? 'b', doc @> '{\"a\": [2]}' FROM wide",
     'SELECT count(*) FROM wide WHERE doc = \'{"a": [1, 2], "b": 1}\'',
+    "SELECT (d || '{\"b\": 2}')::text FROM (SELECT '{\"a\": 1}'::jsonb AS d) t",
+    "SELECT (item || '{\"b\": 2}')::text FROM jsonb_array_elements('[{\"a\": 1}]') item",
+    "SELECT count(*), count(DISTINCT doc) FROM wide GROUP BY doc",
+    "SELECT 1 = ANY(a), 2 = ANY(a), 2 = ANY(b) FROM (SELECT ARRAY[1, NULL] AS a, ARRAY[1] AS b) t",
     "SELECT key, value::text FROM wide, jsonb_each_text(doc - 'a')",
     "SELECT sum(item::numeric) FROM wide, jsonb_array_elements_text(doc -> 'a') item",
 ]

@@ -133,3 +133,10 @@ async fn a_shared_text_of_a_workbook_counts_for_each_of_its_cells() {
     check_refusal("b/t.xlsx", workbook(16_000, 1), "a row has more than 16 MiB").await;
     check_refusal("b/t.xlsx", workbook(10, 50), "the first rows of a sheet have more than 128 MiB").await;
 }
+
+#[tokio::test]
+async fn a_window_that_copies_long_lists_is_refused() {
+    let sql = "SELECT max(l[i + 1]) FROM (SELECT i, array_agg(i) OVER () AS l FROM range(200000) r (i))";
+    let error = small_peer().sql(sql).await.err().unwrap();
+    assert!(error.to_string().contains("a window makes more than"), "{error}");
+}

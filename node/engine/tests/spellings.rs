@@ -129,3 +129,24 @@ async fn plain_texts_are_compared_by_their_meaning_and_shown_as_written() {
         check(&[file], &sql.replace(" T ", " 'b/t.csv' ").replace("FROM T", "FROM 'b/t.csv'"), wanted).await;
     }
 }
+
+#[tokio::test]
+async fn texts_that_spell_one_time_are_one_key() {
+    let file: (&str, &[u8]) = (
+        "b/t.csv",
+        b"id,sent,n\n1,2026-01-05T10:00:00+02:00,9\n2,2026-01-05T08:00:00Z,100\n3,2026-01-05T04:00:00-05:00,NA\n",
+    );
+    for (sql, wanted) in [
+        ("SELECT sent, count(*), max(n) FROM T GROUP BY sent HAVING count(*) > 1", &["2026-01-05T08:00:00Z,2,100"][..]),
+        ("SELECT DISTINCT sent FROM T ORDER BY sent", &["2026-01-05T08:00:00Z", "2026-01-05T04:00:00-05:00"]),
+        ("SELECT DISTINCT ON (sent) id FROM T ORDER BY sent, id DESC", &["2", "3"]),
+        ("SELECT DISTINCT ON (n) id FROM T ORDER BY n", &["1", "2", "3"]),
+        ("SELECT count(DISTINCT sent) FROM T", &["2"]),
+        ("SELECT count(*) OVER (PARTITION BY sent) FROM T ORDER BY id", &["2", "2", "1"]),
+        ("SELECT count(sent) FROM T a JOIN T b USING (sent)", &["5"]),
+        ("SELECT id FROM T WHERE sent IN (SELECT sent FROM T WHERE id = 1) ORDER BY id", &["1", "2"]),
+        ("SELECT id FROM T WHERE n >= ALL (SELECT n FROM T WHERE id < 3)", &["2"]),
+    ] {
+        check(&[file], &sql.replace(" T ", " 'b/t.csv' ").replace("FROM T", "FROM 'b/t.csv'"), wanted).await;
+    }
+}

@@ -34,3 +34,6 @@ pub const JSON_MERGE: &str = "__json_merge";
 pub const JSON_CANONICAL: &str = "__json_canonical";
 pub const JSON_CONTAINS: &str = "__json_contains";
 pub const JSON_DELETE: &str = "__json_delete";
+
+/// Marks a text as `jsonb` for the planner, and changes nothing.
+pub const JSON_DOCUMENT: &str = "__json_document";

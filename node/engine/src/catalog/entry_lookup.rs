@@ -1,15 +1,15 @@
 //! Tells another front end what a name stands for, with the caller's rights and without a job.
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 use shoal_delta::{AsOf, ChangeFile};
-use shoal_ports::SourceDescription;
+use shoal_ports::{ComputeRequest, SourceDescription};
 use shoal_sql::table_folder;
 use shoal_types::{Error, QuerySource, Result, wire};
 
 use super::{Catalog, CatalogEntry, CatalogTable};
 
-/// A source that is described and never run.
+/// Asks what is in a folder.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct EntryLookup {
     pub folder: String,
@@ -38,9 +38,14 @@ pub enum EntryFacts {
     Live,
 }
 
+impl ComputeRequest for EntryLookup {
+    type Answer = EntryFacts;
+}
+
 impl EntryLookup {
     pub(crate) const FRONT_END: &str = "entry-lookup";
 
+    /// A query whose description has the answer. `Peer::ask` needs none.
     pub fn to_source(&self) -> Result<QuerySource> {
         Ok(QuerySource { front_end: Self::FRONT_END.into(), bytes: wire::encode(self)? })
     }
@@ -52,13 +57,13 @@ impl EntryLookup {
 }
 
 impl Catalog<'_> {
-    pub(crate) async fn describe_entry(&self, source: &QuerySource) -> Result<SourceDescription> {
-        let EntryLookup { folder, commits, changes } = wire::decode(&source.bytes)?;
+    pub(crate) async fn look_up_entry(&self, lookup: EntryLookup) -> Result<EntryFacts> {
+        let EntryLookup { folder, commits, changes } = lookup;
         let entry = match table_folder(&[folder]) {
             Some(folder) => self.entry(&folder).await?,
             None => None,
         };
-        let facts = match entry {
+        Ok(match entry {
             None => EntryFacts::Missing,
             Some(CatalogEntry::Live(_)) => EntryFacts::Live,
             Some(CatalogEntry::View(view, _)) => {
@@ -73,10 +78,7 @@ impl Catalog<'_> {
                     None => Vec::new(),
                 },
             },
-        };
-        let mut description = SourceDescription::default();
-        description.schema = json!(facts).to_string().into();
-        Ok(description)
+        })
     }
 
     async fn change_files(&self, table: &CatalogTable, start: AsOf, end: Option<AsOf>) -> Result<Vec<ChangeFile>> {

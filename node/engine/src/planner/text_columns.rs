@@ -11,6 +11,7 @@
 //! The query is first planned with the columns as text, and that plan shows how each is used. A column that is only
 //! passed on or used as text stays as it was written. `docs/design/tables.md` has the rules.
 
+mod equal_keys;
 mod operands;
 mod origins;
 mod plain_operands;
@@ -115,8 +116,12 @@ impl TextColumns {
 
     /// Plans a query, and reads spelled columns wherever it uses them as dates or numbers.
     pub(super) async fn plan(&mut self, query: &dyn ParsedQuery, state: &SessionState) -> DfResult<LogicalPlan> {
-        self.spelled.retain(|it| query.heeds(&it.column));
+        self.spelled.retain(|it| query.heeds(&it.column) && it.table != origins::marked_documents());
         let mut plan = Box::pin(self.plan_with_readers(query, state)).await?;
+        let documents = SpelledOrigin { table: origins::marked_documents(), column: SpelledColumn::documents() };
+        if query.heeds(&documents.column) && origins::marks_documents(&plan)? {
+            self.spelled.push(documents);
+        }
         if !self.spelled.is_empty() {
             plan = uses::rewrite_plain(plan, &self.spelled)?;
             // The columns that were read meet other values now.

@@ -6,6 +6,7 @@
 //! from strings.
 
 mod column;
+mod document_mark;
 pub mod documents;
 mod functions;
 mod kind;

@@ -221,6 +221,16 @@ impl SpelledColumn {
         }
     }
 
+    /// Stands for the texts that a query casts to `jsonb`.
+    pub fn documents() -> Self {
+        Self::new(SpelledType::Document)
+    }
+
+    /// Whether its values have a time of day, which can be written in several ways.
+    pub fn is_times(&self) -> bool {
+        matches!(self.target, SpelledType::Timestamp | SpelledType::Moment)
+    }
+
     pub fn is_dates(&self) -> bool {
         matches!(self.target, SpelledType::Date | SpelledType::Timestamp | SpelledType::Moment)
     }

@@ -65,6 +65,14 @@ fn rewrite(mut expr: Expr, inputs: &DFSchema) -> DfResult<Transformed<Expr>> {
         Expr::BinaryExpr(BinaryExpr { left, op, right }) if op.is_numerical_operators() => {
             is_changed |= compute(left, right, inputs);
         }
+        // A constant time would be folded as its count of microseconds.
+        Expr::Negative(value) => {
+            let of = Operand::new(value, inputs).of;
+            if matches!(Family::of(&of), Family::Date | Family::Timestamp | Family::Time) {
+                let what = format!("a {} cannot be negated", sql_type_name(&of));
+                return Err(external(Error::invalid(what, "ORDER BY … DESC puts the latest first")));
+            }
+        }
         Expr::Cast(given) if given.field.data_type().is_numeric() => {
             let (to, value) = (given.field.data_type().clone(), Operand::new(&mut given.expr, inputs));
             if is_quotient(&to) {

@@ -8,6 +8,7 @@
 use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, Ident, Join, JoinConstraint, Select, TableAlias, TableAliasColumnDef, TableFactor,
 };
+use shoal_arrow::function_names::JSON_DOCUMENT;
 
 use crate::binder::normalize_name;
 use crate::tree;
@@ -82,9 +83,16 @@ fn as_unnest(factor: &TableFactor, is_column: impl Fn(&Ident) -> bool) -> Option
     names.extend(is_numbered.then(|| tree::quoted("ordinality")));
     let unnamed = names.into_iter().skip(alias.columns.len());
     alias.columns.extend(unnamed.map(|name| TableAliasColumnDef { name, data_type: None }));
+    let is_jsonb = matches!(factor, TableFactor::Table { name, .. } | TableFactor::Function { name, .. }
+        if name.to_string().to_lowercase().starts_with("jsonb"));
+    let argument = |given: &&Expr| match name.starts_with("json_array") {
+        true => tree::call("__json_array", [(*given).clone()]),
+        false => (*given).clone(),
+    };
     let list = |(_, function): &(&str, &str)| {
-        let list = crate::table_statement::call(function, arguments.iter().copied().cloned().collect());
-        FunctionArg::Unnamed(list.into())
+        let list = crate::table_statement::call(function, arguments.iter().map(argument).collect());
+        let is_documents = is_jsonb && *function == "__json_each_value";
+        FunctionArg::Unnamed(if is_documents { tree::call(JSON_DOCUMENT, [list]) } else { list }.into())
     };
     let (name, args) = (vec![Ident::new("unnest")].into(), columns.iter().map(list).collect());
     Some(TableFactor::Function { lateral: true, name, args, with_ordinality: is_numbered, alias: Some(alias) })

@@ -81,10 +81,10 @@ pub(crate) const YIELDING_RULES: &[(&str, &str)] = &[
     ("map_contains_value(m, v)", "array_has(map_values(m), v)"),
     ("map_extract_value(m, k)", "array_element(map_extract(m, k), 1)"),
     // JSON.
-    ("json_array_elements(j)", "unnest(__json_each_value(j))"),
-    ("jsonb_array_elements(j)", "unnest(__json_each_value(j))"),
-    ("json_array_elements_text(j)", "unnest(__json_each_text(j))"),
-    ("jsonb_array_elements_text(j)", "unnest(__json_each_text(j))"),
+    ("json_array_elements(j)", "unnest(__json_each_value(__json_array(j)))"),
+    ("jsonb_array_elements(j)", "unnest(__json_document(__json_each_value(__json_array(j))))"),
+    ("json_array_elements_text(j)", "unnest(__json_each_text(__json_array(j)))"),
+    ("jsonb_array_elements_text(j)", "unnest(__json_each_text(__json_array(j)))"),
     // Aggregates.
     ("argmax(x, y)", "first_value(x ORDER BY y DESC) FILTER (WHERE x IS NOT NULL AND y IS NOT NULL)"),
     ("argmin(x, y)", "first_value(x ORDER BY y) FILTER (WHERE x IS NOT NULL AND y IS NOT NULL)"),

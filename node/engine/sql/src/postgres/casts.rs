@@ -8,6 +8,7 @@ use datafusion::sql::sqlparser::ast::{
     FunctionArg, FunctionArgExpr, FunctionArguments, SelectItem, SetExpr, TimezoneInfo, Value,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
+use shoal_arrow::function_names::JSON_DOCUMENT;
 use shoal_types::{Error, Result};
 
 use super::functions::expanded;
@@ -142,6 +143,7 @@ pub(super) fn rewrite(expr: &mut Expr) -> Result<()> {
         _ if to.is_array => return read_array(value),
         ("regclass" | "regtype" | "regnamespace" | "regproc", _) => *expr = expanded(to.base.name, &[value])?,
         _ if is_unknown || matches!(kind, CastKind::TryCast | CastKind::SafeCast) => return Ok(()),
+        ("jsonb", _) => *expr = tree::call(JSON_DOCUMENT, [tree::take(expr)]),
         ("uuid", _) => *expr = tree::call("pg_uuid", [tree::take(expr)]),
         ("bytea", Some(Value::SingleQuotedString(bytes))) => {
             if let Some(digits) = bytes.strip_prefix("\\x") {

@@ -369,6 +369,7 @@ fn is_function_of_type(expr: &Expr) -> bool {
 }
 
 /// Makes `IN` of `= ANY` and `<> ALL` over a written array, so that its texts take the type of the left side.
+/// Without a match in a column, `= ANY` is NULL if the array has a NULL.
 fn rewrite_quantifier(expr: &mut Expr) -> Result<()> {
     let negated = matches!(expr, Expr::AllOp { .. });
     let (Expr::AnyOp { left, compare_op, right, .. } | Expr::AllOp { left, compare_op, right }) = expr else {
@@ -382,6 +383,9 @@ fn rewrite_quantifier(expr: &mut Expr) -> Result<()> {
             list if list.is_empty() => Expr::value(Value::Boolean(negated)),
             list => Expr::InList { expr: Box::new(tree::take(left)), list, negated },
         };
+    } else if !negated && *compare_op == BinaryOperator::Eq && column_of(right).is_some() {
+        let list = (**right).clone();
+        *expr = expanded("pg_found_or_unknown", &[expr, &list])?;
     }
     Ok(())
 }

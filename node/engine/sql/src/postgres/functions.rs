@@ -80,6 +80,7 @@ const RULES: &[(&str, &str)] = &[
     ("string_to_table(s, d)", "unnest(string_to_array(s, d))"),
     ("array_remove(a, e)", "CASE WHEN e IS NULL THEN array_compact(a) ELSE array_remove_all(a, e) END"),
     ("array_replace(a, e, f)", "array_replace_all(a, e, f)"),
+    ("pg_found_or_unknown(f, a)", "(f OR cardinality(array_compact(a)) < cardinality(a) AND NULL::BOOLEAN)"),
     ("pg_sorted(a)", "array_sort(a, 'ASC', 'NULLS LAST')"),
     // Texts.
     ("parse_ident(s)", "string_to_array(pg_name_parts(s), chr(31))"),

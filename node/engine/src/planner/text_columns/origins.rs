@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use datafusion::common::{Column, DFSchema, TableReference};
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::{Column, DFSchema, Result as DfResult, TableReference};
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, Subquery};
-use shoal_arrow::function_names::{JSON_DELETE, JSON_EXTRACT, JSON_MERGE};
+use shoal_arrow::function_names::{JSON_DELETE, JSON_DOCUMENT, JSON_EXTRACT, JSON_MERGE};
+use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_tables::spelling::{PlainFunction, is_reader};
 
 /// The indexes of the spelled columns whose values an expression or a column has.
@@ -30,6 +32,8 @@ pub(super) struct OriginScope {
     pub subqueries: Vec<(Subquery, Origins)>,
     /// Whether `min`, `max` and their kin pass a column on. They do unless they read it.
     pub follows_extremes: bool,
+    /// The origin of the texts that are marked as documents, if they are followed.
+    pub documents: Option<usize>,
 }
 
 impl OriginScope {
@@ -41,7 +45,7 @@ impl OriginScope {
             let all = input.schema().columns().into_iter().zip(origins.iter().cloned());
             columns.extend(all.filter(|(_, origins)| !origins.is_empty()));
         }
-        Self { schema, columns, outer: outer.clone(), subqueries: Vec::new(), follows_extremes: false }
+        Self { schema, columns, outer: outer.clone(), subqueries: Vec::new(), follows_extremes: false, documents: None }
     }
 
     pub(super) fn origins(&self, expr: &Expr) -> Origins {
@@ -54,6 +58,7 @@ impl OriginScope {
             Expr::Case(case) => {
                 of_all(&mut case.when_then_expr.iter().map(|(_, then)| then).chain(&case.else_expr).map(AsRef::as_ref))
             }
+            _ if is_document_mark(expr) => self.documents.into_iter().collect(),
             Expr::ScalarFunction(call) if is_chooser(call.name()) || is_reader(call.name()) => {
                 of_all(&mut call.args.iter())
             }
@@ -106,6 +111,14 @@ impl OriginScope {
             }
             LogicalPlan::Projection(projection) => of_exprs(&projection.expr),
             LogicalPlan::Distinct(Distinct::On(distinct)) => of_exprs(&distinct.select_expr),
+            LogicalPlan::Values(values) if self.documents.is_some() => {
+                let at_place = |at: usize| values.values.iter().filter_map(move |row| row.get(at));
+                (0..columns.len()).map(|at| at_place(at).flat_map(|value| self.origins(value)).collect()).collect()
+            }
+            LogicalPlan::Unnest(unnest) => {
+                let of_input = |at: &usize| inputs.first().and_then(|input| input.get(*at)).cloned();
+                unnest.dependency_indices.iter().map(|at| of_input(at).unwrap_or_default()).collect()
+            }
             LogicalPlan::Window(window) => ending_with(&window.window_expr),
             LogicalPlan::Aggregate(aggregate) => {
                 let mut outputs: Vec<Origins> = ending_with(&aggregate.aggr_expr);
@@ -122,6 +135,23 @@ impl OriginScope {
             _ => ending_with(&[]),
         }
     }
+}
+
+/// The name that stands for a table in the origin of the texts that a query casts to `jsonb`.
+pub(super) fn marked_documents() -> TableReference {
+    TableReference::bare(JSON_DOCUMENT)
+}
+
+pub(super) fn marks_documents(plan: &LogicalPlan) -> DfResult<bool> {
+    let stop_if = |is_found| if is_found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue };
+    let search = plan.dyn_apply_with_subqueries(|node| {
+        node.dyn_apply_expressions(|expr| expr.exists(|part| Ok(is_document_mark(part))).map(stop_if))
+    });
+    Ok(search? == TreeNodeRecursion::Stop)
+}
+
+fn is_document_mark(expr: &Expr) -> bool {
+    matches!(expr, Expr::ScalarFunction(call) if call.name() == JSON_DOCUMENT)
 }
 
 pub(super) fn is_chooser(function: &str) -> bool {

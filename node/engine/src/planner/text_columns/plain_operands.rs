@@ -9,13 +9,16 @@
 //! after:   json_merge(settings, '{"mail": "off"}')
 //! ```
 
+use std::sync::Arc;
+
 use arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Result as DfResult, ScalarValue};
 use datafusion::functions::core::expr_fn::coalesce;
 use datafusion::logical_expr::expr::{AggregateFunctionParams, Sort};
 use datafusion::logical_expr::{
-    Between, BinaryExpr, Distinct, Expr, ExprSchemable, JoinConstraint, LogicalPlan, LogicalPlanBuilder, Operator, cast,
+    Between, BinaryExpr, Distinct, Expr, ExprSchemable, JoinConstraint, LogicalPlan, LogicalPlanBuilder, Operator,
+    Projection, Subquery, cast,
 };
 use shoal_arrow::function_names::{JSON_CANONICAL, JSON_MERGE};
 use shoal_arrow::walk::Walk;
@@ -33,7 +36,7 @@ pub(super) struct PlainOperands<'a> {
 }
 
 impl<'a> PlainOperands<'a> {
-    pub(super) fn of_expr(&mut self, expr: &mut Expr) {
+    pub(super) fn of_expr(&mut self, expr: &mut Expr) -> DfResult<()> {
         match expr {
             Expr::BinaryExpr(BinaryExpr { left, op: Operator::StringConcat, right }) => {
                 if self.are_documents(&[left, right]) {
@@ -45,6 +48,14 @@ impl<'a> PlainOperands<'a> {
             Expr::WindowFunction(call) => {
                 self.extreme(call.fun.name(), &mut call.params.args);
                 self.order(&mut call.params.order_by);
+                let params = &mut call.params;
+                let counted = params.args.iter_mut().filter(|_| params.distinct && call.fun.name() == "count");
+                counted.chain(&mut params.partition_by).for_each(|key| self.identify(key));
+            }
+            Expr::InSubquery(test) => self.compare_with_rows(&mut test.expr, &mut test.subquery, false)?,
+            Expr::SetComparison(test) => {
+                let is_ordered = !matches!(test.op, Operator::Eq | Operator::NotEq);
+                self.compare_with_rows(&mut test.expr, &mut test.subquery, is_ordered)?;
             }
             Expr::ScalarFunction(call) if matches!(call.name(), "greatest" | "least") => {
                 let operands: Vec<&mut Expr> = call.args.iter_mut().collect();
@@ -64,6 +75,39 @@ impl<'a> PlainOperands<'a> {
             }
             _ => self.comparison(expr),
         }
+        Ok(())
+    }
+
+    /// Returns what is equal for all texts that spell the same time or document as a key does.
+    pub(super) fn identity(&self, key: &Expr) -> Option<Expr> {
+        let (column, text) = (self.column(key)?, without_alias(key).clone());
+        match column.is_documents() {
+            true => Some(function(JSON_CANONICAL).call(vec![text])),
+            false => column.is_times().then(|| PlainFunction::TimeIdentity.call(text)),
+        }
+    }
+
+    fn identify(&mut self, key: &mut Expr) {
+        if let Some(identity) = self.identity(key) {
+            self.change(key, |_| identity);
+        }
+    }
+
+    fn compare_with_rows(&mut self, value: &mut Expr, rows: &mut Subquery, is_ordered: bool) -> DfResult<()> {
+        let plan = Arc::clone(&rows.subquery);
+        let [field] = &plan.schema().fields()[..] else { return Ok(()) };
+        // The scope knows the origins of a subquery, so that stands for its column.
+        let mut column = Expr::ScalarSubquery(rows.clone());
+        self.read_apart(vec![value, &mut column], is_ordered);
+        if !matches!(column, Expr::ScalarSubquery(_)) {
+            let read = column.transform_up(|part| match part {
+                Expr::ScalarSubquery(_) => Ok(Transformed::yes(Expr::from(plan.schema().qualified_field(0)))),
+                other => Ok(Transformed::no(other)),
+            })?;
+            let read = Projection::try_new(vec![read.data.alias(field.name())], Arc::clone(&plan))?;
+            rows.subquery = Arc::new(LogicalPlan::Projection(read));
+        }
+        Ok(())
     }
 
     /// Handles what a node itself orders or compares.
@@ -72,11 +116,22 @@ impl<'a> PlainOperands<'a> {
             LogicalPlan::Sort(sort) => self.order(&mut sort.expr),
             // The keys must stay the same as the first of the order.
             LogicalPlan::Distinct(Distinct::On(distinct)) => {
-                let later = distinct.sort_expr.as_mut().and_then(|order| order.get_mut(distinct.on_expr.len()..));
-                self.order(later.unwrap_or_default());
+                let order = distinct.sort_expr.as_deref_mut().unwrap_or_default();
+                let (first, later) = order.split_at_mut(distinct.on_expr.len().min(order.len()));
+                self.order(later);
+                for key in distinct.on_expr.iter_mut().chain(first.iter_mut().map(|sort| &mut sort.expr)) {
+                    match self.column(key).filter(|column| column.is_numbers()) {
+                        Some(column) => self.change(key, |it| column.plain_choice(it)),
+                        None => self.identify(key),
+                    }
+                }
             }
-            LogicalPlan::Join(join) if join.join_constraint == JoinConstraint::On => {
+            LogicalPlan::Join(join) => {
                 join.on.iter_mut().for_each(|(left, right)| self.read_apart(vec![left, right], false));
+                // The keys of USING must be columns.
+                if join.on.iter().any(|(left, right)| left.try_as_col().and(right.try_as_col()).is_none()) {
+                    join.join_constraint = JoinConstraint::On;
+                }
             }
             LogicalPlan::AsOfJoin(join) => {
                 let condition = join.match_condition.as_mut();
@@ -97,6 +152,7 @@ impl<'a> PlainOperands<'a> {
 
     fn aggregate(&mut self, name: &str, call: &mut AggregateFunctionParams) {
         self.extreme(name, &mut call.args);
+        call.args.iter_mut().filter(|_| call.distinct && name == "count").for_each(|key| self.identify(key));
         // With DISTINCT, the order must be that of the arguments.
         for key in call.order_by.iter_mut().filter(|_| !call.distinct) {
             let is_present = key.expr.clone().is_not_null();
@@ -221,15 +277,19 @@ impl<'a> PlainOperands<'a> {
     }
 }
 
-/// Makes texts again of the keys that `min` and `max` have chosen in a node.
-pub(super) fn with_texts_of_keys(node: LogicalPlan, types: &[DataType]) -> DfResult<LogicalPlan> {
+/// Makes texts again of the keys that `min` and `max` have chosen in a node, or in what is `merged` of it.
+pub(super) fn with_texts_of_keys(
+    node: LogicalPlan,
+    merged: Option<LogicalPlan>,
+    types: &[DataType],
+) -> DfResult<LogicalPlan> {
     let calls = match &node {
-        LogicalPlan::Aggregate(aggregate) => &aggregate.aggr_expr,
+        LogicalPlan::Aggregate(aggregate) => &aggregate.aggr_expr[..],
         LogicalPlan::Window(window) => &window.window_expr,
-        _ => return Ok(node),
+        _ => &[],
     };
     if !calls.iter().any(chooses_key) {
-        return Ok(node);
+        return Ok(merged.unwrap_or(node));
     }
     let mut columns: Vec<Expr> = node.schema().iter().map(Expr::from).collect();
     let first = columns.len() - calls.len();
@@ -239,7 +299,7 @@ pub(super) fn with_texts_of_keys(node: LogicalPlan, types: &[DataType]) -> DfRes
             cast(PlainFunction::TextOfChoice.call(std::mem::take(&mut columns[first + at])), types[first + at].clone());
         columns[first + at] = text.alias_qualified(table.cloned(), field.name());
     }
-    LogicalPlanBuilder::from(node).project(columns)?.build()
+    LogicalPlanBuilder::from(merged.unwrap_or(node)).project(columns)?.build()
 }
 
 fn chooses_key(call: &Expr) -> bool {

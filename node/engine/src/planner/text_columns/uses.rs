@@ -11,8 +11,9 @@ use datafusion::logical_expr::{
 use shoal_arrow::walk::{Walk, WalkPlan};
 
 use super::SpelledOrigin;
+use super::equal_keys::with_equal_keys_merged;
 use super::operands::Operands;
-use super::origins::{FollowedColumns, OriginScope, Origins};
+use super::origins::{FollowedColumns, OriginScope, Origins, marked_documents};
 use super::plain_operands::{PlainOperands, with_texts_of_keys};
 
 /// The ways in which a plan uses a column.
@@ -92,6 +93,7 @@ impl TreeNodeRewriter for Rewriter<'_> {
         let mut inputs = self.done.split_off(self.done.len().saturating_sub(node.inputs().len()));
         let mut scope = OriginScope::of(&node, &inputs, &self.outer);
         scope.follows_extremes = self.pass != Pass::Spelled;
+        scope.documents = self.followed.get(&marked_documents()).and_then(|it| it.values().next().copied());
         let types: Vec<_> = node.schema().fields().iter().map(|field| field.data_type().clone()).collect();
         let names = NamePreserver::new(&node);
         let mut node = node
@@ -102,7 +104,7 @@ impl TreeNodeRewriter for Rewriter<'_> {
                     let (spelled, scope, is_changed) = (self.spelled, &scope, &mut self.is_changed);
                     match self.pass {
                         Pass::Spelled => Operands { spelled, uses: &mut self.uses, scope }.of_expr(&mut expr),
-                        Pass::Plain => PlainOperands { spelled, scope, is_changed }.of_expr(&mut expr),
+                        Pass::Plain => PlainOperands { spelled, scope, is_changed }.of_expr(&mut expr)?,
                         Pass::Origins => {}
                     }
                     Ok(Transformed::yes(expr))
@@ -127,7 +129,13 @@ impl TreeNodeRewriter for Rewriter<'_> {
             node => scope.outputs(node, &inputs, &self.followed),
         };
         self.done.push(outputs);
-        Ok(Transformed::yes(if self.pass == Pass::Plain { with_texts_of_keys(node, &types)? } else { node }))
+        if self.pass != Pass::Plain {
+            return Ok(Transformed::yes(node));
+        }
+        let operands = PlainOperands { spelled: self.spelled, scope: &scope, is_changed: &mut self.is_changed };
+        let merged = with_equal_keys_merged(&node, |key| operands.identity(key))?;
+        self.is_changed |= merged.is_some();
+        with_texts_of_keys(node, merged, &types).map(Transformed::yes)
     }
 }
 

@@ -18,11 +18,13 @@ const HAS_KEY: &str = "__json_has_key";
 const KEYS: &str = "__json_each_key";
 const VALUES: &str = "__json_each_value";
 const TEXTS: &str = "__json_each_text";
+const ARRAY: &str = "__json_array";
 
 const DEPTH_MAX: usize = 128;
 
 pub fn functions() -> impl Iterator<Item = Arc<ScalarUDF>> {
-    [JSON_MERGE, JSON_CANONICAL, JSON_CONTAINS, JSON_DELETE, HAS_KEY, KEYS, VALUES, TEXTS].into_iter().map(function)
+    let names = [JSON_MERGE, JSON_CANONICAL, JSON_CONTAINS, JSON_DELETE, HAS_KEY, KEYS, VALUES, TEXTS, ARRAY];
+    names.into_iter().map(function).chain([super::document_mark::function()])
 }
 
 /// Returns the function of one of those names.
@@ -200,6 +202,8 @@ impl DocumentFunction {
         Ok(match self.name {
             JSON_MERGE => Document::parse(json)?.merge(Document::parse(other)?).write(false),
             JSON_DELETE => Document::parse(json)?.without_key(other)?.write(false),
+            ARRAY if json.trim_start().starts_with('[') => json.to_owned(),
+            ARRAY => return exec_err!("json_array_elements takes an array; json_each gives the members of an object"),
             // A column takes any text, and one that is no JSON equals only itself.
             _ => Document::parse(json).map_or_else(|_| json.to_owned(), |document| document.write(true)),
         })

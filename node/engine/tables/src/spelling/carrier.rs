@@ -7,7 +7,7 @@
 use arrow::datatypes::{Field, Schema};
 pub use shoal_formats::spelling::SPELLINGS_KEY;
 
-use super::{SpelledColumn, SpelledType, merge_evidence};
+use super::{SpelledColumn, merge_evidence};
 use crate::table::{OpenTable, TableSnapshot};
 
 const PREFIX: &str = "__shoal_spellings ";
@@ -44,7 +44,7 @@ pub fn store_spellings(fields: &mut Vec<Field>, rows: Option<&Schema>) {
 
 /// Records that a column holds JSON documents.
 pub fn mark_documents(field: &mut Field) {
-    store(field, &SpelledColumn::new(SpelledType::Document));
+    store(field, &SpelledColumn::documents());
 }
 
 fn store(field: &mut Field, column: &SpelledColumn) {
