@@ -49,6 +49,11 @@ pub trait Transport: Send + Sync {
     /// [`Error::Timeout`] and [`Error::Invalid`] say why not.
     fn knock(&self, address: String) -> BoxFuture<'static, Result<()>>;
 
+    /// Why the last dial of a peer made no link, if that very peer has answered it.
+    fn refusal_by(&self, _peer: PeerId) -> Option<String> {
+        None
+    }
+
     /// Forgets a peer's addresses and closes its links.
     fn forget(&self, peer: PeerId);
 

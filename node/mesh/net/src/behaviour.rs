@@ -23,9 +23,6 @@ use crate::handler::{Handler, Intent};
 use crate::identity::from_libp2p;
 use crate::shared::{FailedDial, NetState, Target};
 
-/// Addresses whose failure is told of a peer with many.
-const TOLD_MAX: usize = 3;
-
 pub(crate) struct Behaviour {
     shared: Arc<NetState>,
     /// What the dials under way are for.
@@ -69,8 +66,8 @@ impl Behaviour {
             DialError::Denied { cause } => FailedDial::NoConnection(root(cause)),
             DialError::DialPeerConditionFalse(_) | DialError::Aborted => FailedDial::NoConnection(error.to_string()),
         };
-        if let Target::Peer(peer) = intent.target {
-            self.drop_wrong_addresses(peer, error);
+        if let Target::Peer(dial) = &intent.target {
+            self.drop_wrong_addresses(dial.peer, error);
         }
         self.shared.dial_failed(&intent.target, intent.role, "", &failure);
     }
@@ -81,12 +78,8 @@ impl Behaviour {
             DialError::LocalPeerId { address } | DialError::WrongPeerId { address, .. } => {
                 self.shared.links().unlearn(peer, &address::describe(address));
             }
-            DialError::NoAddresses => {
-                for own in self.shared.addresses() {
-                    self.shared.links().unlearn(peer, &own);
-                }
-            }
-            DialError::DialPeerConditionFalse(_)
+            DialError::NoAddresses
+            | DialError::DialPeerConditionFalse(_)
             | DialError::Aborted
             | DialError::Denied { .. }
             | DialError::Transport(_) => {}
@@ -96,7 +89,7 @@ impl Behaviour {
 
 /// What went wrong at each address.
 fn tell(errors: &[(Multiaddr, TransportError<std::io::Error>)]) -> String {
-    let mut told: Vec<String> = errors
+    let told: Vec<String> = errors
         .iter()
         .map(|(at, error)| {
             let why = match error {
@@ -106,8 +99,6 @@ fn tell(errors: &[(Multiaddr, TransportError<std::io::Error>)]) -> String {
             format!("{}: {why}", address::describe(at))
         })
         .collect();
-    told.dedup();
-    told.truncate(TOLD_MAX);
     told.join("; ")
 }
 

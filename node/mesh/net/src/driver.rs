@@ -2,7 +2,6 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::num::NonZeroU8;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::Duration;
@@ -18,7 +17,7 @@ use libp2p::swarm::dial_opts::{DialOpts, PeerCondition};
 use libp2p::swarm::{ConnectionId, NetworkBehaviour, Swarm, SwarmEvent};
 use libp2p::{Multiaddr, connection_limits, mdns};
 use shoal_ports::Inbound;
-use shoal_types::{Error, PeerId, Result};
+use shoal_types::{Error, Result};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use tokio_util::sync::CancellationToken;
@@ -27,6 +26,7 @@ use crate::behaviour::Behaviour;
 use crate::handler::Intent;
 use crate::identity::{from_libp2p, to_libp2p};
 use crate::link::Role;
+use crate::peer_dial::PeerDial;
 use crate::shared::{FailedDial, NetState, RequestedAddress, Target};
 use crate::{Limits, address, socket};
 
@@ -41,12 +41,6 @@ const INTERFACES_QUIET: Duration = Duration::from_millis(100);
 
 /// How long stopping waits for connections to say goodbye.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Addresses of one peer dialed at the same time.
-const DIALED_AT_ONCE: NonZeroU8 = NonZeroU8::new(8).unwrap();
-
-/// Addresses tried in one dial.
-const DIALED_MAX: usize = 32;
 
 /// Peers found on the local network that are remembered.
 const FOUND_MAX: usize = 256;
@@ -77,11 +71,11 @@ pub(crate) struct Driver {
 
 struct ResolvedDial {
     intent: DialTarget,
-    addresses: Result<Vec<Multiaddr>, String>,
+    addresses: Result<Vec<SocketAddr>, String>,
 }
 
 enum DialTarget {
-    Peer(PeerId, Role),
+    Peer(Arc<PeerDial>, Role),
     Address(String),
 }
 
@@ -107,8 +101,7 @@ impl Driver {
         let transport = socket::transport(key, &shared.limits, shared.counters.clone())?;
         let config = libp2p::swarm::Config::with_tokio_executor()
             // A stream's first bytes leave with its negotiation.
-            .with_substream_upgrade_protocol_override(Version::V1Lazy)
-            .with_dial_concurrency_factor(DIALED_AT_ONCE);
+            .with_substream_upgrade_protocol_override(Version::V1Lazy);
         Ok(Self {
             swarm: Swarm::new(transport, parts, me, config),
             shared,
@@ -122,8 +115,8 @@ impl Driver {
     /// Listens, and waits until the addresses are known.
     pub(crate) async fn listen(&mut self, listen: &[SocketAddr]) -> Result<()> {
         let mut silent: Vec<ListenerId> = Vec::new();
+        listen.iter().try_for_each(|wanted| address::check_free(*wanted))?;
         for wanted in listen {
-            address::check_free(*wanted)?;
             silent.push(self.swarm.listen_on(address::to_multiaddr(*wanted)).map_err(|error| match error {
                 TransportError::Other(error) => address::cannot_listen(*wanted, &error),
                 TransportError::MultiaddrNotSupported(_) => {
@@ -192,8 +185,13 @@ impl Driver {
 
     fn dial_due(&mut self) {
         for due in self.shared.due() {
-            let intent = DialTarget::Peer(due.peer, due.role);
-            self.resolve(intent, due.addresses);
+            let dial = Arc::new(PeerDial::new(due.peer, due.addresses.len()));
+            if due.addresses.is_empty() {
+                self.shared.end_part_of(&dial, due.role, Some(&FailedDial::NoConnection("it has no address".into())));
+            }
+            for (place, address) in due.addresses.into_iter().enumerate() {
+                self.resolve(DialTarget::Peer(dial.clone(), due.role), place, address);
+            }
         }
     }
 
@@ -205,43 +203,51 @@ impl Driver {
             let why = "it is not HOST:PORT".to_string();
             return self.shared.tell(Inbound::Refused { address, why });
         }
-        self.resolve(DialTarget::Address(address.clone()), vec![address]);
+        self.resolve(DialTarget::Address(address.clone()), 0, address);
     }
 
-    /// Looks names up, beside everything else.
-    fn resolve(&mut self, intent: DialTarget, addresses: Vec<String>) {
-        let limit = self.shared.limits.connect;
+    /// Looks a name up, beside everything else. `place` is that among the addresses of a peer.
+    fn resolve(&mut self, intent: DialTarget, place: usize, address: String) {
+        let (resolver, limit) = (self.shared.resolver.clone(), self.shared.limits.connect);
         self.resolving.push(Box::pin(async move {
-            let found = timeout(limit, address::resolve(&addresses)).await;
-            let addresses = found.unwrap_or_else(|_| Err("its name was not resolved in time".into()));
+            let addresses = match &intent {
+                DialTarget::Peer(dial, _) if !dial.await_turn(place).await => Ok(Vec::new()),
+                DialTarget::Peer(..) | DialTarget::Address(_) => resolver.resolve(&address, limit).await,
+            };
             ResolvedDial { intent, addresses }
         }));
     }
 
     fn dial(&mut self, ResolvedDial { intent, addresses }: ResolvedDial) {
         match (intent, addresses) {
-            (DialTarget::Peer(peer, role), Ok(mut addresses)) => {
-                addresses.truncate(DIALED_MAX);
-                let target = Target::Peer(peer);
-                let Some(id) = to_libp2p(peer) else {
+            (DialTarget::Peer(dial, role), Ok(addresses)) => {
+                let Some(id) = to_libp2p(dial.peer) else {
                     let failure = FailedDial::NoConnection("its id is not a key".into());
-                    return self.shared.dial_failed(&target, role, "", &failure);
+                    return self.shared.end_part_of(&dial, role, Some(&failure));
                 };
-                let opts = DialOpts::peer_id(id).addresses(addresses).condition(PeerCondition::Always);
-                self.start_dial(opts.allocate_new_port().build(), Intent { role, target });
+                let mut failure = Some(FailedDial::Myself);
+                for socket in addresses {
+                    // Bridges and loopback have the same address on every machine.
+                    if !self.shared.listening().contains(socket) && dial.begin(socket) {
+                        let opts = DialOpts::peer_id(id).addresses(vec![address::to_multiaddr(socket)]);
+                        let opts = opts.condition(PeerCondition::Always).allocate_new_port().build();
+                        self.start_dial(opts, Intent { role, target: Target::Peer(dial.clone()) });
+                        failure = None;
+                    }
+                }
+                self.shared.end_part_of(&dial, role, failure.as_ref());
             }
-            (DialTarget::Peer(peer, role), Err(why)) => {
-                self.shared.dial_failed(&Target::Peer(peer), role, "", &FailedDial::NoConnection(why));
+            (DialTarget::Peer(dial, role), Err(why)) => {
+                self.shared.end_part_of(&dial, role, Some(&FailedDial::NoConnection(why)));
             }
             // A name may stand for many peers: each is dialed.
-            (DialTarget::Address(address), Ok(mut addresses)) => {
-                addresses.truncate(DIALED_MAX);
+            (DialTarget::Address(address), Ok(addresses)) => {
                 let asked = Arc::new(RequestedAddress {
                     address,
                     left: AtomicUsize::new(addresses.len()),
                     reached: AtomicBool::new(false),
                 });
-                for address in addresses {
+                for address in addresses.into_iter().map(address::to_multiaddr) {
                     let opts = DialOpts::unknown_peer_id().address(address).allocate_new_port().build();
                     self.start_dial(opts, Intent { role: Role::Control, target: Target::Address(asked.clone()) });
                 }
@@ -263,17 +269,17 @@ impl Driver {
             SwarmEvent::NewListenAddr { address, .. } => {
                 if let Some(address) = address::from_multiaddr(&address) {
                     tracing::debug!(%address, "listening");
-                    self.shared.listens_at(address);
+                    self.shared.listening().add(address);
                 }
             }
             SwarmEvent::ExpiredListenAddr { address, .. } => {
                 if let Some(address) = address::from_multiaddr(&address) {
-                    self.shared.listens_no_more_at(address);
+                    self.shared.listening().remove(address);
                 }
             }
             SwarmEvent::ListenerClosed { addresses, reason, .. } => {
                 for address in addresses.iter().filter_map(address::from_multiaddr) {
-                    self.shared.listens_no_more_at(address);
+                    self.shared.listening().remove(address);
                 }
                 if let Err(error) = reason {
                     tracing::error!(%error, "a listening port is lost: nobody can dial this peer there any more");

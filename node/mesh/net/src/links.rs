@@ -62,6 +62,8 @@ struct Dial {
     failures: u32,
     not_before: Option<Instant>,
     why: String,
+    /// Whether the peer itself has answered the last dial.
+    is_refused: bool,
 }
 
 impl Dial {
@@ -446,6 +448,7 @@ impl Links {
                 dial.failures += 1;
                 dial.not_before = Some(now + backoff);
                 dial.why = why;
+                dial.is_refused = false;
                 if role == Role::Control {
                     state.parked.clear();
                 }
@@ -453,6 +456,18 @@ impl Links {
         }
         state.changed.notify_waiters();
         self.tidy(peer);
+    }
+
+    pub(crate) fn note_refusal(&mut self, peer: PeerId, role: Role) {
+        self.peers.entry(peer).and_modify(|state| state.dial(role).is_refused = true);
+    }
+
+    pub(crate) fn refusal_by(&self, peer: PeerId) -> Option<String> {
+        self.peers
+            .get(&peer)
+            .map(|state| &state.control_dial)
+            .filter(|dial| dial.is_refused)
+            .map(|dial| dial.why.clone())
     }
 
     /// Closes everything; nothing is taken in any more.

@@ -1,6 +1,7 @@
 //! Many streams on one connection: yamux, with frames and windows of our choice.
 
 mod gathering;
+mod pacing;
 #[cfg(test)]
 mod tests;
 
@@ -9,6 +10,8 @@ use std::convert::Infallible;
 use std::future::{Future, Ready, ready as now};
 use std::iter;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
@@ -20,6 +23,7 @@ use tokio::time::{Sleep, sleep};
 use yamux::{Config, Connection, ConnectionError, Mode};
 
 use self::gathering::GatheringWriter;
+use self::pacing::{PacedConnection, PacedStream};
 
 /// Streams of one connection, both directions together. A flow takes two, and
 /// each side may take [`Limits::flows_per_peer`](crate::Limits) and its relayed ones; a
@@ -97,30 +101,39 @@ impl<C: AsyncRead + AsyncWrite + Send + Unpin + 'static> OutboundConnectionUpgra
 
 /// A yamux connection as libp2p drives it.
 pub(crate) struct Muxer<C> {
-    connection: Connection<GatheringWriter<C>>,
+    connection: Connection<GatheringWriter<PacedConnection<C>>>,
+    is_slow: Arc<AtomicBool>,
     /// Yamux makes progress only while it is asked for inbound streams, which
     /// libp2p does not always want: they wait here.
-    backlog: VecDeque<yamux::Stream>,
+    backlog: VecDeque<PacedStream>,
     waiting: Option<Waker>,
     closing: Option<Pin<Box<Sleep>>>,
 }
 
 impl<C: AsyncRead + AsyncWrite + Unpin> Muxer<C> {
     fn new(connection: C, config: Config, mode: Mode) -> Self {
-        let connection = Connection::new(GatheringWriter::new(connection), config, mode);
-        Self { connection, backlog: VecDeque::new(), waiting: None, closing: None }
+        let is_slow = Arc::<AtomicBool>::default();
+        let connection = GatheringWriter::new(PacedConnection::new(connection, is_slow.clone()));
+        Self {
+            connection: Connection::new(connection, config, mode),
+            is_slow,
+            backlog: VecDeque::new(),
+            waiting: None,
+            closing: None,
+        }
     }
 
-    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<yamux::Stream, ConnectionError>> {
-        self.connection.poll_next_inbound(cx).map(|next| next.unwrap_or(Err(ConnectionError::Closed)))
+    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<PacedStream, ConnectionError>> {
+        let next = self.connection.poll_next_inbound(cx).map(|next| next.unwrap_or(Err(ConnectionError::Closed)));
+        next.map_ok(|stream| PacedStream { stream, is_slow: self.is_slow.clone() })
     }
 }
 
 impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for Muxer<C> {
-    type Substream = yamux::Stream;
+    type Substream = PacedStream;
     type Error = ConnectionError;
 
-    fn poll_inbound(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<yamux::Stream, ConnectionError>> {
+    fn poll_inbound(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<PacedStream, ConnectionError>> {
         if let Some(stream) = self.backlog.pop_front() {
             return Poll::Ready(Ok(stream));
         }
@@ -131,8 +144,8 @@ impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for Muxer<C> {
         next
     }
 
-    fn poll_outbound(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<yamux::Stream, ConnectionError>> {
-        self.connection.poll_new_outbound(cx)
+    fn poll_outbound(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<PacedStream, ConnectionError>> {
+        self.connection.poll_new_outbound(cx).map_ok(|stream| PacedStream { stream, is_slow: self.is_slow.clone() })
     }
 
     fn poll_close(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<(), ConnectionError>> {

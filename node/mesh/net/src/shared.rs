@@ -15,9 +15,12 @@ use tokio::time::Instant;
 use crate::admission::{Refusal, RefusalReport};
 use crate::link::{Link, Role};
 use crate::links::{DueDial, LinkAvailability, Links};
+use crate::own_addresses::OwnAddresses;
+use crate::peer_dial::PeerDial;
 use crate::reports::Reports;
+use crate::resolver::Resolver;
 use crate::socket::Counters;
-use crate::{Limits, Secret, address};
+use crate::{Limits, Secret};
 
 pub(crate) struct NetState {
     pub(crate) local: PeerId,
@@ -33,11 +36,12 @@ pub(crate) struct NetState {
     pub(crate) closes: mpsc::UnboundedSender<ConnectionId>,
     /// Tells the driver that somebody is to be dialed.
     pub(crate) dial_wanted: Notify,
+    pub(crate) resolver: Resolver,
     info: Mutex<PeerInfo>,
     /// Any of these admits; the first is the present one.
     secrets: Mutex<Vec<Secret>>,
     advertise: Vec<String>,
-    listening: Mutex<Vec<SocketAddr>>,
+    listening: Mutex<OwnAddresses>,
     links: Mutex<Links>,
     unannounced: Notify,
     reports: Mutex<Reports>,
@@ -64,6 +68,7 @@ impl NetState {
             relayed_flow_room: Arc::new(Semaphore::new(limits.flows)),
             closes,
             dial_wanted: Notify::new(),
+            resolver: Resolver::default(),
             secrets: Mutex::new(vec![secret]),
             info: Mutex::new(PeerInfo { id: local, ..info }),
             advertise,
@@ -82,9 +87,8 @@ impl NetState {
 
     /// Where others can reach this peer: what its owner says, then what it listens at.
     pub(crate) fn addresses(&self) -> Vec<String> {
-        let listening = self.listening.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let mut addresses = self.advertise.clone();
-        for address in address::presentable(listening) {
+        for address in self.listening().ranked() {
             let address = address.to_string();
             if !addresses.contains(&address) {
                 addresses.push(address);
@@ -94,12 +98,8 @@ impl NetState {
         addresses
     }
 
-    pub(crate) fn listens_at(&self, address: SocketAddr) {
-        self.listening.lock().unwrap_or_else(PoisonError::into_inner).push(address);
-    }
-
-    pub(crate) fn listens_no_more_at(&self, address: SocketAddr) {
-        self.listening.lock().unwrap_or_else(PoisonError::into_inner).retain(|known| *known != address);
+    pub(crate) fn listening(&self) -> MutexGuard<'_, OwnAddresses> {
+        self.listening.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// What this peer says of itself, as of now.
@@ -179,6 +179,9 @@ impl NetState {
     pub(crate) fn register(&self, link: Arc<Link>) -> Result<Arc<Link>, Refusal> {
         let redundant = self.links().register(&link)?;
         tracing::debug!(?link, "admitted");
+        if let (Role::Control, Ok(remote)) = (link.role, link.address.parse::<SocketAddr>()) {
+            self.listening().note_link(remote.ip());
+        }
         if let Some(redundant) = redundant {
             redundant.retire();
         }
@@ -241,8 +244,8 @@ impl NetState {
                     self.tell(Inbound::Refused { address: asked.address.clone(), why: failure.to_string() });
                 }
             }
-            Target::Peer(peer) => {
-                self.links().dialed(*peer, role, Err(failure.to_string()), Instant::now());
+            Target::Peer(dial) => {
+                self.end_part_of(dial, role, Some(failure));
                 // A peer that leaves also breaks the dial for the bulk link. The end
                 // of the control link already reports that.
                 if let FailedDial::Refused(refused) = failure
@@ -257,7 +260,19 @@ impl NetState {
     pub(crate) fn dial_succeeded(&self, target: &Target, role: Role) {
         match target {
             Target::Address(asked) => drop(asked.is_in_vain(true)),
-            Target::Peer(peer) => self.links().dialed(*peer, role, Ok(()), Instant::now()),
+            Target::Peer(dial) if dial.succeed() => self.links().dialed(dial.peer, role, Ok(()), Instant::now()),
+            Target::Peer(_) => {}
+        }
+    }
+
+    /// Ends one dial or lookup among those for a peer.
+    pub(crate) fn end_part_of(&self, dial: &PeerDial, role: Role, failure: Option<&FailedDial>) {
+        if let Some(failure) = dial.end(failure) {
+            let mut links = self.links();
+            links.dialed(dial.peer, role, Err(failure.why), Instant::now());
+            if failure.is_refused {
+                links.note_refusal(dial.peer, role);
+            }
         }
     }
 
@@ -282,7 +297,7 @@ impl NetState {
 /// Whom a dial is to reach.
 #[derive(Debug, Clone)]
 pub(crate) enum Target {
-    Peer(PeerId),
+    Peer(Arc<PeerDial>),
     Address(Arc<RequestedAddress>),
 }
 

@@ -27,6 +27,11 @@ use crate::tls::Tls;
 /// One system call reads up to this many bytes. TLS asks for only 4 KiB at a time.
 const READ_BYTES_MAX: usize = 256 << 10;
 
+/// What the kernel holds beyond the bytes that are on their way. By default it takes megabytes, and a short message
+/// waits behind all of them.
+#[cfg(target_os = "linux")]
+const UNSENT_BYTES_MAX: u32 = 64 << 10;
+
 /// What has passed through all sockets of this peer, and who was turned away.
 #[derive(Default)]
 pub(crate) struct Counters {
@@ -71,7 +76,8 @@ impl Socket {
             TcpKeepalive::new().with_time(silence / 2).with_interval((silence / 8).max(Duration::from_secs(1)));
         let set = socket.set_tcp_keepalive(&keepalive);
         #[cfg(target_os = "linux")]
-        let set = set.and(socket.set_tcp_user_timeout(Some(silence)));
+        let set =
+            set.and(socket.set_tcp_user_timeout(Some(silence))).and(socket.set_tcp_notsent_lowat(UNSENT_BYTES_MAX));
         if let Err(error) = set {
             tracing::debug!(%error, "keepalive could not be set");
         }

@@ -151,13 +151,22 @@ impl Transport for Net {
 
     fn knock(&self, address: String) -> BoxFuture<'static, Result<()>> {
         let limit = self.shared.limits.connect.min(KNOCK_TIME_MAX);
+        let shared = self.shared.clone();
         async move {
             if !crate::address::is_host_port(&address) {
                 return Err(Error::invalid("it is not an address", "HOST:PORT is wanted"));
             }
-            match timeout(limit, tokio::net::TcpStream::connect(address.as_str())).await {
+            let connect = async {
+                let mut sockets = shared.resolver.resolve(&address, limit).await?;
+                sockets.retain(|socket| !shared.listening().contains(*socket));
+                if sockets.is_empty() {
+                    return Err("its machine has that address itself".to_owned());
+                }
+                tokio::net::TcpStream::connect(&sockets[..]).await.map_err(|error| error.to_string())
+            };
+            match timeout(limit, connect).await {
                 Ok(Ok(_)) => Ok(()),
-                Ok(Err(error)) => Err(Error::invalid(error.to_string(), "")),
+                Ok(Err(why)) => Err(Error::invalid(why, "")),
                 Err(_) => {
                     let ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
                     Err(Error::Timeout { what: "connecting".into(), ms })
@@ -165,6 +174,10 @@ impl Transport for Net {
             }
         }
         .boxed()
+    }
+
+    fn refusal_by(&self, peer: PeerId) -> Option<String> {
+        self.shared.links().refusal_by(peer)
     }
 
     fn forget(&self, peer: PeerId) {

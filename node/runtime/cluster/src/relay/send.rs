@@ -93,6 +93,10 @@ impl Transport for Relays {
         self.direct.knock(address)
     }
 
+    fn refusal_by(&self, peer: PeerId) -> Option<String> {
+        self.direct.refusal_by(peer)
+    }
+
     fn stats(&self) -> TransportStats {
         self.direct.stats()
     }

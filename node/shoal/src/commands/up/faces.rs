@@ -225,7 +225,8 @@ fn urls_and_hosts(endpoints: &[Endpoint], public_hosts: &[String], addresses: &[
     for face in endpoints {
         let ip = face.address.ip();
         let is_public = ip.is_unspecified() || (face.is_tls && !public_hosts.is_empty());
-        let host = if is_public { hosts[0].clone() } else { ip.to_string() };
+        let is_served = |host: &&String| ip.is_ipv6() || !host.contains(':') || public_hosts.contains(host);
+        let host = hosts.iter().find(is_served).filter(|_| is_public).cloned().unwrap_or_else(|| ip.to_string());
         urls.insert(face.name.into(), url(face.name, face.is_tls, &host, face.address.port()));
         hosts.extend((!ip.is_unspecified()).then(|| ip.to_string()));
     }
