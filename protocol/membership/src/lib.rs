@@ -4,7 +4,8 @@
 //! Infection-style process group Membership*, 2002, with suspicion): events go in, actions come
 //! out, nothing else happens. Three members probe each member all the time, and one at random
 //! probes it now and then, through others if it does not answer. A member that no other reaches
-//! is suspected, and declared dead unless it refutes that in time. A slow peer
+//! is suspected, and declared dead unless it refutes that in time. Nobody takes another's word for
+//! a death. A slow peer
 //! gives others more time (Dadgar et al., *Lifeguard: Local Health Awareness for More Accurate
 //! Failure Detection*, 2018).
 //!

@@ -1,7 +1,9 @@
+mod hearsay;
 mod local_health;
 mod push_pull;
 mod watch;
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::num::{NonZeroU8, NonZeroUsize};
 use std::sync::mpsc::{self, Receiver};
@@ -19,6 +21,7 @@ use crate::digest::Digest;
 use crate::incarnation_limit::{IncarnationLimit, RejectedUpdate};
 use crate::packet::Packet;
 use crate::updates::{self, IdentityRef, Verdict};
+use hearsay::Suspects;
 use local_health::LocalHealth;
 pub(crate) use watch::Call;
 use watch::Watch;
@@ -156,6 +159,7 @@ pub struct Swim {
     /// This peer as it was last encoded.
     us: Member<Identity>,
     watch: Watch,
+    suspects: Suspects,
     local_health: LocalHealth,
     suspect_to_down: Duration,
     /// Selects members for comparisons and relays.
@@ -182,6 +186,7 @@ impl Swim {
         Self {
             us: Member::alive(identity.clone()),
             watch: Watch::new(config),
+            suspects: Suspects::default(),
             local_health: LocalHealth::default(),
             suspect_to_down: config.suspect_to_down,
             foca: Foca::new(identity, foca_config(config), SmallRng::seed_from_u64(seed), ObservingCodec(tell)),
@@ -257,11 +262,21 @@ impl Swim {
 
     /// The actions after a packet of foca, with its sender and that one's incarnation.
     fn swim_packet(&mut self, from: PeerId, packet: &[u8]) -> (Vec<Action>, Option<(PeerId, u64)>) {
-        let news = updates::filter(packet, |heard| self.judge(heard));
+        let hearsay = RefCell::new(Vec::new());
+        let news = updates::filter(packet, |heard| match self.judge(heard) {
+            Verdict::New if self.is_hearsay(from, heard) => {
+                hearsay.borrow_mut().push(heard.id().peer);
+                Verdict::Known
+            }
+            verdict => verdict,
+        });
+        // Before the packet counts: it may bring a later incarnation, of which nothing was said.
+        let checks: Vec<Action> = hearsay.into_inner().into_iter().flat_map(|peer| self.check_hearsay(peer)).collect();
         let mut actions = match news.changes_nothing && self.is_active {
             true => Vec::new(),
             false => self.act(|foca, actions| foca.handle_data(&news.packet, actions)),
         };
+        actions.extend(checks);
         actions.extend(news.rejected.map(|rejected| reject(from, rejected)));
         (actions, news.sender)
     }
@@ -352,7 +367,19 @@ impl Swim {
 
     /// Announces that this peer is shutting down. Do not use this value afterwards.
     pub fn leave(&mut self) -> Vec<Action> {
-        self.act(|foca, actions| foca.leave_cluster(actions))
+        // Each member needs this peer's own word.
+        let packet = watch::only(&Member::new(self.identity().clone(), self.us.incarnation(), State::Down));
+        let members = self.known.iter().filter(|(_, member)| member.state() != State::Down);
+        let mut actions: Vec<Action> =
+            members.map(|(to, _)| Action::Send { to: *to, packet: packet.clone() }).collect();
+        actions.extend(self.act(|foca, actions| foca.leave_cluster(actions)));
+        actions
+    }
+
+    /// Injects a bug, for the simulator to find: every report of a death counts.
+    #[doc(hidden)]
+    pub fn believe_all_deaths(&mut self) {
+        self.suspects.believes_all = true;
     }
 
     /// Peers that have joined, left, or changed in health, incarnation or addresses since the
@@ -387,14 +414,14 @@ impl Swim {
         // tolerates both.
         let _ = run(&mut self.foca, &mut actions);
         self.is_active = actions.is_active;
-        let us = self.foca.identity();
-        for member in self.told.try_iter() {
-            let peer = member.id().peer;
+        while let Ok(member) = self.told.try_recv() {
+            let (peer, us) = (member.id().peer, self.foca.identity());
             if peer == us.peer {
                 if member.id() == us && member.state() == State::Alive {
                     self.us = member;
                 }
             } else if self.known.get(&peer) != Some(&member) {
+                actions.list.extend(self.note_suspicion(&member));
                 self.digest.toggle(&member);
                 let lives = member.state() != State::Down;
                 let before = self.known.insert(peer, member);

@@ -82,6 +82,9 @@ impl Jobs {
         if verdict.is_none() && record.work().is_some_and(|work| !self.can_coordinate(work)) {
             return Err(self.not_ready("the job's coordinator is gone, and it waits for a peer of the same kind"));
         }
+        if !self.is_live(record.coordinator) && self.has_just_returned() {
+            return Err(self.not_ready("it was cut off, and does not know yet whether the job's coordinator is gone"));
+        }
         if verdict.is_none() && self.is_left_to_its_version(&record) {
             return Err(self.not_ready("the job waits for a peer of the version that planned it"));
         }

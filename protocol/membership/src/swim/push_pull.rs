@@ -84,6 +84,7 @@ impl Swim {
         }
         let mut theirs: BTreeMap<PeerId, u64> = BTreeMap::new();
         let mut news: Vec<Member<Identity>> = Vec::new();
+        let mut checks = Vec::new();
         let mut rejected = None;
         let us = self.foca.identity().peer;
         let mut is_suspected = false;
@@ -99,6 +100,7 @@ impl Swim {
                     rejected = rejected.or_else(|| Some(RejectedUpdate::of(heard.id())));
                     continue;
                 }
+                Verdict::New if self.is_hearsay(from, &heard) => checks.extend(self.check_hearsay(heard.id().peer)),
                 Verdict::New => news.extend(postcard::from_bytes::<Member<Identity>>(bytes)),
                 Verdict::Known => {}
             }
@@ -108,6 +110,7 @@ impl Swim {
             }
         }
         let mut actions = self.act(|foca, actions| foca.apply_many(news.into_iter(), true, actions));
+        actions.extend(checks);
         if is_suspected {
             // The other members learn of it by gossip.
             actions.push(Action::Send { to: from, packet: watch::only(&self.us) });

@@ -205,3 +205,18 @@ fn a_dead_member_is_forgotten_in_time_and_what_changes_is_told_once() {
     assert_eq!(world.peers[0].take_changed(), BTreeSet::from([identity(2).peer]));
     assert_eq!(world.health(0, 2), None);
 }
+
+#[test]
+fn a_member_that_was_away_has_nobody_taken_for_dead() {
+    let mut world = World::of(4);
+    world.run_until(Duration::from_secs(5));
+    let report = watch::only(&Member::new(identity(1), 0, State::Down));
+    let actions = world.peers[0].packet(identity(3).peer, &report);
+    assert!(!actions.iter().any(|action| matches!(action, Action::Down(_))), "{actions:?}");
+    world.perform(0, actions);
+    for ms in (5_000..15_000).step_by(2) {
+        world.run_until(Duration::from_millis(ms));
+        assert!([0, 2].iter().all(|observer| world.health(*observer, 1) != Some(Health::Dead)), "at {ms} ms");
+    }
+    assert!(world.peers[1].identity().incarnation > 1, "its reporter would take it for dead for ever");
+}

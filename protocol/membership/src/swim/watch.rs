@@ -100,6 +100,15 @@ impl Watch {
         }
     }
 
+    pub(super) fn turn(&self) -> usize {
+        self.turn
+    }
+
+    /// The time that has passed since a turn, by this peer's own timers.
+    pub(super) fn time_since(&self, turn: usize) -> Duration {
+        self.tick().saturating_mul(u32::try_from(self.turn.wrapping_sub(turn)).unwrap_or(u32::MAX))
+    }
+
     /// Drops all probes without an answer.
     pub(super) fn forget_probes(&mut self) {
         self.probes.clear();
@@ -183,7 +192,7 @@ impl Swim {
     }
 
     /// Probes a member, unless a probe is running.
-    fn probe(&mut self, peer: PeerId) -> Vec<Action> {
+    pub(super) fn probe(&mut self, peer: PeerId) -> Vec<Action> {
         let Some(member) = self.known.get(&peer).filter(|member| member.state() != State::Down).cloned() else {
             return Vec::new();
         };
@@ -253,7 +262,9 @@ impl Swim {
             return Vec::new();
         }
         let mut actions = self.apply(suspect.clone());
-        actions.push(accuse(&suspect));
+        if !actions.contains(&accuse(&suspect)) {
+            actions.push(accuse(&suspect));
+        }
         let timer = Timer::Suspicion { member: suspect, as_of: self.identity().incarnation };
         actions.push(Action::After { delay: self.suspect_to_down, timer });
         actions
@@ -310,7 +321,7 @@ impl Swim {
 }
 
 /// Notifies a member that it is suspected.
-fn accuse(suspect: &Member<Identity>) -> Action {
+pub(super) fn accuse(suspect: &Member<Identity>) -> Action {
     Action::Send { to: suspect.id().peer, packet: only(suspect) }
 }
 

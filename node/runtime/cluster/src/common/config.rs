@@ -3,7 +3,7 @@ use std::time::Duration;
 use shoal_membership::SwimConfig;
 use shoal_types::{PeerInfo, SecretText, Secrets};
 
-use crate::common::fault_injection::InjectedBug;
+use crate::common::fault_injection::{InjectedBug, InjectedMemberBug};
 
 /// The configuration of a peer.
 #[derive(Debug, Clone)]
@@ -22,6 +22,8 @@ pub struct PeerConfig {
     /// A bug put in on purpose, for the simulator to find.
     #[cfg(feature = "planted")]
     pub(crate) planted: Option<InjectedBug>,
+    #[cfg(feature = "planted")]
+    pub(crate) planted_member_bug: Option<InjectedMemberBug>,
 }
 
 impl PeerConfig {
@@ -35,6 +37,8 @@ impl PeerConfig {
             bounds: Bounds::default(),
             #[cfg(feature = "planted")]
             planted: None,
+            #[cfg(feature = "planted")]
+            planted_member_bug: None,
         }
     }
 
@@ -47,6 +51,15 @@ impl PeerConfig {
         #[cfg(not(feature = "planted"))]
         let _ = bug;
         cfg!(feature = "planted")
+    }
+
+    /// Like [`PeerConfig::plant`].
+    #[doc(hidden)]
+    pub fn plant_member_bug(&mut self, _bug: InjectedMemberBug) {
+        #[cfg(feature = "planted")]
+        {
+            self.planted_member_bug = Some(_bug);
+        }
     }
 }
 

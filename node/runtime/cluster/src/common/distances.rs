@@ -22,6 +22,9 @@ use crate::common::sites::Sites;
 const PROBED_AT_ONCE: usize = 64;
 const PROBE_PAUSE: Duration = Duration::from_millis(150);
 
+/// A peer whose probes still scatter after so many is measured again later.
+const PROBES_IN_A_ROW_MAX: usize = 32;
+
 /// While no peer is far, so many new links are measured in a minute. Others wait until their round trip is needed.
 const NEW_LINKS_MAX: u32 = 32;
 const MINUTE: Duration = Duration::from_secs(60);
@@ -213,7 +216,10 @@ impl Node {
 
     /// Probes a peer until its distance is known, or it does not answer.
     async fn measure(&self, peer: PeerId) {
-        while !self.is_near(peer) && self.probe(peer).await.is_ok() && !self.is_near(peer) && !self.is_far(peer) {
+        for _ in 0..PROBES_IN_A_ROW_MAX {
+            if self.is_near(peer) || self.probe(peer).await.is_err() || self.is_near(peer) || self.is_far(peer) {
+                break;
+            }
             self.ports.clock.sleep(PROBE_PAUSE).await;
         }
         let now = self.ports.clock.now();

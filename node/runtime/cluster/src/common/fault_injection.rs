@@ -132,6 +132,16 @@ planted! {
     ForgetsOldAppends = "forgets-old-appends",
 }
 
+/// A further bug, in how members trust each other. [`InjectedBug`] can gain no variant.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum InjectedMemberBug {
+    /// A peer votes although a witness has seen a later state of its disk.
+    IgnoresWitnesses,
+    /// A peer takes another's word for a death.
+    BelievesDeaths,
+}
+
 impl fmt::Display for InjectedBug {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
@@ -156,6 +166,13 @@ impl Node {
     #[cfg(feature = "planted")]
     pub fn has_injected(&self, bug: InjectedBug) -> bool {
         self.config.planted == Some(bug)
+    }
+
+    pub(crate) fn has_member_bug(&self, _bug: InjectedMemberBug) -> bool {
+        #[cfg(feature = "planted")]
+        return self.config.planted_member_bug == Some(_bug);
+        #[cfg(not(feature = "planted"))]
+        false
     }
 
     /// Whether this peer has the bug: no.

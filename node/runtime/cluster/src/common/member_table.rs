@@ -56,6 +56,8 @@ pub struct MemberTable {
     pub refusals: Vec<(String, String)>,
     /// Since when the members of the layout are gone whose entries SWIM has dropped, which it does after a day.
     pub(crate) forgotten: BTreeMap<PeerId, Duration>,
+    /// When this peer last found a majority of the members again, after it had lost that.
+    pub(crate) returned_at: Option<Duration>,
     /// The peers of the last changes, oldest first.
     pub(crate) changed: VecDeque<PeerId>,
 }

@@ -137,6 +137,13 @@ impl Node {
         peer == self.me || self.members.look(|table| table.is_live(peer))
     }
 
+    /// Whether this peer was cut off until a moment ago. Those whom it takes for dead may then be alive.
+    pub fn has_just_returned(&self) -> bool {
+        /// By then it has dialled every member again.
+        const RELINKED_WITHIN: Duration = Duration::from_secs(8);
+        self.members.look(|table| table.returned_at).is_some_and(|at| self.ports.clock.now() < at + RELINKED_WITHIN)
+    }
+
     /// Runs a task that ends with the peer.
     pub fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) -> TaskHandle {
         self.ports.spawner.spawn(name, task.boxed())

@@ -392,7 +392,7 @@ impl LayoutState {
         if self.proposing || !self.involved || self.layout.is_none() {
             return Ok(());
         }
-        if !layout.is_joint() && !self.is_change_wanted(&layout) {
+        if !layout.is_joint() && (!self.is_change_wanted(&layout) || layouts.has_just_returned()) {
             self.wanted_ticks = 0;
             return Ok(());
         }

@@ -10,7 +10,7 @@ use shoal_membership::{Action, Identity, Swim, Timer};
 use shoal_types::{Gossip, Health, PeerId, PeerInfo, PeerMap, wire};
 
 use crate::common::cluster_map::ClusterMap;
-use crate::common::fault_injection::InjectedBug;
+use crate::common::fault_injection::{InjectedBug, InjectedMemberBug};
 use crate::common::member_table::{MemberEntry, MemberTable};
 use crate::membership::address_book::AddressBook;
 use crate::membership::connection_errors::ConnectionErrors;
@@ -117,6 +117,8 @@ pub struct MembersState {
     /// Its revision on the first links.
     pub(super) first_revision: u64,
     pub(super) ticks: u64,
+    /// Whether it sees a majority of the members; `None` until it has once.
+    has_majority: Option<bool>,
     /// Timers beyond [`TIMER_TASK_MAX`], by the time at which they are due.
     long_timers: BTreeMap<Duration, Vec<Timer>>,
 }
@@ -220,6 +222,9 @@ impl MembersState {
             Identity { addresses: membership.ports.transport.addresses().into(), ..Identity::of(&membership.info()) };
         let mut swim = Swim::new(identity, &membership.config.timing.swim, membership.random());
         swim.set_wall_clock(membership.ports.clock.wall_ms());
+        if membership.has_member_bug(InjectedMemberBug::BelievesDeaths) {
+            swim.believe_all_deaths();
+        }
         let turns = || RoundRobin::after(membership.me);
         Ok(Self {
             membership: membership.clone(),
@@ -241,6 +246,7 @@ impl MembersState {
             presentations: 0,
             first_revision: membership.info().revision,
             ticks: 0,
+            has_majority: None,
             long_timers: BTreeMap::new(),
         })
     }
@@ -476,8 +482,12 @@ impl MembersState {
         if touched.is_empty() && refusals.is_none() {
             return;
         }
+        let has_returned = self.note_majority();
         self.membership.members.change(|table| {
             let mut changed = refusals.is_some();
+            if has_returned {
+                table.returned_at = Some(self.membership.ports.clock.now());
+            }
             for peer in touched {
                 changed |= self.enter(table, peer);
             }
@@ -486,6 +496,15 @@ impl MembersState {
             }
             changed
         });
+    }
+
+    /// Returns whether this peer sees a majority of the members again, after it had lost that.
+    fn note_majority(&mut self) -> bool {
+        let Some(layout) = &self.layout.1 else { return false };
+        let has_majority = 2 * self.absent.len() < layout.voters().len();
+        let before = self.has_majority;
+        self.has_majority = before.map(|_| has_majority).or(has_majority.then_some(true));
+        has_majority && before == Some(false)
     }
 
     /// Forgets a guest once the failure detector has.

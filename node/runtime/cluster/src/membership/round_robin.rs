@@ -28,6 +28,10 @@ impl RoundRobin {
         }
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.peers.len()
+    }
+
     /// Starts a round: each peer has one turn.
     pub(super) fn begin_round(&mut self) {
         self.left = self.peers.len();

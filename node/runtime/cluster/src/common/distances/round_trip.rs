@@ -8,9 +8,12 @@ const FAR_MIN: Duration = Duration::from_millis(15);
 /// The slow probes that make a peer far. A busy machine answers one of so many in time.
 const PROBES: u32 = 8;
 
-/// Fewer probes do from this round trip on, which load seldom causes.
+/// Fewer probes do from this round trip on, if they differ by a tenth at most.
 const CLEARLY_FAR_MIN: Duration = Duration::from_millis(100);
-const CLEARLY_FAR_PROBES: u32 = 3;
+const CLEARLY_FAR_PROBES: usize = 3;
+
+/// Of the quickest probes, so many must differ by a quarter at most. Distance sets a floor, and load scatters.
+const AGREEING_PROBES: usize = 5;
 
 /// A near peer is measured anew if all calls to it were slow for so long: its route may have changed.
 const OUTDATED_AFTER: Duration = Duration::from_secs(60);
@@ -28,6 +31,8 @@ pub(super) enum Distance {
 pub(super) struct RoundTrip {
     shortest: Option<Duration>,
     probes: u32,
+    /// The [`AGREEING_PROBES`] quickest, in order.
+    quickest: Vec<Duration>,
     slow_since: Option<Duration>,
     pub(super) distance: Distance,
 }
@@ -39,7 +44,18 @@ impl RoundTrip {
         self.probes = self.probes.saturating_add(u32::from(is_probe));
         if shortest < FAR_MIN {
             self.distance = Distance::Near;
-        } else if self.probes >= if shortest < CLEARLY_FAR_MIN { PROBES } else { CLEARLY_FAR_PROBES } {
+            return;
+        }
+        if is_probe {
+            self.quickest.insert(self.quickest.partition_point(|quicker| *quicker < took), took);
+            self.quickest.truncate(AGREEING_PROBES);
+        }
+        let agree = |count: usize, parts: u32| {
+            self.quickest.get(count - 1).is_some_and(|it| *it <= shortest + shortest / parts)
+        };
+        if shortest >= CLEARLY_FAR_MIN && agree(CLEARLY_FAR_PROBES, 10)
+            || self.probes >= PROBES && agree(AGREEING_PROBES, 4)
+        {
             self.distance = Distance::Far;
         }
     }
@@ -79,6 +95,7 @@ mod tests {
         assert_eq!(after(&[900, 40, 300, 25, 700], true), Distance::Unknown);
         assert_eq!(after(&[900, 900, 900, 1, 900, 900, 900], true), Distance::Near);
         assert_eq!(after(&[900; 20], false), Distance::Unknown);
+        assert_eq!(after(&[130, 410, 250, 38, 90, 24, 170, 61, 33, 700, 45, 120], true), Distance::Unknown);
     }
 
     #[test]
