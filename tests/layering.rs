@@ -58,7 +58,15 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-mocks", &["shoal-types", "shoal-ports"]),
     (
         "shoal-cluster",
-        &["shoal-types", "shoal-relay", "shoal-ports", "shoal-membership", "shoal-placement", "shoal-register"],
+        &[
+            "shoal-types",
+            "shoal-messages",
+            "shoal-relay",
+            "shoal-ports",
+            "shoal-membership",
+            "shoal-placement",
+            "shoal-register",
+        ],
     ),
     ("shoal-objects", &["shoal-types", "shoal-ports", "shoal-placement", "shoal-register", "shoal-cluster"]),
     (

@@ -113,7 +113,7 @@ fn who_leaves_hands_its_data_over_and_the_last_cannot() {
 }
 
 #[test]
-fn a_dead_member_of_three_is_given_up_by_the_command_that_status_names() {
+fn a_dead_member_of_three_is_given_up_by_a_command_that_status_does_not_offer_at_once() {
     let mut mesh = Mesh::of(3);
     assert_eq!(mesh.peers[0].ok(&["settings", "--repair-delay", "16h"]), "repair delay  16 h\n");
     assert_eq!(mesh.peers[2].ok(&["settings", "--site-repair-rate", "400KiB"]), "site repair rate  400.0 KiB/s\n");
@@ -121,7 +121,8 @@ fn a_dead_member_of_three_is_given_up_by_the_command_that_status_names() {
     assert_eq!(mesh.peers[1].json(&["settings", "--json"])["repair_delay_s"], 16 * 3_600);
     assert!(mesh.peers[0].fails(1, &["leave", "--lost", "peer-3"]).contains("is not dead"));
     assert_eq!(mesh.peers[2].terminate(), Some(0));
-    wait("the hint", || mesh.peers[0].ok(&["status"]).contains("--lost").then_some(()));
+    let status = wait("the notice", || Some(mesh.peers[0].ok(&["status"])).filter(|it| it.contains("has stopped")));
+    assert!(!status.contains("--lost"), "it may only be restarting: {status}");
     assert_eq!(mesh.peers[0].ok(&["leave", "--lost", "peer-3"]), "peer-3 is no member any more\n");
     assert!(in_layout(&mesh.peers[0], "peer-3").is_none());
 }

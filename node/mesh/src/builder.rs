@@ -1,7 +1,7 @@
 //! The options of a peer, and its start.
 
 use std::fmt;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -9,13 +9,16 @@ use futures::future::BoxFuture;
 use shoal_chunker::SpoolDir;
 use shoal_net::Secret;
 use shoal_ports::Rng;
-use shoal_runtime::{Peer, ready_guest, ready_layout, remembered_name, remembered_secrets};
+use shoal_runtime::{Peer, ready_layout, remembered_name, remembered_secrets};
 use shoal_tasks::{TaskCompute, TaskComputeConfig, Tasks};
 use shoal_types::{Error, Layout, PeerInfo, Result, RoleChange, SecretText};
 
 use crate::host::data_dir::DataDir;
 use crate::host::invite::Invite;
-use crate::host::{self, DiskOptions, MemoryShares, Network, OsRng, PeerParts, StartedPeer, SystemPorts};
+use crate::host::{
+    self, DiskOptions, Invitation, MemoryShares, Network, OsRng, Patience, PeerParts, PeerStore, StartedPeer,
+    SystemPorts,
+};
 use crate::threads::SystemThreads;
 use crate::{Mesh, joining};
 
@@ -75,7 +78,7 @@ impl MeshBuilder {
         Self { name: Some(name.into()), ..self }
     }
 
-    /// Where it listens for other peers; port 0 takes a free one. The default is `0.0.0.0:7400`, or the next free port.
+    /// Where it listens for other peers; port 0 takes a free one. The default is port 7400 of all addresses, or the next.
     pub fn listen(self, address: impl Into<SocketAddr>) -> Self {
         Self { listen: Some(address.into()), ..self }
     }
@@ -120,6 +123,7 @@ impl MeshBuilder {
     pub fn start(self) -> BoxFuture<'static, Result<Mesh>> {
         Box::pin(async move {
             self.check()?;
+            self.tasks.capabilities()?;
             let invite = self.invite.as_ref().map(|line| line.reveal().parse::<Invite>()).transpose();
             let hint = "give the text of Mesh::invite, or that of shoal invite, with nothing before or after it";
             let invite = invite.map_err(|why| Error::invalid(format!("that is no invite: {why}"), hint))?;
@@ -130,10 +134,17 @@ impl MeshBuilder {
                 (None, Some(dir)) => dir.clone(),
                 (None, None) => default_dir()?,
             };
+            let (opened_dir, replicas) = (dir.clone(), self.replicas);
+            let memory_bytes = self.memory_bytes.unwrap_or_else(host::memory_bytes);
+            let mut own = blocking(move || open_directory(&opened_dir, memory_bytes, replicas)).await?;
+            let (listen, mut knows_mesh) = (host::listening_addresses(self.listen), true);
+            if let Some(invite) = invite.clone() {
+                let own_ports = listen.iter().map(SocketAddr::port).collect();
+                (own, knows_mesh) = Invitation { invite, own_ports, patience: Patience::Bounded }.accept(own).await?;
+            }
             let (opened_dir, given) = (dir.clone(), invite.clone());
-            let opened = tokio::task::spawn_blocking(move || self.open(&opened_dir, given.as_ref())).await;
-            let OpenedPeer { parts, system, compute, knows_mesh } =
-                opened.map_err(|error| Error::bug(error.to_string()))??;
+            let OpenedPeer { parts, system, compute } =
+                blocking(move || self.open(&opened_dir, own, listen, memory_bytes, given.as_ref())).await?;
             let (spawner, secret) = (system.spawner(), host::secrets_of(&parts.network).current);
             let started = StartedPeer::start(parts, system).await?;
             let joined = joining::wait_until_joined(&started.peer, invite.as_ref(), knows_mesh).await;
@@ -170,22 +181,16 @@ impl MeshBuilder {
         self.role.check()
     }
 
-    /// Opens the directory and makes the parts of the peer. It blocks.
-    fn open(self, dir: &Path, invite: Option<&Invite>) -> Result<OpenedPeer> {
+    /// Makes the parts of the peer. It blocks.
+    fn open(
+        self,
+        dir: &Path,
+        own: PeerStore,
+        listen: Vec<SocketAddr>,
+        memory_bytes: u64,
+        invite: Option<&Invite>,
+    ) -> Result<OpenedPeer> {
         let (data, capabilities) = (DataDir(dir), self.tasks.capabilities()?);
-        data.create()?;
-        // The lock of the disk ensures that no other process is this peer.
-        let disk = host::open_disk(dir, DiskOptions::default()).map_err(|error| match error {
-            Error::Invalid { what, .. } => {
-                Error::invalid(what, "give each peer of a machine a MeshBuilder::dir of its own")
-            }
-            other => other,
-        })?;
-        let identity = data.identity()?;
-        let (peer, memory_bytes) =
-            (shoal_net::peer_id(&identity), self.memory_bytes.unwrap_or_else(host::memory_bytes));
-        let store = host::open_store(disk, peer, memory_bytes)?;
-        ready_layout(&*store, peer, Layout::REPLICAS, self.replicas)?;
         let stored = data.stored_secret()?;
         let secret = match (invite, &stored) {
             (Some(invite), _) => invite.secret.clone(),
@@ -198,11 +203,8 @@ impl MeshBuilder {
                 Secret::generate(&mut |bytes| rng.fill(bytes))
             }
         };
-        if self.is_guest {
-            ready_guest(&*store, peer)?;
-        }
+        let PeerStore { identity, peer, store, .. } = if self.is_guest { own.into_guest()? } else { own };
         let secrets = remembered_secrets(&*store, SecretText::new(secret))?;
-        let knows_mesh = stored.is_some_and(|stored| secrets.admitting().any(|known| known.reveal() == stored));
         DataDir(&data.spill()).create()?;
         let (system, slots) =
             (SystemPorts::new(peer), self.slots.unwrap_or_else(|| host::slots(host::cores(), memory_bytes)));
@@ -218,10 +220,9 @@ impl MeshBuilder {
         });
         let name = self.name.or(remembered_name(&*store)?).unwrap_or_else(host::host_name);
         let info = PeerInfo { name, slots, replicas: self.replicas, ..host::this_machine(peer) };
-        let listen = self.listen.unwrap_or_else(|| host::first_free(Ipv4Addr::UNSPECIFIED.into(), host::PEERS_PORT));
-        let mdns = !listen.ip().is_loopback();
+        let mdns = !listen.iter().all(|address| address.ip().is_loopback());
         let parts = PeerParts {
-            network: Network::Mesh { identity, secrets, listen: vec![listen], advertise: self.advertise, mdns },
+            network: Network::Mesh { identity, secrets, listen, advertise: self.advertise, mdns },
             store,
             compute: Arc::new(compute.clone()),
             capabilities,
@@ -232,7 +233,7 @@ impl MeshBuilder {
             join: invite.map(|invite| invite.addresses.clone()).unwrap_or_default(),
             form: invite.is_none(),
         };
-        Ok(OpenedPeer { parts, system, compute, knows_mesh })
+        Ok(OpenedPeer { parts, system, compute })
     }
 }
 
@@ -240,8 +241,25 @@ struct OpenedPeer {
     parts: PeerParts,
     system: SystemPorts,
     compute: TaskCompute,
-    /// Whether the directory has had the secret before.
-    knows_mesh: bool,
+}
+
+/// Opens the identity and the store in a directory. It blocks.
+fn open_directory(dir: &Path, memory_bytes: u64, replicas: Option<u32>) -> Result<PeerStore> {
+    DataDir(dir).create()?;
+    // The lock of the disk ensures that no other process is this peer.
+    let disk = host::open_disk(dir, DiskOptions::default()).map_err(|error| match error {
+        Error::Invalid { what, .. } => {
+            Error::invalid(what, "give each peer of a machine a MeshBuilder::dir of its own")
+        }
+        other => other,
+    })?;
+    let own = PeerStore::open(dir, disk, memory_bytes)?;
+    ready_layout(&*own.store, own.peer, Layout::REPLICAS, replicas)?;
+    Ok(own)
+}
+
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+    tokio::task::spawn_blocking(work).await.map_err(|error| Error::bug(error.to_string()))?
 }
 
 impl fmt::Debug for MeshBuilder {

@@ -3,14 +3,19 @@
 //! `shoal-host` and the command line are built on it. It is internal to Shoal, and may change in any release.
 
 pub mod data_dir;
+mod invitation;
 pub mod invite;
 mod memory;
 mod null_transport;
+mod peer_store;
 mod ports;
 mod start;
 mod system;
 
+pub use crate::joining::wait_until_joined;
+pub use invitation::{Invitation, Patience};
 pub use memory::{MemoryShares, slots};
-pub use ports::{PEERS_PORT, first_free};
+pub use peer_store::PeerStore;
+pub use ports::{PEERS_PORT, first_free, listening_addresses};
 pub use start::{DiskOptions, Network, PeerParts, StartedPeer, SystemPorts, open_disk, open_store, secrets_of};
 pub use system::{OsRng, cores, host_name, machine, memory_bytes, this_machine};

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use crate::host::invite::Invite;
 
 /// How long a new peer looks for the mesh of its invite.
-const JOIN_TIME_MAX: Duration = Duration::from_secs(20);
+pub(crate) const JOIN_TIME_MAX: Duration = Duration::from_secs(20);
 
 /// How long a peer then waits for its links to all members, so that its first job has them.
 const LINK_TIME_MAX: Duration = Duration::from_secs(2);
@@ -18,7 +18,7 @@ const LINK_TIME_MAX: Duration = Duration::from_secs(2);
 pub(crate) const POLL: Duration = Duration::from_millis(20);
 
 /// A member that returns (`knows_mesh`) does not wait for the others, which may all be down.
-pub(crate) async fn wait_until_joined(peer: &Peer, invite: Option<&Invite>, knows_mesh: bool) -> Result<()> {
+pub async fn wait_until_joined(peer: &Peer, invite: Option<&Invite>, knows_mesh: bool) -> Result<()> {
     let is_returning = knows_mesh && peer.layout().is_some_and(|layout| layout.involves(peer.id()));
     let is_new_mesh = invite.is_none() && peer.layout().is_some();
     if !is_returning && !is_new_mesh && !wait_until(peer, JOIN_TIME_MAX, || has_joined(peer)).await? {
@@ -26,7 +26,8 @@ pub(crate) async fn wait_until_joined(peer: &Peer, invite: Option<&Invite>, know
         let addresses = invite.map(|invite| format!(" at {}", invite.addresses.join(", "))).unwrap_or_default();
         let cause = if notices.is_empty() { String::new() } else { format!(": {notices}") };
         let what = format!("the mesh{addresses} was not joined within {} s{cause}", JOIN_TIME_MAX.as_secs());
-        let hint = "take a new invite from a peer that runs; a directory with the data of another mesh cannot join";
+        let hint =
+            "see 'shoal status' at one of its peers: a mesh takes a member in only while most of its own are alive";
         return Err(Error::invalid(what, hint));
     }
     wait_until(peer, LINK_TIME_MAX, || is_linked_to_all(peer)).await.map(drop)

@@ -12,9 +12,9 @@
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, Response, Result, wire};
+use shoal_types::{Error, PeerId, Response, Result, wire};
 
-use crate::Capabilities;
+use crate::{Capabilities, PromiseHistory, PromiseMark};
 
 /// The first byte. Released frames begin with their version, and those of relays with another letter.
 const MARKER: u8 = b'M';
@@ -25,6 +25,10 @@ const MARKER: u8 = b'M';
 pub enum Call {
     /// What the receiver can do.
     Capabilities,
+    /// Tells a witness how far the caller's disk has come. `witnesses` are all of the caller's.
+    Witness { history: PromiseHistory, witnesses: Vec<PeerId> },
+    /// As the header of a flow, it tries whether long packets pass.
+    Echo { padding: String },
     /// A call of a later release.
     #[serde(other)]
     Unknown,
@@ -36,6 +40,14 @@ pub enum Call {
 pub enum Reply {
     Capabilities {
         capabilities: Capabilities,
+    },
+    /// The latest mark that the receiver has seen of the caller, and the witnesses that it takes for alive.
+    Witness {
+        seen: Option<PromiseMark>,
+        alive: Vec<PeerId>,
+    },
+    Echo {
+        padding: String,
     },
     /// The receiver does not know the call, or the caller does not know the reply.
     #[serde(other)]
@@ -93,7 +105,7 @@ fn decode<T: DeserializeOwned>(frame: &[u8]) -> Result<T> {
 
 #[cfg(test)]
 mod tests {
-    use shoal_types::{PeerId, Request};
+    use shoal_types::Request;
 
     use super::*;
 

@@ -7,9 +7,11 @@
 
 mod call;
 mod capabilities;
+mod promise_history;
 
 pub use call::{Call, Reply};
 pub use capabilities::{Capabilities, Capability, release_of};
+pub use promise_history::{PromiseHistory, PromiseMark};
 
 /// The first frame of the answer of a Rust task begins with this. That of a query begins as Arrow's IPC does.
 pub const TASK_ANSWER_MARK: &[u8] = b"shoal-values-1 ";

@@ -45,8 +45,17 @@ impl DataDir<'_> {
                 )
             });
         }
+        self.renew_identity()
+    }
+
+    pub fn has_identity(self) -> bool {
+        self.0.join("identity").exists()
+    }
+
+    /// Generates a key in the place of the present one.
+    pub(super) fn renew_identity(self) -> Result<[u8; 32]> {
         let identity = OsRng::key::<32>()?;
-        write_private(&path, &identity)?;
+        write_private(&self.0.join("identity"), &identity)?;
         Ok(identity)
     }
 

@@ -186,7 +186,11 @@ async fn start(parts: PeerParts, SystemPorts { spawner, clock, .. }: SystemPorts
     shares.limit_copies(&mut config);
     config.secrets = secrets;
     (config.join, config.form) = (join, form);
-    match Peer::start_with(capabilities, config, ports, inbound).await {
+    let started = async {
+        let peer = Peer::start_with(capabilities, config, ports, inbound).await?;
+        peer.await_witnesses().await.map(|()| peer)
+    };
+    match started.await {
         Ok(peer) => {
             peer.use_process_meter(move || process_usage(memory_bytes));
             peer.limit_upload_memory(shares.uploads);

@@ -9,6 +9,8 @@ pub mod proposer;
 pub mod register_scan;
 pub(crate) mod rejoin;
 pub(crate) mod restore;
+pub(crate) mod witness_note;
+mod witnesses;
 
 use std::ops::Deref;
 use std::sync::{Arc, Mutex};
@@ -37,6 +39,7 @@ pub struct Consensus {
     reservations: far_writers::Reservations,
     /// Operations that wait for the acceptor.
     waiting: Level,
+    witnesses: witnesses::Witnesses,
 }
 
 impl Consensus {
@@ -50,6 +53,7 @@ impl Consensus {
             contention: ContentionManager::default(),
             reservations: Default::default(),
             waiting: Level::default(),
+            witnesses: Default::default(),
         }
     }
 

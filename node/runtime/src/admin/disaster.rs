@@ -88,6 +88,7 @@ impl Services {
         let ours = self.require_layout()?;
         let answers = self.survey_peers(&ours).await?;
         let plan = RecoveryPlan::new(self.me, &ours, &answers, named.as_deref())?;
+        try_join_all(plan.lost.iter().map(|member| self.require_silence(member))).await?;
         // A survivor that is behind may hold registers from before it rejoined, and drops them now.
         self.announce_layout(&plan, &plan.base).await?;
         if !is_confirmed {
@@ -125,6 +126,22 @@ impl Services {
             }
         }
         Ok(answers)
+    }
+
+    /// Fails if a member answers a dial, even if only to refuse it.
+    async fn require_silence(&self, member: &Member) -> Result<()> {
+        let why = match self.call(member.id, Request::Neighbours).await {
+            _ if self.is_given_up(member.id) => return Ok(()),
+            Ok(_) => "it is only taken for dead here".to_owned(),
+            Err(_) => match self.ports.transport.refusal_by(member.id) {
+                Some(why) => why,
+                None => return Ok(()),
+            },
+        };
+        Err(Error::invalid(
+            format!("{} runs and answers, so it is not given up: {why}", member.name),
+            "see 'shoal status' on its machine; the mesh may be whole there. Stop it if it is to be given up",
+        ))
     }
 
     async fn announce_layout(&self, plan: &RecoveryPlan, layout: &Layout) -> Result<()> {

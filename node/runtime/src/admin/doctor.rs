@@ -6,12 +6,20 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use futures::{StreamExt, stream};
-use shoal_types::{Error, ExamineReply, PeerId, PeerInfo, Request, Response, Result};
+use shoal_messages::Call;
+use shoal_ports::Flow;
+use shoal_types::{Error, ErrorCode, ExamineReply, PeerId, PeerInfo, Request, Response, Result};
 
 use crate::services::Services;
 
 /// Members asked at once.
 const ASKED_AT_ONCE: usize = 32;
+
+/// Several packets of any usual network.
+const ECHO_KIB: usize = 16;
+
+/// Less than opening a flow may take, and enough for 128 kbit/s.
+const ECHO_TIME_MAX: Duration = Duration::from_millis(4_500);
 
 /// The result of one member's examination of this peer.
 #[derive(Debug, Clone)]
@@ -27,7 +35,7 @@ pub struct Examination {
 }
 
 impl Services {
-    /// Has every live member examine this peer. Takes as long as a call between peers may.
+    /// Has every live member examine this peer. Takes some seconds at most.
     pub(crate) async fn examine(self: &Arc<Self>) -> Vec<Examination> {
         let addresses: Vec<String> =
             self.ports.transport.addresses().into_iter().take(PeerInfo::ADDRESSES_MAX).collect();
@@ -42,7 +50,9 @@ impl Services {
                 let outcome = match services.call(peer, Request::Examine { addresses }).await {
                     Ok(Response::Examined(examined)) => {
                         let ahead = i128::from(examined.wall_ms) - i128::from(clock.wall_ms());
-                        Ok((examined, clock.now().saturating_sub(began), i64::try_from(ahead).unwrap_or(i64::MAX)))
+                        let (took, ahead) =
+                            (clock.now().saturating_sub(began), i64::try_from(ahead).unwrap_or(i64::MAX));
+                        services.try_long_packets(peer).await.map(|()| (examined, took, ahead))
                     }
                     Ok(_) => Err(services.unexpected("an examination")),
                     Err(error) => Err(error),
@@ -51,6 +61,24 @@ impl Services {
             }
         });
         asked.buffered(ASKED_AT_ONCE).collect().await
+    }
+
+    /// Sends several full packets each way, on the link for data: one that is lost holds up all behind it.
+    async fn try_long_packets(&self, peer: PeerId) -> Result<()> {
+        let echo = async {
+            let header = Call::Echo { padding: " ".repeat(ECHO_KIB << 10) }.encode()?;
+            let Flow { writer, mut reader } = self.ports.transport.open(peer, header).await?;
+            writer.finish().await?;
+            // An earlier release answers with an error, which proves one direction.
+            while reader.next().await?.is_some() {}
+            Ok(())
+        };
+        match self.timeout("an echo", ECHO_TIME_MAX, echo).await {
+            Err(Error::Timeout { .. }) => {
+                Err(Error::invalid(ErrorCode::LongPacketsLost.message(&[&format_args!("{ECHO_KIB} KiB")]), ""))
+            }
+            Ok(()) | Err(_) => Ok(()),
+        }
     }
 
     /// Checks whether a peer can be reached at these addresses.

@@ -96,7 +96,7 @@ impl Jobs {
                         jobs.remember_build(capabilities);
                         break;
                     }
-                    Ok(Reply::Unknown) => break,
+                    Ok(_) => break,
                     Err(error) => tracing::debug!(%error, peer = %peer.short(), "could not ask for capabilities"),
                 }
                 jobs.ports.clock.sleep(ASK_PAUSE).await;

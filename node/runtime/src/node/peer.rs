@@ -84,6 +84,18 @@ impl Peer {
         self.services.me
     }
 
+    /// Waits a moment for the members that can tell whether this peer's disk has gone back. It votes only after that.
+    ///
+    /// # Errors
+    /// With [`ErrorCode::ForgottenPromises`](shoal_types::ErrorCode::ForgottenPromises) if so; the peer has stopped.
+    pub async fn await_witnesses(&self) -> Result<()> {
+        let verdict = Box::pin(self.services.consensus.await_first_witnesses()).await;
+        if verdict.is_err() {
+            self.stopped().await;
+        }
+        verdict
+    }
+
     /// The secrets that admit to the mesh, and their version.
     pub fn secrets(&self) -> (u64, Secrets) {
         (self.services.membership.secrets.version(), self.services.membership.secrets.look(Clone::clone))
@@ -97,7 +109,9 @@ impl Peer {
     /// Says goodbye and stops every actor. The data stays on disk.
     pub async fn stop(&self) {
         self.hand_over_jobs();
-        if let Some(members) = self.services.membership.actor.get() {
+        // A copy says no goodbye for its original.
+        if let Some(members) = self.services.membership.actor.get().filter(|_| !self.services.consensus.has_forgotten())
+        {
             // One that does not answer has stopped already.
             let _ = call!(members, MembersMsg::Leave);
         }

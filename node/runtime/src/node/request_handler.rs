@@ -24,6 +24,9 @@ impl RequestHandler for Services {
 
 impl Services {
     pub(super) async fn answer(&self, from: PeerId, request: Request) -> Result<Response> {
+        if reads_registers(&request) {
+            self.consensus.await_confirmation(from).await?;
+        }
         match request {
             Request::LayoutGet => Ok(Response::Layout(self.layout().map(|layout| layout.layout().as_ref().clone()))),
             Request::LayoutLearn(layout) => self.layouts.learn(layout).await.map(|()| Response::Done),
@@ -149,9 +152,11 @@ impl Services {
         }
     }
 
-    pub(super) fn reply_to(&self, call: Call) -> Reply {
+    pub(super) fn reply_to(&self, from: PeerId, call: Call) -> Reply {
         match call {
             Call::Capabilities => Reply::Capabilities { capabilities: (*self.jobs.capabilities.own).clone() },
+            Call::Witness { history, witnesses } => self.consensus.witness(from, &history, witnesses),
+            Call::Echo { padding } => Reply::Echo { padding },
             Call::Unknown => Reply::Unknown,
         }
     }
@@ -164,6 +169,11 @@ impl Services {
     }
 
     async fn serve(&self, from: PeerId, header: &Bytes, flow: Flow) -> Result<()> {
+        if Call::is_in(header) {
+            let mut writer = read_end(flow).await?;
+            writer.send(self.reply_to(from, Call::decode(header)?).encode()?).await?;
+            return writer.finish().await;
+        }
         let header = match wire::decode::<FlowHeader>(header) {
             Ok(header) => header,
             Err(error) => {
@@ -226,4 +236,16 @@ impl Services {
             FlowHeader::RegisterSlot { key } => self.consensus.serve_slot(from, key, flow).await,
         }
     }
+}
+
+/// Whether the caller relies on this peer to remember its promises.
+fn reads_registers(request: &Request) -> bool {
+    matches!(
+        request,
+        Request::Register { .. }
+            | Request::RegisterScan { .. }
+            | Request::ListNames { .. }
+            | Request::RegisterBallots { .. }
+            | Request::ListReferencedChunks { .. }
+    )
 }

@@ -118,8 +118,8 @@ impl Services {
                 }
                 Err(error) => tracing::warn!(%error, from = %from.short(), "invalid gossip frame"),
             },
-            Inbound::Call { request, reply, .. } if Call::is_in(&request) => {
-                let answer = Call::decode(&request).and_then(|call| self.reply_to(call).encode());
+            Inbound::Call { from, request, reply } if Call::is_in(&request) => {
+                let answer = Call::decode(&request).and_then(|call| self.reply_to(from, call).encode());
                 match answer.or_else(|error| wire::encode(&Err::<Response, Error>(error))) {
                     Ok(frame) => reply.send(frame),
                     Err(error) => tracing::error!(%error, "a reply could not be encoded"),

@@ -71,6 +71,7 @@ impl Actor for Supervisor {
         services.jobs.set_supervisor(supervisor.clone());
         services.node.shutdown.connect(move |reason| _ = myself.cast(Stop(reason)));
         connect_membership(&services);
+        services.consensus.load_witnesses().await?;
         let members = members::MembersState::load(&services.membership, &services.relays).await?;
         let layouts = manager::LayoutState::load(&services.layouts).await?;
         let registers = acceptor::AcceptorState::new(&services.consensus);
@@ -112,6 +113,7 @@ impl Actor for Supervisor {
             services.spawn("uploads", services.objects.clone().run_upload_expiry()),
             services.spawn("expiry", services.clone().run_expiry()),
             services.spawn("keepers", services.streams.clone().run_keepers()),
+            services.spawn("witnesses", services.consensus.clone().run_witnesses()),
             services.spawn("probes", services.node.clone().run_probes()),
             services.spawn("secrets", services.membership.clone().run_secret_rotation()),
         ];
@@ -131,6 +133,7 @@ impl Actor for Supervisor {
         }
         if let (StopReason::Left | StopReason::Refused(_), Some(members)) =
             (&reason, state.services.membership.actor.get())
+            && !state.services.consensus.has_forgotten()
         {
             // One that does not answer has stopped already.
             let _ = call!(members, MembersMsg::Leave);

@@ -125,7 +125,7 @@ impl Home {
 
     /// Whether a peer was ever started in this directory.
     pub fn has_identity(&self) -> bool {
-        self.dir.join("identity").exists()
+        DataDir(&self.dir).has_identity()
     }
 
     /// Reads the stored secret, if there is one.
@@ -139,18 +139,7 @@ impl Home {
     /// the peer `joins` an existing mesh.
     pub fn secret(&self, file: Option<&Path>, invite: Option<&Invite>, joins: bool) -> Result<String, Failure> {
         let kept = self.stored_secret()?;
-        let given = match (std::env::var(SECRET_VAR).ok().filter(|secret| !secret.trim().is_empty()), file) {
-            (Some(secret), _) => Some(secret.trim().to_owned()),
-            (None, None) if invite.is_some() => invite.map(|invite| invite.secret.clone()),
-            (None, Some(file)) => Some(read_secret(file)?.ok_or_else(|| {
-                Failure::usage(
-                    format!("there is no secret in '{}'", file.display()),
-                    "shoal secret prints a peer's own",
-                )
-            })?),
-            (None, None) => None,
-        };
-        let secret = match (given, &kept) {
+        let secret = match (Self::given_secret(file, invite)?, &kept) {
             (Some(given), _) => given,
             (None, Some(kept)) => return Ok(kept.clone()),
             (None, None) if joins => {
@@ -170,6 +159,20 @@ impl Home {
             write_private(&self.secret_file(), format!("{secret}\n").as_bytes())?;
         }
         Ok(secret)
+    }
+
+    /// Finds a secret in the environment, `file` or the invite, in this order.
+    pub fn given_secret(file: Option<&Path>, invite: Option<&Invite>) -> Result<Option<String>, Failure> {
+        Ok(match (std::env::var(SECRET_VAR).ok().filter(|secret| !secret.trim().is_empty()), file) {
+            (Some(secret), _) => Some(secret.trim().to_owned()),
+            (None, Some(file)) => Some(read_secret(file)?.ok_or_else(|| {
+                Failure::usage(
+                    format!("there is no secret in '{}'", file.display()),
+                    "shoal secret prints a peer's own",
+                )
+            })?),
+            (None, None) => invite.map(|invite| invite.secret.clone()),
+        })
     }
 
     /// Deletes the stored secret, so that the next start is given one or generates one.

@@ -24,11 +24,11 @@ use shoal_engine::EngineConfig;
 use shoal_gateway::{Gateway, LocalAccess};
 use shoal_host::{
     DiskOptions, Network, Parts, RunningPeer, cores, end_programs, end_with_parent, engine_config, host_name,
-    leave_session, memory_bytes, open_disk, open_store, programs_with, slots, this_machine,
+    leave_session, memory_bytes, open_disk, programs_with, slots, this_machine,
 };
-use shoal_mesh::host::PEERS_PORT;
+use shoal_mesh::host::{PeerStore, listening_addresses, wait_until_joined};
 use shoal_remote::{Allowed, RemoteConfig};
-use shoal_runtime::{Peer, StopReason, ready_guest, ready_layout, remembered_name, remembered_secrets};
+use shoal_runtime::{Peer, StopReason, ready_layout, remembered_name, remembered_secrets};
 use shoal_types::{Layout, PeerInfo, RoleChange, SecretText};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -101,23 +101,26 @@ impl UpArgs {
             say("warning: nothing is synced to disk: a power cut takes what was acknowledged");
         }
         let disk = open_disk(home.dir(), DiskOptions { synced: !self.unsynced, direct: self.direct_io })?;
-        let identity = home.identity()?;
-        let peer = shoal_net::peer_id(&identity);
-        let store = open_store(disk, peer, memory)?;
-        ready_layout(&*store, peer, home.legacy_replicas()?.unwrap_or(Layout::REPLICAS), self.replicas)?;
+        let mut own = PeerStore::open(home.dir(), disk, memory)?;
+        ready_layout(&*own.store, own.peer, home.legacy_replicas()?.unwrap_or(Layout::REPLICAS), self.replicas)?;
         home.remove_legacy_replicas()?;
-        if self.guest {
-            ready_guest(&*store, peer)?;
+        let mut is_newcomer = false;
+        if let Some(invite) = &invite {
+            (own, is_newcomer) = tokio::select! {
+                accepted = self.accept_invite(invite, own) => accepted?,
+                signal = interrupts.next() => return Err(Failure::signalled(signal)),
+            };
         }
+        let PeerStore { identity, peer, store, .. } = if self.guest { own.into_guest()? } else { own };
         let gateway = self.gateway.unwrap_or_else(|| ports::first_free(Ipv4Addr::LOCALHOST.into(), GATEWAY_PORT));
         let gateway = Gateway::bind(gateway).await?;
         let faces = self.faces.bind().await?;
         let is_given = invite.is_some() || self.secret_file.is_some() || std::env::var_os(SECRET_VAR).is_some();
-        let is_drawn = !is_given && home.stored_secret()?.is_none();
+        let secret_before = home.stored_secret()?;
+        let is_drawn = !is_given && secret_before.is_none();
         let secret = home.secret(self.secret_file.as_deref(), invite.as_ref(), self.guest || !join.is_empty())?;
         let secrets = remembered_secrets(&*store, SecretText::new(secret))?;
         home.store_secret(&secrets.current)?;
-        let listen = self.listen.unwrap_or_else(|| ports::first_free(Ipv4Addr::UNSPECIFIED.into(), PEERS_PORT));
         let name = self.name.clone().or(remembered_name(&*store)?).unwrap_or_else(host_name);
         let slots = self.slots.unwrap_or_else(|| slots(cores(), memory));
         let programs = self.allow_exec.then(|| programs_with(&home.programs(), offer)).transpose()?;
@@ -125,7 +128,7 @@ impl UpArgs {
             network: Network::Mesh {
                 identity,
                 secrets: secrets.clone(),
-                listen: if self.no_listen { Vec::new() } else { vec![listen] },
+                listen: if self.no_listen { Vec::new() } else { listening_addresses(self.listen) },
                 advertise: self.advertise.clone(),
                 mdns: !self.no_mdns,
             },
@@ -158,6 +161,17 @@ impl UpArgs {
             })?,
             signal = interrupts.next() => return Err(Failure::signalled(signal)),
         };
+        if is_newcomer
+            && self.detached
+            && let Err(error) = wait_until_joined(&running.peer, invite.as_ref(), false).await
+        {
+            running.stop().await;
+            match secret_before {
+                Some(secret) => home.store_secret(&SecretText::new(secret))?,
+                None => home.forget_secret(),
+            }
+            return Err(given_invite::not_joined(error));
+        }
         if self.parent.is_none() {
             options.store(&home);
         }

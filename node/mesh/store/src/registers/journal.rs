@@ -69,6 +69,10 @@ impl Journal {
         let complain = |error: io::Error| health.error("cannot open the registers' logs", &error);
         let names = disk.list("").map_err(complain)?;
         let mut generation = database.checkpointed()?;
+        let is_missing = |name: &&&str| generation > 0 && !names.iter().any(|there| there == **name);
+        if let Some(name) = FILES.iter().find(is_missing) {
+            return Err(damaged(name, "the file is missing, and with it the latest promises"));
+        }
         let open = |name| disk.open(name, true).map_err(complain);
         let (first, spare) = (open(FILES[0])?, open(FILES[1])?);
         let mut found: Vec<RecoveredLog> = Vec::new();

@@ -136,12 +136,16 @@ impl AcceptorState {
         if self.consensus.has_injected(InjectedBug::PromiseNotSynced) {
             return self.answer_too_early(myself.clone(), batch);
         }
-        let (store, myself) = (self.consensus.ports.store.clone(), myself.clone());
+        let (consensus, myself) = (self.consensus.clone(), myself.clone());
         self.consensus.ports.spawner.blocking(Box::new(move || {
+            let store = consensus.ports.store.clone();
             let (changes, answers) = decide(&*store, batch);
             match keep(&*store, &changes) {
                 Err(Error::DiskFull { .. }) => keep_by_priority(&*store, &changes, answers),
                 synced => answer(answers, &synced),
+            }
+            if !changes.puts.is_empty() {
+                consensus.witnesses.note_promise();
             }
             // The actor may have stopped; then nothing follows.
             let _ = myself.cast(AcceptorMsg::Synced);

@@ -1,9 +1,10 @@
 //! Stores the layout on disk.
 
 use shoal_ports::Store;
-use shoal_types::{Error, Layout, PeerId, RecoveryRecord, Result, wire};
+use shoal_types::{Error, Layout, MeshId, PeerId, RecoveryRecord, Result, wire};
 
 use crate::common::given_up;
+use crate::consensus::witness_note::WitnessNote;
 use crate::layout::merge::keeps_nothing;
 
 /// The note with the layout; empty if the mesh was given up.
@@ -40,11 +41,12 @@ pub(super) fn write_recovery(store: &dyn Store, record: &RecoveryRecord) -> Resu
 ///
 /// # Errors
 /// Those of the store, [`Error::OtherReplicas`] if the mesh has another number, and
-/// [`Error::Invalid`] if a recovery has given this peer up.
+/// [`Error::Invalid`] if a recovery has given this peer up, or it has forgotten its promises.
 pub fn ready_layout(store: &dyn Store, me: PeerId, former: u32, wanted: Option<u32>) -> Result<()> {
     if read_recovery(store)?.is_some_and(|record| record.given_up.contains(&me)) {
         return Err(given_up::refusal(me));
     }
+    WitnessNote::read(store, me)?;
     let Some(note) = store.note_get(NOTE)?.filter(|note| !note.is_empty()) else {
         return Ok(());
     };
@@ -78,10 +80,36 @@ pub fn ready_guest(store: &dyn Store, me: PeerId) -> Result<()> {
     Ok(())
 }
 
+/// The layout of the last run. Waits for the disk.
+///
+/// # Errors
+/// Those of the store.
+pub fn remembered_layout(store: &dyn Store) -> Result<Option<Layout>> {
+    read(store)
+}
+
+/// Prepares the remembered layout for joining the mesh `theirs`. Another mesh is forgotten if it is this peer alone
+/// without data; returns whether it was. Waits for the disk.
+///
+/// # Errors
+/// Those of the store, and [`Error::Invalid`] if this peer has data or a vote in another mesh. Nothing is changed then.
+pub fn ready_invited(store: &dyn Store, me: PeerId, theirs: MeshId) -> Result<bool> {
+    let Some(ours) = read(store)?.filter(|ours| ours.mesh != theirs) else { return Ok(false) };
+    let is_empty = keeps_nothing(store)?;
+    if is_empty && (ours.everyone() == [me] || !ours.involves(me)) {
+        return forget(store).map(|()| true);
+    }
+    let (ours, theirs, role) = (ours.mesh.short(), theirs.short(), if is_empty { "is a member" } else { "has data" });
+    Err(Error::invalid(
+        format!("the invite is to the mesh {theirs}, and this directory {role} of another ({ours})"),
+        "to join, give the peer an empty directory with --dir; to go on in its own mesh, start it without the invite",
+    ))
+}
+
 #[cfg(test)]
 mod tests {
     use shoal_mocks::{Store as Kept, info};
-    use shoal_types::{ChunkId, MeshId};
+    use shoal_types::ChunkId;
 
     use super::*;
     use crate::membership::role::member_of;

@@ -28,6 +28,14 @@ pub fn next_incarnation(store: &dyn Store, clock: &dyn Clock) -> Result<u64> {
     Ok(next)
 }
 
+/// Whether a peer has ever started on this store. Waits for the disk.
+///
+/// # Errors
+/// Those of the store.
+pub fn has_started(store: &dyn Store) -> Result<bool> {
+    Ok(store.note_get(NOTE)?.is_some())
+}
+
 /// Stores an incarnation that the peer has taken while running.
 pub(super) fn keep(store: &dyn Store, incarnation: u64) -> Result<()> {
     store.note_put(NOTE, &wire::encode(&incarnation)?)

@@ -36,6 +36,12 @@ struct StoredSecrets {
     former: Vec<[u8; 8]>,
 }
 
+impl StoredSecrets {
+    fn knows(&self, given: &SecretText) -> bool {
+        self.secrets.admitting().any(|known| known == given) || self.former.contains(&mark(given))
+    }
+}
+
 fn mark(text: &SecretText) -> [u8; 8] {
     let hash = blake3::derive_key("shoal 2026-11 a former secret of a mesh", text.reveal().as_bytes());
     *hash.first_chunk().unwrap_or(&[0; 8])
@@ -53,9 +59,7 @@ fn kept(store: &dyn Store) -> Result<Option<StoredSecrets>> {
 /// Those of the store.
 pub fn remembered_secrets(store: &dyn Store, given: SecretText) -> Result<Secrets> {
     match kept(store)? {
-        Some(kept) if kept.secrets.admitting().any(|known| *known == given) || kept.former.contains(&mark(&given)) => {
-            Ok(kept.secrets)
-        }
+        Some(kept) if kept.knows(&given) => Ok(kept.secrets),
         Some(_) => {
             // It is the secret of another mesh, or was corrected by hand.
             store.note_put(NOTE, &[])?;
@@ -63,6 +67,14 @@ pub fn remembered_secrets(store: &dyn Store, given: SecretText) -> Result<Secret
         }
         None => Ok(Secrets::first(given)),
     }
+}
+
+/// Whether a secret is one of those that this peer's mesh has had since it first changed it. Waits for the disk.
+///
+/// # Errors
+/// Those of the store.
+pub fn is_remembered_secret(store: &dyn Store, given: &SecretText) -> Result<bool> {
+    Ok(kept(store)?.is_some_and(|kept| kept.knows(given)))
 }
 
 fn keep(store: &dyn Store, before: &Secrets, secrets: &Secrets) -> Result<()> {

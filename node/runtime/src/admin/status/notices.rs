@@ -7,6 +7,9 @@ use shoal_types::{Caller, DiskState, Error, Health, Layout, MemberStatus, PeerId
 
 use crate::services::Services;
 
+/// Giving a member up is offered only after so long an absence: a restart or an update takes less.
+const LOST_AFTER_MS: u64 = 15 * 60_000;
+
 impl Services {
     pub(super) fn notices(
         &self,
@@ -174,17 +177,21 @@ fn of_members(members: &[MemberStatus], unreached: &ImpairedMembers<'_>, outlook
     let delay = format_delay(outlook.removal_secs);
     for member in belonging {
         let name = &member.info.name;
-        let remedy = match outlook.repair_delay_secs {
-            0 => String::new(),
-            _ => format!("; if it is lost for good: shoal leave --lost {name}"),
+        let may_be_lost = member.since_ms >= LOST_AFTER_MS;
+        let remedy = match outlook.repair_delay_secs > 0 && may_be_lost {
+            true => format!("; if it is lost for good: shoal leave --lost {name}"),
+            false => String::new(),
         };
         match member.health {
             Health::Dead | Health::Leaving if decides && outlook.kept.contains(&member.id) => {
                 let state = if member.health == Health::Dead { "is dead" } else { "has stopped" };
+                let remedy = match may_be_lost {
+                    true => format!(", add a peer in its place, or give it up (shoal leave --lost {name})"),
+                    false => String::new(),
+                };
                 notices.push(format!(
                     "{name} {state}; {copies}. It stays a member, since a smaller mesh would bear fewer failures, and \
-                     no space is freed meanwhile: start it again, add a peer in its place, or give it up \
-                     (shoal leave --lost {name})"
+                     no space is freed meanwhile: start it again{remedy}"
                 ));
             }
             Health::Dead if !decides => notices.push(format!("{name} is dead")),
@@ -286,7 +293,10 @@ mod tests {
         let (none, secs) = (&BTreeSet::new(), 15 * 3_600);
         let outlook = Outlook { replicas: 2, repair_delay_secs: secs, removal_secs: secs, ..Outlook::default() };
         for health in [Health::Dead, Health::Leaving] {
-            let members = [member(1, Health::Alive), member(2, Health::Alive), member(3, health)];
+            let mut members = [member(1, Health::Alive), member(2, Health::Alive), member(3, health)];
+            let early = of_members(&members, &ImpairedMembers { unlinked: none, unresponsive: none }, &outlook);
+            assert!(!early[0].contains("--lost"), "{early:?}");
+            members[2].since_ms = LOST_AFTER_MS;
             let told = of_members(&members, &ImpairedMembers { unlinked: none, unresponsive: none }, &outlook);
             let end = format!("for 15 h; if it is lost for good: shoal leave --lost {}", members[2].info.name);
             assert!(told[0].contains("away for 15 h") && told[0].ends_with(&end), "{told:?}");

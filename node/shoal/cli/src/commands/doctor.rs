@@ -8,7 +8,7 @@ use clap::Args;
 use shoal_gateway::view::{ExaminationView, StatusView};
 use shoal_gateway::{ClientError, LocalAccess};
 use shoal_messages::release_of;
-use shoal_types::{Error, Health};
+use shoal_types::{Error, ErrorCode, Health};
 
 use crate::failure::Failure;
 use crate::home::Home;
@@ -114,8 +114,9 @@ fn mesh_findings(status: &StatusView, examinations: &[ExaminationView]) -> Vec<F
     let notices = status.notices.iter().map(|notice| Finding::new("mesh", Grade::Odd, notice, ""));
     findings.extend(notices);
     findings.push(access_finding(status.local_access, this.is_some_and(|this| this.runs_programs)));
+    let addresses = this.map_or(0, |this| this.addresses.len());
     for examination in examinations {
-        findings.extend(member_findings(this.map_or("", |this| &this.version), examination));
+        findings.extend(member_findings(this.map_or("", |this| &this.version), addresses, examination));
     }
     if let Some(lonely) = unreachable_by_all(examinations) {
         findings.push(lonely);
@@ -155,10 +156,19 @@ fn quorum_finding(status: &StatusView, layout: u64) -> Finding {
     }
 }
 
-/// Checks one member's reachability, clock and version.
-fn member_findings(version: &str, examination: &ExaminationView) -> Vec<Finding> {
+/// Checks one member's reachability, clock and version. This peer has so many addresses, and one that works is enough.
+fn member_findings(version: &str, addresses: usize, examination: &ExaminationView) -> Vec<Finding> {
     let name = &examination.name;
     if let Some(error) = &examination.error {
+        if ErrorCode::of_message(error) == Some(ErrorCode::LongPacketsLost) {
+            return vec![Finding::new(
+                "reach",
+                Grade::Wrong,
+                format!("the path to {name} drops long packets: {error}"),
+                "lower the MTU on both machines, as by 'ip link set eth0 mtu 1280', or let ICMP pass between them; \
+                 a VPN or a tunnel is the usual cause, and else a line that is overloaded",
+            )];
+        }
         return vec![Finding::new(
             "reach",
             Grade::Wrong,
@@ -170,7 +180,7 @@ fn member_findings(version: &str, examination: &ExaminationView) -> Vec<Finding>
     let unreachable: Vec<String> =
         examination.unreachable.iter().map(|(address, why)| format!("{address} ({why})")).collect();
     let took = examination.answer_ms.unwrap_or(0.0);
-    if unreachable.is_empty() {
+    if unreachable.is_empty() || unreachable.len() < addresses {
         findings.push(Finding::fine("reach", format!("{name} answers in {took:.1} ms and reaches this peer")));
     } else {
         findings.push(Finding::new(
@@ -213,7 +223,7 @@ fn unreachable_by_all(examinations: &[ExaminationView]) -> Option<Finding> {
     (!dead.is_empty()).then(|| {
         Finding::new(
             "reach",
-            Grade::Odd,
+            Grade::Fine,
             format!("no member reaches this peer at {}", dead.join(", ")),
             "an address that nobody reaches only costs time; others that work are enough",
         )
@@ -242,13 +252,14 @@ mod tests {
         odd.clock_ahead_ms = Some(-90_000);
         odd.version = "2".into();
         odd.unreachable = vec![("10.0.0.1:7400".into(), "no route".into())];
-        let findings = member_findings("1", &odd);
+        let findings = member_findings("1", 1, &odd);
         assert_eq!(findings.len(), 3);
         assert!(findings.iter().all(|finding| finding.grade == Grade::Odd && !finding.remedy.is_empty()));
         assert!(findings.iter().any(|finding| finding.what.contains("90.0 s behind")), "{findings:?}");
+        assert_eq!(member_findings("1", 2, &odd)[0].grade, Grade::Fine, "its other address works");
         let dead = ExaminationView { error: Some("no answer".into()), ..view("dead") };
-        assert!(matches!(&member_findings("1", &dead)[..], [finding] if finding.grade == Grade::Wrong));
-        assert!(matches!(&member_findings("1", &view("well"))[..], [finding] if finding.grade == Grade::Fine));
+        assert!(matches!(&member_findings("1", 1, &dead)[..], [finding] if finding.grade == Grade::Wrong));
+        assert!(matches!(&member_findings("1", 1, &view("well"))[..], [finding] if finding.grade == Grade::Fine));
     }
 
     #[test]

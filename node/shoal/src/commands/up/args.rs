@@ -48,8 +48,8 @@ pub(crate) struct UpArgs {
     #[arg(long, env = DIR_VAR, value_name = "DIR")]
     pub(super) dir: Option<PathBuf>,
 
-    /// Where it listens for other peers; port 0 takes any free one [default: 0.0.0.0:7400, or the next port where
-    /// that is taken].
+    /// Where it listens for other peers; port 0 takes any free one [default: port 7400 of all addresses, IPv6
+    /// too, or the next port where that is taken].
     #[arg(long, value_name = "ADDR", value_parser = ports::parse_address)]
     pub(super) listen: Option<SocketAddr>,
 
@@ -66,7 +66,7 @@ pub(crate) struct UpArgs {
     pub(super) join: Vec<String>,
 
     /// Join by what 'shoal invite' printed: the line itself, a file that holds it, or - for standard input.
-    /// Without a value it is asked for.
+    /// Without a value it is asked for. With --detach the command fails, and changes nothing, unless it joins that mesh.
     #[arg(long, env = INVITE_VAR, hide_env_values = true, value_name = "INVITE", num_args = 0..=1)]
     #[arg(default_missing_value = "-")]
     pub(super) invite: Option<String>,

@@ -1,15 +1,46 @@
-//! Reads the invite of `shoal up`, and keeps it out of the process list.
+//! Reads the invite of `shoal up`, keeps it out of the process list, and finds its mesh.
 
 use std::ffi::OsString;
 use std::io::{BufRead, IsTerminal, Read};
 
 use shoal_cli::failure::Failure;
+use shoal_cli::home::{Home, SECRET_VAR};
 use shoal_cli::invite::{self, Invite};
+use shoal_mesh::host::{Invitation, Patience, PeerStore, listening_addresses};
+use shoal_types::Error;
 
-use super::restart;
+use super::{UpArgs, restart};
 
 /// The environment variable that may hold an invite.
 pub(super) const INVITE_VAR: &str = "SHOAL_INVITE";
+
+impl UpArgs {
+    /// Makes the store ready for the invite's mesh. Also returns whether the peer is new there.
+    pub(super) async fn accept_invite(&self, given: &Invite, own: PeerStore) -> Result<(PeerStore, bool), Failure> {
+        let secret = Home::given_secret(self.secret_file.as_deref(), Some(given))?.unwrap_or_default();
+        let is_overridden = secret != given.secret;
+        let invitation = Invitation {
+            invite: Invite { addresses: given.addresses.iter().chain(&self.join).cloned().collect(), secret },
+            own_ports: listening_addresses(self.listen).iter().map(|address| address.port()).collect(),
+            patience: if self.detached { Patience::Bounded } else { Patience::Endless },
+        };
+        match invitation.accept(own).await {
+            Ok((own, returns)) => Ok((own, !returns)),
+            Err(error) if is_overridden => Err(not_joined(error).hinting(format!(
+                "{SECRET_VAR} or --secret-file goes before the invite's secret, and differs from it"
+            ))),
+            Err(error) => Err(not_joined(error)),
+        }
+    }
+}
+
+/// Gives a start that ends outside the invite's mesh the exit code for that.
+pub(super) fn not_joined(error: Error) -> Failure {
+    match error {
+        Error::Invalid { what, hint } => Failure::mesh(what, hint),
+        other => other.into(),
+    }
+}
 
 /// Reads the invite from the argument, a file or stdin.
 ///
