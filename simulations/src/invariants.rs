@@ -5,6 +5,7 @@ mod calm;
 mod copies_wanted;
 mod durable;
 mod failed_writes;
+mod false_deaths;
 mod jobs;
 mod jobs_go_on;
 mod leaks;
@@ -63,6 +64,7 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(witnessed::ReadsAreWhole::default()),
         Box::new(witnessed::SyncedStays::default()),
         Box::new(membership::MembershipConverges::default()),
+        Box::new(false_deaths::NoFalseDeaths::default()),
         Box::new(same_owners::SameOwners::default()),
         Box::new(linearizable::Linearizable::default()),
         Box::new(witnessed::HistoryIsKept::default()),

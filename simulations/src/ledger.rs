@@ -10,8 +10,11 @@ mod layouts;
 mod registers;
 pub(crate) mod streams;
 
+use std::time::Duration;
+
 use shoal_types::ChunkId;
 
+use crate::host::HostId;
 use crate::workload;
 
 pub(crate) use appends::{Appended, Read};
@@ -32,6 +35,16 @@ pub(crate) struct Ledger {
     pub(crate) registers: Registers,
     pub(crate) streams: streams::Streams,
     pub(crate) looks: Looks,
+    /// Of peers that were up, and are not judged yet.
+    pub(crate) deaths: Vec<DeclaredDeath>,
+}
+
+/// One peer has taken another for dead.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct DeclaredDeath {
+    pub(crate) at: Duration,
+    pub(crate) by: HostId,
+    pub(crate) of: HostId,
 }
 
 /// How often it was looked for what had been acknowledged.

@@ -35,6 +35,7 @@ mod host;
 mod invariants;
 mod joining;
 mod ledger;
+mod mistakes;
 mod network;
 mod panics;
 #[cfg(test)]

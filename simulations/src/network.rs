@@ -60,6 +60,8 @@ pub(crate) struct Network {
     pub(crate) config: NetworkConfig,
     rules: BTreeMap<RuleId, Rule>,
     next_rule: u64,
+    /// The rules that were lifted, and when.
+    lifted: Vec<(Duration, Rule)>,
     pub(crate) links: Links,
     pub(crate) calls: Calls,
     pub(crate) pipes: Pipes,
@@ -75,6 +77,7 @@ impl Network {
             config,
             rules: BTreeMap::new(),
             next_rule: 0,
+            lifted: Vec::new(),
             links: Links::default(),
             calls: Calls::default(),
             pipes: Pipes::default(),
@@ -91,8 +94,17 @@ impl Network {
         RuleId(self.next_rule)
     }
 
-    pub(crate) fn remove_rule(&mut self, rule: RuleId) -> Option<Rule> {
-        self.rules.remove(&rule)
+    pub(crate) fn remove_rule(&mut self, rule: RuleId, now: Duration) -> Option<Rule> {
+        let rule = self.rules.remove(&rule)?;
+        self.lifted.push((now, rule.clone()));
+        Some(rule)
+    }
+
+    /// Whether the way between two hosts has been direct, and has lost and delayed nothing, from a time on.
+    pub(crate) fn is_undisturbed_since(&self, one: HostId, other: HostId, since: Duration) -> bool {
+        let lifted = self.lifted.iter().rev().take_while(|(at, _)| *at >= since).map(|(_, rule)| rule);
+        let is_sound = self.config.within_zone.loss == 0.0 && self.links.nats.count == 0 && self.sites.is_empty();
+        is_sound && !lifted.chain(self.rules.values()).any(|rule| rule.concerns(one, other))
     }
 
     /// Rules that have ever been in force, and how many are.

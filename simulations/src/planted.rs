@@ -5,10 +5,10 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::thread;
 
-use shoal_runtime::InjectedBug;
+use shoal_runtime::{InjectedBug, InjectedMemberBug};
 
 use crate::report::Report;
-use crate::{STACK_BYTES, Scenario, Simulation};
+use crate::{Origin, Replay, STACK_BYTES, Scenario, Simulation};
 
 /// No bug may need more seeds than this.
 const SEEDS_MAX: u64 = 60;
@@ -23,6 +23,7 @@ const WRONG_VIEW: &[&str] = &["views-are-right", "windows-once"];
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Bug {
     Runtime(InjectedBug),
+    Member(InjectedMemberBug),
     /// [`crate::ComputeConfig::mixes_attempts`].
     MixesAttempts,
 }
@@ -48,20 +49,28 @@ macro_rules! scenario {
 
 impl Bug {
     fn all() -> Vec<Self> {
-        InjectedBug::ALL.iter().copied().map(Self::Runtime).chain([Self::MixesAttempts]).collect()
+        let members = [InjectedMemberBug::IgnoresWitnesses, InjectedMemberBug::BelievesDeaths].map(Self::Member);
+        InjectedBug::ALL.iter().copied().map(Self::Runtime).chain(members).chain([Self::MixesAttempts]).collect()
     }
 
     fn name(self) -> &'static str {
         match self {
             Self::Runtime(planted) => planted.as_str(),
+            Self::Member(InjectedMemberBug::IgnoresWitnesses) => "ignores-witnesses",
+            Self::Member(_) => "believes-deaths",
             Self::MixesAttempts => "mixes-attempts",
         }
     }
 
     fn case(self) -> Case {
         let case = |scenario, invariants, first, seeds| Case { scenario, invariants, first, seeds };
-        let Self::Runtime(planted) = self else {
-            return case(scenario!("broken-links"), &["jobs-end-right"], 1001, 24);
+        let planted = match self {
+            Self::Runtime(planted) => planted,
+            Self::Member(InjectedMemberBug::IgnoresWitnesses) => {
+                return case(scenario!("operators"), &["synced-stays", "linearizable"], 1, 12);
+            }
+            Self::Member(_) => return case(scenario!("laptops"), &["no-false-deaths"], 1, 12),
+            Self::MixesAttempts => return case(scenario!("broken-links"), &["jobs-end-right"], 1001, 24),
         };
         match planted {
             InjectedBug::PromiseNotSynced => case(scenario!("power-cuts"), &["linearizable"], 1, 24),
@@ -107,9 +116,10 @@ impl Bug {
 
     /// A run with the bug in it, at all peers.
     fn simulation(self, seed: u64) -> Simulation {
-        let mut simulation = Simulation::new(Scenario::parse(self.case().scenario).unwrap(), seed);
+        let mut simulation = simulation_of(self.case().scenario, seed);
         match self {
             Self::Runtime(planted) => simulation.planted = Some(planted),
+            Self::Member(planted) => simulation.planted_member_bug = Some(planted),
             Self::MixesAttempts => simulation.mixes_attempts = true,
         }
         simulation
@@ -146,7 +156,7 @@ impl Bug {
             return Err(format!("{name}: none of {seeds} seeds from {first} on shows it; others: {others}"));
         };
         let violation = &found.violations[0];
-        let without = Simulation { planted: None, mixes_attempts: false, ..simulation };
+        let without = Simulation { planted: None, planted_member_bug: None, mixes_attempts: false, ..simulation };
         let clean = without.run().unwrap();
         match clean.violations.first() {
             Some(real) => {
@@ -156,6 +166,10 @@ impl Bug {
             None => Ok(format!("{name}: {} at the {}. seed, {}", violation.invariant, search.tried, found.seed)),
         }
     }
+}
+
+fn simulation_of(scenario: &str, seed: u64) -> Simulation {
+    Replay::new(Origin::named("planted.toml"), seed).simulation(|_| Ok(scenario.into())).unwrap()
 }
 
 struct Search {
@@ -190,6 +204,14 @@ fn a_swarm_finds_every_planted_bug_and_nothing_where_there_is_none() {
     assert_eq!(judged.len(), Bug::all().len());
     let missed: Vec<&String> = judged.iter().filter_map(|(_, judged)| judged.as_ref().err()).collect();
     assert!(missed.is_empty(), "{missed:#?}");
+}
+
+#[test]
+fn a_mesh_survives_its_operators_and_their_laptops() {
+    for scenario in [scenario!("operators"), scenario!("laptops")] {
+        let report = crate::on_own_stack(|| simulation_of(scenario, 1).run()).unwrap().unwrap();
+        assert!(report.violations.is_empty(), "{:?}", report.violations);
+    }
 }
 
 #[test]

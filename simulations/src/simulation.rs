@@ -13,7 +13,7 @@ use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 
 use futures::FutureExt;
-use shoal_runtime::{Bounds, InjectedBug, Timing};
+use shoal_runtime::{Bounds, InjectedBug, InjectedMemberBug, Timing};
 use shoal_types::Result;
 
 use crate::disk::DiskConfig;
@@ -55,6 +55,8 @@ pub struct Simulation {
     pub mixes_attempts: bool,
     /// Tell the story on standard error as it happens.
     pub aloud: bool,
+    /// Another bug to be found.
+    pub(crate) planted_member_bug: Option<InjectedMemberBug>,
     /// Where the scenario comes from, for the line that replays the run.
     pub(crate) source: Source,
 }
@@ -77,7 +79,16 @@ impl Simulation {
 
     fn of(source: Source, scenario: Scenario, seed: u64) -> Self {
         let scenario = scenario.for_seed(seed);
-        Self { scenario, seed, only: None, planted: None, mixes_attempts: false, aloud: false, source }
+        Self {
+            scenario,
+            seed,
+            only: None,
+            planted: None,
+            mixes_attempts: false,
+            aloud: false,
+            planted_member_bug: None,
+            source,
+        }
     }
 
     /// The faults of the run, in the order of time.
@@ -203,6 +214,7 @@ impl Simulation {
         });
         let world = World::build(self.seed, config, network, specs.collect());
         world.state().trace.aloud = self.aloud;
+        world.state().planted_member_bug = self.planted_member_bug;
         world.state().network.sites = SiteLines::new(&scenario.sites);
         world.make_guests(scenario.guests);
         if scenario.formed {
@@ -239,7 +251,11 @@ impl Simulation {
         world.state().watch.begin(begun);
         world.tell(None, "the mesh is there, with its data");
         let strikes = self.strikes();
-        world.state().ledger.jobs.are_deaths_lone = invariants::are_deaths_lone(scenario, &strikes);
+        world.state().ledger.jobs.are_deaths_lone =
+            self.source.mistakes.is_empty() && invariants::are_deaths_lone(scenario, &strikes);
+        for (number, mistake) in self.source.mistakes.iter().enumerate() {
+            mistake.schedule(world, scenario, number);
+        }
         for strike in strikes {
             samples.mark(begun, &strike);
             strike.schedule(world);

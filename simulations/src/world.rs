@@ -73,6 +73,7 @@ pub(crate) struct State {
     pub(crate) watch: Watch,
     /// What its peers log.
     pub(crate) voice: Voice,
+    pub(crate) planted_member_bug: Option<shoal_runtime::InjectedMemberBug>,
     /// A user's tasks, which the peers then have in the place of the simulated engine.
     pub(crate) tasks: Option<shoal_tasks::Tasks>,
 }
@@ -92,6 +93,7 @@ impl World {
             stopped: false,
             watch: Watch::default(),
             voice: Voice::default(),
+            planted_member_bug: None,
             tasks: None,
         };
         Self(Arc::new(Shared { seed, config, state: Mutex::new(state) }))

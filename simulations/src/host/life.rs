@@ -8,7 +8,7 @@ use shoal_messages::Capabilities;
 use shoal_ports::{Inbound, Ports, Store};
 use shoal_runtime::{Peer, PeerConfig, StopReason, next_incarnation, remembered_role, remembered_secrets};
 use shoal_store::{LocalStore, StoreConfig};
-use shoal_types::{PeerInfo, Result, RoleChange, SecretText};
+use shoal_types::{PeerId, PeerInfo, Result, RoleChange, SecretText};
 use tokio::sync::mpsc;
 
 use super::{Host, HostId, Incarnation, Running};
@@ -109,15 +109,7 @@ impl World {
             let host = &state.hosts[id.index()];
             (host.id, host.incarnations, host.slowness.clone())
         };
-        let salt = *blake3::keyed_hash(peer.as_bytes(), &number.to_le_bytes()).as_bytes();
-        let config = StoreConfig {
-            reserve_bytes: Some(0),
-            cache_bytes: CACHE_BYTES,
-            register_cache_bytes: CACHE_BYTES,
-            register_log_bytes: REGISTER_LOG_BYTES,
-            ..StoreConfig::new(peer, salt)
-        };
-        let store: Arc<dyn Store> = match LocalStore::open(disk, config) {
+        let store: Arc<dyn Store> = match LocalStore::open(disk, store_config(peer, number)) {
             Ok(store) => Arc::new(WitnessedStore::new(self.clone(), id, Arc::new(store))),
             Err(error) => {
                 self.tell(Some(id), format!("its store does not open: {error}"));
@@ -168,8 +160,9 @@ impl World {
         info.version = capabilities.version(&info.version);
         let mut state = self.state();
         let now = state.heap.now();
-        let host = &mut state.hosts[id.index()];
         let mut config = PeerConfig::new(info.clone());
+        state.planted_member_bug.into_iter().for_each(|bug| config.plant_member_bug(bug));
+        let host = &mut state.hosts[id.index()];
         config.secrets = secrets;
         config.timing = self.config().timing.clone();
         config.bounds = self.config().bounds.clone();
@@ -190,6 +183,15 @@ impl World {
         });
         state.trace.line(now, Some(id), "starts".into());
         Some(Birth { capabilities, config, ports, inbound, incarnation })
+    }
+
+    /// Opens the store of a host that is down.
+    pub(crate) fn open_store(&self, id: HostId) -> Result<Arc<dyn Store>> {
+        let (disk, config) = {
+            let host = &self.state().hosts[id.index()];
+            (host.disk.mount(), store_config(host.id, !host.incarnations))
+        };
+        Ok(Arc::new(LocalStore::open(disk, config)?))
     }
 
     fn started(&self, id: HostId, number: u64, peer: Peer) {
@@ -346,6 +348,17 @@ impl World {
         if lost_power {
             self.crash(id, Death::Power);
         }
+    }
+}
+
+fn store_config(peer: PeerId, incarnation: u64) -> StoreConfig {
+    let salt = *blake3::keyed_hash(peer.as_bytes(), &incarnation.to_le_bytes()).as_bytes();
+    StoreConfig {
+        reserve_bytes: Some(0),
+        cache_bytes: CACHE_BYTES,
+        register_cache_bytes: CACHE_BYTES,
+        register_log_bytes: REGISTER_LOG_BYTES,
+        ..StoreConfig::new(peer, salt)
     }
 }
 

@@ -57,6 +57,11 @@ impl Calm {
         self.network
     }
 
+    /// Since when this host has been up and at its usual speed, if it is.
+    pub(super) fn up_since(&self, host: HostId) -> Option<Duration> {
+        self.hosts.get(host.index())?.since
+    }
+
     /// Since when this host and the network have been whole, if they are.
     pub(super) fn host_since(&self, host: HostId) -> Option<Duration> {
         self.hosts.get(host.index())?.since.map(|since| since.max(self.network))

@@ -76,6 +76,11 @@ impl Rule {
         }
     }
 
+    pub(super) fn concerns(&self, a: HostId, b: HostId) -> bool {
+        let (Self::Block { from, to } | Self::Worse { between: from, and: to, .. }) = self;
+        from.contains(a) && to.contains(b) || from.contains(b) && to.contains(a)
+    }
+
     /// Whether lines are slower by it.
     pub(crate) fn slows_lines(&self) -> bool {
         matches!(self, Self::Worse { by: LinkQuality { bandwidth: Some(_), .. }, .. })

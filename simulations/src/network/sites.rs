@@ -41,6 +41,10 @@ impl SiteLines {
         Self(sites.iter().map(line).collect())
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Carries a packet between two zones. Returns how long that takes; `None` within one site.
     pub(super) fn cross(&mut self, from: &String, to: &String, bytes: u64, now: Duration) -> Option<Duration> {
         let (mut latency, mut slowest) = (Duration::ZERO, None);

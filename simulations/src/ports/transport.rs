@@ -9,6 +9,7 @@ use shoal_types::wire::{FRAME_BYTES_MAX, GOSSIP_BYTES_MAX};
 use shoal_types::{Error, PeerId, PeerInfo, Result, Secrets};
 
 use crate::host::{HostId, Incarnation};
+use crate::ledger::DeclaredDeath;
 use crate::world::World;
 
 /// How long the other side has to take a flow. As in the real transport.
@@ -150,6 +151,12 @@ impl Transport for TransportPort {
             return;
         };
         self.world.state().hosts[self.here().index()].known.remove(host);
+        // A peer forgets only those that it takes for dead.
+        if self.world.state().hosts[host.index()].is_up() {
+            let death = DeclaredDeath { at: self.world.now(), by: self.here(), of: host };
+            self.world.state().ledger.deaths.push(death);
+            self.world.tell(Some(self.here()), format!("takes {host} for dead, which runs"));
+        }
         self.world.close_link(self.here(), host);
     }
 

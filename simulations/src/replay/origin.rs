@@ -2,6 +2,7 @@ use std::path::Path;
 
 use shoal_types::{Error, Result};
 
+use crate::mistakes::{Mistake, parse_with_mistakes};
 use crate::scenario::{Bytes, JobEntry, Scenario, Share, Span};
 
 /// Where a scenario comes from, and what is changed in it, in the order of the
@@ -33,9 +34,9 @@ impl Origin {
     ///
     /// There is no such scenario, or a file cannot be read or is wrong.
     pub(crate) fn source(&self, read: impl Fn(&str) -> Result<String>) -> Result<Source> {
-        let base = match Scenario::named(&self.scenario) {
-            Some(scenario) => scenario,
-            None if is_path(&self.scenario) => Scenario::parse_file(&self.scenario, &read(&self.scenario)?)?,
+        let (base, mistakes) = match Scenario::named(&self.scenario) {
+            Some(scenario) => (scenario, Vec::new()),
+            None if is_path(&self.scenario) => parse_with_mistakes(&self.scenario, &read(&self.scenario)?)?,
             None => {
                 let names: Vec<&str> = Scenario::names().into_iter().map(|(name, _)| name).collect();
                 return Err(Error::invalid(
@@ -45,7 +46,7 @@ impl Origin {
             }
         };
         let job = self.job.as_ref().map(|path| job(path, &read(path)?)).transpose()?;
-        Ok(Source { origin: self.clone(), base, job })
+        Ok(Source { origin: self.clone(), base, job, mistakes })
     }
 }
 
@@ -55,6 +56,7 @@ pub(crate) struct Source {
     pub(crate) origin: Origin,
     base: Scenario,
     job: Option<JobEntry>,
+    pub(crate) mistakes: Vec<Mistake>,
 }
 
 impl Source {
@@ -63,7 +65,7 @@ impl Source {
     pub(crate) fn of(scenario: &Scenario) -> Self {
         let shipped = Scenario::names().into_iter().find(|(name, _)| Scenario::named(name).as_ref() == Some(scenario));
         let name = shipped.map_or_else(|| scenario.title.clone(), |(name, _)| name.to_owned());
-        Self { origin: Origin::named(name), base: scenario.clone(), job: None }
+        Self { origin: Origin::named(name), base: scenario.clone(), job: None, mistakes: Vec::new() }
     }
 
     /// The scenario as it is run.

@@ -60,7 +60,8 @@ impl World {
 
     pub(crate) fn lift(&self, rule: RuleId) {
         let mut state = self.state();
-        if state.network.remove_rule(rule).is_some_and(|rule| rule.slows_lines()) {
+        let now = state.heap.now();
+        if state.network.remove_rule(rule, now).is_some_and(|rule| rule.slows_lines()) {
             state.lines_changed();
         }
     }

@@ -62,9 +62,12 @@ fn a_member_that_is_given_up_frees_full_disks_and_joins_again_if_it_returns() {
             mesh.world.state().hosts[host].disk.set_free_bytes(Some(4096));
         }
         mesh.pass(3 * GRACE).await;
-        let peer = mesh.peer(0);
-        let notices = mesh.ask(async move { peer.status().await }).await.unwrap().notices;
-        assert!(notices.iter().any(|notice| notice.contains("shoal leave --lost peer-2")), "{notices:?}");
+        for (after_secs, is_offered) in [(0, false), (900, true)] {
+            mesh.pass(std::time::Duration::from_secs(after_secs)).await;
+            let peer = mesh.peer(0);
+            let notices = mesh.ask(async move { peer.status().await }).await.unwrap().notices;
+            assert_eq!(notices.iter().any(|it| it.contains("shoal leave --lost peer-2")), is_offered, "{notices:?}");
+        }
         assert_eq!((members(&mesh).len(), mesh.copies()), (3, 6 * CHUNKS));
 
         mesh.peer(1).remove_lost(id(&mesh, 2)).unwrap();

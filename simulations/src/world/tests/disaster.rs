@@ -41,7 +41,7 @@ pub(super) fn cut(mesh: &Mesh, some: &[u32], others: &[u32]) -> impl FnOnce() + 
     let set = |hosts: &[u32]| HostSet::of(hosts.iter().copied().map(HostId));
     let block = |from, to| mesh.world.state().network.add_rule(Rule::Block { from: set(from), to: set(to) });
     let (rules, world) = ([block(some, others), block(others, some)], mesh.world.clone());
-    move || rules.into_iter().for_each(|rule| drop(world.state().network.remove_rule(rule)))
+    move || rules.into_iter().for_each(|rule| world.lift(rule))
 }
 
 #[test]
