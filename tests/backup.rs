@@ -28,8 +28,8 @@ const QUERIES: &str = "
 
 /// The blocks of shell below a heading of the manual.
 fn commands_below(heading: &str) -> Vec<String> {
-    let page = std::fs::read_to_string(format!("{ROOT}/docs/operations.md")).unwrap();
-    let section = page.split_once(&format!("\n### {heading}\n")).unwrap().1.split("\n##").next().unwrap();
+    let page = std::fs::read_to_string(format!("{ROOT}/docs/backups.md")).unwrap();
+    let section = page.split_once(&format!("\n## {heading}\n")).unwrap().1.split("\n##").next().unwrap();
     section.split("```sh\n").skip(1).map(|block| block.split_once("```").unwrap().0.to_owned()).collect()
 }
 
@@ -67,28 +67,105 @@ fn contents(gateway: &str) -> (String, Value, Value) {
     (ok(&["sql", QUERIES, "--format", "csv"]), buckets, json(&["ls", "raw/", "--json"])[0]["read"].clone())
 }
 
+fn csv(peer: &Peer, sql: &str) -> String {
+    peer.ok(&["sql", sql, "--format", "csv"])
+}
+
 #[test]
-#[ignore = "needs jq"]
-fn an_export_fills_a_new_mesh_with_objects_tables_streams_and_settings() {
-    let [backup, restore, restore_table] = &commands_below("An export")[..] else { panic!("three blocks") };
-    let (old, new) = (Mesh::of(1), Mesh::of(1));
+fn a_backup_fills_a_new_mesh_with_objects_tables_streams_and_settings() {
+    let [backup, restore, restore_table] =
+        ["Back up", "Restore a mesh", "Restore a table"].map(|heading| commands_below(heading).concat());
+    let (old, new) = (Mesh::of(1), Mesh::of(2));
     let at = |peer: &Peer, commands: &str| shell(commands, old.dir.path(), &peer.dir);
     let (first, second) = (&old.peers[0], &new.peers[0]);
-    fill(&old);
-    at(first, backup).unwrap();
-    assert!(at(first, backup).unwrap_err().contains("new folder"));
-    assert!(at(first, restore).unwrap_err().contains("not empty"));
+    let token = fill(&old);
+    // Replayed statements gave the view other days.
+    csv(first, "SET TimeZone = 'Asia/Tokyo'; CREATE MATERIALIZED VIEW live.days AS
+        SELECT CAST(TIMESTAMPTZ '2026-03-01 20:00:00Z' + price * INTERVAL '1 second' AS DATE) AS day FROM live.bids WHERE price < 9");
+    csv(first, "CREATE SOURCE live.hooked (n INT) WITH (connector = 'files', path = 'inbox/', format = 'csv')");
+    at(first, &backup.replace("--keep", "--keys --keep")).unwrap();
+    assert!(at(first, &restore).unwrap_err().contains("not empty"));
+    assert!(at(second, &backup).unwrap_err().contains("another mesh"));
 
-    let left = at(second, restore).unwrap();
-    assert!(left.contains("CREATE SINK live.archive") && left.contains("the key ada"), "{left}");
-    assert_eq!(contents(&second.gateway), contents(&first.gateway));
-    at(second, &format!("{} --resume", restore.trim())).unwrap();
-    assert_eq!(contents(&second.gateway), contents(&first.gateway));
-    second.ok(&["sql", "UNDROP TABLE shop.gone; INSERT INTO shop.orders FROM shop.orders"]);
+    let all = |peer: &Peer| (contents(&peer.gateway), csv(peer, "FROM live.days"), peer.ok(&["ls", "--versions", "raw/"]));
+    for options in ["--keys", "--keys --resume"] {
+        at(second, &format!("{} {options}", restore.trim())).unwrap();
+        assert_eq!(all(second), all(first));
+    }
+    said(&["ls"], isolated(SHOAL).args(["ls", "--peer", &second.gateway]).env("SHOAL_KEY", token).output().unwrap());
+    csv(second, "UNDROP TABLE shop.gone; INSERT INTO shop.orders FROM shop.orders; INSERT INTO live.bids VALUES (3, NULL)");
+    let count = ["sql", "SELECT count(*) AS n, count(DISTINCT price) AS d FROM shop.prices", "--format", "csv"];
+    wait("the sink to go on", || (second.shoal(&count).stdout == b"n,d\n3,3\n").then_some(()));
 
-    first.ok(&["sql", "TRUNCATE shop.orders"]);
-    at(first, restore_table).unwrap();
-    assert_eq!(first.ok(&["sql", "SELECT n FROM shop.orders_monday", "--format", "csv"]), "n\n2\n");
+    csv(first, "TRUNCATE shop.orders");
+    at(first, &restore_table).unwrap();
+    assert_eq!(csv(first, "SELECT n FROM shop.orders_then"), "n\n2\n");
+    assert!(at(first, &restore_table).unwrap_err().contains("not empty"));
+}
+
+#[test]
+fn a_backup_copies_only_what_is_new_and_tells_its_damage() {
+    let mesh = Mesh::of(1);
+    let (peer, folder) = (&mesh.peers[0], mesh.path("saved"));
+    let put = |name: &str, byte: u8| peer.ok(&["put", &mesh.file("content", &[byte; 10_000]), name]);
+    let back_up = |more: &[&str]| peer.json(&[&["backup", &folder, "--json"], more].concat());
+    put("b/one", 1);
+    put("b/two", 2);
+    assert_eq!(back_up(&[])["copied_chunks"], 2);
+    put("b/two", 3);
+    let second = back_up(&["--keep", "1"]);
+    assert_eq!([&second["copied_chunks"], &second["removed_snapshots"], &second["freed_bytes"]], [1, 1, 10_000]);
+
+    let hash = blake3::hash(&[1; 10_000]).to_hex();
+    let file = format!("chunks/{}/{hash}", &hash[..2]);
+    std::fs::write(format!("{folder}/{file}"), [0; 10_000]).unwrap();
+    let damaged = |args: &[&str]| {
+        let output = peer.shoal(&[args, &[&folder, "--json"]].concat());
+        assert_eq!(output.status.code(), Some(4), "{output:?}");
+        serde_json::from_slice::<Value>(&output.stdout).unwrap()
+    };
+    let checked = damaged(&["backup", "--check"]);
+    assert_eq!([&checked["bad_files"][0], &checked["affected"][0]], [&file, "b/one"]);
+    assert_eq!(damaged(&["restore", "--only", "b", "--as", "c"])["lost"][0], "c/one");
+    assert_eq!(peer.ok(&["cat", "c/two"]).into_bytes(), [3; 10_000]);
+
+    std::fs::remove_file(format!("{folder}/{file}")).unwrap();
+    assert_eq!(back_up(&[])["copied_chunks"], 1);
+    peer.ok(&["backup", &folder, "--check"]);
+    assert!(peer.fails(1, &["backup", mesh.dir.path().to_str().unwrap()]).contains("other files"));
+}
+
+#[test]
+fn a_backup_goes_to_a_store_and_comes_back() {
+    let (mesh, vault) = (Mesh::of(1), Mesh::with(1, &["--s3", "127.0.0.1:0"]));
+    let (peer, store) = (&mesh.peers[0], &vault.peers[0]);
+    let exports = store.ok(&["key", "new", "backups", "--env"]);
+    let variables = exports.lines().filter_map(|line| line.strip_prefix("export AWS_")?.split_once('='));
+    let with_store = |args: &[&str]| {
+        let mut command = isolated(SHOAL);
+        command.envs(variables.clone().map(|(name, value)| (format!("AWS_{name}"), value)));
+        said(args, command.args(args).env("SHOAL_PEER", &peer.gateway).output().unwrap())
+    };
+    peer.ok(&["put", &mesh.file("content", &[7; 10_000]), "b/x"]);
+    assert!(with_store(&["backup", "s3://vault/shoal"]).contains("copied 1 new chunk"));
+    assert!(with_store(&["backup", "s3://vault/shoal/", "--keep", "1"]).contains("copied 0 new chunks"));
+    peer.ok(&["rm", "b/x"]);
+    with_store(&["restore", "s3://vault/shoal"]);
+    assert_eq!(peer.ok(&["cat", "b/x"]).into_bytes(), [7; 10_000]);
+}
+
+#[test]
+#[ignore = "needs jq"]
+fn an_export_of_0_4_0_is_restored() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    let restore = |commands: &str| shell(commands, mesh.dir.path(), &peer.dir);
+    let left = restore("tar -xzf tests/released/export-0.4.0.tar.gz -C /backup/; deploy/restore.sh /backup/export");
+    assert!(left.as_ref().unwrap().contains("CREATE SINK live.archive"), "{left:?}");
+    assert!(restore("deploy/restore.sh /backup/export").unwrap_err().contains("not empty"));
+    restore("deploy/restore.sh /backup/export --resume").unwrap();
+    let answers = csv(peer, "SELECT n FROM shop.orders ORDER BY n; FROM live.total; FROM 'raw/zips'");
+    assert_eq!(Vec::from_iter(answers.split_whitespace()), ["n", "1", "2", "total", "4.0", "zip", "1234"]);
 }
 
 /// Stops the peer that runs in the background in a directory.

@@ -117,6 +117,8 @@ ROWS = [
     # Only an admin is told a number.
     Row("GET /v1/gc", ANY_KEY),
     Row("POST /v1/gc", ADMIN, body={"dry_run": True}),
+    Row("GET /v1/backup", ADMIN, "/v1/backup?kind=Bucket"),
+    Row("POST /v1/backup", ADMIN, body={}, status=400),
     Row("POST /v1/recover", ADMIN, body={}),
     Row("POST /v1/members/{who}/role", ADMIN, "/v1/members/self/role", {"weight": 100}, 204),
     Row("DELETE /v1/members/{who}", ADMIN, "/v1/members/self", status=400),

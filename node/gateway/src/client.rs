@@ -3,6 +3,7 @@
 mod actors;
 mod address;
 mod attending;
+mod backups;
 mod credentials;
 mod error;
 mod garbage;

@@ -3,6 +3,7 @@
 mod actors;
 mod appends;
 mod authority;
+mod backups;
 mod buckets;
 mod chunks;
 mod copy;
@@ -93,6 +94,7 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/scrub", post(scrub::scrub).layer(DefaultBodyLimit::max(SCRUB_BYTES_MAX)))
         .route("/v1/gc", get(garbage::waiting).post(garbage::collect).layer(DefaultBodyLimit::max(SCRUB_BYTES_MAX)))
         .route("/v1/recover", post(recover::recover).layer(DefaultBodyLimit::max(RECOVER_BYTES_MAX)))
+        .route("/v1/backup", get(backups::page).post(backups::restore))
         .route("/v1/examinations", get(status::examinations))
         .route("/v1/secret/rotate", post(status::rotate_secret))
         .route("/v1/settings", get(settings::show).patch(settings::change).layer(DefaultBodyLimit::max(ROLE_BYTES_MAX)))

@@ -62,6 +62,8 @@ pub use shoal_objects::metadata::conditional_write::{ConditionalWrite, PutCondit
 pub use shoal_objects::metadata::history::ObjectHistory;
 pub use shoal_objects::metadata::version_id::VersionId;
 pub use shoal_objects::metadata::versions::NoncurrentVersion;
+#[doc(hidden)]
+pub use shoal_objects::objects::backup::{BackupPage, BackupRecord, RecordClass};
 pub use shoal_objects::objects::bucket_records::BucketRemoval;
 pub use shoal_objects::objects::multipart::Upload;
 pub use shoal_objects::objects::multipart::part::{Part, StagedPart};
@@ -73,6 +75,8 @@ pub use shoal_objects::objects::unpublished::UnpublishedObject;
 pub use shoal_objects::repair::scrub::on_demand::ScrubUpdate;
 pub use shoal_ports::{DescriptionDetail, SourceDescription};
 pub use streams::append::APPEND_BYTES_MAX;
+#[doc(hidden)]
+pub use streams::restore::RestoredStream;
 pub use streams::status::LiveReport;
 pub use streams::tail::LogRows;
 pub use streams::watch::LiveVersion;

@@ -20,6 +20,7 @@ mod pipe;
 mod registry;
 mod rename;
 mod requests;
+pub(crate) mod restore;
 mod retention;
 mod shared_reads;
 pub(crate) mod status;

@@ -2,6 +2,7 @@
 
 pub mod append;
 pub(crate) mod append_payload;
+pub mod backup;
 pub mod bucket_records;
 pub(crate) mod copy;
 pub(crate) mod cors;

@@ -2,6 +2,7 @@
 
 mod actors;
 mod admin;
+mod backups;
 mod buckets;
 mod faces;
 mod folders;

@@ -11,6 +11,7 @@ use shoal_types::{Caller, Error, Live, LiveDefinition, LiveKind, LiveRef, Mark, 
 
 use crate::keys::audit;
 use crate::streams::Streams;
+use crate::streams::restore::RestoredStream;
 
 /// The longest definition. It travels with every change of its name.
 const DEFINITION_BYTES_MAX: usize = 128 << 10;
@@ -96,7 +97,8 @@ impl Streams {
             for (name, live) in doomed {
                 was_there = self.erase(&name, &live, request).await?;
             }
-            let released = if was_there { self.release_source(name, &live).await } else { Ok(()) };
+            let releases = was_there && !RestoredStream::is_paused(&live);
+            let released = if releases { self.release_source(name, &live).await } else { Ok(()) };
             if live.definition.kind == LiveKind::Source
                 && live.definition.connector().is_some()
                 && let Ok(errors) = ObjectName::new(format!("{name}.errors"))
@@ -193,7 +195,7 @@ impl Streams {
     }
 
     /// An earlier release cannot read the value. It collects no chunk then, but cannot list the name either.
-    fn require_one_version(&self) -> Result<()> {
+    pub(super) fn require_one_version(&self) -> Result<()> {
         let other = self.members.look(|table| {
             let mut infos = table.live().filter_map(|(_, entry)| entry.info.clone());
             infos.find(|info| !self.jobs.is_own_release(&info.version))

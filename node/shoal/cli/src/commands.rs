@@ -2,6 +2,7 @@
 
 mod actor;
 mod append;
+mod backup;
 mod bucket;
 mod cat;
 mod cp;
@@ -23,6 +24,7 @@ mod ls;
 mod mv;
 mod put;
 mod recover;
+mod restore;
 mod rm;
 mod scrub;
 mod secret;
@@ -61,6 +63,8 @@ pub enum MeshCommand {
     Zone(zone::ZoneArgs),
     Settings(settings::SettingsArgs),
     Recover(recover::RecoverArgs),
+    Backup(backup::BackupArgs),
+    Restore(restore::RestoreArgs),
 }
 
 impl MeshCommand {
@@ -77,6 +81,8 @@ impl MeshCommand {
             Self::Zone(args) => Box::pin(args.run()),
             Self::Settings(args) => Box::pin(args.run()),
             Self::Recover(args) => Box::pin(args.run()),
+            Self::Backup(args) => Box::pin(args.run()),
+            Self::Restore(args) => Box::pin(args.run()),
         }
     }
 }

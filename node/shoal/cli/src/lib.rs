@@ -13,6 +13,7 @@
 #[doc(hidden)]
 pub mod answer;
 mod await_layout;
+mod backup;
 mod batch;
 #[doc(hidden)]
 pub mod browser;

@@ -1,0 +1,52 @@
+//! The records of backups.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
+use reqwest::{Body, Method};
+use shoal_runtime::{BackupPage, BackupRecord};
+use shoal_types::{RegisterPlace, RegisterSpan, wire};
+
+use super::{Client, Result};
+
+/// The longest page, in bytes. Each member adds a frame at most.
+const PAGE_BYTES_MAX: usize = 1 << 30;
+
+impl Client {
+    /// The records of a span after `after`.
+    #[doc(hidden)]
+    pub async fn backup_page(
+        &self,
+        span: &RegisterSpan,
+        after: Option<&RegisterPlace>,
+        with_secrets: bool,
+    ) -> Result<BackupPage> {
+        let mut url = self.url(&["backup"]);
+        url.query_pairs_mut()
+            .append_pair("kind", &format!("{:?}", span.kind))
+            .append_pair("prefix", &span.prefix)
+            .append_pair("secrets", &with_secrets.to_string())
+            .extend_pairs(after.map(|after| ("after", &after.name)))
+            .extend_pairs(after.map(|after| ("after_version", after.version.to_string())));
+        Ok(wire::decode(&self.read_whole(self.request(Method::GET, url), PAGE_BYTES_MAX).await?.0)?)
+    }
+
+    /// Restores a record, with the bytes of its chunks in order.
+    #[doc(hidden)]
+    pub async fn restore_record(
+        &self,
+        record: &BackupRecord,
+        chunks: BoxStream<'static, shoal_types::Result<Bytes>>,
+    ) -> Result<()> {
+        let sent = Arc::new(AtomicU64::new(0));
+        let counted = sent.clone();
+        let body = stream::iter([record.head()]).chain(chunks).inspect_ok(move |piece| {
+            counted.fetch_add(piece.len() as u64, Ordering::Relaxed);
+        });
+        let request = self.request(Method::POST, self.url(&["backup"])).body(Body::wrap_stream(body));
+        self.send_while(request, &|| sent.load(Ordering::Relaxed)).await.map(drop)
+    }
+}

@@ -1,0 +1,132 @@
+//! Writes the records of a backup into a mesh. It replaces nothing.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use futures::{StreamExt, TryStreamExt, stream};
+use indicatif::ProgressBar;
+use shoal_gateway::{Client, ClientError};
+use shoal_runtime::{BackupRecord, RecordClass};
+use shoal_types::{Error, RegisterKey, RegisterKind, RegisterSpan};
+
+use super::capture::{MeshRegisters, Registers};
+use super::folder::BackupFolder;
+use super::selection::is_at;
+use super::{JOBS, persistently};
+use crate::failure::Failure;
+use crate::transfer;
+
+/// Records without chunks that are under way at once. They share the syncs of the peers.
+const SMALL_JOBS: usize = 64;
+
+/// Drops the records that the mesh has already from `steps`. Before it changes anything it refuses a `destination` that
+/// is not empty, or if it `resumes`, one that has something else under a name of the backup.
+pub(crate) async fn skip_present(
+    client: &Client,
+    steps: &mut [Vec<BackupRecord>],
+    destination: Option<&str>,
+    resumes: bool,
+) -> Result<(), Failure> {
+    let has_secrets = steps.iter().flatten().any(|record| RecordClass::of(&record.key) == Some(RecordClass::Secret));
+    let (mesh, mut present) = (MeshRegisters { client, with_secrets: has_secrets }, BTreeMap::new());
+    for kind in RegisterKind::ALL {
+        let records = mesh.list(&RegisterSpan::under(kind, destination.unwrap_or_default())).await?;
+        present.extend(records.into_iter().map(|record| (record.key.clone(), record)));
+    }
+    let is_in_the_way = |key: &&RegisterKey| match key {
+        RegisterKey::Object(name) if RecordClass::of(key) == Some(RecordClass::Data) => {
+            destination.is_none_or(|place| is_at(name.as_str(), place))
+        }
+        _ => false,
+    };
+    if let Some(found) = present.keys().find(is_in_the_way).filter(|_| !resumes) {
+        let (place, remedy) = match destination {
+            Some(place) => (format!("'{place}'"), "restore it beside that with --as NAME"),
+            None => ("the mesh".into(), "start a new mesh, or restore a part with --only NAME"),
+        };
+        return Err(Failure::request(
+            format!("{place} is not empty, so nothing was restored: it has '{found}'"),
+            format!("{remedy}; to go on with a restore, add --resume"),
+        ));
+    }
+    for record in steps.iter().flatten() {
+        match (present.get(&record.key).filter(|found| !found.continues(record)), RecordClass::of(&record.key)) {
+            (Some(_), Some(RecordClass::Secret)) => {
+                let what = "the mesh has keys or credentials of its own, so nothing was restored";
+                return Err(Failure::request(what, "start a new mesh, or leave out --keys"));
+            }
+            (Some(_), Some(RecordClass::Data)) if matches!(record.key, RegisterKey::Object(_)) => {
+                let what = format!("'{}' is not as in the backup, so nothing was restored", record.key);
+                return Err(Failure::request(what, "start a new mesh, or restore a part with --only NAME --as OTHER"));
+            }
+            // Settings that were given to the new mesh stay.
+            _ => {}
+        }
+    }
+    steps.iter_mut().for_each(|step| step.retain(|record| !present.contains_key(&record.key)));
+    Ok(())
+}
+
+/// Writes the records, step by step. Returns those that it has left out, since chunks of them are missing or damaged.
+pub(crate) async fn load(
+    client: &Client,
+    folder: &BackupFolder,
+    steps: &[Vec<BackupRecord>],
+    progress: &ProgressBar,
+) -> Result<Vec<String>, Failure> {
+    let mut sized = Vec::new();
+    for step in steps {
+        let bytes = |record: &BackupRecord| Ok(record.chunks()?.iter().map(|it| u64::from(it.bytes)).sum());
+        sized.push(step.iter().map(|record| Ok((record, bytes(record)?))).collect::<Result<Vec<(_, u64)>, Error>>()?);
+    }
+    transfer::set_total(
+        progress,
+        sized.iter().flatten().map(|(record, bytes)| record.value.len() as u64 + bytes).sum(),
+    );
+    let mut damaged = Vec::new();
+    for step in sized {
+        let jobs = if step.iter().all(|(_, bytes)| *bytes < 1 << 20) { SMALL_JOBS } else { JOBS };
+        let loads = stream::iter(step).map(async |(record, _)| {
+            let is_whole = load_record(client, folder, record, progress).await.map_err(|it| it.about(&record.key))?;
+            Ok::<_, Failure>((!is_whole).then(|| record.key.to_string()))
+        });
+        damaged.extend(loads.buffered(jobs).try_filter_map(async |name| Ok(name)).try_collect::<Vec<_>>().await?);
+    }
+    Ok(damaged)
+}
+
+/// Returns whether the backup has all of its chunks.
+async fn load_record(
+    client: &Client,
+    folder: &BackupFolder,
+    record: &BackupRecord,
+    progress: &ProgressBar,
+) -> Result<bool, Failure> {
+    // The peer only sees that the body breaks off. This has the cause: a failure, or `None` for a bad chunk.
+    let cause: Arc<Mutex<Option<Option<Failure>>>> = Arc::default();
+    let chunks = record.chunks()?;
+    let sent = persistently(async || {
+        let (folder, progress, noted) = (folder.clone(), progress.clone(), cause.clone());
+        let body = stream::iter(chunks.clone()).then(move |chunk| {
+            let (folder, progress, noted) = (folder.clone(), progress.clone(), noted.clone());
+            async move {
+                match folder.read_chunk(chunk.id).await {
+                    Ok(Some(bytes)) => {
+                        progress.inc(bytes.len() as u64);
+                        Ok(bytes)
+                    }
+                    unread => {
+                        *noted.lock().unwrap_or_else(PoisonError::into_inner) = Some(unread.err());
+                        Err(Error::Cancelled)
+                    }
+                }
+            }
+        });
+        let sent = client.restore_record(record, body.boxed()).await;
+        if cause.lock().unwrap_or_else(PoisonError::into_inner).is_some() { Ok::<_, ClientError>(()) } else { sent }
+    });
+    sent.await?;
+    progress.inc(record.value.len() as u64);
+    let cause = cause.lock().unwrap_or_else(PoisonError::into_inner).take();
+    cause.map_or(Ok(true), |failure| failure.map_or(Ok(false), Err))
+}

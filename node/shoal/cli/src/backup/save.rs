@@ -1,0 +1,105 @@
+//! Adds a snapshot of a mesh to a backup.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::{StreamExt, TryStreamExt, stream};
+use indicatif::ProgressBar;
+use serde::Serialize;
+use shoal_gateway::{Client, ClientError};
+use shoal_types::{ChunkId, Error};
+
+use super::capture::{MeshRegisters, capture};
+use super::folder::{BackupFolder, chunk_file};
+use super::snapshot::{Contents, Snapshot, SnapshotName, chunks_of};
+use super::{JOBS, persistently};
+use crate::failure::Failure;
+use crate::{timestamps, transfer};
+
+/// How often the mesh is read again because chunks were collected while others were copied. Each round is shorter.
+const ROUNDS: u32 = 5;
+
+/// The outcome of a backup.
+#[derive(Debug, Serialize)]
+pub(crate) struct SaveReport {
+    pub(crate) snapshot: String,
+    #[serde(flatten)]
+    pub(crate) contents: Contents,
+    pub(crate) copied_chunks: u64,
+    pub(crate) copied_bytes: u64,
+    /// What it lacks because the mesh has lost chunks of it.
+    pub(crate) lost: Vec<String>,
+}
+
+/// Copies the chunks that the folder lacks, and then writes the snapshot.
+pub(crate) async fn save(
+    client: &Client,
+    folder: &BackupFolder,
+    mesh: String,
+    with_secrets: bool,
+    progress: &ProgressBar,
+) -> Result<SaveReport, Failure> {
+    let (mut saved, mut copied, mut missing) = (folder.chunks().await?, BTreeMap::new(), BTreeSet::new());
+    let mut round = 1;
+    let (made_ms, records) = loop {
+        progress.set_message("listing");
+        let (made_ms, records) = (timestamps::now_ms(), capture(&MeshRegisters { client, with_secrets }).await?);
+        let mut wanted = chunks_of(&records)?;
+        wanted.retain(|id, bytes| saved.get(id) != Some(bytes));
+        progress.set_message("copying");
+        transfer::set_total(progress, progress.position() + wanted.values().sum::<u64>());
+        let missed_before = std::mem::replace(&mut missing, copy_chunks(client, folder, &wanted, progress).await?);
+        wanted.retain(|id, _| !missing.contains(id));
+        saved.extend(&wanted);
+        copied.extend(wanted);
+        // A chunk that is still listed after it was missed is lost, and not collected.
+        if missing.is_subset(&missed_before) {
+            break (made_ms, records);
+        }
+        if round == ROUNDS {
+            let what = "data is replaced and collected faster than it can be copied";
+            return Err(Failure::mesh(what, "run the same again, while shoal gc does not run; what was copied stays"));
+        }
+        round += 1;
+    };
+    let settings = persistently(|| client.settings()).await?;
+    let mut snapshot = Snapshot {
+        repair_delay_s: settings.repair_delay_s,
+        site_repair_bytes_per_second: settings.site_repair_bytes_per_second,
+        ..Snapshot::default()
+    };
+    for record in records {
+        match record.chunks()?.iter().any(|chunk| missing.contains(&chunk.id)) {
+            true => snapshot.lost.push(record.key.to_string()),
+            false => snapshot.records.push(record),
+        }
+    }
+    // A clock that was set back must not make an older snapshot the latest.
+    let after_last = SnapshotName::all(folder).await?.last().map_or(0, |last| last.made_ms + 1);
+    let name = SnapshotName { made_ms: made_ms.max(after_last), mesh };
+    snapshot.write(folder, &name).await?;
+    Ok(SaveReport {
+        snapshot: name.to_string(),
+        contents: Contents::of(&snapshot.records)?,
+        copied_chunks: copied.len() as u64,
+        copied_bytes: copied.values().sum(),
+        lost: snapshot.lost,
+    })
+}
+
+/// Returns the chunks that the mesh does not have.
+async fn copy_chunks(
+    client: &Client,
+    folder: &BackupFolder,
+    chunks: &BTreeMap<ChunkId, u64>,
+    progress: &ProgressBar,
+) -> Result<BTreeSet<ChunkId>, Failure> {
+    let copies = stream::iter(chunks).map(async |(id, bytes)| {
+        match persistently(|| client.chunk(*id)).await {
+            Err(ClientError::Shoal(Error::ChunkLost { .. })) => return Ok(Some(*id)),
+            content => folder.write(&chunk_file(*id), content?).await?,
+        }
+        progress.inc(*bytes);
+        Ok(None)
+    });
+    copies.buffer_unordered(JOBS).try_filter_map(async |missing| Ok(missing)).try_collect().await
+}

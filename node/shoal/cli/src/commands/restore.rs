@@ -1,0 +1,193 @@
+use clap::Args;
+use serde::Serialize;
+use shoal_gateway::Client;
+use shoal_runtime::RestoredStream;
+
+use crate::backup::check::check;
+use crate::backup::export;
+use crate::backup::folder::BackupFolder;
+use crate::backup::load::{load, skip_present};
+use crate::backup::selection::{RestorePlan, Selection};
+use crate::backup::snapshot::{Contents, Snapshot, SnapshotName};
+use crate::failure::Failure;
+use crate::interrupt::{interruptible, say};
+use crate::target::Target;
+use crate::{stdout, transfer, units};
+
+const RESUME_HINT: &str = "what was restored stays; add --resume to go on";
+
+/// Fill a new mesh from a backup, or bring a part of it back.
+///
+/// It replaces nothing: the mesh, or the place of the part, must be empty. It takes an admin's rights. Sources that
+/// read other systems come back paused, and sinks that write to them are left out, so a trial disturbs nothing.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  shoal restore /backup/shoal                        the latest snapshot, into a new mesh
+  shoal restore /backup/shoal --list
+  shoal restore s3://vault/shoal --snapshot 2026-03-01 --only shop/orders --as shop/orders_then
+  shoal restore /backup/shoal --keys --start-connectors      when the old mesh is gone for good
+
+Exit code 4 means that the backup lacks objects, which are named. All else is restored.")]
+pub struct RestoreArgs {
+    /// The folder or URL that was given to 'shoal backup'.
+    #[arg(value_name = "FOLDER")]
+    folder: String,
+
+    /// The latest snapshot whose name begins so, such as a day in UTC. By default the latest of all.
+    #[arg(long, value_name = "NAME")]
+    snapshot: Option<String>,
+
+    /// Only this bucket, folder, table or object, without settings.
+    #[arg(long, value_name = "NAME")]
+    only: Option<String>,
+
+    /// The name that it gets.
+    #[arg(long = "as", value_name = "NAME", requires = "only")]
+    renamed: Option<String>,
+
+    /// Also restore keys and credentials. Only on a peer's machine.
+    #[arg(long, conflicts_with = "only")]
+    keys: bool,
+
+    /// Let sources go on reading brokers, databases and URLs from where the snapshot was.
+    #[arg(long)]
+    start_connectors: bool,
+
+    /// Go on after an error or an interruption.
+    #[arg(long)]
+    resume: bool,
+
+    /// Restore nothing: list the snapshots.
+    #[arg(long, conflicts_with_all = ["snapshot", "only", "keys", "start_connectors", "resume"])]
+    list: bool,
+
+    /// Restore nothing: read the snapshot and its chunks, and check them.
+    #[arg(long, conflicts_with_all = ["list", "only", "keys", "start_connectors", "resume"])]
+    check: bool,
+
+    /// As JSON.
+    #[arg(long)]
+    json: bool,
+
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(Serialize)]
+struct RestoreReport {
+    snapshot: String,
+    #[serde(flatten)]
+    contents: Contents,
+    /// The sources whose connectors have not started.
+    paused: Vec<String>,
+    /// The statements of the sinks to other systems.
+    sinks_left_out: Vec<String>,
+    /// What the backup lacks.
+    lost: Vec<String>,
+}
+
+impl RestoreArgs {
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        let folder = BackupFolder::at(&self.folder)?;
+        if let BackupFolder::Local(path) = &folder
+            && export::is_export(path)
+        {
+            let has_options = self.snapshot.is_some() || self.only.is_some() || self.keys || self.list || self.check;
+            if has_options || self.json {
+                let hint = "it has plain files in objects/: put back a part with shoal put";
+                return Err(Failure::usage(
+                    format!("'{folder}' is an export of 0.4.0, which takes only --resume"),
+                    hint,
+                ));
+            }
+            return export::restore(path, &self.target, self.resume).await;
+        }
+        folder.require_backup().await?;
+        if self.list {
+            return self.print_snapshots(&folder).await;
+        }
+        let name = SnapshotName::choose(&folder, self.snapshot.as_deref()).await?;
+        if self.check {
+            return check(&folder, &[name], self.json).await;
+        }
+        let report = interruptible(self.restore(&folder, &name), async || say(format!("hint: {RESUME_HINT}"))).await?;
+        match self.json {
+            true => stdout::json(&report)?,
+            false => stdout::line(format_args!("restored {}: {}", report.snapshot, report.contents))?,
+        }
+        say_what_is_left(&report);
+        if report.lost.is_empty() { Ok(()) } else { Err(Failure::copies()) }
+    }
+
+    async fn restore(&self, folder: &BackupFolder, name: &SnapshotName) -> Result<RestoreReport, Failure> {
+        let client = self.target.client()?;
+        let mut snapshot = Snapshot::require(folder, name).await?;
+        match (Contents::of(&snapshot.records)?.has_keys, self.keys) {
+            (false, true) => {
+                let hint = "leave out --keys; a backup has them if it was made with --keys";
+                return Err(Failure::request(format!("the snapshot {name} has no keys or credentials"), hint));
+            }
+            (true, false) if self.only.is_none() => say("the snapshot also has keys or credentials, which take --keys"),
+            _ => {}
+        }
+        let place = |name: &Option<String>| name.as_ref().map(|name| name.trim_end_matches('/').to_owned());
+        let selection = Selection {
+            only: place(&self.only),
+            renamed: place(&self.renamed),
+            with_secrets: self.keys,
+            starts_connectors: self.start_connectors,
+        };
+        let RestorePlan { mut steps, paused, sinks_left_out } =
+            selection.plan(std::mem::take(&mut snapshot.records))?;
+        let contents = Contents::of(&steps.concat())?;
+        skip_present(&client, &mut steps, selection.destination(), self.resume).await?;
+        let progress = transfer::progress(None).with_message("restoring");
+        let loaded = load(&client, folder, &steps, &progress).await;
+        progress.finish_and_clear();
+        let mut lost = loaded.inspect_err(|_| say(RESUME_HINT))?;
+        if self.only.is_none() {
+            restore_settings(&client, &snapshot).await?;
+        }
+        lost.extend(snapshot.lost.into_iter().filter(|name| selection.includes(name)));
+        Ok(RestoreReport { snapshot: name.to_string(), contents, paused, sinks_left_out, lost })
+    }
+
+    async fn print_snapshots(&self, folder: &BackupFolder) -> Result<(), Failure> {
+        let all = SnapshotName::all(folder).await?;
+        if self.json {
+            let described = |it: &SnapshotName| serde_json::json!({"snapshot": it.to_string(), "made_ms": it.made_ms, "mesh": it.mesh});
+            return stdout::json(&all.iter().map(described).collect::<Vec<_>>());
+        }
+        let rows: Vec<_> = all.iter().map(|name| vec![name.to_string(), units::time(name.made_ms)]).collect();
+        stdout::table(&["SNAPSHOT", "MADE"], &rows)
+    }
+}
+
+/// Settings that were given to the new mesh stay.
+async fn restore_settings(client: &Client, snapshot: &Snapshot) -> Result<(), Failure> {
+    let present = client.settings().await?;
+    if present.repair_delay_s == 0 && snapshot.repair_delay_s > 0 {
+        client.set_repair_delay(snapshot.repair_delay_s).await?;
+    }
+    if present.site_repair_bytes_per_second == 0 && snapshot.site_repair_bytes_per_second > 0 {
+        client.set_site_repair_rate(snapshot.site_repair_bytes_per_second).await?;
+    }
+    Ok(())
+}
+
+fn say_what_is_left(report: &RestoreReport) {
+    for statement in &report.sinks_left_out {
+        say(format!("not restored, since it would send rows again: {statement}"));
+    }
+    if !report.paused.is_empty() {
+        say(format!("paused, since the old mesh may still read the same: {}", report.paused.join(", ")));
+        let from = RestoredStream::PAUSING_KEY;
+        say(format!("hint: start them with: shoal key new feeds && shoal key adopt feeds --from {from}"));
+    }
+    for name in &report.lost {
+        say(format!("error: '{name}' was not restored: the backup lacks chunks of it"));
+    }
+    if !report.lost.is_empty() {
+        say("hint: an earlier snapshot may have it; see them with --list, and restore it with --snapshot and --only");
+    }
+}
