@@ -87,13 +87,17 @@ fn a_backup_fills_a_new_mesh_with_objects_tables_streams_and_settings() {
     assert!(at(first, &restore).unwrap_err().contains("not empty"));
     assert!(at(second, &backup).unwrap_err().contains("another mesh"));
 
-    let all = |peer: &Peer| (contents(&peer.gateway), csv(peer, "FROM live.days"), peer.ok(&["ls", "--versions", "raw/"]));
+    let all =
+        |peer: &Peer| (contents(&peer.gateway), csv(peer, "FROM live.days"), peer.ok(&["ls", "--versions", "raw/"]));
     for options in ["--keys", "--keys --resume"] {
         at(second, &format!("{} {options}", restore.trim())).unwrap();
         assert_eq!(all(second), all(first));
     }
     said(&["ls"], isolated(SHOAL).args(["ls", "--peer", &second.gateway]).env("SHOAL_KEY", token).output().unwrap());
-    csv(second, "UNDROP TABLE shop.gone; INSERT INTO shop.orders FROM shop.orders; INSERT INTO live.bids VALUES (3, NULL)");
+    csv(
+        second,
+        "UNDROP TABLE shop.gone; INSERT INTO shop.orders FROM shop.orders; INSERT INTO live.bids VALUES (3, NULL)",
+    );
     let count = ["sql", "SELECT count(*) AS n, count(DISTINCT price) AS d FROM shop.prices", "--format", "csv"];
     wait("the sink to go on", || (second.shoal(&count).stdout == b"n,d\n3,3\n").then_some(()));
 

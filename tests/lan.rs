@@ -14,6 +14,8 @@ static LANS: AtomicU32 = AtomicU32::new(0);
 /// A switch that can be cut in two, and the machines on it. Gone when dropped.
 pub(crate) struct Lan {
     id: String,
+    /// The process that carries frames between the halves.
+    line: Option<Child>,
     pub(crate) machines: Vec<Machine>,
     pub(crate) dir: tempfile::TempDir,
 }
@@ -38,7 +40,7 @@ impl Lan {
     /// So many machines on one switch; an error where that is not permitted.
     pub(crate) fn of(count: u8) -> Result<Self, String> {
         let id = format!("sh{}x{}", std::process::id() % 100_000, LANS.fetch_add(1, Ordering::Relaxed));
-        let mut lan = Self { id, machines: Vec::new(), dir: tempfile::tempdir().unwrap() };
+        let mut lan = Self { id, line: None, machines: Vec::new(), dir: tempfile::tempdir().unwrap() };
         for part in ["a", "b"] {
             ip(&format!("link add {}{part} type bridge", lan.id))?;
             // Multicast goes to everybody, as on a plain switch.
@@ -68,11 +70,30 @@ impl Lan {
             ip(&format!("link set {0}v{1} master {0}{half}", self.id, n + 1)).unwrap();
         }
     }
+
+    /// Joins the halves of the switch by a line that takes so long each way, and loses this share of its frames.
+    pub(crate) fn join_by_long_line(&mut self, delay_s: f64, share_lost: f64) {
+        let taps = ["a", "b"].map(|half| {
+            let tap = format!("{}t{half}", self.id);
+            ip(&format!("tuntap add dev {tap} mode tap")).unwrap();
+            ip(&format!("link set {tap} master {}{half} up", self.id)).unwrap();
+            tap
+        });
+        let mut line = isolated("python3");
+        line.args(["-c", include_str!("long_line.py")]).args(taps).args([delay_s, share_lost].map(|it| it.to_string()));
+        self.line = Some(line.stdin(Stdio::piped()).spawn().unwrap());
+    }
 }
 
 impl Drop for Lan {
     fn drop(&mut self) {
         self.machines.clear();
+        if let Some(mut line) = self.line.take() {
+            let _ = line.wait();
+            for half in ["a", "b"] {
+                let _ = ip(&format!("link del {}t{half}", self.id));
+            }
+        }
         for part in ["a", "b"] {
             let _ = ip(&format!("link del {}{part}", self.id));
         }

@@ -86,3 +86,42 @@ fn a_machine_with_a_new_address_tells_clients_and_has_a_certificate_for_it() {
     client.args(["status", "--peer", url]).env("SHOAL_KEY", key).env("SHOAL_CA_FILE", &authority);
     wait("a certificate for the new address", || client.output().unwrap().status.success().then_some(()));
 }
+
+#[test]
+#[ignore = "slow: minutes on a bad line, with root and python3"]
+fn writes_and_joins_hold_on_a_line_with_delay_and_loss() {
+    let mut lan = Lan::of(5).expect("network namespaces");
+    lan.cut(&[2, 4]);
+    lan.join_by_long_line(0.075, 0.02);
+    let join = ["--no-mdns", "--join", "10.77.0.1:7400"];
+    let (first, latecomers) = lan.machines.split_at_mut(3);
+    first[0].up_with(&["--no-mdns", "--new"]);
+    first[1..].iter_mut().for_each(|machine| machine.up_with(&join));
+    settle(first);
+    let sql = |machine: &Machine, sql: &str| said(&[sql], machine.shoal(&["sql", "--format", "csv", sql]));
+    sql(
+        &first[0],
+        "CREATE TABLE shop.orders (id BIGINT); CREATE TABLE shop.items AS SELECT value AS id FROM range(50000)",
+    );
+
+    std::thread::scope(|scope| {
+        for (writer, machine) in first.iter().enumerate() {
+            scope.spawn(move || {
+                for id in writer * 10..writer * 10 + 10 {
+                    let (request, insert) = (format!("order-{id}"), format!("INSERT INTO shop.orders VALUES ({id})"));
+                    wait("an insert", || {
+                        machine.shoal(&["sql", "--request-id", &request, &insert]).status.success().then_some(())
+                    });
+                }
+            });
+        }
+        latecomers.iter_mut().for_each(|machine| machine.up_with(&join));
+    });
+
+    settle(&lan.machines);
+    let joined = "SELECT count(*) AS n, count(DISTINCT id) AS ids FROM shop.orders JOIN shop.items USING (id)";
+    for machine in &lan.machines {
+        assert_eq!(sql(machine, joined), "n,ids\n30,30\n", "{}", machine.name);
+    }
+    wait("all replicas", || lan.machines[4].shoal(&["health"]).status.success().then_some(()));
+}

@@ -49,6 +49,7 @@ mod metrics;
 mod names;
 mod nat;
 mod objects;
+mod operators;
 mod outcomes;
 mod page;
 mod phases;

@@ -1,0 +1,103 @@
+//! What people do to machines loses nothing: clones, images, wrong invites.
+
+use std::path::Path;
+
+use crate::mesh::{Mesh, Peer, SECRET, SHOAL, complained, feed, isolated, said, wait};
+
+fn copy(from: &Path, to: &Path) {
+    assert!(isolated("cp").arg("-a").args([from, to]).status().unwrap().success());
+}
+
+/// Starts a peer in the background, and stops it when dropped.
+struct Detached<'a>(&'a Path);
+
+impl Detached<'_> {
+    fn shoal(&self, args: &[&str], input: &str) -> std::process::Output {
+        let mut command = isolated(SHOAL);
+        command.args(args).arg("--dir").arg(self.0);
+        feed(command, Some(input.as_bytes()))
+    }
+
+    fn up(&self, more: &[&str], input: &str) -> std::process::Output {
+        self.shoal(
+            &[&["up", "-d", "--no-mdns", "--listen", "127.0.0.1:0", "--gateway", "127.0.0.1:0"], more].concat(),
+            input,
+        )
+    }
+}
+
+impl Drop for Detached<'_> {
+    fn drop(&mut self) {
+        self.shoal(&["down"], "");
+    }
+}
+
+#[test]
+fn a_clone_of_a_member_is_refused_until_it_takes_an_identity_of_its_own() {
+    let mut mesh = Mesh::of(3);
+    let clone = mesh.dir.path().join("clone");
+    mesh.peers[2].terminate();
+    copy(&mesh.peers[2].dir, &clone);
+    mesh.restart(2);
+    mesh.settle();
+    // A mark follows a promise within a second, and a peer has made several by then.
+    for round in 0..4 {
+        mesh.peers[2].ok(&["put", &mesh.file("content", b"promised"), &format!("b/{round}")]);
+        std::thread::sleep(std::time::Duration::from_millis(700));
+    }
+    mesh.peers[2].terminate();
+
+    let (clone, join) = (Detached(&clone), mesh.peers[0].address.clone());
+    let start = || clone.up(&["--join", &join, "--name", "clone"], "");
+    let refusal = wait("the clone to be refused", || {
+        Some(start())
+            .filter(|output| !output.status.success())
+            .filter(|output| String::from_utf8_lossy(&output.stderr).contains("is a copy or was rolled back"))
+    });
+    assert!(String::from_utf8_lossy(&refusal.stderr).contains("delete the file 'identity'"));
+
+    mesh.restart(2);
+    mesh.settle();
+    std::fs::remove_file(clone.0.join("identity")).unwrap();
+    said(&["up"], start());
+    wait("a fourth member", || (mesh.peers[0].status()?["layout"]["members"].as_array()?.len() == 4).then_some(()));
+    assert_eq!(said(&["cat"], clone.shoal(&["cat", "b/3"], "")), "promised");
+}
+
+#[test]
+fn guests_from_one_image_are_several_guests() {
+    let mesh = Mesh::of(1);
+    let guest = |name| Peer::start(mesh.dir.path(), name, SECRET, &["--guest", "--join", &mesh.peers[0].address]);
+    let mut first = guest("first");
+    first.terminate();
+    copy(&first.dir, &mesh.dir.path().join("second"));
+    let _guests = [guest("first"), guest("second")];
+    wait("two guests", || {
+        let status = mesh.peers[0].status()?;
+        let guests = status["members"].as_array()?.iter().filter(|it| it["guest"] == true && it["state"] == "alive");
+        (guests.count() == 2).then_some(())
+    });
+}
+
+#[test]
+fn a_start_with_an_invite_ends_in_that_mesh_or_changes_nothing() {
+    let (mesh, other) = (Mesh::of(1), Mesh::of(1));
+    let dir = mesh.dir.path().join("newcomer");
+    let newcomer = Detached(&dir);
+    for mesh in [&mesh, &other] {
+        mesh.peers[0].ok(&["put", &mesh.file("content", b"first"), "b/first"]);
+    }
+    // It has run alone once.
+    said(&["up"], newcomer.up(&[], ""));
+    said(&["down"], newcomer.shoal(&["down"], ""));
+    said(&["up"], newcomer.up(&["--invite", "-"], &mesh.peers[0].ok(&["invite"])));
+    said(&["put"], newcomer.shoal(&["put", "-", "b/second"], "second"));
+    assert_eq!(mesh.peers[0].ok(&["cat", "b/second"]), "second");
+
+    said(&["down"], newcomer.shoal(&["down"], ""));
+    let stored = || ["identity", "secret"].map(|file| std::fs::read(dir.join(file)).unwrap());
+    let before = stored();
+    complained(3, &["up"], newcomer.up(&["--invite", "-"], &other.peers[0].ok(&["invite"])));
+    assert_eq!(stored(), before);
+    assert_eq!(other.peers[0].status().unwrap()["layout"]["members"].as_array().unwrap().len(), 1);
+}
