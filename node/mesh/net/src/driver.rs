@@ -228,7 +228,9 @@ impl Driver {
                 let mut failure = Some(FailedDial::Myself);
                 for socket in addresses {
                     // Bridges and loopback have the same address on every machine.
-                    if !self.shared.listening().contains(socket) && dial.begin(socket) {
+                    if self.shared.listening().contains(socket) {
+                        self.shared.links().unlearn(dial.peer, &socket.to_string());
+                    } else if dial.begin(socket) {
                         let opts = DialOpts::peer_id(id).addresses(vec![address::to_multiaddr(socket)]);
                         let opts = opts.condition(PeerCondition::Always).allocate_new_port().build();
                         self.start_dial(opts, Intent { role, target: Target::Peer(dial.clone()) });
