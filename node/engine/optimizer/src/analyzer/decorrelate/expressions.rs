@@ -281,9 +281,13 @@ impl OuterPlan<'_> {
         let ([value], [member]) = (&any.values[..], &as_exprs(&columns(&subquery))[..]) else {
             return self.mark(&subquery, vec![matches.is_null()]).map(Some);
         };
+        // A text that stands for a missing number, such as `NA`, is not NULL, but its order is.
+        let is_ordered = !matches!(any.op, Operator::Eq | Operator::NotEq);
+        let by_order = is_ordered && value.get_type(self.plan.schema()).is_ok_and(|of| of.is_string());
+        let is_null = |it: &Expr| if by_order { it.clone().lt_eq(it.clone()).is_null() } else { it.clone().is_null() };
         // NULL if there are no rows.
-        let has_null = self.summarize(subquery, bool_or(member.clone().is_null()))?;
-        Ok(Some(has_null.clone().is_not_null().and(has_null.or(value.clone().is_null()))))
+        let has_null = self.summarize(subquery, bool_or(is_null(member)))?;
+        Ok(Some(has_null.clone().is_not_null().and(has_null.or(is_null(value)))))
     }
 }
 
