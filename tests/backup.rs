@@ -148,6 +148,7 @@ fn a_backup_goes_to_a_store_and_comes_back() {
     let with_store = |args: &[&str]| {
         let mut command = isolated(SHOAL);
         command.envs(variables.clone().map(|(name, value)| (format!("AWS_{name}"), value)));
+        command.env("AWS_ENDPOINT_URL", crate::faces::url_of(store, "s3"));
         said(args, command.args(args).env("SHOAL_PEER", &peer.gateway).output().unwrap())
     };
     peer.ok(&["put", &mesh.file("content", &[7; 10_000]), "b/x"]);

@@ -11,7 +11,7 @@ use crate::http::{Answer, ask};
 use crate::mesh::{Mesh, Peer};
 
 /// The URL at which a peer serves a protocol.
-fn url_of(peer: &Peer, face: &str) -> String {
+pub(crate) fn url_of(peer: &Peer, face: &str) -> String {
     let status = peer.status().unwrap();
     let own = status["members"].as_array().unwrap().iter().find(|member| member["self"] == true).unwrap();
     own["faces"][face].as_str().unwrap_or_else(|| panic!("no {face} in {own}")).to_owned()

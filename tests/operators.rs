@@ -87,17 +87,18 @@ fn a_start_with_an_invite_ends_in_that_mesh_or_changes_nothing() {
     for mesh in [&mesh, &other] {
         mesh.peers[0].ok(&["put", &mesh.file("content", b"first"), "b/first"]);
     }
+    let invite = |mesh: &Mesh| mesh.peers[0].ok(&["invite", "--dir", &mesh.path("peer-1")]);
     // It has run alone once.
     said(&["up"], newcomer.up(&[], ""));
     said(&["down"], newcomer.shoal(&["down"], ""));
-    said(&["up"], newcomer.up(&["--invite", "-"], &mesh.peers[0].ok(&["invite"])));
+    said(&["up"], newcomer.up(&["--invite", "-"], &invite(&mesh)));
     said(&["put"], newcomer.shoal(&["put", "-", "b/second"], "second"));
     assert_eq!(mesh.peers[0].ok(&["cat", "b/second"]), "second");
 
     said(&["down"], newcomer.shoal(&["down"], ""));
     let stored = || ["identity", "secret"].map(|file| std::fs::read(dir.join(file)).unwrap());
     let before = stored();
-    complained(3, &["up"], newcomer.up(&["--invite", "-"], &other.peers[0].ok(&["invite"])));
+    complained(3, &["up"], newcomer.up(&["--invite", "-"], &invite(&other)));
     assert_eq!(stored(), before);
     assert_eq!(other.peers[0].status().unwrap()["layout"]["members"].as_array().unwrap().len(), 1);
 }

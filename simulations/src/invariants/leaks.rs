@@ -16,6 +16,7 @@ const PERMANENT: &[&str] = &[
     "forget",
     "compare",
     "probes",
+    "witnesses",
     "secrets",
     "standby",
     "sweep",

@@ -77,7 +77,7 @@ fn a_peer_of_which_absurd_things_are_said_is_not_locked_out() {
 
 #[test]
 fn what_is_said_at_the_very_line_hides_a_peer_for_no_longer_than_clocks_differ() {
-    // Peer 2 has its clock two hours ahead, and somebody says of peer 3 the last that it believes.
+    // Peer 2 has its clock two hours ahead, and hears from peer 3 that it leaves, as the last that it believes.
     let (wall_ms, ahead_ms) = (1_800_000_000_000, 2 * 3_600_000);
     let mut world = World::of(4);
     let tell_time = |world: &mut World, now_ms: u64| {
@@ -89,8 +89,7 @@ fn what_is_said_at_the_very_line_hides_a_peer_for_no_longer_than_clocks_differ()
     world.run_until(Duration::from_secs(5));
     let last = wall_ms + ahead_ms + crate::AHEAD_MS_MAX;
     let dead = Member::down(Identity { incarnation: last, ..identity(3) });
-    let packet = gossip(&identity(1), &world.peers[2], &[dead]);
-    let actions = world.peers[2].packet(identity(1).peer, &packet);
+    let actions = world.peers[2].packet(identity(3).peer, &list(&[dead]));
     world.perform(2, actions);
     world.run_until(Duration::from_secs(60));
     assert_eq!(world.health(2, 3), Some(Health::Dead));
@@ -132,7 +131,6 @@ fn there_is_room_for_so_many_members_and_for_so_many_addresses() {
     assert_eq!(swim.members().len(), 10);
     swim.check_known();
     // Of those who are known it goes on to hear.
-    let packet = gossip(&identity(2), &swim, &[Member::down(identity(3))]);
-    swim.packet(identity(2).peer, &packet);
+    swim.packet(identity(3).peer, &list(&[Member::down(identity(3))]));
     assert!(!swim.is_member(identity(3).peer));
 }

@@ -49,6 +49,9 @@ fn two_who_compare_know_the_same_afterwards_and_say_no_more_than_is_new() {
             }
             _ => {
                 both(one, other, &Member::alive(third.clone()));
+                // As if both had found it silent.
+                one.believe_all_deaths();
+                other.believe_all_deaths();
                 Member::down(third.clone())
             }
         };
