@@ -32,6 +32,9 @@ const ASK_PAUSE: Duration = Duration::from_millis(100);
 /// How long a start waits for a first link by the addresses that it was given.
 const JOIN_TIME_MAX: Duration = Duration::from_secs(1);
 
+/// Marks leave the last room of a disk to layouts.
+const FREE_BYTES_MIN: u64 = 16 << 10;
+
 /// The most peers whose marks are kept.
 const SEEN_MAX: usize = 256;
 
@@ -161,8 +164,13 @@ impl Consensus {
         if advances {
             note.history.advance(run);
         }
-        match self.blocking(move || note.write(&*store).map(|()| note.history)).await {
-            Ok(history) => lock(&state.note).history = history,
+        let write = move || match store.usage()?.free_bytes < FREE_BYTES_MIN {
+            true => Ok(None),
+            false => note.write(&*store).map(|()| Some(note.history)),
+        };
+        match self.blocking(write).await {
+            Ok(Some(history)) => lock(&state.note).history = history,
+            Ok(None) => tracing::debug!("the disk has no room for the marks of promises"),
             Err(error) => tracing::debug!(%error, "could not store the marks of promises"),
         }
         true
