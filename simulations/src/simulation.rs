@@ -151,6 +151,9 @@ impl Simulation {
         // A panic of the world itself: what it was is noted.
         let healed_after = AssertUnwindSafe(life).catch_unwind().await.unwrap_or_default();
         world.look_for_panics();
+        if healed_after.is_some() {
+            samples.take_last(&world);
+        }
         let mut report = account::report(self, &world, &samples, checks, healed_after);
         (report.formed, report.formed_wall) = formed.get();
         watch.set_site_traffic(world.state().network.sites.take_traffic());

@@ -41,6 +41,14 @@ impl Samples {
         });
     }
 
+    /// Takes a sample of the end, which may lie between two seconds.
+    pub(super) fn take_last(&self, world: &World) {
+        let last = self.collected().samples.last().map(|sample| sample.at);
+        if last < Some(world.now()) {
+            self.take(world);
+        }
+    }
+
     pub(super) fn mark(&self, begun: Duration, strike: &Strike) {
         let victims = strike.known_victims();
         let names: Vec<String> = victims.iter().take(3).map(|host| host.name()).collect();
