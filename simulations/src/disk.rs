@@ -44,6 +44,14 @@ impl SimDisk {
         Self(Arc::new(Mutex::new(State::new(seed, config))))
     }
 
+    /// Gives a file of the running peer further pages, which hold zeros.
+    #[cfg(test)]
+    pub(crate) fn lengthen(&self, path: &str, bytes: usize) -> std::io::Result<()> {
+        let number = self.state().mounts;
+        let file = Mount::new(self.clone(), number).open(path, false)?;
+        file.write_at(file.len()?, &vec![0; bytes])
+    }
+
     /// The disk for one incarnation of its host. It ends with the next
     /// [`SimDisk::outage`] or mount: its handles fail from then on.
     pub fn mount(&self) -> Arc<dyn Disk> {

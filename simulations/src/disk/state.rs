@@ -13,7 +13,7 @@ pub(super) struct State {
     pub(super) names: Names,
     pub(super) used: Used,
     pub(super) faults: Faults,
-    mounts: u64,
+    pub(super) mounts: u64,
     /// Why there is no mount, if there is none.
     ended: Option<&'static str>,
     is_off: bool,

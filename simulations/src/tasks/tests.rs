@@ -48,13 +48,20 @@ fn a_task_that_returns_hash_maps_may_run_again_and_the_same_seed_is_the_same_run
         more.into_iter().for_each(|(word, count)| *all.entry(word).or_default() += count);
         all
     };
-    let mesh = SimulatedMesh::new(Tasks::new().map_reduce(BY_LETTER, map, unite), 1).put("texts/a.txt", text());
-    let calm = mesh.clone().faults(0).run(BY_LETTER, "texts/").unwrap();
-    let calm_calls = CALLS.swap(0, Relaxed);
-    let struck = mesh.run(BY_LETTER, "texts/").unwrap();
-    assert!(CALLS.load(Relaxed) > calm_calls, "no task ran again:\n{}", struck.story);
-    assert_eq!(struck.results, calm.results);
-    assert_eq!(mesh.run(BY_LETTER, "texts/").unwrap().trace, struck.trace);
+    let tasks = Tasks::new().map_reduce(BY_LETTER, map, unite);
+    // Not every seed strikes a task that has run.
+    let has_run_again = (1..=5).any(|seed| {
+        let mesh = SimulatedMesh::new(tasks.clone(), seed).put("texts/a.txt", text());
+        CALLS.store(0, Relaxed);
+        let calm = mesh.clone().faults(0).run(BY_LETTER, "texts/").unwrap();
+        let calm_calls = CALLS.swap(0, Relaxed);
+        let struck = mesh.run(BY_LETTER, "texts/").unwrap();
+        let struck_calls = CALLS.load(Relaxed);
+        assert_eq!(struck.results, calm.results);
+        assert_eq!(mesh.run(BY_LETTER, "texts/").unwrap().trace, struck.trace);
+        struck_calls > calm_calls
+    });
+    assert!(has_run_again, "no task ran again");
 }
 
 #[test]

@@ -150,7 +150,11 @@ fn a_look_at_the_mesh_tells_a_disk_that_failed_and_one_that_is_full() {
 fn a_member_whose_disk_is_full_keeps_no_other_from_being_repaired() {
     // Six may become five.
     trial_of(Scenario { peers: 6, ..scenario() }, |trial| async move {
-        // Less than a chunk needs, and room for the layouts that come.
+        // Less than a chunk needs, and room for the layouts that come: that is less than a page, so the logs get theirs.
+        let disk = trial.world.state().hosts[1].disk.clone();
+        for log in ["registers.0.log", "registers.1.log"] {
+            disk.lengthen(log, 8_192).unwrap();
+        }
         let free = Nominal(3_000 * trial.world.config().bytes_scale.max(1));
         trial.strike(DiskFull { free }, &[1], None);
         let held = trial.copies(4);
