@@ -18,7 +18,7 @@ use datafusion::functions::core::expr_fn::coalesce;
 use datafusion::logical_expr::expr::{AggregateFunctionParams, Sort};
 use datafusion::logical_expr::{
     Between, BinaryExpr, Distinct, Expr, ExprSchemable, JoinConstraint, LogicalPlan, LogicalPlanBuilder, Operator,
-    Projection, Subquery, cast,
+    Projection, Subquery, cast, when,
 };
 use shoal_arrow::function_names::{JSON_CANONICAL, JSON_MERGE};
 use shoal_arrow::walk::Walk;
@@ -62,6 +62,17 @@ impl<'a> PlainOperands<'a> {
                 if let Some(column) = self.ordered_column(&operands).filter(|_| self.are_texts(&operands)) {
                     operands.into_iter().for_each(|text| self.change(text, |it| column.plain_choice(it)));
                     self.change(expr, |it| PlainFunction::TextOfChoice.call(it));
+                }
+            }
+            Expr::ScalarFunction(call)
+                if call.name() == "nullif"
+                    && let [text, other] = &call.args[..] =>
+            {
+                let mut is_same = text.clone().eq(other.clone());
+                let as_texts = is_same.clone();
+                self.comparison(&mut is_same);
+                if is_same != as_texts {
+                    *expr = when(is_same.is_not_true(), text.clone()).end()?;
                 }
             }
             // One bound may have a value, and the other none.
