@@ -108,6 +108,17 @@ def test_times_are_stored_and_printed_the_same(compare: Compare, zone: str) -> N
     compare(lambda server: server.psql(script))
 
 
+def test_everyday_spellings_give_the_same(compare: Compare) -> None:
+    script = """
+        CREATE TABLE crew AS SELECT 1 AS id, 'ada' AS member;
+        DELETE FROM ONLY crew WHERE id = 2;
+        SELECT crew.member member, CREW.* FROM ONLY crew;
+        SELECT count(*) FROM generate_series(timestamp '2026-01-01', '2026-01-05', '1 day');
+        DROP TABLE crew;
+    """
+    compare(lambda server: server.psql(script))
+
+
 def test_generated_times_are_read_the_same(compare: Compare) -> None:
     pick = random.Random(1).choice
 

@@ -31,6 +31,7 @@ fn is_name(keyword: Keyword, before: &Token, next: &Token) -> bool {
         is_listed || is_one_of(before, &["SELECT", "DISTINCT", "WHERE", "BY", "AND", "OR", "ON", "WHEN", "THEN", "SET"])
     };
     match keyword {
+        Keyword::MEMBER => !is_word(next, "OF"),
         TOP => !matches!(next, Token::Number(..) | Token::LParen),
         SORT | CLUSTER | DISTRIBUTE => !is_word(next, "BY"),
         CUBE | ROLLUP | TRIM => *next != Token::LParen && !is_word(before, "WITH"),

@@ -74,9 +74,12 @@ pub(super) fn expand_select_list(items: &mut Vec<SelectItem>, scopes: &[Scope]) 
             }
             SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(of), options) => {
                 let columns = scope.wildcard_columns(Some(&of));
+                // DataFusion finds `t.*` only if the table has no schema.
+                let lacks_schema = columns.iter().flatten().any(|column| column.table.len() > of.0.len());
                 if let Some(fields) = struct_fields(&of, columns.as_deref(), scopes) {
                     all.extend(star(Some(fields), options)?);
-                } else if is_beyond_datafusion(&options) || (columns.is_some() && scope.hides_columns()) {
+                } else if lacks_schema || is_beyond_datafusion(&options) || (columns.is_some() && scope.hides_columns())
+                {
                     all.extend(star(columns, options)?);
                 } else {
                     all.push(SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(of), options));

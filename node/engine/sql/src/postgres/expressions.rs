@@ -123,7 +123,18 @@ pub(super) fn values_of(arguments: &mut [FunctionArg]) -> impl Iterator<Item = &
 }
 
 pub(super) fn type_series(arguments: &mut [FunctionArg]) {
+    let time_type = values_of(arguments).take(2).find_map(|bound| match bound {
+        Expr::TypedString(literal) => Some(literal.data_type.clone()),
+        Expr::Cast { data_type, .. } => Some(data_type.clone()),
+        _ => None,
+    });
     for (at, value) in values_of(arguments).enumerate() {
+        if let Some(of @ (DataType::Timestamp(..) | DataType::Date)) = &time_type
+            && at < 2
+            && literal_text(value).is_some()
+        {
+            *value = cast(tree::take(value), of.clone());
+        }
         if at == 2 && literal_text(value).is_some() {
             *value = cast(tree::take(value), DataType::Interval { fields: None, precision: None });
             super::time_literals::respell(value);

@@ -99,6 +99,15 @@ fn words_without_effect(tokens: &[&Token]) -> &'static [usize] {
         [_, _, _, _, ..] if begin(&["ON", "COMMIT", "PRESERVE", "ROWS"]) => &[0, 1, 2, 3],
         [Token::LParen, side, from, ..] if is_word(side, "BOTH") && is_word(from, "FROM") => &[1, 2],
         [_, _, ..] if begin(&["CREATE", "UNLOGGED"]) => &[1],
+        [_, _, Token::Word(_), ..] if begin(&["VACUUM", "ANALYZE"]) => &[1],
+        // No table inherits from another.
+        [before, only, Token::Word(name), ..]
+            if is_word(only, "ONLY")
+                && name.value != "where"
+                && ["FROM", "JOIN", "UPDATE", "TABLE", "TRUNCATE"].iter().any(|word| is_word(before, word)) =>
+        {
+            &[1]
+        }
         _ => &[],
     }
 }
