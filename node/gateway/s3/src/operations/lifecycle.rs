@@ -56,6 +56,19 @@ pub(super) async fn delete_bucket_lifecycle(
 
 async fn replace_rules(peer: &Peer, bucket: &str, rules: Vec<ExpiryRule>) -> S3Result<()> {
     let (bucket, mut change) = (names::require_bucket(peer, bucket).await?, LimitsChange::default());
+    let history_s = peer.bucket(bucket.clone()).await.or_s3()?.history_s;
+    if rules
+        .iter()
+        .filter(|rule| !rule.disabled)
+        .filter_map(|rule| rule.versions_s)
+        .any(|it| (1..it).contains(&history_s))
+    {
+        return Err(s3_error!(
+            InvalidRequest,
+            "the bucket keeps old versions for only {history_s} s, which is less than a rule says; \
+             lengthen that first: shoal bucket set {bucket} --history TIME"
+        ));
+    }
     change.expiry = Some(rules);
     peer.change_limits(&bucket, &change).await.or_s3().map(drop)
 }
