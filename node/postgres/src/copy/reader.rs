@@ -22,12 +22,23 @@ pub(crate) struct CopyReader<'a> {
     awaits_header: bool,
     has_ended: bool,
     lines: u64,
+    /// Whether the first line ends with a bare carriage return. No other may differ from it in that.
+    ends_with_return: Option<bool>,
 }
 
 impl<'a> CopyReader<'a> {
     pub(crate) fn new(options: &'a CopyOptions, columns: usize) -> Self {
         let awaits_header = options.has_header || options.is_binary();
-        Self { options, columns, pending: Vec::new(), awaited: 0, awaits_header, has_ended: false, lines: 0 }
+        Self {
+            options,
+            columns,
+            pending: Vec::new(),
+            awaited: 0,
+            awaits_header,
+            has_ended: false,
+            lines: 0,
+            ends_with_return: None,
+        }
     }
 
     /// Passes on the rows that the data completes. `None` ends the data.
@@ -62,6 +73,12 @@ impl<'a> CopyReader<'a> {
                 fields.clear();
                 let row = if self.options.is_binary() { Self::tuple } else { Self::line };
                 let Some((count, behind)) = row(self, rest, &mut fields) else { break };
+                let is_return = !self.options.is_binary() && rest[..rest.len() - behind.len()].ends_with(b"\r");
+                if *self.ends_with_return.get_or_insert(is_return) != is_return
+                    && (data.is_some() || !behind.is_empty())
+                {
+                    return Err(malformed("a carriage return or a newline within a value must be escaped or quoted"));
+                }
                 if !std::mem::take(&mut self.awaits_header) {
                     if count != self.columns {
                         return Err(malformed(&format!("there are {count} fields for {} columns", self.columns)));
