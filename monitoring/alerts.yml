@@ -87,6 +87,13 @@ groups:
         annotations:
           summary: "{{ $labels.name }} is {{ $value | humanizeDuration }} behind."
 
+      - alert: ShoalSlotKeepsLog
+        expr: max by (name) (shoal_stream_retained_bytes) > 4 * 2^30
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The slot of {{ $labels.name }} keeps {{ $value | humanize1024 }}B of its database's log."
+
       - alert: ShoalRecordsSetAside
         expr: max by (name) (increase(shoal_stream_set_aside_total[15m])) > 0
         labels: { severity: warning }

@@ -89,6 +89,14 @@ def test_rows_are_copied_and_then_followed(mirror: Mirror) -> None:
     assert mirror.losses() == []
 
 
+def test_the_log_that_a_slot_keeps_is_shown(mirror: Mirror, db: Postgres) -> None:
+    mirror.create()
+    # Another table's log is kept until the server has noted a later point to restart from.
+    db.run("CREATE TABLE other AS SELECT n FROM generate_series(1, 50000) n")
+    db.run("UPDATE t SET v = v")
+    wait("a kept log", lambda: mirror.mesh.state("@/t")["retained_bytes"] > 1 << 20)
+
+
 def test_values_are_those_of_a_query(mirror: Mirror) -> None:
     types = [
         ("boolean", "BOOLEAN", "true"),
@@ -411,3 +419,10 @@ def test_a_copy_shows_how_far_it_is_behind(mirror: Mirror) -> None:
     mirror.mesh.create("SOURCE", "@/t", f"({COLUMNS}) WITH ({mirror.db.options('t')})")
     state = wait("the first rows", lambda: (it := mirror.mesh.state("@/t"))["rows"] and it)
     assert state["rows"] + state["behind_rows"] == 1_000_000
+
+
+def test_a_long_value_in_another_column_stops_nothing(mirror: Mirror) -> None:
+    mirror.create(f"CREATE TABLE t ({COLUMNS}, body BYTEA); INSERT INTO t VALUES (1, 'a', '')")
+    long = "convert_to(repeat('x', 17000000), 'UTF8')"
+    mirror.follows(f"INSERT INTO t VALUES (2, repeat('b', 9000), {long}), (3, 'c', '')")
+    assert mirror.losses() == []

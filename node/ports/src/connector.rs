@@ -95,10 +95,15 @@ pub struct Fetch {
     pub starts_anew: bool,
     /// Why the reader has long been waiting, as a sentence. The source shows it as its error, and keeps the reader.
     pub obstacle: Option<String>,
+    /// Whether the reader has heard nothing since the last fetch, and only repeats that. It clears no failure.
+    pub is_waiting: bool,
 }
 
 impl Fetch {
     pub const NOTE: char = '#';
+
+    /// The note with the bytes that a server keeps only for this reader.
+    pub const RETAINED_BYTES: &str = "#retained";
 }
 
 impl From<FetchedRecords> for Fetch {

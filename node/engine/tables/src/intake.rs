@@ -295,11 +295,13 @@ impl<'a> RecordCollector<'a> {
         let dropped: Vec<usize> = faults.keys().copied().filter(is_dropped).collect();
         let rows_before: usize = self.taken.batches.iter().map(RecordBatch::num_rows).sum();
         for (row, note) in events.into_iter().filter(|(row, _)| !faults.contains_key(row)) {
-            if let Some((partial, reason)) = self.partial.as_mut().zip(note.incomplete(self.target)) {
+            let reason = note.incomplete(self.target).or_else(|| (!note.absent.is_empty()).then(String::new));
+            if let Some((partial, reason)) = self.partial.as_mut().zip(reason) {
                 let ((place, record), row) = (origin(row), rows_before + row - dropped.partition_point(|it| *it < row));
                 partial.push(PartialRow {
                     row,
                     unchanged: note.unchanged,
+                    absent: note.absent,
                     rejected: RejectedRecord { place, record, reason },
                 });
             }

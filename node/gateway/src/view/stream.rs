@@ -60,6 +60,9 @@ pub struct OwnedStreamView {
     /// The input that holds it up, and how.
     #[serde(default)]
     pub waits_for: Option<String>,
+    /// How much of its log a database keeps for this source.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retained_bytes: Option<u64>,
     /// The newest hundred rows of its log came after this append.
     #[serde(default)]
     pub newest_after: u64,
@@ -67,8 +70,9 @@ pub struct OwnedStreamView {
 
 impl From<LiveReport> for OwnedStreamView {
     fn from(report: LiveReport) -> Self {
-        let LiveReport { status, owner, set_aside, set_aside_reason, waits_for, newest_after, .. } = report;
-        Self { set_aside, set_aside_reason, waits_for, newest_after, ..(status, owner).into() }
+        let LiveReport { status, owner, set_aside, set_aside_reason, waits_for, newest_after, retained_bytes, .. } =
+            report;
+        Self { set_aside, set_aside_reason, waits_for, newest_after, retained_bytes, ..(status, owner).into() }
     }
 }
 
@@ -80,6 +84,7 @@ impl From<(LiveStatus, Option<KeyName>)> for OwnedStreamView {
             set_aside: 0,
             set_aside_reason: None,
             waits_for: None,
+            retained_bytes: None,
             newest_after: 0,
         }
     }

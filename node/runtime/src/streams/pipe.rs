@@ -167,15 +167,21 @@ impl Pipe {
         }
     }
 
-    /// Follows each round that went well: notices what others have changed, and clears the error.
-    async fn went_well(&mut self) -> Result<(), PipeStop> {
+    /// Notices what others have changed.
+    async fn refresh(&mut self) -> Result<(), PipeStop> {
         self.streams.check_owner(&self.live).await?;
         let now = self.now();
         if now >= self.read_at + REFRESH_EVERY {
             let found = self.read().await?.filter(|found| is_in_place(found, &self.live));
             (self.live, self.read_at) = (found.ok_or(PipeStop::Overtaken)?, now);
         }
-        if now >= self.began + STEADY {
+        Ok(())
+    }
+
+    /// Follows each round that went well, and clears the error.
+    async fn went_well(&mut self) -> Result<(), PipeStop> {
+        self.refresh().await?;
+        if self.now() >= self.began + STEADY {
             self.failures = 0;
             if self.live.error.is_some() {
                 let clear = |found: &mut Live| {

@@ -38,6 +38,8 @@ pub struct LiveReport {
     pub waits_for: Option<String>,
     /// The newest hundred rows of its log came after this append.
     pub newest_after: u64,
+    /// How much of its log a database kept for this source, when that last could ask.
+    pub retained_bytes: Option<u64>,
 }
 
 impl Streams {
@@ -90,7 +92,9 @@ impl Streams {
             }
         }
         let owner = owner_of(live).map(|key| key.name.clone());
-        LiveReport { status, owner, set_aside, set_aside_reason, waits_for, newest_after: newest_after(live) }
+        let (newest_after, retained_bytes) =
+            (newest_after(live), live.position.offsets.get(Fetch::RETAINED_BYTES).copied());
+        LiveReport { status, owner, set_aside, set_aside_reason, waits_for, newest_after, retained_bytes }
     }
 
     /// Names a folder that has had no file, an input that fails, or one whose watermark keeps windows open.

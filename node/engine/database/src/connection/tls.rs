@@ -104,7 +104,12 @@ impl ServerCertVerifier for Verifier {
         if let Some(roots) = &self.roots {
             let (parsed, mut store) = (ParsedCertificate::try_from(certificate)?, RootCertStore::empty());
             store.add_parsable_certificates(roots.iter().cloned());
-            verify_server_cert_signed_by_trust_anchor(&parsed, &store, intermediates, now, self.algorithms.all)?;
+            match verify_server_cert_signed_by_trust_anchor(&parsed, &store, intermediates, now, self.algorithms.all) {
+                // The web takes no authority's certificate for a server's, and libpq does. Its dates are checked first.
+                Err(TlsError::InvalidCertificate(tokio_rustls::rustls::CertificateError::Other(_)))
+                    if roots.contains(certificate) => {}
+                verified => verified?,
+            }
             if self.checks_name {
                 verify_server_name(&parsed, name)?;
             }

@@ -7,6 +7,7 @@ use futures::{StreamExt, TryStreamExt, future};
 use shoal_types::Result;
 use tokio_postgres::{SimpleQueryMessage, SimpleQueryRow};
 
+use super::control::with_settings;
 use super::handover::{Batch, FETCH_BYTES, FETCH_BYTES_MAX, RECORD_BYTES};
 use super::json::JsonRow;
 use super::pgoutput::{RowChange, Value};
@@ -163,7 +164,7 @@ impl Replica {
             Result::<()>::Ok(())
         };
         self.handover.explaining(INVISIBLE, visible).await?;
-        let answer = self.control.connection.client.simple_query_raw(&lookup(table, &partial)).await;
+        let answer = self.control.connection.client.simple_query_raw(&with_settings(&lookup(table, &partial))).await;
         let rows = answer.map_err(|error| self.control.explain(error))?.try_filter_map(|message| {
             future::ok(if let SimpleQueryMessage::Row(row) = message { Some(row) } else { None })
         });

@@ -21,14 +21,15 @@ const POLL: Duration = Duration::from_millis(25);
 /// A server that does not answer a query of its catalogue within this is given up.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Fixes how values are printed and in which order a table is scanned, whatever the defaults of the user are.
-const SETTINGS: &str = "SELECT set_config(name, value, false) FROM (VALUES ('DateStyle', 'ISO'), ('TimeZone', 'UTC'), \
+/// They fix how values are printed and in which order a table is scanned, whatever the defaults of the user are.
+const SETTINGS: &str = "('DateStyle', 'ISO'), ('TimeZone', 'UTC'), \
     ('IntervalStyle', 'postgres'), ('extra_float_digits', '3'), ('bytea_output', 'hex'), ('row_security', 'off'), \
     ('synchronize_seqscans', 'off'), ('max_parallel_workers_per_gather', '0'), ('jit', 'off'), \
     ('statement_timeout', '0'), ('transaction_timeout', '0'), ('idle_in_transaction_session_timeout', '0'), \
-    ('idle_session_timeout', '0'), ('lock_timeout', '10s'), ('wal_sender_timeout', '60s'), \
-    ('tcp_keepalives_idle', '15'), ('default_transaction_isolation', 'read committed')) AS wanted (name, value) \
-    WHERE current_setting(name, true) IS NOT NULL";
+    ('lock_timeout', '10s'), ('wal_sender_timeout', '60s'), ('default_transaction_isolation', 'read committed')";
+
+/// They keep the connection of a reader open.
+const READER_SETTINGS: &str = "('idle_session_timeout', '0'), ('tcp_keepalives_idle', '15')";
 
 const SLOT_IS_FREE: &str = "NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1 AND active)";
 const READERS: &str = "FROM pg_stat_activity WHERE application_name = $1 AND usename = session_user";
@@ -46,6 +47,8 @@ pub(super) struct SlotState {
     pub confirmed_lsn: Option<u64>,
     /// The end of the server's log.
     pub end_lsn: u64,
+    /// The beginning of the log that the server keeps for the slot.
+    pub restart_lsn: Option<u64>,
 }
 
 impl Control {
@@ -57,13 +60,13 @@ impl Control {
             let what = format!("'{}' is a standby, or older than PostgreSQL 14", control.spec.server.url);
             return Err(Error::invalid(what, "a source follows a primary server of version 14 or later"));
         }
-        control.run(SETTINGS).await.map(|()| control)
+        Ok(control)
     }
 
     pub(super) async fn open_wire(&self) -> Result<Wire> {
         let SourceSpec { server, slot, .. } = &self.spec;
         let mut wire = Wire::open(server, &self.access.route(server.url.clone()).await?, slot).await?;
-        wire.run(SETTINGS).await.map(|_| wire)
+        wire.run(&set_all(&format!("{SETTINGS}, {READER_SETTINGS}"), false)).await.map(|_| wire)
     }
 
     /// Fails if the credential was removed or replaced, so that the next reader logs in again.
@@ -104,7 +107,9 @@ impl Control {
         if !self.wait_until(&format!("NOT EXISTS (SELECT {READERS})"), &self.spec.slot).await? {
             self.end_readers().await?;
         }
-        self.run(&format!("SET application_name = {}", self.spec.slot)).await
+        // A pooler that passes no replication is found out before a setting is left in one of its sessions.
+        self.open_wire().await?;
+        self.run(&format!("SET application_name = {}; {}", self.spec.slot, set_all(READER_SETTINGS, false))).await
     }
 
     pub(super) async fn release(&self) -> Result<()> {
@@ -131,7 +136,8 @@ impl Control {
     pub(super) async fn slot_state(&self) -> Result<SlotState> {
         let query = "SELECT json_build_object('end_lsn', pg_current_wal_flush_lsn() - '0/0', 'confirmed_lsn', \
             (SELECT confirmed_flush_lsn - '0/0' FROM pg_replication_slots \
-            WHERE slot_name = $1 AND database = current_database() AND wal_status <> 'lost'))::text";
+            WHERE slot_name = $1 AND database = current_database() AND wal_status <> 'lost'), \
+            'restart_lsn', (SELECT restart_lsn - '0/0' FROM pg_replication_slots WHERE slot_name = $1))::text";
         self.ask(query, &[&self.spec.slot]).await?.ok_or_else(|| Error::bug("a query without FROM has no row"))
     }
 
@@ -204,13 +210,31 @@ impl Control {
     /// Runs a query whose one value is JSON.
     async fn ask<T: DeserializeOwned>(&self, query: &str, values: &[&str]) -> Result<Option<T>> {
         let failed = |what: String| Error::invalid(format!("'{}' {what}", self.spec.server.url), "");
-        let rows = timeout(ANSWER_TIMEOUT, self.connection.rows(query, values)).await;
+        let asking = async {
+            self.connection.run(&format!("BEGIN; {}", with_settings(""))).await?;
+            let rows = self.connection.rows(query, values).await;
+            self.connection.run("ROLLBACK").await.and(rows)
+        };
+        let rows = timeout(ANSWER_TIMEOUT, asking).await;
         let rows = rows.map_err(|_| failed("does not answer".into()))?.map_err(|fault| self.explain(fault))?;
         let json = rows.first().map(|row| row.try_get(0)).transpose().map_err(|error| self.explain(error))?;
         json.map(serde_json::from_str).transpose().map_err(|error| failed(format!("has another catalogue: {error}")))
     }
 
     async fn run(&self, statements: &str) -> Result<()> {
-        self.connection.run(statements).await.map_err(|fault| self.explain(fault))
+        self.connection.run(&with_settings(statements)).await.map_err(|fault| self.explain(fault))
     }
+}
+
+/// Begins statements with settings that end with their transaction. A pooler hands its sessions on as they are left.
+pub(super) fn with_settings(statements: &str) -> String {
+    format!("SET TRANSACTION ISOLATION LEVEL READ COMMITTED; {}; {statements}", set_all(SETTINGS, true))
+}
+
+/// A query without rows that sets those of the settings which the server knows.
+fn set_all(settings: &str, is_local: bool) -> String {
+    format!(
+        "SELECT FROM (SELECT count(set_config(name, value, {is_local})) FROM (VALUES {settings}) AS wanted (name, value) \
+         WHERE current_setting(name, true) IS NOT NULL) AS changed WHERE count < 0"
+    )
 }

@@ -63,6 +63,7 @@ impl Replica {
                 deletion.into_iter().chain([row]).for_each(|it| batch.push(lsn, it));
                 behind = behind.saturating_sub(1);
                 if batch.bytes >= FETCH_BYTES {
+                    self.handover.note_retained(&self.control.slot_state().await?);
                     self.handover.give(&mut batch, *progress, behind.max(1)).await;
                     is_one_fetch = false;
                 }

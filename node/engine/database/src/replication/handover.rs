@@ -11,6 +11,7 @@ use shoal_types::Result;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 
+use super::control::SlotState;
 use super::json::JsonRow;
 use super::progress::{Loss, PARTITION, Progress};
 
@@ -34,6 +35,7 @@ pub(super) struct Handover {
     fetches: mpsc::Sender<Fetch>,
     obstacle: watch::Sender<Option<&'static str>>,
     stored_lsn: Arc<AtomicU64>,
+    retained_bytes: AtomicU64,
 }
 
 /// The records of one fetch.
@@ -59,7 +61,10 @@ pub(super) fn reader(from: &Offsets, work: impl FnOnce(Handover) -> Work) -> Box
     let mut notes = from.clone();
     let place = place(notes.remove(PARTITION).unwrap_or(0), 1);
     let stored_lsn = Arc::new(AtomicU64::new(place.next));
-    let work = work(Handover { fetches: sender, obstacle: teller, stored_lsn: Arc::clone(&stored_lsn) }).fuse();
+    let retained_bytes = AtomicU64::new(0);
+    let work =
+        work(Handover { fetches: sender, obstacle: teller, stored_lsn: Arc::clone(&stored_lsn), retained_bytes });
+    let work = work.fuse();
     Box::new(Reader { work, fetches, obstacle, stored_lsn, place, notes })
 }
 
@@ -82,6 +87,7 @@ impl Handover {
         let Batch { records, starts_anew, .. } = std::mem::take(batch);
         let mut fetch = Fetch::from(vec![PartitionRecords { records, ..place(progress.log.lsn, behind) }]);
         (fetch.notes, fetch.starts_anew) = (progress.notes(), starts_anew);
+        fetch.notes.insert(Fetch::RETAINED_BYTES.into(), self.retained_bytes.load(Relaxed));
         self.send(fetch).await;
     }
 
@@ -99,6 +105,11 @@ impl Handover {
         }
         self.obstacle.send_replace(Some(obstacle));
         work.inspect(|_| _ = self.obstacle.send_replace(None)).await
+    }
+
+    /// Tells with the next fetch how much of its log the server keeps for the slot.
+    pub(super) fn note_retained(&self, slot: &SlotState) {
+        self.retained_bytes.store(slot.restart_lsn.map_or(0, |lsn| slot.end_lsn.saturating_sub(lsn)), Relaxed);
     }
 
     /// The position that the source has committed.
@@ -131,6 +142,7 @@ impl RecordReader for Reader {
                 () = sleep(FETCH_WAIT) => {
                     let mut fetch = Fetch::from(vec![self.place.clone()]);
                     (fetch.notes, fetch.obstacle) = (self.notes.clone(), self.obstacle.borrow().map(str::to_owned));
+                    fetch.is_waiting = true;
                     Ok(fetch)
                 }
             }

@@ -79,6 +79,25 @@ pub fn decode(body: &[u8]) -> Option<Message<'_>> {
     })
 }
 
+/// Searches the beginning of a changed row for a value of at least `least` bytes. Returns the place of its tag, and its
+/// length.
+pub(super) fn find_long_value(body: &[u8], least: usize) -> Option<(usize, usize)> {
+    let mut it = Cursor(body);
+    it.byte().filter(|kind| *kind == b'w')?;
+    it.skip(24)?.byte().filter(|kind| b"IUD".contains(kind))?;
+    it.skip(4)?;
+    loop {
+        for _ in 0..it.skip(1)?.number(2)? {
+            let at = body.len() - it.0.len();
+            let length = if it.byte()? == b't' { it.number(4)? as usize } else { 0 };
+            if length >= least {
+                return Some((at, length));
+            }
+            it.skip(length)?;
+        }
+    }
+}
+
 /// Decodes the body of a `DataRow`.
 pub fn decode_row(body: &[u8]) -> Option<Vec<Option<&str>>> {
     let mut it = Cursor(body);

@@ -55,6 +55,7 @@ impl Replica {
     /// Makes one copy, or follows the slot for as long as the table keeps its shape.
     async fn round(&self, history: u64, progress: &mut Option<Progress>) -> Result<(), Interruption> {
         let (table, slot) = (self.describe().await?, self.control.slot_state().await?);
+        self.handover.note_retained(&slot);
         let Some(progress) = progress else {
             if slot.confirmed_lsn.is_none_or(|lsn| lsn > slot.end_lsn) {
                 self.handover.explaining(OPEN_TRANSACTIONS, self.control.create_slot()).await?;
@@ -78,6 +79,7 @@ impl Replica {
     }
 
     pub(super) async fn check_unaltered(&self, table: &SourceTable) -> Result<(), Interruption> {
+        self.handover.note_retained(&self.control.slot_state().await?);
         let is_same = TableShape::of(&self.describe().await?) == TableShape::of(table);
         if is_same { Ok(()) } else { Err(Interruption::Altered) }
     }

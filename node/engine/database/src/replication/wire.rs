@@ -13,12 +13,15 @@ use shoal_types::{Error, Result};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_postgres::Config;
 
-use super::pgoutput::decode_row;
+use super::pgoutput::{decode_row, find_long_value};
 use crate::DatabaseRoute;
 use crate::connection::{LOGIN_TIMEOUT, Socket, login_config, open_socket, printable};
 use crate::database_url::Server;
 
 const READ_BYTES: usize = 64 << 10;
+
+/// Without values of this length, a row of the most columns fits into a record, and so do two.
+const LONG_VALUE_BYTES: usize = 8 << 10;
 
 /// 2000-01-01, from which the server counts.
 const EPOCH_US: u64 = 946_684_800_000_000;
@@ -26,6 +29,8 @@ const EPOCH_US: u64 = 946_684_800_000_000;
 pub(super) struct Wire {
     socket: Box<dyn Socket>,
     received: BytesMut,
+    /// The bytes of a long value that are yet to come, and to be dropped.
+    skipped_bytes: usize,
     url: String,
 }
 
@@ -33,7 +38,7 @@ impl Wire {
     pub(super) async fn open(server: &Server, route: &DatabaseRoute, application: &str) -> Result<Self> {
         let opened = tokio::time::timeout(LOGIN_TIMEOUT, async {
             let socket = open_socket(server, route).await?;
-            let mut wire = Self { socket, received: BytesMut::new(), url: server.url.clone() };
+            let mut wire = Self { socket, received: BytesMut::new(), skipped_bytes: 0, url: server.url.clone() };
             wire.log_in(&login_config(server, route)?, application).await.map(|()| wire)
         });
         opened.await.map_err(|_| Error::invalid(format!("'{}' does not answer", server.url), ""))?
@@ -128,19 +133,44 @@ impl Wire {
         loop {
             if let Some(&[kind, a, b, c, d]) = self.received.first_chunk() {
                 let length = u32::from_be_bytes([a, b, c, d]).max(4) as usize;
-                if length > RECORD_BYTES_MAX {
+                if length > RECORD_BYTES_MAX && kind == b'd' && self.drop_long_value(length) {
+                    continue;
+                }
+                if length > RECORD_BYTES_MAX && (kind != b'd' || self.received.len() > RECORD_BYTES_MAX) {
                     let what = format!("a row has more than {} MiB", RECORD_BYTES_MAX >> 20);
                     return Err(self.error(what, "shorten it, and drop the source's slot: the source then starts anew"));
                 }
-                if self.received.len() > length {
+                if self.received.len() > length && self.skipped_bytes == 0 {
                     let body = self.received.split_to(length + 1).freeze().slice(5..);
                     return if kind == b'E' { Err(self.refusal(&body)) } else { Ok((kind, body)) };
                 }
             }
             self.received.reserve(READ_BYTES);
+            let before = self.received.len();
             if self.socket.read_buf(&mut self.received).await.map_err(|error| self.error(error, ""))? == 0 {
                 return Err(self.error("it has closed the connection", ""));
             }
+            self.drop_skipped(before);
+        }
+    }
+
+    /// Shortens a change that is too long by one value, if that has begun. It then counts as unchanged, and is read from
+    /// the table if the source has its column.
+    fn drop_long_value(&mut self, length: usize) -> bool {
+        let Some((at, bytes)) = find_long_value(&self.received[5..], LONG_VALUE_BYTES) else { return false };
+        let Some(shorter) = length.checked_sub(4 + bytes) else { return false };
+        self.received[1..5].copy_from_slice(&(shorter as u32).to_be_bytes());
+        (self.received[5 + at], self.skipped_bytes) = (b'u', 4 + bytes);
+        self.drop_skipped(5 + at + 1);
+        true
+    }
+
+    fn drop_skipped(&mut self, from: usize) {
+        let dropped = self.skipped_bytes.min(self.received.len() - from);
+        if dropped > 0 {
+            self.received.copy_within(from + dropped.., from);
+            self.received.truncate(self.received.len() - dropped);
+            self.skipped_bytes -= dropped;
         }
     }
 

@@ -58,13 +58,25 @@ pub(crate) async fn intake_changes(
             let Some(before) = last.get_mut(key) else { continue };
             let mut places = vec![(at, row); new.num_columns()];
             if at == earlier.len()
-                && let Some(PartialRow { unchanged, rejected, .. }) = partial.remove(&row)
+                && let Some(PartialRow { unchanged, absent, mut rejected, .. }) = partial.remove(&row)
             {
-                let Some(before) = before.as_ref().filter(is_present) else {
-                    intake.rejected.push(rejected);
+                let Some(earlier) = before.as_ref().filter(is_present) else {
+                    match unchanged.is_empty() {
+                        true => *before = Some(places),
+                        false => intake.rejected.push(rejected),
+                    }
                     continue;
                 };
-                unchanged.into_iter().for_each(|column| places[column] = before[column]);
+                let has_value =
+                    |column: &&usize| batches[earlier[**column].0].column(**column).is_valid(earlier[**column].1);
+                if let Some(name) = absent.iter().find(has_value).map(|column| new.schema_ref().field(*column).name()) {
+                    rejected.reason = format!(
+                        "it has no field {name}, as after a rename or a drop in the database: the row is updated, and \
+                         keeps its earlier {name}"
+                    );
+                    intake.rejected.push(rejected);
+                }
+                unchanged.into_iter().chain(absent).for_each(|column| places[column] = earlier[column]);
             }
             *before = Some(places);
         }

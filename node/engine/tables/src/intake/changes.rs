@@ -19,7 +19,9 @@ pub struct PartialRow {
     pub row: usize,
     /// The places of those columns.
     pub unchanged: Vec<usize>,
-    /// What it is without an earlier row.
+    /// The columns that its event has no field for, as after a rename. They keep their values too, which is told.
+    pub absent: Vec<usize>,
+    /// What it is without an earlier row, if any column is `unchanged`.
     pub rejected: RejectedRecord,
 }
 
@@ -28,6 +30,7 @@ pub struct PartialRow {
 pub(super) struct EventNote {
     /// The columns whose values the database has left out.
     pub unchanged: Vec<usize>,
+    pub absent: Vec<usize>,
     pub fault: Option<String>,
 }
 

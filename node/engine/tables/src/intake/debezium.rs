@@ -53,7 +53,8 @@ pub(super) fn changes(
     for at in key {
         delete[*at] = untyped::text(old(*at).unwrap_or("null"), &fields[*at], &target.rules, event.is_typed)?;
     }
-    match member(&members, "op").ok_or(NO_EVENT)?.trim_matches('"') {
+    let operation = member(&members, "op").ok_or(NO_EVENT)?.trim_matches('"');
+    match operation {
         "c" | "r" | "u" => {}
         "d" => return Ok(vec![(delete, EventNote::default())]),
         "t" => return Err(RejectedRecord::TRUNCATES.into()),
@@ -70,7 +71,13 @@ pub(super) fn changes(
             *json = old(at).filter(|old| old.len() > EMPTY_BYTES).or(*json);
         }
     }
-    let (row, note) = change(after, target, event.is_typed);
+    // Debezium leaves no field out for being NULL.
+    let is_absent = |at: &usize| after.as_ref().is_ok_and(|values| values[*at].is_none());
+    let is_value = |at: &usize| !key.contains(at) && !target.rules.metadata.contains_key(fields[*at].name());
+    let may_keep = operation == "u" && !target.key.is_empty();
+    let absent = (1..fields.len()).filter(|at| may_keep && is_value(at) && is_absent(at)).collect();
+    let (row, mut note) = change(after, target, event.is_typed);
+    note.absent = absent;
     let has_moved = key.iter().all(|at| delete[*at].is_some()) && key.iter().any(|at| delete[*at] != row[*at]);
     Ok(has_moved.then(|| (delete, EventNote::default())).into_iter().chain([(row, note)]).collect())
 }

@@ -230,6 +230,13 @@ fn the_parts_of_nested_columns_keep_bytes_and_nan() {
 }
 
 #[test]
+fn the_ends_of_the_calendar_in_other_zones_are_taken_as_postgres_prints_them() {
+    let times = target(&[("at", DataType::Timestamp(TimeUnit::Microsecond, None))]);
+    let sent = file("{\"at\":\"10000-01-01 04:59:59+00\"}\n{\"at\":\"0001-12-31 23:00:00+00 BC\"}\n");
+    assert_eq!(rows(&times.take_in(&sent).unwrap()), ["+10000-01-01T04:59:59", "0000-12-31T23:00:00"]);
+}
+
+#[test]
 fn far_timestamps_and_uuids_of_parquet_are_those_of_a_query() {
     let schema = "message m { required int96 at; required fixed_len_byte_array(16) who (UUID); }";
     let schema = Arc::new(parse_message_type(schema).unwrap());

@@ -207,6 +207,9 @@ fn timestamp(text: &str, unit: TimeUnit) -> Result<i64, Misfit> {
         ticks(if unit == TimeUnit::Microsecond { ns - ns.rem_euclid(1_000) } else { ns }, unit)
     };
     let Ok((whole, is_whole)) = scaled(text, 0) else {
+        if let Some(us) = far_timestamp(text).filter(|_| unit == TimeUnit::Microsecond) {
+            return Ok(us);
+        }
         let time = string_to_datetime(&Utc, text).map_err(|_| "write it as 2026-01-31T13:45:00Z, or as a number")?;
         return ticks(i128::from(time.timestamp()) * SECOND_NS + i128::from(time.timestamp_subsec_nanos()), unit);
     };
@@ -218,6 +221,18 @@ fn timestamp(text: &str, unit: TimeUnit) -> Result<i64, Misfit> {
     // The last digits of a fraction are the noise of a double.
     let tick = tick_ns(unit);
     ticks(if is_whole { ns } else { ns.saturating_add(tick / 2).div_euclid(tick) * tick }, unit)
+}
+
+/// Parses a time of the years 1 BC and 10000 as PostgreSQL prints it, into microseconds. In UTC, the first and the last
+/// hours of the calendar of other zones lie there.
+fn far_timestamp(text: &str) -> Option<i64> {
+    // The calendar repeats after 400 years.
+    const CYCLE_US: i64 = 146_097 * 86_400_000_000;
+    let (rest, cycles) = match text.strip_prefix("10000-") {
+        Some(rest) => (rest, 20),
+        None => (text.strip_prefix("0001-")?.strip_suffix(" BC")?, -5),
+    };
+    Some(string_to_datetime(&Utc, &format!("2000-{rest}")).ok()?.timestamp_micros() + cycles * CYCLE_US)
 }
 
 /// Converts ns since 1970 to a column's unit.

@@ -34,6 +34,9 @@ pub(super) async fn streams(out: &mut Exposition, peer: &Peer) {
     family("shoal_stream_lag_seconds", "gauge", "About how long the oldest of them has waited.", |it| {
         can_lag(&it.status).then_some(it.status.lag_ms as f64 / 1e3)
     });
+    family("shoal_stream_retained_bytes", "gauge", "The log that a database keeps for a source's slot.", |it| {
+        it.retained_bytes.map(|bytes| bytes as f64)
+    });
     family("shoal_stream_set_aside_total", "counter", "Records that a connector has set aside.", |it| {
         (it.status.kind == LiveKind::Source && can_lag(&it.status)).then_some(it.set_aside as f64)
     });

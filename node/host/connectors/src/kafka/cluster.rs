@@ -1,7 +1,7 @@
 //! The leaders of the partitions of some topics, and idle connections to them.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use kafka_protocol::messages::fetch_request::FetchTopic;
@@ -21,10 +21,17 @@ const METADATA_AGE_MAX: Duration = Duration::from_secs(10);
 /// The offsets of all partitions are in one register.
 const PARTITIONS_MAX: usize = 2048;
 
+/// The brokers that each list of named ones has advertised. As `bootstrap.servers`, those only lead to the cluster.
+static ADVERTISED: Mutex<BTreeMap<Vec<String>, Vec<String>>> = Mutex::new(BTreeMap::new());
+const CLUSTERS_MAX: usize = 256;
+const ADVERTISED_MAX: usize = 8;
+
 pub(super) struct Cluster {
     pub(super) topics: Vec<Arc<Topic>>,
     /// The broker from the statement. Its credential also goes to the brokers that it names.
     pub(super) bootstrap: Connection,
+    /// The brokers of the statement.
+    named: Vec<String>,
     direction: Direction,
     asked_at: Instant,
     idle: BTreeMap<String, Connection>,
@@ -61,10 +68,20 @@ impl Cluster {
         topics: &[String],
         direction: Direction,
     ) -> Result<Self> {
-        let bootstrap = brokers.connect_any(dialer, Connection::open).await?;
+        let bootstrap = match brokers.connect_any(dialer, Connection::open).await {
+            Ok(connection) => connection,
+            Err(error) => connect_advertised(dialer, brokers).await.ok_or(error)?,
+        };
         let unknown = |name: &String| Arc::new(Topic { name: TopicName(name.clone().into()), ..Topic::default() });
         let topics = topics.iter().map(unknown).collect();
-        let mut cluster = Self { topics, bootstrap, direction, asked_at: Instant::now(), idle: BTreeMap::new() };
+        let mut cluster = Self {
+            topics,
+            bootstrap,
+            named: brokers.urls.clone(),
+            direction,
+            asked_at: Instant::now(),
+            idle: BTreeMap::new(),
+        };
         cluster.ask_for_leaders().await?;
         Ok(cluster)
     }
@@ -80,7 +97,8 @@ impl Cluster {
             return Ok(());
         }
         let broker = &mut self.bootstrap.broker;
-        broker.login = broker.dialer.login(&broker.url).await?;
+        let named = self.named.iter().find(|url| **url == broker.url).or(self.named.first());
+        broker.login = broker.dialer.login(named.unwrap_or(&broker.url)).await?;
         self.ask_for_leaders().await
     }
 
@@ -123,6 +141,12 @@ impl Cluster {
             return Err(Error::invalid(what, "use fewer or smaller topics"));
         }
         self.topics = self.topics.iter().map(|known| self.renew(known, &answer)).collect::<Result<_>>()?;
+        let urls =
+            answer.brokers.iter().filter_map(|it| self.url_of(&it.host, it.port).ok()).take(ADVERTISED_MAX).collect();
+        let mut known = ADVERTISED.lock().unwrap_or_else(PoisonError::into_inner);
+        if known.insert(self.named.clone(), urls).is_none() && known.len() > CLUSTERS_MAX {
+            known.pop_first();
+        }
         self.asked_at = Instant::now();
         Ok(())
     }
@@ -155,4 +179,17 @@ impl Cluster {
         let in_fetch = FetchTopic::default().with_topic(known.name.clone()).with_topic_id(topic.topic_id);
         Ok(Arc::new(Topic { name: known.name.clone(), id: topic.topic_id.as_u128(), in_fetch, leaders }))
     }
+}
+
+/// Tries the other brokers that were advertised last, with the credential of the first named one.
+async fn connect_advertised(dialer: &Dialer, brokers: &Brokers) -> Option<Connection> {
+    let advertised = ADVERTISED.lock().unwrap_or_else(PoisonError::into_inner).get(&brokers.urls)?.clone();
+    let login = dialer.login(brokers.urls.first()?).await.ok()?;
+    for url in advertised.into_iter().filter(|url| !brokers.urls.contains(url)) {
+        let broker = Broker { dialer: dialer.clone(), url, uses_tls: brokers.uses_tls, login: login.clone() };
+        if let Ok(connection) = Connection::open(broker).await {
+            return Some(connection);
+        }
+    }
+    None
 }

@@ -100,6 +100,15 @@ impl Cursor {
             if next <= latest {
                 return Ok(None);
             }
+            // A topic that is created anew has another id.
+            if self.topic.id != 0 {
+                (self.next, self.epoch) = (latest, self.leader().epoch);
+                return Ok(Some(format!(
+                    "the broker has lost offsets {latest} to {} after they were read: their rows stay, \
+                     and the partition is read again from offset {latest}",
+                    next - 1
+                )));
+            }
             format!(
                 "the partition ends at offset {latest} and was read up to {next}: it was truncated or created anew, \
                  and is read again from offset {earliest}"

@@ -26,7 +26,7 @@ impl Pipe {
         let mut partitions = Partitions::new(&self.live.definition);
         let (mut committed_at, mut committed_max_us) = (self.now(), Some(i64::MIN));
         loop {
-            let Fetch { partitions: fetched, envelopes, notes, starts_anew, obstacle, .. } =
+            let Fetch { partitions: fetched, envelopes, notes, starts_anew, obstacle, is_waiting, .. } =
                 reader.fetch_whole().await?;
             let records: Vec<_> = fetched.iter().flat_map(|it| &it.records).zip(&envelopes).collect();
             let (intake, truncates) = self.take_fetch(format, &records, fetched.len()).await?;
@@ -63,6 +63,7 @@ impl Pipe {
             }
             match obstacle {
                 Some(obstacle) => self.show_obstacle(obstacle).await?,
+                None if is_waiting => self.refresh().await?,
                 None => self.went_well().await?,
             }
         }

@@ -1,5 +1,6 @@
 mod command;
 mod own_store;
+mod slots;
 mod variables;
 
 use std::path::PathBuf;
@@ -125,6 +126,9 @@ impl DevArgs {
             signal = interrupts.next() => return Err(Failure::signalled(signal)),
         };
         let outcome = self.run_with(&mut mesh, &mut interrupts).await;
+        if self.dir.is_none() {
+            slots::release(&mesh.gateways()).await;
+        }
         mesh.stop().await;
         outcome
     }
