@@ -1,5 +1,6 @@
 //! A transaction is all or nothing, whichever peer dies: by HTTP, in `shoal sql`, and in a detached script.
 
+mod bank;
 mod command;
 mod scripts;
 

@@ -70,14 +70,15 @@ def test_an_error_has_position_and_hint(db: Any) -> None:
     assert "size" in caught.value.diag.message_hint
 
 
-def test_two_tables_in_one_query_are_refused_and_a_conflict_fails_the_commit(mesh: Server, db: Any) -> None:
+def test_two_tables_in_one_query_change_together_and_a_conflict_fails_the_commit(mesh: Server, db: Any) -> None:
     db.execute("CREATE TABLE one AS SELECT 1 AS a; CREATE TABLE two AS SELECT 1 AS a")
-    with pytest.raises(errors.FeatureNotSupported, match="only one existing table"):
-        db.execute("DELETE FROM one; DELETE FROM two")
+    with pytest.raises(errors.DivisionByZero):
+        db.execute("DELETE FROM one; DELETE FROM two; SELECT 1 / 0")
+    db.execute("UPDATE one SET a = a + 1; UPDATE two SET a = a + 1")
     with pytest.raises(errors.SerializationFailure), db.transaction():
         db.execute("UPDATE one SET a = a + 1")
         mesh.sql("UPDATE public.one SET a = a + 10")
-    assert db.execute("SELECT * FROM one, two").fetchall() == [(11, 1)]
+    assert db.execute("SELECT * FROM one, two").fetchall() == [(12, 2)]
 
 
 def test_a_closed_connection_leaves_nothing(mesh: Server) -> None:

@@ -12,6 +12,7 @@ mod entry_lookup;
 mod function_list;
 mod function_trust;
 mod information_schema;
+mod joint_reads;
 mod macros;
 mod narrowed_query;
 mod pg_catalog;
@@ -19,8 +20,9 @@ mod private_changes;
 pub(crate) mod scratch;
 mod session_view;
 mod view;
+mod view_binding;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::{StreamExt, TryStreamExt, stream};
@@ -49,6 +51,9 @@ pub(crate) struct Catalog<'a> {
     store: Option<Arc<dyn TableStore>>,
     seen: Mutex<HashMap<String, Option<CatalogEntry>>>,
     seen_live: Mutex<HashMap<String, Option<Arc<Live>>>>,
+    read_tables: joint_reads::ReadTables,
+    /// The views whose columns were found to mean what they did.
+    checked_views: Mutex<HashSet<String>>,
     /// The statement changes it as it is planned.
     session: Option<Mutex<Session>>,
     planned_entries: Mutex<Vec<private_changes::PlannedEntry>>,
@@ -92,8 +97,18 @@ impl CatalogEntry {
 
 impl<'a> Catalog<'a> {
     pub(crate) fn new(planner: &'a Planner, planning: &'a Arc<dyn Planning>) -> Self {
-        let (seen, seen_live, planned_entries) = Default::default();
-        Self { planner, planning, store: planning.table_store(), seen, seen_live, session: None, planned_entries }
+        let (seen, seen_live, read_tables, checked_views, planned_entries) = Default::default();
+        Self {
+            planner,
+            planning,
+            store: planning.table_store(),
+            seen,
+            seen_live,
+            read_tables,
+            checked_views,
+            session: None,
+            planned_entries,
+        }
     }
 
     pub(crate) fn store(&self) -> Result<&Arc<dyn TableStore>> {
@@ -156,6 +171,9 @@ impl<'a> Catalog<'a> {
         let home = self.find_home(folder);
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         seen.remove(folder);
+        if let Some(mut read) = self.read_tables.try_lock() {
+            read.retain(|name, _| name != folder && Some(name) != home.as_ref());
+        }
         home.and_then(|home| seen.remove(&home));
     }
 
@@ -215,7 +233,10 @@ impl<'a> Catalog<'a> {
             return Box::pin(information_schema::rows(self, table)).await.map(Some);
         }
         Ok(match self.entry(folder).await? {
-            Some(CatalogEntry::View(view, _)) if !view.is_opaque => Some(view.body()?),
+            Some(CatalogEntry::View(view, _)) if !view.is_opaque => {
+                self.check_binding(folder, &view).await?;
+                Some(view.body()?)
+            }
             Some(CatalogEntry::View(..) | CatalogEntry::Table(_) | CatalogEntry::Live(_)) | None => None,
         })
     }

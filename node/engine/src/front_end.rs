@@ -12,6 +12,7 @@
 mod exact_arithmetic;
 mod functions;
 mod iceberg_options;
+mod outer_references;
 mod registry;
 mod sql;
 mod table_options;
@@ -32,6 +33,7 @@ use shoal_types::{QuerySource, Result};
 pub use self::functions::FrontEndFunctions;
 pub(crate) use self::functions::FunctionTables;
 pub(crate) use self::iceberg_options::IcebergOptions;
+pub(crate) use self::outer_references::OuterReferences;
 pub(crate) use self::registry::FrontEnds;
 pub(crate) use self::sql::{QueryDerivation, SqlQuery};
 pub use self::table_options::{ChangeShape, TableOptions};

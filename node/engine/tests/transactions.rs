@@ -2,7 +2,12 @@
 
 use std::sync::Arc;
 
+use arrow::array::AsArray;
+use arrow::datatypes::Int64Type;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 use shoal_sql::Session;
+use shoal_types::Error;
 
 use super::mesh::Mesh;
 
@@ -87,4 +92,82 @@ async fn a_commit_adds_no_file_that_a_vacuum_has_deleted() {
     assert!(error.to_string().contains("gone"), "{error}");
     assert_eq!(mesh.sql("FROM s.orders WHERE id = 1").await.unwrap().rows(), 1);
     assert!(mesh.names().iter().all(|name| !name.starts_with("s/archive/")));
+}
+
+/// Creates `s.a` and `s.b`, and returns the statements that add a row to both at once.
+async fn two_tables(mesh: &Arc<Mesh>) -> [&'static str; 4] {
+    for table in ["s.a", "s.b"] {
+        mesh.sql(&format!("CREATE TABLE {table} AS SELECT 1 AS id")).await.unwrap();
+    }
+    ["BEGIN", "INSERT INTO s.a VALUES (2)", "INSERT INTO s.b VALUES (2)", "COMMIT"]
+}
+
+#[tokio::test]
+async fn read_committed_sees_no_half_of_a_commit_beside_its_own_changes() {
+    let (mesh, mut reader, mut writer) = (Mesh::new(1), Session::default(), Session::default());
+    let joint = two_tables(&mesh).await;
+    for sql in ["BEGIN ISOLATION LEVEL READ COMMITTED", "INSERT INTO s.a VALUES (3)"] {
+        mesh.sql_in(&mut reader, sql).await.unwrap();
+    }
+    for sql in joint {
+        mesh.sql_in(&mut writer, sql).await.unwrap();
+    }
+    let halves = "SELECT id FROM s.b WHERE id = 2 UNION ALL SELECT id FROM s.a WHERE id = 2";
+    assert_eq!(mesh.sql_in(&mut reader, halves).await.unwrap().rows(), 0);
+    mesh.sql_in(&mut reader, "COMMIT").await.unwrap();
+    assert_eq!(mesh.sql(halves).await.unwrap().rows(), 2);
+}
+
+/// Three sessions move money between three tables, replace them and read them, statement by statement in a random order.
+#[tokio::test]
+async fn interleaved_transactions_keep_the_sum_of_a_bank_and_lose_no_update() {
+    const TOTAL: &str = "SELECT (SELECT sum(n) FROM s.t0) + (SELECT sum(n) FROM s.t1) + (SELECT sum(n) FROM s.t2)";
+    let value = |answer: super::mesh::Answer| answer.table().column(0).as_primitive::<Int64Type>().value(0);
+    for seed in 0..2 {
+        let (mesh, mut random, mut balances) = (Mesh::new(2), StdRng::seed_from_u64(seed), [100; 3]);
+        for table in 0..3 {
+            mesh.sql(&format!("CREATE TABLE s.t{table} AS SELECT 100 AS n")).await.unwrap();
+        }
+        // Each with its statements that are left, the last first, and its transfer.
+        let mut sessions: [(Session, Vec<String>, [usize; 2]); 3] = Default::default();
+        let mut commits = 0;
+        while commits < 6 {
+            let (session, statements, transfer) = &mut sessions[random.random_range(0..3)];
+            let Some(sql) = statements.pop() else {
+                let from = random.random_range(0..3);
+                *transfer = [from, (from + random.random_range(1..3)) % 3];
+                let mut change = |table: usize, by: i64| match random.random_range(0..3) {
+                    0 => format!("UPDATE s.t{table} SET n = n + {by}"),
+                    1 => format!("INSERT INTO s.t{table} VALUES ({by})"),
+                    _ => format!("CREATE OR REPLACE TABLE s.t{table} AS SELECT sum(n) + {by} AS n FROM s.t{table}"),
+                };
+                let (debit, credit) = (change(transfer[0], -1), change(transfer[1], 1));
+                // An UPDATE is to change one row.
+                let one_row = |sql: String| match sql.split_once(" SET ") {
+                    Some((table, _)) => format!("{sql} WHERE n = (SELECT max(n) FROM {})", &table["UPDATE ".len()..]),
+                    None => sql,
+                };
+                *statements = vec!["COMMIT".into(), TOTAL.into(), one_row(credit), one_row(debit), "BEGIN".into()];
+                continue;
+            };
+            match (mesh.sql_in(session, &sql).await, sql.as_str()) {
+                (Ok(answer), TOTAL) => assert_eq!(value(answer), 300, "seed {seed}"),
+                (Ok(_), "COMMIT") => {
+                    balances[transfer[0]] -= 1;
+                    balances[transfer[1]] += 1;
+                    commits += 1;
+                }
+                (Ok(_), _) => {}
+                (Err(Error::Conflict { .. }), _) => *statements = vec!["ROLLBACK".into()],
+                (Err(error), _) => panic!("seed {seed}: {sql}: {error}"),
+            }
+        }
+        for (table, balance) in balances.into_iter().enumerate() {
+            assert_eq!(
+                value(mesh.sql(&format!("SELECT sum(n) FROM s.t{table}")).await.unwrap()),
+                balance,
+                "seed {seed}"
+            );
+        }
+    }
 }

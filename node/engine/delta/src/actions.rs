@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::intent::KEEPS_PROTOCOL;
 use crate::protocol::Protocol;
 
 /// The actions of one version, or of a checkpoint.
@@ -80,6 +81,7 @@ impl Actions {
             actions.removed.extend(line.remove);
             actions.progress.extend(line.txn);
         }
+        actions.protocol.take_if(|_| actions.info.0.get(KEEPS_PROTOCOL).is_some());
         Ok(actions)
     }
 

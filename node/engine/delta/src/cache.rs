@@ -51,10 +51,23 @@ impl DeltaLog {
         Ok(self.look_up(cache).await?.0)
     }
 
-    /// Like [`DeltaLog::latest`], after a rename from or to this folder has ended. If that was interrupted, this
-    /// finishes it.
+    /// Like [`DeltaLog::latest`], after a commit to several tables, or a rename from or to this folder, has ended. If
+    /// that was interrupted, this finishes it.
     pub async fn latest_settled(&self, cache: &SnapshotCache) -> Result<Option<Arc<Snapshot>>> {
         let (latest, has_log) = self.look_up(cache).await?;
+        if let Some(held) = latest.as_ref().filter(|it| it.open_entries > 0) {
+            // It is left to a caller that may write its tables.
+            return match self.find_settled_entry(held.settled_version() + 1).await {
+                Ok(Some(_)) | Err(Error::Forbidden { .. }) => self.latest(cache).await,
+                Ok(None) => match self.latest(cache).await? {
+                    Some(same) if same.version == held.version && same.open_entries > 0 => {
+                        Err(self.damaged(format!("the beginning of its open commit {} was deleted", held.version)))
+                    }
+                    other => Ok(other),
+                },
+                Err(error) => Err(error),
+            };
+        }
         if latest.is_some() || !has_log {
             return Ok(latest);
         }

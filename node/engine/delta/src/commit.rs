@@ -3,6 +3,7 @@
 //! `docs/design/delta.md` has the protocol.
 
 use std::collections::HashSet;
+use std::ops::RangeInclusive;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use shoal_types::{Error, Result};
@@ -33,7 +34,7 @@ impl DeltaLog {
 
     /// The version, this one or a later, that the transaction `id` has committed.
     pub async fn find_commit_from(&self, mut version: u64, id: &str) -> Result<Option<u64>> {
-        while let Some(entry) = self.find_entry(version).await? {
+        while let Some(entry) = self.find_settled_entry(version).await? {
             if entry.actions.info.transaction_id() == Some(id) {
                 return Ok(Some(version));
             }
@@ -43,12 +44,12 @@ impl DeltaLog {
     }
 
     /// Fails if a commit so far rules the transaction out. It changes nothing.
-    pub async fn check_conflicts(&self, transaction: &Transaction) -> Result<()> {
+    pub async fn check_conflicts(&self, transaction: &Transaction, was_read: &PartitionTest<'_>) -> Result<()> {
         let mut version = transaction.first_version();
-        while let Some(winner) = self.find_entry(version).await?
+        while let Some(winner) = self.find_settled_entry(version).await?
             && winner.actions.info.transaction_id() != Some(&transaction.id)
         {
-            if let Some(what) = transaction.conflict_with(self, &winner.actions, &|_| true) {
+            if let Some(what) = transaction.conflict_with(self, &winner.actions, was_read) {
                 return Err(self.conflict(what, Some(&winner)));
             }
             version += 1;
@@ -94,7 +95,7 @@ impl DeltaLog {
         // Each round that fails is another writer's success, so the rounds need no limit.
         loop {
             let failed = move |error: Error| if has_put { error.after_write() } else { error };
-            if let Some(winner) = self.find_entry(version).await.map_err(failed)? {
+            if let Some(winner) = self.find_settled_entry(version).await.map_err(failed)? {
                 if winner.actions.info.transaction_id() == Some(&transaction.id) {
                     return self.confirm(transaction, added, version).await;
                 }
@@ -125,7 +126,7 @@ impl DeltaLog {
             let entry = transaction.entry(added, metrics, now_ms().max(latest_ms.saturating_add(1)))?;
             if self.store.create(&self.entry_name(version), entry).await.map_err(Error::after_write)? {
                 self.confirm(transaction, added, version).await?;
-                self.checkpoint_if_due(transaction, version).await;
+                self.checkpoint_if_due(transaction, version..=version).await;
                 return Ok(version);
             }
             has_put = true;
@@ -189,9 +190,11 @@ impl DeltaLog {
         }
     }
 
-    async fn checkpoint_if_due(&self, transaction: &Transaction, version: u64) {
+    /// Writes the checkpoint of the last of a transaction's versions, if one of them is due for one.
+    pub(crate) async fn checkpoint_if_due(&self, transaction: &Transaction, mut versions: RangeInclusive<u64>) {
+        let version = *versions.end();
         if let Some(read) = &transaction.read
-            && version.is_multiple_of(read.checkpoint_interval)
+            && versions.any(|version| version.is_multiple_of(read.checkpoint_interval))
             && let Err(error) = self.write_checkpoint(version, &read.anchor).await
         {
             tracing::warn!(table = self.folder(), version, %error, "cannot write a checkpoint");

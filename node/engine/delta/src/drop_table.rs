@@ -14,7 +14,7 @@ use crate::log::{CONCURRENT_CALLS, LogAnchor, LogListing, VersionEntry};
 use crate::protocol::{DROPPED, Protocol};
 use crate::transaction::json_lines;
 use crate::trash::{DropOutcome, TrashEntry};
-use crate::{DeltaLog, Isolation, Snapshot, Transaction};
+use crate::{DeltaLog, Isolation, PreparedCommit, Snapshot, Transaction};
 
 /// How a drop, an undrop or a rename that was under way has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,23 +40,39 @@ impl DeltaLog {
     /// Drops the table that `snapshot` is a version of, whatever was committed since, and deletes its files.
     /// It may be repeated, and never touches a table that was created in its place.
     pub async fn drop_table(&self, snapshot: &Snapshot, id: &str) -> Result<()> {
-        self.commit_drop(snapshot, id, None).await
+        self.commit_drop(snapshot, &self.prepare_drop(snapshot, id, None).await?, false).await
     }
 
     /// Like [`DeltaLog::drop_table`], but keeps the table in the [trash](crate::Trash) for `retain_ms`.
     pub async fn drop_to_trash(&self, snapshot: &Snapshot, id: &str, retain_ms: u64) -> Result<()> {
-        let kept = self.open_trash_entry(snapshot, id, retain_ms).await?;
-        self.commit_drop(snapshot, id, Some(&kept)).await
+        self.commit_drop(snapshot, &self.prepare_drop(snapshot, id, Some(retain_ms)).await?, false).await
     }
 
-    async fn commit_drop(&self, snapshot: &Snapshot, id: &str, kept: Option<&TrashEntry>) -> Result<()> {
+    /// Makes the commit of a tombstone. Without a retention the table is not kept in the trash.
+    pub async fn prepare_drop(&self, snapshot: &Snapshot, id: &str, retain_ms: Option<u64>) -> Result<PreparedCommit> {
         let mut transaction = Transaction::new(id.to_owned(), "DROP TABLE", Some(snapshot), Isolation::Replaces);
-        transaction.parameters.extend(kept.into_iter().flat_map(|kept| self.trash_parameters(kept)));
+        transaction.drops_table = true;
+        if let Some(retain_ms) = retain_ms {
+            transaction.parameters = self.trash_parameters(&self.open_trash_entry(snapshot, id, retain_ms).await?);
+        }
+        Ok(PreparedCommit { transaction, metrics: Default::default(), read_partitions: None })
+    }
+
+    /// Commits a prepared drop, and deletes the files. If it `is_strict`, it conflicts with each change since `snapshot`.
+    pub async fn commit_drop(&self, snapshot: &Snapshot, prepared: &PreparedCommit, is_strict: bool) -> Result<()> {
+        let (transaction, id) = (&prepared.transaction, prepared.transaction.id.as_str());
         let mut version = transaction.first_version();
         let (mut anchor, mut latest_ms) = (snapshot.anchor.clone(), snapshot.timestamp_ms);
         loop {
-            match self.find_entry(version).await? {
+            match self.find_settled_entry(version).await? {
                 Some(winner) if winner.actions.renames_table() => return Err(self.conflict("renamed the table", None)),
+                Some(winner)
+                    if is_strict
+                        && winner.actions.info.transaction_id() != Some(id)
+                        && let Some(what) = transaction.conflict_with(self, &winner.actions, &|_| true) =>
+                {
+                    return Err(self.conflict(what, Some(&winner)));
+                }
                 Some(winner) if winner.actions.drops_table() => break,
                 Some(winner) => (version, latest_ms) = (version + 1, winner.timestamp_ms()),
                 None if !self.exists(&anchor).await? => match self.after_cleanup(snapshot).await? {

@@ -16,7 +16,8 @@
 //! | `column_changes` | renames, drops and retypes columns |
 //! | `statistics`, `partition`, `change_data` | describe a new file |
 //! | `transaction`, `commit` | detect conflicts and commit exactly once |
-//! | `rename` | moves a table with its history |
+//! | `joint_commit`, `intent` | commit to several tables, all or none |
+//! | `rename`, `relative_path` | moves a table with its history |
 //! | `pending` | keeps the entries of a transaction of several statements, and joins them |
 //! | `clone` | gives a table the files of another |
 //! | `commit_search` | tells whether a transaction was committed |
@@ -50,6 +51,8 @@ mod field_ids;
 mod file_tuning;
 mod folder_walk;
 mod history;
+mod intent;
+mod joint_commit;
 mod kernel;
 mod log;
 mod log_cleanup;
@@ -60,6 +63,7 @@ mod partition;
 mod pending;
 mod progress;
 mod protocol;
+mod relative_path;
 mod rename;
 mod replay;
 mod restore;
@@ -87,6 +91,7 @@ pub use drop_table::DropEnd;
 pub use file_tuning::FileTuning;
 pub use folder_walk::walk_folder;
 pub use history::{AsOf, HistoryEntry};
+pub use joint_commit::{JointPart, JointVersion, commit_jointly};
 pub use log::DeltaLog;
 pub use metadata::TableMetadata;
 pub use partition::{partition_folder, partition_value, plain_partition_value};

@@ -24,12 +24,16 @@ pub struct PendingPlace {
     /// The whole name of the entry.
     pub name: String,
     pub previous: Option<String>,
+    /// The partitions that its statement has read, in the words of the engine; `None` is all.
+    pub read_partitions: Option<String>,
 }
 
 /// A commit whose files are all in place.
 pub struct PreparedCommit {
     pub transaction: Transaction,
     pub metrics: BTreeMap<String, u64>,
+    /// [Those](PendingPlace::read_partitions) of each of its statements.
+    pub read_partitions: Option<Vec<String>>,
 }
 
 /// The first line of a pending entry.
@@ -37,6 +41,8 @@ pub struct PreparedCommit {
 struct PendingHeader {
     previous: Option<String>,
     isolation: Isolation,
+    #[serde(default)]
+    read_partitions: Option<String>,
 }
 
 struct PendingEntry {
@@ -55,7 +61,8 @@ impl DeltaLog {
         added: &[NewFile],
         metrics: &[(&str, u64)],
     ) -> Result<u64> {
-        let header = PendingHeader { previous: place.previous.clone(), isolation: transaction.isolation };
+        let PendingPlace { previous, read_partitions, .. } = place.clone();
+        let header = PendingHeader { previous, isolation: transaction.isolation, read_partitions };
         let latest_ms = transaction.read.as_ref().map_or(0, |read| read.latest_ms);
         let entry = transaction.entry(added, metrics, now_ms().max(latest_ms.saturating_add(1)))?;
         self.store.create(&place.name, [json_lines([json!(header)]), entry].concat().into()).await?;
@@ -99,16 +106,23 @@ impl DeltaLog {
         if entries.iter().all(|it| !it.change_data.is_empty() || !it.entry.actions.changes_rows()) {
             transaction.further_actions = entries.iter().flat_map(|it| it.change_data.clone()).collect();
         }
+        let reading = entries.iter().filter(|it| it.header.isolation != Isolation::BlindAppend);
+        let read_partitions = reading.map(|it| it.header.read_partitions.clone()).collect();
+        let has_several = entries.len() > 1;
         let changed = Snapshot::without_locations(self.apply_pending(base, entries)?);
         transaction.set_files(base, &changed.files);
         transaction.metadata = Some(changed.metadata.clone())
             .filter(|metadata| *metadata != base.metadata || changed.protocol != base.protocol);
+        // A row that comes meanwhile would miss what the statements have done to the others on their way to new columns.
+        if has_several && changed.metadata.schema_json != base.metadata.schema_json {
+            transaction.isolation = Isolation::Replaces;
+        }
         transaction.inherited_protocol = Some(changed.protocol.clone());
         // A VACUUM takes files that no version lists for orphans.
         if self.find_files(&changed, &transaction.restored).await?.contains(&None) {
             return Err(self.pending_gone());
         }
-        Ok(PreparedCommit { transaction, metrics })
+        Ok(PreparedCommit { transaction, metrics, read_partitions })
     }
 
     /// Deletes the data files of pending entries that will never be committed.
@@ -132,6 +146,7 @@ impl DeltaLog {
         let protocol = entries.iter().rev().find_map(|it| it.entry.actions.protocol.clone());
         let mut changed = base.advance(self, entries.into_iter().map(|it| it.entry).collect())?;
         (changed.version, changed.anchor) = (base.version, base.anchor.clone());
+        changed.open_entries = base.open_entries;
         changed.metadata = metadata.unwrap_or(changed.metadata);
         changed.protocol = protocol.unwrap_or(changed.protocol);
         Ok(changed)

@@ -21,4 +21,20 @@ impl DeltaLog {
         let (files, app_id) = (self.list_for(latest).await?.files, app_id.to_owned());
         self.with_kernel(files, move |kernel| open(kernel, latest)?.get_app_id_version(&app_id, kernel)).await
     }
+
+    /// Whether another writer has changed the table's columns, replaced it or restored it since an application last
+    /// wrote. Its `txn` action outlives all of that.
+    pub async fn is_rewritten_since(&self, snapshot: &Snapshot, app_id: &str) -> Result<bool> {
+        for version in (0..=snapshot.version).rev() {
+            let Some(entry) = self.find_entry(version).await? else { break };
+            let (actions, operation) = (&entry.actions, entry.actions.info.operation().unwrap_or_default());
+            if actions.progress_of(app_id).is_some() {
+                break;
+            }
+            if actions.changes_metadata && !operation.ends_with("TBLPROPERTIES") || operation == "RESTORE" {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
 }

@@ -16,6 +16,9 @@ pub(crate) const DROPPED: &str = "droppedByShoal";
 /// Marks a table that is being renamed. Releases up to 0.3 would finish a [`DROPPED`] by deleting the table.
 pub(crate) const RENAMED: &str = "renamedByShoal";
 
+/// Keeps writers that know no intents away from a table that has one. They can still read it.
+const HELD: &str = "heldByShoal";
+
 const TIMESTAMP_NTZ: &str = "timestampNtz";
 
 pub(crate) const READER_VERSION: &str = "delta.minReaderVersion";
@@ -95,6 +98,10 @@ impl Protocol {
         Self::BASIC.with_feature(feature)
     }
 
+    pub(crate) fn fenced(&self) -> Self {
+        self.clone().with_feature(HELD)
+    }
+
     pub(crate) fn is_tombstone(&self) -> bool {
         self.supports(DROPPED) || self.supports(RENAMED)
     }
@@ -118,7 +125,12 @@ impl Protocol {
             ("columnMapping", metadata.maps_columns() && has(PHYSICAL_NAME)),
         ];
         let needed = needs.into_iter().filter(|(_, is_needed)| *is_needed);
-        Ok(needed.fold(self.clone(), |protocol, (feature, _)| protocol.with_feature(feature)))
+        let raised = needed.fold(self.clone(), |protocol, (feature, _)| protocol.with_feature(feature));
+        // Writer version 2 implies these, and a list of features does not.
+        let has_invariants = has("delta.invariants") || row.all_fields().iter().any(|field| !field.nullable);
+        let basic = [("invariants", has_invariants), ("appendOnly", metadata.is_enabled(APPEND_ONLY))];
+        let needed = basic.into_iter().filter(|(_, is_needed)| *is_needed);
+        Ok(needed.fold(raised, |protocol, (feature, _)| protocol.with_feature(feature)))
     }
 
     /// Takes the properties that ask for a protocol out of a definition, and raises this one by them. Writer

@@ -75,7 +75,7 @@ impl DeltaLog {
         let metrics = Vec::from_iter(changes.iter().flat_map(|it| &it.metrics).map(|(key, count)| (&**key, *count)));
         let changes = changes.map(|it| &it.transaction);
         loop {
-            match self.find_entry(version).await? {
+            match self.find_settled_entry(version).await? {
                 Some(winner) if !winner.actions.drops_table() => {
                     if let Some(what) = changes.and_then(|it| it.conflict_with(self, &winner.actions, &|_| true)) {
                         return Err(self.conflict(what, Some(&winner)));

@@ -8,7 +8,7 @@ use delta_kernel::{FilteredEngineData, KernelResult, SnapshotRef};
 use serde::Deserialize;
 use shoal_types::Result;
 
-use crate::actions::{Actions, FileAction};
+use crate::actions::{Actions, CommitInfo, FileAction};
 use crate::kernel::{Kernel, ROOT};
 use crate::log::{LOG_FOLDER, LogAnchor, LogListing};
 use crate::protocol::Protocol;
@@ -32,22 +32,23 @@ struct FileConstants {
 impl DeltaLog {
     /// Builds the snapshot of a version. Returns `None` if that version dropped the table.
     pub(crate) async fn replay(&self, listing: &LogListing, version: u64) -> Result<Option<Snapshot>> {
-        let (file, timestamp_ms, local_hash) = match listing.entries().rfind(|(at, _)| *at == version) {
+        let (file, timestamp_ms, local_hash, info) = match listing.entries().rfind(|(at, _)| *at == version) {
             Some((_, file)) => match self.read_entry(version, file.clone()).await? {
                 entry if entry.actions.drops_table() => return Ok(None),
-                entry => (file, entry.timestamp_ms(), entry.local_hash),
+                entry => (file, entry.timestamp_ms(), entry.local_hash, entry.actions.info),
             },
             None => match listing.checkpoints().rfind(|(at, _)| *at == version) {
-                Some((_, file)) => (file, file.modified_ms as i64, None),
+                Some((_, file)) => (file, file.modified_ms as i64, None, CommitInfo::default()),
                 None => return Err(self.damaged(format!("version {version} is missing"))),
             },
         };
         let (protocol, metadata, added) =
             self.with_kernel(listing.files.clone(), move |kernel| read_state(kernel, version)).await?;
         let files = added.into_iter().map(|add| self.data_file(add)).collect::<Result<_>>()?;
+        let protocol = info.fenced_protocol().unwrap_or(protocol);
         let mut snapshot =
             Snapshot::new(self.folder(), (version, LogAnchor::of(file), timestamp_ms), protocol, metadata, files);
-        snapshot.local_hash = local_hash;
+        (snapshot.local_hash, snapshot.open_entries) = (local_hash, info.open_entries());
         Ok(Some(snapshot))
     }
 

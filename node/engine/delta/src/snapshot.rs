@@ -30,6 +30,8 @@ pub struct Snapshot {
     /// The data files found in the store so far, by path; later versions share them. `None` for
     /// an old version, whose files `VACUUM` may delete at any time.
     pub(crate) located: Option<Arc<Mutex<HashMap<String, StoredFile>>>>,
+    /// How many of its last entries belong to an intent. They change nothing.
+    pub(crate) open_entries: u64,
     folder: String,
     file_index: FileIndexSlot,
 }
@@ -62,11 +64,17 @@ impl Snapshot {
             anchor,
             local_hash: None,
             located,
+            open_entries: 0,
             folder,
             file_index,
         };
         snapshot.sort_files();
         snapshot
+    }
+
+    /// The version from which a commit goes on: this one, or that before the intent with which it ends.
+    pub fn settled_version(&self) -> u64 {
+        self.version.saturating_sub(self.open_entries)
     }
 
     /// Fails, with the feature's name, if a write would break a rule of the table.
@@ -103,6 +111,7 @@ impl Snapshot {
         for entry in entries {
             (next.version, next.timestamp_ms) = (entry.version, entry.timestamp_ms());
             (next.anchor, next.local_hash) = (LogAnchor::of(&entry.file), entry.local_hash);
+            next.open_entries = entry.actions.info.open_entries();
             for remove in entry.actions.removed {
                 let key = (log.decode_path(&remove.path)?, remove.deletion_vector);
                 added.remove(&key);

@@ -2,6 +2,7 @@
 
 mod commits;
 mod files;
+mod joint;
 mod memory_store;
 mod outcomes;
 mod reading;

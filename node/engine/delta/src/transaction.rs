@@ -8,9 +8,12 @@ use serde_json::{Value, json};
 use shoal_types::Result;
 
 use crate::actions::Actions;
+use crate::intent::JOINT_VERSIONS;
 use crate::log::LogAnchor;
-use crate::protocol::Protocol;
-use crate::{ColumnMapping, DataFile, DeltaLog, NewFile, PendingPlace, Snapshot, StreamProgress, TableMetadata};
+use crate::protocol::{DROPPED, Protocol};
+use crate::{
+    ColumnMapping, DataFile, DeltaLog, JointVersion, NewFile, PendingPlace, Snapshot, StreamProgress, TableMetadata,
+};
 
 /// All of a commit that is known before its files are written.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -26,6 +29,8 @@ pub struct Transaction {
     #[serde(skip)]
     pub restored: Vec<DataFile>,
     pub isolation: Isolation,
+    /// Whether its new files have the values of those that it removes, so that a change data feed passes it over.
+    pub keeps_values: bool,
     /// How far a stream is with this commit. Another commit of the same stream rules this one out.
     pub progress: Option<StreamProgress>,
     /// Set if its entry waits for the commit of several statements.
@@ -36,6 +41,12 @@ pub struct Transaction {
     /// Lines of pending entries that it takes over as they are.
     #[serde(skip)]
     pub(crate) further_actions: Vec<Value>,
+    /// The tables that are created just before it, by the same commit of several statements.
+    #[serde(skip)]
+    pub created: Vec<JointVersion>,
+    /// Whether its entry is the tombstone of a drop.
+    #[serde(skip)]
+    pub(crate) drops_table: bool,
     /// `None` if it creates the table.
     pub(crate) read: Option<ReadVersion>,
 }
@@ -68,8 +79,8 @@ pub(crate) struct ReadVersion {
     pub latest_ms: i64,
     pub checkpoint_interval: u64,
     pub table_id: String,
-    protocol: Protocol,
-    has_in_commit_timestamps: bool,
+    pub protocol: Protocol,
+    pub has_in_commit_timestamps: bool,
 }
 
 impl Transaction {
@@ -79,7 +90,7 @@ impl Transaction {
     /// Begins a change of the version `read`, or with `None` the creation of a table.
     pub fn new(id: String, operation: &str, read: Option<&Snapshot>, isolation: Isolation) -> Self {
         let read = read.map(|snapshot| ReadVersion {
-            version: snapshot.version,
+            version: snapshot.settled_version(),
             anchor: snapshot.anchor.clone(),
             latest_ms: snapshot.files.last().map_or(0, |file| file.modified_ms).max(snapshot.timestamp_ms),
             checkpoint_interval: snapshot.metadata.checkpoint_interval(),
@@ -96,10 +107,13 @@ impl Transaction {
             removed,
             restored: Vec::new(),
             isolation,
+            keeps_values: false,
             progress: None,
             pending: None,
             inherited_protocol: None,
             further_actions: Vec::new(),
+            created: Vec::new(),
+            drops_table: false,
             read,
         }
     }
@@ -169,8 +183,9 @@ impl Transaction {
 
     /// Writes the log entry, as JSON lines.
     pub(crate) fn entry(&self, added: &[NewFile], metrics: &[(&str, u64)], timestamp_ms: i64) -> Result<Bytes> {
-        let data_change = self.isolation != Isolation::Rearranges;
+        let data_change = self.isolation != Isolation::Rearranges && !self.keeps_values;
         let mut lines = vec![self.commit_info(metrics, timestamp_ms)];
+        lines.extend(self.drops_table.then(|| json!({ "protocol": Protocol::tombstone(DROPPED).to_action() })));
         if let Some(metadata) = &self.metadata {
             let old = self.read.as_ref().map(|read| &read.protocol);
             let least = old.unwrap_or(&Protocol::BASIC);
@@ -233,6 +248,9 @@ impl Transaction {
         });
         if let Some(text) = info["operationParameters"].as_object_mut().and_then(|it| it.remove(Self::USER_METADATA)) {
             info[Self::USER_METADATA] = text;
+        }
+        if !self.created.is_empty() {
+            info[JOINT_VERSIONS] = json!(self.created);
         }
         if let Some(read) = &self.read {
             info["readVersion"] = json!(read.version);

@@ -101,7 +101,19 @@ impl Catalog<'_> {
             });
             return Ok(());
         }
-        let was = match self.with_transaction(|it| it.changes.names.get(folder).cloned()).flatten() {
+        let earlier = self.with_transaction(|it| it.changes.names.get(folder).cloned()).flatten();
+        // The first drop of a name is that of its stored table.
+        let retain_ms = earlier.as_ref().map_or(retain_ms, |change| change.retain_ms);
+        if retain_ms == Some(0)
+            && let (Some(NameChange { was: Some((StoredKind::Table, _)), .. }), Some((StoredKind::Table, _))) =
+                (&earlier, &now)
+        {
+            let name = TableName::of_folder(folder);
+            let what =
+                format!("{name} is purged by this transaction, and a new table would keep its rows as an old version");
+            return Err(Error::invalid(what, "COMMIT first; or leave out PURGE, and say VACUUM afterwards"));
+        }
+        let was = match earlier {
             Some(change) => change.was,
             None => match self.entry(folder).await? {
                 Some(CatalogEntry::Table(table)) => Some((StoredKind::Table, table.snapshot.metadata.id.clone())),
@@ -123,7 +135,7 @@ impl Catalog<'_> {
         let name = self.new_scratch_name(&home)?;
         let previous = self.with_transaction(|it| it.changes.entries.get(&home).cloned())?;
         self.planned_entries().push(PlannedEntry { home, name: name.clone(), is_left_to_job: false });
-        Some(PendingPlace { name, previous })
+        Some(PendingPlace { name, previous, read_partitions: None })
     }
 
     /// Notes that the statement's job will write a pending entry.

@@ -110,7 +110,12 @@ impl<'a> Catalog<'a> {
         let Some(home) = self.find_home(folder) else { return Ok(None) };
         match self.is_in_transaction() {
             true => Box::pin(self.entry_in_transaction(&home)).await,
-            false => self.stored_entry(&home).await,
+            false => match self.stored_entry(&home).await? {
+                Some(CatalogEntry::Table(table)) => {
+                    Ok(Some(CatalogEntry::Table(Box::pin(self.fit_to_statement(&home, table)).await?)))
+                }
+                other => Ok(other),
+            },
         }
     }
 
@@ -142,23 +147,37 @@ impl<'a> Catalog<'a> {
         let Some(CatalogEntry::Table(CatalogTable { log, snapshot: latest })) = self.stored_entry(home).await? else {
             return pin.map_or(Ok(None), |_| Err(dropped()));
         };
-        let table_id = latest.metadata.id.clone();
-        let pin = match (pin, time.filter(|ms| latest.timestamp_ms > *ms && !is_in_scratch(home))) {
-            (Some(pin), _) => pin,
-            // A table that is younger than the snapshot is read as it is now.
-            (None, Some(ms)) => {
-                let version = log.search_by_time(latest.version, ms).await?.0.unwrap_or(latest.version);
-                PinnedVersion { table_id, version }
-            }
-            (None, None) => PinnedVersion { table_id, version: latest.version },
+        let pin = match pin {
+            Some(pin) => pin,
+            None => Box::pin(self.pin(home, CatalogTable { log: log.clone(), snapshot: latest.clone() }, time)).await?,
         };
-        let pin = self.with_transaction(|it| it.pins.entry(home.into()).or_insert(pin.clone()).clone()).unwrap_or(pin);
-        let snapshot = match pin.version == latest.version || pin.table_id != latest.metadata.id {
+        let snapshot = match pin.version == latest.settled_version() || pin.table_id != latest.metadata.id {
             true => Some(latest),
             false => log.as_of(&self.planner.delta_snapshots, AsOf::Version(pin.version)).await?,
         };
         let snapshot = snapshot.filter(|it| it.metadata.id == pin.table_id).ok_or_else(dropped)?;
         Ok(Some(CatalogTable { log, snapshot }))
+    }
+
+    /// Chooses the version of a table that the transaction reads from now on. `time` is that of its snapshot.
+    async fn pin(&self, home: &str, mut table: CatalogTable, time: Option<i64>) -> Result<PinnedVersion> {
+        // A table that is younger than the snapshot is read as it is now.
+        if let Some(ms) = time.filter(|ms| table.snapshot.timestamp_ms > *ms && !is_in_scratch(home))
+            && let Some(version) = table.log.search_by_time(table.snapshot.version, ms).await?.0
+            && let Some(snapshot) = table.log.as_of(&self.planner.delta_snapshots, AsOf::Version(version)).await?
+        {
+            table.snapshot = snapshot;
+        }
+        let (table, _held) = match self.with_transaction(|it| it.reads_committed) {
+            Some(false) => {
+                let held = self.read_tables.lock().await;
+                (self.fit_to_snapshot(table).await?, Some(held))
+            }
+            _ => (self.fit_to_statement(home, table).await?, None),
+        };
+        let pin =
+            PinnedVersion { table_id: table.snapshot.metadata.id.clone(), version: table.snapshot.settled_version() };
+        Ok(self.with_transaction(|it| it.pins.entry(home.into()).or_insert(pin.clone()).clone()).unwrap_or(pin))
     }
 
     /// Fixes the time of the transaction's snapshot, after the first statement that has read a table.

@@ -30,6 +30,9 @@ pub(crate) struct ViewDefinition {
     /// Whether only that front end can plan it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_opaque: bool,
+    /// The bare names that its subqueries have taken from outer queries when it was created.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outer_references: Option<Vec<String>>,
 }
 
 impl ViewDefinition {

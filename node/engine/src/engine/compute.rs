@@ -170,6 +170,9 @@ impl Compute for Engine {
     }
 
     fn learn_source(&self, source: &QuerySource, failure: &Error) -> bool {
+        if matches!(failure, Error::Conflict { .. }) && !failure.is_in_doubt() {
+            return crate::statements::may_follow_conflict(source);
+        }
         let Error::WrongGuess { notes, .. } = failure else { return false };
         if let Some(plans_again) = self.worker.planner.databases.may_plan_again(notes) {
             return plans_again;

@@ -254,6 +254,9 @@ impl SqlQuery {
         let marked = self.calls_programs().then(|| with_markers(session, &self.python_functions)).transpose()?;
         let plan = marked.as_deref().unwrap_or(session).statement_to_plan(statement).await?;
         let plan = volatile::draw_once(if self.has_samples { expand_samples(plan)? } else { plan })?;
+        if let Some(references) = session.config().get_extension::<super::OuterReferences>() {
+            references.note(&plan)?;
+        }
         analyze(if self.is_summarized { summarize(plan, session)? } else { plan })
     }
 }

@@ -22,7 +22,7 @@ use super::state::Planner;
 use super::text_columns::{TextColumns, TextFindings};
 use super::view_snapshot::ViewSnapshot;
 use super::{PreparedQuery, infer_missing_columns, shuffle_partitions};
-use crate::front_end::{DeclaredSchemas, ParsedQuery, SqlQuery, TableFiles};
+use crate::front_end::{DeclaredSchemas, OuterReferences, ParsedQuery, SqlQuery, TableFiles};
 use crate::kept_rows::{KeptFiles, is_kept};
 use crate::live::{LiveRows, LiveSnapshot, expand, plan_rows};
 use crate::session::{SessionResources, TableBytes};
@@ -58,6 +58,7 @@ impl Planner {
                 .open_session(&query.tables, (&query.live, &query.views), reading, memory, query.now_us, &unseen)
                 .await?;
             volatile::register(&mut state, task.map_or_else(|| planning_seed(query, &source), |(_, seed)| seed));
+            state.config_mut().set_extension(Arc::new(OuterReferences::default()));
             match Box::pin(texts.plan(query.parsed.as_ref(), &state)).await {
                 Ok(plan) => {
                     state.config_mut().set_extension(Arc::new(texts.outputs));

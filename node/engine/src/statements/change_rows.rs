@@ -125,6 +125,11 @@ pub(super) async fn plan_checked(
     }
     transaction.removed = [&files.rewritten[..], &files.emptied].concat();
     if transaction.removed.is_empty() && !change.inserts && change.removes_rows && transaction.progress.is_none() {
+        // What the transaction goes on to insert depends on having found no row.
+        if change.operation == "TRUNCATE" && transaction.pending.is_some() {
+            table.log.commit(&transaction, &[], &[]).await?;
+        }
+        request.catalog.with_transaction(|it| it.reads_committed || it.searched.insert(request.name.folder.clone()));
         return request.summary(Some(snapshot.version));
     }
     let handling = MatchHandling { rewritten_files: files.rewritten.len(), ranks_matches: files.has_several_matches };

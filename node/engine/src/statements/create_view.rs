@@ -47,6 +47,7 @@ pub(super) async fn view(request: &StatementRequest<'_>, create: &CreateView) ->
     let (statement, comment) = (request.text.trim().to_owned(), create.comment.clone());
     let (is_external, created_by) = (create.is_external, Some(request.id.clone()));
     let settings = parameters.settings().and_then(|settings| kept_settings(request, settings));
+    let outer_references = request.catalog.outer_references(&query, &statement).await?;
     let view = ViewDefinition {
         statement,
         is_external,
@@ -56,6 +57,7 @@ pub(super) async fn view(request: &StatementRequest<'_>, create: &CreateView) ->
         settings,
         foreign: None,
         is_opaque: false,
+        outer_references,
     };
     let (file, content) = (ViewDefinition::file_name(&name.folder), view.to_bytes()?);
     if create.if_exists == IfExists::Replace || request.catalog.is_private(&name.folder) {

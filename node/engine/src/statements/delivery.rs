@@ -68,14 +68,23 @@ pub(crate) async fn plan_delivery(
     let (mut text, mut stored) = (CREATE, None);
     if let Some(CatalogEntry::Table(table)) = catalog.entry(&delivery.table).await? {
         let written = table.log.progress(&table.snapshot, &delivery.sink).await?;
-        if written.is_none()
-            && let Some(CatalogEntry::Live(input)) = catalog.entry(&delivery.input).await?
-            && input.definition.has_primary_key()
-        {
-            // A table that was created again gets the rows that have not changed since, too.
-            delivery.after = 0;
-        }
-        delivery.after = delivery.after.max(written.unwrap_or(0).cast_unsigned());
+        let keyed_input = match catalog.entry(&delivery.input).await? {
+            Some(CatalogEntry::Live(input)) => Some(input).filter(|input| input.definition.has_primary_key()),
+            _ => None,
+        };
+        // A table that was put back from a copy is behind the sink, and gets the rows since.
+        delivery.after = match (written.map(i64::cast_unsigned), keyed_input) {
+            (Some(written), _) if written >= delivery.until => written,
+            (Some(written), Some(input))
+                if written >= input.log.start.append
+                    && !table.log.is_rewritten_since(&table.snapshot, &delivery.sink).await? =>
+            {
+                written
+            }
+            // A table that was created again or rewritten gets the rows that have not changed since, too.
+            (_, Some(_)) => 0,
+            (written, None) => written.unwrap_or(delivery.after),
+        };
         (text, stored) = (INSERT, Some(table.snapshot.metadata.schema()?));
         if delivery.after >= delivery.until {
             let summary = change_summary(&delivery.table, Some(table.snapshot.version), RowCounts::default())?;

@@ -45,10 +45,10 @@ pub(super) async fn plan(
     };
     match (&entry, kind) {
         (CatalogEntry::Table(table), DropKind::Table) => {
-            let retain_ms = retain_ms.map_or_else(|| own_retention_ms(table, name), Ok)?;
+            let kept_ms = retain_ms.map_or_else(|| own_retention_ms(table, name), Ok)?;
             match is_private {
-                true => catalog.drop_privately(&name.folder, Some(retain_ms)).await?,
-                false => drop_table(catalog, table, &request.id, retain_ms).await?,
+                true => catalog.drop_privately(&name.folder, retain_ms).await?,
+                false => drop_table(catalog, table, &request.id, kept_ms).await?,
             }
             let counts = RowCounts { deleted: rows_in(&table.snapshot.files), ..RowCounts::default() };
             request.answer(&change_summary(&name.shown, None, counts)?)
@@ -81,10 +81,15 @@ pub(super) async fn drop_table(catalog: &Catalog<'_>, table: &CatalogTable, id: 
         return log.drop_table(snapshot, id).await;
     }
     log.drop_to_trash(snapshot, id, retain_ms).await?;
-    if let Err(error) = catalog.planning.schedule_purge(log.folder(), retain_ms).await {
-        tracing::warn!(%error, table = log.folder(), "a dropped table stays until the next DROP or VACUUM");
-    }
+    remind_of_purge(catalog, log.folder(), retain_ms).await;
     Ok(())
+}
+
+/// Has a dropped table deleted when it expires.
+pub(super) async fn remind_of_purge(catalog: &Catalog<'_>, table: &str, retain_ms: u64) {
+    if let Err(error) = catalog.planning.schedule_purge(table, retain_ms).await {
+        tracing::warn!(%error, table, "a dropped table stays until the next DROP or VACUUM");
+    }
 }
 
 /// Drops a source, a materialized view or a sink.

@@ -61,6 +61,7 @@ pub(super) async fn plan(catalog: &Catalog<'_>, source: &QuerySource) -> Result<
         settings: None,
         foreign: Some(content),
         is_opaque,
+        outer_references: None,
     };
     let (file, bytes) = (ViewDefinition::file_name(&folder), view.to_bytes()?);
     if replaces {

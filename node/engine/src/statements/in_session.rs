@@ -41,7 +41,7 @@ pub(super) async fn plan(
         transaction::check_age(catalog)?;
         let job = Box::pin(plan_statement(catalog, source, task_memory_bytes)).await?;
         catalog.adopt_pending_entries().await?;
-        transaction::check_one_table(catalog)?;
+        transaction::check_tables_commit_together(catalog)?;
         catalog.fix_snapshot_time(began_ms);
         job
     };

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use serde_json::Value;
 use shoal_delta::{HistoryEntry, TransactionStatus};
 use shoal_ports::{CommitSearch, Planning};
-use shoal_sql::{Parameters, TableAction, TableName, parse_table_statement, table_folder};
+use shoal_sql::{Parameters, Session, TableAction, TableName, parse_table_statement, table_folder};
 use shoal_types::{JobPlan, QuerySource, Result};
 use uuid::{Builder, Uuid};
 
@@ -74,6 +74,17 @@ pub(crate) async fn find_commit(
         TransactionStatus::NotCommitted => CommitSearch::Absent,
         TransactionStatus::CleanedUp => CommitSearch::Untraceable,
     })
+}
+
+/// Whether a source that has met a conflict is planned again: it changes rows, outside of a transaction.
+pub(crate) fn may_follow_conflict(source: &QuerySource) -> bool {
+    let changes_rows = || {
+        let (text, parameters) = Parameters::decode(source)?;
+        let action = parse_table_statement(&text, &parameters)?.map(|statement| statement.action);
+        let is_alone = Session::of_source(source)?.is_none_or(|session| session.transaction.is_none());
+        Result::<bool>::Ok(is_alone && matches!(action, Some(TableAction::ChangeRows(_) | TableAction::Insert(_))))
+    };
+    SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) && changes_rows() == Ok(true)
 }
 
 /// Returns the table to which a source adds a version, and the title of its job.

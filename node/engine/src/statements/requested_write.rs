@@ -1,5 +1,7 @@
 //! Plans the writes that other front ends ask for: to a Delta table, or to a folder of plain files.
 
+use std::sync::Arc;
+
 use arrow::datatypes::{DataType, Field, Schema};
 use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::encode_schema;
@@ -13,6 +15,7 @@ use super::copy::has_output;
 use super::create_table::claim_folder;
 use super::request::{ColumnMapping, StatementRequest, rows_in};
 use super::requested_definition::{evolved_metadata, new_metadata};
+use super::requested_replacement::Replacement;
 use super::upkeep::{Writer, keep_table};
 use super::{repeated, requested_change};
 use crate::catalog::{Catalog, CatalogEntry};
@@ -118,16 +121,17 @@ async fn plan_table(
     if let Some(answer) = repeated::own_commit(request).await? {
         return Ok(answer);
     }
-    let present = match (request.catalog.entry(&request.name.folder).await?, &write.mode, if_missing) {
+    let table = match (request.catalog.entry(&request.name.folder).await?, &write.mode, if_missing) {
         (None, _, Some(error)) | (Some(_), WriteMode::Fail(error), _) => return Err(error.clone()),
         (None, ..) => claim_folder(request).await.map(|()| None)?,
         (Some(_), WriteMode::Skip, _) => return request.summary(None),
-        (Some(CatalogEntry::Table(table)), ..) => Some(table.snapshot),
+        (Some(CatalogEntry::Table(table)), ..) => Some(table),
         (Some(entry), ..) => {
             let what = format!("the {} {} is no table, and cannot be written", entry.kind(), request.name);
             return Err(Error::invalid(what, "write to another name"));
         }
     };
+    let present = table.as_ref().map(|table| Arc::clone(&table.snapshot));
     let (given, removes) = (request.schema_of(query).await?, write.mode != WriteMode::Append);
     present.iter().try_for_each(|snapshot| snapshot.check_writable(removes))?;
     let kept = present.as_deref().filter(|_| write.mode != WriteMode::Replace);
@@ -165,6 +169,13 @@ async fn plan_table(
     }
     transaction.metadata = Some(metadata.clone()).filter(|new| kept.is_none_or(|old| old.metadata != *new));
     transaction.removed = present.iter().filter(|_| removes).flat_map(|snapshot| snapshot.files.clone()).collect();
+    let replacement = match &table {
+        Some(table) if write.mode == WriteMode::Overwrite => Box::pin(Replacement::find(request, query, table)).await?,
+        _ => None,
+    };
+    if let Some(replacement) = &replacement {
+        transaction.removed.clone_from(&replacement.files);
+    }
     let by_partition = write.mode == WriteMode::OverwritePartitions && !metadata.partition_columns.is_empty();
     let schema = metadata.schema()?;
     if by_partition && kept.is_some() {
@@ -181,7 +192,10 @@ async fn plan_table(
     if let WriteDestination::Table { keeps_other_partitions, .. } = &mut rows.destination {
         *keeps_other_partitions = by_partition;
     }
-    request.job(query, Sink::Write(rows.into())).await
+    match replacement {
+        Some(it) => request.job(&it.query, Sink::Write(rows.reading(it.partitions).into())).await,
+        None => request.job(query, Sink::Write(rows.into())).await,
+    }
 }
 
 fn check_partitioning(request: &StatementRequest<'_>, snapshot: &Snapshot, write: &WriteRequest) -> Result<()> {

@@ -39,13 +39,13 @@ pub(super) async fn control(catalog: &Catalog<'_>, control: &TransactionControl,
         TransactionControl::Commit => {
             let transaction = session.open_transaction()?.clone();
             if transaction.has_written() {
-                check_age(catalog).and_then(|()| check_one_table(catalog))?;
-                commit::commit(catalog, &transaction, &CommitSteps::of(&session), task_memory_bytes).await?;
+                check_age(catalog).and_then(|()| check_tables_commit_together(catalog))?;
+                commit::commit(catalog, &transaction, &CommitSteps::of(&session, catalog), task_memory_bytes).await?;
             }
             session.end_committed();
         }
         TransactionControl::Rollback => {
-            let steps = CommitSteps::of(&session);
+            let steps = CommitSteps::of(&session, catalog);
             commit::refuse_if_committed(catalog, session.open_transaction()?, &steps).await?;
             roll_back(catalog, session.open_transaction()?).await?;
             session.abandon_transaction();
@@ -77,9 +77,6 @@ pub(super) async fn check_allowed(catalog: &Catalog<'_>, statement: &TableStatem
         let what = ErrorCode::ReadOnlyTransaction.message(&[&format!("{name} cannot be")]);
         return Err(Error::invalid(what, "end it, and BEGIN without READ ONLY"));
     }
-    if matches!(action, TableAction::ChangeRows(_)) {
-        catalog.with_transaction(|it| it.reads_committed || it.searched.insert(name.folder.clone()));
-    }
     const OF_STREAMS: &str = "a change of a source, a materialized view or a sink";
     let what = match action {
         TableAction::CreateLive(_) | TableAction::DropLive { .. } => OF_STREAMS,
@@ -105,13 +102,14 @@ pub(super) fn check_age(catalog: &Catalog<'_>) -> Result<()> {
     }
 }
 
-/// Refuses changes to two tables that others can write: one commit might succeed, and the other conflict.
-pub(super) fn check_one_table(catalog: &Catalog<'_>) -> Result<()> {
-    let steps = catalog.with_session(|session| CommitSteps::of(session)).unwrap_or_default();
-    let [one, other, ..] = &steps.contested[..] else { return Ok(()) };
+/// Refuses changes to several tables that cannot be one commit: one might succeed, and another conflict.
+pub(super) fn check_tables_commit_together(catalog: &Catalog<'_>) -> Result<()> {
+    let session = catalog.with_session(|session| session.transaction.is_some().then(|| session.clone())).flatten();
+    let steps = session.map(|session| CommitSteps::of(&session, catalog)).unwrap_or_default();
+    let ([one, other, ..], Some(why)) = (&steps.contested[..], steps.obstacle) else { return Ok(()) };
     let [one, other] = [one, other].map(|step| TableName::of_folder(&step.folder));
     Err(Error::invalid(
-        format!("a transaction can change only one existing table, and this one would change {one} and {other}"),
+        format!("a transaction can change only one existing table {why}, and this one would change {one} and {other}"),
         "COMMIT first; new tables, temporary tables and views do not count",
     ))
 }

@@ -92,6 +92,9 @@ pub(super) async fn commit(
             if write.files.records_changes && !files.is_empty() && files.iter().all(|it| !it.file.is_change_data()) {
                 transaction.isolation = Isolation::Rearranges;
             }
+            if let Some(place) = transaction.pending.as_mut().filter(|_| !keeps_other_partitions) {
+                place.read_partitions = serde_json::to_string(read).ok();
+            }
             let transaction = &transaction;
             let table = TableCommit { log: DeltaLog::new(Arc::clone(&store), folder), store, transaction, counts };
             let version = table.commit(runner, &was_read, files).await.map_err(external)?;

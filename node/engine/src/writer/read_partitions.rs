@@ -17,7 +17,7 @@ use datafusion_proto::bytes::Serializeable;
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_arrow::schema_codec::{decode_schema, encode_schema};
-use shoal_delta::{DataFile, PartitionValues, Snapshot};
+use shoal_delta::{DataFile, PartitionTest, PartitionValues, PreparedCommit, Snapshot};
 use shoal_types::{Error, Result};
 
 use super::files::conform;
@@ -59,6 +59,14 @@ impl ReadPartitions {
             (Self::Matching(ours), Self::Matching(theirs)) => Self::Matching([ours, theirs].concat()),
             _ => Self::All,
         }
+    }
+
+    /// Tells whether a partition is among those that the statements of a transaction have read.
+    pub(crate) fn of_commit(commit: &PreparedCommit) -> Box<PartitionTest<'static>> {
+        let parse = |text: &String| serde_json::from_str(text).unwrap_or(Self::All);
+        let read = commit.read_partitions.as_ref().map(|all| all.iter().map(parse).fold(Self::NONE, Self::union));
+        let (read, context) = (read.unwrap_or(Self::All), functions().task_ctx());
+        Box::new(move |values| read.contains(values, &context))
     }
 
     /// Returns those of a table's files that are in these partitions.

@@ -96,6 +96,11 @@ async fn dropped_tables_and_earlier_versions_come_back() {
 }
 
 #[tokio::test]
+async fn a_transaction_changes_several_tables_or_none() {
+    run("several_tables.slt").await;
+}
+
+#[tokio::test]
 async fn transactions_read_one_snapshot_and_commit_all_or_nothing() {
     run("transactions.slt").await;
 }

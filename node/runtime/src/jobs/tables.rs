@@ -223,6 +223,11 @@ impl Planning for Tables {
         self.planned.terms.clone()
     }
 
+    fn has_other_releases(&self) -> bool {
+        let is_other = |info: &shoal_types::PeerInfo| !self.jobs.is_own_release(&info.version);
+        self.jobs.members.look(|table| table.live().any(|(_, entry)| entry.info.as_deref().is_some_and(is_other)))
+    }
+
     fn is_repeated(&self) -> bool {
         self.planned.is_repeated
     }

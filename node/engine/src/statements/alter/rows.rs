@@ -36,11 +36,22 @@ pub(super) async fn rewrite(
     };
     let sources = without_stale_values(&draft, &old)?;
     let targets = schema.fields().iter().zip(&sources).map(target).collect();
+    // A feed would take the old files for deleted rows, and read those by the new names.
+    let old_name =
+        |source: &ColumnSource| if let ColumnSource::Stored(name) = source { Some(name.clone()) } else { None };
+    let is_renamed =
+        schema.fields().iter().zip(&sources).any(|(field, it)| old_name(it).is_some_and(|old| old != *field.name()));
+    let keeps_values = is_renamed && table.snapshot.metadata.has_change_data_feed();
+    if keeps_values && (draft.may_break_rules || request.catalog.is_in_transaction()) {
+        let what = format!("{} has a change data feed, so a column is renamed by a statement of its own", request.name);
+        return Err(Error::invalid(what, "run it outside of a transaction, and without other changes"));
+    }
     let part = QueryPart::AlteredRows(sources, targets);
     let query = request.prepare(part, Some((table, FileSelection::default()))).await?;
     check_row_by_row(request, &query).await?;
     let mut transaction = request.begin(operation, Some(&table.snapshot), Isolation::Replaces);
     transaction.removed.clone_from(&table.snapshot.files);
+    transaction.keeps_values = keeps_values;
     transaction.metadata = Some(draft.metadata.clone());
     let columns = schema.fields().len();
     let mapping = ColumnMapping { action: Some(columns), ..ColumnMapping::in_order(columns) };

@@ -3,20 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use shoal_delta::{Isolation, PreparedCommit, Transaction};
+use shoal_delta::{Isolation, JointPart, JointVersion, PreparedCommit, Transaction, commit_jointly};
 use shoal_sql::{OpenTransaction, TableName};
 use shoal_types::{Error, ErrorClass, Result, wire};
+use uuid::Uuid;
 
 use super::fate::Fate;
 use super::journal;
 use super::steps::{CommitSteps, Step, StepAction, new_name_of};
 use crate::catalog::{Catalog, CatalogEntry, CatalogTable, SCHEMA_FILE, ViewDefinition};
 use crate::statements::create_view::schema_definition;
-use crate::statements::drop::{drop_table, own_retention_ms};
+use crate::statements::drop::{drop_table, own_retention_ms, remind_of_purge};
 use crate::statements::rename::{check_places, check_unused};
 use crate::statements::repeated::uuid_of;
 use crate::statements::request::rows_in;
 use crate::statements::upkeep::{Writer, keep_table};
+use crate::writer::ReadPartitions;
 
 /// Makes all changes of a transaction visible, or none.
 pub(super) async fn commit(
@@ -30,12 +32,12 @@ pub(super) async fn commit(
     deciding.iter().copied().chain(&steps.rest).try_for_each(|step| catalog.planning.check_write(&step.folder))?;
     Fate::Commit.decide(catalog, transaction).await?;
     journal::open(catalog, transaction, steps).await?;
-    if let Err(error) = committer.decide(&deciding, &steps.rest).await {
+    if let Err(error) = committer.decide(steps).await {
         if !is_refusal(&error) {
             return Err(error);
         }
         // Another attempt may have committed, and deleted what this one was about to read.
-        if deciding.is_empty() || !committer.untaken(&deciding).await?.is_empty() {
+        if deciding.is_empty() || !committer.is_decided(steps, &error).await? {
             for step in &steps.creations {
                 committer.undo(step).await.map_err(Error::after_write)?;
             }
@@ -46,7 +48,7 @@ pub(super) async fn commit(
     }
     committer.finish(&steps.rest).await.map_err(Error::after_write)?;
     journal::close(catalog, transaction).await.map_err(Error::after_write)?;
-    for Step { folder, .. } in &steps.contested {
+    for Step { folder, .. } in steps.contested.iter().filter(|step| !step.is_drop()) {
         let (outside, name) = (Catalog::new(catalog.planner, catalog.planning), TableName::of_folder(folder));
         if let Err(error) = Box::pin(keep_table(&outside, &name, Writer::Statement, task_memory_bytes)).await {
             tracing::warn!(%error, table = %name, "the upkeep of a table waits for its next write");
@@ -66,7 +68,7 @@ pub(super) async fn refuse_if_committed(
     transaction: &OpenTransaction,
     steps: &CommitSteps,
 ) -> Result<()> {
-    match steps.contested.last().or(steps.creations.last()) {
+    match steps.creations.iter().chain(&steps.contested).rfind(|step| !step.is_drop()) {
         Some(deciding) if Committer::new(catalog, transaction)?.is_taken(deciding).await == Ok(true) => {
             Err(Fate::Rollback.too_late())
         }
@@ -99,25 +101,78 @@ impl<'a> Committer<'a> {
     }
 
     /// Checks all that can be checked, and then takes the steps that can fail in quick succession.
-    async fn decide(&self, deciding: &[&Step], rest: &[Step]) -> Result<()> {
-        let (untaken, mut prepared) = (self.untaken(deciding).await?, Vec::new());
-        for step in &untaken {
+    async fn decide(&self, steps: &CommitSteps) -> Result<()> {
+        let (creations, contested) = self.untaken(steps).await?;
+        let (mut prepared, mut parts) = (Vec::new(), Vec::new());
+        for step in &creations {
             prepared.push(self.prepare(step).await?);
         }
-        if !untaken.is_empty() || deciding.is_empty() && !self.catalog.planning.is_repeated() {
-            for step in rest.iter().filter(|step| matches!(step.action, StepAction::DropTable { .. })) {
+        for step in &contested {
+            parts.push(self.prepare(step).await?);
+        }
+        let has_none = steps.creations.is_empty() && steps.contested.is_empty();
+        if !prepared.is_empty() || !parts.is_empty() || has_none && !self.catalog.planning.is_repeated() {
+            for step in steps.rest.iter().chain(contested.iter().copied()).filter(|step| step.is_drop()) {
                 self.check_unchanged(&step.folder).await?;
             }
         }
-        for (step, prepared) in untaken.iter().zip(&prepared).filter(|_| deciding.len() > 1).collect::<Vec<_>>() {
-            if let PreparedStep::Commit(commit) = prepared {
-                self.catalog.stored_log(&step.folder)?.check_conflicts(&commit.transaction).await?;
+        let mut created = Vec::new();
+        let are_several = steps.creations.len() + steps.contested.len() > 1;
+        for (step, prepared) in creations.iter().zip(&prepared).chain(contested.iter().zip(&parts)).collect::<Vec<_>>()
+        {
+            if let PreparedStep::Commit(commit) = prepared
+                && are_several
+            {
+                let (log, transaction) = (self.catalog.stored_log(&step.folder)?, &commit.transaction);
+                log.check_conflicts(transaction, &*ReadPartitions::of_commit(commit)).await?;
+                let is_new = matches!(step.action, StepAction::PutTable { replaces: false, .. });
+                created.extend(
+                    transaction.metadata.iter().filter(|_| is_new).map(|it| JointVersion::new(&log, &it.id, 0)),
+                );
             }
         }
-        for (step, prepared) in untaken.into_iter().zip(prepared) {
+        for (step, prepared) in creations.into_iter().zip(prepared) {
             self.take(step, prepared).await?;
         }
-        Ok(())
+        if parts.len() > 1 {
+            return Box::pin(self.take_jointly(contested.into_iter().zip(parts).collect(), created)).await;
+        }
+        match (contested.first(), parts.pop()) {
+            (Some(step), Some(PreparedStep::DropTable(table, retain_ms))) => {
+                let drop = self.prepare_drop(step, &table, retain_ms).await?;
+                table.log.commit_drop(&table.snapshot, &drop, true).await
+            }
+            (Some(step), Some(mut prepared)) => {
+                if let PreparedStep::Commit(commit) = &mut prepared {
+                    commit.transaction.created = created;
+                }
+                self.take(step, prepared).await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    async fn take_jointly(&self, steps: Vec<(&Step, PreparedStep)>, created: Vec<JointVersion>) -> Result<()> {
+        let mut parts = Vec::new();
+        for (step, prepared) in steps {
+            let commit = match prepared {
+                PreparedStep::Commit(commit) => *commit,
+                PreparedStep::DropTable(table, retain_ms) => self.prepare_drop(step, &table, retain_ms).await?,
+                _ => return Err(Error::bug("a rename is part of a commit to several tables")),
+            };
+            let (log, was_read) = (self.catalog.stored_log(&step.folder)?, ReadPartitions::of_commit(&commit));
+            parts.push(JointPart { log, commit, was_read });
+        }
+        commit_jointly((&uuid_of(&self.digest), &Uuid::new_v4().to_string()), parts, created).await
+    }
+
+    async fn prepare_drop(&self, step: &Step, table: &CatalogTable, retain_ms: u64) -> Result<PreparedCommit> {
+        let drop =
+            table.log.prepare_drop(&table.snapshot, &self.id_of(step), Some(retain_ms).filter(|ms| *ms > 0)).await?;
+        if retain_ms > 0 {
+            remind_of_purge(self.catalog, table.log.folder(), retain_ms).await;
+        }
+        Ok(drop)
     }
 
     async fn finish(&self, rest: &[Step]) -> Result<()> {
@@ -129,12 +184,38 @@ impl<'a> Committer<'a> {
         Ok(())
     }
 
-    async fn untaken<'s>(&self, steps: &[&'s Step]) -> Result<Vec<&'s Step>> {
-        let mut untaken = Vec::new();
-        for step in steps {
-            untaken.extend((!self.is_taken(step).await?).then_some(*step));
+    /// The creations and the contested steps that are left.
+    async fn untaken<'s>(&self, steps: &'s CommitSteps) -> Result<(Vec<&'s Step>, Vec<&'s Step>)> {
+        let mut creations = Vec::new();
+        for step in &steps.creations {
+            creations.extend((!self.is_taken(step).await?).then_some(step));
         }
-        Ok(untaken)
+        // They are taken all or none. A table that is gone may have been dropped by another, and so proves less.
+        let mut contested: Vec<&Step> = steps.contested.iter().collect();
+        match contested.iter().find(|step| !step.is_drop()) {
+            Some(step) if self.is_taken(step).await? => {
+                for step in std::mem::take(&mut contested).into_iter().filter(|step| step.is_drop()).collect::<Vec<_>>()
+                {
+                    self.is_taken(step).await?;
+                }
+            }
+            None if creations.is_empty() => {
+                for step in std::mem::take(&mut contested) {
+                    contested.extend((!self.is_taken(step).await?).then_some(step));
+                }
+            }
+            Some(_) | None => {}
+        }
+        Ok((creations, contested))
+    }
+
+    /// Whether another attempt has decided the transaction, which this one has failed to do with `error`.
+    async fn is_decided(&self, steps: &CommitSteps, error: &Error) -> Result<bool> {
+        let (creations, contested) = self.untaken(steps).await?;
+        let only_drops = !steps.contested.is_empty() && steps.contested.iter().all(Step::is_drop);
+        let is_own_conflict =
+            only_drops && matches!(error, Error::Conflict { .. }) && !self.catalog.planning.is_repeated();
+        Ok(creations.is_empty() && contested.is_empty() && !is_own_conflict)
     }
 
     async fn is_taken(&self, step: &Step) -> Result<bool> {
@@ -197,7 +278,7 @@ impl<'a> Committer<'a> {
                 log.prepare_clone(&mut transaction, replaced, (&source.log, &source.snapshot)).await?;
                 let rows = [("numInsertedRows", &transaction.restored), ("numDeletedRows", &transaction.removed)];
                 let metrics = BTreeMap::from(rows.map(|(key, files)| (key.to_owned(), rows_in(files).unsigned_abs())));
-                PreparedStep::Commit(Box::new(PreparedCommit { transaction, metrics }))
+                PreparedStep::Commit(Box::new(PreparedCommit { transaction, metrics, read_partitions: None }))
             }
             StepAction::ChangeTable { last } => {
                 let base = catalog.pinned_table(folder).await?.ok_or_else(gone)?;
@@ -220,7 +301,7 @@ impl<'a> Committer<'a> {
                 };
                 let base = catalog.pinned_table(from).await?.ok_or_else(gone)?;
                 let changes = self.join_pending(&base, last, step).await?;
-                base.log.check_conflicts(&changes.transaction).await?;
+                base.log.check_conflicts(&changes.transaction, &|_| true).await?;
                 PreparedStep::RenameTable(base, Some(changes))
             }
             StepAction::DropTable { retain_ms, .. } => {
@@ -239,8 +320,11 @@ impl<'a> Committer<'a> {
         let mut commit = base.log.join_pending(&base.snapshot, last, &self.id_of(step)).await?;
         let has_searched =
             [base.log.folder(), &step.folder].iter().any(|name| self.transaction.searched.contains(*name));
-        if commit.transaction.isolation == Isolation::BlindAppend && has_searched {
-            commit.transaction.isolation = Isolation::ReadsTable;
+        if has_searched {
+            commit.read_partitions = None;
+            if commit.transaction.isolation == Isolation::BlindAppend {
+                commit.transaction.isolation = Isolation::ReadsTable;
+            }
         }
         Ok(Box::new(commit))
     }
@@ -250,7 +334,8 @@ impl<'a> Committer<'a> {
         match prepared {
             PreparedStep::Commit(commit) => {
                 let metrics: Vec<_> = commit.metrics.iter().map(|(key, count)| (key.as_str(), *count)).collect();
-                self.catalog.stored_log(folder)?.commit(&commit.transaction, &[], &metrics).await.map(drop)
+                let (log, was_read) = (self.catalog.stored_log(folder)?, ReadPartitions::of_commit(&commit));
+                log.commit_reading(&commit.transaction, &*was_read, &[], &metrics).await.map(drop)
             }
             PreparedStep::CreateView(content) => {
                 match store.create(&ViewDefinition::file_name(folder), content).await? || self.is_taken(step).await? {
@@ -304,7 +389,11 @@ impl<'a> Committer<'a> {
     async fn check_unchanged(&self, folder: &str) -> Result<()> {
         match (self.latest(folder).await?, self.transaction.pins.get(folder)) {
             (Some(table), Some(pin)) if table.snapshot.version != pin.version => {
-                Err(conflict(folder, "changed the table"))
+                // The intents of a commit that was rolled back change nothing.
+                let read = self.catalog.pinned_table(folder).await?.map(|it| it.snapshot);
+                let is_same =
+                    read.is_some_and(|it| it.files == table.snapshot.files && it.metadata == table.snapshot.metadata);
+                if is_same { Ok(()) } else { Err(conflict(folder, "changed the table")) }
             }
             _ => Ok(()),
         }

@@ -1,7 +1,9 @@
 //! Turns what a transaction has changed into the steps of its commit. It asks no store.
 
 use shoal_sql::{NameChange, PendingChanges, Session, StoredKind};
+use shoal_types::is_remote_url;
 
+use crate::catalog::Catalog;
 use crate::catalog::scratch::is_in_scratch;
 
 /// The steps of a commit, in their order.
@@ -9,8 +11,10 @@ use crate::catalog::scratch::is_in_scratch;
 pub(super) struct CommitSteps {
     /// They fail if a name was taken meanwhile, and can be undone.
     pub creations: Vec<Step>,
-    /// They may conflict, and cannot be undone. So there must be one at most, and it decides the transaction.
+    /// They may conflict, and cannot be undone. So they are taken as one, which decides the transaction.
     pub contested: Vec<Step>,
+    /// Why several steps cannot be taken as one.
+    pub obstacle: Option<&'static str>,
     /// They cannot conflict.
     pub rest: Vec<Step>,
 }
@@ -49,6 +53,12 @@ pub(super) enum StepAction {
     DropSchema,
 }
 
+impl Step {
+    pub(super) fn is_drop(&self) -> bool {
+        matches!(self.action, StepAction::DropTable { .. })
+    }
+}
+
 /// Returns where a stored table is moved: its new name has had no table, and its old one gets none.
 pub(super) fn new_name_of<'a>(changes: &'a PendingChanges, folder: &str) -> Option<&'a String> {
     let is_table = |it: &Option<(StoredKind, String)>| matches!(it, Some((StoredKind::Table, _)));
@@ -58,7 +68,7 @@ pub(super) fn new_name_of<'a>(changes: &'a PendingChanges, folder: &str) -> Opti
 }
 
 impl CommitSteps {
-    pub(super) fn of(session: &Session) -> Self {
+    pub(super) fn of(session: &Session, catalog: &Catalog<'_>) -> Self {
         let mut steps = Self::default();
         let Some(changes) = session.transaction.as_ref().map(|it| &it.changes) else { return steps };
         for (home, last) in changes.entries.iter().filter(|(home, _)| !changes.names.contains_key(*home)) {
@@ -83,7 +93,24 @@ impl CommitSteps {
             let action = if *is_created { StepAction::CreateSchema } else { StepAction::DropSchema };
             steps.rest.push(Step { folder: schema.clone(), action });
         }
+        steps.obstacle = steps.find_obstacle(catalog);
+        // A drop that comes last takes along the rows that have come since the transaction was decided.
+        let are_local = !steps.rest.iter().any(|step| step.is_drop() && is_remote_url(&step.folder));
+        let drops = steps.rest.iter().filter(|step| step.is_drop()).count();
+        if steps.obstacle.is_none() && are_local || steps.contested.is_empty() && drops == 1 {
+            steps.contested.extend(steps.rest.extract_if(.., |step| step.is_drop()));
+        }
         steps
+    }
+
+    fn find_obstacle(&self, catalog: &Catalog<'_>) -> Option<&'static str> {
+        if self.contested.iter().any(|step| matches!(step.action, StepAction::RenameTable { .. })) {
+            Some("if it also renames that")
+        } else if self.contested.iter().any(|step| is_remote_url(&step.folder)) {
+            Some("if that is at a URL")
+        } else {
+            catalog.planning.has_other_releases().then_some("while a peer runs another release")
+        }
     }
 
     /// A table's pending entries are committed by its rename, which then cannot be undone.

@@ -164,7 +164,7 @@ impl CoordinatorState {
                 && self.planning_failures < PLANNING_RETRIES
     }
 
-    /// Plans the query again if its data refuted the plan and the engine can make a
+    /// Plans the query again if its data or another writer has refuted the plan, and the engine can make a
     /// better one. Returns whether it did.
     pub(super) fn plan_again(&mut self, failure: &Error) -> bool {
         let compute = &self.jobs.ports.compute;
@@ -172,7 +172,9 @@ impl CoordinatorState {
             JobWork::Source { source, .. } => compute.learn_source(source, failure),
             work => compute.learn(&query_of(work), failure),
         };
-        if self.delivery.has_begun() || !(1..PLANS_MAX).contains(&self.plans) || !learn() {
+        // Programs may have effects of their own, which a conflict does not undo.
+        let repeats_programs = matches!(failure, Error::Conflict { .. }) && self.runs_programs();
+        if repeats_programs || self.delivery.has_begun() || !(1..PLANS_MAX).contains(&self.plans) || !learn() {
             return false;
         }
         tracing::debug!(job = %self.record.job, %failure, "planning the query again");
