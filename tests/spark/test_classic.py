@@ -76,6 +76,11 @@ def test_a_worker_gets_the_modules_of_each_program(mesh):
         assert mesh.run_program(sys.executable, "-c", program).decode() == f"{{{value}}}\n"
 
 
+def test_a_frame_keeps_its_meaning_and_paths_start_at_the_program(tmp_path):
+    user = owner(tmp_path, PYSPARK_DRIVER_PYTHON=sys.executable)
+    assert user.run("spark", "submit", str(CLASSIC / "fixed_frames.py")).split() == ["fixed"]
+
+
 def test_submit_takes_the_options_of_spark_submit(tmp_path):
     files = {"job.py": SUBMITTED, "late.py": "WORD = 'late'", "a.txt": "hi", "conf": "# No\nspark.a 1\nspark.b = 2"}
     for name, text in files.items():

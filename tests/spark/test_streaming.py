@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import os
 import random
 import subprocess
 import sys
@@ -17,6 +18,7 @@ from typing import Any
 import pytest
 from harness import wait
 from pyspark.errors import AnalysisException, StreamingQueryException
+from pyspark.sql.functions import window
 from pyspark.sql.streaming import StreamingQueryListener
 from server import Server, owner, session
 
@@ -228,3 +230,14 @@ def test_a_query_has_the_rights_of_its_key_and_ends_with_it(mesh: Server) -> Non
         ends = wait("the end", lambda: [it for it in events.seen if isinstance(it, str)])
         assert query.id in ends[0]
         spark.release_session_on_close = False
+
+
+def test_a_row_that_a_filter_drops_does_not_move_the_watermark(spark: Any, tmp_path: Path) -> None:
+    put(tmp_path, 1, 2, 3, 900)
+    (tmp_path / "in/001.csv").write_text("1\n600\n")
+    for order, name in enumerate(("001", "002", "003", "900")):
+        os.utime(tmp_path / f"in/{name}.csv", (time.time() - 60 + order,) * 2)
+    events = numbers(spark, tmp_path).selectExpr("n", "timestamp_seconds(n) AS at").withWatermark("at", "1 second")
+    counts = events.where("n != 600 AND at IS NOT NULL").groupBy(window("at", "1 minute")).count()
+    finish(counts.selectExpr("count AS n").writeStream, tmp_path / "checkpoint", f"{tmp_path}/out")
+    assert column(spark.read.parquet(f"{tmp_path}/out")) == [3]

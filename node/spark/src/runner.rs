@@ -46,6 +46,7 @@ impl PlanRunner {
         self.expand_stored(&mut plan).await?;
         let title = title(self.session.state().config.given("spark.app.name"), &plan, write.as_ref());
         let (functions, key) = (self.session.functions_of(&plan)?, self.peer.caller().key().map(|key| key.id));
+        self.session.pin_draws(&mut plan, |name| functions.contains_key(name))?;
         let settings = Settings { functions, key, ..self.session.settings() };
         let mut query = Query { plan, root, settings, write, title };
         while let Some(values) = values_query(&query)? {

@@ -3,6 +3,7 @@
 pub(crate) mod config;
 mod findings;
 mod first_views;
+mod fixed_frames;
 mod memory;
 mod operations;
 mod registry;

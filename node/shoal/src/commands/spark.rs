@@ -95,6 +95,8 @@ impl SparkArgs {
         );
         let _serving = listener.serve_over(Protocol::Http2, router, shoal_spark::limits());
         launch.environment.push(("SHOAL_SPARK_LOCAL", url.clone()));
+        let folder = std::env::current_dir().ok().and_then(|folder| folder.into_os_string().into_string().ok());
+        launch.environment.extend(folder.map(|folder| ("SHOAL_SPARK_FOLDER", folder)));
         launch.run(url, &mut interrupts).await
     }
 

@@ -62,6 +62,9 @@ pub struct ExternalTable {
     pub schema: Option<Vec<StructField>>,
     pub partition_by: Vec<String>,
     pub options: FormatOptions,
+    /// Whether it was declared in the way of Hive.
+    #[serde(default)]
+    pub is_hive: bool,
 }
 
 impl ExternalTable {

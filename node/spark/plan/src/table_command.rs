@@ -13,6 +13,10 @@ pub mod table_option {
     pub const REPLACES: &str = "Replaces";
     /// The key of a property follows.
     pub const PROPERTY: &str = "Property.";
+    /// The property of a table that was declared in the way of Hive, whose overwrites keep other partitions.
+    pub const HIVE_PROPERTY: &str = "spark.sql.sources.isHiveTable";
+    /// Set by the engine, in a write that replaces some rows: `files` searches them, `rows` keeps the others of the files.
+    pub const REPLACED_PART: &str = "ReplacedPart";
     /// The name of a column follows this and the next three.
     pub const NOT_NULL: &str = "NotNull.";
     pub const DEFAULT: &str = "Default.";

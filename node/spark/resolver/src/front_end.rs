@@ -20,7 +20,7 @@ use crate::kept::{kept_id, kept_requests};
 use crate::read::{OpenedTables, settle, table_requests};
 use crate::resolver::Resolver;
 use crate::stored_definition::{is_stored_query, settings_of_views, stored_query};
-use crate::write::{change_query, write_request};
+use crate::write::{change_query, replacement_query, write_request};
 
 /// DataFusion clones, compares and drops plans recursively. Only the pages that it touches take memory.
 const STACK_BYTES: usize = 64 << 20;
@@ -86,7 +86,8 @@ impl ParsedQuery for SparkQuery {
     }
 
     fn change_query(&self, part: &QueryPart, table: Option<&TargetDefinition>) -> Result<Option<QuerySource>> {
-        stacker::grow(STACK_BYTES, || change_query(&self.query, part, table).map(|it| it.to_source()).transpose())
+        let query = || change_query(&self.query, part, table).or_else(|| replacement_query(&self.query, part));
+        stacker::grow(STACK_BYTES, || query().map(|it| it.to_source()).transpose())
     }
 
     fn keeps(&self) -> Option<&KeptId> {

@@ -13,8 +13,9 @@ mod target;
 
 use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
-use shoal_engine::{TARGET_TABLE, TableOptions, TableRequest, WriteRequest};
+use shoal_engine::{QueryPart, TARGET_TABLE, TableOptions, TableRequest, WriteRequest};
 use shoal_spark_functions::{TypedExpr, discard, error};
+use shoal_spark_plan::table_option::REPLACED_PART;
 use shoal_spark_plan::{Query, Settings, Write, WriteTarget};
 
 pub(crate) use self::change::change_query;
@@ -29,7 +30,21 @@ const TARGET: &str = "target";
 
 /// Returns [`TARGET`], or the engine's name for the files that a change reads.
 pub(crate) fn target_name(query: &Query) -> &'static str {
-    if matches!(query.write, Some(Write { target: WriteTarget::Change(_), .. })) { TARGET_TABLE } else { TARGET }
+    query.write.as_ref().map_or(TARGET, name_of_target)
+}
+
+fn name_of_target(write: &Write) -> &'static str {
+    let is_narrowed = matches!(write.target, WriteTarget::Change(_)) || write.options.contains_key(REPLACED_PART);
+    if is_narrowed { TARGET_TABLE } else { TARGET }
+}
+
+/// Returns a query that the engine asks for, of a write that replaces some rows. `None` for any other write.
+pub(crate) fn replacement_query(query: &Query, part: &QueryPart) -> Option<Query> {
+    let layout = WriteDestination::of(query).ok()??.layout;
+    matches!(layout, WriteLayout::Table(table) if table.keeps_rows).then_some(())?;
+    let (mut query, part) = (query.clone(), if *part == QueryPart::TouchedFiles { "files" } else { "rows" });
+    query.write.as_mut()?.options.insert(REPLACED_PART.into(), part.into());
+    Some(query)
 }
 
 /// Returns what the engine is to do with the rows of a query. It checks the writer's options.
@@ -74,6 +89,7 @@ impl Resolver<'_> {
                 .build();
         };
         match layout {
+            WriteLayout::Table(table) if table.searches_files => self.replaced_files(write, &table),
             WriteLayout::Table(table) => with_comments(self.table_rows(write, &table, plan, values)?, &columns),
             WriteLayout::Files(format) => {
                 let (data, mut partitions) = split_partitions(values, write, self.settings)?;

@@ -7,7 +7,7 @@ use shoal_spark_plan::{
 use shoal_types::Result;
 
 use crate::from::file_of;
-use crate::hive::settle_hive_format;
+use crate::hive::{mark_as_hive, settle_hive_format};
 use crate::parser::SqlParser;
 use crate::statement::DATABASE;
 use crate::token::TokenKind;
@@ -145,7 +145,11 @@ impl SqlParser<'_> {
     fn table_clause(&mut self, table: &mut CreateTable) -> Result<bool> {
         match self.eat_any(&["USING", "STORED AS", "COMMENT", "TBLPROPERTIES", "OPTIONS", "LOCATION", "PARTITIONED BY"])
         {
-            Some("USING" | "STORED AS") => table.format = Some(self.format()?),
+            Some("USING") => table.format = Some(self.format()?),
+            Some("STORED AS") => {
+                table.format = Some(self.format()?);
+                mark_as_hive(&mut table.options);
+            }
             Some("OPTIONS") => table.options.extend(self.options()?),
             Some("COMMENT") => drop(table.options.insert(table_option::COMMENT.into(), self.string()?)),
             Some("TBLPROPERTIES") => {

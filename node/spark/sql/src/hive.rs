@@ -1,7 +1,9 @@
 //! What Spark has from Hive: `ROW FORMAT`, `STORED AS`, `LOAD DATA`, and statements about partitions.
 
+use shoal_spark_plan::table_option::{HIVE_PROPERTY, PROPERTY};
 use shoal_spark_plan::{
-    Command, CreateTable, ExternalTable, PartitionSpec, SaveMode, TableAddress, TableCommand, unsupported,
+    Command, CreateTable, ExternalTable, FormatOptions, PartitionSpec, SaveMode, TableAddress, TableCommand,
+    unsupported,
 };
 use shoal_types::Result;
 
@@ -78,6 +80,7 @@ impl SqlParser<'_> {
 pub(crate) fn settle_hive_format(CreateTable { format, options, .. }: &mut CreateTable) {
     let Some(format) = format else { return };
     if format == ExternalTable::HIVE {
+        mark_as_hive(options);
         let delimiter = options.remove("fielddelim");
         options.extend(delimiter.map(|text| (ExternalTable::FIELD_DELIMITER.into(), text)));
         if let Some(named) = options.remove("fileformat") {
@@ -87,4 +90,8 @@ pub(crate) fn settle_hive_format(CreateTable { format, options, .. }: &mut Creat
     if format == "textfile" {
         *format = ExternalTable::HIVE.into();
     }
+}
+
+pub(crate) fn mark_as_hive(options: &mut FormatOptions) {
+    options.insert(format!("{PROPERTY}{HIVE_PROPERTY}"), "true".into());
 }

@@ -149,7 +149,16 @@ impl ViewBinder<'_> {
                 RelationKind::Table { name, options } => match self.view(name, frames.get(&id).copied())? {
                     Some(_) if !options.is_empty() => return Err(unsupported("options for a temporary view", "")),
                     Some(view) => view,
-                    None => continue,
+                    None => match frames
+                        .get(&id)
+                        .filter(|_| name.len() == 1)
+                        .and_then(|it| self.session.former_database(*it))
+                    {
+                        Some(database) => {
+                            RelationKind::Table { name: [&[database], &name[..]].concat(), options: options.clone() }
+                        }
+                        None => continue,
+                    },
                 },
                 RelationKind::Repartition { input, partitions: None, by } => {
                     let partitions = self.session.state().config.fixed_shuffle_partitions();

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use shoal_spark_plan::{
-    EVENT_TIME_KEY, Expression, Plan, RelationKind, SparkType, StreamStep, StructField, spark_error,
+    DRAWS, EVENT_TIME_KEY, Expression, Plan, RelationId, RelationKind, SparkType, StreamStep, StructField, spark_error,
 };
 use shoal_spark_sql::parse_name;
 use shoal_types::{Error, Result};
@@ -10,7 +10,7 @@ use shoal_types::{Error, Result};
 use super::analysis::refusal;
 use super::context::StreamContext;
 use super::options::parse_duration_ms;
-use super::plan_edits::{Place, boolean, call, kind_mut, long};
+use super::plan_edits::{Place, boolean, call, has_part, kind_mut, long};
 
 /// In ms since 1970.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -54,11 +54,54 @@ impl EventTime {
     pub(super) async fn measure(&self, context: &StreamContext, batch: &mut Plan) -> Result<Option<[i64; 3]>> {
         let total = |name| call(name, [call("unix_millis", [Expression::column(&self.column)])]).cast(SparkType::Long);
         let totals = ["min", "avg", "max"].map(total);
-        Ok(match context.totals(self.place.plan_in(batch)?, self.place.id, totals).await? {
+        let mut plan = self.place.plan_in(batch)?.clone();
+        let counted = self.counted_rows(&mut plan)?;
+        Ok(match context.totals(&plan, counted, totals).await? {
             [Some(least), Some(average), Some(greatest)] => Some([least, average, greatest]),
             _ => None,
         })
     }
+
+    /// Adds the relation whose rows move the watermark. Spark applies the filters that follow it first, as far as they
+    /// do not read the event time.
+    fn counted_rows(&self, plan: &mut Plan) -> Result<RelationId> {
+        let (mut conditions, mut last) = (Vec::new(), self.place.id);
+        loop {
+            let mut readers = plan.relations_mut().filter_map(|(id, relation)| {
+                relation.kind.inputs_mut().iter().any(|input| **input == last).then_some((id, &relation.kind))
+            });
+            match (readers.next(), readers.next()) {
+                (Some((id, RelationKind::Filter { condition, .. })), None) if !is_drawn(condition) => {
+                    conditions.push(condition.clone());
+                    last = id;
+                }
+                _ => break,
+            }
+        }
+        let reads_time = |part: &Expression| match part {
+            Expression::Attribute { name, .. } => name.iter().any(|it| it.eq_ignore_ascii_case(&self.column)),
+            Expression::Star { .. } | Expression::Regex { .. } | Expression::Subquery { .. } => true,
+            _ => false,
+        };
+        let mut input = self.place.id;
+        while let Some(condition) = conditions.pop() {
+            match &condition {
+                Expression::Function { name, arguments, .. } if name.eq_ignore_ascii_case("and") => {
+                    conditions.extend(arguments.iter().cloned());
+                }
+                _ if has_part(&condition, reads_time) => {}
+                _ => input = plan.add(RelationKind::Filter { input, condition })?,
+            }
+        }
+        Ok(input)
+    }
+}
+
+fn is_drawn(condition: &Expression) -> bool {
+    has_part(
+        condition,
+        |part| matches!(part, Expression::Function { name, .. } if DRAWS.iter().any(|(draw, _)| name.eq_ignore_ascii_case(draw))),
+    )
 }
 
 /// Returns the watermark's delay, if a column is marked as the event time.

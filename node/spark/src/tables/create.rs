@@ -3,7 +3,7 @@
 use serde_json::json;
 use shoal_engine::{EntryFacts, ForeignDefinition};
 use shoal_runtime::DescriptionDetail;
-use shoal_spark_plan::table_option::{COMMENT, NOT_NULL, OPERATION, PROPERTY, REPLACES, SIZED_TYPE};
+use shoal_spark_plan::table_option::{COMMENT, HIVE_PROPERTY, NOT_NULL, OPERATION, PROPERTY, REPLACES, SIZED_TYPE};
 use shoal_spark_plan::{
     CreateTable, ExternalTable, FormatOptions, PermanentView, Plan, Query, RelationKind, SaveMode, StoredDefinition,
     StructField, TableAddress, TableChange, ViewSettings, Write, WriteTarget, error_class, spark_error, unsupported,
@@ -98,7 +98,8 @@ impl PlanRunner {
         write.options.remove(PATH);
         write.target = WriteTarget::Path(path.clone());
         let (format, partition_by) = (self.format_of(write), write.partition_by.clone());
-        let mut table = ExternalTable { format, path, partition_by, ..ExternalTable::default() };
+        let is_hive = write.options.remove(&format!("{PROPERTY}{HIVE_PROPERTY}")).is_some();
+        let mut table = ExternalTable { format, path, partition_by, is_hive, ..ExternalTable::default() };
         if !table.is_delta() {
             if write.mode == SaveMode::Overwrite && write.options.contains_key(REPLACES) {
                 return Err(unsupported("REPLACE TABLE for plain files", "drop the table, and create it anew"));

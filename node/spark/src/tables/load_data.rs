@@ -36,7 +36,7 @@ impl PlanRunner {
             return Err(spark_error("INVALID_PARTITION_OPERATION", what));
         }
         columns.retain(|column| !is_given(&column.name));
-        let files = ExternalTable { format, path, schema: Some(columns), partition_by: Vec::new(), options };
+        let files = ExternalTable { format, path, schema: Some(columns), options, ..ExternalTable::default() };
         let input = external_rows(&files, &FormatOptions::new(), &mut plan)?;
         let target = WriteTarget::Insert { name: table.to_name(), columns: Vec::new(), partition };
         let write = Write { target, format: None, mode, partition_by: Vec::new(), options: FormatOptions::new() };

@@ -204,6 +204,7 @@ impl PlanRunner {
             it.properties = serde_json::from_value(log["configuration"].take()).unwrap_or_default();
             it.comment = log["description"].as_str().map(Into::into).or(it.comment);
             it.provider = it.properties.remove(PROVIDER);
+            it.properties.remove(shoal_spark_plan::table_option::HIVE_PROPERTY);
             if it.provider.get_or_insert_with(|| "delta".into()) == "delta" {
                 let versions = ["minReaderVersion", "minWriterVersion"];
                 it.properties.extend(versions.map(|key| (format!("delta.{key}"), log[key].to_string())));

@@ -2,7 +2,7 @@
 
 use arrow::array::{AsArray, RecordBatch};
 use arrow::datatypes::Int64Type;
-use shoal_spark_plan::table_option::{COMMENT, PROPERTY};
+use shoal_spark_plan::table_option::{COMMENT, HIVE_PROPERTY, PROPERTY};
 use shoal_spark_plan::{
     Expression, ExternalTable, Plan, Query, RelationId, RelationKind, SaveMode, StoredDefinition, TableAddress, Write,
     WriteTarget, spark_error, unsupported,
@@ -18,6 +18,8 @@ use crate::runner::PlanRunner;
 
 /// The option by which the resolver takes another folder for a name.
 pub(super) const PATH: &str = "path";
+
+const OVERWRITE_MODE: &str = "partitionoverwritemode";
 
 impl PlanRunner {
     /// Runs a write. A change of rows answers with their counts.
@@ -109,6 +111,11 @@ impl PlanRunner {
                 {
                     return Err(other_location(&folder));
                 }
+                if let StoredEntry::Delta(table) = &entry {
+                    let (properties, keys) = (&table["configuration"], table["partitionColumns"].as_array());
+                    let is_hive = !properties[HIVE_PROPERTY].is_null() || properties[PROVIDER] == ExternalTable::HIVE;
+                    set_overwrite_mode(write, keys.map_or(0, Vec::len), is_hive);
+                }
                 if matches!(entry, StoredEntry::Delta(it) if it["configuration"][PROVIDER].is_null() && !replaces) {
                     write.format.get_or_insert_with(|| "delta".into());
                 }
@@ -160,13 +167,18 @@ impl PlanRunner {
                 return Err(spark_error("NON_PARTITION_COLUMN", format!("`{name}` is no partition column.")));
             }
             let is_open = |name: &String| !partition.iter().any(|(fixed, _)| settings.same_name(fixed, name));
-            if !partition.is_empty() && write.mode != SaveMode::Append && !settings.overwrites_partitions {
-                // A dynamic overwrite does the same, if it brings rows to the one partition that is named.
-                if table.partition_by.iter().any(is_open) || !self.has_rows(plan.clone(), input).await? {
-                    let what = "overwriting named partitions of plain files that may get no rows";
+            let (has_open, is_hive) =
+                (table.partition_by.iter().any(is_open), table.is_hive || table.format == ExternalTable::HIVE);
+            if write.mode != SaveMode::Append && (!partition.is_empty() || is_hive && has_open) {
+                let what = "overwriting named partitions of plain files that may get no rows";
+                if has_open && !is_hive && !settings.overwrites_partitions {
                     return Err(unsupported(what, "set partitionOverwriteMode to dynamic, which leaves those alone"));
                 }
-                write.options.insert("partitionoverwritemode".into(), "dynamic".into());
+                // A dynamic overwrite does the same, if it brings rows to the one partition that is named.
+                if !has_open && !self.has_rows(plan.clone(), input).await? {
+                    return Err(unsupported(what, "remove the folder of that partition"));
+                }
+                write.options.insert(OVERWRITE_MODE.into(), "dynamic".into());
             }
             let open = schema.iter().map(|field| field.name.clone()).filter(is_open);
             needed = names.len() + partition.len();
@@ -226,6 +238,16 @@ impl PlanRunner {
     pub(super) async fn is_same_table(&self, entry: &StoredEntry, path: &str) -> Result<bool> {
         let StoredEntry::Delta(named) = entry else { return Ok(false) };
         Ok(matches!(self.entry(path).await?, StoredEntry::Delta(found) if found == *named))
+    }
+}
+
+/// Gives an `INSERT OVERWRITE` the mode that its table and its clause decide, whatever the session says. A partition
+/// that is named in full is replaced even by no rows, and a table of Hive keeps those that get none.
+fn set_overwrite_mode(write: &mut Write, partition_columns: usize, is_hive: bool) {
+    let (WriteTarget::Insert { partition, .. }, SaveMode::Overwrite) = (&write.target, write.mode) else { return };
+    let mode = if partition.len() >= partition_columns { Some("static") } else { is_hive.then_some("dynamic") };
+    if let Some(mode) = mode.filter(|_| !write.options.contains_key("replacewhere")) {
+        write.options.insert(OVERWRITE_MODE.into(), mode.into());
     }
 }
 

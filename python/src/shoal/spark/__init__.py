@@ -66,5 +66,5 @@ def _serve() -> str:
     remote: str = server.stdout.readline().strip()
     if not remote:
         raise RuntimeError(f"`{binary} spark` has ended. Run it in a shell to see why.")
-    os.environ["SHOAL_SPARK_LOCAL"] = remote
+    os.environ["SHOAL_SPARK_LOCAL"], os.environ["SHOAL_SPARK_FOLDER"] = remote, os.getcwd()
     return remote

@@ -7,6 +7,7 @@ import copy
 import functools
 import os
 import sys
+import uuid
 import weakref
 from typing import Any
 
@@ -75,6 +76,7 @@ def _patch_builder() -> None:
         session._options = options
         if "spark.remote" not in options:
             session.conf.set("spark.master", options.get("spark.master", "local[*]"))
+            session.conf.set("shoal.frames.seed", uuid.uuid4().hex)
         if "session_id=" not in remote:
             atexit.register(_stop_at_exit, weakref.ref(session), os.getpid())
         SparkContext._of(session)

@@ -63,7 +63,7 @@ class Pickled(cloudpickle.CloudPickler):  # type: ignore[misc]
         return super().reducer_override(value)
 
 
-class _PickledUdf(Pickled):
+class PickledUdf(Pickled):
     def reducer_override(self, value: object) -> Any:
         if not isinstance(value, Accumulator):
             return super().reducer_override(value)
@@ -78,7 +78,7 @@ class Parcel:
     """Unpickles as the function that it holds, after it has prepared the process."""
 
     def __init__(self, call: object) -> None:
-        function = _PickledUdf(call)
+        function = call if isinstance(call, PickledUdf) else PickledUdf(call)
         uses_package = any(name.startswith(_PACKAGE) for name in function.modules)
         archives = {**archives_of(function.modules | (_modules_of_data if uses_package else set())), **_added}
         if archives or uses_package:

@@ -1,17 +1,19 @@
 //! The rows of a table: matched to its columns, and cast as Spark casts what it stores.
 
-use datafusion::common::{Result, ScalarValue};
+use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::functions::core::expr_fn::nullif;
+use datafusion::functions_aggregate::expr_fn::count;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit, when};
 use shoal_arrow::error::external;
-use shoal_engine::partition_columns;
+use shoal_engine::{FILE_ID_COLUMN, ROW_ID_COLUMN, partition_columns};
 use shoal_spark_functions::{CastMode, TypedExpr, cast, cast_by_name, error, nullable, refusal};
 use shoal_spark_plan::{Expression, Plan, Settings, SparkType, Write, WriteTarget};
 
 use super::files::check_storable;
 use super::merged_type::merged_type;
 use super::target::TableLayout;
-use super::{TARGET, named, split_partitions};
+use super::{name_of_target, named, split_partitions};
+use crate::column::{SparkColumn, reference};
 use crate::read::{StoredName, check_distinct};
 use crate::resolved::ResolvedRelation;
 use crate::resolver::Resolver;
@@ -48,7 +50,7 @@ impl Resolver<'_> {
         }
         check_distinct(values.iter().map(|value| value.name.as_str()), self.settings)?;
         let (context, mut row) = (self.context(plan.schema()), Vec::new());
-        let keys = partition_columns(self.session, TARGET);
+        let keys = partition_columns(self.session, name_of_target(write));
         for (position, column) in columns.iter().enumerate() {
             let value = match values.iter().position(|value| self.settings.same_name(&value.name, &column.name)) {
                 Some(at) => values.remove(at),
@@ -85,6 +87,24 @@ impl Resolver<'_> {
         values.iter().try_for_each(|value| check_storable("Delta", value))?;
         let rows = named(plan, row.into_iter().chain(values.into_iter().map(|value| (value.name, value.expr))))?;
         if layout.keeps_rows { self.with_kept_rows(rows, table, layout, &constants) } else { Ok(rows) }
+    }
+
+    /// Counts the rows that are replaced in each file of the table, as the search of a DELETE does.
+    pub(super) fn replaced_files(&mut self, write: &Write, layout: &TableLayout) -> Result<LogicalPlan> {
+        let target = std::sync::Arc::clone(&self.tables.target);
+        let Some(mut table) = self.stored(&target)? else { return internal_err!("a replacement lacks its table") };
+        let is_id = |column: &mut SparkColumn| [FILE_ID_COLUMN, ROW_ID_COLUMN].contains(&column.name.as_str());
+        let ids: Vec<Expr> = table.columns.extract_if(.., is_id).map(|column| column.expr()).collect();
+        let Some(file) = ids.into_iter().next() else { return internal_err!("the rows of a table lack their files") };
+        let constants = match &write.target {
+            WriteTarget::Insert { partition, .. } => self.constants(partition, &table)?,
+            _ => Vec::new(),
+        };
+        let is_replaced = self.replaced(&table, layout, &constants)?;
+        let files = LogicalPlanBuilder::from(table.plan).filter(is_replaced)?;
+        let files = files.aggregate([file.clone()], [count(lit(1_i64)).alias("rows")])?.build()?;
+        let counts = [file].into_iter().chain(["rows"; 4].map(reference));
+        named(files, counts.enumerate().map(|(at, value)| (format!("replaced {at}"), value)))
     }
 
     /// Resolves the values of `PARTITION (name = value)`, each as the type of its column.

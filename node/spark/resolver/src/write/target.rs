@@ -34,6 +34,8 @@ pub(super) struct TableLayout {
     /// Whether some of its rows are written again: those that a condition does not replace.
     pub keeps_rows: bool,
     pub replace_where: Option<String>,
+    /// Whether it only searches the files that have rows to replace.
+    pub searches_files: bool,
     pub adds_columns: bool,
     /// Whether the script asks for Delta, where columns may be left out and partition columns keep their places.
     pub is_delta: bool,
@@ -110,6 +112,7 @@ fn table_format(
         return Err(refusal(format!("tables of the format {format}"), "tables are Delta: leave the format out"));
     }
     let (mut table, replace_where) = (take_table_options(&mut options)?, options.text("replacewhere"));
+    let searches_files = options.text(table_option::REPLACED_PART).is_some_and(|part| part == "files");
     let adds_columns = options.flag("mergeschema")? == Some(true);
     // Delta casts what is added to a table by its name, and nothing that is saved to a path.
     let casts = name.is_some() && write.mode != SaveMode::Overwrite;
@@ -143,8 +146,16 @@ fn table_format(
     let if_missing = name.filter(|_| must_exist).map(|name| name.error("TABLE_OR_VIEW_NOT_FOUND", "cannot be found"));
     let keeps_columns = matches!(mode, WriteMode::Append | WriteMode::Overwrite | WriteMode::OverwritePartitions);
     let keeps_rows = *mode == WriteMode::Overwrite && (replace_where.is_some() || has_constants);
-    let layout =
-        TableLayout { keeps_columns, keeps_rows, replace_where, adds_columns, is_delta, casts, options: table.into() };
+    let layout = TableLayout {
+        keeps_columns,
+        keeps_rows,
+        replace_where,
+        searches_files,
+        adds_columns,
+        is_delta,
+        casts,
+        options: table.into(),
+    };
     Ok((WriteFormat::Table { if_missing, adds_columns }, WriteLayout::Table(layout)))
 }
 
