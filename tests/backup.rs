@@ -1,6 +1,8 @@
 //! A mesh comes back from a backup. The commands are those of the manual.
 
 use std::path::Path;
+use std::process::Output;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use serde_json::Value;
 
@@ -140,6 +142,43 @@ fn a_backup_copies_only_what_is_new_and_tells_its_damage() {
 }
 
 #[test]
+fn a_backup_under_writes_has_all_streams_and_no_sink_skips_a_row() {
+    let (old, new) = (Mesh::of(1), Mesh::of(1));
+    let (first, second, folder) = (&old.peers[0], &new.peers[0], old.path("saved"));
+    csv(first, "CREATE SOURCE live.events (n INT); CREATE MATERIALIZED VIEW live.counted AS SELECT count(*) AS n FROM live.events;
+        CREATE SINK live.archive FROM live.events WITH (connector = 'delta', table = 'shop/events', interval = '100 milliseconds')");
+    let is_done = AtomicBool::new(false);
+    let counts: Vec<Output> = std::thread::scope(|scope| {
+        for _ in 0..3 {
+            scope.spawn(|| {
+                while !is_done.load(Relaxed) {
+                    run(&first.gateway, &["append", "live/events"], Some(b"{\"n\": 1}\n"));
+                }
+            });
+        }
+        let reports = (0..8).map(|_| first.shoal(&["backup", &folder])).collect();
+        is_done.store(true, Relaxed);
+        reports
+    });
+    assert!(counts.into_iter().all(|report| said(&["backup"], report).contains("3 streams")));
+
+    second.ok(&["restore", &folder]);
+    let lag = "SELECT (FROM live.counted) - (SELECT count(*) FROM shop.events) AS lag";
+    let has_caught_up = || (second.shoal(&["sql", lag, "--format", "csv"]).stdout == b"lag\n0\n").then_some(());
+    csv(second, "INSERT INTO live.events VALUES (2)");
+    wait("the sink to go on", has_caught_up);
+
+    // Its table alone goes back in time.
+    csv(second, "DROP TABLE shop.events PURGE");
+    second.ok(&["restore", &folder, "--only", "shop/events"]);
+    csv(second, "INSERT INTO live.events VALUES (3)");
+    wait("the sink to send its rows again", has_caught_up);
+    assert!(
+        second.fails(1, &["restore", &folder, "--only", "shop/events", "--resume"]).contains("no interrupted restore")
+    );
+}
+
+#[test]
 fn a_backup_goes_to_a_store_and_comes_back() {
     let (mesh, vault) = (Mesh::of(1), Mesh::with(1, &["--s3", "127.0.0.1:0"]));
     let (peer, store) = (&mesh.peers[0], &vault.peers[0]);
@@ -151,6 +190,7 @@ fn a_backup_goes_to_a_store_and_comes_back() {
         command.env("AWS_ENDPOINT_URL", crate::faces::url_of(store, "s3"));
         said(args, command.args(args).env("SHOAL_PEER", &peer.gateway).output().unwrap())
     };
+    store.ok(&["put", &mesh.file("other", b"other"), "vault/other"]);
     peer.ok(&["put", &mesh.file("content", &[7; 10_000]), "b/x"]);
     assert!(with_store(&["backup", "s3://vault/shoal"]).contains("copied 1 new chunk"));
     assert!(with_store(&["backup", "s3://vault/shoal/", "--keep", "1"]).contains("copied 0 new chunks"));

@@ -23,6 +23,12 @@ impl Services {
         let outlook = layout.as_ref().map(|layout| self.outlook(layout, members)).unwrap_or_default();
         let mut notices: Vec<String> = of_disk(disk).into_iter().collect();
         let unresponsive = &self.chunks.circuit_breaker.unresponsive(self.ports.clock.now());
+        // Those that turn this peer away are alive, whatever it takes them for.
+        let away = members.iter().filter(|member| member.in_layout && member.health != Health::Alive);
+        notices.extend(away.filter_map(|member| {
+            let why = self.ports.transport.refusal_by(member.id)?;
+            Some(format!("{} runs, and refuses this peer: {why}; mend that, and give no member up", member.info.name))
+        }));
         notices.extend(of_members(members, &ImpairedMembers { unlinked, unresponsive }, &outlook));
         notices.extend(layout.and_then(|layout| self.earlier_release_notice(&layout, &outlook)));
         notices.extend(self.layout_notice(members));

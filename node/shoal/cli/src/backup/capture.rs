@@ -12,6 +12,7 @@ use shoal_types::{Live, LiveKind, NameValue, ObjectName, RegisterKey, RegisterKi
 
 use super::persistently;
 use crate::failure::Failure;
+use crate::interrupt::say;
 
 /// How often a mesh or a table is listed again while names vanish from it. One may have moved past the listing.
 const ROUNDS: u32 = 3;
@@ -57,7 +58,7 @@ pub(super) enum Unit {
 /// All records of a mesh, in the order of their keys.
 pub(super) async fn capture(mesh: &impl Registers) -> Result<Vec<BackupRecord>, Failure> {
     let mut names = list_names(mesh, "").await?;
-    for _ in 0..ROUNDS {
+    for round in 1..=ROUNDS {
         let earlier = std::mem::replace(&mut names, list_names(mesh, "").await?);
         let (tables, mut changed, mut has_vanished) = (tables_of(&names), BTreeSet::new(), false);
         for name in earlier.keys().chain(names.keys()).filter(|name| earlier.get(*name) != names.get(*name)) {
@@ -68,10 +69,18 @@ pub(super) async fn capture(mesh: &impl Registers) -> Result<Vec<BackupRecord>, 
         }
         drop(earlier);
         for unit in inputs_first(&names, changed).into_iter().rev() {
-            has_vanished |= !match unit {
-                Unit::Table(folder) => read_table(mesh, &folder, &tables, &mut names).await?,
-                Unit::Stream(name) => read_stream(mesh, name, &mut names).await?,
+            let (Unit::Table(name) | Unit::Stream(name), is_table) = (&unit, matches!(unit, Unit::Table(_)));
+            let was_there = is_table || names.contains_key(name);
+            let is_there = match is_table {
+                true => read_table(mesh, name, &tables, &mut names).await?,
+                false => read_stream(mesh, name.clone(), &mut names).await?,
             };
+            has_vanished |= !is_there;
+            if was_there && !is_there && round == ROUNDS {
+                say(format!(
+                    "warning: '{name}' was dropped or renamed just now, and may be missing from this snapshot"
+                ));
+            }
         }
         if !has_vanished {
             break;
@@ -89,7 +98,8 @@ pub(super) async fn capture(mesh: &impl Registers) -> Result<Vec<BackupRecord>, 
 /// Returns whether the stream is still there.
 async fn read_stream(mesh: &impl Registers, name: String, names: &mut Names) -> Result<bool, Failure> {
     let id = |names: &Names| names.get(&name).and_then(live_of).map(|live| live.id);
-    let found = list_names(mesh, &format!("{name}\0")).await?;
+    let mut found = list_names(mesh, &name).await?;
+    found.retain(|other, _| *other == name);
     let is_there = id(&found) == id(names);
     names.remove(&name);
     names.extend(found);

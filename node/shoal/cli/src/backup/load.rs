@@ -1,6 +1,6 @@
 //! Writes the records of a backup into a mesh. It replaces nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::{StreamExt, TryStreamExt, stream};
@@ -9,7 +9,7 @@ use shoal_gateway::{Client, ClientError};
 use shoal_runtime::{BackupRecord, RecordClass};
 use shoal_types::{Error, RegisterKey, RegisterKind, RegisterSpan};
 
-use super::capture::{MeshRegisters, Registers};
+use super::capture::{MeshRegisters, Registers, live_of};
 use super::folder::BackupFolder;
 use super::selection::is_at;
 use super::{JOBS, persistently};
@@ -46,8 +46,17 @@ pub(crate) async fn skip_present(
         };
         return Err(Failure::request(
             format!("{place} is not empty, so nothing was restored: it has '{found}'"),
-            format!("{remedy}; to go on with a restore, add --resume"),
+            format!("{remedy}; to go on with an interrupted restore, add --resume"),
         ));
+    }
+    // Restored sinks go on writing. Without any, another name means that this is no interrupted restore.
+    let planned: BTreeSet<&RegisterKey> = steps.iter().flatten().map(|record| &record.key).collect();
+    if !steps.iter().flatten().any(|record| record.name().is_some() && live_of(&record.value).is_some())
+        && let Some(found) = present.keys().filter(is_in_the_way).find(|key| !planned.contains(key))
+    {
+        let what =
+            format!("'{found}' is not in the backup, so this is no interrupted restore, and nothing was restored");
+        return Err(Failure::request(what, "restore a part beside it with --only NAME --as OTHER, or remove it first"));
     }
     for record in steps.iter().flatten() {
         match (present.get(&record.key).filter(|found| !found.continues(record)), RecordClass::of(&record.key)) {

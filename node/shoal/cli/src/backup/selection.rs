@@ -41,9 +41,9 @@ enum Step {
     Limits,
 }
 
-/// Whether `name` is `place`, or lies in it.
+/// Whether `name` is `place`, lies in it, or has the bad records of a source of that name.
 pub(crate) fn is_at(name: &str, place: &str) -> bool {
-    name.strip_prefix(place).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    name.strip_prefix(place).is_some_and(|rest| matches!(rest, "" | ".errors") || rest.starts_with('/'))
 }
 
 impl Selection {
@@ -57,6 +57,13 @@ impl Selection {
     }
 
     pub(crate) fn plan(&self, mut records: Vec<BackupRecord>) -> Result<RestorePlan, Failure> {
+        if let (Some(only), Some(renamed)) = (&self.only, &self.renamed)
+            && (only.contains('/') && !renamed.contains('/') && renamed.contains('.')
+                || format!("{renamed}/").contains(LOG))
+        {
+            let hint = "write it with a slash, as in shop/orders_then, and outside of the log of a table";
+            return Err(Failure::usage(format!("'{only}' cannot be restored as '{renamed}'"), hint));
+        }
         records.retain(|record| match RecordClass::of(&record.key) {
             Some(RecordClass::Data) => record.name().is_some_and(|name| self.includes(name.as_str())),
             Some(RecordClass::Setting) => self.only.is_none(),
@@ -110,7 +117,8 @@ impl Selection {
         let written = RestoredStream::folder_in_mesh(&live.definition).filter(|_| kind == LiveKind::Sink);
         if let Some(other) = inputs.chain(written).find(|other| !self.includes(other)) {
             let what = format!("the {kind} '{name}' cannot be restored without '{other}'");
-            return Err(Failure::request(what, "name a folder that has both, or restore all into another mesh"));
+            let hint = format!("restore all into another mesh, or create it anew: {}", live.definition.statement);
+            return Err(Failure::request(what, hint));
         }
         if is_outside && !self.starts_connectors {
             plan.paused.push(name.into());

@@ -122,7 +122,7 @@ pub(crate) fn chunks_of(records: &[BackupRecord]) -> Result<BTreeMap<ChunkId, u6
 }
 
 impl Contents {
-    pub(crate) fn of(records: &[BackupRecord]) -> Result<Self, Failure> {
+    pub(crate) fn of<'a>(records: impl IntoIterator<Item = &'a BackupRecord>) -> Result<Self, Failure> {
         let mut contents = Self::default();
         for record in records {
             let class = RecordClass::of(&record.key);

@@ -76,6 +76,7 @@ pub struct RestoreArgs {
 #[derive(Serialize)]
 struct RestoreReport {
     snapshot: String,
+    /// What this run has written.
     #[serde(flatten)]
     contents: Contents,
     /// The sources whose connectors have not started.
@@ -139,8 +140,8 @@ impl RestoreArgs {
         };
         let RestorePlan { mut steps, paused, sinks_left_out } =
             selection.plan(std::mem::take(&mut snapshot.records))?;
-        let contents = Contents::of(&steps.concat())?;
         skip_present(&client, &mut steps, selection.destination(), self.resume).await?;
+        let contents = Contents::of(steps.iter().flatten())?;
         let progress = transfer::progress(None).with_message("restoring");
         let loaded = load(&client, folder, &steps, &progress).await;
         progress.finish_and_clear();

@@ -63,7 +63,11 @@ impl Registers for BusyMesh {
             }
             let (names, after) = (self.names.borrow(), records.last().map(|record| record.key.clone()));
             let all = names.iter().map(|(name, value)| (RegisterKey::Object(name.parse().unwrap()), value.clone()));
-            match all.into_iter().find(|(key, _)| span.contains(key) && Some(key) > after.as_ref()) {
+            match all.into_iter().find(|(key, _)| {
+                span.kind == RegisterKind::Object
+                    && key.to_string().starts_with(&span.prefix)
+                    && Some(key) > after.as_ref()
+            }) {
                 Some((key, value)) => records.push(BackupRecord { key, value }),
                 None => return Ok(records),
             }
