@@ -67,9 +67,13 @@ pub(crate) async fn intake_changes(
                     }
                     continue;
                 };
-                let has_value =
-                    |column: &&usize| batches[earlier[**column].0].column(**column).is_valid(earlier[**column].1);
-                if let Some(name) = absent.iter().find(has_value).map(|column| new.schema_ref().field(*column).name()) {
+                let name_of = |column: &usize| new.schema_ref().field(*column).name();
+                // A batch from before the column was added lacks it.
+                let has_value = |column: &&usize| {
+                    let (batch, row) = earlier[**column];
+                    batches[batch].column_by_name(name_of(column)).is_some_and(|values| values.is_valid(row))
+                };
+                if let Some(name) = absent.iter().find(has_value).map(name_of) {
                     rejected.reason = format!(
                         "it has no field {name}, as after a rename or a drop in the database: the row is updated, and \
                          keeps its earlier {name}"
