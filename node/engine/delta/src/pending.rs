@@ -113,8 +113,10 @@ impl DeltaLog {
         transaction.set_files(base, &changed.files);
         transaction.metadata = Some(changed.metadata.clone())
             .filter(|metadata| *metadata != base.metadata || changed.protocol != base.protocol);
-        // A row that comes meanwhile would miss what the statements have done to the others on their way to new columns.
-        if has_several && changed.metadata.schema_json != base.metadata.schema_json {
+        // A row that comes meanwhile would lose its values in the columns that the statements have moved or dropped.
+        if has_several
+            && !columns_of(&changed.metadata.schema_json).starts_with(&columns_of(&base.metadata.schema_json))
+        {
             transaction.isolation = Isolation::Replaces;
         }
         transaction.inherited_protocol = Some(changed.protocol.clone());
@@ -190,4 +192,9 @@ impl DeltaLog {
             "it has ended, or a VACUUM has deleted its files; say ROLLBACK, and begin again",
         )
     }
+}
+
+fn columns_of(schema_json: &str) -> Vec<Value> {
+    let schema: Value = serde_json::from_str(schema_json).unwrap_or_default();
+    schema["fields"].as_array().cloned().unwrap_or_default()
 }
