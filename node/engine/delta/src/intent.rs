@@ -1,4 +1,4 @@
-//! Intents: log entries that hold a table for a commit to several. Whoever meets one waits, and then ends it.
+//! Intents: log entries that hold a table for a commit to several. A reader ends one that stays open.
 //!
 //! ```text
 //!   first table:   intent ─────────▶ decision ─────────▶ entry        or   intent ─▶ release

@@ -91,7 +91,7 @@ pub async fn commit_jointly(
     Ok(())
 }
 
-/// What is left is rolled back by whoever meets it, so no failure here matters.
+/// A failure here does not matter: the next reader rolls back an intent that is left.
 async fn roll_back(parts: &[JointPart], intents: &[VersionEntry]) -> Result<()> {
     for (part, intent) in parts.iter().zip(intents) {
         if let Err(error) = part.log.end_intent(intent).await {

@@ -39,7 +39,7 @@ impl Catalog<'_> {
         async move {
             let is_new = || self.checked_views.lock().unwrap_or_else(PoisonError::into_inner).insert(folder.to_owned());
             let Some(then) = view.outer_references.as_ref().filter(|_| is_new()) else { return Ok(()) };
-            // The reader is told of other faults by its own plan.
+            // The plan of the query reports other faults.
             let Ok((query, _)) = self.prepare_sql(&view.source()?, QueryDerivation::rows(), None).await else { return Ok(()) };
             let Ok(Some(now)) = self.outer_references(&query, &view.statement).await else { return Ok(()) };
             let count = |names: &[String], name: &String| names.iter().filter(|it| *it == name).count();

@@ -15,7 +15,7 @@ use crate::shared::FailedDial;
 
 const HEAD_START: Duration = Duration::from_millis(100);
 
-/// Addresses whose failure is told of a peer with many.
+/// An error names the failures of at most so many addresses.
 const TOLD_MAX: usize = 3;
 
 #[derive(Debug)]

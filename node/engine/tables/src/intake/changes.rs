@@ -19,7 +19,7 @@ pub struct PartialRow {
     pub row: usize,
     /// The places of those columns.
     pub unchanged: Vec<usize>,
-    /// The columns that its event has no field for, as after a rename. They keep their values too, which is told.
+    /// The columns that its event has no field for, as after a rename. They keep their values too, with a report.
     pub absent: Vec<usize>,
     /// What it is without an earlier row, if any column is `unchanged`.
     pub rejected: RejectedRecord,
