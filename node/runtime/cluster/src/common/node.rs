@@ -137,7 +137,7 @@ impl Node {
         peer == self.me || self.members.look(|table| table.is_live(peer))
     }
 
-    /// Whether this peer was cut off until a moment ago. Those whom it takes for dead may then be alive.
+    /// Whether this peer was cut off until a moment ago. If so, members that seem dead may be alive.
     pub fn has_just_returned(&self) -> bool {
         /// By then it has dialled every member again.
         const RELINKED_WITHIN: Duration = Duration::from_secs(8);
