@@ -178,9 +178,16 @@ struct Search {
     others: Vec<String>,
 }
 
-/// Does something for each bug, on all cores.
+/// The bugs that `SHOAL_PLANTED` names, or all.
+fn chosen_bugs() -> Vec<Bug> {
+    let names = std::env::var("SHOAL_PLANTED").unwrap_or_default();
+    let named = |name| Bug::all().into_iter().find(|bug| bug.name() == name).expect("no bug has this name");
+    if names.is_empty() { Bug::all() } else { names.split_whitespace().map(named).collect() }
+}
+
+/// Does something for each chosen bug, on all cores.
 fn for_each_bug<T: Send>(work: impl Fn(Bug) -> T + Sync) -> Vec<(Bug, T)> {
-    let bugs = Bug::all();
+    let bugs = chosen_bugs();
     let (next, done) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
     let threads = thread::available_parallelism().map_or(1, usize::from);
     thread::scope(|scope| {
@@ -201,7 +208,7 @@ fn for_each_bug<T: Send>(work: impl Fn(Bug) -> T + Sync) -> Vec<(Bug, T)> {
 #[ignore = "planted bugs: .ci/planted --all searches for each"]
 fn a_swarm_finds_every_planted_bug_and_nothing_where_there_is_none() {
     let judged = for_each_bug(Bug::judge);
-    assert_eq!(judged.len(), Bug::all().len());
+    assert_eq!(judged.len(), chosen_bugs().len());
     let missed: Vec<&String> = judged.iter().filter_map(|(_, judged)| judged.as_ref().err()).collect();
     assert!(missed.is_empty(), "{missed:#?}");
 }
