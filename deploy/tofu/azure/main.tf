@@ -87,6 +87,8 @@ resource "azurerm_linux_virtual_machine_scale_set" "peers" {
   custom_data         = base64encode(module.machine.cloud_init)
   # Surplus machines would join, take data, and be deleted without notice.
   overprovision = false
+  # One placement group holds 100 machines at most.
+  single_placement_group = false
 
   admin_ssh_key {
     username   = "azureuser"
