@@ -24,6 +24,10 @@ impl DeltaLog {
     /// Deletes the oldest part of the log. Every version that was the latest at `since_ms` or later stays readable.
     /// Returns whether nothing is left to delete. It never lists the log.
     pub async fn clean_log(&self, snapshot: &Snapshot, since_ms: i64) -> Result<bool> {
+        // Its old entries need features that were dropped, and may only go all at once.
+        if snapshot.protocol.features().contains(&"checkpointProtection") {
+            return Ok(true);
+        }
         // Other engines rely on the hint.
         let hinted = self.checkpoint_hint().await?.map_or(snapshot.version, |hint| hint.version.min(snapshot.version));
         let is_done = self.delete_oldest(snapshot, hinted, since_ms).await?;
