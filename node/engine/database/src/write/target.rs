@@ -65,7 +65,13 @@ impl Target {
     pub(super) async fn create(&self, connection: &Connection, columns: &[(String, String)]) -> Result<(), Fault> {
         let columns = columns.iter().map(|(name, of)| Ok(format!("{} {of}", quote_name(check_length(name)?))));
         let columns = columns.collect::<Result<Vec<_>>>()?.join(", ");
-        connection.run(&format!("CREATE TABLE {self} ({columns})")).await
+        // A publication of all tables would refuse the deletions of the next OVERWRITE from a table without a key.
+        let is_published = "SELECT FROM pg_publication WHERE puballtables AND pubdelete";
+        let identity = match connection.rows(is_published, &[]).await?.is_empty() {
+            true => String::new(),
+            false => format!("; ALTER TABLE {self} REPLICA IDENTITY FULL"),
+        };
+        connection.run(&format!("CREATE TABLE {self} ({columns}){identity}")).await
     }
 
     /// Deletes all rows. TRUNCATE would wait for all readers, of which the query itself may be one.
