@@ -22,6 +22,7 @@ mod deferred;
 mod exec;
 mod filter;
 mod key_range;
+mod old_calendar;
 mod row_group;
 mod scan;
 mod selection;

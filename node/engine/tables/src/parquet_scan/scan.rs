@@ -29,6 +29,7 @@ use super::decode::{CompactStream, FileDecoder};
 use super::deferred::{DeferredColumn, DeferredReader};
 use super::filter::{Predicate, ScanFilter};
 use super::key_range::KeyRange;
+use super::old_calendar;
 use super::row_group::{CacheName, ColumnMerger, RowGroup};
 use crate::snapshot::SnapshotStore;
 use crate::table::parquet_batch_rows;
@@ -72,6 +73,7 @@ impl ScanState {
         let name =
             CacheName { stored: stored.into(), constants: format!("{stored}{:?}", file.partition_values).into() };
         let table = self.source.table_schema().table_schema();
+        old_calendar::check(stored, &metadata, |name| self.read.column_with_name(name).is_some())?;
         let ranges: Vec<_> = self.ranges.iter().filter_map(|(column, range)| range.filter(column, table)).collect();
         let accesses = select_row_groups(&self.source, &file, &metadata, &ranges)?.into_inner().into_iter().enumerate();
         let mut groups: Vec<RowGroup> =
