@@ -246,7 +246,10 @@ impl<'a> Catalog<'a> {
         let Some(store) = &self.store else { return Ok(Vec::new()) };
         let mut names = self.session_names_in(folder);
         if !self.is_temporary_schema(folder) {
-            names.extend(store.folders(folder).await?.into_iter().filter(|name| !TableFile::is_hidden(name)));
+            let is_schema = !folder.is_empty() && !folder.contains('/');
+            let is_shown =
+                |name: &String| !TableFile::is_hidden(name) || is_schema && !shoal_sql::is_reserved_name(name);
+            names.extend(store.folders(folder).await?.into_iter().filter(is_shown));
         }
         names.sort();
         names.dedup();

@@ -20,6 +20,7 @@ mod added_columns;
 mod blocks;
 mod changes;
 mod clocks;
+mod column_history;
 mod columns;
 mod define;
 mod facts;

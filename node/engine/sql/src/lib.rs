@@ -112,13 +112,16 @@ pub use session::{
 };
 pub use statement::{ONLY_QUERIES, ParsedStatement, StatementKind, parse, parse_with};
 pub use statement_tables::{folders_of, tables_in_session, tables_of, tables_read_by};
-pub use table_name::{CATALOG, INFORMATION_SCHEMA, TableName, plain_path, quoted_name, quoted_text, table_folder};
+pub use table_name::{
+    CATALOG, INFORMATION_SCHEMA, TableName, is_reserved_name, plain_path, quoted_name, quoted_text, table_folder,
+};
 pub use table_refs::{TableRef, changed_appends, table_refs};
 pub use table_statement::{
     AlterSource, AlterTable, AssignedColumn, CloneTable, ColumnSource, CopyTo, CreateLive, CreateTable, CreateView,
     DeclaredCheck, DeclaredColumns, DeclaredRules, Dependents, DropKind, DropNames, IfExists, Insert, InsertColumns,
-    LiveBody, MatchHandling, Optimize, PartitionClause, QueryPart, Rename, RowAction, RowChange, TARGET_TABLE,
-    TableAction, TableChange, TableStatement, TargetColumn, TargetDefinition, may_write, parse_table_statement,
+    LiveBody, MatchHandling, Optimize, PartitionClause, QueryPart, Rename, RowAction, RowChange, SourceChangeKind,
+    SourceColumnChange, TARGET_TABLE, TableAction, TableChange, TableStatement, TargetColumn, TargetDefinition,
+    may_write, parse_table_statement,
 };
 pub use time_travel::TableVersion;
 pub use views::{ViewBody, Views, inline_views};

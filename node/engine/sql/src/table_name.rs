@@ -49,8 +49,14 @@ impl TableName {
         if path.len() > 1 && folder.split('/').next() == Some(crate::postgres::PG_CATALOG) {
             return refuse("pg_catalog only describes other tables");
         }
-        if path.len() > 1 && folder.split('/').any(|part| part.starts_with(['_', '.'])) {
-            return refuse("a name that begins with _ or . would be hidden");
+        if path.len() > 1
+            && folder
+                .split_once('/')
+                .is_some_and(|(schema, name)| schema.starts_with(['_', '.']) || is_reserved_name(name))
+        {
+            return refuse(
+                "a schema that begins with _ or ., and a table that begins with . or _shoal, would be hidden",
+            );
         }
         Ok(Self::of_folder(&folder))
     }
@@ -121,6 +127,13 @@ pub fn table_folder(path: &[String]) -> Option<String> {
         [catalog, rest @ ..] if catalog == CATALOG && rest.len() == 2 => table_folder(rest),
         _ => None,
     }
+}
+
+/// Whether a folder in a schema is one that Shoal or another engine keeps for itself.
+pub fn is_reserved_name(name: &str) -> bool {
+    let is_own = |start: &&str| name.starts_with(start);
+    [".", "_shoal"].iter().any(is_own)
+        || ["_delta_log", "_change_data", "_temporary", "_spark_metadata"].contains(&name)
 }
 
 fn is_plain(part: &str) -> bool {

@@ -38,7 +38,7 @@ pub use self::altered_rows::ColumnSource;
 pub use self::clone::CloneTable;
 pub use self::columns::DeclaredColumns;
 pub use self::declared_rules::{DeclaredCheck, DeclaredRules};
-pub use self::live::{AlterSource, CreateLive, LiveBody};
+pub use self::live::{AlterSource, CreateLive, LiveBody, SourceChangeKind, SourceColumnChange};
 pub use self::may_write::may_write;
 pub use self::new_values::AssignedColumn;
 pub use self::optimize::Optimize;

@@ -62,7 +62,7 @@ impl KeptRows {
         let mut streams = Vec::new();
         for (key, partition) in keys.iter().zip(&self.partitions) {
             let snapshot = FileSnapshot::clone(store.snapshot(key).map_err(shoal_arrow::error::external)?);
-            streams.push(IpcStreamFile { snapshot, rows: partition.rows, constants: Vec::new() });
+            streams.push(IpcStreamFile { snapshot, rows: partition.rows, constants: Vec::new(), altered: None });
         }
         let mut open = open_streams(schema, &streams);
         open.statistics.num_rows = Precision::Exact(self.partitions.iter().map(|it| it.rows as usize).sum());

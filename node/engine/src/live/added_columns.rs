@@ -8,16 +8,19 @@ use super::snapshot::LiveSnapshot;
 
 impl LiveFacts {
     /// Notes which columns the sources of a new view have.
-    pub(super) fn note_widths(&mut self, inputs: &[LiveSnapshot]) {
+    pub(super) fn note_widths(&mut self, inputs: &[LiveSnapshot]) -> Result<()> {
         let sources = inputs.iter().filter(|input| input.definition.kind == LiveKind::Source);
-        self.input_widths = sources.map(|source| (source.name.clone(), source.definition.columns.len())).collect();
+        let width = |source: &LiveDefinition| Ok(Self::of(source)?.history.width_ever(source.columns.len()));
+        let widths = sources.map(|source| width(&source.definition).map(|width| (source.name.clone(), width)));
+        self.input_widths = widths.collect::<Result<_>>()?;
+        Ok(())
     }
 
     /// Hides the later columns from the view. They would change its `*`, and could make its names ambiguous.
     pub(super) fn hide_added_columns(&self, inputs: &mut [LiveSnapshot]) -> Result<()> {
         for input in inputs.iter_mut().filter(|input| input.definition.kind == LiveKind::Source) {
             let width = match self.input_widths.iter().find(|(name, _)| *name == input.name) {
-                Some((_, width)) => *width,
+                Some((_, width)) => Self::of(&input.definition)?.history.width_now(*width),
                 // A view without this fact is older than all added columns.
                 None => first_width(&input.definition)?,
             };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, AsArray, RecordBatch, TimestampMicrosecondArray, UInt64Array, new_null_array};
 use arrow::compute::kernels::cmp::gt;
 use arrow::compute::{cast, concat_batches, filter_record_batch, max};
-use arrow::datatypes::{DataType, Field, Int64Type, Schema, SchemaRef, TimeUnit};
+use arrow::datatypes::{DataType, Field, FieldRef, Fields, Int64Type, Schema, SchemaRef, TimeUnit};
 use arrow::error::ArrowError;
 use arrow::ipc::MetadataVersion;
 use arrow::ipc::reader::StreamReader;
@@ -18,6 +18,7 @@ use shoal_sql::APPEND_COLUMN;
 use shoal_tables::intake::{Horizon, IntakeRows, IntakeTarget};
 use shoal_types::{Error, Format, LiveDefinition, Result, Segment};
 
+use super::column_history::altered_columns;
 use super::columns::stored_fields;
 use super::facts::{LiveFacts, logged_columns};
 use super::{HIDDEN_COLUMNS, WATERMARK_COLUMN};
@@ -179,25 +180,29 @@ pub(crate) fn concat(streams: &[Rows]) -> Result<Rows> {
     let readers = streams.iter().map(|stream| StreamReader::try_new(&stream.bytes[..], None));
     let readers = readers.collect::<Result<Vec<_>, _>>().map_err(failed)?;
     let widest = readers.iter().rev().map(StreamReader::schema).max_by_key(|schema| schema.fields().len());
-    write_as(widest.ok_or_else(|| Error::bug("no streams to join"))?.as_ref(), readers)
+    write_as(widest.ok_or_else(|| Error::bug("no streams to join"))?.as_ref(), readers.into_iter().flatten())
 }
 
-/// Gives stamped rows the columns of a definition, which are more or fewer if their source has got some.
+/// Gives stamped rows the columns of a definition, which are others if their source was altered.
 pub(crate) fn with_columns(of: &LiveDefinition, rows: Rows) -> Result<Rows> {
     let reader = StreamReader::try_new(&rows.bytes[..], None).map_err(failed)?;
-    let (given, wanted) = (reader.schema(), logged_columns(of)?);
+    let (given, wanted, altered) = (reader.schema(), logged_columns(of)?, altered_columns(of)?);
     let (own, hidden) = given.fields().split_at(given.fields().len().saturating_sub(HIDDEN_COLUMNS.len()));
-    if own.len() == wanted.fields().len() {
+    if altered.is_none() && own.iter().map(|it| it.name()).eq(wanted.fields().iter().map(|it| it.name())) {
         return Ok(rows.clone());
     }
-    write_as(&Schema::new([&wanted.fields()[..], hidden].concat()), vec![reader])
+    // A sink passes on the wider values that its source has now.
+    let as_given = |field: &FieldRef| own.iter().find(|own| altered.is_none() && own.name() == field.name());
+    let fields = wanted.fields().iter().map(|field| as_given(field).unwrap_or(field)).chain(hidden);
+    let present = |batch: RecordBatch| altered.as_ref().map_or(Ok(batch.clone()), |altered| altered.apply(&batch));
+    write_as(&Schema::new(fields.cloned().collect::<Fields>()), reader.map(|batch| present(batch?)))
 }
 
-fn write_as(schema: &Schema, readers: Vec<StreamReader<&[u8]>>) -> Result<Rows> {
+fn write_as(schema: &Schema, batches: impl Iterator<Item = Result<RecordBatch, ArrowError>>) -> Result<Rows> {
     let mut writer = RowsWriter::new(schema)?;
-    for batch in readers.into_iter().flatten() {
+    for batch in batches {
         let mut batch = batch.map_err(failed)?;
-        if batch.num_columns() != schema.fields().len() {
+        if !batch.schema_ref().fields().iter().map(|it| it.name()).eq(schema.fields().iter().map(|it| it.name())) {
             let columns = schema.fields().iter().map(|field| match batch.column_by_name(field.name()) {
                 Some(column) => (field.name(), Arc::clone(column)),
                 None => (field.name(), new_null_array(field.data_type(), batch.num_rows())),

@@ -47,7 +47,7 @@ pub(crate) async fn define_view(
     let views = query.derivation.views.clone().into_iter().collect();
     let mut facts = LiveFacts { views, has_decimal_literals: true, has_meanings: true, ..LiveFacts::default() };
     facts.keep_settings(&query.source, view)?;
-    facts.note_widths(&query.live);
+    facts.note_widths(&query.live)?;
     note_inputs(catalog, query, view, &mut facts).await?;
     let source = ByteSource::Planning(Arc::clone(catalog.planning));
     let (session, _, plan) = Box::pin(catalog.planner.marked_plan(query, source, None)).await?;

@@ -13,6 +13,7 @@ use shoal_types::{Error, LiveDefinition, LiveKind, Mark, QuerySource, Result, Vi
 
 use super::HIDDEN_COLUMNS;
 use super::changes::Lookup;
+use super::column_history::ColumnHistory;
 use crate::front_end::{QueryDerivation, SqlQuery};
 
 /// The content of [`LiveDefinition::engine`], as JSON. Later releases may add keys.
@@ -22,7 +23,9 @@ pub(crate) struct LiveFacts {
     /// Whether a source leaves out the fields that none of its columns has.
     pub ignores_unknown: bool,
     pub records: RecordRules,
-    /// How many columns each source of a view had.
+    #[serde(skip_serializing_if = "ColumnHistory::is_empty")]
+    pub history: ColumnHistory,
+    /// How many columns each source of a view had had, with those that were dropped.
     pub input_widths: Vec<(String, usize)>,
     /// How far the column of a source's watermark may be ahead of the clock; `None` is without a bound.
     pub max_ahead_us: Option<i64>,
@@ -78,6 +81,9 @@ pub(crate) struct StatefulFacts {
 /// Stands before the facts of a name that 0.3.0 would read wrongly. It then fails, and quotes these words.
 const NEEDS_UPDATE: &[u8] = br#""this source or view needs Shoal 0.4.0: update all peers""#;
 
+/// The same for 0.4.0.
+const NEEDS_COLUMN_HISTORY: &[u8] = br#""this source needs Shoal 0.5.0: update all peers""#;
+
 /// The entry of [`LiveFacts::window_ends`] for sessions, which may end at any time.
 pub(super) const SESSION_ENDS: (i64, i64) = (1, 0);
 
@@ -102,7 +108,8 @@ impl LiveFacts {
         if definition.engine.is_empty() {
             return Ok(Self::default());
         }
-        let json = definition.engine.strip_prefix(NEEDS_UPDATE).unwrap_or(&definition.engine[..]);
+        let json = [NEEDS_UPDATE, NEEDS_COLUMN_HISTORY].iter().find_map(|words| definition.engine.strip_prefix(*words));
+        let json = json.unwrap_or(&definition.engine[..]);
         serde_json::from_slice(json).map_err(|error| Error::bug(format!("reading a definition: {error}")))
     }
 
@@ -116,8 +123,22 @@ impl LiveFacts {
             || self.records != usual
             || self.stateful.is_some()
             || self.settings.is_some();
-        definition.engine = if is_new { [NEEDS_UPDATE, &json[..]].concat().into() } else { json.into() };
+        definition.engine = match self.history.is_empty() {
+            true if is_new => [NEEDS_UPDATE, &json[..]].concat().into(),
+            true => json.into(),
+            false => [NEEDS_COLUMN_HISTORY, &json[..]].concat().into(),
+        };
         Ok(())
+    }
+
+    /// Whether a view has this word in its statement, or in a plain view that it reads.
+    pub(crate) fn may_name(&self, view: &LiveDefinition, column: &str) -> bool {
+        let (text, column) = (format!("{} {:?}", view.statement, self.views).to_lowercase(), column.to_lowercase());
+        let is_letter = |c: char| c.is_alphanumeric() || c == '_';
+        // `Debug` writes a line's end as `\n`.
+        let text = text.replace("\\n", " ").replace("\\t", " ");
+        let is_word = |at: usize| !text[..at].ends_with(is_letter) && !text[at + column.len()..].starts_with(is_letter);
+        text.match_indices(&column).any(|(at, _)| is_word(at))
     }
 
     /// Keeps the settings of the session in which a view is created. Its variables are kept only if it reads them.

@@ -17,7 +17,7 @@ use quick_cache::sync::Cache;
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 use shoal_ports::Rows;
 use shoal_tables::snapshot::{ByteSource, SnapshotSource, SnapshotStore};
-use shoal_tables::table::IpcStreamFile;
+use shoal_tables::table::{AlteredColumns, IpcStreamFile};
 use shoal_types::{Block, Error, Manifest, Result};
 
 pub(super) use self::indexed_log::{FoundRows, IndexedLog, KeySet};
@@ -86,10 +86,12 @@ impl Weighter<IndexName, Arc<KeyIndex>> for IndexBytes {
 impl KeyIndex {
     fn new(
         stream: &[u8],
+        altered: Option<&AlteredColumns>,
         key: impl FnOnce(&RecordBatch) -> Result<Vec<ArrayRef>, ArrowError>,
     ) -> Result<Self, ArrowError> {
         let reader = StreamReader::try_new(stream, None)?;
         let rows = concat_batches(&reader.schema(), &reader.collect::<Result<Vec<_>, _>>()?)?;
+        let rows = altered.map(|altered| altered.apply(&rows)).unwrap_or(Ok(rows))?;
         let key = key(&rows)?;
         let fields = key.iter().map(|column| SortField::new(column.data_type().clone()));
         let keys = RowConverter::new(fields.collect())?.convert_columns(&key)?.try_into_binary()?;
@@ -142,7 +144,8 @@ impl KeyIndex {
 /// Keeps the last change of each key. The places of `key` do not count `_deleted`.
 pub(crate) fn last_changes(key: &[usize], changes: Rows) -> Result<Rows> {
     let places: Vec<usize> = key.iter().map(|at| at + 1).collect();
-    let index = KeyIndex::new(&changes.bytes, |rows| Ok(rows.project(&places)?.columns().to_vec())).map_err(failed)?;
+    let index =
+        KeyIndex::new(&changes.bytes, None, |rows| Ok(rows.project(&places)?.columns().to_vec())).map_err(failed)?;
     let (mut last, mut at) = (Vec::new(), 0);
     while at < index.keys.len() {
         let rows = index.rows_at(at);
@@ -255,13 +258,15 @@ impl Catalog<'_> {
     async fn cached_index(
         &self,
         file: &IpcStreamFile,
-        name: Vec<String>,
+        mut name: Vec<String>,
         key: impl FnOnce(&RecordBatch) -> Result<Vec<ArrayRef>, ArrowError>,
     ) -> Result<Arc<KeyIndex>> {
+        let columns = file.altered.iter().flat_map(|altered| altered.columns.fields());
+        name.extend(columns.map(|field| format!("{} {}", field.name(), field.data_type())));
         let build = async {
             let store = SnapshotStore::new([], ByteSource::Planning(Arc::clone(self.planning)));
             let stream = store.read(&file.snapshot, 0..file.snapshot.bytes).await?;
-            KeyIndex::new(&stream, key).map(Arc::new).map_err(failed)
+            KeyIndex::new(&stream, file.altered.as_deref(), key).map(Arc::new).map_err(failed)
         };
         match &self.planner.key_indexes.0 {
             Some(cache) => cache.get_or_insert_async(&(file.snapshot.key.clone(), name), build).await,

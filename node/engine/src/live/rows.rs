@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
+use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef};
 use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue, TableReference, internal_err};
 use datafusion::datasource::provider_as_source;
 use datafusion::execution::session_state::SessionState;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, lit};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, lit, when};
 use futures::future::{BoxFuture, FutureExt};
 use shoal_arrow::error::{external, planning_error};
 use shoal_sql::{APPEND_COLUMN, AT_COLUMN, TableName};
@@ -128,10 +128,34 @@ impl RowsPlanner<'_> {
         // A segment lacks none of these, the last two, or all.
         let constants =
             [WATERMARK_COLUMN, AT_COLUMN, APPEND_COLUMN].map(|name| Arc::new(Field::new(name, DataType::Int64, true)));
-        let rows = self.scan("log", columns.iter().cloned().chain(constants).collect(), &self.snapshot.segments)?;
+        let rows = self.scan_log(&columns.iter().cloned().chain(constants).collect())?;
         let Some(after) = self.snapshot.after else { return Ok(rows) };
         let is_new = column_named(&rows, APPEND_COLUMN)?.gt(lit(after.cast_signed()));
         filter(rows, is_new)
+    }
+
+    /// A segment has a column that was renamed under one of its names.
+    fn scan_log(&self, columns: &Fields) -> DfResult<LogicalPlan> {
+        let earlier = |field: &FieldRef| {
+            let names = self.facts.history.renamed.iter().filter(|(_, last)| *last == field.name());
+            Vec::from_iter(names.map(|(name, _)| Arc::new(Field::new(name, field.data_type().clone(), true))))
+        };
+        if self.facts.history.renamed.is_empty() {
+            return self.scan("log", columns.clone(), &self.snapshot.segments);
+        }
+        // The constants of a file are its last columns.
+        let all = stored_fields(&columns.iter().flat_map(earlier).chain(columns.iter().cloned()).collect());
+        let rows = self.scan("log", all, &self.snapshot.segments)?;
+        let column = |field: &FieldRef| {
+            let mut value = column_named(&rows, field.name())?;
+            for earlier in earlier(field) {
+                let earlier = column_named(&rows, earlier.name())?;
+                value = when(earlier.clone().is_not_null(), earlier).otherwise(value)?;
+            }
+            Ok(value.alias(field.name()))
+        };
+        let exprs = columns.iter().map(column).collect::<DfResult<_>>()?;
+        project(rows, exprs)
     }
 
     /// The segments as a log of changes, and the columns of a change.

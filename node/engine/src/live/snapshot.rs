@@ -11,6 +11,7 @@ use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::{IpcStreamFile, PathReference, SchemaCorrection, TableSnapshot};
 use shoal_types::{Block, Error, Live, LiveDefinition, LiveKind, Mark, Result, Segment, ViewMode};
 
+use super::column_history::altered_columns;
 use super::facts::{LiveFacts, WindowEnds, stores_watermarks};
 use super::growth::TableGrowth;
 use crate::catalog::Catalog;
@@ -129,10 +130,13 @@ impl LiveSnapshot {
     pub(super) fn of_log(request: &TableRequest, name: &str, live: &Live, wanted: HiddenColumns) -> Self {
         let is_wanted = |segment: &&Segment| wanted.up_to.is_none_or(|last| segment.before.append < last);
         let segments: Vec<&Segment> = live.log.after(wanted.after).iter().take_while(is_wanted).collect();
+        // Facts that cannot be read fail the plan of the rows.
+        let altered = altered_columns(&live.definition).ok().flatten();
         let file = |segment: &&Segment| {
             let watermark = (!stores_watermarks(&live.definition)).then_some(segment.before.watermark_us);
             let hidden = watermark.into_iter().chain([Some(segment.end.at_us), Some(segment.end.append.cast_signed())]);
-            IpcStreamFile::new(name, &segment.block, if segment.is_joined { Vec::new() } else { hidden.collect() })
+            let constants = if segment.is_joined { Vec::new() } else { hidden.collect() };
+            IpcStreamFile { altered: altered.clone(), ..IpcStreamFile::new(name, &segment.block, constants) }
         };
         let has_at = wanted.names_at && live.definition.kind == LiveKind::Source;
         let hidden = [(has_at, AT_COLUMN), (wanted.names_append, APPEND_COLUMN)];

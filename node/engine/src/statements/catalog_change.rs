@@ -60,9 +60,10 @@ pub(super) async fn plan_drop_check(catalog: &Catalog<'_>, source: &QuerySource)
 /// # Errors
 /// [`Error::Invalid`] if no table can have that name.
 pub fn catalog_folder(schema: &str, name: &str) -> Result<String> {
-    let is_visible = [schema, name].iter().all(|part| !part.starts_with(['_', '.'])) && schema != INFORMATION_SCHEMA;
+    let is_visible =
+        !schema.starts_with(['_', '.']) && !shoal_sql::is_reserved_name(name) && schema != INFORMATION_SCHEMA;
     table_folder(&[schema.to_owned(), name.to_owned()]).filter(|_| is_visible).ok_or_else(|| {
-        let hint = "a name has none of / * ?, does not begin with _ or ., and is not in information_schema";
+        let hint = "a name has none of / * ?, does not begin with . or _shoal, and is not in information_schema";
         Error::invalid(format!("{schema}.{name} cannot be the name of a table"), hint)
     })
 }

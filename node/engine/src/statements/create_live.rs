@@ -1,6 +1,7 @@
 //! `CREATE SOURCE`, `CREATE MATERIALIZED VIEW` and `CREATE SINK`. Each makes a definition, which the peer stores.
 
 mod add_columns;
+mod change_column;
 mod records;
 mod sink;
 mod source;

@@ -55,7 +55,7 @@ pub use delta::{DeltaFile, DeltaTable, FILE_ID_COLUMN, ROW_ID_COLUMN};
 pub use group::Split;
 pub(crate) use hive_partitions::PathColumns;
 pub use hive_partitions::partition_pairs;
-pub use ipc_streams::{IpcStreamFile, open_streams};
+pub use ipc_streams::{AlteredColumns, IpcStreamFile, open_streams};
 pub use open::open_table;
 pub use options::ReadOptions;
 pub use parquet::with_sanitized_statistics;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::future::try_join_all;
 use shoal_ports::{Merge, Rows};
-use shoal_types::{Error, Live, ObjectName, Result, Segment};
+use shoal_types::{Error, Live, LiveKind, ObjectName, Result, Segment};
 
 use crate::streams::Streams;
 use crate::streams::step::StepContext;
@@ -25,7 +25,7 @@ impl Streams {
     /// Joins the segments that are due, and returns the new value.
     pub(super) async fn join(&self, name: &ObjectName, live: &Live) -> Result<Option<Arc<Live>>> {
         let Some(segments) = shoal_stream::next_join(live) else { return Ok(None) };
-        let rows = self.rows_of(segments, 0).await?;
+        let rows = self.rows_of(live, segments, 0).await?;
         if rows.count != segments.iter().map(|segment| segment.block.rows).sum::<u64>() {
             return Err(Error::bug(format!("joining segments of '{name}' would change their number of rows")));
         }
@@ -34,14 +34,18 @@ impl Streams {
     }
 
     /// The rows of one or more segments that came after an append, with the hidden columns.
-    pub(super) async fn rows_of(&self, segments: &[Segment], after: u64) -> Result<Rows> {
-        let stamped: Vec<_> = segments.iter().map(|segment| self.stamped(segment, after)).collect();
+    pub(super) async fn rows_of(&self, live: &Live, segments: &[Segment], after: u64) -> Result<Rows> {
+        let stamped: Vec<_> = segments.iter().map(|segment| self.stamped(live, segment, after)).collect();
         self.concat(try_join_all(stamped).await?).await
     }
 
-    async fn stamped(&self, segment: &Segment, after: u64) -> Result<Rows> {
+    async fn stamped(&self, live: &Live, segment: &Segment, after: u64) -> Result<Rows> {
         let content = self.load(&segment.block.content).await?;
-        self.engine()?.stamp(segment, content, after).await
+        let rows = self.engine()?.stamp(segment, content, after).await?;
+        match live.definition.kind {
+            LiveKind::Source => self.engine()?.with_columns(&live.definition, rows).await,
+            _ => Ok(rows),
+        }
     }
 
     /// Merges the runs that are due, and returns the new value.

@@ -167,7 +167,7 @@ fn ids_of(group: &[QueuedAppend]) -> Vec<RequestId> {
 }
 
 impl AppendQueues {
-    /// The next requests for a source, no two with the same id. If there are none, its entry goes.
+    /// The next requests for a source, no two with the same id, all with the same columns. If there are none, its entry goes.
     fn next_group(&self, key: &(ObjectName, u64)) -> Option<Vec<QueuedAppend>> {
         let mut queues = lock(&self.0);
         let Some(queue) = queues.get_mut(key).filter(|queue| !queue.is_empty()) else {
@@ -177,7 +177,9 @@ impl AppendQueues {
         let (mut bytes, mut ids) = (0, BTreeSet::new());
         let fitting = queue.iter().take_while(|waiting| {
             bytes += waiting.intake.rows.bytes.len();
-            bytes <= GATHERED_BYTES_MAX && waiting.request.is_none_or(|it| ids.insert(it.id))
+            bytes <= GATHERED_BYTES_MAX
+                && waiting.seen.definition.schema == queue[0].seen.definition.schema
+                && waiting.request.is_none_or(|it| ids.insert(it.id))
         });
         let count = fitting.count().max(1);
         Some(queue.drain(..count).collect())

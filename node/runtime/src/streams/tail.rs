@@ -31,7 +31,7 @@ impl Streams {
         }
         let (end, later) = (shoal_stream::read_until(&live.log, after, BATCH_BYTES_MAX), live.log.after(after));
         let segments = &later[..later.partition_point(|segment| segment.end.append <= end.append)];
-        let rows = if segments.is_empty() { Rows::default() } else { self.rows_of(segments, after).await? };
+        let rows = if segments.is_empty() { Rows::default() } else { self.rows_of(live, segments, after).await? };
         Ok(Some(LogRows { end, rows }))
     }
 
@@ -109,6 +109,10 @@ impl Tail {
             let dropped = || Error::not_found(format!("'{}' was dropped or moved", self.name), "");
             let live = live.ok_or_else(dropped)?;
             require_kept(&self.name, &live, self.after)?;
+            if let Some((column, _)) = self.definition.columns.iter().find(|it| !live.definition.columns.contains(it)) {
+                let what = format!("the column {column} of '{}' was dropped, renamed or widened", self.name);
+                return Err(Error::invalid(what, format!("read on after {}", self.after)));
+            }
             if live.log.start.append > self.start {
                 live.log.require_deletes_after(self.name.as_str(), self.after)?;
             }

@@ -95,7 +95,7 @@ impl StatementParser {
             return Ok(None);
         };
         if TableName::of(&ObjectName::from(vec![Ident::new("schema"), Ident::with_quote('"', &last)])).is_err() {
-            let hint = "a name has none of / * ?, and does not begin with _ or .";
+            let hint = "a name has none of / * ?, and does not begin with . or _shoal";
             return refuse(format!("'{last}' cannot be the name of a table or view"), hint);
         }
         Ok(Some(TableName::of_folder(&(parent + &last))))

@@ -8,7 +8,7 @@ use datafusion::sql::sqlparser::ast::{Expr, Query, Value};
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use shoal_types::{LiveKind, WatermarkRule};
 
-pub use self::source_columns::AlterSource;
+pub use self::source_columns::{AlterSource, SourceChangeKind, SourceColumnChange};
 use super::parser::{ParseResult, StatementParser, refuse};
 use super::{DeclaredColumns, IfExists};
 use crate::duration::interval_text;

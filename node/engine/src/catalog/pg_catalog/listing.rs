@@ -62,7 +62,7 @@ impl Sighting {
             self.has_log |= entry.starts_with(|c: char| c.is_ascii_digit());
         } else if file.name == ViewDefinition::file_name(folder) {
             self.view = Some(stored);
-        } else if !self.has_log && !path.split('/').any(TableFile::is_hidden) && !is_written_for_table(path) {
+        } else if !self.has_log && !file.name.split('/').any(TableFile::is_hidden) && !is_written_for_table(path) {
             self.has_plain_files |=
                 file.manifest().map_or_else(|| Format::of_name(path), |it| it.format) != Format::Bytes;
         }
@@ -90,8 +90,9 @@ impl Catalog<'_> {
         names: Option<Vec<String>>,
     ) -> Result<Vec<(String, Found)>> {
         let mut seen = BTreeMap::<String, Sighting>::new();
-        let is_name =
-            |name: &String| !TableFile::is_hidden(name) && table_folder(&[schema.into(), name.clone()]).is_some();
+        let is_name = |name: &String| {
+            !shoal_sql::is_reserved_name(name) && table_folder(&[schema.into(), name.clone()]).is_some()
+        };
         match names.filter(|names| names.len() <= NAMES_MAX) {
             Some(names) => {
                 for name in names.into_iter().filter(is_name) {

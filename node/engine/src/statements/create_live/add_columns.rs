@@ -1,9 +1,10 @@
-//! `ALTER SOURCE … ADD COLUMN`. It rewrites no row: a segment that lacks a column has NULL there.
+//! `ALTER SOURCE`. It rewrites no row: a segment that lacks an added column has NULL there.
 
 use arrow::datatypes::{Field, Schema};
 use shoal_sql::AlterSource;
 use shoal_types::{Error, JobPlan, LiveDefinition, LiveKind, Result};
 
+use super::change_column::change_column;
 use super::records::add_metadata;
 use super::source::declared_fields;
 use crate::catalog::CatalogEntry;
@@ -22,12 +23,20 @@ pub(in crate::statements) async fn add_columns(request: &StatementRequest<'_>, a
             return Err(Error::invalid(format!("the {} {name} is no source", other.kind()), hint));
         }
     };
-    let declared = declared_fields(request, &alter.columns).await?;
-    while let Some(wider) = widen(request, alter, &declared, &source.definition)? {
+    let declared = match alter.columns.is_nullable.is_empty() {
+        true => Vec::new(),
+        false => declared_fields(request, &alter.columns).await?,
+    };
+    loop {
+        let altered = match &alter.change {
+            Some(change) => change_column(request, change, declared.first(), &source).await?,
+            None => widen(request, alter, &declared, &source.definition)?,
+        };
+        let Some(wider) = altered else { break };
         if store.add_columns(&name.folder, source, wider).await? {
             break;
         }
-        // Another statement has added columns meanwhile.
+        // Another statement has changed its columns meanwhile.
         let found = store.find(&name.folder).await?.filter(|found| found.definition.kind == LiveKind::Source);
         source = found.ok_or_else(|| Error::not_found(format!("the source {name} was dropped"), ""))?;
     }
@@ -57,6 +66,7 @@ fn widen(
     }
     let (mut wider, mut facts) =
         (LiveDefinition { statement: statement.into(), ..source.clone() }, LiveFacts::of(source)?);
+    added.iter().try_for_each(|field| facts.history.check_unused(field.name(), None))?;
     add_metadata(&mut wider, &mut facts.records, &added, &alter.metadata)?;
     facts.records.added_columns += added.len();
     let fields: Vec<Field> = columns.fields().iter().map(|field| Field::clone(field)).chain(added).collect();

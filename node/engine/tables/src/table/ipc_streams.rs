@@ -1,6 +1,12 @@
 //! Opens a table of Arrow streams whose columns are known, such as the segments of a log. No header is read.
 
-use arrow::datatypes::SchemaRef;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, RecordBatch};
+use arrow::compute::cast;
+use arrow::datatypes::{FieldRef, SchemaRef};
+use arrow::error::ArrowError;
 use datafusion::common::Statistics;
 use datafusion::common::stats::Precision;
 use serde::{Deserialize, Serialize};
@@ -19,6 +25,33 @@ pub struct IpcStreamFile {
     pub rows: u64,
     /// The values of the table's last columns, which the stream lacks.
     pub constants: Vec<Option<i64>>,
+    /// For a planner that reads the stream itself.
+    #[serde(skip)]
+    pub altered: Option<Arc<AlteredColumns>>,
+}
+
+/// The columns of a table whose streams may have earlier names and narrower types.
+#[derive(Debug, PartialEq, Eq)]
+pub struct AlteredColumns {
+    pub columns: SchemaRef,
+    /// For each earlier name, the last one.
+    pub renamed: BTreeMap<String, String>,
+}
+
+impl AlteredColumns {
+    /// Gives the columns of a batch their present names and types. Others stay.
+    pub fn apply(&self, rows: &RecordBatch) -> Result<RecordBatch, ArrowError> {
+        let present = |(field, values): (&FieldRef, &ArrayRef)| {
+            let name = self.renamed.get(field.name()).unwrap_or(field.name());
+            let values = match self.columns.field_with_name(name) {
+                Ok(now) if now.data_type().is_numeric() => cast(values, now.data_type())?,
+                _ => Arc::clone(values),
+            };
+            Ok((name.clone(), values, true))
+        };
+        let columns = rows.schema_ref().fields().iter().zip(rows.columns()).map(present);
+        RecordBatch::try_from_iter_with_nullable(columns.collect::<Result<Vec<_>, ArrowError>>()?)
+    }
 }
 
 impl IpcStreamFile {
@@ -35,7 +68,7 @@ impl IpcStreamFile {
         let (key, source) =
             (hasher.finalize().to_hex()[..32].to_owned(), SnapshotSource::Object(block.content.clone()));
         let snapshot = FileSnapshot { key, name: name.to_owned(), bytes: block.content.bytes, source };
-        Self { snapshot, rows: block.rows, constants }
+        Self { snapshot, rows: block.rows, constants, altered: None }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Gives a source more columns. Nothing else in a definition ever changes.
+//! Gives a source other columns. Nothing else in a definition ever changes.
 
 use std::sync::Arc;
 

@@ -19,7 +19,7 @@ const USAGE: &str = "for example: CREATE SOURCE live.bids (price BIGINT, at TIME
 const RULES: &str = "the column of a source can have NOT NULL, PRIMARY KEY and METADATA FROM";
 const COMPUTED: &str = "compute it in a view; a TIMESTAMP takes numbers since 1970, and _at is the time of arrival";
 
-/// ALTER SOURCE … ADD COLUMN.
+/// ALTER SOURCE. It adds `columns`, unless it has a `change`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct AlterSource {
     pub if_exists: bool,
@@ -28,6 +28,25 @@ pub struct AlterSource {
     pub may_exist: Vec<bool>,
     /// The columns with METADATA, each with what it is FROM.
     pub metadata: BTreeMap<String, String>,
+    pub change: Option<SourceColumnChange>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct SourceColumnChange {
+    pub column: String,
+    pub kind: SourceChangeKind,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub enum SourceChangeKind {
+    Drop {
+        if_exists: bool,
+    },
+    Rename {
+        to: String,
+    },
+    /// To the type of the one declared column.
+    Widen,
 }
 
 /// What has been declared so far.
@@ -70,13 +89,17 @@ impl StatementParser {
     }
 
     pub(in crate::table_statement) fn alter_source(&mut self) -> ParseResult<(TableName, TableAction)> {
-        const ANEW: &str =
-            "rename or convert columns in a view; shoal mv renames a source; for all else create another";
+        const CHANGES: &str = "ALTER SOURCE can ADD columns, or DROP, RENAME or ALTER the TYPE of one";
+        const ANEW: &str = "shoal mv renames a source; for all else create another";
         let (if_exists, name) = (self.take("IF EXISTS"), self.next_name()?);
         let (mut source, mut may_exist) = (SourceColumns::default(), Vec::new());
-        while may_exist.is_empty() || self.inner.consume_token(&Token::Comma) {
+        let change = self.source_change(&mut source.columns)?;
+        if change.is_some() && self.inner.peek_token() == Token::Comma {
+            return refuse(CHANGES, "write a statement for each change");
+        }
+        while change.is_none() && (may_exist.is_empty() || self.inner.consume_token(&Token::Comma)) {
             if !self.take("ADD") || ["PRIMARY KEY", "CONSTRAINT", "WATERMARK FOR"].iter().any(|it| self.take(it)) {
-                return refuse("ALTER SOURCE can only ADD COLUMN", ANEW);
+                return refuse(CHANGES, ANEW);
             }
             self.take("COLUMN");
             may_exist.push(self.take("IF NOT EXISTS"));
@@ -86,7 +109,30 @@ impl StatementParser {
         if !primary_key.is_empty() || columns.is_nullable.contains(&false) {
             return refuse("an added column is NULL in the rows before it", "leave out NOT NULL and PRIMARY KEY");
         }
-        Ok((name, TableAction::AlterSource(Box::new(AlterSource { if_exists, columns, may_exist, metadata }))))
+        Ok((name, TableAction::AlterSource(Box::new(AlterSource { if_exists, columns, may_exist, metadata, change }))))
+    }
+
+    fn source_change(&mut self, types: &mut DeclaredColumns) -> ParseResult<Option<SourceColumnChange>> {
+        if self.take("RENAME TO") {
+            return Ok(None);
+        }
+        let Some(verb) = ["DROP", "RENAME", "ALTER"].into_iter().find(|verb| self.take(verb)) else { return Ok(None) };
+        self.take("COLUMN");
+        let (if_exists, column) = (verb == "DROP" && self.take("IF EXISTS"), self.inner.parse_identifier()?);
+        let kind = match verb {
+            "DROP" => SourceChangeKind::Drop { if_exists },
+            "RENAME" => {
+                self.expect("TO")?;
+                SourceChangeKind::Rename { to: self.inner.parse_identifier()?.value }
+            }
+            _ => {
+                self.take("SET DATA");
+                self.expect("TYPE")?;
+                self.column_type(types, column.clone())?;
+                SourceChangeKind::Widen
+            }
+        };
+        Ok(Some(SourceColumnChange { column: column.value, kind }))
     }
 
     fn source_column(&mut self, source: &mut SourceColumns) -> ParseResult<()> {
