@@ -10,8 +10,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+import psycopg
 import pytest
 from harness import Peer, Shoal, peers, wait
+from postgres.database_server import PASSWORD
 from postgres_server import Postgres, postgres_server
 from streams import Streams, eventually
 
@@ -217,7 +219,7 @@ def test_no_row_is_missing_while_a_source_starts_anew(mirror: Mirror) -> None:
     mirror.query = "SELECT count(*), min(id) FROM {}"
     mirror.create(PARTITIONED + "; INSERT INTO t SELECT n, repeat('x', 1000) FROM generate_series(11, 9000) n")
     first = mirror.mesh.state("@/t")["appends"]
-    mirror.follows("DROP TABLE a")
+    mirror.follows("DROP TABLE a; UPDATE t SET v = upper(v)")
     appends = range(first, mirror.mesh.state("@/t")["appends"])
     deleted = " UNION ALL ".join(f"SELECT id FROM changes('@/t', {n}, {n + 1}) WHERE _deleted" for n in appends)
     assert len(appends) > 1 and mirror.mesh.rows(deleted) == [(1,)]
@@ -426,3 +428,79 @@ def test_a_long_value_in_another_column_stops_nothing(mirror: Mirror) -> None:
     long = "convert_to(repeat('x', 17000000), 'UTF8')"
     mirror.follows(f"INSERT INTO t VALUES (2, repeat('b', 9000), {long}), (3, 'c', '')")
     assert mirror.losses() == []
+
+
+def test_the_tables_of_a_database_share_one_slot(mirror: Mirror, db: Postgres) -> None:
+    mesh, names = mirror.mesh, [f"t{number}" for number in range(12)]
+    db.run(";".join(f"CREATE TABLE {name} ({COLUMNS}); INSERT INTO {name} VALUES (1, '{name}')" for name in names))
+    for name in names:
+        mesh.create("SOURCE", f"@/{name}", f"({COLUMNS}) WITH ({db.options(name)})")
+
+    def all_agree() -> None:
+        query = " UNION ALL ".join("SELECT id, v FROM {0}" + name + "{1}" for name in names) + " ORDER BY 1, 2"
+        mesh.shows(query.format("'@/", "'"), db.rows(query.format("", "")))
+
+    all_agree()
+    db.run(";".join(f"INSERT INTO {name} VALUES (2, '{name}')" for name in names))
+    all_agree()
+    assert db.rows("SELECT count(*) FROM pg_replication_slots") == db.rows("SELECT count(*) FROM pg_publication") == [(1,)]
+
+    # A source that fails holds no other up, and later gets what it has missed.
+    db.run("ALTER TABLE t5 RENAME v TO w")
+    mesh.fails_with("@/t5", "has no column v")
+    appends = mesh.state("@/t6")["appends"]
+    db.run("DELETE FROM t5 WHERE id = 1; DELETE FROM t6 WHERE id = 1")
+    mesh.shows("SELECT id FROM '@/t6'", [(2,)])
+    db.run("ALTER TABLE t5 RENAME w TO v")
+    all_agree()
+    assert mesh.state("@/t6")["appends"] == appends + 1 and mesh.rows("FROM '@/t5.errors'") == []
+
+    mesh.run("sql", "DROP {} '{}'".format(*mesh.created.pop(0)))
+    db.run(";".join(f"UPDATE {name} SET v = v || '!'" for name in names))
+    del names[0]
+    all_agree()
+    assert db.rows("SELECT count(*) FROM pg_publication_tables") == [(11,)]
+
+
+def test_a_new_copy_passes_on_only_the_differences(mirror: Mirror) -> None:
+    mirror.create(PARTITIONED + "; INSERT INTO t SELECT n, repeat('x', 1000) FROM generate_series(11, 9000) n")
+    before = mirror.mesh.state("@/t")["appends"]
+    mirror.follows("DROP TABLE a; UPDATE t SET v = NULL WHERE id = 8999")
+    changes = mirror.mesh.rows(f"SELECT id, _deleted FROM changes('@/t', {before}) ORDER BY id")
+    assert changes == [(1, True), (8999, False)]
+
+
+def test_a_source_follows_a_column_that_is_dropped_renamed_or_widened(mirror: Mirror, db: Postgres) -> None:
+    mesh, columns = mirror.mesh, "gone INT, id INT PRIMARY KEY, v VARCHAR, n INT"
+    mirror.create(f"CREATE TABLE t ({columns}); INSERT INTO t VALUES (0, 1, 'a', 5), (0, 2, 'b', 7)", columns)
+    mesh.create("MATERIALIZED VIEW", "@/total", "AS SELECT sum(n) AS total FROM '@/t'")
+    assert "reads the column n" in mesh.error("ALTER SOURCE '@/t' DROP COLUMN n")
+    assert "cannot become" in mesh.error("ALTER SOURCE '@/t' ALTER id TYPE SMALLINT")
+    db.run("ALTER TABLE t DROP gone; ALTER TABLE t RENAME v TO w; ALTER TABLE t ALTER id TYPE bigint")
+    mesh.fails_with("@/t", "DROP COLUMN gone")
+    for change in "DROP COLUMN gone", "RENAME COLUMN v TO w", "ALTER COLUMN id TYPE BIGINT":
+        mesh.run("sql", f"ALTER SOURCE '@/t' {change}")
+    mirror.query = "SELECT * FROM {} ORDER BY id"
+    mirror.follows("UPDATE t SET n = 6 WHERE id = 1; INSERT INTO t VALUES (5000000000, 'c', 100)")
+    mesh.shows("FROM '@/total'", [(113,)])
+    assert "has had another column" in mesh.error("ALTER SOURCE '@/t' ADD COLUMN v VARCHAR")
+
+
+@pytest.mark.slow
+def test_a_change_that_the_server_cannot_send_is_passed(mirror: Mirror, db: Postgres) -> None:
+    db.admin.execute("CREATE DATABASE latin OWNER app ENCODING SQL_ASCII TEMPLATE template0")
+    url, mesh = db.url.removesuffix("postgres") + "latin", mirror.mesh
+    mesh.run("credentials", "add", "latin", url, "user=app", f"password={PASSWORD}")
+    with psycopg.connect(db.address, dbname="latin", autocommit=True) as latin:
+        latin.execute(f"SET ROLE app; {TABLE}")
+        mesh.create("SOURCE", "@/t", f"({COLUMNS}) WITH (connector = 'postgres', url = '{url}', table = 't')")
+        mesh.shows("SELECT count(*) FROM '@/t'", [(3,)])
+        latin.execute(r"INSERT INTO t VALUES (4, E'\xe9'); UPDATE t SET v = 'e' WHERE id = 4")
+    mesh.shows("SELECT v FROM '@/t' WHERE id = 4", [("e",)])
+    assert ["cannot send" in it for it in mirror.losses()] == [True]
+
+
+def test_a_new_partition_needs_no_grant(mirror: Mirror) -> None:
+    mirror.create(PARTITIONED)
+    partition = "RESET ROLE; CREATE TABLE c PARTITION OF t FOR VALUES FROM (20) TO (30)"
+    mirror.follows(f"{partition}; INSERT INTO t VALUES (20, 'c'), (21, 'c')", "DELETE FROM t WHERE id = 20")

@@ -8,6 +8,8 @@ from datetime import datetime
 from typing import Any
 
 import pyarrow
+import pytest
+from confluent_kafka import Producer
 from kafka_broker import Kafka
 from streams import Streams, eventually, numbers
 
@@ -169,3 +171,38 @@ def test_a_wrong_definition_is_refused_with_its_reason(mesh: Streams, kafka: Kaf
     for rest, words in [("ADD N INT", "already"), ("ADD m INT NOT NULL", "is NULL"), ("DROP n", "only ADD COLUMN")]:
         assert words in mesh.error(f"ALTER SOURCE '@/s' {rest}")
     assert "PRIMARY KEY" in mesh.error("DELETE FROM '@/s'")
+
+
+def test_all_that_reads_a_source_goes_on_when_a_column_is_dropped_renamed_or_widened(mesh: Streams) -> None:
+    mesh.create("SOURCE", "@/s", "(gone INT, k INT PRIMARY KEY, v VARCHAR, n INT)")
+    mesh.create("MATERIALIZED VIEW", "@/total", "AS SELECT sum(n) AS total FROM '@/s'")
+    mesh.run("sql", "INSERT INTO '@/s' VALUES (0, 1, 'a', 1), (0, 2, 'b', 2), (0, 3, 'c', 4)")
+    mesh.shows("FROM '@/total'", [(7,)])
+    for change in "DROP gone", "RENAME v TO w", "RENAME w TO x", "RENAME k TO key", "ALTER key TYPE BIGINT":
+        mesh.run("sql", f"ALTER SOURCE '@/s' {change}")
+    mesh.create("MATERIALIZED VIEW", "@/by_x", "AS SELECT x, sum(n) AS total FROM '@/s' GROUP BY x")
+    mesh.shows("FROM '@/by_x' ORDER BY x", [("a", 1), ("b", 2), ("c", 4)])
+    mesh.run("sql", "INSERT INTO '@/s' VALUES (1, 'b', 8); DELETE FROM '@/s' WHERE x = 'c'")
+    # So many appends that segments from before and after are joined.
+    mesh.run("sql", ";".join(f"INSERT INTO '@/s' VALUES (5000000000, NULL, {n})" for n in range(17)))
+    mesh.shows("FROM '@/s' ORDER BY key", [(1, "b", 8), (2, "b", 2), (5_000_000_000, None, 16)])
+    mesh.shows("FROM '@/total'", [(26,)])
+    mesh.shows("FROM '@/by_x' ORDER BY x", [("b", 10), (None, 16)])
+    assert "primary key" in mesh.error("ALTER SOURCE '@/s' DROP key")
+
+
+@pytest.mark.slow
+def test_a_keyed_source_tells_that_tombstones_may_be_gone(mesh: Streams, kafka: Kafka) -> None:
+    settings = {"cleanup.policy": "compact", "delete.retention.ms": "1", "segment.ms": "1"}
+    kafka.create("t", 1, settings)
+    kafka.produce("t", 0, numbers([1]), key=b"1")
+    mesh.create("SOURCE", "@/s", f"(n INT PRIMARY KEY) WITH ({kafka.options('t')})")
+    mesh.holds("@/s", [1])
+    assert mesh.rows("FROM '@/s.errors'") == []
+    # Its marker leaves a gap between offsets, as compaction does.
+    producer = Producer(kafka.client | {"transactional.id": "gap"})
+    producer.init_transactions()
+    producer.begin_transaction()
+    producer.produce("t", b'{"n": 2}', b"2")
+    producer.commit_transaction()
+    mesh.shows("SELECT DISTINCT contains(reason, 'delete.retention.ms') FROM '@/s.errors'", [(True,)])

@@ -36,7 +36,7 @@ mod table_reach;
 
 pub(crate) use self::added_columns::delivered_columns;
 pub(crate) use self::blocks::{RowsWriter, concat, intake, intake_file, intake_whole, stamp, with_columns};
-pub(crate) use self::changes::{clean, intake_changes, key_columns, send_deletions};
+pub(crate) use self::changes::{KnownRows, clean, intake_changes, key_columns, send_deletions};
 pub(crate) use self::clocks::view_clocks;
 pub(crate) use self::define::define_view;
 pub(crate) use self::facts::{LiveFacts, columns_of, set_columns};

@@ -22,6 +22,10 @@ pub trait Connector: Send + Sync {
     /// Reads on from these positions. With none at all it starts where the options say.
     fn read(&self, endpoint: &Endpoint, from: Offsets) -> BoxFuture<'static, Result<Box<dyn RecordReader>>>;
 
+    /// Tells where all sources are that have one [`Endpoint::SLOT`], before one is read and every few seconds after.
+    /// The other system must keep what any of them has yet to read.
+    fn keep_log_for(&self, _sources: &[(Endpoint, Offsets)]) {}
+
     fn write(&self, endpoint: &Endpoint) -> BoxFuture<'static, Result<Box<dyn RowWriter>>>;
 
     /// Asks the other system whether a source that is about to be created can work. It changes nothing there.
@@ -58,6 +62,12 @@ pub struct Endpoint {
 impl Endpoint {
     /// The option in which a `postgres` source gets its columns: a JSON array of `[name, SQL type, is in the key]`.
     pub const COLUMNS: &str = "#columns";
+
+    /// The option with the id of the replication slot that a `postgres` source shares. All such are read in one peer.
+    pub const SLOT: &str = "#slot";
+
+    /// At [`Connector::release`], the tables of the sources that keep that slot, as a JSON array. Absent if none does.
+    pub const OTHER_TABLES: &str = "#other tables";
 }
 
 /// For each partition, the offset of the next record to read.
@@ -93,6 +103,8 @@ pub struct Fetch {
     pub notes: Offsets,
     /// Whether the source's rows no longer count, as after a `TRUNCATE`. They are deleted before these records.
     pub starts_anew: bool,
+    /// Whether these records begin a copy of all rows, of which the source may have most.
+    pub repeats_rows: bool,
     /// Why the reader has long been waiting, as a sentence. The source shows it as its error, and keeps the reader.
     pub obstacle: Option<String>,
     /// Whether the reader has heard nothing since the last fetch, and only repeats that. It clears no failure.

@@ -41,7 +41,7 @@ pub use spawner::{Spawner, TaskHandle};
 pub use spool::{CutterMemory, Spool};
 pub use store::{RegisterPut, Store, StoreUsage, WritePriority};
 pub use streams::{
-    Cleaning, Intake, LiveCompute, LiveStore, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo,
+    Cleaning, Intake, KnownRows, LiveCompute, LiveStore, Merge, Records, RejectedRecord, Rows, Step, StepInput, StepIo,
     StepOutput, ViewClocks,
 };
 pub use table_compute::TableCompute;

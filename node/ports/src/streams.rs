@@ -1,5 +1,6 @@
 //! What the engine and its peer do for each other about live names.
 
+use std::any::Any;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -67,7 +68,7 @@ pub trait LiveCompute: Send + Sync {
         self.intake_whole(name, &source.definition, format, records)
     }
 
-    /// Gives stamped rows the columns of a definition. A source may have got more of them, before or since.
+    /// Gives stamped rows the columns of a definition. A source may have been altered, before or since.
     fn with_columns(&self, _of: &LiveDefinition, rows: Rows) -> BoxFuture<'static, Result<Rows>> {
         Box::pin(async { Ok(rows) })
     }
@@ -101,10 +102,50 @@ pub trait LiveCompute: Send + Sync {
         Box::pin(stream::iter([Err(no_primary_keys())]))
     }
 
+    /// Notes the rows of a source with a primary key, before all of them come again. `None` if they are too many.
+    fn known_rows(
+        &self,
+        _: &ObjectName,
+        _source: Arc<Live>,
+        _: Arc<dyn StepIo>,
+    ) -> BoxFuture<'static, Result<Option<KnownRows>>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Leaves out the changes that repeat a known row, and notes that row as confirmed.
+    fn differences(&self, _: &KnownRows, changes: Rows) -> BoxFuture<'static, Result<Rows>> {
+        Box::pin(async { Ok(changes) })
+    }
+
+    /// Like [`LiveCompute::deletions`], without the rows that are confirmed.
+    fn unconfirmed_deletions(
+        &self,
+        name: &ObjectName,
+        source: Arc<Live>,
+        (up_to, _): (u64, &KnownRows),
+        io: Arc<dyn StepIo>,
+    ) -> BoxStream<'static, Result<Rows>> {
+        self.deletions(name, source, up_to, io)
+    }
+
     /// For each segment that is cleaned, its rows that are neither overwritten nor deleted in any of them,
     /// and the deletes that stay, with the hidden columns. `None` where there are none.
     fn clean(&self, _cleaning: Cleaning, _io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Vec<Option<Block>>>> {
         Box::pin(async { Err(no_primary_keys()) })
+    }
+}
+
+/// What an engine has noted of the rows of a source, in a type of its own.
+#[derive(Clone)]
+pub struct KnownRows(Arc<dyn Any + Send + Sync>);
+
+impl KnownRows {
+    pub fn new(noted: impl Any + Send + Sync) -> Self {
+        Self(Arc::new(noted))
+    }
+
+    pub fn get<T: Any>(&self) -> Result<&T> {
+        self.0.downcast_ref().ok_or_else(|| Error::bug("another engine has noted these rows"))
     }
 }
 

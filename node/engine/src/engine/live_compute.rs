@@ -6,7 +6,8 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{BoxStream, StreamExt};
 use shoal_ports::{
-    Cleaning, Envelope, Intake, LiveCompute, Merge, Record, Records, Rows, Step, StepIo, StepOutput, ViewClocks,
+    Cleaning, Envelope, Intake, KnownRows, LiveCompute, Merge, Record, Records, Rows, Step, StepIo, StepOutput,
+    ViewClocks,
 };
 use shoal_types::{Block, Format, Live, LiveDefinition, ObjectName, Result, Run, Segment};
 
@@ -92,11 +93,34 @@ impl LiveCompute for Engine {
         up_to: u64,
         io: Arc<dyn StepIo>,
     ) -> BoxStream<'static, Result<Rows>> {
-        let (worker, name, (to, appends)) =
-            (Arc::clone(&self.worker), name.clone(), futures::channel::mpsc::channel(0));
-        let sent =
-            self.spawn(async move { live::send_deletions(&worker, name.as_str(), &source, up_to, &*io, to).await });
-        appends.map(Ok).chain(sent.into_stream().filter_map(|sent| async { sent.err().map(Err) })).boxed()
+        self.send_deletions(name, source, (up_to, None), io)
+    }
+
+    fn known_rows(
+        &self,
+        name: &ObjectName,
+        source: Arc<Live>,
+        io: Arc<dyn StepIo>,
+    ) -> BoxFuture<'static, Result<Option<KnownRows>>> {
+        let (worker, name) = (Arc::clone(&self.worker), name.clone());
+        self.spawn(async move {
+            Ok(live::KnownRows::read(&worker, name.as_str(), &source, &*io).await?.map(KnownRows::new))
+        })
+    }
+
+    fn differences(&self, known: &KnownRows, changes: Rows) -> BoxFuture<'static, Result<Rows>> {
+        let known = known.clone();
+        self.spawn(async move { known.get::<live::KnownRows>()?.differences(changes) })
+    }
+
+    fn unconfirmed_deletions(
+        &self,
+        name: &ObjectName,
+        source: Arc<Live>,
+        (up_to, known): (u64, &KnownRows),
+        io: Arc<dyn StepIo>,
+    ) -> BoxStream<'static, Result<Rows>> {
+        self.send_deletions(name, source, (up_to, Some(known.clone())), io)
     }
 
     fn clean(&self, cleaning: Cleaning, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Vec<Option<Block>>>> {
@@ -107,5 +131,23 @@ impl LiveCompute for Engine {
     fn merge(&self, merge: Merge, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Run>> {
         let worker = Arc::clone(&self.worker);
         self.spawn(async move { Box::pin(live::merge(&worker, &merge, io.as_ref())).await })
+    }
+}
+
+impl Engine {
+    fn send_deletions(
+        &self,
+        name: &ObjectName,
+        source: Arc<Live>,
+        (up_to, known): (u64, Option<KnownRows>),
+        io: Arc<dyn StepIo>,
+    ) -> BoxStream<'static, Result<Rows>> {
+        let (worker, name, (to, appends)) =
+            (Arc::clone(&self.worker), name.clone(), futures::channel::mpsc::channel(0));
+        let sent = self.spawn(async move {
+            let known = known.as_ref().map(KnownRows::get).transpose()?;
+            live::send_deletions(&worker, name.as_str(), &source, (up_to, known), &*io, to).await
+        });
+        appends.map(Ok).chain(sent.into_stream().filter_map(|sent| async { sent.err().map(Err) })).boxed()
     }
 }

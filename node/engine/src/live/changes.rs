@@ -12,10 +12,11 @@
 //! - `view_key` finds the key of a view, and `step` logs how its rows have changed.
 //! - `lookups` finds how the sources of a join are linked, and `touched_joins` narrows a step by that.
 //! - `clean` drops the rows that are overwritten, and `deletions` deletes all.
-//! - `unchanged` completes the updates that leave values out.
+//! - `unchanged` completes the updates that leave values out, and `known_rows` drops those that change nothing.
 
 mod clean;
 mod deletions;
+mod known_rows;
 mod log;
 mod lookups;
 mod snapshot;
@@ -26,6 +27,7 @@ mod view_key;
 
 pub(crate) use self::clean::clean;
 pub(crate) use self::deletions::send_deletions;
+pub(crate) use self::known_rows::KnownRows;
 pub(super) use self::log::ChangeLog;
 pub(crate) use self::log::key_columns;
 pub(super) use self::lookups::{Lookup, plan_lookups};

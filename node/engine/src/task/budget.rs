@@ -15,7 +15,7 @@ use tokio::sync::RwLock;
 #[derive(Debug)]
 pub struct MemoryBudget {
     peer: PeerId,
-    bytes: u64,
+    pub bytes: u64,
     used: Mutex<u64>,
     columns: Arc<ColumnCache>,
     /// Running tasks hold this lock shared. A task that needs all the memory holds it exclusively.

@@ -76,6 +76,10 @@ impl Connector for Connectors {
         })
     }
 
+    fn keep_log_for(&self, sources: &[(Endpoint, Offsets)]) {
+        self.postgres.keep_log_for(sources);
+    }
+
     fn verify(&self, source: &Endpoint) -> BoxFuture<'static, Result<()>> {
         match self.postgres_for(source, Direction::In) {
             Some(postgres) => Dialer::run(postgres.verify(source)),

@@ -6,6 +6,7 @@
 //! | `cluster` | which broker leads which partition |
 //! | `reader`, `cursor`, `fetch` | fetch, from a place that is checked against topic ids and leader epochs |
 //! | `stall` | why a partition is not read, and when to try it again |
+//! | `tombstones` | whether deletions may have been compacted unread |
 //! | `batches`, `compression` | keep the records of committed transactions |
 //! | `writer`, `outbox`, `producer` | produce, idempotently |
 //!
@@ -25,6 +26,7 @@ mod sasl;
 mod stall;
 #[cfg(test)]
 mod tests;
+mod tombstones;
 mod writer;
 
 use futures::future::{BoxFuture, FutureExt};
@@ -95,7 +97,11 @@ impl ConfiguredConnector for Kafka {
     fn read(self: Box<Self>, dialer: Dialer, from: Offsets) -> BoxFuture<'static, Result<Box<dyn RecordReader>>> {
         async move {
             let cluster = Cluster::connect(&dialer, &self.brokers, &self.topics, Direction::In).await?;
-            Ok(Box::new(reader::KafkaReader::open(cluster, from, self.start).await?) as Box<dyn RecordReader>)
+            let mut reader = reader::KafkaReader::open(cluster, from, self.start).await?;
+            if self.layout.primary_key.is_some() {
+                reader.watch_tombstones().await;
+            }
+            Ok(Box::new(reader) as Box<dyn RecordReader>)
         }
         .boxed()
     }

@@ -11,11 +11,13 @@
 //! | `folder`, `file_memo` | which files count, and what was taken of them |
 //! | `file_rows`, `text_file` | read one file from where it was left |
 //! | `messages` | turns a broker's records into rows |
-//! | `replica` | serves a source that mirrors a database's table |
+//! | `replica`, `comparison` | serve a source that mirrors a database's table |
+//! | `shared_slot`, `slot_members` | run the mirrors of one database together |
 //! | `lifecycle` | tells the other system of `CREATE` and `DROP` |
 //! | `errors` | sets bad records aside |
 //! | `deliver` | sends rows to a broker, a web hook or a table |
 
+mod comparison;
 mod deliver;
 mod errors;
 mod feed;
@@ -27,6 +29,8 @@ mod lifecycle;
 mod messages;
 mod owner;
 mod replica;
+mod shared_slot;
+mod slot_members;
 mod spec;
 mod text_file;
 
@@ -65,19 +69,11 @@ const REFRESH_EVERY: Duration = Duration::from_secs(2);
 /// Starts the pipe of a name that has a connector.
 pub(super) fn start(streams: &Arc<Streams>, name: &ObjectName, live: &Arc<Live>) -> Option<TaskGuard> {
     live.definition.connector()?;
-    let now = streams.ports.clock.now();
-    let (name, live) = (name.clone(), live.clone());
-    let pipe = Pipe {
-        streams: streams.clone(),
-        name,
-        live,
-        state: FeedState::default(),
-        failures: 0,
-        began: now,
-        read_at: now,
-        appended_at: now,
-    };
-    Some(TaskGuard(streams.spawn("pipe", pipe.run())))
+    let pipe = Pipe::new(streams, name, live);
+    Some(TaskGuard(match slot_members::slot_of(&live.definition) {
+        Some(slot) => streams.spawn("pipe", pipe.share_slot(slot.to_owned())),
+        None => streams.spawn("pipe", pipe.run()),
+    }))
 }
 
 struct Pipe {
@@ -97,7 +93,7 @@ struct Pipe {
 
 /// Why an attempt has ended.
 enum PipeStop {
-    /// Another peer has moved the position, the source has got columns, or the name is gone.
+    /// Another peer has moved the position, the source has other columns, or the name is gone.
     Overtaken,
     Failed(Error),
 }
@@ -109,6 +105,12 @@ impl From<Error> for PipeStop {
 }
 
 impl Pipe {
+    fn new(streams: &Arc<Streams>, name: &ObjectName, live: &Arc<Live>) -> Self {
+        let (now, state) = (streams.ports.clock.now(), FeedState::default());
+        let (streams, name, live) = (streams.clone(), name.clone(), live.clone());
+        Self { streams, name, live, state, failures: 0, began: now, read_at: now, appended_at: now }
+    }
+
     async fn run(mut self) {
         let (streams, name, first) = (self.streams.clone(), self.name.clone(), self.live.clone());
         loop {

@@ -1,4 +1,4 @@
-//! The ordinary connection of a source. It reads the catalogue, and manages the publication and the slot.
+//! The ordinary connection of a source. It reads the catalogue, and manages the slot.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,15 +8,18 @@ use serde::de::DeserializeOwned;
 use shoal_types::{Error, Result};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::feed::FeedHandle;
+use super::shared_slot::SharedSlot;
 use super::spec::SourceSpec;
 use super::table::{CatalogTable, DESCRIBE, SourceTable};
+use super::tap::Tap;
 use super::wire::Wire;
 use crate::connection::{Connection, Fault};
 use crate::{DatabaseAccess, DatabaseRoute};
 
 /// How long another session has to end by itself, and how often the server is asked meanwhile.
-const PATIENCE: Duration = Duration::from_secs(3);
-const POLL: Duration = Duration::from_millis(25);
+pub(super) const PATIENCE: Duration = Duration::from_secs(3);
+pub(super) const POLL: Duration = Duration::from_millis(25);
 
 /// A server that does not answer a query of its catalogue within this is given up.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
@@ -37,6 +40,7 @@ const READERS: &str = "FROM pg_stat_activity WHERE application_name = $1 AND use
 pub(super) struct Control {
     pub spec: SourceSpec,
     pub connection: Connection,
+    pub shared: Arc<SharedSlot>,
     access: Arc<dyn DatabaseAccess>,
     route: DatabaseRoute,
 }
@@ -52,10 +56,14 @@ pub(super) struct SlotState {
 }
 
 impl Control {
-    pub(super) async fn open(spec: SourceSpec, access: Arc<dyn DatabaseAccess>) -> Result<Self> {
+    pub(super) async fn open(
+        spec: SourceSpec,
+        access: Arc<dyn DatabaseAccess>,
+        shared: Arc<SharedSlot>,
+    ) -> Result<Self> {
         let route = access.route(spec.server.url.clone()).await?;
         let connection = Connection::open(&spec.server, &route).await?;
-        let control = Self { spec, connection, access, route };
+        let control = Self { spec, connection, shared, access, route };
         if control.holds("current_setting('server_version_num')::int < 140000 OR pg_is_in_recovery()", &[]).await? {
             let what = format!("'{}' is a standby, or older than PostgreSQL 14", control.spec.server.url);
             return Err(Error::invalid(what, "a source follows a primary server of version 14 or later"));
@@ -64,9 +72,18 @@ impl Control {
     }
 
     pub(super) async fn open_wire(&self) -> Result<Wire> {
-        let SourceSpec { server, slot, .. } = &self.spec;
-        let mut wire = Wire::open(server, &self.access.route(server.url.clone()).await?, slot).await?;
-        wire.run(&set_all(&format!("{SETTINGS}, {READER_SETTINGS}"), false)).await.map(|_| wire)
+        open_wire(&self.spec, &*self.access, &self.spec.reader).await
+    }
+
+    /// The server's identifier and timeline. A pooler, or a user who may not replicate, fails here.
+    pub(super) async fn identify_system(&self) -> Result<Vec<String>> {
+        let _probing = self.shared.probing.lock().await;
+        Ok(self.open_wire().await?.run("IDENTIFY_SYSTEM").await?.into_iter().take(2).collect())
+    }
+
+    pub(super) fn tap(&self) -> Tap {
+        let SharedSlot { feed, positions, .. } = &*self.shared;
+        feed.get_or_init(|| FeedHandle::spawn(self.spec.clone(), Arc::clone(&self.access), Arc::clone(positions))).tap()
     }
 
     /// Fails if the credential was removed or replaced, so that the next reader logs in again.
@@ -86,12 +103,13 @@ impl Control {
     pub(super) async fn verify(&self) -> Result<()> {
         self.check_wal_level().await?;
         SourceTable::new(self.read_catalog().await?, &self.spec)?;
-        let is_full = "current_setting('max_replication_slots')::int < (SELECT count(*) + 2 FROM pg_replication_slots)";
-        if self.holds(is_full, &[]).await? {
+        let is_full = "current_setting('max_replication_slots')::int < \
+            (SELECT count(*) + 2 FROM pg_replication_slots WHERE slot_name <> $1 AND NOT temporary)";
+        if self.holds(is_full, &[&self.spec.slot]).await? {
             let what = format!("'{}' has fewer than two free replication slots", self.spec.server.url);
             return Err(Error::invalid(what, "raise max_replication_slots, and restart the server"));
         }
-        self.open_wire().await.map(drop)
+        self.identify_system().await.map(drop)
     }
 
     pub(super) async fn check_wal_level(&self) -> Result<()> {
@@ -102,35 +120,26 @@ impl Control {
         Err(Error::invalid(what, "run ALTER SYSTEM SET wal_level = logical, and restart the server"))
     }
 
-    /// Becomes the source's only reader. A peer that hangs would keep the slot, or a snapshot with its locks.
+    /// Becomes the source's only reader. A peer that hangs would keep a snapshot with its locks.
     pub(super) async fn take_over(&self) -> Result<()> {
-        if !self.wait_until(&format!("NOT EXISTS (SELECT {READERS})"), &self.spec.slot).await? {
-            self.end_readers().await?;
+        let reader = &self.spec.reader;
+        if !self.wait_until(&format!("NOT EXISTS (SELECT {READERS})"), reader).await? {
+            self.end_sessions(reader).await?;
         }
         // A pooler that passes no replication is found out before a setting is left in one of its sessions.
-        self.open_wire().await?;
-        self.run(&format!("SET application_name = {}; {}", self.spec.slot, set_all(READER_SETTINGS, false))).await
+        self.identify_system().await?;
+        self.run(&format!("SET application_name = {reader}; {}", set_all(READER_SETTINGS, false))).await
     }
 
-    pub(super) async fn release(&self) -> Result<()> {
-        self.end_readers().await?;
+    /// `other_tables` is a JSON array with those of the sources that still share the slot.
+    pub(super) async fn release(&self, other_tables: Option<&str>) -> Result<()> {
+        self.end_sessions(&self.spec.reader).await?;
+        if let Some(other_tables) = other_tables {
+            return self.unpublish(other_tables).await;
+        }
+        self.end_sessions(&self.spec.slot).await?;
         self.drop_slot().await?;
         self.drop_publication().await
-    }
-
-    /// Describes the table, and publishes it if need be.
-    pub(super) async fn published_table(&self) -> Result<SourceTable> {
-        let catalog = self.read_catalog().await?;
-        if catalog.publication.is_some() && !catalog.is_safe_to_publish() {
-            self.drop_publication().await?;
-        }
-        let table = SourceTable::new(catalog, &self.spec)?;
-        if table.is_published() {
-            return Ok(table);
-        }
-        self.drop_publication().await?;
-        self.run(&format!("CREATE PUBLICATION {} FOR TABLE ONLY {}", self.spec.slot, table.catalog.name)).await?;
-        SourceTable::new(self.read_catalog().await?, &self.spec)
     }
 
     pub(super) async fn slot_state(&self) -> Result<SlotState> {
@@ -141,16 +150,16 @@ impl Control {
         self.ask(query, &[&self.spec.slot]).await?.ok_or_else(|| Error::bug("a query without FROM has no row"))
     }
 
-    /// Waits for all transactions that have written and are still open.
-    pub(super) async fn create_slot(&self) -> Result<()> {
+    /// Makes the slot unless it is usable. That waits for all transactions that have written and are still open.
+    pub(super) async fn ensure_slot(&self) -> Result<()> {
+        let _creating = self.shared.creating.lock().await;
+        let slot = self.slot_state().await?;
+        if slot.confirmed_lsn.is_some_and(|lsn| lsn <= slot.end_lsn) {
+            return Ok(());
+        }
         self.drop_slot().await?;
         let create = format!("pg_create_logical_replication_slot('{}', 'pgoutput')", self.spec.slot);
         self.run(&format!("SET LOCAL lock_timeout = 0; SELECT {create}")).await
-    }
-
-    /// The server takes a moment to notice that a connection is closed.
-    pub(super) async fn wait_for_free_slot(&self) -> Result<()> {
-        self.wait_until(SLOT_IS_FREE, &self.spec.slot).await.map(drop)
     }
 
     /// Fails if the server has given the stream up, and the network has lost that news.
@@ -177,7 +186,7 @@ impl Control {
         self.connection.explain(fault.into())
     }
 
-    async fn read_catalog(&self) -> Result<CatalogTable> {
+    pub(super) async fn read_catalog(&self) -> Result<CatalogTable> {
         let SourceSpec { server, table, publication, .. } = &self.spec;
         self.ask(DESCRIBE, &[table, publication]).await?.ok_or_else(|| {
             let hint = "spell it as PostgreSQL does, such as sales.\"Orders\"; if it is gone for good, drop its source";
@@ -185,22 +194,16 @@ impl Control {
         })
     }
 
-    async fn end_readers(&self) -> Result<()> {
+    async fn end_sessions(&self, application: &str) -> Result<()> {
         let end = format!("(SELECT count(pg_terminate_backend(pid, 5000)) {READERS}) > 0");
-        self.holds(&end, &[&self.spec.slot]).await.map(drop)
+        self.holds(&end, &[application]).await.map(drop)
     }
 
     async fn drop_slot(&self) -> Result<()> {
-        self.wait_for_free_slot().await?;
+        // The server takes a moment to notice that a connection is closed.
+        self.wait_until(SLOT_IS_FREE, &self.spec.slot).await?;
         let slots = format!("pg_replication_slots WHERE slot_name = '{}'", self.spec.slot);
         self.run(&format!("SELECT pg_drop_replication_slot(slot_name) FROM {slots}")).await
-    }
-
-    async fn drop_publication(&self) -> Result<()> {
-        if !self.spec.owns_publication() {
-            return Ok(());
-        }
-        self.run(&format!("DROP PUBLICATION IF EXISTS {}", self.spec.slot)).await
     }
 
     async fn holds(&self, condition: &str, values: &[&str]) -> Result<bool> {
@@ -208,7 +211,7 @@ impl Control {
     }
 
     /// Runs a query whose one value is JSON.
-    async fn ask<T: DeserializeOwned>(&self, query: &str, values: &[&str]) -> Result<Option<T>> {
+    pub(super) async fn ask<T: DeserializeOwned>(&self, query: &str, values: &[&str]) -> Result<Option<T>> {
         let failed = |what: String| Error::invalid(format!("'{}' {what}", self.spec.server.url), "");
         let asking = async {
             self.connection.run(&format!("BEGIN; {}", with_settings(""))).await?;
@@ -221,9 +224,14 @@ impl Control {
         json.map(serde_json::from_str).transpose().map_err(|error| failed(format!("has another catalogue: {error}")))
     }
 
-    async fn run(&self, statements: &str) -> Result<()> {
+    pub(super) async fn run(&self, statements: &str) -> Result<()> {
         self.connection.run(&with_settings(statements)).await.map_err(|fault| self.explain(fault))
     }
+}
+
+pub(super) async fn open_wire(spec: &SourceSpec, access: &dyn DatabaseAccess, application: &str) -> Result<Wire> {
+    let mut wire = Wire::open(&spec.server, &access.route(spec.server.url.clone()).await?, application).await?;
+    wire.run(&set_all(&format!("{SETTINGS}, {READER_SETTINGS}"), false)).await.map(|_| wire)
 }
 
 /// Begins statements with settings that end with their transaction. A pooler hands its sessions on as they are left.

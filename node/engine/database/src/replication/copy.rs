@@ -1,6 +1,9 @@
 //! Copies a table's rows from a snapshot, in the order in which they are stored.
 
+use std::sync::Arc;
+
 use shoal_types::Result;
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::handover::{Batch, FETCH_BYTES};
 use super::json::JsonRow;
@@ -15,12 +18,14 @@ use crate::quoting::quote_name;
 pub(super) struct LogSnapshot {
     wire: Wire,
     pub lsn: u64,
+    turn: Option<OwnedSemaphorePermit>,
 }
 
 impl Replica {
     pub(super) async fn take_snapshot(&self, table: &SourceTable) -> Result<LogSnapshot, Interruption> {
+        let turn = Arc::clone(&self.control.shared.copies).acquire_owned().await.ok();
         // Only the creation of a slot ties a snapshot to a place in the log.
-        let (mut wire, slot) = (self.control.open_wire().await?, format!("{}_copy", self.control.spec.slot));
+        let (mut wire, slot) = (self.control.open_wire().await?, format!("{}_copy", self.control.spec.reader));
         wire.run("BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ; SET LOCAL lock_timeout = 0").await?;
         let begin = async {
             let made =
@@ -32,24 +37,29 @@ impl Replica {
         let lsn = self.handover.explaining(OPEN_TRANSACTIONS, begin).await?;
         // A table that was rewritten before the lock looks empty to the snapshot.
         self.check_unaltered(table).await?;
-        Ok(LogSnapshot { wire, lsn })
+        Ok(LogSnapshot { wire, lsn, turn })
     }
 
     /// Copies the rows behind `progress.copied`.
     pub(super) async fn copy(
         &self,
         table: &SourceTable,
-        LogSnapshot { mut wire, lsn }: LogSnapshot,
+        LogSnapshot { mut wire, lsn, turn }: LogSnapshot,
         progress: &mut Progress,
         starts_anew: bool,
     ) -> Result<()> {
         let names = Vec::from_iter(table.columns.iter().map(|column| quote_name(&column.stored.name))).join(", ");
         let (from, mut batch) = (progress.copied, Batch::default());
+        batch.repeats_rows = !starts_anew && from == RowPlace::START;
         let mut is_one_fetch = starts_anew;
         let mut behind = rows_behind(table, from);
         for leaf in &table.catalog.leaves[table.catalog.leaves.partition_point(|leaf| leaf.oid < from.leaf)..] {
             let tid = if leaf.oid == from.leaf { from.tid } else { 0 };
-            let rest = format!("ONLY {} WHERE ctid > '({},{})'", leaf.name, tid >> 16, tid as u16);
+            let rows = match leaf.is_readable {
+                true => format!("ONLY {} WHERE", leaf.name),
+                false => format!("{} WHERE tableoid = {} AND", table.catalog.name, leaf.oid),
+            };
+            let rest = format!("{rows} ctid > '({},{})'", tid >> 16, tid as u16);
             wire.start(&format!("SELECT {names}, ctid FROM {rest}")).await?;
             while let Some(body) = wire.next().await? {
                 let mut values = decode_row(&body).ok_or_else(|| wire.malformed())?;
@@ -69,7 +79,7 @@ impl Replica {
                 }
             }
         }
-        drop(wire);
+        drop((wire, turn));
         if !is_one_fetch {
             // The source deletes its stale rows before it takes the last fetch.
             self.handover.give(&mut batch, *progress, 1).await;

@@ -1,21 +1,19 @@
-//! Reads transactions from the slot, and confirms those that the source has stored.
+//! Takes the changes of one table from the stream of its slot.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
-use bytes::Bytes;
-use shoal_types::Result;
+use shoal_types::{Error, Result};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::changes::{Change, Changes, Transaction, TupleLayout};
 use super::copy::rows_behind;
 use super::handover::{FETCH_BYTES, FETCH_BYTES_MAX};
-use super::pgoutput::{Message, decode};
+use super::pgoutput::{Message, RowChange, changed_table, decode};
 use super::progress::{LogPlace, Progress, RowPlace};
 use super::replica::{Interruption, Replica, check_slot};
 use super::table::SourceTable;
-use super::wire::{Wire, print_lsn};
-use crate::quoting::quote_name;
+use super::tap::{StreamEvent, Tap};
 
 /// How long a fetch gathers transactions at most, and how long it waits for a further one.
 const GATHER: Duration = Duration::from_millis(500);
@@ -24,7 +22,7 @@ const LINGER: Duration = Duration::from_millis(2);
 /// How often the catalogue is read, since the slot tells of no DDL.
 const CHECK_EVERY: Duration = Duration::from_secs(3);
 
-/// A server that owes a message is asked again after this time, and the source says that it waits.
+/// A server that owes a message is looked at after this time, and the source says that it waits.
 const SILENCE: Duration = Duration::from_secs(10);
 const SILENT_SERVER: &str =
     "the database sends nothing: it decodes a large transaction, or hangs; see pg_stat_replication";
@@ -36,6 +34,8 @@ struct Follower<'a> {
     until_lsn: u64,
     layouts: HashMap<u64, TupleLayout>,
     open: Option<Transaction>,
+    /// Whether that is one which the source has, and which comes again for another source.
+    is_repeated: bool,
     /// The changes that the open transaction has brought, including those that an earlier reader has taken.
     seen: u64,
     changes: Changes,
@@ -50,7 +50,7 @@ impl Replica {
         progress: &mut Progress,
         until_lsn: Option<u64>,
     ) -> Result<(), Interruption> {
-        let mut wire = self.start_stream(progress).await?;
+        let mut tap = self.control.tap();
         let mut follower = Follower {
             replica: self,
             table,
@@ -58,14 +58,14 @@ impl Replica {
             until_lsn: until_lsn.unwrap_or(u64::MAX),
             layouts: HashMap::new(),
             open: None,
+            is_repeated: false,
             seen: 0,
             changes: Changes::default(),
             check_at: Instant::now() + CHECK_EVERY,
         };
         loop {
             let before = *follower.progress;
-            wire.report(before.log.lsn, self.handover.stored_lsn(), true).await?;
-            let is_drained = follower.gather(&mut wire).await?;
+            let is_drained = follower.gather(&mut tap).await?;
             if Instant::now() >= follower.check_at {
                 self.check_unaltered(table).await.inspect_err(|_| *follower.progress = before)?;
                 follower.check_at = Instant::now() + CHECK_EVERY;
@@ -86,63 +86,72 @@ impl Replica {
     }
 
     /// Waits for a message that must come. A new connection would not help a busy server: it would decode all again.
-    async fn owed_message(&self, wire: &mut Wire, lsn: u64) -> Result<Option<Bytes>> {
-        if let Ok(body) = timeout(SILENCE, wire.next()).await {
-            return body;
+    async fn owed_event(&self, tap: &mut Tap, lsn: u64) -> Result<StreamEvent> {
+        if let Ok(event) = timeout(SILENCE, tap.next(lsn)).await {
+            return event;
         }
-        let asking = async {
+        let waiting = async {
             loop {
                 self.control.check_streaming().await?;
-                wire.report(lsn, self.handover.stored_lsn(), true).await?;
-                if let Ok(body) = timeout(SILENCE, wire.next()).await {
-                    return body;
+                if let Ok(event) = timeout(SILENCE, tap.next(lsn)).await {
+                    return event;
                 }
             }
         };
-        Box::pin(self.handover.explaining(SILENT_SERVER, asking)).await
-    }
-
-    async fn start_stream(&self, progress: &Progress) -> Result<Wire, Interruption> {
-        let (spec, mut wire) = (&self.control.spec, self.control.open_wire().await?);
-        let (lsn, names) = (print_lsn(progress.log.lsn), quote_name(&spec.publication).replace('\'', "''"));
-        let options = format!("proto_version '1', publication_names '{names}'");
-        self.control.wait_for_free_slot().await?;
-        check_slot(&self.control.slot_state().await?, progress)?;
-        wire.start(&format!("START_REPLICATION SLOT {} LOGICAL {lsn} ({options})", spec.slot)).await?;
-        Ok(wire)
+        Box::pin(self.handover.explaining(SILENT_SERVER, waiting)).await
     }
 }
 
 impl Follower<'_> {
-    /// Reads the changes of one fetch, after a report that wants a reply. Returns whether the server had no more.
-    async fn gather(&mut self, wire: &mut Wire) -> Result<bool, Interruption> {
-        let (deadline, mut awaits_reply) = (Instant::now() + GATHER, true);
+    /// Reads the changes of one fetch. Returns whether the server had no more.
+    async fn gather(&mut self, tap: &mut Tap) -> Result<bool, Interruption> {
+        let (deadline, mut has_heard) = (Instant::now() + GATHER, false);
         while self.changes.bytes < FETCH_BYTES_MAX && self.progress.log.lsn < self.until_lsn {
-            let body = if std::mem::take(&mut awaits_reply) || self.open.is_some() {
-                self.replica.owed_message(wire, self.progress.log.lsn).await
+            let lsn = self.progress.log.lsn;
+            let event = if !has_heard || self.open.is_some() {
+                self.replica.owed_event(tap, lsn).await
             } else if self.changes.bytes >= FETCH_BYTES || Instant::now() >= deadline {
                 break;
             } else {
                 let until = if self.changes.is_empty() { deadline } else { Instant::now() + LINGER };
-                let Ok(body) = timeout_at(until, wire.next()).await else { return Ok(true) };
-                body
+                let Ok(event) = timeout_at(until, tap.next(lsn)).await else { return Ok(true) };
+                event
             };
-            let body = body?.ok_or_else(|| wire.malformed())?;
-            let message = decode(&body).ok_or_else(|| wire.malformed())?;
-            if let Message::Keepalive { lsn, wants_reply: true } = message {
-                // A server that shuts down waits until all is stored, unless the answer leaves that open.
-                wire.report(lsn, 0, false).await?;
+            match event? {
+                StreamEvent::Began { confirmed_lsn } => {
+                    check_slot(confirmed_lsn, self.progress)?;
+                    (self.open, has_heard) = (None, false);
+                }
+                StreamEvent::Message(body) => {
+                    self.take(self.decode(&body)?)?;
+                    has_heard = true;
+                }
+                StreamEvent::Impassable => {
+                    return Err(Interruption::Lost("the database cannot send one of its changes"));
+                }
             }
-            self.take(message)?;
         }
         Ok(false)
+    }
+
+    /// The row of another table only counts.
+    fn decode<'b>(&self, body: &'b [u8]) -> Result<Message<'b>> {
+        match changed_table(body).filter(|oid| self.is_repeated || !self.layouts.contains_key(oid)) {
+            Some(oid) => Ok(Message::Row(RowChange { oid, is_insert: false, old: None, new: None })),
+            None => decode(body).ok_or_else(|| {
+                Error::invalid(
+                    format!("'{}' does not answer as PostgreSQL does", self.replica.control.spec.server.url),
+                    "",
+                )
+            }),
+        }
     }
 
     fn take(&mut self, message: Message<'_>) -> Result<(), Interruption> {
         let (before, leaves) = (self.progress.log, &self.table.catalog.leaves);
         if matches!(message, Message::Row(_) | Message::Truncate { .. }) {
             self.seen += 1;
-            if self.seen <= before.changes {
+            if self.is_repeated || self.seen <= before.changes {
                 return Ok(());
             }
             self.progress.log.changes = self.seen;
@@ -152,7 +161,11 @@ impl Follower<'_> {
                 self.progress.log.lsn = before.lsn.max(lsn.min(self.until_lsn));
             }
             Message::Begin { commit_lsn, .. } if commit_lsn >= self.until_lsn => self.progress.log.lsn = self.until_lsn,
-            Message::Begin { commit_lsn, xid } => (self.open, self.seen) = (Some(Transaction { commit_lsn, xid }), 0),
+            Message::Begin { commit_lsn, xid } => {
+                (self.open, self.seen) = (Some(Transaction { commit_lsn, xid }), 0);
+                self.is_repeated = commit_lsn < before.lsn;
+            }
+            Message::Commit { .. } if self.is_repeated => self.open = None,
             Message::Commit { end_lsn } => {
                 (self.open, self.progress.log) = (None, LogPlace { lsn: before.lsn.max(end_lsn), changes: 0 });
             }

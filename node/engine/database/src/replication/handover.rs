@@ -34,7 +34,6 @@ type Work = BoxFuture<'static, Result<Infallible>>;
 pub(super) struct Handover {
     fetches: mpsc::Sender<Fetch>,
     obstacle: watch::Sender<Option<&'static str>>,
-    stored_lsn: Arc<AtomicU64>,
     retained_bytes: AtomicU64,
 }
 
@@ -44,6 +43,7 @@ pub(super) struct Batch {
     records: Vec<Record>,
     pub bytes: usize,
     starts_anew: bool,
+    pub repeats_rows: bool,
 }
 
 struct Reader {
@@ -56,15 +56,17 @@ struct Reader {
     notes: Offsets,
 }
 
-pub(super) fn reader(from: &Offsets, work: impl FnOnce(Handover) -> Work) -> Box<dyn RecordReader> {
+/// `enter` takes the LSN that the source has stored, and returns where the reader keeps it up to date.
+pub(super) fn reader(
+    from: &Offsets,
+    enter: impl FnOnce(u64) -> Arc<AtomicU64>,
+    work: impl FnOnce(Handover) -> Work,
+) -> Box<dyn RecordReader> {
     let ((sender, fetches), (teller, obstacle)) = (mpsc::channel(1), watch::channel(None));
     let mut notes = from.clone();
     let place = place(notes.remove(PARTITION).unwrap_or(0), 1);
-    let stored_lsn = Arc::new(AtomicU64::new(place.next));
-    let retained_bytes = AtomicU64::new(0);
-    let work =
-        work(Handover { fetches: sender, obstacle: teller, stored_lsn: Arc::clone(&stored_lsn), retained_bytes });
-    let work = work.fuse();
+    let stored_lsn = enter(place.next);
+    let work = work(Handover { fetches: sender, obstacle: teller, retained_bytes: AtomicU64::new(0) }).fuse();
     Box::new(Reader { work, fetches, obstacle, stored_lsn, place, notes })
 }
 
@@ -84,9 +86,9 @@ impl Handover {
     ///
     /// `behind` is an estimate in rows. It is 0 only if no copy is under way: the source then deletes its stale rows.
     pub(super) async fn give(&self, batch: &mut Batch, progress: Progress, behind: u64) {
-        let Batch { records, starts_anew, .. } = std::mem::take(batch);
+        let Batch { records, starts_anew, repeats_rows, .. } = std::mem::take(batch);
         let mut fetch = Fetch::from(vec![PartitionRecords { records, ..place(progress.log.lsn, behind) }]);
-        (fetch.notes, fetch.starts_anew) = (progress.notes(), starts_anew);
+        (fetch.notes, fetch.starts_anew, fetch.repeats_rows) = (progress.notes(), starts_anew, repeats_rows);
         fetch.notes.insert(Fetch::RETAINED_BYTES.into(), self.retained_bytes.load(Relaxed));
         self.send(fetch).await;
     }
@@ -110,11 +112,6 @@ impl Handover {
     /// Tells with the next fetch how much of its log the server keeps for the slot.
     pub(super) fn note_retained(&self, slot: &SlotState) {
         self.retained_bytes.store(slot.restart_lsn.map_or(0, |lsn| slot.end_lsn.saturating_sub(lsn)), Relaxed);
-    }
-
-    /// The position that the source has committed.
-    pub(super) fn stored_lsn(&self) -> u64 {
-        self.stored_lsn.load(Relaxed)
     }
 
     async fn send(&self, fetch: Fetch) {

@@ -79,13 +79,16 @@ pub fn decode(body: &[u8]) -> Option<Message<'_>> {
     })
 }
 
+/// The oid of the table, if this is the change of a row.
+pub(super) fn changed_table(body: &[u8]) -> Option<u64> {
+    Cursor(body).skip_to_table()?.number(4)
+}
+
 /// Searches the beginning of a changed row for a value of at least `least` bytes. Returns the place of its tag, and its
 /// length.
 pub(super) fn find_long_value(body: &[u8], least: usize) -> Option<(usize, usize)> {
     let mut it = Cursor(body);
-    it.byte().filter(|kind| *kind == b'w')?;
-    it.skip(24)?.byte().filter(|kind| b"IUD".contains(kind))?;
-    it.skip(4)?;
+    it.skip_to_table()?.skip(4)?;
     loop {
         for _ in 0..it.skip(1)?.number(2)? {
             let at = body.len() - it.0.len();
@@ -108,6 +111,11 @@ pub fn decode_row(body: &[u8]) -> Option<Vec<Option<&str>>> {
 struct Cursor<'a>(&'a [u8]);
 
 impl<'a> Cursor<'a> {
+    fn skip_to_table(&mut self) -> Option<&mut Self> {
+        self.byte().filter(|kind| *kind == b'w')?;
+        self.skip(24)?.byte().filter(|kind| b"IUD".contains(kind)).map(|_| self)
+    }
+
     fn tuple(&mut self, tags: &[u8]) -> Option<Vec<Value<'a>>> {
         self.byte().filter(|tag| tags.contains(tag))?;
         let count = self.number(2)?;

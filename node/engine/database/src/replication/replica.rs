@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use shoal_ports::Offsets;
 use shoal_types::{Error, Result};
 
-use super::control::{Control, SlotState};
+use super::control::Control;
 use super::handover::Handover;
 use super::progress::{LogPlace, Loss, Progress, RowPlace, TableShape, hash};
 use super::table::SourceTable;
@@ -38,7 +38,7 @@ impl From<Error> for Interruption {
 impl Replica {
     pub(super) async fn run(self, from: Offsets) -> Result<Infallible> {
         self.control.check_wal_level().await?;
-        let history = hash(self.control.open_wire().await?.run("IDENTIFY_SYSTEM").await?.into_iter().take(2));
+        let history = hash(self.control.identify_system().await?);
         let mut progress = Progress::decode(&from);
         loop {
             match self.round(history, &mut progress).await {
@@ -57,9 +57,7 @@ impl Replica {
         let (table, slot) = (self.describe().await?, self.control.slot_state().await?);
         self.handover.note_retained(&slot);
         let Some(progress) = progress else {
-            if slot.confirmed_lsn.is_none_or(|lsn| lsn > slot.end_lsn) {
-                self.handover.explaining(OPEN_TRANSACTIONS, self.control.create_slot()).await?;
-            }
+            self.handover.explaining(OPEN_TRANSACTIONS, self.control.ensure_slot()).await?;
             let snapshot = self.take_snapshot(&table).await?;
             let (log, shape) = (LogPlace { lsn: snapshot.lsn, changes: 0 }, TableShape::of(&table));
             let progress = progress.insert(Progress { history, log, copied: RowPlace::START, shape });
@@ -68,7 +66,7 @@ impl Replica {
         if progress.history != history || progress.log.lsn > slot.end_lsn {
             return Err(Interruption::Lost("the database was restored, or another server has taken its place"));
         }
-        check_slot(&slot, progress)?;
+        check_slot(slot.confirmed_lsn, progress)?;
         progress.adapt(&table).map_err(Interruption::Lost)?;
         if progress.copied == RowPlace::END {
             return self.follow(&table, progress, None).await;
@@ -91,10 +89,12 @@ impl Replica {
 }
 
 /// The server would silently begin behind a position that it no longer has.
-pub(super) fn check_slot(slot: &SlotState, progress: &Progress) -> Result<(), Interruption> {
-    match slot.confirmed_lsn {
+pub(super) fn check_slot(confirmed_lsn: Option<u64>, progress: &Progress) -> Result<(), Interruption> {
+    match confirmed_lsn {
         None => Err(Interruption::Lost("the replication slot was dropped or invalidated")),
-        Some(lsn) if lsn > progress.log.lsn => Err(Interruption::Lost("another client has moved the replication slot")),
+        Some(lsn) if lsn > progress.log.lsn => {
+            Err(Interruption::Lost("the replication slot was made anew, or another client has moved it"))
+        }
         Some(_) => Ok(()),
     }
 }

@@ -7,21 +7,24 @@ use shoal_types::{Error, Result};
 use crate::DatabaseUrl;
 use crate::database_url::Server;
 
-const OPTIONS: [&str; 4] = ["url", "table", "publication", Endpoint::COLUMNS];
+const OPTIONS: [&str; 6] = ["url", "table", "publication", Endpoint::COLUMNS, Endpoint::SLOT, Endpoint::OTHER_TABLES];
 const EXAMPLE: &str = "for example: url = 'postgres://db.example.org/shop', table = 'sales.orders'";
 
+#[derive(Clone)]
 pub(super) struct SourceSpec {
     pub server: Server,
     pub clamps_infinity: bool,
     /// As PostgreSQL's SQL spells it.
     pub table: String,
-    /// Also the `application_name` of its reader's connections. It needs no quotes.
+    /// The `application_name` of its own connections. Like `slot`, it needs no quotes.
+    pub reader: String,
+    /// Also the `application_name` of the connection that streams.
     pub slot: String,
     pub publication: String,
     pub columns: Vec<DeclaredColumn>,
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 pub(super) struct DeclaredColumn {
     pub name: String,
     pub sql_type: String,
@@ -39,11 +42,11 @@ impl SourceSpec {
             value.ok_or_else(|| Error::invalid(format!("the connector 'postgres' needs the option '{name}'"), EXAMPLE))
         };
         let DatabaseUrl { server, clamps_infinity, .. } = parse_url(&require("url")?)?;
-        let slot = slot_name(source);
+        let (reader, slot) = (plain_name(&source.id), slot_name(source));
         let publication = source.options.get("publication").unwrap_or(&slot).clone();
         let columns = serde_json::from_str(source.options.get(Endpoint::COLUMNS).map_or("[]", String::as_str));
         let columns = columns.map_err(|error| Error::invalid(format!("the source has no columns: {error}"), ""))?;
-        Ok(Self { server, clamps_infinity, table: require("table")?, slot, publication, columns })
+        Ok(Self { server, clamps_infinity, table: require("table")?, reader, slot, publication, columns })
     }
 
     /// Whether Shoal creates and drops the publication.
@@ -52,8 +55,13 @@ impl SourceSpec {
     }
 }
 
+/// A source of 0.4.0 has a slot of its own.
 pub(super) fn slot_name(source: &Endpoint) -> String {
-    format!("shoal_{}", source.id.replace(|c: char| !c.is_ascii_alphanumeric(), "_"))
+    plain_name(source.options.get(Endpoint::SLOT).unwrap_or(&source.id))
+}
+
+fn plain_name(id: &str) -> String {
+    format!("shoal_{}", id.replace(|c: char| !c.is_ascii_alphanumeric(), "_"))
 }
 
 fn parse_url(url: &str) -> Result<DatabaseUrl> {

@@ -31,7 +31,7 @@ pub(super) struct CatalogTable {
     may_publish: bool,
     unreadable: Option<String>,
     hides_rows: bool,
-    server_version: u32,
+    pub server_version: u32,
     /// The version of the publication, if that exists and has all kinds of changes.
     pub publication: Option<String>,
     /// By rising oid.
@@ -57,6 +57,8 @@ pub(super) struct Leaf {
     /// Both are estimates.
     pub pages: i64,
     pub rows: u64,
+    /// If not, it is read through its table.
+    pub is_readable: bool,
     is_logged: bool,
     identity: Vec<String>,
     is_published: bool,
@@ -183,7 +185,9 @@ impl CatalogTable {
         let only = alike.next().filter(|_| alike.next().is_none());
         let Some(stored) = self.columns.iter().find(|column| column.name == *name).or(only) else {
             let names = Vec::from_iter(self.columns.iter().map(|column| column.name.as_str())).join(", ");
-            let hint = format!("add it there, or create the source with some of: {names}");
+            let hint = format!(
+                "it has: {names}; follow a change there with ALTER SOURCE … DROP COLUMN {name}, or RENAME COLUMN {name} TO …"
+            );
             return Err(Error::invalid(format!("the table {table} has no column {name}"), hint));
         };
         if stored.is_generated {

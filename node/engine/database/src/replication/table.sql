@@ -6,10 +6,9 @@ WITH RECURSIVE tree (oid, attached) AS (
 ), relations AS (
     SELECT c.*, attached, nspname, format('%I.%I', nspname, relname) AS name
     FROM tree JOIN pg_class c USING (oid) JOIN pg_namespace n ON n.oid = relnamespace
-), published AS MATERIALIZED (
-    -- Row filters and lists of columns came with version 15.
-    SELECT schemaname AS nspname, tablename AS relname, to_jsonb(p) AS entry
-    FROM pg_publication_tables p WHERE pubname = $2
+), publication AS (
+    -- The view pg_publication_tables would lock every table that is published.
+    SELECT oid, puballtables, pubviaroot FROM pg_publication WHERE pubname = $2
 ), entries AS MATERIALIZED (
     -- The tables and schemas that the publication lists. Version 14 has no catalogue of the latter.
     SELECT objid AS entry, listed.refobjid AS target
@@ -18,19 +17,11 @@ WITH RECURSIVE tree (oid, attached) AS (
 ), leaves AS (
     SELECT r.oid::int8, name, attached, relfilenode::int8 AS file, relpages AS pages,
         greatest(reltuples::int8, pg_stat_get_live_tuples(r.oid)) AS rows,
+        has_table_privilege(r.oid, 'SELECT') AS is_readable,
         relkind = 'r' AND relpersistence = 'p' AS is_logged,
         CASE WHEN r.oid IN (SELECT target FROM entries) THEN 0
             ELSE coalesce(nullif(reltoastrelid, 0), relfilenode)::int8 END AS logging,
-        ARRAY(
-            SELECT concat(e.entry, ' ', CASE WHEN target = home.refobjid THEN home.xmin END)
-            FROM (
-                -- The offset keeps the planner from reading all tables of the schema for each leaf.
-                SELECT xmin, * FROM pg_depend WHERE classid = 'pg_class'::regclass
-                    AND objid = ANY (r.oid || ARRAY(SELECT relid::oid FROM pg_partition_ancestors(r.oid))) OFFSET 0
-            ) home JOIN entries e ON target IN (home.objid, home.refobjid)
-            WHERE refclassid = 'pg_namespace'::regclass
-            ORDER BY 1
-        )::text AS listings,
+        listings::text,
         ARRAY(
             SELECT attname FROM pg_attribute
             WHERE attrelid = r.oid AND attnum > 0 AND (relreplident = 'f' OR EXISTS (
@@ -39,9 +30,27 @@ WITH RECURSIVE tree (oid, attached) AS (
                     AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END
             ))
         ) AS identity,
-        entry IS NOT NULL AND entry ->> 'rowfilter' IS NULL AS is_published,
-        entry -> 'attnames' AS published_columns
-    FROM relations r LEFT JOIN published USING (nspname, relname) WHERE relkind <> 'p'
+        -- A publication of all tables lists only its exceptions. Row filters and lists of columns came with version 15.
+        coalesce(puballtables = (listings = '{}'), false) AND own ->> 'prqual' IS NULL
+            AND NOT (pubviaroot AND relispartition AND (own IS NULL OR cardinality(listings) > 1)) AS is_published,
+        (
+            SELECT array_agg(attname) FROM pg_attribute
+            WHERE attrelid = r.oid AND attnum::text IN (SELECT (regexp_matches(own ->> 'prattrs', '[0-9]+', 'g'))[1])
+        ) AS published_columns
+    FROM relations r LEFT JOIN publication ON true, LATERAL (
+        SELECT (
+            SELECT to_jsonb(it) FROM pg_publication_rel it WHERE prpubid = publication.oid AND prrelid = r.oid
+        ) AS own, ARRAY(
+            SELECT concat(e.entry, ' ', CASE WHEN target = home.refobjid THEN home.xmin END)
+            FROM (
+                -- The offset keeps the planner from reading all tables of the schema for each leaf.
+                SELECT xmin, * FROM pg_depend WHERE classid = 'pg_class'::regclass
+                    AND objid = ANY (r.oid || ARRAY(SELECT relid::oid FROM pg_partition_ancestors(r.oid))) OFFSET 0
+            ) home JOIN entries e ON target IN (home.objid, home.refobjid)
+            WHERE refclassid = 'pg_namespace'::regclass
+            ORDER BY 1
+        ) AS listings OFFSET 0
+    ) listed WHERE relkind <> 'p'
 ), columns AS (
     SELECT attname AS name, attnum AS number, a.xmin::text AS version, format_type(atttypid, atttypmod) AS sql_type,
         attnotnull AS is_required, attgenerated <> '' AS is_generated, e.oid IS NOT NULL AS is_array,
@@ -80,7 +89,7 @@ SELECT json_build_object(
     'name', name,
     'is_partitioned', relkind = 'p',
     'may_publish', pg_has_role(relowner, 'USAGE') AND has_database_privilege(current_database(), 'CREATE'),
-    'unreadable', (SELECT min(name) FROM relations WHERE NOT has_table_privilege(oid, 'SELECT')),
+    'unreadable', CASE WHEN NOT has_table_privilege(r.oid, 'SELECT') THEN name END,
     'hides_rows', EXISTS (SELECT FROM tree WHERE row_security_active(oid)),
     'server_version', current_setting('server_version_num')::int,
     'publication', (

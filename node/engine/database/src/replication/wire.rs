@@ -31,6 +31,7 @@ pub(super) struct Wire {
     received: BytesMut,
     /// The bytes of a long value that are yet to come, and to be dropped.
     skipped_bytes: usize,
+    cannot_decode: bool,
     url: String,
 }
 
@@ -38,7 +39,8 @@ impl Wire {
     pub(super) async fn open(server: &Server, route: &DatabaseRoute, application: &str) -> Result<Self> {
         let opened = tokio::time::timeout(LOGIN_TIMEOUT, async {
             let socket = open_socket(server, route).await?;
-            let mut wire = Self { socket, received: BytesMut::new(), skipped_bytes: 0, url: server.url.clone() };
+            let (received, url) = (BytesMut::new(), server.url.clone());
+            let mut wire = Self { socket, received, skipped_bytes: 0, cannot_decode: false, url };
             wire.log_in(&login_config(server, route)?, application).await.map(|()| wire)
         });
         opened.await.map_err(|_| Error::invalid(format!("'{}' does not answer", server.url), ""))?
@@ -77,6 +79,11 @@ impl Wire {
         [received, stored, stored, now_us.saturating_sub(EPOCH_US)].into_iter().for_each(|it| body.put_u64(it));
         body.push(wants_reply.into());
         self.send(|out| frontend::CopyData::new(body.as_slice()).map(|data| data.write(out))).await
+    }
+
+    /// Whether it has failed at what the log holds, so that another connection would fail there too.
+    pub(super) fn cannot_decode(&self) -> bool {
+        self.cannot_decode
     }
 
     pub(super) fn malformed(&self) -> Error {
@@ -138,7 +145,8 @@ impl Wire {
                 }
                 if length > RECORD_BYTES_MAX && (kind != b'd' || self.received.len() > RECORD_BYTES_MAX) {
                     let what = format!("a row has more than {} MiB", RECORD_BYTES_MAX >> 20);
-                    return Err(self.error(what, "shorten it, and drop the source's slot: the source then starts anew"));
+                    self.cannot_decode = true;
+                    return Err(self.error(what, "shorten it, or drop its long column from the source"));
                 }
                 if self.received.len() > length && self.skipped_bytes == 0 {
                     let body = self.received.split_to(length + 1).freeze().slice(5..);
@@ -174,12 +182,16 @@ impl Wire {
         }
     }
 
-    fn refusal(&self, body: &[u8]) -> Error {
+    fn refusal(&mut self, body: &[u8]) -> Error {
         let fields = String::from_utf8_lossy(body);
         let field = |tag: char| fields.split('\0').find_map(|field| field.strip_prefix(tag)).unwrap_or_default();
+        // Bad data, a limit of the program, a publication that did not exist yet, a damaged file, or a bug.
+        self.cannot_decode = ["22", "54", "42704", "58", "XX"].iter().any(|class| field('C').starts_with(class));
         let hint = match field('C') {
             "42501" => "the credential's user needs: ALTER ROLE … REPLICATION, or on RDS: GRANT rds_replication TO …",
-            "53300" => "raise max_wal_senders; a source takes two while it copies",
+            "53300" => {
+                "raise max_wal_senders; the sources of a database take one, and up to three more while they start"
+            }
             "55P03" => "another session holds a lock there: see pg_stat_activity",
             _ => field('H'),
         };

@@ -8,6 +8,7 @@ use futures::{SinkExt, TryStreamExt};
 use shoal_ports::{Rows, StepIo};
 use shoal_types::{Live, Result};
 
+use super::KnownRows;
 use crate::live::blocks::{RowsWriter, failed};
 use crate::live::facts::logged_columns;
 use crate::live::snapshot::WantedRows;
@@ -22,14 +23,17 @@ pub(crate) async fn send_deletions(
     worker: &WorkerContext,
     name: &str,
     source: &Live,
-    up_to: u64,
+    (up_to, known): (u64, Option<&KnownRows>),
     io: &dyn StepIo,
     mut appends: Sender<Rows>,
 ) -> Result<()> {
     let schema = logged_columns(&source.definition)?;
     let (stepper, mut writer) = (Stepper::new(worker, io, name, source)?, RowsWriter::new(&schema)?);
     let mut batches = Box::pin(stepper.run(&stepper.own_log(), WantedRows::Unchanged { since: up_to })).await?;
-    while let Some(rows) = batches.try_next().await? {
+    while let Some(mut rows) = batches.try_next().await? {
+        if let Some(known) = known {
+            rows = known.unconfirmed(&rows)?;
+        }
         if writer.bytes() >= APPEND_BYTES {
             _ = appends.send(std::mem::replace(&mut writer, RowsWriter::new(&schema)?).finish()?).await;
         }

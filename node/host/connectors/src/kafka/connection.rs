@@ -34,6 +34,7 @@ macro_rules! request {
 
 request!(AddPartitionsToTxn, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse);
 request!(ApiVersions, ApiVersionsRequest, ApiVersionsResponse);
+request!(DescribeConfigs, DescribeConfigsRequest, DescribeConfigsResponse);
 request!(EndTxn, EndTxnRequest, EndTxnResponse);
 request!(Fetch, FetchRequest, FetchResponse);
 request!(FindCoordinator, FindCoordinatorRequest, FindCoordinatorResponse);

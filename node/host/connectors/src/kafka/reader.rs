@@ -16,6 +16,7 @@ use super::connection::Connection;
 use super::cursor::Cursor;
 use super::fetch::{PartitionFetch, fetch_from, is_by_id};
 use super::stall::{RETRY_PAUSE, Stall};
+use super::tombstones::TombstoneWatch;
 use crate::options::Start;
 
 /// A partition whose leader is silent for this long may have records, and so does not count as idle.
@@ -36,6 +37,7 @@ pub(super) struct KafkaReader {
     /// The leaders that a request is under way to.
     asked: BTreeSet<String>,
     rounds: usize,
+    tombstones: Option<TombstoneWatch>,
 }
 
 struct Partition {
@@ -64,9 +66,14 @@ impl KafkaReader {
         // A partition that is added later is read from its start, whatever the option says.
         let start = if from.is_empty() { start } else { Start::Earliest };
         let (partitions, fetches, asked) = Default::default();
-        let mut reader = Self { cluster, from, partitions, fetches, asked, rounds: 0 };
+        let mut reader = Self { cluster, from, partitions, fetches, asked, rounds: 0, tombstones: None };
         reader.add_partitions(start).await?;
         Ok(reader)
+    }
+
+    /// For a source whose rows are deleted by tombstones.
+    pub(super) async fn watch_tombstones(&mut self) {
+        self.tombstones = TombstoneWatch::open(&mut self.cluster, &self.from).await;
     }
 
     async fn add_partitions(&mut self, start: Start) -> Result<()> {
@@ -135,6 +142,7 @@ impl KafkaReader {
                 lost: state.lost.take(),
             });
         }
+        self.tombstones.iter_mut().for_each(|watch| watch.observe(&mut fetch));
         Ok(fetch)
     }
 

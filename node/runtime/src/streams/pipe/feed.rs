@@ -25,11 +25,16 @@ impl Pipe {
         let mut reader = self.open_reader(endpoint).await?;
         let mut partitions = Partitions::new(&self.live.definition);
         let (mut committed_at, mut committed_max_us) = (self.now(), Some(i64::MIN));
+        let mut comparison = None;
         loop {
-            let Fetch { partitions: fetched, envelopes, notes, starts_anew, obstacle, is_waiting, .. } =
-                reader.fetch_whole().await?;
+            let fetch = reader.fetch_whole().await?;
+            comparison = self.compare_from(&fetch, comparison).await?;
+            let Fetch { partitions: fetched, envelopes, notes, starts_anew, obstacle, is_waiting, .. } = fetch;
             let records: Vec<_> = fetched.iter().flat_map(|it| &it.records).zip(&envelopes).collect();
-            let (intake, truncates) = self.take_fetch(format, &records, fetched.len()).await?;
+            let (mut intake, truncates) = self.take_fetch(format, &records, fetched.len()).await?;
+            if let Some(comparison) = &comparison {
+                self.keep_differences(comparison, &mut intake).await?;
+            }
             let starts_anew = starts_anew || truncates;
             self.observe(&mut partitions, &fetched, &records, format, &intake).await?;
             let now = self.now();
@@ -42,7 +47,10 @@ impl Pipe {
             let before = &self.live.position.offsets;
             let (behind, oldest_us) = lag_of(&fetched, &envelopes);
             self.state.note_behind(behind, oldest_us, self.streams.wall_us());
-            let stale = self.track_stale_rows(endpoint, &mut offsets, behind);
+            let stale = match &comparison {
+                Some(comparison) => comparison.track_stale_rows(&mut offsets, behind),
+                None => self.track_stale_rows(endpoint, &mut offsets, behind),
+            };
             let stale = if starts_anew { Some(self.live.log.end.append) } else { stale };
             let told_behind = FeedState::of(&self.live).behind;
             let is_due = !records.is_empty()
@@ -56,11 +64,12 @@ impl Pipe {
             if is_due {
                 self.set_aside_fetched(&fetched, &intake, &offsets).await?;
                 let append = Append { watermark_max_us, idle_us, ..Append::default() };
-                let deletions = self.delete_up_to(stale.unwrap_or(0)).await?;
+                let deletions = self.delete_up_to(stale.unwrap_or(0), comparison.as_ref().map(|it| &it.known)).await?;
                 self.append(vec![deletions, intake], append, Position { offsets, memo: None }, None).await?;
                 (committed_at, committed_max_us) = (now, watermark_max_us);
                 reader.acknowledge().await?;
             }
+            comparison = comparison.filter(|_| behind > 0);
             match obstacle {
                 Some(obstacle) => self.show_obstacle(obstacle).await?,
                 None if is_waiting => self.refresh().await?,

@@ -4,7 +4,7 @@ use shoal_ports::{Envelope, Fetch, Intake, Record, RejectedRecord};
 use shoal_stream::Append;
 use shoal_types::{Error, Format, Result};
 
-use super::replica::POSTGRES;
+use super::replica::is_mirror;
 use super::{Pipe, PipeStop};
 use crate::streams::step::StepContext;
 
@@ -50,7 +50,7 @@ impl Pipe {
         partitions: usize,
     ) -> Result<(Intake, bool), PipeStop> {
         let source = &self.live.definition;
-        if !source.has_primary_key() || source.connector().is_some_and(|it| it.eq_ignore_ascii_case(POSTGRES)) {
+        if !source.has_primary_key() || is_mirror(source) {
             return Ok((self.take_in(format, records).await?, false));
         }
         let (mut all, mut truncates, mut waiting) = (Intake::default(), false, vec![(0, records)]);
@@ -90,7 +90,7 @@ impl Pipe {
     }
 
     async fn append_part(&mut self, part: Intake, truncates: bool) -> Result<(), PipeStop> {
-        let deletions = self.delete_up_to(if truncates { self.live.log.end.append } else { 0 }).await?;
+        let deletions = self.delete_up_to(if truncates { self.live.log.end.append } else { 0 }, None).await?;
         // The note moves the position, which stops any other pipe that has the same records. An empty position
         // stays empty, for the option `start`.
         let mut position = self.live.position.clone();

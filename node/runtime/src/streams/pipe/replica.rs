@@ -1,7 +1,7 @@
 //! What a pipe does for a source that mirrors the table of a database.
 
 use futures::TryStreamExt;
-use shoal_ports::{Endpoint, Fetch, Intake, Offsets, RecordReader};
+use shoal_ports::{Endpoint, Fetch, Intake, KnownRows, Offsets, RecordReader};
 use shoal_stream::Append;
 use shoal_types::{Error, LiveDefinition};
 
@@ -14,12 +14,23 @@ pub(super) const POSTGRES: &str = "postgres";
 /// In the position during a copy: the last append before it.
 const STALE_NOTE: &str = "#stale";
 
-/// Adds [`Endpoint::COLUMNS`] if the connector takes them.
+pub(super) fn is_mirror(source: &LiveDefinition) -> bool {
+    source.connector().is_some_and(|connector| connector.eq_ignore_ascii_case(POSTGRES))
+}
+
+pub(super) fn has_notes(offsets: &Offsets) -> bool {
+    offsets.keys().any(|key| key.starts_with(Fetch::NOTE))
+}
+
+/// Adds [`Endpoint::COLUMNS`], or the primary key, if the connector takes that.
 pub(super) fn with_columns(mut endpoint: Endpoint, source: &LiveDefinition) -> Endpoint {
     if endpoint.connector == POSTGRES {
         let (key, columns) = (source.primary_key().unwrap_or_default(), source.columns.iter().enumerate());
         let columns = columns.map(|(at, (name, sql_type))| serde_json::json!([name, sql_type, key.contains(&at)]));
         endpoint.options.insert(Endpoint::COLUMNS.into(), serde_json::Value::from_iter(columns).to_string());
+    } else if endpoint.connector == "kafka" {
+        let key = source.options.get_key_value(LiveDefinition::PRIMARY_KEY);
+        endpoint.options.extend(key.map(|(name, places)| (name.clone(), places.clone())));
     }
     endpoint
 }
@@ -39,7 +50,6 @@ impl Pipe {
     ///
     /// A position without notes starts a copy. The rows that it does not overwrite are no longer in the table.
     pub(super) fn track_stale_rows(&self, endpoint: &Endpoint, next: &mut Offsets, behind: u64) -> Option<u64> {
-        let has_notes = |offsets: &Offsets| offsets.keys().any(|key| key.starts_with(Fetch::NOTE));
         if endpoint.connector != POSTGRES || !has_notes(next) {
             return None;
         }
@@ -51,16 +61,25 @@ impl Pipe {
         (behind == 0).then_some(up_to)
     }
 
-    /// Deletes the rows that have not changed after an append. It returns the last deletions, for the next append.
+    pub(super) fn has_stale_rows(&self) -> bool {
+        self.live.position.offsets.contains_key(STALE_NOTE)
+    }
+
+    /// Deletes the rows that have not changed after an append, but for the known ones that have come again.
+    /// It returns the last deletions, for the next append.
     ///
     /// The position stays, so a pipe that takes over in between deletes the rest.
-    pub(super) async fn delete_up_to(&mut self, append: u64) -> Result<Intake, PipeStop> {
+    pub(super) async fn delete_up_to(&mut self, append: u64, known: Option<&KnownRows>) -> Result<Intake, PipeStop> {
         let mut last = Intake::default();
         if append == 0 || self.live.log.end.rows == 0 {
             return Ok(last);
         }
         let workspace = StepContext::new(&self.streams, &self.name, &self.live, &[]);
-        let mut deletions = self.streams.engine()?.deletions(&self.name, self.live.clone(), append, workspace);
+        let (engine, source) = (self.streams.engine()?, self.live.clone());
+        let mut deletions = match known {
+            Some(known) => engine.unconfirmed_deletions(&self.name, source, (append, known), workspace),
+            None => engine.deletions(&self.name, source, append, workspace),
+        };
         while let Some(rows) = deletions.try_next().await? {
             let earlier = std::mem::replace(&mut last, Intake { rows, ..Intake::default() });
             if earlier.rows.count > 0 {
