@@ -29,6 +29,11 @@ impl TableMetadata {
     /// The columns as new data files have them: with physical names, and with field ids if all fields have one.
     pub fn file_schema(&self, mapping: ColumnMapping) -> Result<Schema> {
         let (row, physical) = (self.row_type()?, self.physical_schema(mapping)?);
+        let stored = |field: &arrow::datatypes::FieldRef| match crate::type_kept_as_text(field.data_type()) {
+            Some(_) => std::sync::Arc::new(field.as_ref().clone().with_data_type(DataType::Utf8)),
+            None => field.clone(),
+        };
+        let physical = Schema::new(Vec::from_iter(physical.fields().iter().map(stored)));
         // Another writer may have added fields, or copied them with their ids from other tables.
         let mut seen = HashSet::new();
         let is_numbered = row.all_fields().iter().all(|field| {

@@ -98,7 +98,7 @@ pub use partition::{partition_folder, partition_value, plain_partition_value};
 pub use pending::{PendingPlace, PreparedCommit};
 pub use protocol::ColumnMapping;
 pub use rules::ColumnRules;
-pub use schema::storable_type;
+pub use schema::{storable_type, type_kept_as_text};
 pub use settings::{DROP_RETENTION, FILE_RETENTION, Upkeep, checked_properties};
 pub use snapshot::Snapshot;
 pub use statistics::{file_statistics, statistics_of_columns};

@@ -127,6 +127,9 @@ impl TableMetadata {
                 Ok(kind) if kind.is_nested() || *kind == DataType::Binary => {
                     ("its values are nested or binary", "partition by a text, number, date or time")
                 }
+                Ok(kind) if crate::type_kept_as_text(kind).is_some() => {
+                    ("it is a TIME or an INTERVAL", "partition by a text, number, date or timestamp")
+                }
                 Ok(_) if self.partition_columns[..at].contains(name) => ("it is named twice", "name it once"),
                 Ok(_) => continue,
             };

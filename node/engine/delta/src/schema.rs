@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, Field, Fields, TimeUnit};
+use arrow::datatypes::{DataType, Field, Fields, IntervalUnit, TimeUnit};
 use parquet::arrow::PARQUET_FIELD_ID_META_KEY;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -23,6 +23,11 @@ pub(crate) const DEFAULT: &str = "CURRENT_DEFAULT";
 pub(crate) const GENERATION: &str = "delta.generationExpression";
 pub(crate) const MAPPED_ID: &str = "delta.columnMapping.id";
 pub(crate) const PHYSICAL_NAME: &str = "delta.columnMapping.physicalName";
+
+/// Marks a column of texts that are times of day or intervals, for which Delta has no type.
+const TEXT_TYPE: &str = "shoal.type";
+const TEXT_TYPES: [(&str, DataType); 2] =
+    [("time", DataType::Time64(TimeUnit::Nanosecond)), ("interval", DataType::Interval(IntervalUnit::MonthDayNano))];
 
 pub(crate) const TIMESTAMP_WITHOUT_ZONE: &str = "timestamp_ntz";
 
@@ -56,6 +61,16 @@ pub fn storable_type(data_type: &DataType) -> Option<DataType> {
     DeltaType::from_arrow(data_type)?.to_arrow(ColumnMapping::None).ok()
 }
 
+/// The type of a column that keeps such values as texts, if it is one.
+pub fn type_kept_as_text(data_type: &DataType) -> Option<DataType> {
+    let [(_, time), (_, interval)] = TEXT_TYPES;
+    match data_type {
+        DataType::Time32(_) | DataType::Time64(_) => Some(time),
+        DataType::Interval(_) | DataType::Duration(_) => Some(interval),
+        _ => None,
+    }
+}
+
 impl DeltaType {
     fn from_arrow(data_type: &DataType) -> Option<Self> {
         use DataType::*;
@@ -87,8 +102,10 @@ impl DeltaType {
                 return nested(NestedType::Array { element_type, contains_null: true });
             }
             Struct(fields) if !fields.is_empty() => {
-                let field =
-                    |field| DeltaField::from_arrow(field).ok().map(|field| DeltaField { nullable: true, ..field });
+                let field = |field: &Field| {
+                    Self::from_arrow(field.data_type())?;
+                    DeltaField::from_arrow(field).ok().map(|field| DeltaField { nullable: true, ..field })
+                };
                 let fields = fields.iter().map(Arc::as_ref).map(field).collect::<Option<_>>()?;
                 return nested(NestedType::Struct { fields });
             }
@@ -200,6 +217,11 @@ impl DeltaField {
     }
 
     pub(crate) fn from_arrow(field: &Field) -> Result<Self> {
+        if let Some((name, _)) = TEXT_TYPES.iter().find(|(_, of)| of == field.data_type()) {
+            let mut text = Self::from_arrow(&field.clone().with_data_type(DataType::Utf8))?;
+            text.set_text(TEXT_TYPE, Some((*name).into()));
+            return Ok(text);
+        }
         let data_type = DeltaType::from_arrow(field.data_type()).ok_or_else(|| {
             let (name, data_type) = (field.name(), sql_type_name(field.data_type()));
             let what = format!("the column '{name}' has the type {data_type}, which a Delta table cannot hold");
@@ -220,7 +242,10 @@ impl DeltaField {
                 (self.text(PHYSICAL_NAME), id.into_iter().collect())
             }
         };
-        let field = Field::new(name.unwrap_or(&self.name), self.data_type.to_arrow(mapping)?, self.nullable);
+        let stored = self.data_type.to_arrow(mapping)?;
+        let meant =
+            TEXT_TYPES.into_iter().find(|(name, _)| stored == DataType::Utf8 && self.text(TEXT_TYPE) == Some(name));
+        let field = Field::new(name.unwrap_or(&self.name), meant.map_or(stored, |(_, of)| of), self.nullable);
         Ok(field.with_metadata(metadata))
     }
 }

@@ -98,12 +98,15 @@ pub(super) async fn declared_fields(request: &StatementRequest<'_>, columns: &De
 
 pub(super) fn storable_field(field: &Field) -> Result<Field> {
     let (name, data_type) = (field.name(), field.data_type());
-    storable_type(data_type).map(|stored| Field::new(name, stored, true)).ok_or_else(|| {
-        Error::invalid(
-            format!("the column {name} is {}, which a Delta table cannot hold", sql_type_name(data_type)),
-            format!("store it as text or as a number, for example CAST({name} AS VARCHAR)"),
-        )
-    })
+    storable_type(data_type)
+        .or_else(|| shoal_delta::type_kept_as_text(data_type))
+        .map(|stored| Field::new(name, stored, true))
+        .ok_or_else(|| {
+            Error::invalid(
+                format!("the column {name} is {}, which a Delta table cannot hold", sql_type_name(data_type)),
+                format!("store it as text or as a number, for example CAST({name} AS VARCHAR)"),
+            )
+        })
 }
 
 pub(super) fn name_is_taken(request: &StatementRequest<'_>, by: &CatalogEntry) -> Error {

@@ -1,4 +1,5 @@
-//! Gives columns the names and field ids that they have in a table's files. No value is copied.
+//! Gives columns the names and field ids that they have in a table's files. Only times of day and intervals
+//! are copied, as texts.
 
 use std::sync::Arc;
 
@@ -31,6 +32,7 @@ fn rename(values: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
             let entries = rename(&(Arc::new(entries) as ArrayRef), entry.data_type())?.as_struct().clone();
             Arc::new(MapArray::try_new(Arc::clone(entry), offsets, entries, nulls, *is_sorted)?)
         }
+        DataType::Utf8 => arrow::compute::cast(values, to)?,
         _ => Arc::clone(values),
     })
 }

@@ -196,7 +196,9 @@ fn bounds<'a>(values: impl Iterator<Item = &'a Value>, data_type: &DataType, sid
 }
 
 /// Parses bounds. Those that do not parse, and those of a type that has no range, are unknown.
+/// The bounds of intervals are those of their texts.
 fn typed(texts: &StringArray, data_type: &DataType) -> ArrayRef {
-    let parsed = has_range(data_type).then(|| cast(texts, data_type).ok()).flatten();
+    let is_ordered = has_range(data_type) && !matches!(data_type, DataType::Interval(_));
+    let parsed = is_ordered.then(|| cast(texts, data_type).ok()).flatten();
     parsed.unwrap_or_else(|| new_null_array(data_type, texts.len()))
 }
