@@ -6,7 +6,7 @@
 //! |---|---|
 //! | times | `at_time_zone`, `clock`, `date_diff`, `date_part`, `date_trunc`, `in_zone`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
 //! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split`, `text_tools` |
-//! | other scalars | `coalesce`, `decimal_*`, `flat_key`, `normalize`, `number_tools`, `only_value`, `range_key`, `row_hash`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
+//! | other scalars | `coalesce`, `decimal_*`, `flat_key`, `normalize`, `number_*`, `only_value`, `range_key`, `row_hash`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
 //! | aggregates | `avg`, `co_moments`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
 //! | `exp`, `sin` and their kin, for the whole program | `c_math` |
 //! | random values | [`volatile`] |
@@ -37,6 +37,7 @@ mod kernel;
 mod length;
 mod min_max;
 mod normalize;
+mod number_format;
 mod number_tools;
 mod only_value;
 mod patterns;

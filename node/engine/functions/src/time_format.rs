@@ -37,7 +37,13 @@ pub(crate) fn functions() -> [Arc<ScalarUDF>; 6] {
         reader("parse_timestamp", to_timestamp_type, |args, to| read(args, to, TimePattern::either, false)),
         reader("parse_date", |_| DataType::Date32, |args, to| read(args, to, TimePattern::either, false)),
         writer("strftime", |args, _| write(args, TimePattern::strftime)),
-        writer("format_time", |args, _| write(args, TimePattern::either)),
+        ScalarDefinition {
+            takes: value_and_format,
+            ..writer("format_time", |args, _| match args[0].data_type().is_numeric() {
+                true => crate::number_format::write(args),
+                false => write(args, TimePattern::either),
+            })
+        },
     ]
     .map(ScalarDefinition::into_function)
 }
@@ -54,6 +60,14 @@ fn text_and_formats(types: &[DataType]) -> DfResult<Vec<DataType>> {
             Ok([vec![first], vec![DataType::Utf8; formats.len()]].concat())
         }
         _ => plan_err!("a time is read from a text by a format, as in strptime(day, '%d.%m.%Y')"),
+    }
+}
+
+fn value_and_format(types: &[DataType]) -> DfResult<Vec<DataType>> {
+    match types {
+        [of, format] if of.is_floating() && is_text(format) => Ok(vec![DataType::Float64, DataType::Utf8]),
+        [of, format] if of.is_numeric() && is_text(format) => Ok(vec![of.clone(), DataType::Utf8]),
+        _ => time_and_format(types),
     }
 }
 

@@ -31,5 +31,5 @@ pub(super) fn desugar(call: &mut Function) {
 fn is_for_datafusion(format: &Expr) -> bool {
     let Expr::Value(value) = format else { return false };
     let Value::SingleQuotedString(format) = &value.value else { return false };
-    format.contains('%') || ["pretty", "iso8601"].contains(&format.to_lowercase().as_str())
+    format.trim_end_matches('%').contains('%') || ["pretty", "iso8601"].contains(&format.to_lowercase().as_str())
 }
