@@ -12,6 +12,7 @@ mod catalog_needs;
 mod empty_relations;
 mod expressions;
 mod functions;
+mod json_builders;
 mod lookups;
 mod output_names;
 mod patterns;

@@ -185,6 +185,7 @@ impl VisitorMut for ExpressionRewriter<'_> {
             *expr = tree::call(function, []);
         }
         take_as_documents(expr);
+        flow(super::json_builders::expand(expr))?;
         flow(functions::expand_shorthand(expr))?;
         casts::show_name_in_text(expr);
         super::time_literals::respell(expr);

@@ -17,7 +17,7 @@ use super::{JsonParser, JsonReadError};
 const SHOWN_CHARS_MAX: usize = 60;
 
 pub fn functions() -> impl Iterator<Item = Arc<ScalarUDF>> {
-    const ALL: [(JsonOperation, &str, &[&str]); 6] = [
+    const ALL: [(JsonOperation, &str, &[&str]); 7] = [
         (JsonOperation::Extract, JSON_EXTRACT, &["json_extract_path"]),
         (
             JsonOperation::ExtractText,
@@ -28,6 +28,7 @@ pub fn functions() -> impl Iterator<Item = Arc<ScalarUDF>> {
         (JsonOperation::Keys, "json_keys", &["json_object_keys"]),
         (JsonOperation::IsValid, "json_valid", &[]),
         (JsonOperation::Write, "to_json", &["row_to_json"]),
+        (JsonOperation::WriteMember, "__json_member", &[]),
     ];
     ALL.into_iter().map(|(what, name, aliases)| {
         let signature = Signature::user_defined(Volatility::Immutable);
@@ -44,6 +45,8 @@ enum JsonOperation {
     Keys,
     IsValid,
     Write,
+    /// Like `Write`, but refuses a text that may be meant as a document.
+    WriteMember,
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -88,7 +91,9 @@ impl ScalarUDFImpl for JsonFunction {
 
     fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
         Ok(match self.what {
-            JsonOperation::Extract | JsonOperation::ExtractText | JsonOperation::Write => DataType::Utf8View,
+            JsonOperation::Extract | JsonOperation::ExtractText | JsonOperation::Write | JsonOperation::WriteMember => {
+                DataType::Utf8View
+            }
             JsonOperation::Length => DataType::Int64,
             JsonOperation::Keys => DataType::List(Arc::new(Field::new_list_field(DataType::Utf8, true))),
             JsonOperation::IsValid => DataType::Boolean,
@@ -100,14 +105,15 @@ impl ScalarUDFImpl for JsonFunction {
         let rows = if constant { 1 } else { args.number_rows };
         let arrays = args.args.iter().map(|arg| arg.to_array(rows)).collect::<DfResult<Vec<_>>>()?;
         let Some(json) = arrays.first() else { return exec_err!("{} takes an argument", self.name) };
-        let texts = if json.data_type().is_string() && self.what != JsonOperation::Write {
-            cast(json, &DataType::Utf8View)?
-        } else {
-            encode_json(json)?
-        };
+        if self.what == JsonOperation::WriteMember && json.data_type().is_string() {
+            refuse_documents(cast(json, &DataType::Utf8View)?.as_string_view())?;
+        }
+        let writes = matches!(self.what, JsonOperation::Write | JsonOperation::WriteMember);
+        let texts =
+            if json.data_type().is_string() && !writes { cast(json, &DataType::Utf8View)? } else { encode_json(json)? };
         let texts = texts.as_string_view();
         let values: ArrayRef = match self.what {
-            JsonOperation::Write => Arc::new(texts.clone()),
+            JsonOperation::Write | JsonOperation::WriteMember => Arc::new(texts.clone()),
             JsonOperation::Extract | JsonOperation::ExtractText => {
                 let Some(paths) = arrays.get(1) else { return exec_err!("{} takes a path", self.name) };
                 Arc::new(extract_values(texts, paths.as_string_view(), self.what == JsonOperation::ExtractText)?)
@@ -141,6 +147,17 @@ impl ScalarUDFImpl for JsonFunction {
             false => ColumnarValue::Array(values),
         })
     }
+}
+
+fn refuse_documents(texts: &StringViewArray) -> DfResult<()> {
+    let is_document = |text: &&str| text.starts_with(['{', '[']) && JsonParser::new(text.as_bytes()).skip().is_ok();
+    texts.iter().flatten().find(is_document).map_or(Ok(()), |text| {
+        let what = format!("'{text:.SHOWN_CHARS_MAX$}' may be JSON or a text");
+        Err(shoal_arrow::error::external(shoal_types::Error::invalid(
+            what,
+            "cast it: ::json nests it, ::text quotes it",
+        )))
+    })
 }
 
 /// Encodes values of any type as JSON.
