@@ -319,6 +319,11 @@ pub trait Planning: Send + Sync {
         self.table_store()
     }
 
+    /// Whether the mesh has its writers delete the expired files of its tables.
+    fn has_auto_vacuum(&self) -> bool {
+        false
+    }
+
     /// Has the mesh call [`TableCompute::purge_expired`] for a dropped table, `after_ms` from now.
     fn schedule_purge(&self, _table: &str, _after_ms: u64) -> BoxFuture<'static, Result<()>> {
         futures::future::ready(Ok(())).boxed()

@@ -9,6 +9,7 @@ use crate::{Error, MeshId, Result};
 
 const REPAIR_DELAY: &str = "repair_delay_s";
 const SITE_REPAIR_RATE: &str = "site_repair_bytes_per_second";
+const AUTO_VACUUM: &str = "auto_vacuum";
 
 /// One version of a mesh's settings. Of two versions, the greater one holds.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -70,6 +71,17 @@ impl MeshSettings {
         }
         self.values.insert(SITE_REPAIR_RATE.into(), bytes_per_second);
         Ok(Self { generation: self.generation.saturating_add(1), ..self })
+    }
+
+    /// Whether writers delete the expired files of each table in the mesh that does not say otherwise. Off by default.
+    pub fn auto_vacuum(&self) -> bool {
+        self.values.get(AUTO_VACUUM) == Some(&1)
+    }
+
+    /// The next version, with that turned on or off.
+    pub fn with_auto_vacuum(mut self, is_on: bool) -> Self {
+        self.values.insert(AUTO_VACUUM.into(), is_on.into());
+        Self { generation: self.generation.saturating_add(1), ..self }
     }
 }
 

@@ -88,6 +88,11 @@ impl TableMetadata {
         }
     }
 
+    /// The retention of removed files, unless the table forbids to delete them unasked.
+    pub fn auto_vacuum_retention_ms(&self) -> Option<u64> {
+        self.upkeep(true).file_retention_ms
+    }
+
     /// Sets properties, in the place of those that differ in capitals.
     pub fn set_properties(&mut self, given: &BTreeMap<String, String>) -> Result<()> {
         for (key, value) in checked_properties(given)? {

@@ -65,12 +65,16 @@ pub(super) async fn keep_table(
     if catalog.is_private(&name.folder) {
         return Ok(());
     }
+    let vacuums = catalog.planning.has_auto_vacuum() && !shoal_types::is_remote_url(&name.folder);
     // A repeated statement is about to search the log for its own commit.
     if catalog.planning.is_repeated() || catalog.planning.caller().check_write(&name.folder).is_err() {
         return Ok(());
     }
     let Some(CatalogEntry::Table(table)) = catalog.entry(&name.folder).await? else { return Ok(()) };
-    let upkeep = table.snapshot.metadata.upkeep(writer == Writer::Sink);
+    let mut upkeep = table.snapshot.metadata.upkeep(writer == Writer::Sink);
+    if vacuums {
+        upkeep.file_retention_ms = table.snapshot.metadata.auto_vacuum_retention_ms();
+    }
     if upkeep == Upkeep::default() || table.snapshot.check_writable(false).is_err() {
         return Ok(());
     }

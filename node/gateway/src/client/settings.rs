@@ -22,6 +22,11 @@ impl Client {
         self.change_setting(SettingsRequest { site_repair_bytes_per_second: Some(rate), ..Default::default() }).await
     }
 
+    /// Has writers delete the expired files of all tables, or no longer.
+    pub async fn set_auto_vacuum(&self, is_on: bool) -> Result<SettingsView> {
+        self.change_setting(SettingsRequest { auto_vacuum: Some(is_on), ..Default::default() }).await
+    }
+
     async fn change_setting(&self, change: SettingsRequest) -> Result<SettingsView> {
         let request = self.request(Method::PATCH, self.url(&["settings"])).json(&change);
         self.parse(self.send(request).await?).await

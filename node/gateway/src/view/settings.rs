@@ -9,6 +9,9 @@ pub struct SettingsView {
     pub repair_delay_s: u64,
     /// What all repair between sites may move together; 0 means no limit.
     pub site_repair_bytes_per_second: u64,
+    /// Whether writers delete the expired files of all tables.
+    #[serde(default)]
+    pub auto_vacuum: bool,
 }
 
 impl From<MeshSettings> for SettingsView {
@@ -16,6 +19,7 @@ impl From<MeshSettings> for SettingsView {
         Self {
             repair_delay_s: settings.repair_delay().as_secs(),
             site_repair_bytes_per_second: settings.site_repair_rate().unwrap_or(0),
+            auto_vacuum: settings.auto_vacuum(),
         }
     }
 }

@@ -254,6 +254,10 @@ impl Planning for Tables {
         Some(Arc::new(GuardedStore { store, job: self.planned.clone(), has_written: Arc::default() }))
     }
 
+    fn has_auto_vacuum(&self) -> bool {
+        self.jobs.layout().is_some_and(|layout| self.jobs.settings_of(layout.mesh).auto_vacuum())
+    }
+
     fn schedule_purge(&self, table: &str, after_ms: u64) -> BoxFuture<'static, Result<()>> {
         let (jobs, job, table) = (self.jobs.clone(), self.planned.id, table.to_owned());
         async move { jobs.schedule_purge(job, table, after_ms).await }.boxed()

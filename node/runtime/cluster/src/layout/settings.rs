@@ -80,6 +80,17 @@ impl Layouts {
         })
     }
 
+    /// Turns [`MeshSettings::auto_vacuum`] on or off, on all live peers.
+    pub fn set_auto_vacuum(&self, is_on: bool) -> ServiceFuture<'_, Result<MeshSettings>> {
+        Box::pin(async move {
+            let layout = self.require_layout()?;
+            self.exchange_with_majority(&layout).await?;
+            self.learn_settings(self.settings_of(layout.mesh).with_auto_vacuum(is_on)).await?;
+            self.exchange_with_majority(&layout).await?;
+            Ok(self.settings_of(layout.mesh))
+        })
+    }
+
     /// A member whose release knows no settings, and removes any dead member after a minute.
     pub fn earlier_member(&self, layout: &Layout) -> Option<Arc<PeerInfo>> {
         self.members.look(|table| {

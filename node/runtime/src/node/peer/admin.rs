@@ -81,6 +81,15 @@ impl Peer {
         self.services.layouts.change_settings(None, Some(bytes_per_second)).await
     }
 
+    /// Turns [`MeshSettings::auto_vacuum`] on or off.
+    ///
+    /// # Errors
+    /// [`Error::NoQuorum`].
+    pub async fn set_auto_vacuum(&self, is_on: bool) -> Result<MeshSettings> {
+        self.check_admin("change the settings of the mesh")?;
+        self.services.layouts.set_auto_vacuum(is_on).await
+    }
+
     /// Checks whether everything is at full replication: see
     /// [`Checkup`](crate::Checkup). A quick check takes a few seconds at most and trusts
     /// the members' own counts. Dropping the stream ends it.

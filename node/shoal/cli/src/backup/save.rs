@@ -65,6 +65,7 @@ pub(crate) async fn save(
     let mut snapshot = Snapshot {
         repair_delay_s: settings.repair_delay_s,
         site_repair_bytes_per_second: settings.site_repair_bytes_per_second,
+        auto_vacuum: settings.auto_vacuum,
         ..Snapshot::default()
     };
     for record in records {

@@ -21,6 +21,7 @@ const TIME_FORMAT: &str = "%Y-%m-%dT%H-%M-%S%.3fZ";
 pub(crate) struct Snapshot {
     pub(crate) repair_delay_s: u64,
     pub(crate) site_repair_bytes_per_second: u64,
+    pub(crate) auto_vacuum: bool,
     /// What it lacks because the mesh had lost chunks of it.
     pub(crate) lost: Vec<String>,
     pub(crate) records: Vec<BackupRecord>,

@@ -2,6 +2,7 @@
 
 mod disk;
 mod findings;
+mod old_versions;
 mod relays;
 
 use clap::Args;
@@ -58,6 +59,7 @@ impl DoctorArgs {
                     Ok((status, examinations)) => {
                         findings.extend(mesh_findings(&status, &examinations));
                         findings.extend(relays::check(&client, &status).await);
+                        findings.extend(old_versions::check(&client, &status).await);
                     }
                     Err::<_, ClientError>(error) => {
                         findings.push(Finding::new("peer", Grade::Wrong, error.to_string(), error.hint()));

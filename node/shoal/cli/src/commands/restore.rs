@@ -173,6 +173,11 @@ async fn restore_settings(client: &Client, snapshot: &Snapshot) -> Result<(), Fa
     if present.site_repair_bytes_per_second == 0 && snapshot.site_repair_bytes_per_second > 0 {
         client.set_site_repair_rate(snapshot.site_repair_bytes_per_second).await?;
     }
+    if snapshot.auto_vacuum && !present.auto_vacuum {
+        say(
+            "the mesh of this backup deleted old versions of tables; to go on with that: shoal settings --auto-vacuum on",
+        );
+    }
     Ok(())
 }
 
