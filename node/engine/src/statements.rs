@@ -1,7 +1,9 @@
 //! SQL statements: one file for each kind that is more than a plain query.
 
+mod adopt_files;
 mod alter;
 mod assigned_rows;
+mod broken_views;
 mod catalog_change;
 mod change_rows;
 mod change_source;

@@ -63,6 +63,25 @@ struct RowCount {
 }
 
 impl DataFile {
+    /// A file that lay in the folder before it had a table. Its statistics are only the number of its rows.
+    pub fn existing(
+        path: String,
+        file: &StoredFile,
+        partition_values: BTreeMap<String, Option<String>>,
+        rows: u64,
+    ) -> Self {
+        Self {
+            uri: uri_of(&path),
+            path,
+            bytes: file.bytes,
+            partition_values,
+            live_rows: Some(rows),
+            statistics: Some(format!(r#"{{"numRecords":{rows}}}"#).into()),
+            modified_ms: file.modified_ms.cast_signed(),
+            deletion_vector: None,
+        }
+    }
+
     /// The value of a partition column. Writers differ in the case of its name.
     pub fn partition_value(&self, column: &str) -> Option<&str> {
         let alike = || self.partition_values.iter().find(|(name, _)| name.eq_ignore_ascii_case(column));

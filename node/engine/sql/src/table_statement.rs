@@ -163,6 +163,8 @@ pub struct CreateTable {
     pub partition_columns: Vec<String>,
     pub comment: Option<String>,
     pub properties: BTreeMap<String, String>,
+    /// Whether it says FROM FILES: the Parquet files in its folder are its rows.
+    pub adopts_files: bool,
     query: Option<Box<Query>>,
 }
 

@@ -15,6 +15,9 @@ use crate::planner::Sink;
 use crate::writer::{RowCounts, change_summary};
 
 pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -> Result<JobPlan> {
+    if create.adopts_files {
+        return Box::pin(super::adopt_files::plan(request, create)).await;
+    }
     let replaced = match (request.catalog.entry(&request.name.folder).await?, create.if_exists) {
         (Some(CatalogEntry::Table(table)), IfExists::Keep) => return request.summary(Some(table.snapshot.version)),
         (Some(CatalogEntry::Table(table)), IfExists::Replace) => Some(table.snapshot),
@@ -70,7 +73,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
     request.job(&query, Sink::Write(write.into())).await
 }
 
-fn metadata(request: &StatementRequest<'_>, create: &CreateTable, schema: &Schema) -> Result<TableMetadata> {
+pub(super) fn metadata(request: &StatementRequest<'_>, create: &CreateTable, schema: &Schema) -> Result<TableMetadata> {
     let as_declared = |name: &String| Ok(schema.field(request.column(schema, name)?).name().clone());
     let partition_columns = create.partition_columns.iter().map(as_declared).collect::<Result<_>>()?;
     let mut metadata = TableMetadata::new(&request.id, schema, partition_columns)?;

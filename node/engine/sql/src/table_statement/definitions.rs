@@ -85,11 +85,12 @@ impl StatementParser {
                 break;
             }
         }
-        let query = if self.take("AS") { Some(self.query()?) } else { None };
+        let adopts_files = columns.is_some() && self.take("FROM FILES");
+        let query = if !adopts_files && self.take("AS") { Some(self.query()?) } else { None };
         if columns.is_none() && query.is_none() {
             self.expect("AS")?;
         }
-        Ok(CreateTable { if_exists, columns, partition_columns, comment, properties, query })
+        Ok(CreateTable { if_exists, columns, partition_columns, comment, properties, adopts_files, query })
     }
 
     /// `('key' = 'value', …)`.
