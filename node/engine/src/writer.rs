@@ -25,6 +25,7 @@ mod in_place;
 mod lines;
 mod physical_names;
 mod read_partitions;
+mod returned_rows;
 mod row_rules;
 mod rule_evaluator;
 mod rules_step;
@@ -97,6 +98,8 @@ pub(crate) struct FileLayout {
     pub rows_max: Option<NonZeroU64>,
     /// Whether changed rows also go into the files of a change data feed.
     pub records_changes: bool,
+    /// Whether they are also in the answer.
+    pub returns_changes: bool,
     /// For each column of a table, the length up to which its texts get spaces.
     pub padded_lengths: Vec<Option<u32>>,
     pub tuning: FileTuning,

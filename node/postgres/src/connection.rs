@@ -43,12 +43,29 @@ pub(crate) struct Connection {
     deadline: Option<Instant>,
     /// The settings as the client knows them.
     reported: BTreeMap<&'static str, String>,
+    /// The temporary tables that end with the transaction.
+    dropped_at_commit: Vec<String>,
+    /// Whether the statement under way has `RETURNING`.
+    wants_changed_rows: bool,
 }
 
 impl Connection {
     pub(crate) fn new(wire: Wire, peer: Peer, backend: Backend) -> Self {
-        let (session, block, statements, portals, batch, deadline, reported) = Default::default();
-        Self { wire, peer, backend, session, block, statements, portals, batch, deadline, reported }
+        let (session, block, statements, portals, batch, deadline, reported, dropped_at_commit) = Default::default();
+        Self {
+            wire,
+            peer,
+            backend,
+            session,
+            block,
+            statements,
+            portals,
+            batch,
+            deadline,
+            reported,
+            dropped_at_commit,
+            wants_changed_rows: false,
+        }
     }
 
     pub(crate) async fn serve(mut self, parameters: &StartupParameters) {
@@ -63,6 +80,7 @@ impl Connection {
         self.wire.stream.keep_open();
         self.wire.replies.authenticated();
         self.session.settings = settings::at_startup(parameters)?;
+        self.enter_database(parameters).await?;
         self.wire.replies.backend_key(self.backend.pid, self.backend.secret());
         loop {
             if self.block != Block::Failed {

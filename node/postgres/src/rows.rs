@@ -63,6 +63,10 @@ impl Rows {
         Ok(Self { columns, job: first.is_some().then_some(job), ready: first.into_iter().collect(), failure: None })
     }
 
+    pub(crate) fn of_batches(columns: Vec<Column>, batches: Vec<RecordBatch>) -> Self {
+        Self { columns, ready: batches.into(), job: None, failure: None }
+    }
+
     pub(crate) fn of_column(name: &str, values: ArrayRef) -> Result<Self> {
         let batch = RecordBatch::try_from_iter([(name, values)])?;
         Ok(Self { columns: Column::all_of(&batch.schema())?, ready: [batch].into(), job: None, failure: None })

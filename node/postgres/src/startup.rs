@@ -6,7 +6,6 @@ use std::io;
 use bytes::Buf;
 use shoal_listener::ClientStream;
 use shoal_runtime::Peer;
-use shoal_sql::CATALOG;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::backends::Backends;
@@ -91,10 +90,6 @@ pub(crate) async fn admit(
 ) -> Result<Peer> {
     if wire.stream.lacks_tls() {
         return Err(PgError::new(state::INVALID_AUTHORIZATION, "this peer wants TLS").hint("say sslmode=verify-full"));
-    }
-    if let Some(name) = parameters.get("database").filter(|name| !name.is_empty() && *name != CATALOG) {
-        let error = PgError::new(state::INVALID_DATABASE, format!("database \"{name}\" does not exist"));
-        return Err(error.hint(format!("the one database is {CATALOG}; its owner is the user {OWNER}")));
     }
     let (user, connection) = (parameters.get("user").map_or("", String::as_str), wire.stream.connection().clone());
     let is_owner = |account| account == 0 || account == rustix::process::geteuid().as_raw();

@@ -1,19 +1,23 @@
 //! Splits a query into statements, and tells the kind of each. The engine parses those that it runs.
 
+mod adaptation;
 mod command;
 mod cursor;
 mod insert_values;
 mod placeholders;
+mod returning;
 mod tuning;
 
 use std::ops::Range;
 
 use shoal_sql::{TransactionControl, parse_transaction_control};
 
+pub(crate) use self::adaptation::{Adaptation, adapt};
 pub(crate) use self::command::Command;
 pub(crate) use self::cursor::{Declare, Fetch};
 pub(crate) use self::insert_values::InsertValues;
 pub(crate) use self::placeholders::{Placeholder, placeholders};
+pub(crate) use self::returning::Returning;
 use self::tuning::Tuning;
 use crate::backends::Signal;
 use crate::copy::{CopyIn, CopyOut, parse_copy};
@@ -116,7 +120,7 @@ impl StatementKind {
             "UNLISTEN" => Some(Self::Unlisten),
             "LISTEN" | "NOTIFY" => return Err(PgError::unsupported(verb, "follow a source with: shoal tail")),
             "PREPARE" | "EXECUTE" => return Err(PgError::unsupported(verb, "let the driver prepare the statement")),
-            "ANALYZE" | "CREATE" => Tuning::of(sql).map(Self::Tuning),
+            "ANALYZE" | "CREATE" | "ALTER" => Tuning::of(sql).map(Self::Tuning),
             "COPY" => parse_copy(sql, lexer)?,
             "SELECT" => signal(sql, lexer),
             _ => None,

@@ -6,6 +6,7 @@ import http.client
 import io
 import json
 import struct
+import warnings
 import zlib
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -21,6 +22,7 @@ from ._submission import Submission
 _HEAD = struct.Struct("<BI")
 _EVENT, _FRAME, _SUMMARY, _ERROR = 1, 2, 3, 4
 _SESSION_KEY = b"shoal.session"
+_WARNING_KEY = b"shoal.warning"
 
 
 class Records(io.RawIOBase):
@@ -213,7 +215,10 @@ class Batches:
         self.schema = _unique_names(self._reader.schema)
         #: The session after the statement, if that has changed it.
         self.session: str = (self.schema.metadata or {}).get(_SESSION_KEY, b"").decode()
-        if self.session:
+        warning = (self.schema.metadata or {}).get(_WARNING_KEY, b"").decode()
+        if warning:
+            warnings.warn(warning, stacklevel=2)
+        if self.session or warning:
             self.schema = self.schema.remove_metadata()
         #: Whether the caller keeps all batches.
         self.are_kept = False

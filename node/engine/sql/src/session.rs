@@ -59,6 +59,13 @@ impl Session {
     /// session is as before. A client takes it only once the statement has succeeded.
     pub const METADATA_KEY: &str = "shoal.session";
 
+    /// The key there of what the user should know about a statement that has succeeded.
+    pub const WARNING_KEY: &str = "shoal.warning";
+
+    /// With this among the client's settings, the answer of a write has a last column of this name. Each of its values
+    /// is an Arrow stream of rows that were inserted, updated or deleted.
+    pub const RETURNED_ROWS: &str = "returned_rows";
+
     /// Returns a session that has nothing but these settings.
     pub fn with_settings(settings: SessionSettings) -> Self {
         Self { settings, ..Self::default() }

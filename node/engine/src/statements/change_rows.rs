@@ -119,7 +119,7 @@ pub(super) async fn plan_checked(
     // A feed takes the rows of a removed file for deleted only in a version without change data.
     let records_changes =
         snapshot.metadata.has_change_data_feed() && (transaction.pending.is_some() || !files.rewritten.is_empty());
-    if records_changes {
+    if records_changes || request.returns_changes() {
         files.has_several_matches |= change.has_source && !files.emptied.is_empty();
         files.rewritten.append(&mut files.emptied);
     }
@@ -141,7 +141,7 @@ pub(super) async fn plan_checked(
     let partitions = request.read_partitions(search.as_ref().unwrap_or(&query)).await?.union(unmatched.partitions);
     let describe = if change.assigns { StatementRequest::table_write } else { StatementRequest::table_rewrite };
     let mut write = describe(request, &snapshot.metadata, mapping, transaction, rows_in(&files.emptied))?;
-    write.files.records_changes = records_changes;
+    (write.files.records_changes, write.files.returns_changes) = (records_changes, request.returns_changes());
     let query = split_merge::split_if_cheaper(query, &request.catalog.planner.config);
     request.job(&query, Sink::Write(write.reading(partitions).into())).await
 }

@@ -62,6 +62,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, copy: &CopyTo) -> Resul
         rows_max: None,
         physical_schema: None,
         records_changes: false,
+        returns_changes: false,
         padded_lengths: Vec::new(),
         tuning: Default::default(),
     };

@@ -124,7 +124,14 @@ impl<'a> StatementRequest<'a> {
         let is_pending_append = transaction.pending.is_some() && transaction.removed.is_empty();
         let mut write = WritePlan { rules, ..self.table_rewrite(metadata, columns, transaction, deleted)? };
         write.files.records_changes = is_pending_append && metadata.has_change_data_feed();
+        write.files.returns_changes = self.returns_changes();
         Ok(write)
+    }
+
+    /// Whether the client wants the changed rows in the answer.
+    pub(super) fn returns_changes(&self) -> bool {
+        self.catalog.with_session(|it| it.settings.of_client.contains_key(shoal_sql::Session::RETURNED_ROWS))
+            == Some(true)
     }
 
     /// Like [`Self::table_write`], for rows that the table has already. They can break no rule.
@@ -149,6 +156,7 @@ impl<'a> StatementRequest<'a> {
             names: FileNames::Unique(transaction.id.replace('-', "")),
             rows_max: None,
             records_changes: false,
+            returns_changes: false,
             padded_lengths: metadata.column_rules()?.iter().map(ColumnRules::padded_length).collect(),
             tuning: metadata.file_tuning()?,
         };

@@ -104,6 +104,7 @@ async fn plan_files(
         rows_max: write.file_rows_max,
         physical_schema: None,
         records_changes: false,
+        returns_changes: false,
         padded_lengths: Vec::new(),
         tuning: Default::default(),
     };

@@ -1,8 +1,9 @@
 //! Hands a statement about a table to its planner.
 
-use shoal_sql::{TableAction, TableStatement};
+use shoal_sql::{Dependents, TableAction, TableStatement};
 use shoal_types::{JobPlan, QuerySource, Result};
 
+use super::broken_views::warn_of_broken_views;
 use super::request::StatementRequest;
 use super::upkeep::{Writer, keep_table};
 use super::{
@@ -40,6 +41,12 @@ pub(super) async fn plan(
     if let Some(answer) = Box::pin(repeated::earlier_commit(request, &statement.action)).await? {
         return Ok(answer);
     }
+    if request.returns_changes() && catalog.live(&statement.name.folder).await?.is_some() {
+        return Err(shoal_types::Error::invalid(
+            "RETURNING is not supported for a source",
+            "read its rows with a query",
+        ));
+    }
     match &statement.action {
         TableAction::CreateTable(create) => Box::pin(create_table::plan(request, create)).await,
         TableAction::CloneTable(clone) => Box::pin(clone_table::plan(request, clone)).await,
@@ -53,12 +60,17 @@ pub(super) async fn plan(
         TableAction::AlterSource(alter) => Box::pin(create_live::add_columns(request, alter)).await,
         TableAction::Alter(alter) => Box::pin(alter::plan(request, alter)).await,
         TableAction::Rename(rename) => Box::pin(rename::plan(request, rename)).await,
-        TableAction::DropNames(drop) => Box::pin(drop_cascade::plan(request, drop)).await,
+        TableAction::DropNames(drop) => {
+            let names = [request.name].into_iter().chain(&drop.others);
+            let names = Vec::from_iter(names.filter(|_| drop.dependents == Dependents::Keep));
+            Box::pin(warn_of_broken_views(request, drop.kind, &names, drop_cascade::plan(request, drop))).await
+        }
         TableAction::Comment { column, text } => {
             Box::pin(alter::comment(request, column.as_deref(), text.as_deref())).await
         }
         TableAction::Drop { kind, if_exists, retain_ms } => {
-            Box::pin(drop::plan(request, *kind, *if_exists, *retain_ms)).await
+            let dropping = drop::plan(request, *kind, *if_exists, *retain_ms);
+            Box::pin(warn_of_broken_views(request, *kind, &[request.name], dropping)).await
         }
         TableAction::Undrop { id } => Box::pin(undrop::plan(request, id.as_deref())).await,
         TableAction::ShowDropped => Box::pin(undrop::show(request)).await,

@@ -18,6 +18,7 @@ use shoal_types::{Error, JobId, ProgramOutput, Result, wire};
 
 use super::files::{FileWriter, REST, WriteReport, WrittenFile};
 use super::folder::publish_in_folder;
+use super::returned_rows::{ReturnedRows, with_returned_rows};
 use super::{FileLayout, FileNames, WriteDestination, WritePlan, in_place};
 
 /// The files that get their names, or lose them, at the same time.
@@ -51,8 +52,9 @@ fn summary_schema() -> SchemaRef {
     schema_of("table", &["version", "inserted", "updated", "deleted"])
 }
 
-pub(super) fn answer_schema(destination: &WriteDestination) -> SchemaRef {
-    match destination {
+pub(super) fn answer_schema(write: &WritePlan) -> SchemaRef {
+    match write.destination {
+        WriteDestination::Table { .. } if write.files.returns_changes => with_returned_rows(&summary_schema()),
         WriteDestination::Table { .. } => summary_schema(),
         WriteDestination::Files { .. } | WriteDestination::Folder(_) => schema_of("file", &["rows", "bytes"]),
     }
@@ -70,7 +72,7 @@ pub(super) async fn commit(
     reports: SendableRecordBatchStream,
 ) -> DfResult<RecordBatch> {
     let is_plain = !matches!(write.destination, WriteDestination::Table { .. });
-    let (files, mut counts) = collect_files(&write.files, runner, reports, is_plain).await?;
+    let (files, mut counts, returned) = collect_files(&write.files, runner, reports, is_plain).await?;
     let store = runner.io.table_store().ok_or_else(|| external(Error::bug("a task has no store for tables")))?;
     let folder = &write.files.folder;
     match &write.destination {
@@ -98,7 +100,8 @@ pub(super) async fn commit(
             let transaction = &transaction;
             let table = TableCommit { log: DeltaLog::new(Arc::clone(&store), folder), store, transaction, counts };
             let version = table.commit(runner, &was_read, files).await.map_err(external)?;
-            change_summary(name, Some(version), counts).map_err(external)
+            let summary = change_summary(name, Some(version), counts).map_err(external)?;
+            returned.map_or(Ok(summary.clone()), |returned| returned.add_to(&summary))
         }
         WriteDestination::Files { overwrites } => {
             let answer = file_rows(write, &files)?;
@@ -130,7 +133,7 @@ fn file_rows(write: &WritePlan, files: &[WrittenFile]) -> DfResult<RecordBatch> 
     let rows = Int64Array::from_iter_values(files.iter().map(|it| it.rows.cast_signed()));
     let bytes = Int64Array::from_iter_values(files.iter().map(|it| it.file.bytes.cast_signed()));
     let columns: Vec<ArrayRef> = vec![Arc::new(names), Arc::new(rows), Arc::new(bytes)];
-    Ok(RecordBatch::try_new(answer_schema(&write.destination), columns)?)
+    Ok(RecordBatch::try_new(answer_schema(write), columns)?)
 }
 
 /// The partitions that get new files.
@@ -167,14 +170,21 @@ async fn collect_files(
     runner: &ProgramRunner,
     mut reports: SendableRecordBatchStream,
     needs_file: bool,
-) -> DfResult<(Vec<WrittenFile>, RowCounts)> {
+) -> DfResult<(Vec<WrittenFile>, RowCounts, Option<ReturnedRows>)> {
     let (mut files, mut counts) = (Vec::new(), RowCounts::default());
     let mut rest = FileWriter::new(layout, runner, REST.into())?;
+    let mut returned = layout.returns_changes.then(|| ReturnedRows::new(&rest.schema)).transpose()?;
     while let Some(batch) = reports.try_next().await? {
         for report in batch.column(0).as_binary::<i32>().iter().flatten() {
             match wire::decode(report).map_err(external)? {
                 WriteReport::File(file) => files.push(*file),
                 WriteReport::Counts(more) => counts.add(more),
+                WriteReport::Returned(bytes) => {
+                    for rows in StreamReader::try_new(bytes.as_ref(), None)? {
+                        let rows = rows?;
+                        returned.iter_mut().try_for_each(|returned| returned.push(&rows))?;
+                    }
+                }
                 WriteReport::FewRows(bytes) => {
                     for rows in StreamReader::try_new(bytes.as_ref(), None)? {
                         rest.write(&rows?).await?;
@@ -188,7 +198,7 @@ async fn collect_files(
         rest.write(&RecordBatch::new_empty(Arc::clone(&rest.schema))).await?;
     }
     files.extend(rest.finish().await?);
-    Ok((files, counts))
+    Ok((files, counts, returned))
 }
 
 pub(super) async fn publish(

@@ -54,7 +54,7 @@ impl WriteExec {
     ) -> DfResult<Self> {
         let schema = match step.as_ref() {
             WriteStep::Files(_) | WriteStep::SeparateFiles(_) | WriteStep::Keep(_) => reports_schema(),
-            WriteStep::Commit(write) => answer_schema(&write.destination),
+            WriteStep::Commit(write) => answer_schema(write),
             WriteStep::Rules(rules) => rules.output_schema()?,
         };
         let properties = Arc::new(PlanProperties::new(

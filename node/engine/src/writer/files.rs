@@ -30,6 +30,7 @@ use super::change_data::{changed_rows, with_change_type};
 use super::commit::RowCounts;
 use super::encoder::FileEncoder;
 use super::physical_names::with_physical_names;
+use super::returned_rows::ReturnedRows;
 use super::text_length::pad;
 use super::text_views::{keep_views, with_views_of};
 use super::{FileLayout, FileNames, in_place};
@@ -57,6 +58,8 @@ pub(super) enum WriteReport {
     /// Rows that are not in a file yet, as an Arrow stream.
     FewRows(Bytes),
     Counts(RowCounts),
+    /// The changed rows, as an Arrow stream.
+    Returned(Bytes),
 }
 
 /// A file that is stored and has no name yet.
@@ -79,7 +82,9 @@ pub(super) async fn write_partition(
     let mut changes = layout.records_changes.then(|| files.for_change_data());
     let (mut counts, mut few, mut few_bytes) = (RowCounts::default(), Vec::new(), 0);
     let mut has_few = may_hand_over && layout.partition_columns.is_empty();
+    let mut returned = layout.returns_changes.then(|| ReturnedRows::new(&files.schema)).transpose()?;
     while let Some(rows) = input.try_next().await? {
+        returned.iter_mut().try_for_each(|returned| returned.take_changes(&rows, layout))?;
         if let Some(changes) = &mut changes {
             let changed = changed_rows(&rows, &actions_of(&rows, layout.action)?)?;
             if changed.num_rows() > 0 {
@@ -103,6 +108,7 @@ pub(super) async fn write_partition(
         }
     }
     let mut written = vec![WriteReport::Counts(counts)];
+    written.extend(returned.map(ReturnedRows::finish).transpose()?.map(WriteReport::Returned));
     if !few.is_empty() {
         let mut stream = StreamWriter::try_new(Vec::new(), &files.schema)?;
         few.iter().try_for_each(|rows| stream.write(rows))?;

@@ -43,6 +43,9 @@ impl Connection {
         self.check_not_failed(&statement.kind)?;
         let columns = match (&statement.kind, statement.promised.get()) {
             (_, Some(promised)) => return Ok(Some(promised.clone())),
+            _ if let Some(returning) = &statement.adaptation.returning => {
+                self.columns_of(&returning.description, &Vec::new()).await?
+            }
             (StatementKind::Query, _) => self.columns_of(&statement.sql, &stand_ins(typed)).await?,
             (StatementKind::Show, _) => self.query(&statement.sql, &stand_ins(typed)).await?.columns,
             (other, _) => match self.known_columns(other) {
@@ -57,6 +60,9 @@ impl Connection {
     pub(super) async fn describe_portal(&mut self, portal: &mut Portal) -> Result<Option<Vec<Column>>> {
         let statement = portal.statement.clone();
         self.check_not_failed(&statement.kind)?;
+        if let Some(returning) = &statement.adaptation.returning {
+            return self.columns_of(&returning.description, &Vec::new()).await.map(Some);
+        }
         if !matches!(statement.kind, StatementKind::Query | StatementKind::Show) {
             return Ok(self.known_columns(&statement.kind));
         }

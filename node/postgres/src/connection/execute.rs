@@ -13,7 +13,7 @@ use crate::encode::{Formats, cast};
 use crate::error::{PgError, Result, state};
 use crate::replies::Reply;
 use crate::rows::Rows;
-use crate::statement::{Declare, Fetch, StatementKind};
+use crate::statement::{Command, Declare, Fetch, Returning, StatementKind};
 
 /// The one column of EXPLAIN.
 pub(super) const PLAN_COLUMN: &str = "QUERY PLAN";
@@ -43,13 +43,37 @@ impl Connection {
                     (count, _) => format!("SELECT {count}"),
                 }
             }
+            StatementKind::Command(command) if let Some(returning) = &statement.adaptation.returning => {
+                if !has_run {
+                    portal.rows = Some(
+                        Box::pin(self.changed_rows((&statement, &portal.values), command, returning, is_last)).await?,
+                    );
+                }
+                let formats = portal.formats.clone();
+                let count = self
+                    .send_rows(
+                        portal
+                            .rows
+                            .as_mut()
+                            .ok_or_else(|| PgError::new(state::WRONG_STATE, "the portal has failed"))?,
+                        &formats,
+                        rows_max,
+                    )
+                    .await?;
+                if count == rows_max {
+                    self.wire.replies.push(Reply::PortalSuspended);
+                    return Ok(());
+                }
+                command.tag_with(count as i64)
+            }
             _ if has_run => return Err(PgError::new(state::WRONG_STATE, "the portal has run already")),
             StatementKind::Command(command) => {
                 self.begin_implicitly(is_last).await?;
                 let answer = self.command(&statement.sql, &portal.values).await?;
-                if let Some(warning) = command.warning(&statement.sql.text) {
+                for warning in command.warning(&statement.sql.text).into_iter().chain(statement.adaptation.warning) {
                     self.wire.replies.warning(state::WARNING, warning);
                 }
+                self.dropped_at_commit.extend(statement.adaptation.dropped_at_commit.clone());
                 command.tag(&answer)
             }
             StatementKind::Transaction(control) => self.control(control, &statement.sql, is_last).await?.into(),
@@ -108,6 +132,32 @@ impl Connection {
             rows.conform_to(told, !portal.values.is_empty())?;
         }
         Ok(portal.rows.insert(rows))
+    }
+
+    /// Runs a write with `RETURNING`.
+    async fn changed_rows(
+        &mut self,
+        (statement, values): (&Prepared, &Values),
+        command: &Command,
+        returning: &Returning,
+        is_last: bool,
+    ) -> Result<Rows> {
+        let columns = self.columns_of(&returning.description, &Vec::new()).await?;
+        self.begin_implicitly(is_last).await?;
+        self.wants_changed_rows = true;
+        let answer = self.command(&statement.sql, values).await;
+        self.wants_changed_rows = false;
+        let answer = answer?;
+        let rows = returning.rows(&answer)?;
+        if rows.iter().map(|rows| rows.num_rows() as i64).sum::<i64>() != command.count(&answer) {
+            let lost = shoal_types::Error::invalid("the statement is done, but its rows were lost with a peer", "");
+            return Err(shoal_types::Error::unknown_outcome(lost, "").into());
+        }
+        let mut rows = Rows::of_batches(columns, rows);
+        if let Some(told) = statement.promised.get() {
+            rows.conform_to(told, false)?;
+        }
+        Ok(rows)
     }
 
     async fn declare(&mut self, declare: &Declare, values: &Values, is_last: bool) -> Result<String> {

@@ -41,6 +41,10 @@ impl Connection {
         };
         outcome.map_err(|error| PgError::from(error).located(sql))?;
         job.update(&mut self.session)?;
+        self.session.settings.of_client.remove(Session::RETURNED_ROWS);
+        if let Some(warning) = job.schema()?.metadata().get(Session::WARNING_KEY) {
+            self.wire.replies.warning(state::WARNING, warning);
+        }
         Ok(answer)
     }
 
@@ -52,6 +56,10 @@ impl Connection {
         match sql.text.to_ascii_lowercase().contains("backend_pid") {
             true => settings.insert("backend_pid".into(), self.backend.pid.to_string()),
             false => settings.remove("backend_pid"),
+        };
+        match self.wants_changed_rows {
+            true => settings.insert(Session::RETURNED_ROWS.into(), "on".into()),
+            false => settings.remove(Session::RETURNED_ROWS),
         };
         Ok(session.source(&sql.text, params(values).as_deref())?)
     }

@@ -9,7 +9,7 @@ use super::Connection;
 use crate::encode::Formats;
 use crate::error::{PgError, Result, state};
 use crate::rows::{Column, Rows};
-use crate::statement::{InsertValues, Placeholder, Sql, StatementKind, placeholders};
+use crate::statement::{Adaptation, InsertValues, Placeholder, Sql, StatementKind, adapt, placeholders};
 
 /// The most prepared statements, and portals, of a connection.
 const STATEMENTS_MAX: usize = 10_000;
@@ -33,6 +33,7 @@ pub(super) fn params(values: &Values) -> Option<Box<RawValue>> {
 pub(super) struct Prepared {
     pub sql: Sql,
     pub kind: StatementKind,
+    pub adaptation: Adaptation,
     pub placeholders: Vec<Placeholder>,
     pub insert: Option<InsertValues>,
     /// The same placeholders, once all have a type.
@@ -45,10 +46,12 @@ pub(super) struct Prepared {
 
 impl Prepared {
     pub(super) fn new(sql: Sql, declared: &[u32]) -> Result<Arc<Self>> {
+        let (sql, adaptation) = adapt(sql)?;
         let (kind, placeholders) = (StatementKind::of(&sql)?, placeholders(&sql.text, declared)?);
-        let insert = (!placeholders.is_empty()).then(|| InsertValues::of(&sql.text)).flatten();
+        let insert =
+            (!placeholders.is_empty() && adaptation.returning.is_none()).then(|| InsertValues::of(&sql.text)).flatten();
         let (typed, promised, last_told) = Default::default();
-        Ok(Arc::new(Self { sql, kind, placeholders, insert, typed, promised, last_told }))
+        Ok(Arc::new(Self { sql, kind, adaptation, placeholders, insert, typed, promised, last_told }))
     }
 
     /// The part of the statement that the engine plans.

@@ -1,10 +1,11 @@
 //! Applies a connection's startup settings, and reports settings to the client.
 
-use shoal_sql::{SessionSettings, SqlDialect};
+use shoal_sql::{CATALOG, SessionSettings, SqlDialect, quoted_name, quoted_text};
 
 use super::Connection;
-use crate::error::{PgError, Result};
+use crate::error::{PgError, Result, state};
 use crate::startup::{OWNER, StartupParameters};
+use crate::statement::Sql;
 
 /// The settings of which a client learns each change.
 const REPORTED: [&str; 12] = [
@@ -25,7 +26,7 @@ const REPORTED: [&str; 12] = [
 pub(super) fn at_startup(parameters: &StartupParameters) -> Result<SessionSettings> {
     let mut settings = SessionSettings::default();
     settings.dialect = SqlDialect::Postgres;
-    settings.set("search_path", "public")?;
+    settings.set("search_path", &other_database(parameters).map_or("public".into(), |name| quoted_name(name)))?;
     settings.set_initial("default_transaction_isolation", "read committed")?;
     // A backslash keeps a space within a value, and no value has a zero byte.
     let options = parameters.get("options").map(|options| options.replace("\\ ", "\0")).unwrap_or_default();
@@ -42,7 +43,22 @@ pub(super) fn at_startup(parameters: &StartupParameters) -> Result<SessionSettin
     Ok(settings)
 }
 
+fn other_database(parameters: &StartupParameters) -> Option<&String> {
+    parameters.get("database").filter(|name| !name.is_empty() && *name != CATALOG)
+}
+
 impl Connection {
+    /// Any database but Shoal's own is the schema of that name.
+    pub(super) async fn enter_database(&mut self, parameters: &StartupParameters) -> Result<()> {
+        let Some(name) = other_database(parameters) else { return Ok(()) };
+        let schema = Sql::own(format!("SELECT 1 FROM pg_namespace WHERE nspname = {}", quoted_text(name)));
+        if self.query(&schema, &Vec::new()).await?.next(1).await?.is_some() {
+            return Ok(());
+        }
+        let error = PgError::new(state::INVALID_DATABASE, format!("database \"{name}\" does not exist"));
+        Err(error.hint(format!("the database is {CATALOG}, or the name of a schema; its owner is the user {OWNER}")))
+    }
+
     pub(super) fn user(&self) -> String {
         self.peer.caller().key().map_or_else(|| OWNER.to_owned(), |key| key.name.to_string())
     }

@@ -95,6 +95,10 @@ impl Connection {
             return Ok(());
         }
         self.portals.retain(|_, portal| portal.is_held);
+        for name in std::mem::take(&mut self.dropped_at_commit) {
+            let schema = if name.contains('.') && !name.starts_with('"') { "" } else { "pg_temp." };
+            run_to_end(&self.peer, &mut self.session, &format!("DROP TABLE IF EXISTS {schema}{name} CASCADE")).await?;
+        }
         if has_files(&self.session) {
             return run_to_end(&self.peer, &mut self.session, "COMMIT").await;
         }
@@ -105,6 +109,7 @@ impl Connection {
     pub(super) async fn abort_transaction(&mut self) {
         if self.block == Block::Implicit {
             self.portals.retain(|_, portal| portal.is_held);
+            self.dropped_at_commit.clear();
             roll_back(&self.peer, &mut self.session).await;
         } else {
             self.block = Block::Failed;

@@ -52,9 +52,16 @@ impl Command {
     }
 
     pub(crate) fn tag(&self, answer: &[RecordBatch]) -> String {
-        let columns = answer.iter().flat_map(|batch| self.counts.iter().filter_map(|name| batch.column_by_name(name)));
-        let count: i64 = columns.filter_map(|column| column.as_primitive_opt::<Int64Type>()).flatten().flatten().sum();
+        self.tag_with(self.count(answer))
+    }
+
+    pub(crate) fn tag_with(&self, count: i64) -> String {
         if self.counts.is_empty() { self.name.clone() } else { format!("{} {count}", self.name) }
+    }
+
+    pub(crate) fn count(&self, answer: &[RecordBatch]) -> i64 {
+        let columns = answer.iter().flat_map(|batch| self.counts.iter().filter_map(|name| batch.column_by_name(name)));
+        columns.filter_map(|column| column.as_primitive_opt::<Int64Type>()).flatten().flatten().sum()
     }
 
     /// Tells of a column that keeps fewer digits than it would in PostgreSQL.

@@ -191,7 +191,10 @@ impl StatementParser {
             );
         }
         if self.take("RETURNING") {
-            return refuse("RETURNING is not supported", "the statement answers with the numbers of its rows");
+            return refuse(
+                "RETURNING is not supported",
+                "a Postgres connection has it; here the statement answers with the numbers of its rows",
+            );
         }
         let mut is_ended = false;
         while self.inner.consume_token(&Token::SemiColon) {

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use arrow::array::{RecordBatch, RecordBatchOptions};
 use arrow::datatypes::{Schema, SchemaRef};
 use shoal_cli::failure::Failure;
+use shoal_cli::interrupt::say;
 use shoal_engine::{ScriptStatement, SqlSession};
 use shoal_gateway::view::EventView;
 use shoal_types::Error;
@@ -69,6 +70,9 @@ impl<'a, R> SessionReader<'a, R> {
 
 impl<R: Receiver> Receiver for SessionReader<'_, R> {
     fn begin(&mut self, schema: &SchemaRef) -> Result<(), Failure> {
+        if let Some(warning) = schema.metadata().get(SqlSession::WARNING_KEY) {
+            say(format_args!("warning: {warning}"));
+        }
         self.next = SqlSession::of_answer(schema)?.map(|next| (next, Arc::new(Schema::new(schema.fields().clone()))));
         self.receiver.begin(self.next.as_ref().map_or(schema, |(_, plain)| plain))
     }

@@ -4,7 +4,7 @@
 //! table of it, so that the statement means what it means for a stored table.
 //!
 //! Rows that a rollback may bring back are never changed: the first change after BEGIN or a savepoint goes to a new
-//! table. As the transaction creates that, it does not count as the one existing table that it may change.
+//! table. As the transaction creates that, it does not count as an existing table that it may change.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
