@@ -56,7 +56,7 @@ impl PlanRunner {
             }
             Command::Set { key, value } => return self.set(key, value).map(CommandOutcome::Rows),
             Command::Reset { key: Some(key) } => session.state().config.unset(&key),
-            Command::Reset { key: None } => session.state().config = Default::default(),
+            Command::Reset { key: None } => session.reset_settings(),
             Command::Explain { input } => {
                 let text = self.explain(&self.query(plan, input, None).await?).await?;
                 return CatalogListing::of_one_row().text("plan", [text]).table().map(CommandOutcome::Rows);

@@ -4,6 +4,7 @@
 //! here, before it becomes a job.
 
 mod change_feed;
+mod convert;
 mod create;
 mod expand;
 mod json_rows;
@@ -24,6 +25,7 @@ use shoal_spark_resolver::plain_path;
 use shoal_types::{Error, RequestId, Result, shown_url};
 
 pub(crate) use self::settings::is_delta_setting;
+pub(crate) use self::writes::OVERWRITE_MODE;
 use crate::answer::LocalTable;
 use crate::catalog::not_found;
 use crate::runner::PlanRunner;
@@ -81,6 +83,7 @@ impl PlanRunner {
             Clone { source, version, mode, has_rows } => {
                 self.clone_table((&table, mode), (&source, version), has_rows, request).await
             }
+            Convert { partition_by } => Box::pin(self.convert_to_delta(&table, partition_by, request)).await,
             History { limit } => self.history(&table, limit).await,
             Detail => self.detail(&table).await,
             DescribeExtended => self.describe_extended(&table).await,

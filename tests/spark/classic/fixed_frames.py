@@ -3,6 +3,8 @@
 # mypy: allow-untyped-defs, allow-untyped-calls
 import os
 
+import pyarrow as pa
+import pyarrow.parquet as pq
 import pytest
 
 os.makedirs("out")
@@ -12,6 +14,7 @@ with open("out/report.txt", "w") as report:
 os.chdir("project")
 
 from pyspark.sql import SparkSession, functions as F  # noqa: I001
+from delta import DeltaTable
 
 spark = SparkSession.builder.master("local[2]").getOrCreate()
 
@@ -62,4 +65,44 @@ monday = [name for name in spark.read.format("delta").load("days").inputFiles() 
 days.where("n = 3").write.format("delta").mode("overwrite").option("replaceWhere", "n >= 3").save("days")
 assert set(monday) < set(spark.read.format("delta").load("days").inputFiles())
 assert rows(spark.read.format("delta").load("days")) == rows(days)
+
+spark.conf.set("spark.sql.sources.partitionOverwriteMode", "static")
+spark.sql("TRUNCATE TABLE sales")
+assert rows(spark.table("sales")) == []
+for name, place in ("own", ""), ("own_outside", "COMMENT 'daily values' LOCATION 'lake/own'"):
+    options = "OPTIONS (partitionOverwriteMode 'dynamic') PARTITIONED BY (day)"
+    spark.sql(f"-- nightly\nCREATE TABLE {name} (n INT, day STRING) USING parquet {options} {place}")
+    spark.sql(f"INSERT INTO {name} VALUES (1, 'mon'), (2, 'tue')")
+    spark.sql(f"INSERT OVERWRITE {name} PARTITION (day) SELECT 9, 'tue'")
+    assert rows(spark.table(name)) == [(1, "mon"), (9, "tue")]
+for clause, refusal in ("day = 2026-01-05", "PARSE_SYNTAX_ERROR"), ("n = 1", "NON_PARTITION_COLUMN"):
+    with pytest.raises(Exception, match=refusal):
+        spark.sql(f"INSERT OVERWRITE own PARTITION ({clause}) SELECT 5")
+assert rows(spark.sql("SELECT delta.`n` FROM (SELECT 1 AS n) delta")) == [(1,)]
+assert len(rows(spark.sql("DESCRIBE HISTORY 'days'").select("version"))) == 2
+
+converted = DeltaTable.convertToDelta(spark, "parquet.`lake/own`", "day STRING")
+converted.delete("day = 'mon'")
+assert rows(converted.toDF()) == [(9, "tue")]
+spark.sql("CONVERT TO DELTA outside")
+assert rows(spark.sql("DELETE FROM outside WHERE n = 9")) == [(1,)]
+with pytest.raises(Exception, match="DELTA_VIOLATE_CONSTRAINT"):
+    spark.sql("ALTER TABLE outside ADD CONSTRAINT small CHECK (n < 5)")
+    spark.sql("INSERT INTO outside VALUES (7, 'wed')")
+
+spark.conf.set("spark.sql.session.timeZone", "UTC")
+names = ["n"]
+hour, unique = spark.sql("SELECT hour(timestamp_seconds(0)) AS h"), days.withColumn("n", F.lit(1)).dropDuplicates(names)
+names.append("day")
+spark.sql("SET TIME ZONE 'Asia/Tokyo'")
+assert rows(hour.withColumn("now", F.expr("hour(timestamp_seconds(0))"))) == [(0, 9)] and unique.count() == 1
+spark.sql("RESET")
+earlier[0].createOrReplaceTempView("earlier")
+assert rows(spark.table("earlier")) == [("staging",)]
+
+old = {"org.apache.spark.version": "2.4.8"}
+pq.write_table(pa.table({"n": [1], "since": pa.array([-719164], pa.date32())}, metadata=old), "old.parquet")
+assert rows(spark.read.parquet("old.parquet").select("n")) == [(1,)]
+with pytest.raises(Exception, match="old calendar"):
+    spark.read.parquet("old.parquet").selectExpr("string(since)").collect()
 print("fixed")

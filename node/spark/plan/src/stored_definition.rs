@@ -65,6 +65,9 @@ pub struct ExternalTable {
     /// Whether it was declared in the way of Hive.
     #[serde(default)]
     pub is_hive: bool,
+    /// The option `partitionOverwriteMode` with which it was created.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub overwrite_mode: Option<String>,
 }
 
 impl ExternalTable {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Expression, FormatOptions, Literal, RelationId, RelationKind, SaveMode};
+use crate::{Expression, FormatOptions, Literal, RelationId, RelationKind, SaveMode, StructField};
 
 /// The options of a [`Write`](crate::Write) that statements give. Their capitals tell them from a client's.
 pub mod table_option {
@@ -32,6 +32,14 @@ pub enum TableAddress {
 }
 
 impl TableAddress {
+    /// Like [`TableAddress::of`], where ``parquet.`a/path` `` is a path too.
+    pub fn of_parquet(name: Vec<String>) -> Self {
+        match &name[..] {
+            [format, path] if format.eq_ignore_ascii_case("parquet") => Self::Path(path.clone()),
+            _ => Self::of(name),
+        }
+    }
+
     /// Takes ``delta.`a/path` `` for a path.
     pub fn of(name: Vec<String>) -> Self {
         let is_path = |text: &str| text.contains(|letter: char| !letter.is_alphanumeric() && letter != '_');
@@ -72,6 +80,10 @@ pub enum TableCommand {
         version: FormatOptions,
         mode: SaveMode,
         has_rows: bool,
+    },
+    /// `CONVERT TO DELTA`. A path stands for the Parquet files there.
+    Convert {
+        partition_by: Vec<StructField>,
     },
     History {
         limit: Option<u64>,

@@ -90,7 +90,10 @@ impl PlanDecoder<'_> {
         let (mode, must_exist) = match it.mode {
             1 => (SaveMode::ErrorIfExists, false),
             2 if self.expression(it.overwrite_condition)? != Literal::Boolean(true).into() => {
-                return Err(unsupported("overwrite with a condition", "use overwritePartitions"));
+                return Err(unsupported(
+                    "overwrite with a condition",
+                    "use df.write.mode(\"overwrite\") with the option replaceWhere",
+                ));
             }
             2 | 5 => (SaveMode::Overwrite, true),
             3 => (SaveMode::OverwritePartitions, true),

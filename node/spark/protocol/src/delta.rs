@@ -41,8 +41,17 @@ impl PlanDecoder<'_> {
                 let z_order = it.zorder_columns.iter().map(|name| parse_name(name)).collect::<Result<_>>()?;
                 return command(it.table, TableCommand::Optimize { conditions, z_order });
             }
-            Kind::ConvertToDelta(_) => {
-                return Err(unsupported("convertToDelta", "read the files, and write them as delta to another path"));
+            Kind::ConvertToDelta(it) => {
+                let partition_by = match (it.partition_schema_string, it.partition_schema_struct) {
+                    (Some(text), _) => shoal_spark_sql::parse_schema(&text)?,
+                    (None, Some(fields)) => crate::data_type::decode_schema(fields)?,
+                    (None, None) => Vec::new(),
+                };
+                let table = TableAddress::of_parquet(parse_name(&it.identifier)?);
+                return Ok(Statement::Command(Command::Table {
+                    table,
+                    command: TableCommand::Convert { partition_by },
+                }));
             }
         };
         self.plan.add(kind).map(Statement::Query)

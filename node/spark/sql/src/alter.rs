@@ -70,7 +70,7 @@ impl SqlParser<'_> {
         if self.sees(".") { Err(unsupported("ALTER TABLE of a field within a column", "")) } else { Ok(name) }
     }
 
-    fn last_column(&mut self) -> Result<StructField> {
+    pub(crate) fn last_column(&mut self) -> Result<StructField> {
         let column = self.column()?;
         let place = self.eat_any(&["FIRST", "AFTER"]);
         place.map_or(Ok(column), |word| Err(unsupported(format!("{word} in ADD COLUMNS"), "new columns come last")))

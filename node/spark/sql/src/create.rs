@@ -191,6 +191,11 @@ impl SqlParser<'_> {
         };
         let keys = self.after("PARTITION", |parser| parser.bracketed_list(key))?;
         let partition: Vec<(String, Expression)> = keys.into_iter().flatten().flatten().collect();
+        let is_computed = |value: &Expression| matches!(value, Expression::Function { name, arguments, .. } if ["-", "/"].contains(&name.as_str()) && arguments.len() == 2);
+        if let Some((column, _)) = partition.iter().find(|(_, value)| is_computed(value)) {
+            let what = format!("The partition `{column}` needs a constant. Write a date in quotes, as '2026-01-05'.");
+            return Err(self.error("PARSE_SYNTAX_ERROR", &what));
+        }
         if let Some(clause) = self.eat_any(&["IF NOT EXISTS", "WITH ("]) {
             return Err(unsupported(format!("INSERT with {clause}"), ""));
         }

@@ -16,6 +16,12 @@ impl SqlParser<'_> {
             "LOAD" if self.eat("DATA") => self.load_data()?,
             "ALTER" if self.eat("VIEW") => return self.alter_view().map(Some),
             "ALTER" | "TRUNCATE" => return self.deleted_partitions(verb == "TRUNCATE"),
+            "CONVERT" if self.eat("TO DELTA") => {
+                let table = TableAddress::of_parquet(self.name()?);
+                self.eat("NO STATISTICS");
+                let partition_by = self.after("PARTITIONED BY", |parser| parser.column_list(Self::last_column))?;
+                (table, TableCommand::Convert { partition_by: partition_by.unwrap_or_default() })
+            }
             "VACUUM" => (self.address()?, self.vacuum()?),
             "RESTORE" => {
                 self.eat("TABLE");

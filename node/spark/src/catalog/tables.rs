@@ -14,6 +14,7 @@ use crate::answer::LocalTable;
 use crate::runner::PlanRunner;
 use crate::schema_text::comment;
 use crate::session::{GLOBAL_DATABASE, ViewName};
+use crate::tables::OVERWRITE_MODE;
 
 const NOT_FOUND: &str = "TABLE_OR_VIEW_NOT_FOUND";
 
@@ -161,7 +162,7 @@ impl PlanRunner {
             let what = "TRUNCATE TABLE is not allowed on the plain files of an external table.";
             return Err(spark_error("UNSUPPORTED_FEATURE.TABLE_OPERATION", what));
         }
-        query.settings.overwrites_partitions = false;
+        query.write.iter_mut().for_each(|write| _ = write.options.insert(OVERWRITE_MODE.into(), "static".into()));
         self.run(&query, Some(request)).await?.collect().await.map(drop)
     }
 

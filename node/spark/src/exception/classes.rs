@@ -17,6 +17,8 @@ pub(super) enum Exception {
     Runtime,
     Python,
     Streaming,
+    Concurrent,
+    Invariant,
     Spark,
 }
 
@@ -39,7 +41,11 @@ const CLASSES: &[(&str, Exception, &str)] = &[
     ("DATETIME_FIELD_OUT_OF_BOUNDS", DateTime, "22023"),
     ("DATETIME_OVERFLOW", Arithmetic, "22008"),
     ("DECIMAL_PRECISION_EXCEEDS_MAX_PRECISION", Arithmetic, "22003"),
+    ("DELTA_CONCURRENT_APPEND", Concurrent, "2D521"),
+    ("DELTA_EXCEED_CHAR_VARCHAR_LIMIT", Invariant, "22001"),
+    ("DELTA_NOT_NULL_CONSTRAINT_VIOLATED", Invariant, "23502"),
     ("DELTA_VACUUM_RETENTION_PERIOD_TOO_SHORT", IllegalArgument, "22003"),
+    ("DELTA_VIOLATE_CONSTRAINT_WITH_VALUES", Invariant, "23001"),
     ("DIVIDE_BY_ZERO", Arithmetic, "22012"),
     ("DUPLICATED_CTE_NAMES", Parse, "42602"),
     ("DUPLICATED_MAP_KEY", Runtime, "23505"),
@@ -128,6 +134,15 @@ impl Exception {
             Runtime => &["org.apache.spark.SparkRuntimeException"],
             Python => &["org.apache.spark.api.python.PythonException", "org.apache.spark.SparkException"],
             Streaming => &["org.apache.spark.sql.streaming.StreamingQueryException"],
+            Concurrent => &[
+                "io.delta.exceptions.ConcurrentAppendException",
+                "io.delta.exceptions.DeltaConcurrentModificationException",
+                "org.apache.spark.SparkException",
+            ],
+            Invariant => &[
+                "org.apache.spark.sql.delta.schema.DeltaInvariantViolationException",
+                "org.apache.spark.SparkRuntimeException",
+            ],
             Spark => &["org.apache.spark.SparkException"],
         }
     }
@@ -157,6 +172,10 @@ pub(super) fn of_engine_error(error: &Error, text: &str) -> Option<&'static str>
         Error::Invalid { .. } if code == Some(ErrorCode::SeveralMatches) => {
             "DELTA_MULTIPLE_SOURCE_ROW_MATCHING_TARGET_ROW_IN_MERGE"
         }
+        Error::Invalid { .. } if code == Some(ErrorCode::NullViolation) => "DELTA_NOT_NULL_CONSTRAINT_VIOLATED",
+        Error::Invalid { .. } if code == Some(ErrorCode::CheckViolation) => "DELTA_VIOLATE_CONSTRAINT_WITH_VALUES",
+        Error::Invalid { .. } if code == Some(ErrorCode::TooLong) => "DELTA_EXCEED_CHAR_VARCHAR_LIMIT",
+        Error::Conflict { .. } if !error.is_in_doubt() => "DELTA_CONCURRENT_APPEND",
         Error::NotFound { .. } if code == Some(ErrorCode::UndefinedSchema) => "SCHEMA_NOT_FOUND",
         Error::NotFound { .. } if code == Some(ErrorCode::UndefinedTable) && !text.contains('\'') => {
             "TABLE_OR_VIEW_NOT_FOUND"

@@ -15,6 +15,11 @@ const FORMER_DATABASES: &str = "shoal.frames.formerDatabases";
 const SEED: &str = "shoal.frames.seed";
 
 impl Session {
+    /// `RESET` keeps what DataFrames were made with.
+    pub(crate) fn reset_settings(&self) {
+        self.state().config.0.retain(|key, _| [FORMER_DATABASES, SEED].contains(&key.as_str()));
+    }
+
     /// The database that was current when a DataFrame was made, if another has been since.
     pub(super) fn former_database(&self, frame: i64) -> Option<String> {
         let changes: Vec<(i64, String)> = serde_json::from_str(self.state().config.given(FORMER_DATABASES)?).ok()?;

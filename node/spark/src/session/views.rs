@@ -116,12 +116,15 @@ impl Session {
 
     /// A view keeps its tables when the current database changes.
     pub(crate) fn qualify_tables(&self, plan: &mut Plan, database: &str) {
-        for (_, relation) in plan.relations_mut() {
+        let tables = plan.relations().filter(|(_, it)| matches!(it.kind, RelationKind::Table { .. }));
+        let former = |(id, _)| Some((id, self.former_database(plan.client_id_of(id)?)?));
+        let former: BTreeMap<_, _> = tables.filter_map(former).collect();
+        for (id, relation) in plan.relations_mut() {
             if let RelationKind::Table { name, .. } = &mut relation.kind
                 && name.len() == 1
                 && !self.is_view(name)
             {
-                name.insert(0, database.into());
+                name.insert(0, former.get(&id).map_or(database, String::as_str).into());
             }
         }
     }

@@ -113,6 +113,7 @@ impl PlanRunner {
                     "say USING delta",
                 ));
             }
+            table.overwrite_mode = write.options.get(super::OVERWRITE_MODE).map(|mode| mode.to_lowercase());
             table.options.clone_from(&write.options);
             let is_of_writer =
                 |key: &str| ["codec", "maxrecordsperfile", "overwriteschema", "partitionoverwritemode"].contains(&key);

@@ -19,7 +19,10 @@ use crate::runner::PlanRunner;
 /// The option by which the resolver takes another folder for a name.
 pub(super) const PATH: &str = "path";
 
-const OVERWRITE_MODE: &str = "partitionoverwritemode";
+pub(crate) const OVERWRITE_MODE: &str = "partitionoverwritemode";
+
+/// The property in which a table of Spark's own formats keeps that option.
+const OWN_OVERWRITE_MODE: &str = "spark.sql.sources.partitionOverwriteMode";
 
 impl PlanRunner {
     /// Runs a write. A change of rows answers with their counts.
@@ -111,11 +114,9 @@ impl PlanRunner {
                 {
                     return Err(other_location(&folder));
                 }
-                if let StoredEntry::Delta(table) = &entry {
-                    let (properties, keys) = (&table["configuration"], table["partitionColumns"].as_array());
-                    let is_hive = !properties[HIVE_PROPERTY].is_null() || properties[PROVIDER] == ExternalTable::HIVE;
-                    set_overwrite_mode(write, keys.map_or(0, Vec::len), is_hive);
-                }
+                let is_new = replaces || matches!(entry, StoredEntry::Missing);
+                let own_mode = write.options.get(OVERWRITE_MODE).filter(|_| is_new).map(|mode| mode.to_lowercase());
+                set_overwrite_mode(write, &entry);
                 if matches!(entry, StoredEntry::Delta(it) if it["configuration"][PROVIDER].is_null() && !replaces) {
                     write.format.get_or_insert_with(|| "delta".into());
                 }
@@ -125,6 +126,7 @@ impl PlanRunner {
                         let value = write.options.remove(key);
                         write.options.extend(value.map(|value| (format!("{PROPERTY}{key}"), value)));
                     }
+                    write.options.extend(own_mode.map(|mode| (format!("{PROPERTY}{OWN_OVERWRITE_MODE}"), mode)));
                     write.options.insert(format!("{PROPERTY}{PROVIDER}"), format);
                     write.format = Some("parquet".into());
                 }
@@ -139,6 +141,9 @@ impl PlanRunner {
             return Err(spark_error("INVALID_OPTIONS", what));
         }
         if location.is_delta() {
+            if is_insert_overwrite(write) {
+                set_overwrite_mode(write, &self.entry(&location.path).await?);
+            }
             write.options.insert(PATH.into(), location.path);
             return Ok(None);
         }
@@ -157,7 +162,11 @@ impl PlanRunner {
         write: &mut Write,
         table: ExternalTable,
     ) -> Result<RelationId> {
-        let (schema, settings) = (table.schema.clone().unwrap_or_default(), self.session.settings());
+        let (schema, mut settings) = (table.schema.clone().unwrap_or_default(), self.session.settings());
+        if let Some(mode) = table.overwrite_mode.clone().filter(|_| is_insert_overwrite(write)) {
+            settings.overwrites_partitions = mode == "dynamic";
+            write.options.insert(OVERWRITE_MODE.into(), mode);
+        }
         let given = self.fields(&self.query(plan.clone(), input, None).await?).await?;
         let mut names: Vec<_> = given.into_iter().map(|field| field.name).collect();
         let mut needed = schema.len();
@@ -243,12 +252,23 @@ impl PlanRunner {
 
 /// Gives an `INSERT OVERWRITE` the mode that its table and its clause decide, whatever the session says. A partition
 /// that is named in full is replaced even by no rows, and a table of Hive keeps those that get none.
-fn set_overwrite_mode(write: &mut Write, partition_columns: usize, is_hive: bool) {
-    let (WriteTarget::Insert { partition, .. }, SaveMode::Overwrite) = (&write.target, write.mode) else { return };
-    let mode = if partition.len() >= partition_columns { Some("static") } else { is_hive.then_some("dynamic") };
+fn set_overwrite_mode(write: &mut Write, entry: &StoredEntry) {
+    let (WriteTarget::Insert { partition, .. }, SaveMode::Overwrite, StoredEntry::Delta(table)) =
+        (&write.target, write.mode, entry)
+    else {
+        return;
+    };
+    let (properties, keys) = (&table["configuration"], table["partitionColumns"].as_array().map_or(0, Vec::len));
+    let is_hive = !properties[HIVE_PROPERTY].is_null() || properties[PROVIDER] == ExternalTable::HIVE;
+    let own = is_hive.then_some("dynamic").or(properties[OWN_OVERWRITE_MODE].as_str());
+    let mode = if partition.len() >= keys { Some("static") } else { own };
     if let Some(mode) = mode.filter(|_| !write.options.contains_key("replacewhere")) {
         write.options.insert(OVERWRITE_MODE.into(), mode.into());
     }
+}
+
+fn is_insert_overwrite(write: &Write) -> bool {
+    matches!(write.target, WriteTarget::Insert { .. }) && write.mode == SaveMode::Overwrite
 }
 
 /// Makes a write of Hive's text one of lines. The resolver encodes all other formats.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import functools
 import importlib
 import json
@@ -15,7 +16,7 @@ from pyspark.sql.connect.plan import LogicalPlan
 from pyspark.sql.connect.session import SparkSession
 from pyspark.sql.types import DataType, StructType, _make_type_verifier
 
-from . import _shipping
+from . import _patch_settings, _shipping
 from ._imports import after_import
 
 _FORMER_DATABASES = "shoal.frames.formerDatabases"
@@ -24,6 +25,8 @@ _USE = re.compile(r"(?is)(?:\s|--[^\n]*|/\*.*?\*/)*use\b")
 
 def apply() -> None:
     _patch_use()
+    _patch_settings.apply()
+    _patch_plans()
     _patch_functions()
     _patch_columns()
     _patch_local_rows()
@@ -82,6 +85,23 @@ def _patch_delta() -> None:
     table.forName = staticmethod(for_whole_name)
 
 
+def _patch_plans() -> None:
+    initialize = DataFrame.__init__
+
+    @functools.wraps(initialize)
+    def initialize_fixed(self: Any, plan: Any, session: Any) -> None:
+        initialize(self, plan, session)
+        if _is_classic(session):
+            _patch_settings.note_plan(plan, session.client)
+            for name, value in list(vars(plan).items()):
+                if type(value) in (list, dict):
+                    setattr(plan, name, copy.copy(value))
+                elif isinstance(value, StructType):
+                    setattr(plan, name, StructType(list(value.fields)))
+
+    DataFrame.__init__ = initialize_fixed
+
+
 def _patch_functions() -> None:
     initialize = PythonUDF.__init__
 
@@ -137,6 +157,9 @@ def _patch_local_rows() -> None:
                 verify = _make_type_verifier(schema, name=None if isinstance(schema, StructType) else "field value")
                 for row in data:
                     verify(row)
+        # Arrow would share their memory.
+        if type(data).__module__.partition(".")[0] in ("pandas", "numpy") and _is_classic(self):
+            data = data.copy()
         return create(self, data, schema, samplingRatio, verifySchema)
 
     SparkSession.createDataFrame = create_checked

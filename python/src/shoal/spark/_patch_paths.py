@@ -9,23 +9,23 @@ import re
 from typing import Any
 
 from pyspark.sql.connect.client import SparkConnectClient
-from pyspark.sql.connect.plan import SQL, DataSource, WriteOperation, WriteStreamOperation
+from pyspark.sql.connect.plan import (
+    SQL,
+    CreateTable,
+    DataSource,
+    Read,
+    WriteOperation,
+    WriteOperationV2,
+    WriteStreamOperation,
+)
 
 from ._imports import after_import
 from ._shipping import is_local
+from ._sql_paths import with_paths
 
 _PATH_OPTIONS = {"path", "checkpointlocation", "basepath"}
-_HAS_ROOT = re.compile(r"/|[A-Za-z][A-Za-z0-9+.-]*:")
-#: A path in SQL, or else a text or a comment, which is passed over.
-_IN_SQL = re.compile(
-    r"""(?ix)
-    (?P<before>\b(?:parquet|csv|json|orc|text|avro|delta|binaryfile)\s*\.\s*`
-              |\b(?:location|directory|inpath|path)\b['"]?\s*=?\s*['"])
-    (?P<path>[^`'"]+[`'"])
-    |'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|--[^\n]*
-    """
-)
-_STATEMENTS_WITH_PATHS = re.compile(r"(?i)\b(?:create|alter|insert\s+overwrite\s+directory|load\s+data)\b")
+_HAS_ROOT = re.compile(r"/|[A-Za-z][A-Za-z0-9+.-]*:/")
+_CHECKPOINTS = "spark.sql.streaming.checkpointLocation"
 
 
 def apply() -> None:
@@ -39,8 +39,11 @@ def apply() -> None:
 
     SparkConnectClient.__init__ = initialize_here
     _patch(DataSource, "plan", lambda it, folder: _move_paths(it.read.data_source, folder))
-    _patch(WriteOperation, "command", lambda it, folder: _move_paths(it.write_operation, folder))
-    _patch(WriteStreamOperation, "command", lambda it, folder: _move_paths(it.write_stream_operation_start, folder))
+    _patch(Read, "plan", lambda it, folder: _move_name(it.read.named_table, "unparsed_identifier", folder))
+    _patch(CreateTable, "plan", lambda it, folder: _move_paths(it.catalog.create_table, folder))
+    _patch(WriteOperation, "command", _move_write)
+    _patch(WriteOperationV2, "command", _move_write_to)
+    _patch_streams()
     _patch(SQL, "plan", lambda it, folder: setattr(it.sql, "query", _in_statement(it.sql.query, folder)))
     after_import("delta.connect.tables", _patch_delta)
 
@@ -58,6 +61,34 @@ def _patch(kind: Any, name: str, move: Any) -> None:
     setattr(kind, name, encode_with_paths)
 
 
+def _move_write(command: Any, folder: str) -> None:
+    _move_paths(command.write_operation, folder)
+    if command.write_operation.HasField("table"):
+        _move_name(command.write_operation.table, "table_name", folder)
+
+
+def _move_write_to(command: Any, folder: str) -> None:
+    write = command.write_operation_v2
+    _move_paths(write, folder)
+    _move_name(write, "table_name", folder)
+    if "location" in write.table_properties:
+        write.table_properties["location"] = _absolute(write.table_properties["location"], folder)
+
+
+def _patch_streams() -> None:
+    _patch(WriteStreamOperation, "command", lambda it, folder: _move_paths(it.write_stream_operation_start, folder))
+    configure = SparkConnectClient.config
+
+    @functools.wraps(configure)
+    def configure_with_paths(self: Any, operation: Any) -> Any:
+        for pair in operation.set.pairs:
+            if pair.key == _CHECKPOINTS:
+                pair.value = _absolute(pair.value, self._folder)
+        return configure(self, operation)
+
+    SparkConnectClient.config = configure_with_paths
+
+
 def _patch_delta() -> None:
     tables = importlib.import_module("delta.connect.tables")
 
@@ -69,7 +100,16 @@ def _patch_delta() -> None:
 
     for_path, is_table = tables.DeltaTable.forPath, tables.DeltaTable.isDeltaTable
     locate = tables.DeltaTableBuilder.location
+    for_name, convert = tables.DeltaTable.forName, tables.DeltaTable.convertToDelta
     tables.DeltaTable.forPath = with_path(for_path)
+    tables.DeltaTable.forName = staticmethod(
+        lambda sparkSession, tableOrViewName: for_name(sparkSession, _in_name(tableOrViewName, sparkSession))
+    )
+    tables.DeltaTable.convertToDelta = staticmethod(
+        lambda sparkSession, identifier, partitionSchema=None: convert(
+            sparkSession, _in_name(identifier, sparkSession), partitionSchema
+        )
+    )
     tables.DeltaTable.isDeltaTable = staticmethod(
         lambda sparkSession, identifier: is_table(sparkSession, _absolute(identifier, sparkSession.client._folder))
     )
@@ -79,26 +119,27 @@ def _patch_delta() -> None:
 
 
 def _absolute(path: str, folder: str | None) -> str:
-    return path if not folder or not path or _HAS_ROOT.match(path) else os.path.normpath(os.path.join(folder, path))
+    if not folder or not path or _HAS_ROOT.match(path):
+        return path
+    return os.path.normpath(os.path.join(folder, path.removeprefix("file:")))
 
 
 def _move_paths(message: Any, folder: str) -> None:
     if hasattr(message, "paths"):
         message.paths[:] = [_absolute(path, folder) for path in message.paths]
-    elif message.path:
+    elif getattr(message, "path", None):
         message.path = _absolute(message.path, folder)
     for key in [key for key in message.options if key.lower() in _PATH_OPTIONS]:
         message.options[key] = _absolute(message.options[key], folder)
 
 
-def _in_statement(text: str, folder: str) -> str:
-    def move(found: re.Match[str]) -> str:
-        before, path = found["before"], found["path"]
-        # A column of a query may be called location or path.
-        if not before or not before.endswith("`") and not _STATEMENTS_WITH_PATHS.match(text.lstrip()):
-            return found[0]
-        if not before.endswith("`") and re.search(r"(?i)\b(?:select|where|values)\b", text[: found.start()]):
-            return found[0]
-        return before + _absolute(path[:-1], folder) + path[-1]
+def _move_name(message: Any, field: str, folder: str) -> None:
+    setattr(message, field, _in_statement(f"TABLE {getattr(message, field)}", folder).removeprefix("TABLE "))
 
-    return _IN_SQL.sub(move, text)
+
+def _in_name(name: str, session: Any) -> str:
+    return _in_statement(f"TABLE {name}", session.client._folder).removeprefix("TABLE ")
+
+
+def _in_statement(text: str, folder: str | None) -> str:
+    return with_paths(text, lambda path: _absolute(path, folder))

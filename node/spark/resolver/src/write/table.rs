@@ -44,6 +44,11 @@ impl Resolver<'_> {
         let (columns, mut constants) = (table.values()?, Vec::new());
         let by_name = !matches!(write.target, WriteTarget::Insert { .. });
         if let WriteTarget::Insert { columns: listed, partition, .. } = &write.target {
+            let keys = partition_columns(self.session, name_of_target(write));
+            let is_key = |name: &String| keys.iter().any(|at| self.settings.same_name(&columns[*at].name, name));
+            if let Some((name, _)) = partition.iter().find(|(name, _)| !is_key(name)) {
+                return Err(error("NON_PARTITION_COLUMN", format!("`{name}` is no partition column.")));
+            }
             constants = self.constants(partition, &table)?;
             name_by_position(&mut values, listed, &columns, &constants, self.settings)?;
             values.extend(constants.iter().cloned());
@@ -134,7 +139,8 @@ impl Resolver<'_> {
         let (is_replaced, is_new) =
             (self.replaced(&table, layout, constants)?, self.replaced(&new, layout, constants)?);
         let context = self.context(new.plan.schema());
-        let message = context.value(lit("A written row does not match replaceWhere."), "")?;
+        let condition = layout.replace_where.as_deref().unwrap_or_default();
+        let message = context.value(lit(format!("A written row does not match replaceWhere: {condition}")), "")?;
         let failure = cast(context.call("raise_error", vec![message])?, &SparkType::Boolean, CastMode::Ansi, context)?;
         let checked = when(is_new, lit(true)).otherwise(failure.expr)?;
         let filtered = |rows: ResolvedRelation, condition: Expr| {

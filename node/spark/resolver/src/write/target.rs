@@ -131,7 +131,7 @@ fn table_format(
         let what = "overwriteSchema cannot be true in a dynamic partition overwrite, which keeps the other partitions.";
         return Err(error("DELTA_OVERWRITE_SCHEMA_WITH_DYNAMIC_PARTITION_OVERWRITE", what));
     }
-    if replaces_columns.unwrap_or(is_saved) && write.mode == SaveMode::Overwrite {
+    if replaces_columns.unwrap_or(is_saved) && write.mode == SaveMode::Overwrite && replace_where.is_none() {
         *mode = WriteMode::Replace;
     }
     if replace_where.is_some() && *mode != WriteMode::Overwrite {

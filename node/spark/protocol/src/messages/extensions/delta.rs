@@ -4,11 +4,12 @@ messages! {
     DeltaTable { ; TableKind { 1 Path: {Path}, 2 TableOrViewName: string } }
     Path { 1 path: string }
     DeltaRelation { ; RelationKind {
-        1 Scan: {Scan}, 2 DescribeHistory: {Scan}, 3 DescribeDetail: {Scan}, 4 ConvertToDelta: bytes,
+        1 Scan: {Scan}, 2 DescribeHistory: {Scan}, 3 DescribeDetail: {Scan}, 4 ConvertToDelta: {ConvertToDelta},
         5 RestoreTable: {RestoreTable}, 6 IsDeltaTable: {Path}, 7 DeleteFromTable: {UpdateTable},
         8 UpdateTable: {UpdateTable}, 9 MergeIntoTable: {MergeIntoTable}, 10 OptimizeTable: {OptimizeTable},
     } }
     Scan { 1 table: bytes }
+    ConvertToDelta { 1 identifier: string, 2 partition_schema_string: (string), 3 partition_schema_struct: (bytes) }
     RestoreTable { 1 table: bytes, 2 version: (int64), 3 timestamp: (string) }
     UpdateTable { 1 target: bytes, 2 condition: (bytes), 3 assignments: [bytes] }
     MergeIntoTable {
