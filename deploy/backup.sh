@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Adds a snapshot of a running mesh to a folder. docs/backups.md says what it keeps.
+# Adds a snapshot of a running mesh to a folder. docs/operate/backups.md says what it keeps.
 #
 #   deploy/backup.sh FOLDER
 exec shoal backup "$@"

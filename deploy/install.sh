@@ -133,7 +133,7 @@ report() {
 
 # A script that was downloaded in part does nothing.
 main() {
-  compile="build Shoal from its source: see docs/install.md"
+  compile="build Shoal from its source: see docs/start/install.md"
   name_release="name the folder or URL that holds SHA256SUMS and the files that it lists"
   read_arguments "$@"
   check_machine

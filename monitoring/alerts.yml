@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. What each means and what to do: docs/metrics.md
+# Alert rules for Prometheus. What each means and what to do: docs/operate/metrics.md
 groups:
   - name: shoal
     rules:

@@ -30,7 +30,7 @@ const QUERIES: &str = "
 
 /// The blocks of shell below a heading of the manual.
 fn commands_below(heading: &str) -> Vec<String> {
-    let page = std::fs::read_to_string(format!("{ROOT}/docs/backups.md")).unwrap();
+    let page = std::fs::read_to_string(format!("{ROOT}/docs/operate/backups.md")).unwrap();
     let section = page.split_once(&format!("\n## {heading}\n")).unwrap().1.split("\n##").next().unwrap();
     section.split("```sh\n").skip(1).map(|block| block.split_once("```").unwrap().0.to_owned()).collect()
 }

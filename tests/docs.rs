@@ -5,30 +5,41 @@ mod reference;
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::mesh::SHOAL;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
-/// All Markdown files that are ours, with their text.
-fn pages() -> Vec<(PathBuf, String)> {
+/// All text files that are ours and whose names end in `ending`, with their text.
+fn text_files(ending: &str) -> Vec<(PathBuf, String)> {
     let (mut found, mut folders) = (Vec::new(), vec![fs::canonicalize(ROOT).unwrap()]);
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
             let name = path.file_name().unwrap().to_string_lossy().into_owned();
-            if path.is_dir() && !name.starts_with('.') && name != "target" {
+            let is_ours = name == ".ci" || !(name.starts_with('.') || name == "target" || name == "dist");
+            if is_ours && path.is_dir() {
                 folders.push(path);
-            } else if name.ends_with(".md") {
-                let text = fs::read_to_string(&path).unwrap();
-                found.push((path, text));
+            } else if is_ours && name.ends_with(ending) {
+                found.extend(fs::read_to_string(&path).ok().map(|text| (path, text)));
             }
         }
     }
-    assert!(found.iter().any(|(path, _)| path.ends_with("docs/http.md")), "the manual is not where it was");
+    assert!(found.iter().any(|(path, _)| path.ends_with("docs/README.md")), "the manual is not where it was");
     found
+}
+
+/// All Markdown files that are ours, with their text.
+fn pages() -> Vec<(PathBuf, String)> {
+    text_files(".md")
+}
+
+/// The pages below `docs/`, each by its path from there.
+fn pages_of_manual() -> Vec<String> {
+    let manual = fs::canonicalize(format!("{ROOT}/docs")).unwrap();
+    pages().iter().filter_map(|(path, _)| Some(path.strip_prefix(&manual).ok()?.to_str()?.to_owned())).collect()
 }
 
 /// The lines of a page, each with whether it is code.
@@ -80,26 +91,48 @@ fn every_link_between_pages_leads_to_a_file_and_a_heading() {
 }
 
 #[test]
-fn the_index_links_to_every_page_of_the_manual() {
+fn the_index_links_to_every_page_for_users() {
     let index = fs::read_to_string(format!("{ROOT}/docs/README.md")).unwrap();
-    let names = fs::read_dir(format!("{ROOT}/docs")).unwrap().map(|it| it.unwrap().file_name().into_string().unwrap());
-    let pages = names.filter(|name| name.ends_with(".md") && name != "README.md");
-    let missing: Vec<String> = pages.filter(|name| !links(&index).contains(&name.as_str())).collect();
+    let (linked, mut missing) = (links(&index), pages_of_manual());
+    missing.retain(|page| page.contains('/') && !page.starts_with("design/") && !linked.contains(&page.as_str()));
     assert!(missing.is_empty(), "docs/README.md lacks {missing:?}");
+}
+
+/// The pages of the manual that a text names by their path from the root, as hints and comments do.
+fn named_pages(text: &str) -> impl Iterator<Item = &str> {
+    text.match_indices("docs/").filter_map(move |(at, _)| {
+        let path = text[at..].split(|c: char| !c.is_ascii_alphanumeric() && !"/-_.".contains(c)).next()?;
+        Some(path.trim_end_matches('.')).filter(|path| path.ends_with(".md"))
+    })
+}
+
+#[test]
+fn every_page_that_a_source_file_names_exists() {
+    let (mut missing, mut count) = (Vec::new(), 0);
+    for (file, text) in text_files("") {
+        for page in named_pages(&text) {
+            count += 1;
+            if !Path::new(ROOT).join(page).is_file() {
+                missing.push(format!("{}: {page}", file.display()));
+            }
+        }
+    }
+    assert!(count > 100, "only {count} names of pages were found");
+    assert!(missing.is_empty(), "pages that are not there:\n{}", missing.join("\n"));
 }
 
 /// The reference describes a binary with all commands.
 #[cfg(all(feature = "bench", feature = "postgres", feature = "sim", feature = "spark"))]
 #[test]
 fn the_reference_of_commands_says_what_their_help_says() {
-    let (path, wanted) = (format!("{ROOT}/docs/commands.md"), reference::page());
+    let (path, wanted) = (format!("{ROOT}/docs/reference/commands.md"), reference::page());
     if std::env::var_os("SHOAL_RENEW_DOCS").is_some() {
         fs::write(&path, &wanted).unwrap();
     }
     let found = fs::read_to_string(&path).unwrap();
     assert!(
         found == wanted,
-        "docs/commands.md is stale; the first line that differs: {:?}\n\
+        "docs/reference/commands.md is stale; the first line that differs: {:?}\n\
          hint: renew it with SHOAL_RENEW_DOCS=1 cargo test --workspace --test mesh docs::",
         found.lines().zip(wanted.lines()).find(|(found, wanted)| found != wanted),
     );

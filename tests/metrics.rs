@@ -40,7 +40,7 @@ fn the_manual_the_dashboard_and_the_alerts_name_metrics_that_a_peer_has() {
     assert!(served.contains("shoal_job_seconds_count{state=\"done\"} 1\n"), "{served}");
 
     let read = |path: String| std::fs::read_to_string(path).unwrap();
-    let manual = metrics_in(&read(format!("{MONITORING}/../docs/metrics.md")));
+    let manual = metrics_in(&read(format!("{MONITORING}/../docs/operate/metrics.md")));
     // Where the system tells nothing of processes, there are none of those.
     let expected = manual.iter().filter(|name| cfg!(target_os = "linux") || name.starts_with("shoal_"));
     assert_eq!(families, expected.cloned().collect());

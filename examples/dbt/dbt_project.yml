@@ -1,4 +1,5 @@
-# A bicycle rental in dbt: seeds, views, tables, incremental models, a snapshot and tests. See docs/dbt.md.
+# A bicycle rental in dbt: seeds, views, tables, incremental models, a snapshot and tests.
+# See docs/guides/postgres/dbt.md.
 #
 #   shoal dev -n 3 --postgres -- sh -c 'dbt build && dbt build --vars "today: 2026-05-03"'
 name: rentals

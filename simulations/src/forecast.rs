@@ -37,7 +37,7 @@ pub struct LargeJoin {
 }
 
 impl LargeJoin {
-    /// With the costs that `docs/benchmarks.md` gives, links of 10 Gbit/s and a local SSD.
+    /// With the costs that `docs/reference/benchmarks.md` gives, links of 10 Gbit/s and a local SSD.
     pub fn new(bytes: u64, peers: u32) -> Self {
         Self {
             bytes,

@@ -1,4 +1,4 @@
-//! Generates `docs/commands.md` from the help of the binary.
+//! Generates `docs/reference/commands.md` from the help of the binary.
 //!
 //! The help is asked for without a terminal or variables, and its wrapped lines are joined. So the page is the same on
 //! every machine.
@@ -18,7 +18,7 @@ const INTRODUCTION: &str = "\
 # Commands
 
 Every command of `shoal` with its options. With `--help`, a command also shows examples.
-[Operations](operations.md#exit-codes) has the exit codes and the environment variables.
+[Operations](../operate/running.md#exit-codes) has the exit codes and the environment variables.
 ";
 
 /// A subcommand, an argument or an option, with its description.

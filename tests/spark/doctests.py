@@ -4,7 +4,7 @@ A docstring passes if all its examples do. `doctests.txt` lists those that pass,
 only the set-up runs is counted apart, as not tested.
 
     python doctests.py                  all of them; it fails if a listed one does
-    python doctests.py --update         also adds new ones to the list, and rewrites docs/spark-coverage.md
+    python doctests.py --update         also adds new ones to the list, and rewrites docs/reference/spark-coverage.md
     python doctests.py DataFrame.join   those whose names match, with their differences
 """
 
@@ -25,7 +25,7 @@ from pathlib import Path
 from server import local, session
 
 LIST = Path(__file__).with_suffix(".txt")
-PAGE = Path(__file__).parents[2] / "docs" / "spark-coverage.md"
+PAGE = Path(__file__).parents[2] / "docs/reference/spark-coverage.md"
 
 #: The modules of `pyspark.sql`, by the heading under which they are counted.
 PARTS = {
@@ -85,7 +85,7 @@ def page(tests: dict[str, tuple[str, doctest.DocTest]], passing: set[str]) -> st
         "",
         "This page is generated from a run of the examples in the docstrings of PySpark 4.2.",
         "A name passes if all its examples print what Spark prints. One that does not pass may still work in part:",
-        "see [Coming from Spark](spark.md).",
+        "see [Coming from Spark](../guides/spark/migrating.md).",
         "",
         "A name is *not tested* if PySpark skips the examples that would show its result, so that only their set-up",
         "runs. It may work, or be refused.",

@@ -17,7 +17,7 @@
 //! - A [`Job`] is a stream of results, and a [`Submission`] has its options.
 //!
 //! It is the peer of `shoal up` without the query engine, and can join a mesh of those. `SimulatedMesh` of the crate
-//! `shoal-sim` runs the same tasks under deaths and partitions, from a seed. The manual is `docs/tasks.md`.
+//! `shoal-sim` runs the same tasks under deaths and partitions, from a seed. The manual is `docs/guides/rust/tasks.md`.
 
 mod builder;
 #[doc(hidden)]

@@ -18,7 +18,7 @@
 //! | `copy` | reads and writes the formats of `COPY` |
 //! | `error` | gives each error its SQLSTATE and position |
 //!
-//! The catalogue and the dialect are the engine's. See `docs/postgres.md`.
+//! The catalogue and the dialect are the engine's. See `docs/guides/postgres/clients.md`.
 //!
 //! This crate is internal to Shoal and may change in any release.
 

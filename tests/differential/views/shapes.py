@@ -1,4 +1,4 @@
-"""Generates the queries of views. For DuckDB, the rules of docs/streams-sql.md are spelled out in plain SQL."""
+"""Generates the queries of views. For DuckDB, the rules of docs/guides/streams/sql.md are spelled out in plain SQL."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace

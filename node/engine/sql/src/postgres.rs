@@ -1,4 +1,4 @@
-//! PostgreSQL's types, its dialect, and the shape of its catalogue. See `docs/postgres-sql.md`.
+//! PostgreSQL's types, its dialect, and the shape of its catalogue. See `docs/guides/postgres/dialect.md`.
 //!
 //! ```text
 //! tokens ─▶ parser ─▶ tables ─▶ output_names ─▶ empty_relations ─▶ expressions (casts, functions)

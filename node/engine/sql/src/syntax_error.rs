@@ -10,7 +10,8 @@ use crate::foreign_clauses::foreign_clause;
 use crate::limits::too_deep;
 use crate::shorthand::offset;
 
-const GRAMMAR: &str = "docs/sql.md has the clauses of queries, and docs/tables.md those of other statements";
+const GRAMMAR: &str =
+    "docs/reference/sql.md has the clauses of queries, and docs/guides/tables/tables.md those of other statements";
 
 /// Converts a parser's error in `sql`. `parses` tries a corrected text.
 pub(crate) fn explain(error: &DataFusionError, sql: &str, parses: impl Fn(&str) -> bool) -> Error {

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! The parsers, and what is sniffed, are those of a query. A value is taken only if its column holds it exactly.
-//! `docs/streams-sql.md` and `docs/records.md` have the rules.
+//! `docs/guides/streams/sql.md` and `docs/guides/streams/records.md` have the rules.
 
 mod avro;
 mod changes;

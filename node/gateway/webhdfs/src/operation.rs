@@ -79,7 +79,7 @@ impl Operation {
             }
             None => {
                 let remedy = REMEDIES.iter().find(|(word, _)| op.contains(word));
-                let remedy = remedy.map_or("docs/hadoop.md lists the operations", |(_, remedy)| remedy);
+                let remedy = remedy.map_or("docs/guides/storage/webhdfs.md lists the operations", |(_, remedy)| remedy);
                 Err(ExceptionClass::UnsupportedOperation.saying(format!("Shoal does not support {op}: {remedy}")))
             }
         }

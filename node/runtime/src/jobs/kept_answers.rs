@@ -1,4 +1,4 @@
-//! Reuses the answers of queries, for jobs with the same plan. See `docs/answers.md`.
+//! Reuses the answers of queries, for jobs with the same plan. See `docs/guides/query/result-cache.md`.
 //!
 //! A plan names the content of all that it reads, so its hash names its answer, and nothing is ever invalidated.
 //! Planning has checked the caller's rights by then.

@@ -7,7 +7,8 @@ use shoal_sim::{Bytes, Forecast, LargeJoin, Resource, forecast};
 #[derive(Debug, Args)]
 #[command(
     after_help = "The real scheduler runs the join in virtual time. All rows of both tables are shuffled, and the
-smaller has a fifth of the bytes. The costs of a core were measured on a slow server: see docs/benchmarks.md.
+smaller has a fifth of the bytes. The costs of a core were measured on a slow server:
+see docs/reference/benchmarks.md.
 
 Examples:
   shoal sim forecast --size 10TB --peers 500

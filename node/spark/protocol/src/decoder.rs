@@ -106,6 +106,6 @@ pub(crate) fn too_large(what: String, hint: &str) -> Error {
 
 pub(crate) fn no_jvm(what: &str) -> Error {
     let remedy = "no JVM runs on the peers. Use Column expressions, run your program on the data with `shoal run`, \
-                  or run Spark itself on Shoal's storage over WebHDFS (docs/hadoop.md)";
+                  or run Spark itself on Shoal's storage over WebHDFS (docs/guides/storage/webhdfs.md)";
     unsupported(what, remedy)
 }

@@ -40,7 +40,7 @@ pub(super) fn endpoint(mut options: StreamOptions, topics: String) -> Result<End
     let has_tls = options.text("kafka.security.protocol").is_some_and(|it| it.to_uppercase().ends_with("SSL"));
     if let Some(name) = options.0.keys().find(|name| name.starts_with("kafka.sasl.") || name.starts_with("kafka.ssl."))
     {
-        let remedy = "the peer logs in with its own credentials: see docs/connectors.md";
+        let remedy = "the peer logs in with its own credentials: see docs/guides/streams/connectors.md";
         return Err(unsupported(format_args!("the option {name}"), remedy));
     }
     options.allow("kafka.isolation.level", "read_committed");

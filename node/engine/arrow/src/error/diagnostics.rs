@@ -138,7 +138,7 @@ fn plan(message: &str) -> (String, String) {
         let near = |other: &&str| levenshtein(name, other) <= name.len().div_ceil(3);
         let hint = match between(message, "Did you mean '", "'").filter(near) {
             Some(other) => format!("did you mean {other}?"),
-            None => "SQL's functions are listed in docs/sql.md".to_owned(),
+            None => "SQL's functions are listed in docs/reference/sql.md".to_owned(),
         };
         return (ErrorCode::UndefinedFunction.message(&[&name]), hint);
     }
@@ -147,7 +147,7 @@ fn plan(message: &str) -> (String, String) {
         return (ErrorCode::UndefinedFunction.message(&[&name]), hint.to_owned());
     }
     if let Some(name) = message.strip_prefix("Unsupported SQL type ") {
-        let hint = "docs/sql.md lists the types; the widest whole number is DECIMAL(38, 0)";
+        let hint = "docs/reference/sql.md lists the types; the widest whole number is DECIMAL(38, 0)";
         return (format!("Unsupported SQL type {}", plain(name)), hint.to_owned());
     }
     if message.contains("min/max was called with") {

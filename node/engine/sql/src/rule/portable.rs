@@ -13,7 +13,8 @@ use crate::desugar::number_literal;
 use crate::table_statement::cast;
 use crate::tree::{self, nested, take};
 
-const PORTABLE: &str = "other engines evaluate a table's rules too; docs/constraints.md lists what a rule can use";
+const PORTABLE: &str =
+    "other engines evaluate a table's rules too; docs/guides/tables/constraints.md lists what a rule can use";
 
 /// The dialect in which an expression was written.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -17,7 +17,8 @@ use crate::words::is_word;
 use crate::{limits, quoted_name, tree};
 
 pub(super) fn parse(text: &str, columns: &Schema) -> Result<Expr> {
-    let unreadable = || Error::invalid("its syntax is not understood", "docs/constraints.md lists what a rule can use");
+    let hint = "docs/guides/tables/constraints.md lists what a rule can use";
+    let unreadable = || Error::invalid("its syntax is not understood", hint);
     crate::statement::check_length(text)?;
     let tokens: Vec<_> = tokenize(text, columns).ok_or_else(unreadable)?.into_iter().map(TokenWithSpan::wrap).collect();
     let parse = || -> Result<Expr, ParserError> {

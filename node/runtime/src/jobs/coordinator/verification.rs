@@ -1,4 +1,5 @@
-//! Runs each task again on another machine, and accepts it only if both agree. See `docs/verify.md`.
+//! Runs each task again on another machine, and accepts it only if both agree.
+//! See `docs/guides/programs/verification.md`.
 //!
 //! The scheduler sees one attempt, which runs until its [`Ballot`] is decided. The runs follow each other, so a job
 //! has no more of them at once than without verification, and a task that kills its peer kills no second one.
