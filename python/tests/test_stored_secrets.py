@@ -97,7 +97,7 @@ def test_the_manual_finds_functions_that_hold_an_environment(
     workers.sql(f"CREATE FUNCTION audit.old() RETURNS INT LANGUAGE python HANDLER 'handler' AS $${source}$$")
     environ = os.environ
     workers.register(lambda: len(environ), "audit.new", parameters=[], returns=int)
-    page = (Path(__file__).parents[2] / "docs/guides/python/udfs.md").read_text().partition("## Secrets")[2]
+    page = (Path(__file__).parents[2] / "docs/operate/upgrade.md").read_text().partition("## Secrets")[2]
     exec(page.partition("```python")[2].partition("```")[0], {"mesh": workers})  # noqa: S102
     assert capsys.readouterr().out == "audit.old\n"
 

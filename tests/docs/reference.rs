@@ -18,7 +18,7 @@ const INTRODUCTION: &str = "\
 # Commands
 
 Every command of `shoal` with its options. With `--help`, a command also shows examples.
-[Operations](../operate/running.md#exit-codes) has the exit codes and the environment variables.
+Variables and exit codes have [their own page](environment.md).
 ";
 
 /// A subcommand, an argument or an option, with its description.

@@ -11,7 +11,7 @@ use crate::limits::too_deep;
 use crate::shorthand::offset;
 
 const GRAMMAR: &str =
-    "docs/reference/sql.md has the clauses of queries, and docs/guides/tables/tables.md those of other statements";
+    "docs/reference/sql.md has the clauses of queries, and docs/reference/statements.md all statements";
 
 /// Converts a parser's error in `sql`. `parses` tries a corrected text.
 pub(crate) fn explain(error: &DataFusionError, sql: &str, parses: impl Fn(&str) -> bool) -> Error {
