@@ -98,6 +98,14 @@ fn the_index_links_to_every_page_for_users() {
     assert!(missing.is_empty(), "docs/README.md lacks {missing:?}");
 }
 
+#[test]
+fn the_site_has_every_page_of_the_manual() {
+    let summary = fs::read_to_string(format!("{ROOT}/docs/SUMMARY.md")).unwrap();
+    let (linked, mut missing) = (links(&summary), pages_of_manual());
+    missing.retain(|page| page != "SUMMARY.md" && !linked.contains(&page.as_str()));
+    assert!(missing.is_empty(), "docs/SUMMARY.md lacks {missing:?}");
+}
+
 /// The pages of the manual that a text names by their path from the root, as hints and comments do.
 fn named_pages(text: &str) -> impl Iterator<Item = &str> {
     text.match_indices("docs/").filter_map(move |(at, _)| {
