@@ -8,6 +8,7 @@ Usage: sh install.sh FOLDER-OR-URL [--dir DIR]
 
 Takes the binary for this machine from a folder or URL with the files of a release,
 checks it against SHA256SUMS there, and installs it as DIR/shoal.
+If DIR is PREFIX/bin, the manual and the licences go to PREFIX/share/doc/shoal.
 
   --dir DIR   where the command goes [default: ~/.local/bin]
 END
@@ -89,9 +90,9 @@ fetch() {
   [ ! -e "$scratch/unread" ] || fail "cannot read $release/$1" "$2"
 }
 
-# Sets 'name' and 'sum' to those of the one binary for this machine.
+# Sets 'name' and 'sum' to those of the one binary for this machine, and 'manual' and 'manual_sum' likewise.
 choose_binary() {
-  name='' sum='' has_sums=''
+  name='' sum='' manual='' manual_sum='' has_sums=''
   machine=$(uname -m)
   while read -r its_sum its_name || [ -n "$its_sum" ]; do
     [ ${#its_sum} = 64 ] || continue
@@ -100,6 +101,7 @@ choose_binary() {
     its_name=${its_name#\*} && its_name=${its_name%"$(printf '\r')"}
     case $its_name in
       */*) ;;
+      shoal-*-manual.tar.gz) manual=$its_name manual_sum=$its_sum ;;
       shoal-*-"$machine"-linux)
         [ -z "$name" ] || fail "$release/SHA256SUMS lists both $name and $its_name" "keep one release in a folder"
         name=$its_name sum=$its_sum
@@ -131,6 +133,19 @@ report() {
   esac
 }
 
+# The command works without its manual, so a failure here is only a note.
+install_manual() {
+  [ -n "$manual" ] || return 0
+  case $dir in ?*/bin) place=${dir%/bin}/share/doc/shoal ;; *) return 0 ;; esac
+  if read_file "$manual" | cat >"$scratch/$manual" &&
+    [ "$(sha256sum <"$scratch/$manual")" = "$manual_sum  -" ] && has tar &&
+    mkdir -p "$place" && rm -rf "$place/docs" && tar -xzf "$scratch/$manual" -C "$place" --strip-components 1; then
+    echo "its manual begins at $place/docs/README.md"
+  else
+    echo "note: the manual was not installed in $place; it needs tar, and $manual as SHA256SUMS lists it"
+  fi
+}
+
 # A script that was downloaded in part does nothing.
 main() {
   compile="build Shoal from its source: see docs/start/install.md"
@@ -149,6 +164,7 @@ main() {
   check_binary
   mv -f "$scratch/$name" "$dir/shoal"
   report
+  install_manual
 }
 
 main "$@"

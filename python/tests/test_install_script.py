@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import hashlib
+import io
 import os
 import platform
 import subprocess
+import tarfile
 import threading
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -114,6 +116,19 @@ def test_the_binary_for_this_machine_is_installed_from_a_folder(machine: Machine
     assert said == f"installed shoal 1.2.3 as {machine.command}\n"
     assert subprocess.check_output([machine.command]) == b"shoal 1.2.3\n"
     assert os.listdir(machine.command.parent) == ["shoal"]
+
+
+def test_the_manual_is_installed_beside_the_command_unless_it_is_damaged(machine: Machine) -> None:
+    packed, name = io.BytesIO(), "shoal-1.2.3-manual.tar.gz"
+    with tarfile.open(fileobj=packed, mode="w:gz") as archive:
+        archive.addfile(tarfile.TarInfo("shoal-1.2.3/docs/README.md"))
+    machine.add_tool("tar")
+    machine.add_tool("gzip")
+    machine.publish({NAME: BINARY, name: packed.getvalue()})
+    index = machine.home / ".local/share/doc/shoal/docs/README.md"
+    assert f"its manual begins at {index}\n" in machine.install(machine.release) and index.is_file()
+    (machine.release / name).write_bytes(b"damaged")
+    assert "note: the manual was not installed" in machine.install(machine.release) and index.is_file()
 
 
 @pytest.mark.parametrize("tool", ["curl", "wget"])
