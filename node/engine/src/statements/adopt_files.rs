@@ -4,26 +4,35 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::array::StringArray;
-use arrow::datatypes::Schema;
+use arrow::datatypes::{DataType, FieldRef, Fields, Schema};
 use futures::{StreamExt, TryStreamExt, stream};
+use parquet::arrow::parquet_to_arrow_schema;
 use parquet::file::metadata::{FooterTail, ParquetMetaDataReader};
-use shoal_delta::{DataFile, Isolation, partition_value};
+use shoal_arrow::type_names::sql_type_name;
+use shoal_delta::{DataFile, Isolation, partition_value, storable_type};
 use shoal_formats::hive::partition_pairs;
 use shoal_ports::{StoredFile, TableFile};
-use shoal_sql::CreateTable;
+use shoal_sql::{CreateTable, IfExists};
 use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
-use shoal_types::{Error, JobPlan, Result};
+use shoal_types::{Error, ErrorCode, JobPlan, Result};
 
-use super::create_table::{declared_fields, metadata, name_is_taken};
+use super::create_table::{declared_fields, metadata};
 use super::request::{StatementRequest, rows_in};
+use crate::catalog::CatalogEntry;
+use crate::planner::delta_table::refuse_lake_folder;
 use crate::writer::{RowCounts, assign, change_summary};
 
 const FOOTERS_AT_ONCE: usize = 16;
 
 pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -> Result<JobPlan> {
     let (catalog, folder) = (request.catalog, &request.name.folder);
-    if let Some(entry) = catalog.entry(folder).await? {
-        return Err(name_is_taken(request, &entry));
+    match (catalog.entry(folder).await?, create.if_exists) {
+        (Some(CatalogEntry::Table(table)), IfExists::Keep) => return request.summary(Some(table.snapshot.version)),
+        (Some(entry), _) => {
+            let what = ErrorCode::DuplicateName.message(&[&entry.kind(), &request.name]);
+            return Err(Error::invalid(what, "FROM FILES takes plain files; ALTER TABLE changes a table's columns"));
+        }
+        (None, _) => {}
     }
     let has_no_rules = |it: &&shoal_sql::DeclaredColumns| {
         it.checks.is_empty()
@@ -40,13 +49,28 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
     let mut stored = catalog.store()?.list(folder, None).await?;
     let path_of = |file: &StoredFile| file.file.name.get(folder.len() + 1..).unwrap_or_default().to_owned();
     stored.retain(|file| file.bytes > 0 && !path_of(file).split('/').any(TableFile::is_hidden));
+    if stored.is_empty() {
+        let hint = "check the name; UNDROP TABLE brings back the files of a dropped table";
+        return Err(Error::not_found(format!("there are no files in '{folder}'"), hint));
+    }
+    let listed = Vec::from_iter(stored.iter().map(|file| file.file.clone()));
+    refuse_lake_folder(folder, &listed, catalog.planning).await?;
     let adopt = async |file: &StoredFile| {
         let values = partition_values(&path_of(file), &table.partition_columns, &schema)?;
-        Result::<_>::Ok(DataFile::existing(path_of(file), file, values, count_rows(request, file).await?))
+        let (rows, columns) = read_footer(request, file).await?;
+        let found = check_columns(columns.fields(), schema.fields(), &file.file.name)?;
+        Result::<_>::Ok((DataFile::existing(path_of(file), file, values, rows), found))
     };
     let mut transaction = request.begin("CONVERT", None, Isolation::Replaces);
     let files = Vec::from_iter(stored.iter().map(|file| adopt(file)));
-    transaction.restored = stream::iter(files).buffered(FOOTERS_AT_ONCE).boxed().try_collect().await?;
+    let files: Vec<_> = stream::iter(files).buffered(FOOTERS_AT_ONCE).boxed().try_collect().await?;
+    let is_stored = |at: usize| files.iter().any(|(_, found)| found.contains(&at));
+    let mut names = schema.fields().iter().map(|field| field.name()).enumerate();
+    if let Some((_, name)) = names.find(|(at, name)| !is_stored(*at) && !table.partition_columns.contains(name)) {
+        let what = format!("no file in '{folder}' has the column {name}");
+        return Err(Error::invalid(what, "check its name, or add it afterwards by ALTER TABLE"));
+    }
+    transaction.restored = files.into_iter().map(|(file, _)| file).collect();
     transaction.metadata = Some(table.clone());
     let inserted = rows_in(&transaction.restored);
     let version =
@@ -69,7 +93,40 @@ fn partition_values(path: &str, columns: &[String], schema: &Schema) -> Result<B
     columns.iter().zip(texts).map(value).collect()
 }
 
-async fn count_rows(request: &StatementRequest<'_>, file: &StoredFile) -> Result<u64> {
+/// Fails if the table would lose or change a column of the file. Returns the places of the file's columns in the table.
+fn check_columns(in_file: &Fields, declared: &Fields, file: &str) -> Result<Vec<usize>> {
+    let place = |column: &FieldRef| {
+        let found = declared.find(column.name()).filter(|(_, it)| holds(it.data_type(), column.data_type()));
+        found.map(|(at, _)| at).ok_or_else(|| {
+            let (name, kind) = (column.name().replace('"', "\"\""), sql_type_name(column.data_type()));
+            let what = format!("'{file}' has the column \"{name}\" {kind}, which the table would lose or change");
+            Error::invalid(what, "declare it with these capitals and this type, or copy the rows into a new table")
+        })
+    };
+    in_file.iter().map(place).collect()
+}
+
+fn holds(declared: &DataType, stored: &DataType) -> bool {
+    use DataType::{Binary, Decimal128, Float32, Float64, List, Map, Null, Struct, Timestamp, Utf8};
+    let is_wider = || declared.primitive_width() >= stored.primitive_width();
+    match (declared, stored) {
+        (_, Null) | (Float64, Float32) | (Timestamp(..), Timestamp(..)) | (Utf8, Binary) => true,
+        (List(item), List(stored)) => holds(item.data_type(), stored.data_type()),
+        (Map(entry, _), Map(stored, _)) => match (entry.data_type(), stored.data_type()) {
+            (Struct(pair), Struct(stored)) => pair.iter().zip(stored).all(|(a, b)| holds(a.data_type(), b.data_type())),
+            _ => false,
+        },
+        (Struct(fields), Struct(stored)) => check_columns(stored, fields, "").is_ok(),
+        (Decimal128(digits, places), Decimal128(stored_digits, stored_places)) => {
+            places >= stored_places && digits.saturating_sub_signed(*places - stored_places) >= *stored_digits
+        }
+        _ if declared.is_signed_integer() && stored.is_signed_integer() => is_wider(),
+        _ => declared == stored || storable_type(stored).as_ref() == Some(declared),
+    }
+}
+
+/// Returns the number of a file's rows, and its columns.
+async fn read_footer(request: &StatementRequest<'_>, file: &StoredFile) -> Result<(u64, Schema)> {
     let store = SnapshotStore::new([], ByteSource::Planning(Arc::clone(request.catalog.planning)));
     let snapshot = FileSnapshot::new(file.file.clone())?;
     let no_parquet = || Error::invalid(format!("'{}' is no Parquet file", file.file.name), "move it out of the folder");
@@ -78,5 +135,6 @@ async fn count_rows(request: &StatementRequest<'_>, file: &StoredFile) -> Result
     let start = end.checked_sub(tail.metadata_length() as u64).ok_or_else(no_parquet)?;
     let footer =
         ParquetMetaDataReader::decode_metadata(&store.read(&snapshot, start..end).await?).map_err(|_| no_parquet())?;
-    Ok(footer.row_groups().iter().map(|group| group.num_rows().unsigned_abs()).sum())
+    let columns = parquet_to_arrow_schema(footer.file_metadata().schema_descr(), None).map_err(|_| no_parquet())?;
+    Ok((footer.row_groups().iter().map(|group| group.num_rows().unsigned_abs()).sum(), columns))
 }
