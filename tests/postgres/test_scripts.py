@@ -32,6 +32,10 @@ UPDATE _{0} SET lasts = lasts + interval '1 minute' WHERE begins > '12:00'
 SELECT * FROM _{0} WHERE lasts > interval '3 hours'
 SELECT max(begins), min(lasts) FROM _{0}
 SELECT tablename FROM pg_tables WHERE tablename = '_{0}'
+CREATE TABLE {0}_spans AS SELECT timestamp '2020-03-01 10:00' - timestamp '2020-01-01' AS d, N'Leith '::varchar AS city
+SELECT d::text, extract(day FROM d)::int, city FROM {0}_spans
+CREATE TABLE {0}_waits (id int, pause interval DEFAULT '90')
+INSERT INTO {0}_waits (id) VALUES (1) RETURNING pause
 """
 
 DOCUMENTS = [
@@ -40,12 +44,14 @@ DOCUMENTS = [
     "jsonb_agg(name ORDER BY id) FILTER (WHERE id > 0)",
     "json_agg(id) FILTER (WHERE false)",
     "json_object_agg(id, name)",
+    "json_object_agg(name, id) FILTER (WHERE name IS NOT NULL)",
+    "json_build_array(interval '90 minutes', timestamp '2020-03-01 10:00' - timestamp '2020-01-01', 'ab'::bytea)",
     "json_build_object('all', (SELECT json_agg(n ORDER BY n) FROM generate_series(1, 2) n), 'doc', '{\"a\": 1}'::json)",
 ]
 
 SHOP = r"""
 DROP DATABASE IF EXISTS records;
-CREATE DATABASE records;
+CREATE DATABASE records WITH ENCODING 'UTF8';
 \c records;
 CREATE TABLE artist (artist_id INT NOT NULL, name VARCHAR(120), CONSTRAINT artist_pkey PRIMARY KEY (artist_id));
 CREATE TABLE album (id INT PRIMARY KEY, code TEXT UNIQUE, artist_id INT REFERENCES artist (artist_id) ON DELETE CASCADE);
@@ -77,8 +83,11 @@ def test_statements_give_what_they_give_there(db: Any, oracle: Server) -> None:
     with db.cursor() as cursor:
         cursor.executemany("INSERT INTO scripted (id) VALUES (%s) RETURNING id, v", [(7,), (8,)], returning=True)
         assert (cursor.fetchall(), cursor.nextset(), cursor.fetchall()) == ([(7, "new")], True, [(8, "new")])
+    for returned in "id + 1", "1", "id, current_date", "id ISNULL":
+        with pytest.raises(psycopg.errors.FeatureNotSupported):
+            db.execute(f"DELETE FROM scripted RETURNING {returned}")
     with pytest.raises(psycopg.errors.FeatureNotSupported):
-        db.execute("DELETE FROM scripted RETURNING id + 1")
+        db.execute("DELETE FROM scripted USING scripted_copy RETURNING *")
     assert db.execute("SELECT count(*) FROM scripted").fetchall() == [(2,)]
 
 
@@ -90,6 +99,8 @@ def test_documents_are_built_as_there(db: Any, oracle: Server) -> None:
             assert ours == expected, document
     with pytest.raises(psycopg.Error, match="may be JSON or a text"):
         db.execute("SELECT json_agg(it) FROM (SELECT json_build_object('a', 1) AS it) t")
+    with pytest.raises(psycopg.Error, match="key of a JSON object is NULL"):
+        db.execute("SELECT json_object_agg(name, id) FROM (VALUES (1, 'ada'), (2, NULL)) t (id, name)")
 
 
 def test_a_temporary_table_may_end_with_its_transaction(db: Any) -> None:
@@ -99,6 +110,29 @@ def test_a_temporary_table_may_end_with_its_transaction(db: Any) -> None:
             assert db.execute("SELECT * FROM passing").fetchall() == [(1,)]
     with pytest.raises(psycopg.errors.UndefinedTable):
         db.execute("SELECT * FROM passing")
+    db.execute("CREATE TEMP TABLE staying AS SELECT 1 AS a")
+    with db.transaction():
+        db.execute("CREATE TEMP TABLE IF NOT EXISTS staying (a int) ON COMMIT DROP")
+    assert db.execute("SELECT * FROM staying").fetchall() == [(1,)]
+
+
+def test_files_become_a_table_only_if_it_keeps_all_that_they_have(db: Any, mesh: Server) -> None:
+    mesh.run("sql", 'SELECT 1::BIGINT AS id, 1.5::DOUBLE AS "Amount"', "-o", str(mesh.home / "a.parquet"))
+    mesh.run("put", str(mesh.home / "a.parquet"), "plain/paid/")
+    db.execute("CREATE TABLE 'plain/outer/inner' AS SELECT 1::BIGINT AS id")
+    for table, refusal in [
+        ("paid (id bigint, Amount float8)", "would lose or change"),
+        ('paid (id bigint, "Amount" int)', "would lose or change"),
+        ("paid (id bigint)", "would lose or change"),
+        ('paid (id bigint, "Amount" float8, note text)', "has the column note"),
+        ("payed (id bigint)", "no files"),
+        ('"outer" (id bigint)', "files of the Delta table"),
+    ]:
+        with pytest.raises(psycopg.Error, match=refusal):
+            db.execute(f"CREATE TABLE plain.{table} FROM FILES")
+    for _ in range(2):
+        db.execute('CREATE TABLE IF NOT EXISTS plain.paid (id bigint, "Amount" float8) FROM FILES')
+    assert db.execute("SELECT * FROM plain.paid").fetchall() == [(1, 1.5)]
 
 
 def test_a_script_with_a_database_and_keys_loads_twice_with_warnings(mesh: Server) -> None:

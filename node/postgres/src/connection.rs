@@ -43,7 +43,7 @@ pub(crate) struct Connection {
     deadline: Option<Instant>,
     /// The settings as the client knows them.
     reported: BTreeMap<&'static str, String>,
-    /// The temporary tables that end with the transaction.
+    /// The homes of the temporary tables that end with the transaction.
     dropped_at_commit: Vec<String>,
     /// Whether the statement under way has `RETURNING`.
     wants_changed_rows: bool,

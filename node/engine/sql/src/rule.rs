@@ -22,6 +22,7 @@ use shoal_types::{Error, Result};
 
 use self::portable::{PortabilityCheck, RuleDialect};
 use self::value_kind::ValueKind;
+use crate::postgres::{PgType, respelled_time};
 use crate::statement::check_query;
 use crate::walk::rewrite_expressions;
 use crate::{TARGET_TABLE, limits, tree};
@@ -41,7 +42,15 @@ pub struct RuleExpression(pub(crate) Expr);
 impl RuleExpression {
     /// Takes an expression of a statement about a table with these columns.
     pub fn declared(expr: &Expr, used: RuleUse<'_>, columns: &Schema) -> Result<Self> {
-        let Self(expr) = Self::checked(tree::without_parentheses(expr).clone(), RuleDialect::Shoal, used, columns)?;
+        let mut expr = tree::without_parentheses(expr).clone();
+        // Arrow would take a bare number for months.
+        if let (RuleUse::Default(DataType::Interval(_)), Expr::Value(literal)) = (used, &mut expr)
+            && let Value::SingleQuotedString(text) = &mut literal.value
+            && let Some(spelled) = respelled_time(text, PgType::INTERVAL)
+        {
+            *text = spelled;
+        }
+        let Self(expr) = Self::checked(expr, RuleDialect::Shoal, used, columns)?;
         // NULL passes a constraint of SQL, and breaks one of Delta.
         Ok(Self(match (used, expr) {
             (RuleUse::Check, Expr::IsTrue(condition)) => tree::without_parentheses(&condition).clone(),

@@ -53,16 +53,11 @@ impl ScalarUDFImpl for OutputText {
     }
 }
 
-fn texts(values: &dyn Array) -> DfResult<StringViewArray> {
+pub(super) fn texts(values: &dyn Array) -> DfResult<StringViewArray> {
     let of = values.data_type();
     if let DataType::Interval(_) | DataType::Duration(_) = of {
         let spans = cast(values, &DataType::Interval(arrow::datatypes::IntervalUnit::MonthDayNano))?;
-        let with_days = |span: IntervalMonthDayNano| match of {
-            DataType::Duration(_) => {
-                IntervalMonthDayNano::new(0, (span.nanoseconds / DAY_NS) as i32, span.nanoseconds % DAY_NS)
-            }
-            _ => span,
-        };
+        let with_days = |span| if let DataType::Duration(_) = of { with_days(span) } else { span };
         return Ok(spans
             .as_primitive::<IntervalMonthDayNanoType>()
             .iter()
@@ -92,6 +87,11 @@ fn texts(values: &dyn Array) -> DfResult<StringViewArray> {
     (0..values.len())
         .map(|row| nulls.as_ref().is_none_or(|it| it.is_valid(row)).then(|| text(row)).transpose())
         .collect()
+}
+
+/// The interval that a difference of timestamps stands for: its whole days are days.
+pub(crate) fn with_days(span: IntervalMonthDayNano) -> IntervalMonthDayNano {
+    IntervalMonthDayNano::new(0, (span.nanoseconds / DAY_NS) as i32, span.nanoseconds % DAY_NS)
 }
 
 /// Removes the zeros at the end of a fraction.

@@ -7,7 +7,9 @@ use arrow::array::{
 };
 use arrow::buffer::OffsetBuffer;
 use arrow::compute::{CastOptions, cast, cast_with_options};
-use arrow::datatypes::{DataType, FieldRef, Fields, Float32Type, Float64Type};
+use arrow::datatypes::{
+    DataType, FieldRef, Fields, Float32Type, Float64Type, IntervalMonthDayNanoType as Span, IntervalUnit,
+};
 use arrow::error::ArrowError;
 use arrow::util::display::array_value_to_string;
 use datafusion::common::{Result as DfResult, ScalarValue, exec_err};
@@ -19,6 +21,8 @@ use shoal_optimizer::{is_quotient, nearest_doubles, shortest_decimals};
 use shoal_sql::RowAction;
 use shoal_tables::intake::{can_take, parse_json_texts};
 use shoal_types::{Error, ErrorCode, Result};
+
+use crate::postgres::with_days;
 
 /// An error shows this many characters of a value.
 const SHOWN_CHARS_MAX: usize = 80;
@@ -83,6 +87,9 @@ fn convert(values: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
             DataType::List(_),
         ) => convert(&strictly(values, &DataType::List(Arc::clone(item)))?, to),
         (DataType::Map(..), DataType::Map(entry, is_sorted)) => convert_map(values.as_map(), entry, *is_sorted),
+        (DataType::Duration(_), DataType::Interval(IntervalUnit::MonthDayNano)) => {
+            Ok(Arc::new(strictly(values, to)?.as_primitive::<Span>().unary::<_, Span>(with_days)))
+        }
         // Arrow would cut the fraction off.
         _ if from.is_floating() && to.is_integer() => {
             let doubles = cast(values, &DataType::Float64)?;

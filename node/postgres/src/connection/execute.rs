@@ -69,11 +69,15 @@ impl Connection {
             _ if has_run => return Err(PgError::new(state::WRONG_STATE, "the portal has run already")),
             StatementKind::Command(command) => {
                 self.begin_implicitly(is_last).await?;
+                let earlier = statement.adaptation.drops_at_commit.then(|| self.session.temporary.clone());
                 let answer = self.command(&statement.sql, &portal.values).await?;
                 for warning in command.warning(&statement.sql.text).into_iter().chain(statement.adaptation.warning) {
                     self.wire.replies.warning(state::WARNING, warning);
                 }
-                self.dropped_at_commit.extend(statement.adaptation.dropped_at_commit.clone());
+                if let Some(earlier) = earlier {
+                    let created = self.session.temporary.iter().filter(|(name, home)| earlier.get(*name) != Some(home));
+                    self.dropped_at_commit.extend(created.map(|(_, home)| home.clone()));
+                }
                 command.tag(&answer)
             }
             StatementKind::Transaction(control) => self.control(control, &statement.sql, is_last).await?.into(),
@@ -143,6 +147,7 @@ impl Connection {
         is_last: bool,
     ) -> Result<Rows> {
         let columns = self.columns_of(&returning.description, &Vec::new()).await?;
+        returning.check(&self.columns_of(&returning.whole_table, &Vec::new()).await?)?;
         self.begin_implicitly(is_last).await?;
         self.wants_changed_rows = true;
         let answer = self.command(&statement.sql, values).await;

@@ -95,9 +95,10 @@ impl Connection {
             return Ok(());
         }
         self.portals.retain(|_, portal| portal.is_held);
-        for name in std::mem::take(&mut self.dropped_at_commit) {
-            let schema = if name.contains('.') && !name.starts_with('"') { "" } else { "pg_temp." };
-            run_to_end(&self.peer, &mut self.session, &format!("DROP TABLE IF EXISTS {schema}{name} CASCADE")).await?;
+        let homes = std::mem::take(&mut self.dropped_at_commit);
+        let passing = self.session.temporary.iter().filter(|(_, home)| homes.contains(home));
+        for name in Vec::from_iter(passing.map(|(name, _)| name.replace('"', "\"\""))) {
+            run_to_end(&self.peer, &mut self.session, &format!("DROP TABLE pg_temp.\"{name}\" CASCADE")).await?;
         }
         if has_files(&self.session) {
             return run_to_end(&self.peer, &mut self.session, "COMMIT").await;

@@ -15,8 +15,8 @@ const UNENFORCED_KEYS: &str = "keys are neither enforced nor kept: two rows may 
 #[derive(Debug, Default)]
 pub(crate) struct Adaptation {
     pub warning: Option<&'static str>,
-    /// The name of a temporary table with `ON COMMIT DROP`, as it was written.
-    pub dropped_at_commit: Option<String>,
+    /// Whether it creates a temporary table with `ON COMMIT DROP`.
+    pub drops_at_commit: bool,
     pub returning: Option<Returning>,
 }
 
@@ -50,7 +50,11 @@ pub(crate) fn adapt(sql: Sql) -> Result<(Sql, Adaptation)> {
 
 fn database_as_schema(verb: &str, mut lexer: Lexer, adaptation: &mut Adaptation) -> Option<String> {
     let if_exists = lexer.eat_any(&["IF EXISTS"]).unwrap_or_default();
-    let name = lexer.next().filter(|name| lexer.peek().is_none() && name.value().as_deref() != Some(CATALOG))?.text;
+    let name = lexer.next().filter(|name| !matches!(name.value().as_deref(), Some(CATALOG | "public")))?.text;
+    // These ask for what is so anyway.
+    const IDLE: [&str; 11] =
+        ["WITH", "=", "(", ")", "FORCE", "ENCODING", "'UTF8'", "'UTF-8'", "UTF8", "TEMPLATE", "template0"];
+    lexer.all(|option| option.is_any(&IDLE)).then_some(())?;
     adaptation.warning = Some("a database is a schema here; a connection to it has its bare names there");
     Some(match verb {
         "CREATE DATABASE" => format!("CREATE SCHEMA {name}"),
@@ -75,7 +79,7 @@ fn created_table(sql: &str, mut lexer: Lexer, adaptation: &mut Adaptation) -> Op
     lexer.eat_any(&["GLOBAL", "LOCAL", "OR REPLACE"]);
     let is_temporary = lexer.eat_any(&["TEMPORARY", "TEMP", "UNLOGGED"]).is_some_and(|word| word != "UNLOGGED");
     lexer.eat("TABLE").then(|| lexer.eat("IF NOT EXISTS"))?;
-    let name = qualified_name(&mut lexer)?;
+    qualified_name(&mut lexer)?;
     let mut edits = Vec::new();
     if let Some(list) = lexer.parenthesized()
         && let Some(columns) = without_keys(&sql[list.clone()])
@@ -85,7 +89,7 @@ fn created_table(sql: &str, mut lexer: Lexer, adaptation: &mut Adaptation) -> Op
     }
     let start = lexer.offset();
     if is_temporary && lexer.eat("ON COMMIT DROP") {
-        adaptation.dropped_at_commit = Some(sql[name].to_owned());
+        adaptation.drops_at_commit = true;
         edits.push((start..lexer.offset(), String::new()));
     }
     if let Some(query) = lexer.find(|token| token.depth == 0 && token.is("AS")) {

@@ -8,6 +8,7 @@ use super::Sql;
 use super::adaptation::qualified_name;
 use crate::error::{PgError, Result};
 use crate::lexer::{Lexer, Token, TokenKind};
+use crate::rows::Column;
 
 /// What may follow the name of the table, and is no alias.
 const CLAUSES: [&str; 11] =
@@ -17,6 +18,8 @@ const CLAUSES: [&str; 11] =
 pub(crate) struct Returning {
     /// A query with the same columns.
     pub description: Sql,
+    /// A query of all columns of the table.
+    pub whole_table: Sql,
     /// `None` is all of them.
     columns: Vec<Option<String>>,
 }
@@ -26,13 +29,27 @@ impl Returning {
     pub(super) fn of(sql: &Sql) -> Result<Option<(usize, Self)>> {
         let mut lexer = Lexer::new(&sql.text);
         let Some(clause) = lexer.find(|token| token.depth == 0 && token.is("RETURNING")) else { return Ok(None) };
-        let refusal =
-            || PgError::unsupported("RETURNING of more than the table's columns", "compute the rest in a query");
         let tokens = Vec::from_iter(lexer);
         let columns = tokens.split(|token| token.is(",")).map(column_of).collect::<Option<_>>().ok_or_else(refusal)?;
         let table = target_of(&sql.text[..clause.start]).ok_or_else(refusal)?;
+        // `*` would stand for the columns of the other tables too.
+        let mut words = Lexer::new(&sql.text).filter(|token| token.depth == 0);
+        let joins = words.find(|token| token.is_any(&["SET", "DELETE"])).is_some_and(|verb| {
+            words.take_while(|token| !token.is("WHERE")).any(|it| it.is(if verb.is("SET") { "FROM" } else { "USING" }))
+        });
+        if joins && tokens.split(|token| token.is(",")).any(|item| matches!(item, [all] if all.is("*"))) {
+            return Err(refusal());
+        }
+        let whole_table = Sql::own(format!("SELECT * FROM {table}"));
         let description = Sql::own(format!("SELECT {} FROM {table}", &sql.text[clause.end()..]));
-        Ok(Some((clause.start, Self { description, columns })))
+        Ok(Some((clause.start, Self { description, whole_table, columns })))
+    }
+
+    /// Refuses a word that is no column, such as `1` or `current_date`.
+    pub(crate) fn check(&self, table: &[Column]) -> Result<()> {
+        let has =
+            |name: &String| table.iter().any(|column| column.name == *name || column.name.to_lowercase() == *name);
+        self.columns.iter().flatten().all(has).then_some(()).ok_or_else(refusal)
     }
 
     /// Takes the rows out of the engine's answer.
@@ -57,6 +74,10 @@ impl Returning {
     }
 }
 
+fn refusal() -> PgError {
+    PgError::unsupported("RETURNING of more than the table's columns", "name columns, and compute the rest in a query")
+}
+
 /// Reads `*`, or a column with its table and its alias.
 fn column_of(mut item: &[Token]) -> Option<Option<String>> {
     let is_name = |token: &Token| matches!(token.kind, TokenKind::Word | TokenKind::QuotedName);
@@ -67,6 +88,7 @@ fn column_of(mut item: &[Token]) -> Option<Option<String>> {
     }
     match item {
         [all] if all.is("*") => Some(None),
+        [_, test] if test.is_any(&["ISNULL", "NOTNULL"]) => None,
         [name] | [name, _] if item.iter().all(is_name) => name.value().map(Some),
         [name, word, _] if is_name(name) && word.is("AS") => name.value().map(Some),
         _ => None,
@@ -77,7 +99,7 @@ fn column_of(mut item: &[Token]) -> Option<Option<String>> {
 fn target_of(sql: &str) -> Option<&str> {
     let mut lexer = Lexer::new(sql);
     lexer.find(|token| token.depth == 0 && token.is_any(&["INSERT", "UPDATE", "DELETE"]))?;
-    lexer.eat_any(&["INTO", "FROM"]);
+    lexer.eat_any(&["INTO", "FROM", "OVERWRITE"]);
     lexer.eat("ONLY");
     let name = qualified_name(&mut lexer)?;
     if lexer.eat("AS") || lexer.peek().is_some_and(|next| !next.is_any(&CLAUSES)) {

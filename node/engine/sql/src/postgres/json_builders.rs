@@ -7,8 +7,9 @@
 //!
 //! JSON is a text here. So only its expression tells that an argument is a document, and no string.
 
+use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, SetExpr,
+    BinaryOperator, CaseWhen, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, SetExpr,
 };
 use shoal_types::{Error, Result};
 
@@ -19,7 +20,7 @@ pub(super) fn expand(expr: &mut Expr) -> Result<()> {
     let Expr::Function(call) = expr else { return Ok(()) };
     let (name, arguments) = (tree::function_name(call), tree::arguments(call));
     let pair = |pair: &[&Expr]| {
-        let key = tree::call("to_json", [cast(pair[0].clone(), DataType::Text)]);
+        let key = tree::call("to_json", [tree::call("__json_key", [cast(pair[0].clone(), DataType::Text)])]);
         joined(vec![key, tree::text(" : "), member(pair[1])])
     };
     let listed = |items: Vec<Expr>| items.into_iter().flat_map(|item| [tree::text(", "), item]).skip(1).collect();
@@ -50,6 +51,15 @@ fn joined(texts: Vec<Expr>) -> Expr {
 /// Keeps the order, the filter and the window of the call.
 fn gathered(call: &Function, item: Expr) -> Expr {
     let mut call = Function { name: vec![Ident::new("string_agg")].into(), ..call.clone() };
+    // A row that the filter leaves out may have no key.
+    let item = match &call.filter {
+        Some(filter) => {
+            let conditions = vec![CaseWhen { condition: (**filter).clone(), result: item }];
+            let (case_token, end_token) = (AttachedToken::empty(), AttachedToken::empty());
+            Expr::Case { case_token, end_token, operand: None, conditions, else_result: None }
+        }
+        None => item,
+    };
     if let FunctionArguments::List(list) = &mut call.args {
         list.args = [item, tree::text(", ")].map(|it| FunctionArg::Unnamed(FunctionArgExpr::Expr(it))).into();
     }
@@ -57,10 +67,11 @@ fn gathered(call: &Function, item: Expr) -> Expr {
 }
 
 fn member(value: &Expr) -> Expr {
+    let prepared = || tree::call("__json_value", [value.clone()]);
     let json = match tree::without_parentheses(value) {
         _ if is_document(value) => value.clone(),
-        Expr::Value(_) | Expr::Cast { .. } => tree::call("to_json", [value.clone()]),
-        _ => tree::call("__json_member", [value.clone()]),
+        Expr::Value(_) | Expr::Cast { .. } => tree::call("to_json", [prepared()]),
+        _ => tree::call("__json_member", [prepared()]),
     };
     tree::call("coalesce", [json, tree::text("null")])
 }

@@ -19,9 +19,9 @@ pub(crate) fn normalize_tokens(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithS
         match token {
             Token::Word(word) if word.quote_style.is_none() => word.value.make_ascii_lowercase(),
             Token::DollarQuotedString(text) => *token = Token::SingleQuotedString(std::mem::take(&mut text.value)),
-            Token::EscapedStringLiteral(text)
-            | Token::UnicodeStringLiteral(text)
-            | Token::NationalStringLiteral(text) => {
+            // Its type is `char`, whose spaces at the end mean nothing.
+            Token::NationalStringLiteral(text) => *token = Token::SingleQuotedString(text.trim_end_matches(' ').into()),
+            Token::EscapedStringLiteral(text) | Token::UnicodeStringLiteral(text) => {
                 *token = Token::SingleQuotedString(std::mem::take(text));
             }
             _ => {}
