@@ -6,6 +6,7 @@ import os
 import signal
 import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -97,6 +98,38 @@ def test_the_log_that_a_slot_keeps_is_shown(mirror: Mirror, db: Postgres) -> Non
     db.run("CREATE TABLE other AS SELECT n FROM generate_series(1, 50000) n")
     db.run("UPDATE t SET v = v")
     wait("a kept log", lambda: mirror.mesh.state("@/t")["retained_bytes"] > 1 << 20)
+
+
+@pytest.mark.slow
+def test_the_log_is_measured_while_its_source_fails(mirror: Mirror, db: Postgres) -> None:
+    mirror.create()
+    db.run("ALTER TABLE t RENAME v TO w")
+    mirror.mesh.fails_with("@/t", "has no column v")
+    db.run("CREATE TABLE other AS SELECT n FROM generate_series(1, 200000) n")
+    wait("a kept log", lambda: (mirror.mesh.state("@/t").get("retained_bytes") or 0) > 8 << 20)
+
+
+@pytest.mark.slow
+def test_a_failing_source_does_not_hold_a_slot_that_is_too_new_for_it(mirror: Mirror, db: Postgres) -> None:
+    mirror.create(f"{TABLE}; CREATE TABLE u ({COLUMNS}); INSERT INTO u VALUES (1, 'a')")
+    mirror.mesh.create("SOURCE", "@/u", f"({COLUMNS}) WITH ({db.options('u')})")
+    mirror.mesh.shows("SELECT id FROM '@/u'", [(1,)])
+    db.run("ALTER TABLE u RENAME TO away")
+    mirror.mesh.fails_with("@/u", "has no table")
+    with mirror.locked_out():
+        db.admin.execute("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots")
+    mirror.follows("DELETE FROM t WHERE id = 1", "INSERT INTO t SELECT n, 'x' FROM generate_series(10, 30000) n")
+    eventually(lambda: db.rows("SELECT pg_current_wal_lsn() - confirmed_flush_lsn < 1e6 FROM pg_replication_slots"), [(True,)])
+
+
+@pytest.mark.slow
+def test_rows_that_did_not_fit_come_back_when_the_source_is_widened(mirror: Mirror, db: Postgres) -> None:
+    columns = "id INT PRIMARY KEY, v INT"
+    mirror.create(f"CREATE TABLE t ({columns}); INSERT INTO t VALUES (1, 1), (2, 2)", columns)
+    db.run("ALTER TABLE t ALTER v TYPE bigint; UPDATE t SET v = 5000000000 WHERE id = 2")
+    mirror.mesh.shows("SELECT id FROM '@/t'", [(1,)])
+    mirror.mesh.run("sql", "ALTER SOURCE '@/t' ALTER COLUMN v TYPE BIGINT")
+    mirror.agrees()
 
 
 def test_values_are_those_of_a_query(mirror: Mirror) -> None:
@@ -430,11 +463,13 @@ def test_a_long_value_in_another_column_stops_nothing(mirror: Mirror) -> None:
     assert mirror.losses() == []
 
 
-def test_the_tables_of_a_database_share_one_slot(mirror: Mirror, db: Postgres) -> None:
-    mesh, names = mirror.mesh, [f"t{number}" for number in range(12)]
+@pytest.mark.parametrize("count", [3, pytest.param(12, marks=pytest.mark.slow)])
+def test_the_tables_of_a_database_share_one_slot(count: int, mirror: Mirror, db: Postgres) -> None:
+    mesh, names = mirror.mesh, [f"t{number}" for number in range(count)]
     db.run(";".join(f"CREATE TABLE {name} ({COLUMNS}); INSERT INTO {name} VALUES (1, '{name}')" for name in names))
-    for name in names:
-        mesh.create("SOURCE", f"@/{name}", f"({COLUMNS}) WITH ({db.options(name)})")
+    with ThreadPoolExecutor(count) as pool:
+        list(pool.map(lambda name: mesh.create("SOURCE", f"@/{name}", f"({COLUMNS}) WITH ({db.options(name)})"), names))
+    mesh.created.sort()
 
     def all_agree() -> None:
         query = " UNION ALL ".join("SELECT id, v FROM {0}" + name + "{1}" for name in names) + " ORDER BY 1, 2"
@@ -443,23 +478,23 @@ def test_the_tables_of_a_database_share_one_slot(mirror: Mirror, db: Postgres) -
     all_agree()
     db.run(";".join(f"INSERT INTO {name} VALUES (2, '{name}')" for name in names))
     all_agree()
-    assert db.rows("SELECT count(*) FROM pg_replication_slots") == db.rows("SELECT count(*) FROM pg_publication") == [(1,)]
+    assert len(db.rows(LEFTOVERS)) == 2
 
     # A source that fails holds no other up, and later gets what it has missed.
-    db.run("ALTER TABLE t5 RENAME v TO w")
-    mesh.fails_with("@/t5", "has no column v")
-    appends = mesh.state("@/t6")["appends"]
-    db.run("DELETE FROM t5 WHERE id = 1; DELETE FROM t6 WHERE id = 1")
-    mesh.shows("SELECT id FROM '@/t6'", [(2,)])
-    db.run("ALTER TABLE t5 RENAME w TO v")
+    db.run("ALTER TABLE t1 RENAME v TO w")
+    mesh.fails_with("@/t1", "has no column v")
+    appends = mesh.state("@/t2")["appends"]
+    db.run("DELETE FROM t1 WHERE id = 1; DELETE FROM t2 WHERE id = 1")
+    mesh.shows("SELECT id FROM '@/t2'", [(2,)])
+    db.run("ALTER TABLE t1 RENAME w TO v")
     all_agree()
-    assert mesh.state("@/t6")["appends"] == appends + 1 and mesh.rows("FROM '@/t5.errors'") == []
+    assert mesh.state("@/t2")["appends"] == appends + 1 and mesh.rows("FROM '@/t1.errors'") == []
 
+    db.run(f"ALTER TABLE {names.pop(0)} RENAME TO archive")
     mesh.run("sql", "DROP {} '{}'".format(*mesh.created.pop(0)))
     db.run(";".join(f"UPDATE {name} SET v = v || '!'" for name in names))
-    del names[0]
     all_agree()
-    assert db.rows("SELECT count(*) FROM pg_publication_tables") == [(11,)]
+    assert db.rows("SELECT count(*) FROM pg_publication_tables") == [(count - 1,)]
 
 
 def test_a_new_copy_passes_on_only_the_differences(mirror: Mirror) -> None:

@@ -26,6 +26,11 @@ pub trait Connector: Send + Sync {
     /// The other system must keep what any of them has yet to read.
     fn keep_log_for(&self, _sources: &[(Endpoint, Offsets)]) {}
 
+    /// Measures [`Fetch::RETAINED_BYTES`] for a source that cannot be read.
+    fn retained_bytes(&self, _source: &Endpoint) -> BoxFuture<'static, Result<Option<u64>>> {
+        Box::pin(async { Ok(None) })
+    }
+
     fn write(&self, endpoint: &Endpoint) -> BoxFuture<'static, Result<Box<dyn RowWriter>>>;
 
     /// Asks the other system whether a source that is about to be created can work. It changes nothing there.

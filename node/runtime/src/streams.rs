@@ -66,6 +66,8 @@ pub(crate) struct Streams {
     request_filters: RequestFilters,
     shared_reads: SharedReads,
     registry: KeeperRegistry,
+    /// Held while a mirror is created, so that the next one finds its slot.
+    slot_choice: futures::lock::Mutex<()>,
     connector: OnceLock<Arc<dyn Connector>>,
 }
 
@@ -82,6 +84,7 @@ impl Streams {
             request_filters: RequestFilters::default(),
             shared_reads: SharedReads::default(),
             registry: KeeperRegistry::default(),
+            slot_choice: Default::default(),
             connector: OnceLock::new(),
         });
         streams.serve_statements();

@@ -95,6 +95,11 @@ impl Connector for PostgresSources {
         }
     }
 
+    fn retained_bytes(&self, source: &Endpoint) -> BoxFuture<'static, Result<Option<u64>>> {
+        let control = self.connect(source, Arc::default());
+        async move { Ok(Some(control.await?.slot_state().await?.retained_bytes())) }.boxed()
+    }
+
     fn write(&self, _: &Endpoint) -> BoxFuture<'static, Result<Box<dyn RowWriter>>> {
         ready(Err(Error::bug("a source's connector was asked to write"))).boxed()
     }

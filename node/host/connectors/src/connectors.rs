@@ -80,6 +80,13 @@ impl Connector for Connectors {
         self.postgres.keep_log_for(sources);
     }
 
+    fn retained_bytes(&self, source: &Endpoint) -> BoxFuture<'static, Result<Option<u64>>> {
+        match self.postgres_for(source, Direction::In) {
+            Some(postgres) => Dialer::run(postgres.retained_bytes(source)),
+            None => async { Ok(None) }.boxed(),
+        }
+    }
+
     fn verify(&self, source: &Endpoint) -> BoxFuture<'static, Result<()>> {
         match self.postgres_for(source, Direction::In) {
             Some(postgres) => Dialer::run(postgres.verify(source)),

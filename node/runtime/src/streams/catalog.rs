@@ -41,7 +41,7 @@ impl Streams {
                 return Ok(is_ours);
             }
             self.check_connector(caller, name, &live.definition).await?;
-            self.choose_slot(id, &mut live.definition).await?;
+            let _choosing = self.choose_slot(id, &mut live.definition).await?;
             self.verify_source(&live).await?;
             live.origins = self.origins_of(caller, &live.definition).await?;
             let reader = LiveRef { name: name.clone(), id };

@@ -166,6 +166,9 @@ impl Pipe {
             && let Ok(Some(live)) = self.read().await
         {
             self.streams.report(&self.name, &live, Some(error)).await;
+            if let Err(error) = self.renew_retained(&live).await {
+                tracing::debug!(%error, name = %self.name, "could not note the log that a slot keeps");
+            }
         }
     }
 

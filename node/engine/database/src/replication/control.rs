@@ -55,6 +55,13 @@ pub(super) struct SlotState {
     pub restart_lsn: Option<u64>,
 }
 
+impl SlotState {
+    /// How much of its log the server keeps for the slot.
+    pub(super) fn retained_bytes(&self) -> u64 {
+        self.restart_lsn.map_or(0, |lsn| self.end_lsn.saturating_sub(lsn))
+    }
+}
+
 impl Control {
     pub(super) async fn open(
         spec: SourceSpec,
@@ -135,7 +142,7 @@ impl Control {
     pub(super) async fn release(&self, other_tables: Option<&str>) -> Result<()> {
         self.end_sessions(&self.spec.reader).await?;
         if let Some(other_tables) = other_tables {
-            return self.unpublish(other_tables).await;
+            return self.unpublish_all_but(other_tables).await;
         }
         self.end_sessions(&self.spec.slot).await?;
         self.drop_slot().await?;

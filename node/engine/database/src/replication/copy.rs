@@ -14,6 +14,8 @@ use super::table::{Leaf, SourceTable};
 use super::wire::{Wire, parse_lsn};
 use crate::quoting::quote_name;
 
+const OTHER_COPIES: &str = "it waits until other tables of its database are copied";
+
 /// An open transaction that sees exactly what was committed before `lsn`.
 pub(super) struct LogSnapshot {
     wire: Wire,
@@ -23,7 +25,8 @@ pub(super) struct LogSnapshot {
 
 impl Replica {
     pub(super) async fn take_snapshot(&self, table: &SourceTable) -> Result<LogSnapshot, Interruption> {
-        let turn = Arc::clone(&self.control.shared.copies).acquire_owned().await.ok();
+        let turn = Arc::clone(&self.control.shared.copies).acquire_owned();
+        let turn = self.handover.explaining(OTHER_COPIES, turn).await.ok();
         // Only the creation of a slot ties a snapshot to a place in the log.
         let (mut wire, slot) = (self.control.open_wire().await?, format!("{}_copy", self.control.spec.reader));
         wire.run("BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ; SET LOCAL lock_timeout = 0").await?;

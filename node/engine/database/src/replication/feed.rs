@@ -241,7 +241,7 @@ impl Stream {
 
     /// Never moves the slot back, which would hide from a source that its changes are gone.
     async fn report(&mut self, stored: &StoredPositions) -> Result<()> {
-        self.confirmed_lsn = self.confirmed_lsn.max(stored.least());
+        self.confirmed_lsn = self.confirmed_lsn.max(stored.least(self.confirmed_lsn));
         self.wire.report(self.lsn, self.confirmed_lsn, true).await
     }
 }

@@ -111,7 +111,7 @@ impl Handover {
 
     /// Tells with the next fetch how much of its log the server keeps for the slot.
     pub(super) fn note_retained(&self, slot: &SlotState) {
-        self.retained_bytes.store(slot.restart_lsn.map_or(0, |lsn| slot.end_lsn.saturating_sub(lsn)), Relaxed);
+        self.retained_bytes.store(slot.retained_bytes(), Relaxed);
     }
 
     async fn send(&self, fetch: Fetch) {

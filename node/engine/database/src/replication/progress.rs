@@ -8,6 +8,8 @@ use super::table::{CatalogColumn, SourceTable};
 /// The name of a source's one partition.
 pub(super) const PARTITION: &str = "lsn";
 
+const DECLARED_TYPES: &str = "#declared types";
+
 /// What a source stores with its rows. A source without it starts anew.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Progress {
@@ -43,6 +45,8 @@ pub(super) struct TableShape {
     publication: u64,
     key: ColumnsShape,
     columns: ColumnsShape,
+    /// Of the source's own types: rows that were set aside may fit wider ones. It is 0 in a position of 0.4.0.
+    declared_types: u64,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -66,11 +70,13 @@ impl Progress {
         for (name, field) in progress.noted_fields() {
             *field = *offsets.get(name)?;
         }
+        progress.shape.declared_types = offsets.get(DECLARED_TYPES).copied().unwrap_or(0);
         Some(progress)
     }
 
     pub(super) fn notes(mut self) -> Offsets {
-        self.noted_fields().into_iter().map(|(name, field)| (name.to_owned(), *field)).collect()
+        let types = (DECLARED_TYPES.to_owned(), self.shape.declared_types);
+        self.noted_fields().into_iter().map(|(name, field)| (name.to_owned(), *field)).chain([types]).collect()
     }
 
     /// Takes the table's present shape, and moves `copied` back before all rows that may have changed unseen.
@@ -89,7 +95,8 @@ impl Progress {
             return Err("the table was rewritten, and may have been UNLOGGED");
         }
         // Without its constraint a key may have had two rows, and the deletion of one took both from the source.
-        let may_lack_rows = now.key_constraint != before.key_constraint;
+        let may_lack_rows =
+            now.key_constraint != before.key_constraint || ![0, now.declared_types].contains(&before.declared_types);
         if may_lack_rows || differ(now.columns, before.columns) || is_rewritten && self.copied != RowPlace::END {
             self.copied = RowPlace::START;
         }
@@ -136,6 +143,7 @@ impl TableShape {
             publication: hash(leaves().map(|leaf| leaf.listings.clone()).chain(table.catalog.publication.clone())),
             key: ColumnsShape::of(&Vec::from_iter(table.key())),
             columns: ColumnsShape::of(&Vec::from_iter(table.columns.iter().map(|column| &column.stored))),
+            declared_types: hash(table.columns.iter().map(|column| column.declared_type.clone())),
         }
     }
 }

@@ -5,10 +5,9 @@ use shoal_types::Result;
 use super::control::Control;
 use super::table::{CatalogTable, SourceTable};
 
-/// The name of the table `$2`, if the publication `$1` lists it and the JSON array `$3` does not.
-const FIND_LISTED: &str = "SELECT to_json(prrelid::regclass::text)::text \
-    FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid WHERE pubname = $1 AND prrelid = to_regclass($2) \
-    AND NOT EXISTS (SELECT FROM json_array_elements_text($3::json) other WHERE to_regclass(other) = prrelid)";
+/// The names of the tables that the publication `$1` lists.
+const FIND_LISTED: &str = "SELECT coalesce(json_agg(prrelid::regclass::text), '[]')::text \
+    FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid WHERE pubname = $1";
 
 /// Earlier releases of these versions may never send a table that was published while a transaction wrote to it.
 const MENDED_VERSIONS: [u32; 4] = [140_018, 150_013, 160_009, 170_005];
@@ -18,7 +17,7 @@ impl Control {
     pub(super) async fn published_table(&self) -> Result<SourceTable> {
         let catalog = self.read_catalog().await?;
         if catalog.publication.is_some() && !catalog.is_safe_to_publish() {
-            self.unpublish("[]").await?;
+            self.unpublish().await?;
         }
         let table = SourceTable::new(catalog, &self.spec)?;
         if table.is_published() {
@@ -32,13 +31,23 @@ impl Control {
         SourceTable::new(self.read_catalog().await?, &self.spec)
     }
 
-    /// Takes the table out of Shoal's publication, unless it is among the others.
-    pub(super) async fn unpublish(&self, other_tables: &str) -> Result<()> {
-        let (slot, table) = (&self.spec.slot, &self.spec.table);
-        match self.ask::<String>(FIND_LISTED, &[slot, table, other_tables]).await? {
-            Some(listed) => self.run(&format!("ALTER PUBLICATION {slot} DROP TABLE ONLY {listed}")).await,
-            None => Ok(()),
+    /// Takes all tables out of Shoal's publication but those in a JSON array. Some may have been renamed.
+    pub(super) async fn unpublish_all_but(&self, tables: &str) -> Result<()> {
+        let is_kept = "EXISTS (SELECT FROM json_array_elements_text($2::json) kept WHERE to_regclass(kept) = prrelid)";
+        self.unpublish_where(&format!("NOT {is_kept}"), tables).await
+    }
+
+    async fn unpublish(&self) -> Result<()> {
+        self.unpublish_where("prrelid = to_regclass($2)", &self.spec.table).await
+    }
+
+    async fn unpublish_where(&self, condition: &str, value: &str) -> Result<()> {
+        let slot = &self.spec.slot;
+        let listed = self.ask::<Vec<String>>(&format!("{FIND_LISTED} AND {condition}"), &[slot, value]).await?;
+        for table in listed.unwrap_or_default() {
+            self.run(&format!("ALTER PUBLICATION {slot} DROP TABLE ONLY {table}")).await?;
         }
+        Ok(())
     }
 
     pub(super) async fn drop_publication(&self) -> Result<()> {
@@ -54,7 +63,7 @@ impl Control {
             self.drop_publication().await?;
             return self.run(&format!("CREATE PUBLICATION {slot} FOR TABLE ONLY {name}")).await;
         }
-        self.unpublish("[]").await?;
+        self.unpublish().await?;
         let lock = match MENDED_VERSIONS.iter().any(|mended| mended / 100 == version / 100 && version < *mended) {
             // Writers wait behind this lock, so it is soon given up.
             true => format!("SET LOCAL lock_timeout = '200ms'; LOCK TABLE {name} IN SHARE MODE; "),

@@ -57,9 +57,10 @@ impl StoredPositions {
         }
     }
 
-    /// The LSN before which no source needs the log.
-    pub(super) fn least(&self) -> u64 {
-        lock(&self.0).values().map(|entry| entry.load(Relaxed)).min().unwrap_or(0)
+    /// The LSN before which no source needs the log. One that rests before `confirmed_lsn` must start anew anyway.
+    pub(super) fn least(&self, confirmed_lsn: u64) -> u64 {
+        let needs_log = |entry: &&Arc<AtomicU64>| Arc::strong_count(entry) > 1 || entry.load(Relaxed) >= confirmed_lsn;
+        lock(&self.0).values().filter(needs_log).map(|entry| entry.load(Relaxed)).min().unwrap_or(0)
     }
 }
 

@@ -18,6 +18,7 @@ pub(super) struct SourceTable {
 
 pub(super) struct SourceColumn {
     pub stored: CatalogColumn,
+    pub declared_type: String,
     pub field: JsonField,
     pub is_key: bool,
 }
@@ -186,7 +187,8 @@ impl CatalogTable {
         let Some(stored) = self.columns.iter().find(|column| column.name == *name).or(only) else {
             let names = Vec::from_iter(self.columns.iter().map(|column| column.name.as_str())).join(", ");
             let hint = format!(
-                "it has: {names}; follow a change there with ALTER SOURCE … DROP COLUMN {name}, or RENAME COLUMN {name} TO …"
+                "it has: {names}; add the column there, or follow a change there with ALTER SOURCE … DROP COLUMN \
+                 {name}, or RENAME COLUMN {name} TO …"
             );
             return Err(Error::invalid(format!("the table {table} has no column {name}"), hint));
         };
@@ -198,6 +200,11 @@ impl CatalogTable {
             let what = format!("the column {name} is {} in {table}, not {}", stored.sql_type, declared.sql_type);
             Error::invalid(what, "declare it with that type, or as VARCHAR")
         })?;
-        Ok(SourceColumn { stored: stored.clone(), field, is_key: declared.is_key })
+        Ok(SourceColumn {
+            stored: stored.clone(),
+            declared_type: declared.sql_type.clone(),
+            field,
+            is_key: declared.is_key,
+        })
     }
 }

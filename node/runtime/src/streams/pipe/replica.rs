@@ -3,8 +3,9 @@
 use futures::TryStreamExt;
 use shoal_ports::{Endpoint, Fetch, Intake, KnownRows, Offsets, RecordReader};
 use shoal_stream::Append;
-use shoal_types::{Error, LiveDefinition};
+use shoal_types::{Error, Live, LiveDefinition, Result};
 
+use super::lifecycle::source_endpoint;
 use super::{Pipe, PipeStop, is_in_place};
 use crate::streams::step::StepContext;
 
@@ -36,6 +37,26 @@ pub(super) fn with_columns(mut endpoint: Endpoint, source: &LiveDefinition) -> E
 }
 
 impl Pipe {
+    /// The log grows while a mirror fails. If it cannot be measured, no figure is shown.
+    pub(super) async fn renew_retained(&self, live: &Live) -> Result<()> {
+        let (streams, offsets) = (&self.streams, &live.position.offsets);
+        let Some(source) = source_endpoint(live).filter(|_| is_mirror(&live.definition) && has_notes(offsets)) else {
+            return Ok(());
+        };
+        let measure = async {
+            streams.check_owner(live).await?;
+            streams.connector()?.retained_bytes(&source).await
+        };
+        let bytes = streams.timeout("measuring a slot", streams.config.timing.call, measure).await.ok().flatten();
+        let note = |found: &mut Live| -> Result<bool> {
+            let is_due = found.position.offsets == *offsets && offsets.get(Fetch::RETAINED_BYTES) != bytes.as_ref();
+            found.position.offsets.remove(Fetch::RETAINED_BYTES);
+            found.position.offsets.extend(bytes.map(|bytes| (Fetch::RETAINED_BYTES.to_owned(), bytes)));
+            Ok(is_due)
+        };
+        streams.update(&self.name, live.id, &[], note).await.map(drop)
+    }
+
     pub(super) async fn open_reader(&self, endpoint: &Endpoint) -> Result<Box<dyn RecordReader>, PipeStop> {
         let endpoint = with_columns(endpoint.clone(), &self.live.definition);
         let reader = self.streams.connector()?.read(&endpoint, self.live.position.offsets.clone()).await?;

@@ -2,6 +2,7 @@
 
 use bytes::BytesMut;
 use futures::TryStreamExt;
+use futures::lock::MutexGuard;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_ports::Endpoint;
 use shoal_types::{Error, Etag, LiveDefinition, LiveKind, LiveRef, ObjectName, Result, wire};
@@ -19,11 +20,17 @@ pub(super) fn slot_of(source: &LiveDefinition) -> Option<&str> {
 }
 
 impl Streams {
-    /// Gives a new mirror the slot of the others with its database and publication, or else a new one.
-    pub(in crate::streams) async fn choose_slot(&self, id: u64, source: &mut LiveDefinition) -> Result<()> {
+    /// Gives a new mirror the slot of the others with its database and publication, or else a new one. The next mirror waits
+    /// until the guard is dropped.
+    pub(in crate::streams) async fn choose_slot(
+        &self,
+        id: u64,
+        source: &mut LiveDefinition,
+    ) -> Result<Option<MutexGuard<'_, ()>>> {
         if source.kind != LiveKind::Source || !is_mirror(source) {
-            return Ok(());
+            return Ok(None);
         }
+        let choosing = self.slot_choice.lock().await;
         let is_alike =
             |other: &LiveDefinition| ["url", "publication"].map(|it| other.options.get(it) == source.options.get(it));
         let all = self.read_all(self.marked().await?).await?;
@@ -33,7 +40,7 @@ impl Streams {
         // The id itself names the source's own connections.
         let slot = shared.map_or_else(|| format!("{:016x}", !id), str::to_owned);
         source.options.insert(Endpoint::SLOT.into(), slot);
-        Ok(())
+        Ok(Some(choosing))
     }
 
     /// In the order in which they came. Some may have been dropped lately.

@@ -189,6 +189,9 @@ fn say_what_is_left(report: &RestoreReport) {
         say(format!("paused, since the old mesh may still read the same: {}", report.paused.join(", ")));
         let from = RestoredStream::PAUSING_KEY;
         say(format!("hint: start them with: shoal key new feeds && shoal key adopt feeds --from {from}"));
+        say(
+            "a paused source leaves its replication slot alone, also when it is dropped; an unread slot fills its server's disk",
+        );
     }
     for name in &report.lost {
         say(format!("error: '{name}' was not restored: the backup lacks chunks of it"));
