@@ -62,3 +62,24 @@ fn a_member_runs_the_task_that_is_too_large_for_a_guest() {
     let sql = "SELECT length(repeat(md5(r::TEXT), 3000000)) FROM range(1) t(r)";
     assert!(small.ok(&["sql", sql]).contains("96000000"));
 }
+
+#[test]
+fn a_guest_fetches_only_the_columns_that_it_scans() {
+    let mesh = Mesh::of(1);
+    let member = &mesh.peers[0];
+    let columns = Vec::from_iter((0..9).map(|n| format!("random() AS c{n}"))).join(", ");
+    // The member has two slots, so the third file is the guest's.
+    for name in ["a.parquet", "b.parquet", "c.parquet"] {
+        member.ok(&["sql", "--local", &format!("SELECT {columns} FROM range(200000)"), "-o", &mesh.path(name)]);
+        member.ok(&["put", &mesh.path(name), "data/"]);
+    }
+    let scanned = |peer: &Peer, call: &str, of: &str| {
+        peer.ok(&["sql", &format!("SELECT {call}(c0 + c4 + c8) FROM 'data/'")]);
+        peer.json(&["job", "ls", "--json"])[0][of].as_u64().unwrap()
+    };
+    let wanted = scanned(member, "sum", "scanned_local_bytes") / 3;
+    let guest = Peer::start(mesh.dir.path(), "guest", SECRET, &["--guest", "--join", &member.address]);
+    wait("the guest to be listed", || guests_of(&guest).filter(|guests| *guests == ["guest"]));
+    let moved = scanned(&guest, "max", "scanned_remote_bytes");
+    assert!(moved > wanted * 9 / 10 && moved < wanted * 6 / 5, "{moved} of {wanted}");
+}

@@ -1,7 +1,7 @@
 use bytes::Bytes;
 use shoal_types::{
     Ballot, BucketName, ChunkId, DiskState, HashedChunk, NameValue, RegisterEntry, RegisterKey, RegisterPlace,
-    RegisterSpan, ReplicationFactor, Result, wire,
+    RegisterSpan, ReplicationFactor, Result, SliceProof, wire,
 };
 
 /// The data on a peer's disk: chunks by hash, and the acceptor state of its registers.
@@ -52,6 +52,15 @@ pub trait Store: Send + Sync {
     /// copy is quarantined and counts as missing: `Ok(None)`. The range is cut to the chunk's
     /// length. Damage outside of it may go unnoticed.
     fn chunk_get(&self, id: ChunkId, range: Option<(u32, u32)>) -> Result<Option<Bytes>>;
+
+    /// The slice that contains a range, with the hashes that prove it to another peer.
+    fn chunk_slice(&self, id: ChunkId, range: (u32, u32)) -> Result<Option<(SliceProof, Bytes)>> {
+        Ok(self.chunk_get(id, Some((0, u32::MAX)))?.map(|whole| {
+            let proof = SliceProof::of(&whole, range);
+            let slice = whole.slice(proof.start as usize..proof.end as usize);
+            (proof, slice)
+        }))
+    }
 
     /// Whether a copy of a chunk was quarantined here and not replaced since. Any other missing
     /// chunk was deleted or never here.

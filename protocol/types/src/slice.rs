@@ -39,6 +39,11 @@ impl SliceProof {
     pub fn of(chunk: &[u8], range: (u32, u32)) -> Self {
         // A chunk is much shorter than that.
         let chunk_bytes = u32::try_from(chunk.len()).unwrap_or(u32::MAX);
+        Self::with_hashes(chunk_bytes, range, &|at, bytes| value(&chunk[at as usize..(at + bytes) as usize], at))
+    }
+
+    /// The same from known hashes. `subtree(at, bytes)` gives that of a subtree of whole groups.
+    pub fn with_hashes(chunk_bytes: u32, range: (u32, u32), subtree: &dyn Fn(u64, u64) -> ChainingValue) -> Self {
         let end = range.1.min(chunk_bytes);
         // The last group proves that a range is past the end.
         let start = range.0.min(end.saturating_sub(1));
@@ -50,7 +55,7 @@ impl SliceProof {
             proof.end = chunk_bytes;
         } else {
             let mut beside = Vec::new();
-            proof.collect(chunk, 0, &mut beside);
+            proof.collect(0, u64::from(chunk_bytes), &mut |at, bytes| beside.push(subtree(at, bytes)));
             proof.beside = beside;
         }
         proof
@@ -110,16 +115,15 @@ impl SliceProof {
         }
     }
 
-    /// The hashes of all subtrees beside the slice.
-    fn collect(&self, subtree: &[u8], at: u64, beside: &mut Vec<ChainingValue>) {
-        match self.lies(at, subtree.len() as u64) {
+    /// Names all subtrees beside the slice, by their offsets and lengths.
+    fn collect(&self, at: u64, bytes: u64, beside: &mut dyn FnMut(u64, u64)) {
+        match self.lies(at, bytes) {
             Overlap::Within => {}
-            Overlap::Beside => beside.push(value(subtree, at)),
+            Overlap::Beside => beside(at, bytes),
             Overlap::Across => {
-                let left = left_subtree_len(subtree.len() as u64);
-                let (one, other) = subtree.split_at(left as usize);
-                self.collect(one, at, beside);
-                self.collect(other, at + left, beside);
+                let left = left_subtree_len(bytes);
+                self.collect(at, left, beside);
+                self.collect(at + left, bytes - left, beside);
             }
         }
     }

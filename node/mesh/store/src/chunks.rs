@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use shoal_ports::{Disk, DiskFile};
-use shoal_types::{ChunkId, Error, Layout, ReplicationFactor, Result};
+use shoal_types::{ChunkId, Error, Layout, ReplicationFactor, Result, SliceProof};
 
 use crate::health::{Health, is_full};
 use cache::Cache;
@@ -263,6 +263,18 @@ impl Chunks {
             self.read_once.insert(id, Bytes::copy_from_slice(id.as_bytes()));
         }
         Ok(Some(bytes))
+    }
+
+    /// A slice with its proof. Once the chunk's leaves are known, only the slice is read and hashed.
+    pub(crate) fn slice(&self, id: ChunkId, range: (u32, u32)) -> Result<Option<(SliceProof, Bytes)>> {
+        if let Some(proof) = self.len(id).and_then(|len| self.leaves.prove(id, len, range)) {
+            return Ok(self.get(id, Some((proof.start, proof.end)))?.map(|slice| (proof, slice)));
+        }
+        Ok(self.get(id, Some((0, u32::MAX)))?.map(|whole| {
+            let proof = SliceProof::of(&whole, range);
+            let slice = cut(&whole, (proof.start, proof.end));
+            (proof, slice)
+        }))
     }
 
     fn read(&self, id: ChunkId) -> Result<Option<Bytes>> {

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use shoal_ports::{Disk, RegisterPut, Store, StoreUsage};
 use shoal_types::{
     Ballot, ChunkId, DiskState, HashedChunk, RegisterEntry, RegisterKey, RegisterPlace, RegisterSpan,
-    ReplicationFactor, Result,
+    ReplicationFactor, Result, SliceProof,
 };
 
 use crate::StoreConfig;
@@ -73,6 +73,10 @@ impl Store for LocalStore {
 
     fn chunk_get(&self, id: ChunkId, range: Option<(u32, u32)>) -> Result<Option<Bytes>> {
         self.chunks.get(id, range)
+    }
+
+    fn chunk_slice(&self, id: ChunkId, range: (u32, u32)) -> Result<Option<(SliceProof, Bytes)>> {
+        self.chunks.slice(id, range)
     }
 
     fn chunk_delete(&self, id: ChunkId) -> Result<()> {

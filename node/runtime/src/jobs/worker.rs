@@ -340,8 +340,9 @@ impl Jobs {
         }
         // A coordinator needs only the sums over the buckets, of which there may be thousands.
         let sum = |counts: &[u64]| vec![counts.iter().fold(0u64, |sum, count| sum.saturating_add(*count))];
-        let report =
+        let mut report =
             result.map(|report| TaskReport { rows: sum(&report.rows), bytes: sum(&report.bytes), ..report })?;
+        report.scanned_remote_bytes = report.scanned_remote_bytes.saturating_add(io.surplus_bytes());
         Ok(TaskResult { report, programs: io.program_report() })
     }
 }

@@ -14,12 +14,12 @@ use blake3::hazmat::{ChainingValue, HasherExt, Mode, merge_subtrees_non_root, me
 use blake3::{Hasher, OUT_LEN};
 use bytes::Bytes;
 use shoal_ports::Disk;
-use shoal_types::ChunkId;
+use shoal_types::{ChunkId, SliceProof};
 
 use super::cache::Cache;
 
 /// The bytes of a chunk under one leaf.
-const LEAF_BYTES: usize = 64 << 10;
+const LEAF_BYTES: usize = SliceProof::GROUP_BYTES as usize;
 
 /// Smaller chunks are always read whole.
 pub(super) const CHUNK_BYTES_MIN: usize = 16 * LEAF_BYTES;
@@ -91,6 +91,15 @@ impl Leaves {
         is_good
     }
 
+    /// The proof of a range, if the chunk's leaves are known.
+    pub(super) fn prove(&self, id: ChunkId, len: u32, range: (u32, u32)) -> Option<SliceProof> {
+        let known = self.get(id, len as usize)?;
+        let (leaves, _) = known.as_chunks::<OUT_LEN>();
+        Some(SliceProof::with_hashes(len, range, &|at, bytes| {
+            subtree(&leaves[at as usize / LEAF_BYTES..((at + bytes) as usize).div_ceil(LEAF_BYTES)])
+        }))
+    }
+
     /// A range of a chunk of `len` bytes, verified. `None` if the chunk must be read whole:
     /// its leaves are unknown, most of it is wanted, or `read` gives no good bytes.
     pub(super) fn part(
@@ -121,15 +130,17 @@ fn leaves(bytes: &[u8], at: usize) -> Vec<ChainingValue> {
 
 /// The hashes of the left and the right subtree over two or more leaves.
 fn halves(leaves: &[ChainingValue]) -> (ChainingValue, ChainingValue) {
-    let subtree = |leaves: &[ChainingValue]| match leaves {
-        [leaf] => *leaf,
-        several => {
-            let (left, right) = halves(several);
-            merge_subtrees_non_root(&left, &right, Mode::Hash)
-        }
-    };
     let (left, right) = leaves.split_at(leaves.len().next_power_of_two() / 2);
     (subtree(left), subtree(right))
+}
+
+/// The hash over one or more leaves that are not all of their chunk.
+fn subtree(leaves: &[ChainingValue]) -> ChainingValue {
+    if let [leaf] = leaves {
+        return *leaf;
+    }
+    let (left, right) = halves(leaves);
+    merge_subtrees_non_root(&left, &right, Mode::Hash)
 }
 
 #[cfg(test)]
@@ -152,6 +163,8 @@ mod tests {
             assert!(leaves.verify(id, &bytes));
             for range in [0..1, LEAF_BYTES..2 * LEAF_BYTES, 70_000..300_000, len - 1..len] {
                 assert_eq!(leaves.part(id, len, range.clone(), read), read(range.clone()), "{len}");
+                let bounds = (range.start as u32, range.end as u32);
+                assert_eq!(leaves.prove(id, len as u32, bounds), Some(SliceProof::of(&bytes, bounds)), "{len}");
                 let damaged = |range: Range<usize>| Some(bytes[range].iter().map(|byte| !byte).collect());
                 assert_eq!(leaves.part(id, len, range, damaged), None, "{len}");
             }

@@ -33,8 +33,8 @@ const FAR_PATIENCE_TIMES: u32 = 3;
 /// What a holder has sent.
 pub(super) enum FetchedChunk {
     Whole(HashedChunk),
-    /// The bytes of the range that was asked for.
-    Range(Bytes),
+    /// The bytes of the range that was asked for, and the length of the slice in which they came.
+    Range(Bytes, usize),
 }
 
 impl Chunks {
@@ -42,7 +42,7 @@ impl Chunks {
     pub(super) async fn fetch(&self, chunk: ChunkId) -> Result<HashedChunk> {
         match self.fetch_part(chunk, None).await? {
             FetchedChunk::Whole(whole) => Ok(whole),
-            FetchedChunk::Range(_) => Err(Error::bug("a range of a chunk that was asked for as a whole")),
+            FetchedChunk::Range(..) => Err(Error::bug("a range of a chunk that was asked for as a whole")),
         }
     }
 
@@ -249,7 +249,7 @@ fn check(chunk: ChunkId, proof: Option<(SliceProof, (u32, u32))>, bytes: Bytes) 
     match proof {
         Some((proof, range)) if !proof.is_whole() => {
             let (from, to) = proof.within(range).filter(|_| proof.is_of(chunk, &bytes))?;
-            Some(FetchedChunk::Range(bytes.slice(from..to)))
+            Some(FetchedChunk::Range(bytes.slice(from..to), bytes.len()))
         }
         Some(_) | None => HashedChunk::named(chunk, bytes).map(FetchedChunk::Whole),
     }
@@ -316,7 +316,7 @@ mod tests {
         let part = Bytes::copy_from_slice(&whole[GROUP as usize..2 * GROUP as usize]);
         let taken = check(id, Some((proof.clone(), range)), part.clone());
         assert!(
-            matches!(taken, Some(FetchedChunk::Range(bytes)) if bytes == whole[range.0 as usize..range.1 as usize])
+            matches!(taken, Some(FetchedChunk::Range(bytes, _)) if bytes == whole[range.0 as usize..range.1 as usize])
         );
         let other = (3 * GROUP, 3 * GROUP + 9);
         assert!(check(id, Some((proof.clone(), other)), part.clone()).is_none(), "another place");

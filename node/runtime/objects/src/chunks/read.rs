@@ -11,25 +11,37 @@ use crate::chunks::hedged_read::FetchedChunk;
 /// Chunks of other peers that a client reads whole are cached up to this size.
 const DOWNLOAD_CACHED_BYTES_MAX: usize = 1 << 20;
 
+/// Verified bytes of a chunk.
+pub struct ChunkRead {
+    pub bytes: Bytes,
+    /// Whether they are from the disk here.
+    pub is_local: bool,
+    /// What another peer has sent for them.
+    pub moved_bytes: usize,
+}
+
 impl Chunks {
     /// The bytes of a chunk, or of a range (start, end) of it, verified; and whether
     /// they were read here. A copy that is missing or broken here, though this peer
     /// owns it, is replaced on the way.
     pub fn read(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> ServiceFuture<'_, Result<(Bytes, bool)>> {
-        Box::pin(async move { self.timed(self.read_with(chunk, range, range)).await })
+        let fetches_range = move || self.range_reads.fetch_range_only(chunk);
+        Box::pin(async move {
+            self.timed(self.read_with(chunk, range, range, &fetches_range)).await.map(|it| (it.bytes, it.is_local))
+        })
     }
 
-    /// The same for a task of a query. The next task is likely to read the same chunk,
-    /// so the store is asked for a range, which it serves from memory.
-    pub async fn scan(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> Result<(Bytes, bool)> {
-        self.timed(self.read_with(chunk, range, Some(range.unwrap_or((0, u32::MAX))))).await
+    /// The same for a task of a query, which fetches only the columns that it wants. The next task is likely to read
+    /// the same chunk, so the store is asked for a range, which it serves from memory.
+    pub async fn scan(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> Result<ChunkRead> {
+        self.timed(self.read_with(chunk, range, Some(range.unwrap_or((0, u32::MAX))), &|| true)).await
     }
 
     /// Counts how long a read takes, apart for chunks that were here.
-    async fn timed(&self, read: impl Future<Output = Result<(Bytes, bool)>>) -> Result<(Bytes, bool)> {
+    async fn timed(&self, read: impl Future<Output = Result<ChunkRead>>) -> Result<ChunkRead> {
         let begun = self.ports.clock.now();
         let read = read.await?;
-        let durations = if read.1 { &self.meters.local_reads } else { &self.meters.remote_reads };
+        let durations = if read.is_local { &self.meters.local_reads } else { &self.meters.remote_reads };
         durations.add(self.ports.clock.now().saturating_sub(begun));
         Ok(read)
     }
@@ -40,23 +52,28 @@ impl Chunks {
         chunk: ChunkId,
         range: Option<(u32, u32)>,
         asked: Option<(u32, u32)>,
-    ) -> Result<(Bytes, bool)> {
+        fetches_range: &(dyn Fn() -> bool + Sync),
+    ) -> Result<ChunkRead> {
         let store = self.ports.store.clone();
         let here = self.blocking(move || Ok((store.chunk_copies(chunk)?, store.chunk_get(chunk, asked)?))).await;
         let lost = match here {
-            Ok((_, Some(bytes))) => return Ok((bytes, true)),
+            Ok((_, Some(bytes))) => return Ok(ChunkRead { bytes, is_local: true, moved_bytes: 0 }),
             Ok((lost, None)) => lost.filter(|copies| self.owns(chunk, *copies)),
             Err(error) => {
                 tracing::warn!(%error, chunk = %chunk.short(), "could not read a chunk here");
                 None
             }
         };
-        let whole = match (self.cache.get(chunk), range) {
+        let cached = self.cache.get(chunk);
+        let is_cached = cached.is_some();
+        let whole = match (cached, range) {
             (Some(whole), _) => whole,
             // A missing copy is replaced by the whole chunk.
-            (None, Some(range)) if lost.is_none() && self.range_reads.fetch_range_only(chunk) => {
+            (None, Some(range)) if lost.is_none() && fetches_range() => {
                 match self.fetch_part(chunk, Some(range)).await? {
-                    FetchedChunk::Range(bytes) => return Ok((bytes, false)),
+                    FetchedChunk::Range(bytes, moved_bytes) => {
+                        return Ok(ChunkRead { bytes, is_local: false, moved_bytes });
+                    }
                     FetchedChunk::Whole(whole) => whole,
                 }
             }
@@ -70,6 +87,7 @@ impl Chunks {
             self.heal_in_background(whole.clone(), copies);
         }
         let whole = whole.into_bytes();
+        let moved_bytes = if is_cached { 0 } else { whole.len() };
         let bytes = match range {
             None => whole,
             Some((start, end)) => {
@@ -77,7 +95,7 @@ impl Chunks {
                 whole.slice((start as usize).min(end)..end)
             }
         };
-        Ok((bytes, false))
+        Ok(ChunkRead { bytes, is_local: false, moved_bytes })
     }
 
     /// Whether this peer owns a chunk with so many copies.

@@ -4,8 +4,8 @@ use std::sync::Mutex;
 use shoal_cluster::common::lock;
 use shoal_types::ChunkId;
 
-/// Counts range reads of remote chunks. A reader of many ranges, such as a scan of
-/// columns, is better off with the whole chunk in memory.
+/// Counts range reads of remote chunks. A client that reads many
+/// ranges is better off with the whole chunk in memory.
 #[derive(Default)]
 pub(crate) struct RangeReads(Mutex<BTreeMap<ChunkId, u32>>);
 

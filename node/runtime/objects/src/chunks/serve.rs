@@ -6,7 +6,7 @@ use shoal_cluster::common::client_load::ClientRequest;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::rpc::{HAS_MAX, send_error, send_frames, send_with_length};
 use shoal_ports::FlowWriter;
-use shoal_types::{ChunkId, Error, ReplicationFactor, Result, SliceProof, wire};
+use shoal_types::{ChunkId, Error, ReplicationFactor, Result, wire};
 
 use crate::chunks::Chunks;
 
@@ -63,12 +63,7 @@ impl Chunks {
     pub async fn serve_slice(&self, chunk: ChunkId, range: (u32, u32), mut writer: Box<dyn FlowWriter>) -> Result<()> {
         let _request = ClientRequest::begin(&self.node);
         let store = self.ports.store.clone();
-        let prove = move || {
-            let whole = store.chunk_get(chunk, Some((0, u32::MAX)))?.ok_or(Error::ChunkLost { chunk })?;
-            let proof = SliceProof::of(&whole, range);
-            let slice = whole.slice(proof.start as usize..proof.end as usize);
-            Ok((proof, slice))
-        };
+        let prove = move || store.chunk_slice(chunk, range)?.ok_or(Error::ChunkLost { chunk });
         match self.blocking(prove).await {
             Ok((proof, slice)) => {
                 writer.send(wire::encode(&Ok::<_, Error>(proof))?).await?;

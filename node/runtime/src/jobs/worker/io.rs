@@ -1,5 +1,6 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -23,11 +24,18 @@ pub(crate) struct WorkerIo {
     terms: Arc<JobTerms>,
     /// What the task's programs have reported, by their role.
     reports: Mutex<BTreeMap<&'static str, ProgramReport>>,
+    /// What other peers have sent beyond the ranges that the task has asked for.
+    surplus_bytes: Arc<AtomicU64>,
 }
 
 impl WorkerIo {
     pub(crate) fn new(jobs: Arc<Jobs>) -> Self {
-        Self { remote: RemoteFiles::new(&jobs), jobs, terms: Arc::default(), reports: Mutex::default() }
+        let (terms, reports, surplus_bytes) = Default::default();
+        Self { remote: RemoteFiles::new(&jobs), jobs, terms, reports, surplus_bytes }
+    }
+
+    pub(crate) fn surplus_bytes(&self) -> u64 {
+        self.surplus_bytes.load(Relaxed)
     }
 
     pub(crate) fn with_terms(self, terms: Arc<JobTerms>) -> Self {
@@ -44,10 +52,12 @@ impl WorkerIo {
 
 impl TaskIo for WorkerIo {
     fn read_chunk(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> BoxFuture<'static, Result<(Bytes, bool)>> {
-        let jobs = self.jobs.clone();
+        let (jobs, surplus_bytes) = (self.jobs.clone(), self.surplus_bytes.clone());
         async move {
             let _request = ClientRequest::begin(&jobs.node);
-            jobs.chunks.scan(chunk, range).await
+            let read = jobs.chunks.scan(chunk, range).await?;
+            surplus_bytes.fetch_add(read.moved_bytes.saturating_sub(read.bytes.len()) as u64, Relaxed);
+            Ok((read.bytes, read.is_local))
         }
         .boxed()
     }
