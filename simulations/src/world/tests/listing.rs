@@ -124,3 +124,21 @@ fn newcomers_list_what_was_there_before_them_when_all_others_have_gone() {
         }
     });
 }
+
+#[test]
+fn a_listing_does_not_wait_for_a_frozen_member() {
+    mesh_with(
+        8,
+        |_| {},
+        1,
+        |mesh| async move {
+            for n in 0..NAMES {
+                mesh.put_bytes(0, &format!("b/{n}"), Bytes::from_static(b"x"), PutCondition::Always).await.unwrap();
+            }
+            mesh.world.pause(HostId(7), 30 * SECOND);
+            let began = mesh.world.now();
+            assert_eq!(mesh.list(1).await, Ok(NAMES as usize));
+            assert!(mesh.world.now() - began < SECOND / 10, "{:?}", mesh.world.now() - began);
+        },
+    );
+}

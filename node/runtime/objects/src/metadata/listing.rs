@@ -1,9 +1,10 @@
 //! Lists registers by asking all members.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bytes::Bytes;
-use futures::future::join_all;
+use futures::future::{Either, select};
 use futures::{StreamExt, stream};
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::cluster_map::ClusterMap;
@@ -18,6 +19,13 @@ use crate::metadata::names::NameRecord;
 
 /// Registers without an agreed value that are read at once. 8–64.
 const SETTLED_AT_ONCE: usize = 32;
+
+/// Once a listing is complete, the other members get as long again as it took, and so long at least. Their answers
+/// only spare quorum reads.
+const GRACE_MIN: Duration = Duration::from_millis(25);
+
+/// No listing is complete without more members than this, so it is not checked before.
+const SPARED_MAX: usize = 32;
 
 /// A page of registers.
 pub(crate) struct RegisterPage {
@@ -87,7 +95,7 @@ impl Metadata {
         after: Option<&RegisterPlace>,
         limit: u32,
     ) -> Result<RegisterPage> {
-        let asked = join_all(layout.everyone().into_iter().map(|peer| {
+        let calls = Vec::from_iter(layout.everyone().into_iter().map(|peer| {
             let (span, after, limit) = (span.clone(), after.cloned(), limit.max(1));
             let request = match detail == ScanDetail::Abridged && !self.is_of_earlier_release(peer) {
                 true => Request::ListNames { layout: layout.id(), span, after, limit },
@@ -95,9 +103,27 @@ impl Metadata {
             };
             async move { (peer, self.call(peer, request).await) }
         }));
+        let mut silent = calls.len();
+        let mut asked = stream::iter(calls).buffer_unordered(usize::MAX);
         let mut pages: BTreeMap<PeerId, (Vec<RegisterEntry>, bool)> = BTreeMap::new();
-        let mut behind = None;
-        for (peer, answer) in asked.await {
+        let (began, mut behind, mut grace) = (self.ports.clock.now(), None, None);
+        loop {
+            if grace.is_none()
+                && (1..=SPARED_MAX).contains(&silent)
+                && is_covered(layout, |peer| pages.contains_key(&peer))
+            {
+                let took = self.ports.clock.now().saturating_sub(began);
+                grace = Some(self.ports.clock.sleep(took.max(GRACE_MIN)));
+            }
+            let next = match &mut grace {
+                None => asked.next().await,
+                Some(grace) => match select(asked.next(), grace).await {
+                    Either::Left((next, _)) => next,
+                    Either::Right(_) => None,
+                },
+            };
+            let Some((peer, answer)) = next else { break };
+            silent -= 1;
             match answer {
                 Ok(Response::Entries { entries, more }) => {
                     pages.insert(peer, (entries, more));
@@ -111,6 +137,7 @@ impl Metadata {
                 Err(error) => tracing::info!(%error, peer = %peer.short(), "a member did not answer a listing"),
             }
         }
+        drop(asked);
         let whole = require_coverage(layout, |peer| pages.contains_key(&peer), &span.prefix);
         whole.map_err(|error| behind.unwrap_or(error))?;
         let (newest, end) = merge_pages(span, pages);
@@ -264,6 +291,10 @@ impl NewestValue {
         let holding = deciders.iter().filter(|owner| self.holders.contains(owner)).count();
         holding > deciders.len() / 2
     }
+}
+
+fn is_covered(layout: &Layout, answered: impl Fn(PeerId) -> bool) -> bool {
+    require_coverage(layout, answered, "").is_ok()
 }
 
 /// Checks that a listing is complete: a majority of the acceptors knows every name, so
