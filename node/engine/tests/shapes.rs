@@ -367,6 +367,21 @@ async fn rows_without_a_partner_are_not_shuffled() {
 }
 
 #[tokio::test]
+#[ignore = "slow: millions of keys"]
+async fn millions_of_keys_still_spare_the_shuffle() {
+    let large = |config| EngineConfig { scan_bytes_target: 16 << 20, shuffle_bytes_target: 64 << 20, ..config };
+    let mesh = Mesh::with(2, large);
+    for (name, rows) in [("t/a.parquet", 9_000_000), ("t/b.parquet", 27_000_000)] {
+        let ids = RecordBatch::try_from_iter([("id", numbers((0..rows).map(Some)))]).unwrap();
+        mesh.put_cut(name, parquet(&ids, 1 << 20), Default::default());
+    }
+    let sql = "SELECT count(b.id) FROM (SELECT id FROM a WHERE id % 2 < 1) a LEFT JOIN b USING (id)";
+    let answer = mesh.sql(sql).await.unwrap();
+    let exchanged: u64 = answer.reports.iter().flat_map(|report| &report.rows).sum();
+    assert!(answer.text().contains("4500000") && (9_000_000..15_000_000).contains(&exchanged), "{exchanged}");
+}
+
+#[tokio::test]
 async fn orders_and_limits_give_what_datafusion_gives() {
     let shapes = shapes().await;
     let queries = [

@@ -13,8 +13,12 @@ use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 
 use crate::kernels::collect_vectorized;
 
-/// The most keys in a filter, which then takes 16 MiB.
+/// The most keys in a filter that is built at once, which then takes 16 MiB.
 pub const BLOOM_KEYS_MAX: usize = 4 << 20;
+
+/// The most keys that a [`BloomBuilder`] takes. Its filter has up to 64 MiB, so one other key in eight passes then.
+pub const BUILT_KEYS_MAX: usize = 64 << 20;
+const BUILT_BITS_MAX: usize = 1 << 29;
 
 /// With one hash function, the false-positive rate is at most one in this many.
 const BITS_PER_KEY: usize = 32;
@@ -34,12 +38,16 @@ pub struct BloomFilter {
 
 impl BloomFilter {
     pub fn of(hashes: &[u32]) -> Self {
-        let count = (hashes.len() * BITS_PER_KEY).max(BITS_MIN).next_power_of_two() / 64;
-        let mut words = vec![0; count];
+        let mut filter = Self { words: vec![0; (hashes.len() * BITS_PER_KEY).max(BITS_MIN).next_power_of_two() / 64] };
+        filter.insert(hashes);
+        filter
+    }
+
+    fn insert(&mut self, hashes: &[u32]) {
+        let mask = self.words.len() - 1;
         for hash in hashes {
-            words[(*hash as usize / 64) & (count - 1)] |= 1 << (hash % 64);
+            self.words[(*hash as usize / 64) & mask] |= 1 << (hash % 64);
         }
-        Self { words }
     }
 
     fn may_have(&self, hashes: &[u32]) -> BooleanBuffer {
@@ -62,6 +70,33 @@ impl BloomFilter {
         ));
         passed.push(rest.iter().rfold(0, |bits, hash| bits << 1 | bit(hash) as u8));
         BooleanBuffer::new(passed.into(), 0, hashes.len())
+    }
+}
+
+/// Builds a filter of an unknown number of keys. It keeps them only while they are few.
+#[derive(Debug, Default)]
+pub struct BloomBuilder {
+    keys: usize,
+    few: Vec<u32>,
+    large: Option<BloomFilter>,
+}
+
+impl BloomBuilder {
+    /// Returns `false` once there are too many keys.
+    pub fn push(&mut self, hashes: &[u32]) -> bool {
+        self.keys += hashes.len();
+        if self.keys <= BLOOM_KEYS_MAX {
+            self.few.extend_from_slice(hashes);
+        } else {
+            let large = self.large.get_or_insert_with(|| BloomFilter { words: vec![0; BUILT_BITS_MAX / 64] });
+            large.insert(&std::mem::take(&mut self.few));
+            large.insert(hashes);
+        }
+        self.keys <= BUILT_KEYS_MAX
+    }
+
+    pub fn finish(self) -> BloomFilter {
+        self.large.unwrap_or_else(|| BloomFilter::of(&self.few))
     }
 }
 
@@ -153,6 +188,16 @@ mod tests {
     use arrow::compute::cast;
 
     use super::*;
+
+    #[test]
+    fn millions_of_keys_still_filter() {
+        let hashes = |from: i64, count: i64| number_hashes(&Int64Array::from_iter_values(from..from + count));
+        let (keys, mut builder) = (BLOOM_KEYS_MAX as i64 + 100_000, BloomBuilder::default());
+        assert!(hashes(0, keys).chunks(8192).all(|batch| builder.push(batch)));
+        let filter = builder.finish();
+        let passed = [0, keys - 100_000, keys].map(|from| filter.may_have(&hashes(from, 100_000)).count_set_bits());
+        assert!(matches!(passed, [100_000, 100_000, ..5_000]), "{passed:?}");
+    }
 
     #[test]
     fn all_keys_pass_and_few_others() {

@@ -23,7 +23,7 @@ use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
-use shoal_arrow::bloom::BLOOM_KEYS_MAX;
+use shoal_arrow::bloom::BUILT_KEYS_MAX;
 
 use super::assign_partitions::file_ranges;
 use super::partition_counts::partitions;
@@ -131,7 +131,7 @@ impl RowEstimate {
     /// Whether this side's keys probably filter out much of the other side, or are cheap to try.
     fn reduces(self, other: Self) -> bool {
         let times = if self.share <= SOME { 2.0 } else { 100.0 };
-        self.rows() * times < other.rows() && self.rows() * FEW < BLOOM_KEYS_MAX as f64
+        self.rows() * times < other.rows() && self.rows() * FEW < BUILT_KEYS_MAX as f64
     }
 }
 

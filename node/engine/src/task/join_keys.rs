@@ -11,7 +11,7 @@ use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::HashJoinExec;
 use futures::TryStreamExt;
-use shoal_arrow::bloom::{BLOOM_KEYS_MAX, BloomFilter, key_hashes};
+use shoal_arrow::bloom::{BUILT_KEYS_MAX, BloomBuilder, BloomFilter, key_hashes};
 use shoal_arrow::error::external;
 use shoal_arrow::walk::Walk;
 use shoal_exec::exchange::{BucketWriter, OutputSelection, SpillDir, TaskInputs, TaskOutput, TaskOutputs};
@@ -19,6 +19,9 @@ use shoal_tables::parquet_scan::{KeyRange, narrowed};
 
 /// A task publishes at most this many times its even share of a filter's keys.
 const SKEW_MAX: usize = 2;
+
+/// It holds at most this many, in 32 MiB.
+const TASK_KEYS_MAX: usize = 8 << 20;
 
 /// Returns the schema of published key hashes. A NULL means that there were too many.
 fn schema() -> SchemaRef {
@@ -36,7 +39,7 @@ pub(super) struct KeyWriter {
 impl KeyWriter {
     /// Creates the writer for one of `tasks` tasks.
     pub(super) fn new(keys: Vec<Arc<dyn PhysicalExpr>>, tasks: usize) -> Self {
-        Self { keys, hashes: Some(Vec::new()), hashes_max: BLOOM_KEYS_MAX * SKEW_MAX / tasks.max(SKEW_MAX) }
+        Self { keys, hashes: Some(Vec::new()), hashes_max: TASK_KEYS_MAX.min(BUILT_KEYS_MAX * SKEW_MAX / tasks.max(1)) }
     }
 
     pub(super) fn push(&mut self, batch: &RecordBatch) -> DfResult<()> {
@@ -60,15 +63,14 @@ impl KeyWriter {
 /// Builds a Bloom filter of the keys that an input has published. Returns `None` if there are too many.
 pub(super) async fn published(inputs: &Arc<TaskInputs>, input: usize) -> DfResult<Option<Arc<BloomFilter>>> {
     let mut batches = inputs.in_order(inputs.producers(input)?, OutputSelection::Keys, &schema());
-    let mut hashes = Vec::new();
+    let mut filter = BloomBuilder::default();
     while let Some(batch) = batches.try_next().await? {
         let more = batch.column(0).as_primitive::<UInt32Type>();
-        if more.null_count() > 0 || hashes.len() + more.len() > BLOOM_KEYS_MAX {
+        if more.null_count() > 0 || !filter.push(more.values()) {
             return Ok(None);
         }
-        hashes.extend_from_slice(more.values());
     }
-    Ok(Some(Arc::new(BloomFilter::of(&hashes))))
+    Ok(Some(Arc::new(filter.finish())))
 }
 
 /// Pushes the filter into the scan that produces its key. Returns `None` if that is not possible.
