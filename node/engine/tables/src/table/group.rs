@@ -3,8 +3,12 @@
 /// A table has at most this many partitions. A larger table gets larger partitions.
 const SCAN_PARTITIONS_MAX: u64 = 4096;
 
-/// A large enough table gets about this many partitions, until they reach the target size.
-const SCAN_PARTITIONS_WANTED: u64 = 8;
+/// A table gets about this many partitions, until they have [`SCAN_BYTES_SMALL`].
+const SCAN_PARTITIONS_FEW: u64 = 8;
+const SCAN_BYTES_SMALL: u64 = 16 << 20;
+
+/// They stay that small until there are this many, which keep a large machine busy. Then they grow to the target size.
+const SCAN_PARTITIONS_WANTED: u64 = 64;
 
 /// Partitions are not made smaller than this just to have more of them.
 const SCAN_BYTES_MIN: u64 = 2 << 20;
@@ -25,7 +29,8 @@ impl Split {
 
 /// Returns the partition size for a table of `total` bytes.
 pub(crate) fn scan_bytes(total: u64, target: u64) -> u64 {
-    let wanted = (total / SCAN_PARTITIONS_WANTED).clamp(SCAN_BYTES_MIN.min(target), target);
+    let small = (total / SCAN_PARTITIONS_FEW).clamp(SCAN_BYTES_MIN, SCAN_BYTES_SMALL);
+    let wanted = small.max(total / SCAN_PARTITIONS_WANTED).min(target);
     wanted.max(total / SCAN_PARTITIONS_MAX).max(1)
 }
 
@@ -75,6 +80,16 @@ mod tests {
         );
         assert_eq!(partitions(&splits[..3], 8), [vec![split(0, 0, 8), split(1, 0, 2)]]);
         assert_eq!(partitions(&[], 10), Vec::<Vec<Split>>::new());
+    }
+
+    #[test]
+    fn some_hundred_megabytes_give_work_to_many_cores() {
+        let count = |megabytes: u64| {
+            let splits =
+                Vec::from_iter((0..megabytes).map(|at| Split { file: 0, start: at << 20, end: (at + 1) << 20 }));
+            partitions(&splits, scan_bytes(megabytes << 20, 64 << 20)).len()
+        };
+        assert_eq!([96, 300, 1024, 4096, 8192].map(count), [8, 19, 64, 64, 128]);
     }
 
     #[test]
