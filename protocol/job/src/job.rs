@@ -6,6 +6,7 @@ mod deaths;
 mod failures;
 mod guests;
 mod offload;
+mod queues;
 mod races;
 mod shared_pins;
 mod sites;
@@ -151,6 +152,7 @@ pub struct Job {
     /// `None` until the owner tells the time: nothing is delayed without it.
     time: Option<Duration>,
     races: bool,
+    queues: bool,
     shares_pins: bool,
     /// Whether the tasks are a user's code, so that a repeat with other rows is no bug of ours.
     may_be_impure: bool,
@@ -186,6 +188,7 @@ impl Job {
             phase: Phase::Running,
             time: None,
             races: false,
+            queues: false,
             shares_pins: false,
             may_be_impure: false,
             patience: FailureTolerance::None,
@@ -415,6 +418,7 @@ impl Job {
                 }
             }
         }
+        ready.iter().for_each(|&at| self.fill_queues(at, actions));
         ready.into_iter().for_each(|at| self.offload_pending(at, actions));
     }
 

@@ -1,6 +1,7 @@
 mod cache_affinity;
 mod guests;
 mod over_time;
+mod queues;
 mod sites;
 mod stage_limits;
 
