@@ -21,6 +21,7 @@ use shoal_types::{
     Error, InputPin, JobEvent, JobId, JobPlan, OutputId, PeerId, StageId, StageProgress, TaskId, TaskReport,
 };
 
+pub use self::cache_affinity::ScanHomes;
 pub use self::failures::FailureTolerance;
 pub use self::sites::{Location, SiteId};
 pub use self::stage_limits::StageLimit;

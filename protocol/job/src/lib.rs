@@ -20,7 +20,7 @@ mod task_costs;
 pub use graph::GraphError;
 pub use job::{
     Action, Event, FailureTolerance, IMPURE_TASK_HINT, Job, JobConfig, Location, PinnedInputs, SCATTERED_TASKS_MAX,
-    SiteId, StageLimit, in_runs,
+    ScanHomes, SiteId, StageLimit, in_runs,
 };
 pub use relay::Relay;
 

@@ -45,6 +45,8 @@ pub(crate) struct Stage {
     /// How long the finished attempts took.
     pub(crate) durations: Vec<Duration>,
     pub(crate) costs: TaskCosts,
+    /// Whether each task's first choice has run it for an equal query.
+    pub(crate) has_homes: bool,
     pub(crate) limit: Option<StageLimit>,
     /// Under a limit, the most tasks that each peer has run at once. It has as many warm processes.
     pub(crate) processes: BTreeMap<PeerId, u32>,
@@ -72,6 +74,7 @@ impl Stage {
             shared_pins: None,
             durations: Vec::new(),
             costs: TaskCosts::default(),
+            has_homes: false,
             limit: None,
             processes: BTreeMap::new(),
         };

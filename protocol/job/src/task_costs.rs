@@ -32,8 +32,8 @@ impl TaskCosts {
     }
 
     /// Whether at least half of a scan's tasks have found all their columns decoded.
-    pub(crate) fn are_cached(&self) -> bool {
-        self.unread.get().is_some_and(|share| share >= 0.5)
+    pub(crate) fn are_cached(&self) -> Option<bool> {
+        self.unread.get().map(|share| share >= 0.5)
     }
 
     pub(crate) fn output_bytes(&self) -> Option<f64> {

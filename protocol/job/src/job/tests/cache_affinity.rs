@@ -48,3 +48,41 @@ fn no_task_waits_for_a_peer_that_hangs_or_is_lost() {
     apply(&mut running, job.handle(Event::PeerLost { peer: peer(2) }));
     assert!(running.iter().any(|(_, on, _)| *on == peer(1)), "{running:?}");
 }
+
+/// Runs a scan of eight tasks on four peers, in an order that follows from the seed. A task reads its file unless its
+/// peer has run it before, and `caches` are kept. Returns the tasks that have read, and the homes.
+fn scan(seed: usize, homes: &Option<ScanHomes>, caches: &mut BTreeSet<(u32, PeerId)>) -> (usize, Option<ScanHomes>) {
+    let (mut plan, mut running, mut read) = (JobPlan { stages: vec![stage(8, 1, vec![])], ..plan() }, vec![], 0);
+    plan.stages[0].chunks = vec![vec![ChunkId::from_bytes([1; 32])]; 8];
+    let holders = |_, partition: usize| vec![peer(1 + partition as u8 % 3)];
+    let mut job = Job::new(JobId::from_bytes([1; 10]), &plan, JobConfig::default(), holders).unwrap();
+    job.set_time(Duration::from_secs(5));
+    if let Some(ScanHomes::At(homes)) = homes {
+        job.return_to_homes(StageId(0), homes);
+    }
+    apply(&mut running, job.handle(up(&[(1, 1), (2, 1), (3, 1), (4, 1)])));
+    while !running.is_empty() {
+        let (output, peer, _) = running.remove(seed % running.len());
+        let reads = caches.insert((output.task.partition, peer));
+        read += usize::from(reads);
+        let report = TaskReport { elapsed_ms: 10, scanned_local_bytes: reads.into(), ..TaskReport::default() };
+        apply(&mut running, job.handle(Event::Finished { output, peer, report }));
+    }
+    (read, job.homes(StageId(0)))
+}
+
+#[test]
+fn a_repeated_scan_reads_nothing_in_whatever_order_its_tasks_end() {
+    let mut caches = BTreeSet::new();
+    let (read, homes) = scan(0, &None, &mut caches);
+    assert!(read == 8 && homes.is_some());
+    for seed in 0..12 {
+        assert_eq!(scan(seed, &homes, &mut caches), (0, homes.clone()), "{seed}");
+    }
+    assert_eq!(scan(0, &homes, &mut BTreeSet::new()).1, Some(ScanHomes::Uncached));
+}
+
+#[test]
+fn an_uneven_share_is_not_repeated() {
+    assert_eq!(scan(11, &None, &mut BTreeSet::new()).1, None);
+}
