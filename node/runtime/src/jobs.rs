@@ -1,6 +1,7 @@
 //! Runs jobs: those that this peer coordinates or stands by for, and its tasks for all coordinators.
 
 pub(crate) mod answer;
+mod batches;
 mod capabilities;
 pub(crate) mod coordinator;
 mod exchange;
@@ -24,6 +25,7 @@ mod record;
 pub(crate) mod remote;
 mod removal;
 mod rights;
+mod scan_homes;
 mod script;
 pub(crate) mod serve;
 pub(crate) mod session_record;
@@ -130,6 +132,7 @@ pub(crate) struct Jobs {
     pub(crate) capabilities: capabilities::KnownCapabilities,
     inner: Mutex<JobTable>,
     standbys: Standbys,
+    recent_scans: scan_homes::RecentScans,
     fetched_fragments: PlanCache,
     is_stopping: AtomicBool,
     numbers: AtomicU64,
@@ -179,6 +182,7 @@ impl Jobs {
             inner: Mutex::default(),
             fetched_fragments: PlanCache::default(),
             standbys: Standbys::default(),
+            recent_scans: Default::default(),
             is_stopping: AtomicBool::new(false),
             numbers: AtomicU64::new(0),
             running_tasks: Level::default(),

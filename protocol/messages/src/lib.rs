@@ -7,10 +7,12 @@
 
 mod call;
 mod capabilities;
+mod orders;
 mod promise_history;
 
 pub use call::{Call, Reply};
 pub use capabilities::{Capabilities, Capability, release_of};
+pub use orders::{OrdersHeader, TaskOrder};
 pub use promise_history::{PromiseHistory, PromiseMark};
 
 /// The first frame of the answer of a Rust task begins with this. That of a query begins as Arrow's IPC does.

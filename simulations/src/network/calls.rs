@@ -40,6 +40,8 @@ pub(crate) struct Asked {
     pub(crate) put: usize,
     /// Turns at registers.
     pub(crate) slots: usize,
+    /// Flows on which tasks are ordered.
+    pub(crate) orders: usize,
 }
 
 #[cfg(test)]

@@ -200,6 +200,10 @@ impl World {
         if let (Some(asked), Ok(header)) = (&mut self.state().network.calls.asked, &decoded) {
             asked.note_flow(header);
         }
+        #[cfg(test)]
+        if let Some(asked) = &mut self.state().network.calls.asked {
+            asked.orders += usize::from(shoal_messages::OrdersHeader::is_in(&header));
+        }
         let scaled = matches!(
             decoded,
             Ok(FlowHeader::ChunkPut { .. }

@@ -14,6 +14,7 @@ mod guest_losses;
 mod interruption;
 mod locations;
 mod needs;
+mod order_flow;
 mod permissions;
 mod planning;
 mod recording;
@@ -31,7 +32,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::channel::oneshot;
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_job::{Action, Event, Job, PinnedInputs};
@@ -46,7 +46,7 @@ use shoal_types::{
 use self::delivery::Delivery;
 use self::permissions::Permissions;
 use self::recording::RecordState;
-use self::run::AttemptOutcome;
+use self::run::{AttemptOutcome, RunningAttempt};
 use self::settlement::Settlement;
 use self::stage_log::StageLog;
 use self::task_runners::TaskRunners;
@@ -194,8 +194,9 @@ pub(crate) struct CoordinatorState {
     age_at_start: Duration,
     log: Vec<(u64, JobEvent)>,
     stage_log: StageLog,
-    /// Sending cancels the attempt. Dropping leaves it to a successor.
-    running: BTreeMap<OutputId, oneshot::Sender<()>>,
+    running: BTreeMap<OutputId, RunningAttempt>,
+    /// To the other peers that run tasks of the present plan.
+    order_flows: BTreeMap<PeerId, Arc<order_flow::OrderFlow>>,
     /// Peers that run tasks, or may.
     workers: BTreeMap<PeerId, Executor>,
     /// Until when each gets no tasks, and in which incarnation.
@@ -259,6 +260,7 @@ impl Actor for Coordinator {
             log: Vec::new(),
             stage_log: StageLog::default(),
             running: BTreeMap::new(),
+            order_flows: BTreeMap::new(),
             workers: BTreeMap::new(),
             excluded: BTreeMap::new(),
             presumed_dead: BTreeMap::new(),
@@ -307,6 +309,7 @@ impl Actor for Coordinator {
         if !state.has_quit {
             let actions = state.handle(message);
             state.perform(actions);
+            state.close_idle_flows();
         }
         Ok(())
     }
@@ -425,12 +428,11 @@ impl CoordinatorState {
         }
     }
 
-    fn cancel_attempts(&self, attempts: impl IntoIterator<Item = oneshot::Sender<()>>) {
-        for cancel in attempts {
+    fn cancel_attempts(&self, attempts: impl IntoIterator<Item = RunningAttempt>) {
+        for attempt in attempts {
             match self.jobs.has_injected(InjectedBug::ForgetsToCancel) {
-                true => std::mem::forget(cancel),
-                // The attempt may have ended this moment.
-                false => _ = cancel.send(()),
+                true => std::mem::forget(attempt),
+                false => attempt.cancel(),
             }
         }
     }

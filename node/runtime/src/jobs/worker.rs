@@ -3,6 +3,7 @@
 mod adoption;
 mod flows;
 pub(crate) mod io;
+mod orders;
 pub(crate) mod slots;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -13,6 +14,7 @@ use bytes::Bytes;
 use futures::channel::oneshot;
 use futures::future::{Either, select};
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
+use serde::{Deserialize, Serialize};
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_types::{
     Error, JobId, JobStanding, JobTerms, OutputId, PeerId, ProgramReport, Request, Response, Result, Salvage,
@@ -83,7 +85,7 @@ pub(crate) struct Assignment {
 pub(crate) type ResultSender = oneshot::Sender<Result<TaskResult>>;
 
 /// What a finished task tells its coordinator.
-#[derive(Clone)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct TaskResult {
     pub(crate) report: TaskReport,
     /// What its programs have reported, unless that is nothing.

@@ -7,7 +7,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_cluster::common::rpc::{RequestHandler, read_end, send_error};
-use shoal_messages::{Call, Reply};
+use shoal_messages::{Call, OrdersHeader, Reply};
 use shoal_ports::Flow;
 use shoal_types::{
     FlowHeader, JobStanding, PeerId, RegisterKey, RegisterOp, Request, Response, Result, TaskTerms, wire,
@@ -174,6 +174,10 @@ impl Services {
             writer.send(self.reply_to(from, Call::decode(header)?).encode()?).await?;
             return writer.finish().await;
         }
+        if OrdersHeader::is_in(header) {
+            self.await_links_as_guest().await;
+            return self.jobs.serve_orders(from, OrdersHeader::decode(header)?, flow).boxed().await;
+        }
         let header = match wire::decode::<FlowHeader>(header) {
             Ok(header) => header,
             Err(error) => {
@@ -183,9 +187,6 @@ impl Services {
                 return told;
             }
         };
-        if matches!(header, FlowHeader::TaskStart { .. } | FlowHeader::TaskStartWith { .. }) {
-            self.await_links_as_guest().await;
-        }
         match header {
             FlowHeader::ChunkPut { chunk, bytes, copies } => {
                 self.gc.note_writer(from);

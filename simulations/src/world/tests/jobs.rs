@@ -83,3 +83,16 @@ fn standbys_that_have_restarted_still_take_a_job_over() {
         assert_eq!(mesh.result(first, job).await, Ok(rows));
     });
 }
+
+#[test]
+fn a_peer_gets_all_its_tasks_of_a_stage_on_one_flow() {
+    mesh(1, |mesh| async move {
+        let rows = mesh.put_words().await;
+        mesh.world.state().network.calls.asked = Some(Default::default());
+        let job = mesh.detach(0, &SPEC.replace("tasks = 2", "tasks = 200"), None).await;
+        assert_eq!(mesh.result(0, job).await, Ok(rows));
+        let flows = mesh.world.state().network.calls.asked.take().unwrap().orders;
+        // Three other peers, and two stages of more than one task.
+        assert!((3..=6).contains(&flows), "{flows}");
+    });
+}

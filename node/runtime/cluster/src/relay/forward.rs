@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::{FutureExt, join, select};
+use shoal_messages::OrdersHeader;
 use shoal_ports::{Flow, FlowReader, FlowWriter, Reply};
 use shoal_relay::Envelope;
 use shoal_types::{Error, FlowHeader, PeerId, Result, wire};
@@ -57,6 +58,7 @@ impl Forwarding {
                 | FlowHeader::Scrub { .. }
                 | FlowHeader::CollectGarbage { .. },
             ) => &self.task_flows,
+            Err(_) if OrdersHeader::is_in(header) => &self.task_flows,
             Ok(_) | Err(_) => &self.data_flows,
         };
         room.clone().try_acquire_owned().map_err(|_| Error::Busy { peer: to, retry_after_ms: RETRY_AFTER_MS })

@@ -192,6 +192,7 @@ impl CoordinatorState {
         self.job = None;
         self.planning = None;
         self.workers.clear();
+        self.order_flows.clear();
         self.plans += 1;
     }
 
@@ -256,7 +257,8 @@ impl CoordinatorState {
         let (jobs, id) = (self.jobs.clone(), self.record.job);
         let layout = jobs.layout();
         let program_peers = if self.runs_programs() { jobs.program_peers.in_turn(id) } else { Vec::new() };
-        let slots = self.executors().into_iter().map(|(peer, executor)| (peer, executor.slots)).collect();
+        let executors = self.executors();
+        let slots = executors.iter().map(|(peer, executor)| (*peer, executor.slots)).collect();
         let runs = task_placement::runs(plan, &slots);
         jobs.measure_all();
         let (blocks, sites) = (jobs.block_owners_for_jobs(), jobs.sites());
@@ -289,6 +291,12 @@ impl CoordinatorState {
         }
         self.stages =
             plan.stages.iter().map(|it| (FragmentId::of(&it.fragment), it.fragment.clone(), it.buckets)).collect();
+        if !self.runs_programs() && !self.record.terms.verifies {
+            job.allow_queues();
+        }
+        if self.has_cached_scans() {
+            jobs.recent_scans.recall(&mut job, self.stages.iter().map(|(id, ..)| *id), &executors);
+        }
         jobs.set_fragments(id, self.stages.iter().map(|(id, bytes, _)| (*id, bytes.clone())).collect());
         let scanned = plan.stages.iter().flat_map(|stage| stage.chunks.iter().flatten().copied());
         self.holds.push(jobs.gc.holds.hold(scanned.filter(|chunk| !chunk.is_remote_block()).collect()));
@@ -297,6 +305,11 @@ impl CoordinatorState {
         let tasks = plan.stages.iter().map(|stage| stage.partitions).sum();
         self.happened(JobEvent::Planned { stages: plan.stages.len() as u32, tasks });
         Ok(())
+    }
+
+    /// Whether the job's tasks may find their columns decoded.
+    pub(super) fn has_cached_scans(&self) -> bool {
+        !self.runs_programs() && self.task_runners.is_none()
     }
 
     /// Counts the plans of all coordinators, so no two attempts at a task have the same number.

@@ -1,4 +1,4 @@
-//! Runs one attempt on a peer, and waits for its end.
+//! Runs one attempt on this peer, or waits for one that an earlier coordinator has started.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -7,25 +7,41 @@ use bytes::Bytes;
 use futures::channel::oneshot;
 use futures::future::{Either, select};
 use shoal_cluster::common::rpc;
+use shoal_messages::TaskOrder;
 use shoal_ports::Flow;
 use shoal_types::{
     Error, FlowHeader, JobTerms, OutputId, PeerId, Result, StandbyNote, TaskReport, TaskSpec, TaskTerms, wire,
 };
 
+use super::order_flow::OrderFlow;
 use crate::jobs::Jobs;
 use crate::jobs::worker::{Assignment, TaskResult, WorkerMsg};
 
-pub(super) enum TaskOrder {
-    /// A task that runs on the coordinator is first noted at a `witness`: it may kill the coordinator.
-    Start {
-        spec: Box<TaskSpec>,
-        terms: TaskTerms,
-        job_terms: Arc<JobTerms>,
-        fragment: Bytes,
-        witness: Option<Box<(PeerId, StandbyNote)>>,
-    },
-    /// An earlier coordinator has started it.
-    Await { epoch: u32 },
+/// An attempt that the coordinator waits for. Dropping it leaves the attempt to a successor.
+pub(super) enum RunningAttempt {
+    /// Sending cancels it.
+    Awaited(oneshot::Sender<()>),
+    Ordered(Arc<OrderFlow>, OutputId),
+}
+
+impl RunningAttempt {
+    pub(super) fn cancel(self) {
+        // The attempt may have ended this moment.
+        match self {
+            Self::Awaited(stop) => _ = stop.send(()),
+            Self::Ordered(flow, output) => _ = flow.send(TaskOrder::Cancel(output)),
+        }
+    }
+}
+
+/// A task for the coordinator's own peer.
+pub(super) struct OwnTask {
+    pub(super) spec: TaskSpec,
+    pub(super) terms: TaskTerms,
+    pub(super) job_terms: Arc<JobTerms>,
+    pub(super) fragment: Bytes,
+    /// The task is first noted there: it may kill the coordinator.
+    pub(super) witness: Option<(PeerId, StandbyNote)>,
 }
 
 /// How an attempt has ended.
@@ -36,60 +52,46 @@ pub(crate) struct AttemptOutcome {
 }
 
 impl Jobs {
-    /// Gives a peer an order, perhaps this one. `None` if `stop` came first: a value cancels the
-    /// attempt, and a dropped sender leaves it to a successor.
-    pub(super) async fn run_task_at(
+    /// `None` if `stop` came first: a value cancels the attempt, and a dropped sender leaves it to a successor.
+    pub(super) async fn run_here(&self, task: OwnTask, stop: oneshot::Receiver<()>) -> Option<AttemptOutcome> {
+        let OwnTask { spec, terms, job_terms, fragment, witness } = task;
+        if let Some((standby, note)) = witness {
+            self.send_note(standby, note).await;
+        }
+        let (output, fragment) = (spec.output, Some(fragment));
+        let order = |report| WorkerMsg::Run(Box::new(Assignment { spec, terms, job_terms, fragment, report }));
+        let result = self.order_task(output, order, async { stop.await.is_ok() }).await?;
+        Some(AttemptOutcome { result, has_reached: true })
+    }
+
+    /// The same for an attempt that runs already, perhaps on this peer.
+    pub(super) async fn await_at(
         &self,
         peer: PeerId,
         output: OutputId,
-        order: TaskOrder,
+        epoch: u32,
         stop: oneshot::Receiver<()>,
     ) -> Option<AttemptOutcome> {
-        let is_adopted = matches!(order, TaskOrder::Await { .. });
-        let mut outcome = match peer == self.me {
-            true => AttemptOutcome { result: self.run_here(output, order, stop).await?, has_reached: true },
-            false => self.run_there(peer, output, order, stop).await?,
+        let mut outcome = if peer == self.me {
+            let order = |report| WorkerMsg::Await { output, epoch, report };
+            let result = self.order_task(output, order, async { stop.await.is_ok() }).await?;
+            AttemptOutcome { result, has_reached: true }
+        } else {
+            self.await_there(peer, FlowHeader::TaskAwait { output, epoch }, stop).await?
         };
-        if is_adopted && matches!(outcome.result, Err(Error::Cancelled)) {
+        if matches!(outcome.result, Err(Error::Cancelled)) {
             // It has asked its former coordinator for its fragment.
             outcome.result = Err(Error::OutputLost { output, holder: peer });
         }
         Some(outcome)
     }
 
-    async fn run_here(
-        &self,
-        output: OutputId,
-        order: TaskOrder,
-        stop: oneshot::Receiver<()>,
-    ) -> Option<Result<TaskResult>> {
-        if let TaskOrder::Start { witness: Some(witness), .. } = &order {
-            let (standby, note) = &**witness;
-            self.send_note(*standby, note.clone()).await;
-        }
-        let message = |report| match order {
-            TaskOrder::Start { spec, terms, job_terms, fragment, .. } => {
-                WorkerMsg::Run(Box::new(Assignment { spec: *spec, terms, job_terms, fragment: Some(fragment), report }))
-            }
-            TaskOrder::Await { epoch } => WorkerMsg::Await { output, epoch, report },
-        };
-        self.order_task(output, message, async { stop.await.is_ok() }).await
-    }
-
-    async fn run_there(
+    async fn await_there(
         &self,
         peer: PeerId,
-        output: OutputId,
-        order: TaskOrder,
+        header: FlowHeader,
         mut stop: oneshot::Receiver<()>,
     ) -> Option<AttemptOutcome> {
-        let header = match order {
-            TaskOrder::Start { spec, terms, job_terms, .. } if !job_terms.is_empty() => {
-                FlowHeader::TaskStartWith { spec: *spec, terms, job_terms: Box::new(Arc::unwrap_or_clone(job_terms)) }
-            }
-            TaskOrder::Start { spec, terms, .. } => FlowHeader::TaskStart { spec: *spec, terms },
-            TaskOrder::Await { epoch } => FlowHeader::TaskAwait { output, epoch },
-        };
         let open = pin!(async { self.ports.transport.open(peer, wire::encode(&header)?).await });
         let Flow { writer, mut reader } = match select(open, &mut stop).await {
             Either::Left((Ok(flow), _)) => flow,

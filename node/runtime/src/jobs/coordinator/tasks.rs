@@ -6,10 +6,15 @@ use std::time::Duration;
 
 use futures::channel::oneshot;
 use shoal_job::{Action, Event, PinnedInputs};
-use shoal_types::{Error, Health, JobEvent, JobWork, OutputId, PeerId, Result, StandbyNote, TaskSpec, TaskTerms};
+use shoal_messages::{OrdersHeader, TaskOrder};
+use shoal_types::{
+    Error, Health, JobEvent, JobTerms, JobWork, OutputId, PeerId, Result, StandbyNote, TaskSpec, TaskTerms,
+};
 
-use super::run::{AttemptOutcome, TaskOrder};
+use super::order_flow::OrderFlow;
+use super::run::{AttemptOutcome, OwnTask, RunningAttempt};
 use super::{CoordinatorMsg, CoordinatorState, JobOrigin};
+use crate::jobs::Jobs;
 use crate::jobs::executors::{self, Executor};
 use crate::jobs::record::JobProgress;
 use crate::jobs::shared_pins;
@@ -63,6 +68,7 @@ impl CoordinatorState {
         actions.extend(self.lose_guests(&mut lost, &mut present));
         let Some(job) = &mut self.job else { return vec![] };
         for (peer, is_blameless) in lost {
+            self.order_flows.remove(&peer);
             if let Some(worker) = self.workers.remove(&peer) {
                 self.presumed_dead.insert(peer, (now, worker.incarnation));
             }
@@ -185,10 +191,35 @@ impl CoordinatorState {
         let output = spec.output;
         let Some((_, bytes, _)) = self.stages.get(output.task.stage.0 as usize).cloned() else { return Ok(()) };
         let spec = self.with_shared_pins(spec, peer)?;
-        let witness = if peer == self.jobs.me { self.note_for_witness().map(Box::new) } else { None };
-        let (spec, terms, job_terms) = (Box::new(spec), self.terms(), self.record.terms.clone());
-        self.give(output, peer, TaskOrder::Start { spec, terms, job_terms, fragment: bytes, witness });
+        let attempt = if peer == self.jobs.me {
+            let (terms, job_terms, witness) = (self.terms(), self.record.terms.clone(), self.note_for_witness());
+            let task = OwnTask { spec, terms, job_terms, fragment: bytes, witness };
+            self.wait_for(output, peer, |jobs, stop| async move { jobs.run_here(task, stop).await })
+        } else {
+            RunningAttempt::Ordered(self.order(spec, peer), output)
+        };
+        self.note_attempt(output, peer, attempt);
         Ok(())
+    }
+
+    /// Sends another peer a task, and returns the flow that carries it.
+    fn order(&mut self, spec: TaskSpec, peer: PeerId) -> Arc<OrderFlow> {
+        let first = match self.order_flows.get(&peer) {
+            Some(flow) => match flow.send(TaskOrder::Start(Box::new(spec))) {
+                Some(TaskOrder::Start(unsent)) => *unsent,
+                _ => return flow.clone(),
+            },
+            None => spec,
+        };
+        let header = OrdersHeader { terms: self.terms(), job_terms: JobTerms::clone(&self.record.terms), first };
+        let flow = Arc::new(OrderFlow::open(&self.jobs, peer, header, self.myself.clone()));
+        self.order_flows.insert(peer, flow.clone());
+        flow
+    }
+
+    /// Ends the flows to peers that have no task.
+    pub(super) fn close_idle_flows(&mut self) {
+        self.order_flows.retain(|_, flow| Arc::strong_count(flow) > 1);
     }
 
     /// Adds the pins that the scheduler has left out. Another peer gets only their name.
@@ -208,20 +239,32 @@ impl CoordinatorState {
 
     /// Waits for a task that an earlier coordinator has started.
     pub(super) fn await_task(&mut self, output: OutputId, peer: PeerId) {
-        self.give(output, peer, TaskOrder::Await { epoch: self.record.epoch });
+        let epoch = self.record.epoch;
+        let attempt =
+            self.wait_for(output, peer, |jobs, stop| async move { jobs.await_at(peer, output, epoch, stop).await });
+        self.note_attempt(output, peer, attempt);
     }
 
-    fn give(&mut self, output: OutputId, peer: PeerId, order: TaskOrder) {
-        self.involved.insert(peer);
-        self.attempt_begins(output);
-        let (cancel, cancelled) = oneshot::channel();
-        self.running.insert(output, cancel);
-        let (jobs, myself) = (self.jobs.clone(), self.myself.clone());
+    fn wait_for<F: Future<Output = Option<AttemptOutcome>> + Send + 'static>(
+        &self,
+        output: OutputId,
+        peer: PeerId,
+        attempt: impl FnOnce(Arc<Jobs>, oneshot::Receiver<()>) -> F,
+    ) -> RunningAttempt {
+        let (stop, stopped) = oneshot::channel();
+        let (attempt, myself) = (attempt(self.jobs.clone(), stopped), self.myself.clone());
         self.jobs.spawn("task run", async move {
-            if let Some(outcome) = jobs.run_task_at(peer, output, order, cancelled).await {
+            if let Some(outcome) = attempt.await {
                 let _ = myself.cast(CoordinatorMsg::Ended { output, peer, outcome });
             }
         });
+        RunningAttempt::Awaited(stop)
+    }
+
+    fn note_attempt(&mut self, output: OutputId, peer: PeerId, attempt: RunningAttempt) {
+        self.involved.insert(peer);
+        self.attempt_begins(output);
+        self.running.insert(output, attempt);
     }
 
     pub(super) fn task_ended(&mut self, output: OutputId, peer: PeerId, outcome: AttemptOutcome) -> Vec<Action> {
