@@ -5,11 +5,12 @@ use shoal_cli::CommandFuture;
 use shoal_cli::failure::Failure;
 use shoal_cli::units;
 
-use crate::tpch_data;
+use crate::{sample_data, tpch_data};
 
 /// Make data to try things on.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
+  shoal generate sample
   shoal generate tpch --sf 0.1 data/")]
 pub struct GenerateArgs {
     #[command(subcommand)]
@@ -18,7 +19,18 @@ pub struct GenerateArgs {
 
 #[derive(Debug, Subcommand)]
 enum Dataset {
+    Sample(SampleArgs),
     Tpch(TpchArgs),
+}
+
+/// The invented taxi trips and logs that the examples read: trips/ and logs/, 2 MB.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  shoal generate sample && shoal sql \"FROM 'trips/' LIMIT 5\"")]
+struct SampleArgs {
+    /// Where the two folders go.
+    #[arg(default_value = ".")]
+    dir: PathBuf,
 }
 
 /// The eight tables of TPC-H, as Parquet files.
@@ -53,7 +65,14 @@ impl GenerateArgs {
     }
 
     async fn execute(self) -> Result<(), Failure> {
-        let Dataset::Tpch(args) = self.what;
+        let args = match self.what {
+            Dataset::Tpch(args) => args,
+            Dataset::Sample(SampleArgs { dir }) => {
+                let paths = sample_data::write(&dir)?.map(|folder| dir.join(folder));
+                eprintln!("made {}/ and {}/", paths[0].display(), paths[1].display());
+                return Ok(());
+            }
+        };
         std::fs::create_dir_all(&args.dir).map_err(|error| Failure::file("make the directory", &args.dir, &error))?;
         for table in tpch_data::TABLES {
             let (dir, sf, rows) = (args.dir.clone(), args.sf, args.row_group_rows);

@@ -18,6 +18,7 @@ mod processes;
 mod programs;
 mod remote;
 mod s3;
+mod sample_data;
 #[doc(hidden)]
 pub mod sample_text;
 mod scale;
