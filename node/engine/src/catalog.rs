@@ -10,6 +10,7 @@
 mod dependent_views;
 mod entry_lookup;
 mod function_list;
+mod function_manual;
 mod function_trust;
 mod information_schema;
 mod joint_reads;

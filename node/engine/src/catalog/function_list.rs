@@ -5,6 +5,7 @@ use shoal_sql::{MacroDefinition, MacroName, ViewBody, is_rewritten_function, rew
 use shoal_types::Result;
 
 use super::Catalog;
+use super::function_manual::describe;
 use crate::session::functions;
 
 /// The functions that only the planner calls, besides those that begin with two underscores.
@@ -23,10 +24,15 @@ const INTERNAL: &[&str] = &[
     "only_value",
     "parse_date",
     "parse_timestamp",
+    "pg_age",
+    "pg_array_as_json",
+    "pg_bytes_as_hex",
+    "pg_digits",
     "pg_format",
     "pg_lookup",
     "pg_name_parts",
     "pg_text",
+    "pg_time_text",
     "pg_type_oid",
     "pg_uuid",
     "quotient",
@@ -85,8 +91,8 @@ fn built_in_rows() -> Vec<[String; 4]> {
         let is_listed = rows.iter().any(|row| row[0] == name && row[1] == kind);
         if !is_listed && !name.starts_with("__") && !INTERNAL.contains(&name) {
             let first_line = |text: &str| text.trim().lines().next().unwrap_or_default().to_owned();
-            let (usage, description) =
-                manual.map(|it| (first_line(&it.syntax_example), first_line(&it.description))).unwrap_or_default();
+            let own = manual.map(|it| (first_line(&it.syntax_example), first_line(&it.description)));
+            let (usage, description) = own.or_else(|| describe(name)).unwrap_or_default();
             rows.push([name.into(), kind.into(), usage, description]);
         }
     };
