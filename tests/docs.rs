@@ -2,6 +2,8 @@
 
 #[cfg(all(feature = "bench", feature = "postgres", feature = "sim", feature = "spark"))]
 mod reference;
+#[cfg(all(feature = "bench", feature = "postgres", feature = "sim", feature = "spark"))]
+mod sql_functions;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -132,18 +134,20 @@ fn every_page_that_a_source_file_names_exists() {
 /// The reference describes a binary with all commands.
 #[cfg(all(feature = "bench", feature = "postgres", feature = "sim", feature = "spark"))]
 #[test]
-fn the_reference_of_commands_says_what_their_help_says() {
-    let (path, wanted) = (format!("{ROOT}/docs/reference/commands.md"), reference::page());
-    if std::env::var_os("SHOAL_RENEW_DOCS").is_some() {
-        fs::write(&path, &wanted).unwrap();
+fn the_generated_pages_say_what_the_binary_says() {
+    for (page, wanted) in [("commands", reference::page()), ("functions", sql_functions::page())] {
+        let path = format!("{ROOT}/docs/reference/{page}.md");
+        if std::env::var_os("SHOAL_RENEW_DOCS").is_some() {
+            fs::write(&path, &wanted).unwrap();
+        }
+        let found = fs::read_to_string(&path).unwrap();
+        assert!(
+            found == wanted,
+            "the page of {page} is stale; the first line that differs: {:?}\n\
+             hint: renew it with SHOAL_RENEW_DOCS=1 cargo test --workspace --test mesh docs::",
+            found.lines().zip(wanted.lines()).find(|(found, wanted)| found != wanted),
+        );
     }
-    let found = fs::read_to_string(&path).unwrap();
-    assert!(
-        found == wanted,
-        "docs/reference/commands.md is stale; the first line that differs: {:?}\n\
-         hint: renew it with SHOAL_RENEW_DOCS=1 cargo test --workspace --test mesh docs::",
-        found.lines().zip(wanted.lines()).find(|(found, wanted)| found != wanted),
-    );
 }
 
 /// The calls of `shoal` in a line of shell, each as its words. What is quoted
@@ -202,7 +206,7 @@ impl Helps {
         let (mut command, mut help) = (Vec::new(), self.of(&[])?);
         for word in call.iter().take_while(|word| word.chars().all(|c| c.is_ascii_lowercase() || c == '-')) {
             let is_listed = |help: &str| {
-                let commands = help.split_once("\nCommands:").map_or("", |(_, rest)| rest);
+                let commands = help.split_once("\nCommands").map_or("", |(_, rest)| rest);
                 let commands = commands.split_once("\nOptions:").map_or(commands, |(commands, _)| commands);
                 commands.lines().any(|line| line.split_whitespace().next() == Some(word) && line.starts_with("  "))
             };

@@ -81,7 +81,7 @@ impl CommandHelp {
         for line in rest.lines().filter(|line| !line.trim().is_empty()) {
             let content = line.trim();
             match line.len() - line.trim_start().len() {
-                0 if content == "Commands:" => entries = &mut help.subcommands,
+                0 if content.starts_with("Commands") => entries = &mut help.subcommands,
                 // Examples and notes follow the last heading of options.
                 0 if content.starts_with("Example") || !content.ends_with(':') => break,
                 0 => entries = &mut help.options,
@@ -138,7 +138,7 @@ fn option_table(options: &[&HelpEntry]) -> String {
 }
 
 /// A table of two columns, or nothing if there are no rows.
-fn table(title: &str, rows: impl Iterator<Item = (String, String)>) -> String {
+pub(super) fn table(title: &str, rows: impl Iterator<Item = (String, String)>) -> String {
     let rows: String = rows.map(|(term, text)| format!("| {term} | {text} |\n")).collect();
     if rows.is_empty() { rows } else { format!("\n| {title} | |\n|---|---|\n{rows}") }
 }
@@ -148,7 +148,7 @@ fn unwrap_lines(text: &str) -> String {
 }
 
 /// Escapes what Markdown would take for markup, and drops the empty value of `[env: NAME=]`.
-fn escape(text: &str) -> String {
+pub(super) fn escape(text: &str) -> String {
     let markup = ['\\', '|', '*', '<', '~', '$'];
     markup.iter().fold(text.replace("=]", "]"), |text, sign| text.replace(*sign, &format!("\\{sign}")))
 }

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use clap::error::ErrorKind;
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use shoal_cli::commands::{
     ActorArgs, CredentialsArgs, DevArgs, DownArgs, KeyArgs, LoginCommand, MeshCommand, ObjectCommand, SecretArgs,
 };
@@ -35,12 +35,13 @@ pub(crate) struct Cli {
 
 const EXAMPLES: &str = "\
 Examples:
-  shoal sql \"SELECT count(*) FROM 'trips/*.parquet'\"   on local files, no mesh needed
-  shoal up -d                                          a peer in the background; one is a whole mesh
-  shoal put trips/ trips/                              files into the mesh
-  shoal sql \"SELECT count(*) FROM 'trips/*.parquet'\"   now on all peers
-  shoal run --input logs/ 'grep ERROR'                 any program, where the data is
-  shoal dev -n 5                                       five peers on this machine, to try things
+  shoal generate sample                            makes trips/ and logs/ here
+  shoal sql \"SELECT count(*) FROM 'trips/*.csv'\"   on local files, no mesh needed
+  shoal run --input logs/ 'grep ERROR'             any program, where the data is
+  shoal up -d                                      a peer in the background; one is a whole mesh
+  shoal put trips/ trips/                          files into the mesh
+  shoal sql \"SELECT count(*) FROM 'trips/*.csv'\"   now on all peers
+  shoal dev -n 5                                   five peers on this machine, to try things
 
 Exit codes: 0 fine, 1 the request failed, 2 wrong usage, 3 no peer reachable or the mesh in trouble,
 4 copies are missing or bad, 130 interrupted (129 by a closed terminal).";
@@ -94,7 +95,8 @@ impl Cli {
         if let Ok(SqlLine::Sql(args)) = SqlLine::try_parse_from(&line) {
             return Self { command: Command::Sql(args) };
         }
-        Self::try_parse_from(line).unwrap_or_else(|error| {
+        let matches = crate::help::shaped(Self::command()).try_get_matches_from(line);
+        matches.and_then(|mut matches| Self::from_arg_matches_mut(&mut matches)).unwrap_or_else(|error| {
             // A closed stderr must not change the exit code.
             let _ = error.print();
             if let Some(hint) = hint(error.kind(), std::env::args().nth(1).as_deref()) {
@@ -177,7 +179,6 @@ fn escape_sql_comment(given: OsString) -> OsString {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use clap::CommandFactory;
 
     #[test]
     fn the_command_line_is_consistent() {

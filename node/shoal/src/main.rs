@@ -6,6 +6,7 @@
 mod allocator;
 mod cli;
 mod commands;
+mod help;
 
 use std::process::ExitCode;
 
