@@ -50,9 +50,9 @@ def spark(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
 @pytest.mark.parametrize("changes", ALTERATIONS, ids=", ".join)
 def test_spark_reads_the_table_and_its_feed(changes: list[str], spark: Any, tmp_path: Path) -> None:
     shoal, name = Shoal(tmp_path, {}), "moved" if changes == ["RENAME TO moved"] else "t"
+    feed = "TBLPROPERTIES ('delta.enableChangeDataFeed' = 'true')"
     script = [
-        "CREATE TABLE shop.t (id INT, amount INT, day INT) PARTITIONED BY (day) "
-        "TBLPROPERTIES ('delta.enableChangeDataFeed' = 'true')",
+        f"CREATE TABLE shop.t (id INT, amount INT, day INT) PARTITIONED BY (day) {feed}",
         "INSERT INTO shop.t VALUES (1, 10, 1), (2, 20, 1), (3, 30, 2)",
         *(f"ALTER TABLE shop.t {change}" for change in changes),
     ]
