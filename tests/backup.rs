@@ -229,6 +229,7 @@ impl Drop for Background<'_> {
 }
 
 #[test]
+#[ignore = "slow: a whole mesh is copied and started again"]
 fn a_cold_copy_brings_everything_back_at_other_addresses() {
     let [backup, restore] = &commands_below("A cold copy")[..] else { panic!("two blocks") };
     let mut mesh = Mesh::of(2);

@@ -225,6 +225,7 @@ fn local_statements_and_commands_change_only_their_targets() {
 }
 
 #[test]
+#[ignore = "slow: the same cases run on local files"]
 fn statements_and_commands_of_a_mesh_change_only_their_targets() {
     Walk::new(Some(Mesh::with(1, &["--allow-exec"]))).run();
 }

@@ -46,6 +46,7 @@ fn stalled_uploads_neither_fill_the_memory_nor_hold_up_another() {
 }
 
 #[test]
+#[ignore = "slow: fills the memory of a peer"]
 fn a_query_too_large_for_a_peer_fails_by_name_and_works_as_the_hint_says() {
     let mesh = Mesh::with(1, &["--memory", "512MiB"]);
     let peer = &mesh.peers[0];

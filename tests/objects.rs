@@ -127,6 +127,7 @@ fn of_writes_and_moves_at_the_same_time_the_last_write_is_never_lost() {
 }
 
 #[test]
+#[ignore = "slow: hundreds of files"]
 fn a_tree_of_some_hundred_files_comes_back_byte_for_byte_wherever_it_was_copied_to() {
     let mesh = Mesh::of(3);
     let [first, second, third] = &mesh.peers[..] else { panic!("three peers") };

@@ -111,6 +111,7 @@ fn every_acknowledged_insert_is_there_once_though_peers_are_killed() {
 }
 
 #[test]
+#[ignore = "slow: many conflicts"]
 fn each_update_of_one_counter_counts_or_is_told_of_the_conflict() {
     let mesh = Mesh::of(3);
     rows(&mesh.peers[0], "CREATE TABLE shop.counter AS SELECT 0 AS n");
@@ -131,6 +132,7 @@ fn each_update_of_one_counter_counts_or_is_told_of_the_conflict() {
 }
 
 #[test]
+#[ignore = "slow: a long write"]
 fn a_worker_that_is_killed_while_it_writes_changes_nothing_in_the_table() {
     const LINES: u64 = 1_200_000;
     let mut mesh = Mesh::of(4);

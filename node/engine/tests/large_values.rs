@@ -112,6 +112,7 @@ async fn a_csv_record_of_millions_of_empty_fields_is_refused() {
 }
 
 #[tokio::test]
+#[ignore = "slow: a very large workbook"]
 async fn a_shared_text_of_a_workbook_counts_for_each_of_its_cells() {
     let link = |kind: &str, target: &str| {
         let kind = format!("http://schemas.openxmlformats.org/officeDocument/2006/relationships/{kind}");

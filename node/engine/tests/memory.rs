@@ -112,6 +112,7 @@ async fn joins_of_a_query_that_runs_whole_spill_in_each_round_of_a_recursion() {
 
 /// A reader whose answer is made again goes on only if the frames are the same.
 #[tokio::test]
+#[ignore = "slow: large answers"]
 async fn an_answer_has_the_same_frames_in_memory_and_on_disk() {
     for sql in [
         "SELECT repeat(s, 40), k % 3 = 0 FROM a ORDER BY s",

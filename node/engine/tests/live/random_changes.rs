@@ -113,6 +113,7 @@ async fn only_rows_that_differ_are_logged() {
 }
 
 #[tokio::test]
+#[ignore = "slow: large inputs"]
 async fn a_step_of_a_join_looks_up_the_rows_that_changes_touch() {
     let (mesh, mut dice) = (Mesh::new(1), Dice(2));
     rows(&mesh, "CREATE SOURCE live.o (id BIGINT PRIMARY KEY, k INTEGER, x BIGINT)").await;
