@@ -345,3 +345,24 @@ fn the_tables_of_a_mesh_are_shown_and_what_comes_through_a_pipe_is_read_beside_i
     let summary = mesh.peers[1].ok(&["sql", "SUMMARIZE 'b/deep/'", "--format", "json"]);
     assert!(summary.contains("\"count\":2"), "{summary}");
 }
+
+#[test]
+fn few_groups_of_a_large_table_start_few_final_tasks() {
+    let mesh = Mesh::of(2);
+    let (peer, file) = (&mesh.peers[0], mesh.path("part.parquet"));
+    let pads = Vec::from_iter((0..16).map(|n| format!("random() AS pad{n}"))).join(", ");
+    peer.ok(&["sql", "--local", &format!("SELECT n % 3 AS k, {pads} FROM range(300000) r (n)"), "-o", &file]);
+    peer.ok(&["put", &file, "t/0/"]);
+    // Copies share their chunks, so 32 of them are over a gigabyte at no cost.
+    for round in 0..5 {
+        peer.ok(&["cp", "-r", "t/", "copy/"]);
+        peer.ok(&["mv", "-r", "copy/", &format!("t/{}/", round + 1)]);
+    }
+    for (order, most) in [("", 1), (" ORDER BY k", 2)] {
+        let answer =
+            peer.ok(&["sql", &format!("SELECT k, count(*) AS n FROM 't/' GROUP BY k{order}"), "--format", "csv"]);
+        assert_eq!(sorted(&answer), ["0,3200000", "1,3200000", "2,3200000", "k,n"]);
+        let stages = &peer.json(&["job", "ls", "--json"])[0]["stages"];
+        assert!(stages[0]["tasks"].as_u64() >= Some(32) && stages[1]["tasks"] == most, "{stages}");
+    }
+}

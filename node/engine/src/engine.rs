@@ -237,7 +237,7 @@ impl Drop for Engine {
 }
 
 /// The version of plans. Raise it whenever fragments change, or readers interpret bytes differently.
-const PLANS: u32 = 24;
+const PLANS: u32 = 25;
 
 /// Returns the version that peers must share to decode a fragment and compute the same bits.
 fn version() -> String {

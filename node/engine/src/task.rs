@@ -401,7 +401,7 @@ impl TaskRunner {
             output.keys = Some(key_writer.finish(&self.worker.outputs, &self.worker.spill_dir).map_err(failed)?);
         }
         if bound.reports_sizes {
-            fingerprinter.sum.sum = output.sizes_hash;
+            (fingerprinter.sum.rows, fingerprinter.sum.sum) = (output.sizes_total.saturating_add(1), output.sizes_hash);
         }
         if let Some(digest) = digest {
             let sizes = if bound.reports_sizes { output.sizes_hash } else { 0 };

@@ -5,6 +5,7 @@ mod cache_affinity;
 mod deaths;
 mod failures;
 mod guests;
+mod idle_tasks;
 mod offload;
 mod queues;
 mod races;
@@ -403,8 +404,10 @@ impl Job {
             return;
         }
         self.assign_sites();
+        let ready = self.ready_stages();
+        ready.iter().for_each(|&at| self.leave_out_idle_tasks(at));
         let (limited, ready): (Vec<usize>, Vec<usize>) =
-            self.ready_stages().into_iter().partition(|at| self.stages[*at].limit.is_some());
+            ready.into_iter().partition(|at| self.stages[*at].limit.is_some());
         limited.into_iter().for_each(|at| self.start_limited(at, actions));
         ready.iter().for_each(|&at| self.start_reserved(at, actions));
         // First every task where its data lies, then what is left wherever

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_types::{PeerId, StageInput, StagePlan, StageProgress};
+use shoal_types::{PeerId, StageInput, StagePlan, StageProgress, StageTraits};
 
 use crate::job::{PinnedInputs, SiteId, StageLimit};
 use crate::task::{Task, TaskState};
@@ -19,6 +19,10 @@ pub(crate) struct Stage {
     title: String,
     /// Their states change by [`Stage::set_state`] alone.
     pub(crate) tasks: Vec<Task>,
+    /// How many tasks the plan has. Idle ones may be left out.
+    pub(crate) planned: usize,
+    /// Set until it is known which those are.
+    pub(crate) sharing: Option<StageTraits>,
     /// Per partition, the peers that hold its chunks, best first; empty where
     /// any peer will do.
     pub(crate) preferred: Vec<Vec<PeerId>>,
@@ -58,6 +62,8 @@ impl Stage {
             inputs: plan.inputs.clone(),
             title: plan.title.clone(),
             tasks: (0..plan.partitions).map(|_| Task::new(first_attempt)).collect(),
+            planned: plan.partitions as usize,
+            sharing: None,
             preferred,
             named: None,
             sites: Vec::new(),
@@ -90,6 +96,16 @@ impl Stage {
         let before = std::mem::replace(&mut self.tasks[partition].state, state);
         self.index(partition, true);
         before
+    }
+
+    /// Drops all tasks but so many.
+    pub(crate) fn keep_first(&mut self, count: usize) {
+        (count..self.tasks.len()).for_each(|partition| self.index(partition, false));
+        self.tasks.truncate(count);
+        self.preferred.truncate(count);
+        self.named.iter_mut().for_each(|named| named.truncate(count));
+        self.sites.truncate(count);
+        self.chunks.truncate(count);
     }
 
     /// Gives each task a site, and the peers that it prefers there.

@@ -164,6 +164,8 @@ pub(super) fn stage_plan(
     }
 
     let mut traits = stage_traits::of_stage(draft.plan.as_ref());
+    // Several readers may read one input.
+    traits.task_bytes_min = draft.balancing.as_ref().map_or(0, |it| it.task_bytes_min / it.inputs.len().max(1) as u64);
     traits.is_reusable = may_be_reused
         && codec.is_repeatable()
         && codec.is_timeless()

@@ -34,6 +34,19 @@ fn even_buckets_keep_their_tasks_and_tiny_ones_share_one() {
 
 proptest! {
     #[test]
+    fn no_task_that_a_coordinator_leaves_out_has_a_portion(
+        sizes in prop::collection::vec((0..3u64, prop_oneof![9 => 0..3u64, 1 => 0..900u64]), 16..200),
+        producers in 1..400usize,
+        task_bytes_min in 1..600u64,
+    ) {
+        let (build, probe): (Vec<_>, Vec<_>) = sizes.into_iter().unzip();
+        let mut traits = shoal_types::StageTraits::default();
+        traits.task_bytes_min = task_bytes_min;
+        let most = traits.tasks_with_input(build.len(), build.iter().chain(&probe).sum());
+        prop_assert!(divide(&join(&build, &probe, producers), build.len(), task_bytes_min).len() <= most);
+    }
+
+    #[test]
     fn every_bucket_of_every_producer_is_read_once(
         sizes in prop::collection::vec((0..20u64, prop_oneof![0..50u64, 0..5000u64, Just(u64::MAX)]), 2..40),
         producers in 1..9usize,

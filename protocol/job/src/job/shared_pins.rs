@@ -26,8 +26,8 @@ impl Job {
     pub(super) fn pin_inputs(&mut self, at: usize) -> PinnedInputs {
         let stage = &self.stages[at];
         let inputs = || stage.inputs.iter().map(|input| input.stage().0 as usize);
-        let pins = || inputs().map(|input| self.pins(input)).collect();
-        let count: usize = inputs().map(|input| self.stages[input].tasks.len()).sum();
+        let pins = || inputs().map(|input| self.planned_pins(input)).collect();
+        let count: usize = inputs().map(|input| self.stages[input].planned).sum();
         if !self.shares_pins || count <= OWN_PINS_MAX || stage.tasks.len() == 1 {
             return pins();
         }

@@ -1,5 +1,6 @@
 mod cache_affinity;
 mod guests;
+mod idle_tasks;
 mod over_time;
 mod queues;
 mod sites;

@@ -66,4 +66,24 @@ pub struct StageTraits {
     pub is_reusable: bool,
     /// Whether two attempts at a task may run side by side, and report the same fingerprint.
     pub is_verifiable: bool,
+    /// If not 0, its first tasks share the input by its size, and each takes at least so many bytes. The fingerprint of
+    /// each producer then has its bytes, plus one, in the place of rows.
+    pub task_bytes_min: u64,
+}
+
+impl StageTraits {
+    /// A task that shares its input so reads at most this many buckets.
+    pub const TASK_BUCKETS_MAX: u32 = 2048;
+
+    /// Of so many tasks, only these first ones can have any of the input.
+    pub fn tasks_with_input(&self, tasks: usize, input_bytes: u64) -> usize {
+        let by_buckets = tasks.div_ceil(Self::TASK_BUCKETS_MAX as usize) as u64;
+        // Two neighbours together exceed the least size, and a shared bucket ends a run of neighbours.
+        let most = match input_bytes.saturating_mul(3).checked_div(self.task_bytes_min) {
+            None => u64::MAX,
+            Some(_) if input_bytes <= self.task_bytes_min => by_buckets,
+            Some(by_size) => by_size.saturating_add(2 * by_buckets),
+        };
+        most.min(tasks as u64) as usize
+    }
 }

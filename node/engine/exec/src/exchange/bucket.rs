@@ -143,6 +143,7 @@ impl BucketWriter {
             buckets,
             index,
             sizes_hash: xxhash_rust::xxh3::xxh3_128(sizes.to_byte_slice()),
+            sizes_total: sizes.iter().copied().fold(0, u64::saturating_add),
             spilled: self.spill.map(|writer| writer.file()),
             is_answer: self.answer_encoder.is_some(),
             keys: None,

@@ -97,6 +97,7 @@ pub struct TaskOutput {
     pub(crate) index: Option<SpillIndex>,
     /// A hash of the bucket sizes that consumers fetch.
     pub sizes_hash: u128,
+    pub sizes_total: u64,
     pub(crate) spilled: Option<Arc<SpillFile>>,
     /// Whether clients read this output, rather than tasks.
     pub(crate) is_answer: bool,
@@ -109,7 +110,17 @@ impl TaskOutput {
     /// Returns an output that lives for one read of this one.
     pub(super) fn derived(&self, schema: SchemaRef, buckets: Vec<Bucket>) -> Arc<Self> {
         let (spilled, memory) = (self.spilled.clone(), self.memory.none());
-        Arc::new(Self { schema, buckets, index: None, sizes_hash: 0, spilled, is_answer: false, keys: None, memory })
+        Arc::new(Self {
+            schema,
+            buckets,
+            index: None,
+            sizes_hash: 0,
+            sizes_total: 0,
+            spilled,
+            is_answer: false,
+            keys: None,
+            memory,
+        })
     }
 
     pub(crate) fn bucket(&self, bucket: u32) -> Result<&Bucket> {

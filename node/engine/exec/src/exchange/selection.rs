@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 /// A request names at most this many buckets.
-pub const BUCKETS_AT_ONCE_MAX: u32 = 2048;
+pub const BUCKETS_AT_ONCE_MAX: u32 = shoal_types::StageTraits::TASK_BUCKETS_MAX;
 
 /// The low bits of a number are the first bucket, and the others count the buckets after it. A job has fewer tasks.
 const FIRST_BITS: u32 = 20;

@@ -7,7 +7,7 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_job::{Action, Job, JobConfig};
 use shoal_ports::CommitSearch;
 use shoal_types::{
-    Error, ErrorClass, FragmentId, JobEvent, JobPlan, JobWork, ProgramInput, Query, Reach, Result, Salvage,
+    Error, ErrorClass, FragmentId, JobEvent, JobPlan, JobWork, ProgramInput, Query, Reach, Result, Salvage, StageId,
 };
 
 use super::stage_log::StageLog;
@@ -279,6 +279,7 @@ impl CoordinatorState {
         let mut job = job.map_err(|error| Error::bug(format!("a plan that cannot be run: {}", error.0)))?;
         job.set_time(jobs.ports.clock.now());
         job.share_long_pins();
+        self.stage_traits.iter().zip(0..).for_each(|(traits, at)| job.describe_stage(StageId(at), traits));
         if self.task_runners.is_some() {
             job.expect_impure_tasks();
         }

@@ -1,0 +1,48 @@
+//! Leaves out the tasks that would have no input, once the sizes of a stage's inputs are known.
+//!
+//! All such tasks give the same output. One of them runs if a later stage reads it, and stands for the others. So a
+//! consumer reads the same as if all had run.
+
+use shoal_types::{InputPin, StageId, StageInput, StageTraits};
+
+use super::Job;
+
+impl Job {
+    /// Tells how the tasks of a stage share its input.
+    pub fn describe_stage(&mut self, stage: StageId, traits: &StageTraits) {
+        if let Some(stage) = self.stages.get_mut(stage.0 as usize).filter(|_| traits.task_bytes_min > 0) {
+            stage.sharing = Some(traits.clone());
+        }
+    }
+
+    /// Call it when the inputs of the stage are complete.
+    pub(super) fn leave_out_idle_tasks(&mut self, at: usize) {
+        let Some(traits) = self.stages[at].sharing.take() else { return };
+        let (stage, mut bytes) = (&self.stages[at], 0u64);
+        for input in &stage.inputs {
+            for task in &self.stages[input.stage().0 as usize].tasks {
+                match (task.fingerprint.map_or(0, |it| it.rows).checked_sub(1), input) {
+                    (Some(more), _) => bytes = bytes.saturating_add(more),
+                    (None, StageInput::Broadcast(_)) => {}
+                    (None, StageInput::Partitioned(_)) => return,
+                }
+            }
+        }
+        let kept = traits.tasks_with_input(stage.tasks.len(), bytes) + usize::from(at + 1 < self.stages.len());
+        // An earlier coordinator may have started some.
+        let is_untouched =
+            stage.pending.len() == stage.tasks.len() && self.deaths.iter().flatten().all(|(stage, _)| *stage != at);
+        if is_untouched {
+            self.stages[at].keep_first(kept);
+        }
+    }
+
+    /// The outputs that the consumers of a stage read, one for each planned task.
+    pub(super) fn planned_pins(&self, at: usize) -> Vec<InputPin> {
+        let mut pins = self.pins(at);
+        if let Some(&idle) = pins.last() {
+            pins.resize(self.stages[at].planned, idle);
+        }
+        pins
+    }
+}
