@@ -48,8 +48,13 @@ def spark(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
 
 
 @pytest.mark.parametrize("changes", ALTERATIONS, ids=", ".join)
-def test_spark_reads_the_table_and_its_feed(changes: list[str], spark: Any, tmp_path: Path) -> None:
-    shoal, name = Shoal(tmp_path, {}), "moved" if changes == ["RENAME TO moved"] else "t"
+def test_spark_reads_the_table_and_its_feed(
+    changes: list[str], spark: Any, tmp_path: Path
+) -> None:
+    shoal, name = (
+        Shoal(tmp_path, {}),
+        "moved" if changes == ["RENAME TO moved"] else "t",
+    )
     feed = "TBLPROPERTIES ('delta.enableChangeDataFeed' = 'true')"
     script = [
         f"CREATE TABLE shop.t (id INT, amount INT, day INT) PARTITIONED BY (day) {feed}",
@@ -58,11 +63,18 @@ def test_spark_reads_the_table_and_its_feed(changes: list[str], spark: Any, tmp_
     ]
     shoal.run("sql", ";".join(script))
     before, altered = shoal.rows(f"FROM shop.{name}"), len(script) - 1
-    shoal.run("sql", f"UPDATE shop.{name} SET id = 9 WHERE id = 1; DELETE FROM shop.{name} WHERE id = 3")
+    shoal.run(
+        "sql",
+        f"UPDATE shop.{name} SET id = 9 WHERE id = 1; DELETE FROM shop.{name} WHERE id = 3",
+    )
     after, folder = shoal.rows(f"FROM shop.{name}"), str(tmp_path / "shop" / name)
-    assert Counter(map(tuple, spark.read.load(folder, "delta").collect())) == Counter(after)
+    assert Counter(map(tuple, spark.read.load(folder, "delta").collect())) == Counter(
+        after
+    )
 
     rows = Counter(before)
-    for *row, kind, _, _ in spark.read.load(folder, "delta", readChangeFeed=True, startingVersion=altered + 1).collect():
+    for *row, kind, _, _ in spark.read.load(
+        folder, "delta", readChangeFeed=True, startingVersion=altered + 1
+    ).collect():
         rows[tuple(row)] += 1 if kind in ("insert", "update_postimage") else -1
     assert rows == Counter(after)
