@@ -168,7 +168,7 @@ def test_a_wrong_definition_is_refused_with_its_reason(mesh: Streams, kafka: Kaf
     ]:
         assert words in mesh.error(f"CREATE SOURCE '@/s' {rest}")
     mesh.create("SOURCE", "@/s", "(n INT)")
-    for rest, words in [("ADD N INT", "already"), ("ADD m INT NOT NULL", "is NULL"), ("DROP n", "only ADD COLUMN")]:
+    for rest, words in [("ADD N INT", "already"), ("ADD m INT NOT NULL", "is NULL"), ("DROP n", "its only one")]:
         assert words in mesh.error(f"ALTER SOURCE '@/s' {rest}")
     assert "PRIMARY KEY" in mesh.error("DELETE FROM '@/s'")
 
