@@ -365,4 +365,9 @@ fn few_groups_of_a_large_table_start_few_final_tasks() {
         let stages = &peer.json(&["job", "ls", "--json"])[0]["stages"];
         assert!(stages[0]["tasks"].as_u64() >= Some(32) && stages[1]["tasks"] == most, "{stages}");
     }
+    // The totals of the idle tasks take these rows just beyond the share of one task.
+    let rows = "SELECT unnest(range(c - 9600000 + 32766)) u FROM (SELECT count(*) c FROM 't/' GROUP BY k / 10)";
+    let rollup =
+        format!("SELECT s, count(*) FROM (SELECT lpad(u::VARCHAR, 160, 'x') s FROM ({rows})) GROUP BY ROLLUP (s)");
+    assert!(peer.ok(&["sql", &format!("SELECT count(*) FROM ({rollup})")]).contains(" 32767 "));
 }

@@ -20,7 +20,9 @@ impl Job {
         let Some(traits) = self.stages[at].sharing.take() else { return };
         let (stage, mut bytes) = (&self.stages[at], 0u64);
         for input in &stage.inputs {
-            for task in &self.stages[input.stage().0 as usize].tasks {
+            // Even without input a task may give a row, such as the total of a ROLLUP.
+            let producer = &self.stages[input.stage().0 as usize];
+            for task in producer.tasks.iter().chain(producer.tasks.last().into_iter().cycle()).take(producer.planned) {
                 match (task.fingerprint.map_or(0, |it| it.rows).checked_sub(1), input) {
                     (Some(more), _) => bytes = bytes.saturating_add(more),
                     (None, StageInput::Broadcast(_)) => {}
@@ -30,8 +32,8 @@ impl Job {
         }
         let kept = traits.tasks_with_input(stage.tasks.len(), bytes) + usize::from(at + 1 < self.stages.len());
         // An earlier coordinator may have started some.
-        let is_untouched =
-            stage.pending.len() == stage.tasks.len() && self.deaths.iter().flatten().all(|(stage, _)| *stage != at);
+        let is_untouched = (kept..stage.tasks.len()).all(|partition| stage.pending.contains(&partition))
+            && self.deaths.iter().flatten().all(|(stage, partition)| *stage != at || *partition < kept);
         if is_untouched {
             self.stages[at].keep_first(kept);
         }

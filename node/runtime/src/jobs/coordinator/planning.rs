@@ -279,7 +279,10 @@ impl CoordinatorState {
         let mut job = job.map_err(|error| Error::bug(format!("a plan that cannot be run: {}", error.0)))?;
         job.set_time(jobs.ports.clock.now());
         job.share_long_pins();
-        self.stage_traits.iter().zip(0..).for_each(|(traits, at)| job.describe_stage(StageId(at), traits));
+        // No second peer vouches for the sizes in a report.
+        if !self.record.terms.verifies {
+            self.stage_traits.iter().zip(0..).for_each(|(traits, at)| job.describe_stage(StageId(at), traits));
+        }
         if self.task_runners.is_some() {
             job.expect_impure_tasks();
         }

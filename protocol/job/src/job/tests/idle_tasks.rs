@@ -44,3 +44,24 @@ fn one_idle_task_stands_for_all_and_runs_again_if_it_is_lost() {
     assert!(running[0].2[0][1..].iter().all(|pin| pin.output.attempt == 1));
     assert!(answered(&finish(&mut job, &mut running, 0)));
 }
+
+/// The next stage kept too few tasks, and lost rows.
+#[test]
+fn the_output_of_an_idle_task_counts_for_each_that_it_stands_for() {
+    let shuffled = |from| vec![StageInput::Partitioned(StageId(from))];
+    let plan = JobPlan {
+        stages: vec![stage(1, 460, vec![]), stage(460, 460, shuffled(0)), stage(460, 1, shuffled(1))],
+        ..plan()
+    };
+    let mut job = Job::new(JobId::from_bytes([1; 10]), &plan, JobConfig::default(), |_, _| vec![]).unwrap();
+    let (mut traits, mut running) = (StageTraits::default(), vec![]);
+    traits.task_bytes_min = 1_000;
+    (1..3).for_each(|at| job.describe_stage(StageId(at), &traits));
+    apply(&mut running, job.handle(up(&[(1, 500)])));
+    for _ in 0..3 {
+        let (output, peer, _) = running.remove(0);
+        let report = TaskReport { fingerprint: Fingerprint { rows: 17, sum: 0 }, ..TaskReport::default() };
+        apply(&mut running, job.handle(Event::Finished { output, peer, report }));
+    }
+    assert_eq!(running.len(), traits.tasks_with_input(460, 460 * 16));
+}
