@@ -19,9 +19,7 @@ from postgres_server import Postgres, postgres_server
 from streams import Streams, eventually
 
 COLUMNS = "id BIGINT PRIMARY KEY, v VARCHAR"
-TABLE = (
-    f"CREATE TABLE t ({COLUMNS}); INSERT INTO t VALUES (1, 'a'), (2, 'b'), (3, NULL)"
-)
+TABLE = f"CREATE TABLE t ({COLUMNS}); INSERT INTO t VALUES (1, 'a'), (2, 'b'), (3, NULL)"
 PARTITIONED = f"""
 CREATE TABLE t ({COLUMNS}) PARTITION BY RANGE (id); CREATE TABLE a PARTITION OF t FOR VALUES FROM (0) TO (10);
 CREATE TABLE b PARTITION OF t DEFAULT; INSERT INTO t VALUES (1, 'a'), (10, 'b')
@@ -37,19 +35,13 @@ class Mirror:
     mesh: Streams
     query: str = "SELECT id, v FROM {} ORDER BY id"
 
-    def create(
-        self, table: str = TABLE, columns: str = COLUMNS, options: str = ""
-    ) -> None:
+    def create(self, table: str = TABLE, columns: str = COLUMNS, options: str = "") -> None:
         self.db.run(table)
-        self.mesh.create(
-            "SOURCE", "@/t", f"({columns}) WITH ({self.db.options('t')}{options})"
-        )
+        self.mesh.create("SOURCE", "@/t", f"({columns}) WITH ({self.db.options('t')}{options})")
         self.agrees()
 
     def agrees(self) -> None:
-        self.mesh.shows(
-            self.query.format("'@/t'"), self.db.rows(self.query.format("t"))
-        )
+        self.mesh.shows(self.query.format("'@/t'"), self.db.rows(self.query.format("t")))
 
     def follows(self, *transactions: str) -> None:
         for statements in transactions:
@@ -57,17 +49,10 @@ class Mirror:
             self.agrees()
 
     def refusal(self, columns: str = COLUMNS, options: str = "") -> str:
-        return self.mesh.error(
-            f"CREATE SOURCE '@/t' ({columns}) WITH ({self.db.options('t')}{options})"
-        )
+        return self.mesh.error(f"CREATE SOURCE '@/t' ({columns}) WITH ({self.db.options('t')}{options})")
 
     def losses(self) -> list[str]:
-        return [
-            reason
-            for (reason,) in self.mesh.rows(
-                "SELECT reason FROM '@/t.errors' ORDER BY _append"
-            )
-        ]
+        return [reason for (reason,) in self.mesh.rows("SELECT reason FROM '@/t.errors' ORDER BY _append")]
 
     @contextmanager
     def locked_out(self) -> Iterator[None]:
@@ -89,9 +74,7 @@ def db(one_peer: Peer) -> Iterator[Postgres]:
 
 @pytest.fixture
 def mirror(db: Postgres, mesh: Streams) -> Iterator[Mirror]:
-    db.admin.execute(
-        "DROP SCHEMA public CASCADE; CREATE SCHEMA public AUTHORIZATION app"
-    )
+    db.admin.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public AUTHORIZATION app")
     yield Mirror(db, mesh)
     mesh.drop_all()
     assert db.rows(LEFTOVERS) == []
@@ -99,9 +82,7 @@ def mirror(db: Postgres, mesh: Streams) -> Iterator[Mirror]:
 
 def test_rows_are_copied_and_then_followed(mirror: Mirror) -> None:
     mirror.create()
-    mirror.follows(
-        "INSERT INTO t VALUES (4, 'd'); UPDATE t SET v = 'c' WHERE id = 3; DELETE FROM t WHERE id = 1"
-    )
+    mirror.follows("INSERT INTO t VALUES (4, 'd'); UPDATE t SET v = 'c' WHERE id = 3; DELETE FROM t WHERE id = 1")
     assert [mirror.mesh.state("@/t")[it] for it in ("appends", "rows")] == [2, 6]
     mirror.follows(
         "UPDATE t SET id = 9 WHERE id = 2; UPDATE t SET id = 2 WHERE id = 3",
@@ -120,9 +101,7 @@ def test_the_log_that_a_slot_keeps_is_shown(mirror: Mirror, db: Postgres) -> Non
 
 
 @pytest.mark.slow
-def test_the_log_is_measured_while_its_source_fails(
-    mirror: Mirror, db: Postgres
-) -> None:
+def test_the_log_is_measured_while_its_source_fails(mirror: Mirror, db: Postgres) -> None:
     mirror.create()
     db.run("ALTER TABLE t RENAME v TO w")
     mirror.mesh.fails_with("@/t", "has no column v")
@@ -134,41 +113,29 @@ def test_the_log_is_measured_while_its_source_fails(
 
 
 @pytest.mark.slow
-def test_a_failing_source_does_not_hold_a_slot_that_is_too_new_for_it(
-    mirror: Mirror, db: Postgres
-) -> None:
+def test_a_failing_source_does_not_hold_a_slot_that_is_too_new_for_it(mirror: Mirror, db: Postgres) -> None:
     mirror.create(f"{TABLE}; CREATE TABLE u ({COLUMNS}); INSERT INTO u VALUES (1, 'a')")
     mirror.mesh.create("SOURCE", "@/u", f"({COLUMNS}) WITH ({db.options('u')})")
     mirror.mesh.shows("SELECT id FROM '@/u'", [(1,)])
     db.run("ALTER TABLE u RENAME TO away")
     mirror.mesh.fails_with("@/u", "has no table")
     with mirror.locked_out():
-        db.admin.execute(
-            "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots"
-        )
+        db.admin.execute("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots")
     mirror.follows(
         "DELETE FROM t WHERE id = 1",
         "INSERT INTO t SELECT n, 'x' FROM generate_series(10, 30000) n",
     )
     eventually(
-        lambda: db.rows(
-            "SELECT pg_current_wal_lsn() - confirmed_flush_lsn < 1e6 FROM pg_replication_slots"
-        ),
+        lambda: db.rows("SELECT pg_current_wal_lsn() - confirmed_flush_lsn < 1e6 FROM pg_replication_slots"),
         [(True,)],
     )
 
 
 @pytest.mark.slow
-def test_rows_that_did_not_fit_come_back_when_the_source_is_widened(
-    mirror: Mirror, db: Postgres
-) -> None:
+def test_rows_that_did_not_fit_come_back_when_the_source_is_widened(mirror: Mirror, db: Postgres) -> None:
     columns = "id INT PRIMARY KEY, v INT"
-    mirror.create(
-        f"CREATE TABLE t ({columns}); INSERT INTO t VALUES (1, 1), (2, 2)", columns
-    )
-    db.run(
-        "ALTER TABLE t ALTER v TYPE bigint; UPDATE t SET v = 5000000000 WHERE id = 2"
-    )
+    mirror.create(f"CREATE TABLE t ({columns}); INSERT INTO t VALUES (1, 1), (2, 2)", columns)
+    db.run("ALTER TABLE t ALTER v TYPE bigint; UPDATE t SET v = 5000000000 WHERE id = 2")
     mirror.mesh.shows("SELECT id FROM '@/t'", [(1,)])
     mirror.mesh.run("sql", "ALTER SOURCE '@/t' ALTER COLUMN v TYPE BIGINT")
     mirror.agrees()
@@ -199,19 +166,14 @@ def test_values_are_those_of_a_query(mirror: Mirror) -> None:
         ("text[]", "VARCHAR[]", '{a,"b,\\"c}",NULL,"NULL",""}'),
         ("int[]", "INTEGER[]", "[0:1]={1,2}"),
     ]
-    stored, declared = (
-        ", ".join(f'"C {n}" {it[side]}' for n, it in enumerate(types))
-        for side in (0, 1)
-    )
+    stored, declared = (", ".join(f'"C {n}" {it[side]}' for n, it in enumerate(types)) for side in (0, 1))
     values = ", ".join(f"'{it[2]}'" for it in types)
     mirror.query = "SELECT id FROM {} ORDER BY id"
     mirror.db.run("CREATE TYPE mood AS ENUM ('glad'); CREATE DOMAIN age AS int")
     table = f"CREATE TABLE t (id int PRIMARY KEY, {stored}); INSERT INTO t VALUES (1, {values})"
     mirror.create(table, f"id INT PRIMARY KEY, {declared}")
     mirror.follows(f"INSERT INTO t VALUES (2, {values}); INSERT INTO t VALUES (3)")
-    assert mirror.mesh.rows("FROM '@/t' ORDER BY id") == mirror.mesh.rows(
-        f"FROM '{mirror.db.url}?table=t' ORDER BY id"
-    )
+    assert mirror.mesh.rows("FROM '@/t' ORDER BY id") == mirror.mesh.rows(f"FROM '{mirror.db.url}?table=t' ORDER BY id")
 
 
 def test_a_row_that_does_not_fit_is_set_aside_and_leaves_no_stale_one(
@@ -225,26 +187,16 @@ def test_a_row_that_does_not_fit_is_set_aside_and_leaves_no_stale_one(
     mirror.follows("UPDATE t SET v = 5")
 
 
-def test_infinity_json_null_and_further_dimensions(
-    mirror: Mirror, db: Postgres
-) -> None:
-    db.run(
-        "CREATE TABLE t (id int PRIMARY KEY, d date, z timestamptz, j jsonb, a text[])"
-    )
-    db.run(
-        "INSERT INTO t VALUES (1, 'infinity', '-infinity', 'null', '{}'), (2, '-infinity', 'infinity', NULL, NULL)"
-    )
+def test_infinity_json_null_and_further_dimensions(mirror: Mirror, db: Postgres) -> None:
+    db.run("CREATE TABLE t (id int PRIMARY KEY, d date, z timestamptz, j jsonb, a text[])")
+    db.run("INSERT INTO t VALUES (1, 'infinity', '-infinity', 'null', '{}'), (2, '-infinity', 'infinity', NULL, NULL)")
     db.run("INSERT INTO t (id, a) VALUES (3, '{{a},{b}}')")
     columns, url = (
         "id INT PRIMARY KEY, d DATE, z TIMESTAMPTZ, j STRUCT(n INT), a VARCHAR[]",
         db.url + "?infinity=clamp",
     )
-    mirror.mesh.create(
-        "SOURCE", "@/t", f"({columns}) WITH ({db.options('t').replace(db.url, url)})"
-    )
-    expected = mirror.mesh.rows(
-        f"SELECT id, d, z, true FROM '{url}&table=t' WHERE id < 3 ORDER BY id"
-    )
+    mirror.mesh.create("SOURCE", "@/t", f"({columns}) WITH ({db.options('t').replace(db.url, url)})")
+    expected = mirror.mesh.rows(f"SELECT id, d, z, true FROM '{url}&table=t' WHERE id < 3 ORDER BY id")
     mirror.mesh.shows("SELECT id, d, z, j IS NULL FROM '@/t' ORDER BY id", expected)
     assert ["{{a},{b}}" in it for it in mirror.losses()] == [True]
 
@@ -303,22 +255,14 @@ def test_a_table_may_lose_its_key_or_be_replaced(mirror: Mirror) -> None:
     mirror.follows("DELETE FROM t WHERE id = 1; ALTER TABLE t ADD PRIMARY KEY (id)")
     mirror.db.run("DROP TABLE t")
     mirror.mesh.fails_with("@/t", "has no table t")
-    mirror.follows(
-        TABLE, "UPDATE t SET v = 'z'", "ALTER TABLE t ALTER id TYPE int USING id + 10"
-    )
+    mirror.follows(TABLE, "UPDATE t SET v = 'z'", "ALTER TABLE t ALTER id TYPE int USING id + 10")
 
 
 def test_partitions_come_and_go(mirror: Mirror) -> None:
     mirror.db.run(f"CREATE TABLE t ({COLUMNS}) PARTITION BY RANGE (id)")
-    mirror.create(
-        "CREATE TABLE a PARTITION OF t FOR VALUES FROM (0) TO (10); INSERT INTO t VALUES (1, 'a'), (2, 'b')"
-    )
-    mirror.db.run(
-        "CREATE TABLE b (v varchar, id bigint NOT NULL); INSERT INTO b VALUES ('old', 15)"
-    )
-    mirror.follows(
-        "ALTER TABLE t ATTACH PARTITION b FOR VALUES FROM (10) TO (20); UPDATE t SET id = 11 WHERE id = 1"
-    )
+    mirror.create("CREATE TABLE a PARTITION OF t FOR VALUES FROM (0) TO (10); INSERT INTO t VALUES (1, 'a'), (2, 'b')")
+    mirror.db.run("CREATE TABLE b (v varchar, id bigint NOT NULL); INSERT INTO b VALUES ('old', 15)")
+    mirror.follows("ALTER TABLE t ATTACH PARTITION b FOR VALUES FROM (10) TO (20); UPDATE t SET id = 11 WHERE id = 1")
     mirror.follows("UPDATE t SET v = v || '!'")
     assert mirror.losses() == []
     mirror.follows("TRUNCATE a", "INSERT INTO t VALUES (3, 'c')", "DROP TABLE b")
@@ -326,16 +270,11 @@ def test_partitions_come_and_go(mirror: Mirror) -> None:
 
 def test_no_row_is_missing_while_a_source_starts_anew(mirror: Mirror) -> None:
     mirror.query = "SELECT count(*), min(id) FROM {}"
-    mirror.create(
-        PARTITIONED
-        + "; INSERT INTO t SELECT n, repeat('x', 1000) FROM generate_series(11, 9000) n"
-    )
+    mirror.create(PARTITIONED + "; INSERT INTO t SELECT n, repeat('x', 1000) FROM generate_series(11, 9000) n")
     first = mirror.mesh.state("@/t")["appends"]
     mirror.follows("DROP TABLE a; UPDATE t SET v = upper(v)")
     appends = range(first, mirror.mesh.state("@/t")["appends"])
-    deleted = " UNION ALL ".join(
-        f"SELECT id FROM changes('@/t', {n}, {n + 1}) WHERE _deleted" for n in appends
-    )
+    deleted = " UNION ALL ".join(f"SELECT id FROM changes('@/t', {n}, {n + 1}) WHERE _deleted" for n in appends)
     assert len(appends) > 1 and mirror.mesh.rows(deleted) == [(1,)]
 
 
@@ -352,16 +291,10 @@ def test_no_row_is_missing_while_a_source_starts_anew(mirror: Mirror) -> None:
         ("pair[]", '{"(1,glad)"}', "ALTER TYPE mood RENAME VALUE 'glad' TO 'sad'"),
     ],
 )
-def test_values_may_change_without_a_rewrite(
-    stored: str, value: str, change: str, mirror: Mirror
-) -> None:
+def test_values_may_change_without_a_rewrite(stored: str, value: str, change: str, mirror: Mirror) -> None:
     mirror.query = "SELECT id, v::text FROM {}"
-    mirror.db.run(
-        "CREATE TYPE mood AS ENUM ('glad'); CREATE TYPE pair AS (n int, m mood)"
-    )
-    mirror.create(
-        f"CREATE TABLE t (id int PRIMARY KEY, v {stored}); INSERT INTO t VALUES (1, '{value}')"
-    )
+    mirror.db.run("CREATE TYPE mood AS ENUM ('glad'); CREATE TYPE pair AS (n int, m mood)")
+    mirror.create(f"CREATE TABLE t (id int PRIMARY KEY, v {stored}); INSERT INTO t VALUES (1, '{value}')")
     mirror.follows(change)
 
 
@@ -386,20 +319,14 @@ def test_a_key_may_have_had_two_rows(mirror: Mirror) -> None:
         ),
     ],
 )
-def test_a_change_that_the_slot_lacks_is_noticed(
-    listed: str, hide: str, show: str, mirror: Mirror
-) -> None:
+def test_a_change_that_the_slot_lacks_is_noticed(listed: str, hide: str, show: str, mirror: Mirror) -> None:
     mirror.create(
         f"{PARTITIONED}; RESET ROLE; CREATE PUBLICATION p FOR {listed}",
         options=", publication = 'p'",
     )
-    mirror.follows(
-        "CLUSTER a USING a_pkey; ALTER TABLE t ALTER v TYPE text; UPDATE t SET v = 'c'"
-    )
+    mirror.follows("CLUSTER a USING a_pkey; ALTER TABLE t ALTER v TYPE text; UPDATE t SET v = 'c'")
     assert mirror.losses() == []
-    mirror.follows(
-        f"RESET ROLE; ALTER {hide}; DELETE FROM t WHERE id = 1; ALTER {show}"
-    )
+    mirror.follows(f"RESET ROLE; ALTER {hide}; DELETE FROM t WHERE id = 1; ALTER {show}")
     mirror.db.admin.execute("DROP PUBLICATION p")
 
 
@@ -451,8 +378,7 @@ def test_a_source_says_that_its_server_sends_nothing(mirror: Mirror) -> None:
             "in a view",
         ),
         (
-            TABLE
-            + "; ALTER TABLE t ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY",
+            TABLE + "; ALTER TABLE t ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY",
             COLUMNS,
             "BYPASSRLS",
         ),
@@ -463,34 +389,26 @@ def test_a_source_says_that_its_server_sends_nothing(mirror: Mirror) -> None:
         (TABLE, "id BIGINT PRIMARY KEY, v DATE", "or as VARCHAR"),
     ],
 )
-def test_what_cannot_be_followed_is_refused_at_once(
-    table: str, columns: str, remedy: str, mirror: Mirror
-) -> None:
+def test_what_cannot_be_followed_is_refused_at_once(table: str, columns: str, remedy: str, mirror: Mirror) -> None:
     mirror.db.run(table)
     assert remedy in mirror.refusal(columns)
 
 
 def test_the_remedies_for_rights_and_identity_work(mirror: Mirror) -> None:
     admin = mirror.db.admin.execute
-    admin(
-        "CREATE TABLE t (n serial PRIMARY KEY, id bigint NOT NULL UNIQUE, v text); GRANT ALL ON t TO app"
-    )
+    admin("CREATE TABLE t (n serial PRIMARY KEY, id bigint NOT NULL UNIQUE, v text); GRANT ALL ON t TO app")
     assert "REPLICA IDENTITY FULL" in mirror.refusal()
     admin("ALTER TABLE t REPLICA IDENTITY FULL")
     assert "CREATE PUBLICATION" in mirror.refusal()
     option = ", publication = 'Our''s'"
     admin("""CREATE PUBLICATION "Our's" FOR ALL TABLES WITH (publish = 'insert')""")
     assert "with all changes" in mirror.refusal(options=option)
-    admin(
-        """DROP PUBLICATION "Our's"; CREATE PUBLICATION "Our's" FOR ALL TABLES; ALTER USER app NOREPLICATION"""
-    )
+    admin("""DROP PUBLICATION "Our's"; CREATE PUBLICATION "Our's" FOR ALL TABLES; ALTER USER app NOREPLICATION""")
     refusal = mirror.refusal(options=option)
     admin("ALTER USER app REPLICATION")
     assert "ALTER ROLE … REPLICATION" in refusal
     mirror.create("INSERT INTO t VALUES (1, 1, 'a')", options=option)
-    mirror.follows(
-        "CREATE TABLE other AS SELECT 7 id; UPDATE t SET id = 2; TRUNCATE other"
-    )
+    mirror.follows("CREATE TABLE other AS SELECT 7 id; UPDATE t SET id = 2; TRUNCATE other")
     mirror.mesh.drop_all()
     admin("""DROP PUBLICATION "Our's" """)
 
@@ -500,9 +418,7 @@ def test_the_guard_and_the_options_are_checked(mirror: Mirror, tmp_path: Path) -
     create = f"CREATE SOURCE live.t ({COLUMNS}) WITH ({mirror.db.options('t')})"
     refusal = mirror.mesh.error(create.replace("//", "//app:sesame@"))
     assert "credentials add" in refusal and "sesame" not in refusal
-    with peers(Shoal(tmp_path, {}), 1, "--allow-remote", mirror.db.url + "2") as (
-        guarded,
-    ):
+    with peers(Shoal(tmp_path, {}), 1, "--allow-remote", mirror.db.url + "2") as (guarded,):
         assert "--allow-remote" in guarded.shoal.error(create)
 
 
@@ -540,9 +456,7 @@ def test_the_server_restarts_and_is_restored(mirror: Mirror, db: Postgres) -> No
     db.stop()
     db.program("cp -a data backup")
     db.start()
-    mirror.follows(
-        "CREATE TABLE other AS SELECT generate_series(1, 50000); UPDATE t SET id = id + 10"
-    )
+    mirror.follows("CREATE TABLE other AS SELECT generate_series(1, 50000); UPDATE t SET id = id + 10")
     assert mirror.losses() == []
     db.stop()
     db.program("rm -r data && mv backup data")
@@ -553,16 +467,12 @@ def test_the_server_restarts_and_is_restored(mirror: Mirror, db: Postgres) -> No
 
 
 @pytest.mark.slow
-def test_the_slot_moves_on_while_only_other_tables_change(
-    mirror: Mirror, db: Postgres
-) -> None:
+def test_the_slot_moves_on_while_only_other_tables_change(mirror: Mirror, db: Postgres) -> None:
     mirror.create()
     db.run("CREATE TABLE other AS SELECT generate_series(1, 1000)")
     [(lsn,)] = db.rows("SELECT pg_current_wal_lsn()::text")
     eventually(
-        lambda: db.rows(
-            f"SELECT confirmed_flush_lsn >= '{lsn}' FROM pg_replication_slots"
-        ),
+        lambda: db.rows(f"SELECT confirmed_flush_lsn >= '{lsn}' FROM pg_replication_slots"),
         [(True,)],
     )
 
@@ -590,52 +500,34 @@ def test_a_drop_says_what_is_left(mirror: Mirror) -> None:
 
 @pytest.mark.slow
 def test_a_copy_shows_how_far_it_is_behind(mirror: Mirror) -> None:
-    mirror.db.run(
-        f"CREATE TABLE t ({COLUMNS}); INSERT INTO t SELECT generate_series(1, 1000000); ANALYZE t"
-    )
+    mirror.db.run(f"CREATE TABLE t ({COLUMNS}); INSERT INTO t SELECT generate_series(1, 1000000); ANALYZE t")
     mirror.mesh.create("SOURCE", "@/t", f"({COLUMNS}) WITH ({mirror.db.options('t')})")
-    state = wait(
-        "the first rows", lambda: (it := mirror.mesh.state("@/t"))["rows"] and it
-    )
+    state = wait("the first rows", lambda: (it := mirror.mesh.state("@/t"))["rows"] and it)
     assert state["rows"] + state["behind_rows"] == 1_000_000
 
 
 def test_a_long_value_in_another_column_stops_nothing(mirror: Mirror) -> None:
-    mirror.create(
-        f"CREATE TABLE t ({COLUMNS}, body BYTEA); INSERT INTO t VALUES (1, 'a', '')"
-    )
+    mirror.create(f"CREATE TABLE t ({COLUMNS}, body BYTEA); INSERT INTO t VALUES (1, 'a', '')")
     long = "convert_to(repeat('x', 17000000), 'UTF8')"
     mirror.follows(f"INSERT INTO t VALUES (2, repeat('b', 9000), {long}), (3, 'c', '')")
     assert mirror.losses() == []
 
 
 @pytest.mark.parametrize("count", [3, pytest.param(12, marks=pytest.mark.slow)])
-def test_the_tables_of_a_database_share_one_slot(
-    count: int, mirror: Mirror, db: Postgres
-) -> None:
+def test_the_tables_of_a_database_share_one_slot(count: int, mirror: Mirror, db: Postgres) -> None:
     mesh, names = mirror.mesh, [f"t{number}" for number in range(count)]
-    db.run(
-        ";".join(
-            f"CREATE TABLE {name} ({COLUMNS}); INSERT INTO {name} VALUES (1, '{name}')"
-            for name in names
-        )
-    )
+    db.run(";".join(f"CREATE TABLE {name} ({COLUMNS}); INSERT INTO {name} VALUES (1, '{name}')" for name in names))
     with ThreadPoolExecutor(count) as pool:
         list(
             pool.map(
-                lambda name: mesh.create(
-                    "SOURCE", f"@/{name}", f"({COLUMNS}) WITH ({db.options(name)})"
-                ),
+                lambda name: mesh.create("SOURCE", f"@/{name}", f"({COLUMNS}) WITH ({db.options(name)})"),
                 names,
             )
         )
     mesh.created.sort()
 
     def all_agree() -> None:
-        query = (
-            " UNION ALL ".join("SELECT id, v FROM {0}" + name + "{1}" for name in names)
-            + " ORDER BY 1, 2"
-        )
+        query = " UNION ALL ".join("SELECT id, v FROM {0}" + name + "{1}" for name in names) + " ORDER BY 1, 2"
         mesh.shows(query.format("'@/", "'"), db.rows(query.format("", "")))
 
     all_agree()
@@ -651,10 +543,7 @@ def test_the_tables_of_a_database_share_one_slot(
     mesh.shows("SELECT id FROM '@/t2'", [(2,)])
     db.run("ALTER TABLE t1 RENAME w TO v")
     all_agree()
-    assert (
-        mesh.state("@/t2")["appends"] == appends + 1
-        and mesh.rows("FROM '@/t1.errors'") == []
-    )
+    assert mesh.state("@/t2")["appends"] == appends + 1 and mesh.rows("FROM '@/t1.errors'") == []
 
     db.run(f"ALTER TABLE {names.pop(0)} RENAME TO archive")
     mesh.run("sql", "DROP {} '{}'".format(*mesh.created.pop(0)))
@@ -664,21 +553,14 @@ def test_the_tables_of_a_database_share_one_slot(
 
 
 def test_a_new_copy_passes_on_only_the_differences(mirror: Mirror) -> None:
-    mirror.create(
-        PARTITIONED
-        + "; INSERT INTO t SELECT n, repeat('x', 1000) FROM generate_series(11, 9000) n"
-    )
+    mirror.create(PARTITIONED + "; INSERT INTO t SELECT n, repeat('x', 1000) FROM generate_series(11, 9000) n")
     before = mirror.mesh.state("@/t")["appends"]
     mirror.follows("DROP TABLE a; UPDATE t SET v = NULL WHERE id = 8999")
-    changes = mirror.mesh.rows(
-        f"SELECT id, _deleted FROM changes('@/t', {before}) ORDER BY id"
-    )
+    changes = mirror.mesh.rows(f"SELECT id, _deleted FROM changes('@/t', {before}) ORDER BY id")
     assert changes == [(1, True), (8999, False)]
 
 
-def test_a_source_follows_a_column_that_is_dropped_renamed_or_widened(
-    mirror: Mirror, db: Postgres
-) -> None:
+def test_a_source_follows_a_column_that_is_dropped_renamed_or_widened(mirror: Mirror, db: Postgres) -> None:
     mesh, columns = mirror.mesh, "gone INT, id INT PRIMARY KEY, v VARCHAR, n INT"
     mirror.create(
         f"CREATE TABLE t ({columns}); INSERT INTO t VALUES (0, 1, 'a', 5), (0, 2, 'b', 7)",
@@ -687,9 +569,7 @@ def test_a_source_follows_a_column_that_is_dropped_renamed_or_widened(
     mesh.create("MATERIALIZED VIEW", "@/total", "AS SELECT sum(n) AS total FROM '@/t'")
     assert "reads the column n" in mesh.error("ALTER SOURCE '@/t' DROP COLUMN n")
     assert "cannot become" in mesh.error("ALTER SOURCE '@/t' ALTER id TYPE SMALLINT")
-    db.run(
-        "ALTER TABLE t DROP gone; ALTER TABLE t RENAME v TO w; ALTER TABLE t ALTER id TYPE bigint"
-    )
+    db.run("ALTER TABLE t DROP gone; ALTER TABLE t RENAME v TO w; ALTER TABLE t ALTER id TYPE bigint")
     mesh.fails_with("@/t", "DROP COLUMN gone")
     for change in (
         "DROP COLUMN gone",
@@ -698,22 +578,14 @@ def test_a_source_follows_a_column_that_is_dropped_renamed_or_widened(
     ):
         mesh.run("sql", f"ALTER SOURCE '@/t' {change}")
     mirror.query = "SELECT * FROM {} ORDER BY id"
-    mirror.follows(
-        "UPDATE t SET n = 6 WHERE id = 1; INSERT INTO t VALUES (5000000000, 'c', 100)"
-    )
+    mirror.follows("UPDATE t SET n = 6 WHERE id = 1; INSERT INTO t VALUES (5000000000, 'c', 100)")
     mesh.shows("FROM '@/total'", [(113,)])
-    assert "has had another column" in mesh.error(
-        "ALTER SOURCE '@/t' ADD COLUMN v VARCHAR"
-    )
+    assert "has had another column" in mesh.error("ALTER SOURCE '@/t' ADD COLUMN v VARCHAR")
 
 
 @pytest.mark.slow
-def test_a_change_that_the_server_cannot_send_is_passed(
-    mirror: Mirror, db: Postgres
-) -> None:
-    db.admin.execute(
-        "CREATE DATABASE latin OWNER app ENCODING SQL_ASCII TEMPLATE template0"
-    )
+def test_a_change_that_the_server_cannot_send_is_passed(mirror: Mirror, db: Postgres) -> None:
+    db.admin.execute("CREATE DATABASE latin OWNER app ENCODING SQL_ASCII TEMPLATE template0")
     url, mesh = db.url.removesuffix("postgres") + "latin", mirror.mesh
     mesh.run("credentials", "add", "latin", url, "user=app", f"password={PASSWORD}")
     with psycopg.connect(db.address, dbname="latin", autocommit=True) as latin:
@@ -724,9 +596,7 @@ def test_a_change_that_the_server_cannot_send_is_passed(
             f"({COLUMNS}) WITH (connector = 'postgres', url = '{url}', table = 't')",
         )
         mesh.shows("SELECT count(*) FROM '@/t'", [(3,)])
-        latin.execute(
-            r"INSERT INTO t VALUES (4, E'\xe9'); UPDATE t SET v = 'e' WHERE id = 4"
-        )
+        latin.execute(r"INSERT INTO t VALUES (4, E'\xe9'); UPDATE t SET v = 'e' WHERE id = 4")
     mesh.shows("SELECT v FROM '@/t' WHERE id = 4", [("e",)])
     assert ["cannot send" in it for it in mirror.losses()] == [True]
 

@@ -48,9 +48,7 @@ def spark(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
 
 
 @pytest.mark.parametrize("changes", ALTERATIONS, ids=", ".join)
-def test_spark_reads_the_table_and_its_feed(
-    changes: list[str], spark: Any, tmp_path: Path
-) -> None:
+def test_spark_reads_the_table_and_its_feed(changes: list[str], spark: Any, tmp_path: Path) -> None:
     shoal, name = (
         Shoal(tmp_path, {}),
         "moved" if changes == ["RENAME TO moved"] else "t",
@@ -68,9 +66,7 @@ def test_spark_reads_the_table_and_its_feed(
         f"UPDATE shop.{name} SET id = 9 WHERE id = 1; DELETE FROM shop.{name} WHERE id = 3",
     )
     after, folder = shoal.rows(f"FROM shop.{name}"), str(tmp_path / "shop" / name)
-    assert Counter(map(tuple, spark.read.load(folder, "delta").collect())) == Counter(
-        after
-    )
+    assert Counter(map(tuple, spark.read.load(folder, "delta").collect())) == Counter(after)
 
     rows = Counter(before)
     for *row, kind, _, _ in spark.read.load(
