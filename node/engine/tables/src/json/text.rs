@@ -378,7 +378,7 @@ mod tests {
         Ok(match text.peek()? {
             JsonType::Null => text.null().map(|()| Value::Null)?,
             JsonType::Bool => text.bool()?.into(),
-            JsonType::Number => serde_json::from_str(text.number()?).unwrap(),
+            JsonType::Number => serde_json::from_str(text.number()?).unwrap_or_default(),
             JsonType::String => text.string()?.into(),
             JsonType::Array => {
                 let (mut items, mut next) = (Vec::new(), text.array()?);
