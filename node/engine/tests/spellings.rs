@@ -150,3 +150,18 @@ async fn texts_that_spell_one_time_are_one_key() {
         check(&[file], &sql.replace(" T ", " 'b/t.csv' ").replace("FROM T", "FROM 'b/t.csv'"), wanted).await;
     }
 }
+
+#[tokio::test]
+async fn a_constant_beside_days_is_a_day() {
+    let iso = br#"{"id":1,"day":"2025-02-21"} {"id":2,"day":"2024-11-30"} {"id":3,"day":"2025-03-04"}"#;
+    for file in [("b/t.csv", AMERICAN), ("b/t.jsonl", iso)] {
+        for (filter, wanted) in [
+            ("day < '2025-02-21 08:30:00'", &["2"][..]),
+            ("day BETWEEN '2025-02-21 08:30:00' AND '2025-03-01'", &["1"]),
+            ("day IS NOT DISTINCT FROM '2025-02-21 08:30:00'", &["1"]),
+            ("day IN ('2025-02-21T23:30:00-05:00', '2025-03-04')", &["1", "3"]),
+        ] {
+            check(&[file], &format!("SELECT id FROM '{}' WHERE {filter} ORDER BY id", file.0), wanted).await;
+        }
+    }
+}

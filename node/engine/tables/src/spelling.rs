@@ -24,7 +24,7 @@ pub use carrier::{
 };
 pub use function::is_reader;
 use function::{OR_MISSING, SpelledType};
-pub use plain::PlainFunction;
+pub use plain::{PlainFunction, day_of_time};
 pub(crate) use refusal::reader_of;
 
 /// A column is given up once its lead falls this far below zero.
@@ -231,6 +231,11 @@ impl SpelledColumn {
         matches!(self.target, SpelledType::Timestamp | SpelledType::Moment)
     }
 
+    /// Whether no sampled value has a time of day.
+    pub fn is_days(&self) -> bool {
+        self.target == SpelledType::Date
+    }
+
     pub fn is_dates(&self) -> bool {
         matches!(self.target, SpelledType::Date | SpelledType::Timestamp | SpelledType::Moment)
     }
@@ -330,6 +335,10 @@ impl SpelledColumn {
         }
         let date = date::WrittenDate::parse(text).filter(|date| !date.has_more)?;
         let time = date.read(spelling)?;
+        // Beside days, a constant is a day, as it is beside a DATE.
+        if self.is_days() {
+            return Some((ScalarValue::Date32(Some(date::days(date.without_time().read(spelling)?))), date.is_iso));
+        }
         let value = match date.time {
             Some(_) => {
                 let zone = date.offset.map(|_| function::UTC.into());

@@ -50,6 +50,11 @@ impl WrittenDate {
         Some(Self { parts, separator, time, is_iso, offset, has_more: !more.is_empty() && offset.is_none() })
     }
 
+    /// Returns the day as it is written, whatever the offset.
+    pub fn without_time(&self) -> Self {
+        Self { time: None, offset: None, ..*self }
+    }
+
     /// Whether the parts are numbers with no year of four digits in front.
     pub fn needs_order(&self) -> bool {
         matches!(self.parts.map(DatePiece::digits), [1 | 2, 1 | 2, 1..=4])

@@ -17,14 +17,14 @@ use datafusion::common::{Result as DfResult, ScalarValue};
 use datafusion::functions::core::expr_fn::coalesce;
 use datafusion::logical_expr::expr::{AggregateFunctionParams, Sort};
 use datafusion::logical_expr::{
-    Between, BinaryExpr, Distinct, Expr, ExprSchemable, JoinConstraint, LogicalPlan, LogicalPlanBuilder, Operator,
-    Projection, Subquery, cast, when,
+    Between, BinaryExpr, Case, Distinct, Expr, ExprSchemable, JoinConstraint, LogicalPlan, LogicalPlanBuilder,
+    Operator, Projection, Subquery, cast, lit, when,
 };
 use shoal_arrow::function_names::{JSON_CANONICAL, JSON_MERGE};
 use shoal_arrow::walk::Walk;
 use shoal_optimizer::{compared_operands, without_alias};
 use shoal_tables::json::documents::{function, is_document};
-use shoal_tables::spelling::{PlainFunction, SpelledColumn};
+use shoal_tables::spelling::{PlainFunction, SpelledColumn, day_of_time};
 
 use super::SpelledOrigin;
 use super::origins::OriginScope;
@@ -187,7 +187,28 @@ impl<'a> PlainOperands<'a> {
         }
     }
 
+    /// Beside a day, a constant loses its time, as it does beside a DATE. A row that no sample had may have a time.
     fn comparison(&mut self, expr: &mut Expr) {
+        let operands = compared_operands(expr);
+        let mut variables = operands.iter().filter(|operand| constant(operand).is_none());
+        let has_time = |operand: &&mut Expr| constant(operand).and_then(day_of_time).is_some();
+        let days = variables.next().filter(|it| self.column(it).is_some_and(SpelledColumn::is_days));
+        let Some(days) = days.filter(|_| variables.next().is_none() && operands.iter().any(has_time)) else {
+            return self.compare_texts(expr);
+        };
+        let (has_time, mut as_days) = ((**days).clone().like(lit("%:%")), expr.clone());
+        for operand in compared_operands(&mut as_days) {
+            if let Some(day) = constant(operand).and_then(day_of_time) {
+                *operand = lit(day);
+            }
+        }
+        self.compare_texts(&mut as_days);
+        self.compare_texts(expr);
+        let by_row = |as_times| Case::new(None, vec![(has_time.into(), Box::new(as_times))], Some(as_days.into()));
+        self.change(expr, |as_times| Expr::Case(by_row(as_times)));
+    }
+
+    fn compare_texts(&mut self, expr: &mut Expr) {
         use Operator::{Eq, Gt, GtEq, Lt, LtEq, NotEq};
         let is_ordered = matches!(expr, Expr::BinaryExpr(BinaryExpr { op: Lt | LtEq | Gt | GtEq, .. }));
         let is_equality = matches!(expr, Expr::InList(_) | Expr::BinaryExpr(BinaryExpr { op: Eq | NotEq, .. }));

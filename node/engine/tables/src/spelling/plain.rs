@@ -119,6 +119,12 @@ fn time(text: &str) -> Option<NaiveDateTime> {
     WrittenDate::parse(text).filter(|date| !date.has_more && !date.needs_order())?.read(Spelling::YearFirst)
 }
 
+/// Returns the day of a text that has a time of day too, in ISO's spelling.
+pub fn day_of_time(text: &str) -> Option<String> {
+    let date = WrittenDate::parse(text).filter(|date| date.time.is_some() && !date.has_more && !date.needs_order())?;
+    Some(date.without_time().read(Spelling::YearFirst)?.date().to_string())
+}
+
 fn number_key(text: &str) -> Option<String> {
     let text = text.trim_ascii();
     let bits = (text.parse::<f64>().ok().filter(|it| !it.is_nan())? + 0.0).to_bits().cast_signed();
