@@ -195,11 +195,13 @@ fn pinned_peers_give_the_answer_of_one() {
 #[test]
 fn more_peers_than_cores_report_their_processor_time() {
     let dir = tempfile::tempdir().unwrap();
-    let args: Vec<&str> = "bench scale --peers 3 --rows 100000 --runs 2 --queries lag --json".split(' ').collect();
+    let args: Vec<&str> =
+        "bench scale --peers 3 --rows 100000 --runs 2 --queries lag --link 20MB --json".split(' ').collect();
     let report: Value = serde_json::from_str(&said(&args, alone(dir.path(), &args, None))).unwrap();
     let all = &report["all"];
     check_ratio(number(all, "cpu_ratio"), number(all, "all_peers_cpu_seconds"), number(all, "one_peer_cpu_seconds"));
     assert!(all["equal"] == true && report["cores"].as_array().unwrap().len() == 3, "{report}");
+    assert!(report["has_hosts"] == true && all["link_ratio"].is_f64() == (all["exchanged_bytes"] != 0), "{report}");
 }
 
 /// The command fails if a view is not kept incrementally, or differs from its query.

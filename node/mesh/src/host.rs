@@ -18,4 +18,4 @@ pub use memory::{MemoryShares, slots};
 pub use peer_store::PeerStore;
 pub use ports::{PEERS_PORT, first_free, listening_addresses};
 pub use start::{DiskOptions, Network, PeerParts, StartedPeer, SystemPorts, open_disk, open_store, secrets_of};
-pub use system::{OsRng, cores, host_name, machine, memory_bytes, this_machine};
+pub use system::{HOST_NAME_VAR, OsRng, cores, host_name, machine, memory_bytes, this_machine};

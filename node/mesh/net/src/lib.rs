@@ -57,6 +57,7 @@ mod resolver;
 mod secret;
 mod shared;
 mod socket;
+mod throttle;
 mod tls;
 mod transport;
 
@@ -66,4 +67,5 @@ mod tests;
 pub use config::{Limits, NetConfig, PROTOCOL};
 pub use identity::peer_id;
 pub use secret::Secret;
+pub use throttle::LINK_RATE_VAR;
 pub use transport::start;

@@ -22,6 +22,7 @@ use tokio_util::io::poll_read_buf;
 
 use crate::Limits;
 use crate::mux::Mux;
+use crate::throttle::Throttle;
 use crate::tls::Tls;
 
 /// One system call reads up to this many bytes. TLS asks for only 4 KiB at a time.
@@ -64,6 +65,8 @@ struct Socket {
     /// Bytes that nobody has asked for yet. It holds no memory while there are none.
     unread: BytesMut,
     counters: Arc<Counters>,
+    reading: Throttle,
+    writing: Throttle,
 }
 
 impl Socket {
@@ -81,17 +84,32 @@ impl Socket {
         if let Err(error) = set {
             tracing::debug!(%error, "keepalive could not be set");
         }
-        Self { stream, unread: BytesMut::new(), counters }
+        let [reading, writing] = Throttle::pair();
+        Self { stream, unread: BytesMut::new(), counters, reading, writing }
+    }
+
+    fn poll_send(
+        &mut self,
+        cx: &mut Context<'_>,
+        write: impl FnOnce(Pin<&mut tcp::tokio::TcpStream>, &mut Context<'_>) -> Poll<io::Result<usize>>,
+    ) -> Poll<io::Result<usize>> {
+        ready!(self.writing.poll_turn(cx));
+        let bytes = ready!(write(Pin::new(&mut self.stream), cx))?;
+        self.counters.sent_bytes.fetch_add(bytes as u64, Relaxed);
+        self.writing.charge(bytes);
+        Poll::Ready(Ok(bytes))
     }
 }
 
 impl AsyncRead for Socket {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
         if self.unread.is_empty() {
+            ready!(self.reading.poll_turn(cx));
             ready!(self.stream.0.poll_read_ready(cx))?;
             let mut read = BytesMut::with_capacity(READ_BYTES_MAX);
             let bytes = ready!(poll_read_buf(Pin::new(&mut self.stream.0), cx, &mut read))?;
             self.counters.received_bytes.fetch_add(bytes as u64, Relaxed);
+            self.reading.charge(bytes);
             self.unread = read;
         }
         let bytes = buffer.len().min(self.unread.len());
@@ -105,9 +123,7 @@ impl AsyncRead for Socket {
 
 impl AsyncWrite for Socket {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &[u8]) -> Poll<io::Result<usize>> {
-        let bytes = ready!(Pin::new(&mut self.stream).poll_write(cx, buffer))?;
-        self.counters.sent_bytes.fetch_add(bytes as u64, Relaxed);
-        Poll::Ready(Ok(bytes))
+        self.poll_send(cx, |stream, cx| stream.poll_write(cx, buffer))
     }
 
     fn poll_write_vectored(
@@ -115,9 +131,7 @@ impl AsyncWrite for Socket {
         cx: &mut Context<'_>,
         buffers: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let bytes = ready!(Pin::new(&mut self.stream).poll_write_vectored(cx, buffers))?;
-        self.counters.sent_bytes.fetch_add(bytes as u64, Relaxed);
-        Poll::Ready(Ok(bytes))
+        self.poll_send(cx, |stream, cx| stream.poll_write_vectored(cx, buffers))
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {

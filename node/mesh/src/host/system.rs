@@ -11,7 +11,7 @@ mod spawner;
 use shoal_types::{PeerId, PeerInfo};
 
 pub(crate) use clock::SystemClock;
-pub use machine::{cores, host_name, machine, memory_bytes};
+pub use machine::{HOST_NAME_VAR, cores, host_name, machine, memory_bytes};
 pub(crate) use process::process_usage;
 pub use rng::OsRng;
 pub(crate) use spawner::TokioSpawner;

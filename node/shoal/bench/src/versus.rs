@@ -10,6 +10,7 @@ use std::time::Instant;
 use arrow::array::RecordBatch;
 use serde::Serialize;
 use shoal_engine::AnswerReader;
+use shoal_gateway::view::JobView;
 use shoal_gateway::{Client, SqlUpdate};
 use shoal_host::cores;
 use shoal_runtime::PutCondition;
@@ -139,13 +140,18 @@ pub(super) async fn put_tables(client: &Client, files: &[PathBuf]) -> Result<(),
 
 /// Runs a query on the mesh. Returns its rows and its numbers of stages and tasks.
 pub(super) async fn query_on_mesh(client: &Client, sql: &str) -> Result<(Vec<RecordBatch>, usize, u32), Failure> {
+    let (batches, job) = rows_and_job(client, sql).await?;
+    Ok((batches, job.stages.len(), job.tasks()))
+}
+
+pub(super) async fn rows_and_job(client: &Client, sql: &str) -> Result<(Vec<RecordBatch>, JobView), Failure> {
     let mut rows = client.sql(&Query::new(sql)).await?;
     let (mut reader, mut batches) = (AnswerReader::new(), Vec::new());
     while let Some(update) = rows.next().await? {
         match update {
             SqlUpdate::Event(_) => {}
             SqlUpdate::Frame(frame) => batches.extend(reader.push(frame)?),
-            SqlUpdate::Summary(job) => return Ok((batches, job.stages.len(), job.tasks())),
+            SqlUpdate::Summary(job) => return Ok((batches, *job)),
         }
     }
     Err(Failure::mesh("the answer ended before it was whole", ""))

@@ -41,6 +41,7 @@ pub struct MeshOptions {
     pub offer: Vec<String>,
     /// Whether only the first peer listens, so that the others talk through it.
     pub is_relayed: bool,
+    pub network: Network,
     /// The time limit for forming the mesh. The default grows with the number of peers.
     pub timeout: Option<Duration>,
 }
@@ -60,6 +61,7 @@ impl Default for MeshOptions {
             allow_exec: false,
             offer: Vec::new(),
             is_relayed: false,
+            network: Network::default(),
             timeout: None,
         }
     }
@@ -71,6 +73,15 @@ impl MeshOptions {
     pub fn default_slots(&self) -> u32 {
         u32::try_from(cores() / usize::from(self.peers)).unwrap_or(1).max(2)
     }
+}
+
+/// What the peers meet of a real network.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Network {
+    /// Whether each has a host name of its own, so that it compresses what it sends.
+    pub has_hosts: bool,
+    /// What each sends at most, and receives.
+    pub link_bytes_per_second: Option<u64>,
 }
 
 /// How the peers write to their disks.
@@ -124,6 +135,7 @@ impl LocalMesh {
             offer: options.offer.clone(),
             is_guest: false,
             is_relayed: options.is_relayed,
+            network: options.network,
             faces: faces.iter().map(|face| format!("--{face}=127.0.0.1:0")).collect(),
         };
         // Dropping the mesh kills the children, on any return path.

@@ -22,10 +22,14 @@ pub fn memory_bytes() -> u64 {
     cgroup::memory_limit(Path::new("/")).map_or(total, |limit| limit.min(total))
 }
 
+/// The variable by which the peers of a benchmark pass for machines of their own.
+pub const HOST_NAME_VAR: &str = "SHOAL_BENCH_HOST_NAME";
+
 /// What people call the machine.
 pub fn host_name() -> String {
     let text = |path: &str| fs::read_to_string(path).unwrap_or_default().trim().to_owned();
-    let candidates = [posix::host_name().unwrap_or_default(), text("/etc/hostname"), env("HOSTNAME")];
+    let candidates =
+        [env(HOST_NAME_VAR), posix::host_name().unwrap_or_default(), text("/etc/hostname"), env("HOSTNAME")];
     candidates.into_iter().find(|name| !name.is_empty()).unwrap_or_else(|| "peer".into())
 }
 

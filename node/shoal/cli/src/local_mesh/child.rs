@@ -10,7 +10,7 @@ use futures::future::join_all;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::Command;
 
-use super::WriteMode;
+use super::{Network, WriteMode};
 use crate::failure::Failure;
 use crate::home::{ALLOW_REMOTE_VAR, ANSWER_CACHE_VAR, DIR_VAR, Home, PeerFile, SECRET_VAR};
 
@@ -34,6 +34,7 @@ pub(crate) struct Options {
     pub(crate) offer: Vec<String>,
     pub(crate) is_guest: bool,
     pub(crate) is_relayed: bool,
+    pub(crate) network: Network,
     /// The options for other protocols than the gateway's.
     pub(crate) faces: Vec<String>,
 }
@@ -99,6 +100,8 @@ impl Child {
         command.args(&options.faces);
         // Variables, because not every release has the options.
         command.envs(options.answer_cache_bytes.map(|bytes| (ANSWER_CACHE_VAR, bytes.to_string())));
+        command.envs(options.network.has_hosts.then_some((shoal_mesh::host::HOST_NAME_VAR, &name)));
+        command.envs(options.network.link_bytes_per_second.map(|rate| (shoal_net::LINK_RATE_VAR, rate.to_string())));
         if std::env::var_os(ALLOW_REMOTE_VAR).is_none() {
             command.env(ALLOW_REMOTE_VAR, "*");
         }
