@@ -79,6 +79,9 @@ impl RunningPeer {
     }
 }
 
+/// The footers of Parquet files may take a peer's memory divided by this.
+const FOOTER_SHARE: u64 = 64;
+
 /// The engine of a peer with so much memory.
 pub fn engine_config(threads: usize, spill_dir: impl Into<PathBuf>, memory_bytes: u64) -> EngineConfig {
     let shares = MemoryShares::of(memory_bytes);
@@ -86,6 +89,7 @@ pub fn engine_config(threads: usize, spill_dir: impl Into<PathBuf>, memory_bytes
         column_cache_bytes: shares.columns,
         exchange_memory_bytes: shares.exchange,
         working_memory_bytes: shares.working,
+        footer_cache_bytes: EngineConfig::FOOTER_CACHE_BYTES.max((memory_bytes / FOOTER_SHARE) as usize),
         ..EngineConfig::new(threads, spill_dir)
     }
 }

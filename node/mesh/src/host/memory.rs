@@ -43,7 +43,7 @@ pub struct MemoryShares {
 
 impl MemoryShares {
     pub fn of(bytes: u64) -> Self {
-        let exchange = (bytes / 8).clamp(32 * MIB, 1024 * MIB);
+        let exchange = (bytes / 8).max(32 * MIB);
         Self {
             own_chunks: (bytes / 16).clamp(32 * MIB, 2048 * MIB),
             remote_chunks: (bytes / 32).clamp(32 * MIB, 256 * MIB),
