@@ -101,7 +101,7 @@ pub(crate) use uncommitted_files::is_written_for_table;
 
 use self::context::{PlanningContext, title_of};
 use self::fallback::Fallback;
-use self::partition_counts::shuffle_partitions;
+use self::partition_counts::{query_partitions, shuffle_partitions};
 use self::physical_rules::finish_physical_plan;
 use self::reuse_stages::ReusedStages;
 use self::stage_draft::StageDraft;

@@ -21,7 +21,7 @@ use super::session_pool::{PooledSession, register, settle_types};
 use super::state::Planner;
 use super::text_columns::{TextColumns, TextFindings};
 use super::view_snapshot::ViewSnapshot;
-use super::{PreparedQuery, infer_missing_columns, shuffle_partitions};
+use super::{PreparedQuery, infer_missing_columns, query_partitions};
 use crate::front_end::{DeclaredSchemas, OuterReferences, ParsedQuery, SqlQuery, TableFiles};
 use crate::kept_rows::{KeptFiles, is_kept};
 use crate::live::{LiveRows, LiveSnapshot, expand, plan_rows};
@@ -115,7 +115,7 @@ impl Planner {
         let opener = TableOpener { planner: self, store: &store, whole, unseen };
         let (texts, has_unseen, bytes) = opener.register_with_views(&mut state, tables, live, views).await?;
         if !whole {
-            let partitions = shuffle_partitions(bytes + live_bytes, self.config.shuffle_bytes_target);
+            let partitions = query_partitions(bytes + live_bytes, self.config.shuffle_bytes_target);
             state.config_mut().options_mut().execution.target_partitions = partitions;
         }
         Ok((state, store, texts, has_unseen))

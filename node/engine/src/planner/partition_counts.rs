@@ -23,6 +23,16 @@ const SMALL_BYTES: u64 = 4 << 20;
 const SHUFFLED_TASKS_MAX: usize = 50_000;
 const BOUNDED_PARTITIONS_MIN: usize = 64;
 
+/// A query gets a partition for so many bytes until it has so many, which keep a large machine busy.
+const WIDE_BYTES: u64 = 16 << 20;
+const WIDE_PARTITIONS: u64 = 16;
+
+/// Like [`shuffle_partitions`], for a query. Its tasks take small partitions together, so more of them cost little.
+pub fn query_partitions(total: u64, target: u64) -> usize {
+    let wide = (total / WIDE_BYTES).min(WIDE_PARTITIONS) / SHUFFLE_PARTITIONS_STEP * SHUFFLE_PARTITIONS_STEP;
+    shuffle_partitions(total, target).max(wide as usize)
+}
+
 /// Returns the number of shuffle partitions for `total` bytes.
 pub fn shuffle_partitions(total: u64, target: u64) -> usize {
     if total < SMALL_BYTES.min(target) {
