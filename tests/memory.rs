@@ -2,9 +2,14 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
+use std::process::Stdio;
+
+use arrow::array::{AsArray, RecordBatch};
+use arrow::datatypes::Int64Type;
+use arrow::ipc::reader::StreamReader;
 
 use crate::http::ask;
-use crate::mesh::{Mesh, PATIENCE, Peer, SECRET};
+use crate::mesh::{Mesh, PATIENCE, Peer, SECRET, isolated};
 
 const MIB: usize = 1 << 20;
 
@@ -102,4 +107,24 @@ fn a_peer_under_a_cap_outlives_uploads_functions_and_files_that_want_gigabytes()
     }
     assert_eq!(peer.ok(&["sql", "--format", "csv", "SELECT 1 AS n"]), "n\n1\n");
     assert!(peer.memory("VmHWM") < 512 << 20, "{}", peer.memory("VmHWM"));
+}
+
+#[test]
+fn a_large_answer_leaves_as_it_is_made_and_outlives_a_holder() {
+    let mut mesh = Mesh::with(3, &["--slots", "1"]);
+    // Twelve partitions of 17 MB.
+    let part =
+        |part| format!("SELECT {part} AS part, repeat('x', 100000) || value AS text FROM generate_series(1, 170)");
+    let sql = (0..12).map(part).collect::<Vec<_>>().join(" UNION ALL ");
+    let mut command = isolated(env!("CARGO_BIN_EXE_shoal"));
+    command.args(["sql", "--peer", &mesh.peers[0].gateway, "--format", "arrow", &sql]);
+    let mut client = command.stdout(Stdio::piped()).spawn().unwrap();
+    let mut batches = StreamReader::try_new_buffered(client.stdout.take().unwrap(), None).unwrap().map(Result::unwrap);
+    let first = batches.next().unwrap();
+    let stage = &mesh.peers[0].json(&["job", "ls", "--json"])[0]["stages"][0];
+    assert!(stage["tasks"] == 12 && stage["done"].as_u64().unwrap() <= 7, "{stage}");
+    mesh.peers[2].kill();
+    let parts = |batch: RecordBatch| batch.column(0).as_primitive::<Int64Type>().values().to_vec();
+    let parts: Vec<i64> = [first].into_iter().chain(batches).flat_map(parts).collect();
+    assert!(client.wait().unwrap().success() && parts.into_iter().eq((0..12).flat_map(|part| [part; 170])));
 }

@@ -129,6 +129,8 @@ impl Engine {
             build_sides: BuildSides::default(),
             blooms: PerStage::default(),
             portions: PerStage::default(),
+            templates: PerStage::default(),
+            decoded_plans: Default::default(),
             transfers: threads.outputs.handle().clone(),
             outputs,
             spill_dir,
@@ -142,6 +144,12 @@ impl Engine {
         let (Some(threads), worker) = (&self.threads, Arc::clone(&self.worker)) else { return };
         threads.tasks.spawn(async move { worker.planner.prepare_session() });
         threads.outputs.spawn(async { _ = functions() });
+    }
+
+    /// Counts the plans of stages that tasks have decoded.
+    #[doc(hidden)]
+    pub fn decoded_plans(&self) -> u64 {
+        self.worker.decoded_plans.load(std::sync::atomic::Ordering::Relaxed)
     }
 
     /// Lets queries name the tables of databases. Only the first call counts.
@@ -237,7 +245,7 @@ impl Drop for Engine {
 }
 
 /// The version of plans. Raise it whenever fragments change, or readers interpret bytes differently.
-const PLANS: u32 = 25;
+const PLANS: u32 = 26;
 
 /// Returns the version that peers must share to decode a fragment and compute the same bits.
 fn version() -> String {

@@ -8,6 +8,7 @@ mod kept_answer;
 pub(crate) mod memory;
 mod output_digest;
 mod per_stage;
+mod template;
 pub(crate) mod windows;
 
 pub(crate) use budget::MemoryBudget;
@@ -17,7 +18,7 @@ pub(crate) use per_stage::PerStage;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use arrow::array::RecordBatch;
@@ -44,7 +45,7 @@ use shoal_ports::{Planning, TaskIo};
 use shoal_sql::Session;
 use shoal_tables::parquet_scan::{ColumnCache, with_cached_columns, with_coded_keys};
 use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
-use shoal_types::{Error, Query, Result, TaskReport, TaskSpec};
+use shoal_types::{Error, JobId, Query, Result, TaskReport, TaskSpec};
 
 use crate::planner::{
     Balancing, FragmentBody, JoinKeys, PlanIdentity, Planner, PreparedQuery, ShoalCodec, SingleTaskFragment, Sink,
@@ -55,6 +56,7 @@ use budget::MemoryAccount;
 use build_sides::{Built, is_shared, shared_table, with_build_sides};
 use join_keys::{KeyWriter, in_scan, published};
 use output_digest::OutputDigest;
+use template::{PlanTemplate, Unbound};
 
 /// The state that all tasks of an engine share.
 pub(crate) struct WorkerContext {
@@ -67,6 +69,8 @@ pub(crate) struct WorkerContext {
     pub blooms: PerStage<Option<Arc<BloomFilter>>>,
     /// The portions of the tasks of balanced stages.
     pub portions: PerStage<Vec<InputPortion>>,
+    pub templates: PerStage<PlanTemplate>,
+    pub decoded_plans: AtomicU64,
     /// The threads that send and receive outputs.
     pub transfers: tokio::runtime::Handle,
     pub outputs: Arc<TaskOutputs>,
@@ -76,6 +80,14 @@ pub(crate) struct WorkerContext {
 impl WorkerContext {
     fn context(&self, env: Arc<RuntimeEnv>) -> TaskContext {
         task_context(self.settings.clone(), env)
+    }
+
+    /// Drops what the tasks of a job's stages have shared.
+    pub(crate) fn forget_stages(&self, job: JobId) {
+        self.build_sides.release(job);
+        self.blooms.release(job);
+        self.portions.release(job);
+        self.templates.release(job);
     }
 
     /// Runs a small query here, without a job. It has the memory of one task.
@@ -175,32 +187,67 @@ impl TaskRunner {
 
     async fn bind(&self, part: &FragmentBody) -> Result<BoundPlan> {
         match part {
-            FragmentBody::Stage(stage) => self.bind_stage(stage),
+            FragmentBody::Stage(stage) => self.bind_stage(stage).await,
             FragmentBody::SingleTask(whole) => self.bind_whole(whole).await,
             FragmentBody::KeptAnswer(_) => Err(Error::bug("a kept answer has no plan to bind")),
         }
     }
 
-    fn bind_stage(&self, stage: &StageFragment) -> Result<BoundPlan> {
-        let worker = &self.worker;
-        let partition = self.task.output.task.partition as usize;
-        let store =
-            Arc::new(SnapshotStore::new(stage.snapshots.iter().cloned(), ByteSource::Task(Arc::clone(&self.io))));
-        let inputs = self.inputs();
-        let (memory, account) = self.memory();
-        let resources = SessionResources {
-            store: Arc::clone(&store) as _,
-            footers: Arc::clone(&worker.planner.footers),
-            config: &worker.planner.config,
-            memory: Some(memory),
+    /// Returns the context of a task that reads from `store`, and the account of its memory.
+    fn context(&self, store: &Arc<SnapshotStore>) -> DfResult<(TaskContext, Arc<MemoryAccount>)> {
+        let (Planner { footers, config, .. }, (memory, account)) = (&self.worker.planner, self.memory());
+        let (store, footers) = (Arc::clone(store) as _, Arc::clone(footers));
+        let env = runtime_env(&SessionResources { store, footers, config, memory: Some(memory) })?;
+        Ok((self.worker.context(env), account))
+    }
+
+    /// Also returns whether the plan draws random values.
+    fn decode(
+        &self,
+        stage: &StageFragment,
+        store: &Arc<SnapshotStore>,
+        inputs: &Arc<TaskInputs>,
+        context: &TaskContext,
+    ) -> DfResult<(Arc<dyn ExecutionPlan>, bool)> {
+        self.worker.decoded_plans.fetch_add(1, Ordering::Relaxed);
+        let codec = ShoalCodec::for_task(Arc::clone(store), Arc::clone(inputs), self.runner(), self.task.output.task);
+        let codec = codec.with_functions_of(&self.worker.planner);
+        Ok((decode_plan(&stage.plan, stage.union.as_deref(), context, &codec)?, codec.has_drawn()))
+    }
+
+    async fn template(&self, stage: &StageFragment) -> DfResult<Arc<PlanTemplate>> {
+        let decode = async {
+            let io = Arc::new(Unbound);
+            let store = Arc::new(SnapshotStore::new(stage.snapshots.iter().cloned(), ByteSource::Task(io.clone())));
+            let unbound = Self {
+                worker: Arc::clone(&self.worker),
+                task: TaskSpec { inputs: Vec::new(), ..self.task },
+                io,
+                cancellation: Cancellation::default(),
+                answer_metadata: BTreeMap::new(),
+            };
+            let (plan, _) = unbound.decode(stage, &store, &unbound.inputs(), &unbound.context(&store)?.0)?;
+            Ok(PlanTemplate { plan, store })
         };
+        self.worker.templates.get_or_make(&self.task, None, decode).await
+    }
+
+    async fn bind_stage(&self, stage: &StageFragment) -> Result<BoundPlan> {
+        let partition = self.task.output.task.partition as usize;
         let unplannable = |error| execution_error(error, "a stage's plan");
-        let env = runtime_env(&resources).map_err(unplannable)?;
-        let context = worker.context(env);
-        let codec = ShoalCodec::for_task(Arc::clone(&store), Arc::clone(&inputs), self.runner(), self.task.output.task);
-        let codec = codec.with_functions_of(&worker.planner);
-        let root = decode_plan(&stage.plan, stage.union.as_deref(), &context, &codec).map_err(unplannable)?;
-        let root = with_cached_columns(root, &worker.columns, &store).map_err(unplannable)?;
+        let template = if stage.is_shared { Some(self.template(stage).await.map_err(unplannable)?) } else { None };
+        let (source, inputs) = (ByteSource::Task(Arc::clone(&self.io)), self.inputs());
+        let store = Arc::new(match &template {
+            Some(template) => template.store.with_source(source),
+            None => SnapshotStore::new(stage.snapshots.iter().cloned(), source),
+        });
+        let (context, account) = self.context(&store).map_err(unplannable)?;
+        let root = match &template {
+            Some(template) => template.bind(&store, &inputs, &context).map(|root| (root, false)),
+            None => self.decode(stage, &store, &inputs, &context),
+        };
+        let (root, has_drawn) = root.map_err(unplannable)?;
+        let root = with_cached_columns(root, &self.worker.columns, &store).map_err(unplannable)?;
         let (plan, partitioner) = if stage.is_partitioned { split_off_partitioner(&root)? } else { (root, None) };
         if stage.buckets != self.task.buckets {
             let (asked, planned) = (self.task.buckets, stage.buckets);
@@ -220,7 +267,7 @@ impl TaskRunner {
             join_keys: stage.join_keys,
             balancing: stage.balancing.clone(),
             reports_sizes: stage.reports_sizes,
-            joins: if codec.has_drawn() { JoinBuilds::Own } else { JoinBuilds::Shared(stage.refutable) },
+            joins: if has_drawn { JoinBuilds::Own } else { JoinBuilds::Shared(stage.refutable) },
             reads: names(&stage.snapshots),
         })
     }

@@ -132,3 +132,13 @@ async fn a_broadcast_side_that_proves_too_large_is_shuffled_in_this_run_and_the_
     assert_eq!(first.fingerprint, roomy.fingerprint);
     assert!(first.frames == again.frames);
 }
+
+#[tokio::test]
+async fn a_peer_decodes_the_plan_of_a_stage_once() {
+    let mesh = mesh(2, 16 << 10);
+    let sql = "SELECT name, sum(x) FROM 't/facts.csv' JOIN 't/dims.csv' USING (k) GROUP BY name";
+    let answer = mesh.sql(sql).await.unwrap();
+    let decoded: u64 = mesh.engines.iter().map(|engine| engine.decoded_plans()).sum();
+    let most = 2 * answer.plan.stages.len();
+    assert!(decoded <= most as u64 && answer.reports.len() > 2 * most, "{decoded} of {}", answer.reports.len());
+}

@@ -190,6 +190,9 @@ pub trait Compute: Send + Sync {
     /// tasks put out from now on is kept.
     fn forget(&self, job: JobId);
 
+    /// Drops one output, which the client has read.
+    fn drop_output(&self, _: OutputId) {}
+
     /// Cuts the bytes of a new object into chunks, by its format.
     fn cutter(&self, name: &str, format: Format) -> Box<dyn Cutter>;
 

@@ -1,6 +1,7 @@
 //! The state machine of one job.
 
 mod adoption;
+mod answer_stream;
 mod cache_affinity;
 mod deaths;
 mod failures;
@@ -22,6 +23,7 @@ use shoal_types::{
     Error, InputPin, JobEvent, JobId, JobPlan, OutputId, PeerId, StageId, StageProgress, TaskId, TaskReport,
 };
 
+pub use self::answer_stream::AnswerRun;
 pub use self::cache_affinity::ScanHomes;
 pub use self::failures::FailureTolerance;
 pub use self::sites::{Location, SiteId};
@@ -165,6 +167,7 @@ pub struct Job {
     paused_until: Duration,
     sites: sites::JobSites,
     offloads: offload::Offloads,
+    answer: answer_stream::AnswerStream,
 }
 
 impl Job {
@@ -198,6 +201,7 @@ impl Job {
             paused_until: Duration::ZERO,
             sites: Default::default(),
             offloads: Default::default(),
+            answer: Default::default(),
         })
     }
 
@@ -352,6 +356,7 @@ impl Job {
         let rows = report.rows.iter().fold(0u64, |sum, rows| sum.saturating_add(*rows));
         actions.push(Action::Happened(JobEvent::Finished { output, peer, rows, elapsed_ms: report.elapsed_ms }));
         let is_offloaded = !self.is_at_site_of((at, partition), peer);
+        self.count_answer((at, partition), &report);
         let stage = &mut self.stages[at];
         if stage.tasks[partition].fingerprint.replace(report.fingerprint).is_none() {
             stage.durations.push(took);
@@ -406,6 +411,7 @@ impl Job {
         self.assign_sites();
         let ready = self.ready_stages();
         ready.iter().for_each(|&at| self.leave_out_idle_tasks(at));
+        self.pace_answer();
         let (limited, ready): (Vec<usize>, Vec<usize>) =
             ready.into_iter().partition(|at| self.stages[*at].limit.is_some());
         limited.into_iter().for_each(|at| self.start_limited(at, actions));

@@ -19,8 +19,8 @@ mod task_costs;
 
 pub use graph::GraphError;
 pub use job::{
-    Action, Event, FailureTolerance, IMPURE_TASK_HINT, Job, JobConfig, Location, PinnedInputs, SCATTERED_TASKS_MAX,
-    ScanHomes, SiteId, StageLimit, in_runs,
+    Action, AnswerRun, Event, FailureTolerance, IMPURE_TASK_HINT, Job, JobConfig, Location, PinnedInputs,
+    SCATTERED_TASKS_MAX, ScanHomes, SiteId, StageLimit, in_runs,
 };
 pub use relay::Relay;
 

@@ -39,6 +39,8 @@ pub(crate) struct Stage {
     pub(crate) pending_by_preferred: BTreeMap<PeerId, Partitions>,
     /// Pending tasks that only members take. They are in no other index.
     pub(crate) reserved: Partitions,
+    /// Pending tasks from this one on wait for the reader of the answer. They are in no index.
+    held_from: usize,
     pub(crate) delayed: Partitions,
     pub(crate) running: Partitions,
     done: usize,
@@ -73,6 +75,7 @@ impl Stage {
             pending_by_first: BTreeMap::new(),
             pending_by_preferred: BTreeMap::new(),
             reserved: Partitions::new(),
+            held_from: usize::MAX,
             delayed: Partitions::new(),
             running: Partitions::new(),
             done: 0,
@@ -106,6 +109,16 @@ impl Stage {
         self.named.iter_mut().for_each(|named| named.truncate(count));
         self.sites.truncate(count);
         self.chunks.truncate(count);
+    }
+
+    /// Lets only the tasks before this one start.
+    pub(crate) fn hold_from(&mut self, first: usize) {
+        let changed = first.min(self.held_from)..first.max(self.held_from).min(self.tasks.len());
+        let is_pending = |at: &usize| self.tasks[*at].state == TaskState::Pending && !self.reserved.contains(at);
+        let changed: Vec<usize> = changed.filter(is_pending).collect();
+        changed.iter().for_each(|partition| self.index(*partition, false));
+        self.held_from = first;
+        changed.iter().for_each(|partition| self.index(*partition, true));
     }
 
     /// Gives each task a site, and the peers that it prefers there.
@@ -171,6 +184,7 @@ impl Stage {
     fn index(&mut self, partition: usize, is_added: bool) {
         let change = |set: &mut Partitions| _ = if is_added { set.insert(partition) } else { set.remove(&partition) };
         match self.tasks[partition].state {
+            TaskState::Pending if partition >= self.held_from => {}
             TaskState::Pending => {
                 change(&mut self.pending);
                 if let Some(site) = self.sites.get(partition) {

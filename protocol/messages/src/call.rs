@@ -12,7 +12,7 @@
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, PeerId, Response, Result, wire};
+use shoal_types::{Error, OutputId, PeerId, Response, Result, wire};
 
 use crate::{Capabilities, PromiseHistory, PromiseMark};
 
@@ -29,6 +29,8 @@ pub enum Call {
     Witness { history: PromiseHistory, witnesses: Vec<PeerId> },
     /// As the header of a flow, it tries whether long packets pass.
     Echo { padding: String },
+    /// Frees parts of an answer that the client has read.
+    DropOutputs { outputs: Vec<OutputId> },
     /// A call of a later release.
     #[serde(other)]
     Unknown,
@@ -49,6 +51,7 @@ pub enum Reply {
     Echo {
         padding: String,
     },
+    DropOutputs,
     /// The receiver does not know the call, or the caller does not know the reply.
     #[serde(other)]
     Unknown,

@@ -172,8 +172,9 @@ impl Compute for SimCompute {
 
     fn stage_traits(&self, stage: &StagePlan) -> Result<StageTraits> {
         let mut traits = StageTraits::default();
-        traits.is_verifiable = Fragment::decode(&stage.fragment)
-            .is_ok_and(|it| matches!(it.part, Part::Map { .. } | Part::Reduce | Part::Gather { .. }));
+        let part = Fragment::decode(&stage.fragment).map(|it| it.part);
+        traits.is_verifiable = matches!(part, Ok(Part::Map { .. } | Part::Reduce | Part::Gather { .. }));
+        traits.is_streamable = matches!(part, Ok(Part::Gather { ordered: true }));
         traits.is_reusable = traits.is_verifiable;
         Ok(traits)
     }
@@ -198,6 +199,10 @@ impl Compute for SimCompute {
         let holder = self.workshop.peer;
         let kept = self.workshop.outputs.get(output).ok_or(Error::OutputLost { output, holder })?;
         Ok(stream::iter(kept.bucket(bucket)?.into_iter().map(Ok)).boxed())
+    }
+
+    fn drop_output(&self, output: OutputId) {
+        self.workshop.outputs.remove(output);
     }
 
     fn forget(&self, job: JobId) {

@@ -76,6 +76,10 @@ impl Outputs {
         })
     }
 
+    pub(super) fn remove(&self, id: OutputId) {
+        self.lock().jobs.entry(id.task.job).and_modify(|outputs| _ = outputs.remove(&id));
+    }
+
     pub(super) fn forget(&self, job: JobId) {
         self.lock().jobs.remove(&job);
     }

@@ -103,6 +103,11 @@ impl Jobs {
         }
     }
 
+    /// The client has read an output. The next coordinator may need it again.
+    pub(crate) fn output_dropped(&mut self, output: OutputId) {
+        self.progress.entry(output.task.job).and_modify(|job| _ = job.finished.remove(&output.task));
+    }
+
     pub(crate) fn job_ended(&mut self, at: Duration, host: HostId, job: JobId) {
         let job = self.progress.entry(job).or_default();
         job.ended = Some((at, host));

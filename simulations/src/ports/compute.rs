@@ -77,6 +77,11 @@ impl Compute for WitnessedCompute {
         self.compute.output(output, bucket)
     }
 
+    fn drop_output(&self, output: OutputId) {
+        self.world.state().ledger.jobs.output_dropped(output);
+        self.compute.drop_output(output);
+    }
+
     fn release(&self, job: JobId) {
         self.compute.release(job);
     }

@@ -218,18 +218,18 @@ impl Compute for Engine {
         self.frames(output, bucket, None)
     }
 
+    fn drop_output(&self, output: OutputId) {
+        self.worker.outputs.remove(output);
+    }
+
     fn forget(&self, job: JobId) {
         self.worker.outputs.forget(job);
-        self.worker.build_sides.release(job);
-        self.worker.blooms.release(job);
-        self.worker.portions.release(job);
+        self.worker.forget_stages(job);
     }
 
     fn release(&self, job: JobId) {
         self.worker.outputs.release(job);
-        self.worker.build_sides.release(job);
-        self.worker.blooms.release(job);
-        self.worker.portions.release(job);
+        self.worker.forget_stages(job);
     }
 
     fn check_reading(&self, name: &str, format: Format, options: &str) -> Result<()> {

@@ -30,6 +30,7 @@ impl Planner {
         let fragment = StageFragment {
             union: None,
             plan: encode_plan(&(plan as _), &codec).map_err(|error| failed(error.to_string()))?,
+            is_shared: false,
             is_partitioned: false,
             join_keys: JoinKeys::Unused,
             balancing: None,

@@ -74,6 +74,9 @@ pub(crate) fn with_answer_metadata(mut job: JobPlan, key: &str, value: String) -
 pub(crate) struct StageFragment {
     /// The plan in DataFusion's encoding. If the output is partitioned, the root is the repartition that says how.
     pub plan: Bytes,
+    /// Whether a peer decodes the plan once for all its tasks. Otherwise each task gets something of its own: a seed,
+    /// processes, or a branch of a union.
+    pub is_shared: bool,
     pub is_partitioned: bool,
     pub join_keys: JoinKeys,
     pub balancing: Option<Balancing>,
@@ -174,6 +177,7 @@ pub(super) fn stage_plan(
     let (partitions, buckets) = (narrow(root_partitions(draft))?, narrow(draft.buckets)?);
     let part = FragmentBody::Stage(StageFragment {
         plan,
+        is_shared: partitions > 1 && codec.is_repeatable() && union.is_none(),
         is_partitioned: draft.partitioning.is_some(),
         join_keys: draft.join_keys,
         balancing: draft.balancing.clone(),

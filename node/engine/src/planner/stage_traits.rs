@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use datafusion::physical_plan::ExecutionPlan;
+use shoal_database::DatabaseScanExec;
 use shoal_exec::programs::{PipeExec, ProgramExec, ProgramWork};
+use shoal_tables::scan::RecordScanExec;
 use shoal_types::{ProgramNeeds, StageTraits};
 
 use super::Sink;
@@ -11,9 +13,12 @@ use super::Sink;
 /// The traits of a stage that was cut from a plan.
 pub(super) fn of_stage(plan: &dyn ExecutionPlan) -> StageTraits {
     let (mut traits, mut nodes) = (StageTraits::default(), vec![plan]);
-    traits.is_verifiable = true;
+    (traits.is_verifiable, traits.is_streamable) = (true, true);
     while let Some(node) = nodes.pop() {
         traits.is_verifiable &= !Sink::is_writer(node);
+        // A later row may refute an inferred type, and a database may lose its snapshot.
+        traits.is_streamable &=
+            !(node.is::<RecordScanExec>() || node.is::<DatabaseScanExec>() || Sink::is_writer(node));
         if let Some(exec) = node.downcast_ref::<PipeExec>() {
             traits.programs.insert(exec.pipe.needs.clone());
         } else if node.downcast_ref::<ProgramExec>().is_some_and(|exec| matches!(*exec.work, ProgramWork::Program(_))) {

@@ -4,13 +4,13 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use datafusion::common::Result as DfResult;
-use shoal_types::{InputPin, JobId, StageId, TaskSpec};
+use shoal_types::{FragmentId, InputPin, JobId, StageId, TaskSpec};
 use tokio::sync::OnceCell;
 
 /// The cache holds this many values and evicts the oldest first. Releasing a job drops its values.
 const KEPT_MAX: usize = 64;
 
-/// Caches one value for each input of a stage.
+/// Caches one value for a stage, or for each of its inputs.
 #[derive(Debug)]
 pub(crate) struct PerStage<T>(Mutex<VecDeque<StageEntry<T>>>);
 
@@ -20,7 +20,9 @@ type StageEntry<T> = (StageInputKey, Arc<OnceCell<Arc<T>>>);
 struct StageInputKey {
     job: JobId,
     stage: StageId,
-    input: usize,
+    fragment: FragmentId,
+    /// `None` for a value that needs no input.
+    input: Option<usize>,
     /// A replanned job has the same stage numbers, but other attempts.
     pins: Option<Vec<InputPin>>,
 }
@@ -37,12 +39,12 @@ impl<T> PerStage<T> {
     pub(super) async fn get_or_make(
         &self,
         task: &TaskSpec,
-        input: usize,
+        input: impl Into<Option<usize>>,
         make: impl Future<Output = DfResult<T>>,
     ) -> DfResult<Arc<T>> {
-        let id = task.output.task;
-        let cell =
-            self.cell(StageInputKey { job: id.job, stage: id.stage, input, pins: task.inputs.get(input).cloned() });
+        let (id, input) = (task.output.task, input.into());
+        let pins = input.and_then(|input| task.inputs.get(input)).cloned();
+        let cell = self.cell(StageInputKey { job: id.job, stage: id.stage, fragment: task.fragment, input, pins });
         cell.get_or_try_init(|| async { make.await.map(Arc::new) }).await.cloned()
     }
 

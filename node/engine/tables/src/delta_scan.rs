@@ -89,6 +89,12 @@ impl DeltaScanExec {
         ));
         Ok(Self { scan: Arc::new(scan), stored, statistics, store, properties })
     }
+
+    /// Returns the same scan for another task.
+    #[must_use]
+    pub fn with_store(&self, store: Arc<SnapshotStore>) -> Self {
+        Self { store, ..self.clone() }
+    }
 }
 
 impl DisplayAs for DeltaScanExec {

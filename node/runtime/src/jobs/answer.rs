@@ -74,6 +74,22 @@ impl AnswerEncoding {
     }
 }
 
+/// Neighbouring outputs of the last stage, or all of them.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct AnswerPart {
+    pub(super) outputs: Vec<InputPin>,
+    pub(super) encoding: AnswerEncoding,
+    /// The partition of the first output.
+    pub(super) first: usize,
+    pub(super) is_last: bool,
+}
+
+impl AnswerPart {
+    pub(super) fn whole(outputs: Vec<InputPin>, encoding: AnswerEncoding) -> Self {
+        Self { outputs, encoding, first: 0, is_last: true }
+    }
+}
+
 impl Jobs {
     /// An answer is not compressed if it stays on this machine: all peers are here, and so is a caller without a key.
     pub(super) fn answer_encoding(&self, caller: &Caller) -> AnswerEncoding {
@@ -85,13 +101,14 @@ impl Jobs {
     }
 
     /// The frames of the last stage's outputs, read from their holders. Only the first schema is kept.
-    pub(super) fn answer_frames(self: &Arc<Self>, pins: Vec<InputPin>, encoding: AnswerEncoding) -> FrameStream {
+    pub(super) fn answer_frames(self: &Arc<Self>, part: AnswerPart) -> FrameStream {
+        let AnswerPart { outputs: pins, encoding, first, .. } = part;
         let (jobs, job) = (self.clone(), pins.first().map(|pin| pin.output.task.job));
         let open = move |(at, pin): (usize, InputPin)| {
             let jobs = jobs.clone();
             async move {
                 let mut frames = jobs.fetch_output(pin, encoding.bucket()).await?;
-                if at > 0 {
+                if first + at > 0 {
                     frames.try_next().await?;
                 }
                 Result::Ok(frames)

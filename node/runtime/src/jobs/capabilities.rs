@@ -78,6 +78,12 @@ impl Jobs {
         release_of(version) == release_of(&self.config.info.version)
     }
 
+    /// Whether a living peer runs another release.
+    pub(crate) fn has_other_releases(&self) -> bool {
+        let is_other = |info: &PeerInfo| !self.is_own_release(&info.version);
+        self.members.look(|table| table.live().any(|(_, entry)| entry.info.as_deref().is_some_and(is_other)))
+    }
+
     /// Asks a peer that has just linked for its capabilities, unless those of its version are known.
     pub(crate) fn learn_capabilities(self: &Arc<Self>, peer: PeerId, info: &PeerInfo) {
         let version = &info.version;

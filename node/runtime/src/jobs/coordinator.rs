@@ -309,6 +309,7 @@ impl Actor for Coordinator {
         if !state.has_quit {
             let actions = state.handle(message);
             state.perform(actions);
+            state.deliver_run();
             state.close_idle_flows();
         }
         Ok(())

@@ -19,13 +19,13 @@ use futures::{StreamExt, TryStreamExt, stream};
 use ractor::ActorRef;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_ports::FrameStream;
-use shoal_types::{Error, ErrorClass, InputPin, JobId, JobOptions, Result};
+use shoal_types::{Error, ErrorClass, JobId, JobOptions, Result};
 
 use self::link::CoordinatorLink;
 pub(crate) use self::link::{CoordinatorNote, FollowerHandle, FollowerId, FollowerReply};
 use self::resumption::Resumption;
 use crate::jobs::Jobs;
-use crate::jobs::answer::{Answer, AnswerEncoding, Update};
+use crate::jobs::answer::{Answer, AnswerPart, Update};
 use crate::jobs::coordinator::CoordinatorMsg;
 use crate::jobs::lookup::JobLocation;
 use crate::jobs::outcome::{Remedy, needs_receipt, repeated_failure, unknown_outcome};
@@ -51,7 +51,9 @@ pub(super) struct Follower {
     /// The answer, while it is read.
     frames: Option<FrameStream>,
     /// Outputs to read once `frames` has failed.
-    outputs: Option<(Vec<InputPin>, AnswerEncoding)>,
+    outputs: Option<AnswerPart>,
+    /// Whether `frames` end the answer.
+    reads_last: bool,
     resumption: Resumption,
     runs_programs: bool,
     has_whole_answer: bool,
@@ -83,6 +85,7 @@ impl Follower {
             link: None,
             frames: None,
             outputs: None,
+            reads_last: true,
             resumption: Resumption::default(),
             runs_programs: false,
             has_whole_answer: false,
@@ -135,9 +138,9 @@ impl Follower {
                 return self.next_after(&ending).await;
             }
             if self.frames.is_none()
-                && let Some((outputs, encoding)) = self.outputs.take()
+                && let Some(part) = self.outputs.take()
             {
-                self.begin(self.jobs.answer_frames(outputs, encoding));
+                self.begin_part(part);
             }
             let Some(link) = &mut self.link else {
                 if std::mem::replace(&mut has_searched, true) && !self.jobs.is_stopping() {
@@ -166,9 +169,12 @@ impl Follower {
     fn take_note(&mut self, note: Option<CoordinatorNote>) -> Result<Option<Update>> {
         match note {
             Some(CoordinatorNote::Event(at_ms, event)) => return Ok(Some(Update::Event(at_ms, event))),
-            Some(CoordinatorNote::Answer { .. }) if self.has_whole_answer => self.reply(FollowerReply::Read(Ok(()))),
+            Some(CoordinatorNote::Answer { .. } | CoordinatorNote::Part(_)) if self.has_whole_answer => {
+                self.reply(FollowerReply::Read(Ok(())));
+            }
+            Some(CoordinatorNote::Part(part)) => self.outputs = Some(part),
             Some(CoordinatorNote::Answer { outputs, encoding, runs_programs }) => {
-                (self.outputs, self.runs_programs) = (Some((outputs, encoding)), runs_programs);
+                (self.outputs, self.runs_programs) = (Some(AnswerPart::whole(outputs, encoding)), runs_programs);
             }
             Some(CoordinatorNote::Displaced) => {
                 let what = format!("another client has sent the same request, and gets the answer of job {}", self.job);
@@ -182,10 +188,14 @@ impl Follower {
 
     /// Returns a frame that the client does not have yet. The coordinator hears how the reading ends.
     fn take_frame(&mut self, frame: Option<Result<Bytes>>) -> Option<Bytes> {
-        let outcome = match frame.transpose().and_then(|frame| self.resume(frame)) {
-            Ok(frame) if !self.has_whole_answer => return frame,
-            Ok(_) => Ok(()),
-            Err(error) => Err(error),
+        let outcome = if frame.is_none() && !self.reads_last {
+            self.resumption.end_part();
+            Ok(())
+        } else {
+            match frame.transpose().and_then(|frame| self.resume(frame)) {
+                Ok(frame) if !self.has_whole_answer => return frame,
+                outcome => outcome.map(drop),
+            }
         };
         self.frames = None;
         self.outputs.take_if(|_| self.has_whole_answer);
@@ -219,7 +229,18 @@ impl Follower {
             self.resumption = Resumption::default();
         }
         self.resumption.rewind();
-        self.frames = Some(frames);
+        (self.frames, self.reads_last) = (Some(frames), true);
+    }
+
+    fn begin_part(&mut self, part: AnswerPart) {
+        let (first, is_last, frames) = (part.first, part.is_last, self.jobs.answer_frames(part));
+        if first == 0 {
+            self.begin(frames);
+        } else {
+            self.resumption.rewind_part();
+            self.frames = Some(frames);
+        }
+        self.reads_last = is_last;
     }
 
     /// Takes the next frame or the end, and returns the frame if it is new to the client.

@@ -224,8 +224,7 @@ impl Planning for Tables {
     }
 
     fn has_other_releases(&self) -> bool {
-        let is_other = |info: &shoal_types::PeerInfo| !self.jobs.is_own_release(&info.version);
-        self.jobs.members.look(|table| table.live().any(|(_, entry)| entry.info.as_deref().is_some_and(is_other)))
+        self.jobs.has_other_releases()
     }
 
     fn is_repeated(&self) -> bool {

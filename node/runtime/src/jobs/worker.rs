@@ -67,6 +67,8 @@ pub(crate) enum WorkerMsg {
     Look,
     /// The reply about a job.
     Heard(JobId, CoordinatorReply),
+    /// The client has read these parts of an answer.
+    DropOutputs(Vec<OutputId>),
     /// A job is over: its tasks and outputs are dropped.
     Release(JobId),
 }
@@ -150,6 +152,7 @@ impl Actor for Worker {
                 state.ask_after(&myself);
             }
             WorkerMsg::Heard(job, reply) => state.heard(job, reply),
+            WorkerMsg::DropOutputs(outputs) => state.drop_outputs(&outputs),
             WorkerMsg::Release(job) => state.release(job),
         }
         state.look_later(&myself);
@@ -319,6 +322,10 @@ impl WorkerState {
 }
 
 impl Jobs {
+    pub(crate) fn drop_outputs_here(&self, outputs: Vec<OutputId>) {
+        self.actor.cast(WorkerMsg::DropOutputs(outputs));
+    }
+
     async fn run_task(
         self: &Arc<Self>,
         mut spec: TaskSpec,

@@ -157,6 +157,10 @@ impl Services {
             Call::Capabilities => Reply::Capabilities { capabilities: (*self.jobs.capabilities.own).clone() },
             Call::Witness { history, witnesses } => self.consensus.witness(from, &history, witnesses),
             Call::Echo { padding } => Reply::Echo { padding },
+            Call::DropOutputs { outputs } => {
+                self.jobs.drop_outputs_here(outputs);
+                Reply::DropOutputs
+            }
             Call::Unknown => Reply::Unknown,
         }
     }

@@ -87,7 +87,7 @@ impl Job {
 
     /// A finished output is lost. Its task runs again if the output is still needed.
     pub(super) fn lose_output(&mut self, output: OutputId) {
-        let Some((at, partition)) = self.place_of(output.task) else { return };
+        let Some((at, partition)) = self.place_of(output.task).filter(|place| !self.is_read(*place)) else { return };
         let holder = match self.stages[at].tasks[partition].state {
             TaskState::Done { attempt, peer, .. } if attempt == output.attempt => peer,
             _ => return,

@@ -1,3 +1,4 @@
+mod answer_stream;
 mod cache_affinity;
 mod guests;
 mod idle_tasks;

@@ -69,6 +69,8 @@ pub struct StageTraits {
     /// If not 0, its first tasks share the input by its size, and each takes at least so many bytes. The fingerprint of
     /// each producer then has its bytes, plus one, in the place of rows.
     pub task_bytes_min: u64,
+    /// Whether a task's rows may reach the client before the others have run. Then none of them can refute the plan.
+    pub is_streamable: bool,
 }
 
 impl StageTraits {

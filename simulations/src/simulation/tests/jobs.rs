@@ -143,3 +143,39 @@ fn links_that_break_three_times_a_second_fail_no_job() {
 fn links_that_break_three_times_a_second_fail_no_job_at_any_seed() {
     run_on_links_that_break(1..=200);
 }
+
+#[test]
+fn a_streamed_answer_is_whole_after_broken_links_and_deaths() {
+    let scenario = r#"
+        peers = 4
+        duration = "12s"
+        heal = "1m"
+        hosts = { slots = 1 }
+        network = { latency = "5ms" }
+        [workload]
+        clients = 0
+        data = "64 MiB"
+        chunk = "16 MiB"
+        chunk_real = "8 KiB"
+        [[workload.job]]
+        every = "3s"
+        input = "data/"
+        groups = 2000
+        parts = 24
+        map = { seconds_per_gb = 1.0 }
+        reduce = { tasks = 2, seconds_per_gb = 60.0 }
+        [[fault]]
+        kind = "cut"
+        at = "1s"
+        for = "50ms"
+        every = "1700ms"
+        [[fault]]
+        kind = "crash-coordinator"
+        at = "5s"
+        for = "2s"
+    "#;
+    for seed in seeds::sample(1..=8) {
+        let report = run(Scenario::parse(scenario).unwrap(), seed);
+        assert!(report.jobs.iter().any(|job| job.reruns > 0), "{}", report.to_table());
+    }
+}

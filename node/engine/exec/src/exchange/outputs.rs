@@ -174,6 +174,12 @@ impl TaskOutputs {
         }
     }
 
+    pub fn remove(&self, id: OutputId) {
+        let dropped = self.lock().jobs.get_mut(&id.task.job).and_then(|outputs| outputs.remove(&id));
+        // Freeing memory and files happens outside the lock.
+        drop(dropped);
+    }
+
     pub fn forget(&self, job: JobId) {
         let dropped = self.lock().jobs.remove(&job);
         // Freeing memory and files happens outside the lock.

@@ -59,6 +59,12 @@ impl RecordScanExec {
         ));
         Ok(Self { scan: Arc::new(scan), table, statistics: Arc::new(statistics), store, properties })
     }
+
+    /// Returns the same scan for another task.
+    #[must_use]
+    pub fn with_store(&self, store: Arc<SnapshotStore>) -> Self {
+        Self { store, ..self.clone() }
+    }
 }
 
 impl DisplayAs for RecordScanExec {

@@ -41,7 +41,7 @@ const CHUNK_CACHE_BYTES: usize = 32 << 20;
 /// Byte ranges become reads of chunks. It lives as long as one task, or the
 /// planning of one query.
 pub struct SnapshotStore {
-    snapshots: HashMap<String, Arc<FileSnapshot>>,
+    snapshots: Arc<HashMap<String, Arc<FileSnapshot>>>,
     source: ByteSource,
     counters: Arc<ScanCounters>,
     chunks: Mutex<Vec<(ChunkId, Bytes)>>,
@@ -55,6 +55,16 @@ pub struct SnapshotStore {
 impl SnapshotStore {
     pub fn new(snapshots: impl IntoIterator<Item = FileSnapshot>, source: ByteSource) -> Self {
         let snapshots = snapshots.into_iter().map(|snapshot| (snapshot.key.clone(), Arc::new(snapshot))).collect();
+        Self::sharing(Arc::new(snapshots), source)
+    }
+
+    /// Returns a store of the same files for another task.
+    #[must_use]
+    pub fn with_source(&self, source: ByteSource) -> Self {
+        Self::sharing(Arc::clone(&self.snapshots), source)
+    }
+
+    fn sharing(snapshots: Arc<HashMap<String, Arc<FileSnapshot>>>, source: ByteSource) -> Self {
         let counters = Arc::<ScanCounters>::default();
         let ahead = ReadAhead::new(source.clone(), Arc::clone(&counters));
         let (chunks, unpacked) = (Mutex::default(), Default::default());

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::channel::mpsc::UnboundedSender;
-use shoal_job::{Action, Event};
+use shoal_job::{Action, AnswerRun, Event, Job};
 use shoal_types::{Error, ErrorClass, Fingerprint, InputPin, Result, StageId};
 
 use super::{CoordinatorMsg, CoordinatorPhase, CoordinatorState};
+use crate::jobs::answer::AnswerPart;
 use crate::jobs::follower::{CoordinatorNote, FollowerHandle, FollowerId, FollowerReply};
 use crate::jobs::stored_answer::StoredAnswer;
 
@@ -30,19 +31,31 @@ pub(super) struct Delivery {
     pub(super) is_stored: bool,
     /// The latest outputs of the last stage.
     outputs: Option<Vec<InputPin>>,
+    /// The part of a streamed answer that the submitter is reading.
+    run: Option<AnswerRun>,
+    has_streamed: bool,
     pub(super) fingerprint: Fingerprint,
     losses: u32,
 }
 
 impl Delivery {
     pub(super) fn new(is_stored: bool, now: Duration) -> Self {
-        let (followers, fingerprint) = (BTreeMap::new(), Fingerprint::default());
-        Self { followers, submitter: None, alone_since: now, is_stored, outputs: None, fingerprint, losses: 0 }
+        Self {
+            followers: BTreeMap::new(),
+            submitter: None,
+            alone_since: now,
+            is_stored,
+            outputs: None,
+            run: None,
+            has_streamed: false,
+            fingerprint: Fingerprint::default(),
+            losses: 0,
+        }
     }
 
     /// Whether a reader may have a part of the answer.
     pub(super) fn has_begun(&self) -> bool {
-        self.outputs.is_some()
+        self.outputs.is_some() || self.has_streamed
     }
 
     pub(super) fn tell_all(&self, note: &CoordinatorNote) {
@@ -71,6 +84,8 @@ impl CoordinatorState {
             let displaced = delivery.submitter.replace(id);
             if !delivery.is_stored {
                 displaced.inspect(|other| delivery.tell(*other, CoordinatorNote::Displaced));
+                delivery.run = None;
+                self.job.iter_mut().for_each(Job::rewind_answer);
                 self.deliver();
             }
         }
@@ -79,7 +94,15 @@ impl CoordinatorState {
     pub(super) fn heard(&mut self, follower: FollowerId, reply: FollowerReply) -> Vec<Action> {
         let is_submitter = self.delivery.submitter == Some(follower);
         match reply {
-            FollowerReply::Read(result) if is_submitter => return self.delivered(result.map(|()| None)),
+            FollowerReply::Read(result) if is_submitter => {
+                return match (self.delivery.run.take().filter(|run| !run.is_last), &mut self.job) {
+                    (Some(run), Some(job)) if result.is_ok() => {
+                        self.jobs.drop_outputs(&run.outputs);
+                        job.run_read(&run)
+                    }
+                    _ => self.delivered(result.map(|()| None)),
+                };
+            }
             FollowerReply::Read(_) => {}
             FollowerReply::Cancel if is_submitter => {
                 let has_ended = matches!(self.phase, CoordinatorPhase::Ended(_));
@@ -134,12 +157,31 @@ impl CoordinatorState {
             return vec![Action::Failed(Error::Cancelled)];
         }
         delivery.is_stored = true;
+        if let Some(job) = &mut self.job {
+            delivery.outputs.take_if(|_| job.streams_answer());
+            job.end_answer_stream();
+        }
         self.deliver();
         Vec::new()
     }
 
+    /// Gives the submitter the next part of a streamed answer, once it has read the one before.
+    pub(super) fn deliver_run(&mut self) {
+        let is_ready = self.delivery.run.is_none() && matches!(self.phase, CoordinatorPhase::Running);
+        let Some(submitter) = self.delivery.submitter.filter(|_| is_ready) else { return };
+        let Some(run) = self.job.as_ref().and_then(Job::next_run) else { return };
+        if !std::mem::replace(&mut self.delivery.has_streamed, true) {
+            // No keeper wants so large an answer, and equal jobs need not wait for it.
+            self.jobs.replace_claim(self.record.job, None);
+        }
+        let (AnswerRun { first, outputs, is_last }, encoding) = (run.clone(), self.record.answer_encoding);
+        self.delivery.tell(submitter, CoordinatorNote::Part(AnswerPart { outputs, encoding, first, is_last }));
+        self.delivery.run = Some(run);
+    }
+
     fn deliver(&mut self) {
-        let Some(outputs) = self.delivery.outputs.clone() else { return };
+        let is_streamed = self.job.as_ref().is_some_and(Job::streams_answer);
+        let Some(outputs) = self.delivery.outputs.clone().filter(|_| !is_streamed) else { return };
         let encoding = self.record.answer_encoding;
         if !self.delivery.is_stored {
             let note = CoordinatorNote::Answer { outputs, encoding, runs_programs: self.runs_programs() };
@@ -153,7 +195,10 @@ impl CoordinatorState {
                 |error: &Error| error.class() == ErrorClass::Retry && !matches!(error, Error::OutputLost { .. });
             loop {
                 tries_left -= 1;
-                match jobs.store_answer(job, epoch, &caller, jobs.answer_frames(outputs.clone(), encoding)).await {
+                match jobs
+                    .store_answer(job, epoch, &caller, jobs.answer_frames(AnswerPart::whole(outputs.clone(), encoding)))
+                    .await
+                {
                     Err(error) if tries_left > 0 && may_pass(&error) && !matches!(error, Error::DiskFull { .. }) => {
                         tracing::warn!(%error, %job, "could not store the answer of a job yet");
                         jobs.ports.clock.sleep(STORING_PAUSE).await;

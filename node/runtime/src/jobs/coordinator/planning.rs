@@ -298,6 +298,9 @@ impl CoordinatorState {
         if !self.runs_programs() && !self.record.terms.verifies {
             job.allow_queues();
         }
+        if self.may_stream_answer() {
+            job.allow_answer_stream();
+        }
         if self.has_cached_scans() {
             jobs.recent_scans.recall(&mut job, self.stages.iter().map(|(id, ..)| *id), &executors);
         }
@@ -309,6 +312,14 @@ impl CoordinatorState {
         let tasks = plan.stages.iter().map(|stage| stage.partitions).sum();
         self.happened(JobEvent::Planned { stages: plan.stages.len() as u32, tasks });
         Ok(())
+    }
+
+    /// A program may give other rows when it runs again, and a follower of another release takes only whole answers.
+    fn may_stream_answer(&self) -> bool {
+        let is_for_client = !self.delivery.is_stored && !matches!(self.origin, JobOrigin::Subquery { .. });
+        self.stage_traits.last().is_some_and(|traits| traits.is_streamable)
+            && is_for_client
+            && !(self.runs_programs() || self.record.terms.verifies || self.jobs.has_other_releases())
     }
 
     /// Whether the job's tasks may find their columns decoded.

@@ -1,6 +1,9 @@
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_types::{ErrorClass, JobId, PeerId, Request};
+use shoal_messages::Call;
+use shoal_types::{ErrorClass, InputPin, JobId, OutputId, PeerId, Request};
 
 use crate::jobs::Jobs;
 
@@ -12,6 +15,22 @@ const TRIES: u32 = 8;
 const PAUSE: Duration = Duration::from_millis(500);
 
 impl Jobs {
+    /// Tells the holders of outputs to drop them. One that does not hear it does so when the job ends.
+    pub(super) fn drop_outputs(self: &Arc<Self>, pins: &[InputPin]) {
+        let mut held: BTreeMap<PeerId, Vec<OutputId>> = BTreeMap::new();
+        pins.iter().for_each(|pin| held.entry(pin.holder).or_default().push(pin.output));
+        self.drop_outputs_here(held.remove(&self.me).unwrap_or_default());
+        for (peer, outputs) in held {
+            let (transport, within) = (self.ports.transport.clone(), self.config.timing.call);
+            self.spawn("drop outputs", async move {
+                let call = async { transport.call(peer, Call::DropOutputs { outputs }.encode()?, within).await };
+                if let Err(error) = call.await {
+                    tracing::debug!(%error, peer = %peer.short(), "a peer keeps outputs that were read");
+                }
+            });
+        }
+    }
+
     /// Tells another peer that a job is over. It is repeated, since a call may be lost,
     /// or a link may be down at that moment.
     pub(super) async fn release_at(&self, peer: PeerId, job: JobId) {
@@ -32,8 +51,6 @@ impl Jobs {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use shoal_mocks::{Hurry, Network, ports};
     use shoal_ports::{Clock, Ports};
     use tokio::sync::mpsc;

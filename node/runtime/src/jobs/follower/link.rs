@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use shoal_ports::Flow;
 use shoal_types::{FlowHeader, InputPin, JobEvent, JobId, PeerId, Result, wire};
 
-use crate::jobs::answer::AnswerEncoding;
+use crate::jobs::answer::{AnswerEncoding, AnswerPart};
 use crate::jobs::coordinator::CoordinatorMsg;
 use crate::jobs::record::JobEnding;
 use crate::jobs::{Jobs, messages};
@@ -31,12 +31,14 @@ pub(crate) enum CoordinatorNote {
     /// A later submitter gets the answer.
     Displaced,
     Ended(Arc<JobEnding>),
+    /// The next outputs of a streamed answer. After a failed read they begin at the same partition again.
+    Part(AnswerPart),
 }
 
 /// What a follower tells a coordinator.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum FollowerReply {
-    /// The answer was read to its end, or could not be.
+    /// The answer, or its part, was read to its end, or could not be.
     Read(Result<()>),
     /// The submitter has gone away.
     Cancel,

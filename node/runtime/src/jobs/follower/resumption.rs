@@ -3,7 +3,7 @@
 use xxhash_rust::xxh3::Xxh3Default;
 
 /// A number of frames, and their hash. It guards against accidents, and must be faster than the loopback.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Prefix {
     frames: u64,
     hash: Box<Xxh3Default>,
@@ -16,12 +16,24 @@ pub(super) struct Resumption {
     sent: Prefix,
     /// What was read again so far; `None` once that has reached `sent`.
     again: Option<Prefix>,
+    /// What comes before the present part of a streamed answer.
+    earlier_parts: Prefix,
 }
 
 impl Resumption {
     /// The next frame is the answer's first.
     pub(super) fn rewind(&mut self) {
-        self.again = (self.sent.frames > 0).then(Prefix::default);
+        self.earlier_parts = Prefix::default();
+        self.rewind_part();
+    }
+
+    /// The next frame is the first of the present part.
+    pub(super) fn rewind_part(&mut self) {
+        self.again = (self.sent.frames > self.earlier_parts.frames).then(|| self.earlier_parts.clone());
+    }
+
+    pub(super) fn end_part(&mut self) {
+        self.earlier_parts = self.again.as_ref().unwrap_or(&self.sent).clone();
     }
 
     /// `None` if the answer differs from what the client has.
@@ -60,5 +72,20 @@ mod tests {
         assert_eq!(read(&["a"]), (vec![Some(false)], false));
         assert_eq!(read(&["a", "b", "c"]), (vec![Some(false), Some(false), Some(true)], true));
         assert_eq!(read(&["a", "x", "c"]).0, [Some(false), Some(false), None]);
+    }
+
+    #[test]
+    fn a_part_that_broke_off_may_come_again_in_shorter_ones() {
+        let mut resumption = Resumption::default();
+        let mut read = |frames: &[&str], is_whole| {
+            resumption.rewind_part();
+            let news: Vec<_> = frames.iter().map(|frame| resumption.is_new(frame.as_bytes()).unwrap()).collect();
+            if is_whole {
+                resumption.end_part();
+            }
+            news
+        };
+        assert_eq!([read(&["a"], true), read(&["b", "c"], false)].concat(), [true; 3]);
+        assert_eq!([read(&["b"], true), read(&["c", "d"], true)].concat(), [false, false, true]);
     }
 }

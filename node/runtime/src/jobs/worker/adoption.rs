@@ -42,6 +42,14 @@ impl WorkerState {
         Ok(salvage)
     }
 
+    /// Frees outputs, and offers them to no later coordinator.
+    pub(super) fn drop_outputs(&mut self, outputs: &[OutputId]) {
+        outputs.iter().for_each(|output| self.jobs.ports.compute.drop_output(*output));
+        if let Some(history) = outputs.first().and_then(|first| self.histories.get_mut(&first.task.job)) {
+            history.finished.retain(|(_, output, _)| !outputs.contains(output));
+        }
+    }
+
     /// Refuses an earlier epoch than the latest. A later one deposes the coordinator that waits for tasks here.
     pub(super) fn raise_epoch(&mut self, job: JobId, epoch: u32) -> Result<()> {
         let history = self.histories.entry(job).or_default();
