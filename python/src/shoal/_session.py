@@ -276,6 +276,17 @@ class Session(Backend, PackageStore):
 
         return Executor(self)
 
+    @contextmanager
+    def joblib(self) -> Iterator[None]:
+        """Runs joblib's loops, and so scikit-learn's, on the peers within a ``with`` block of this thread.
+
+        ``n_jobs=-1``, the default there, stands for all slots of the mesh. The peers need joblib too.
+        """
+        from ._joblib import use_backend
+
+        with use_backend(self):
+            yield
+
     def map(
         self,
         function: Callable[[pa.RecordBatch], Any] | type,
@@ -369,6 +380,11 @@ class Session(Backend, PackageStore):
     @abstractmethod
     def status(self) -> Status:
         """The members, and what is wrong."""
+
+    def _count_slots(self) -> int:
+        """How many tasks the live members can run at once."""
+        members = self.status().details["members"]
+        return max(sum(its.get("slots") or 1 for its in members if its["state"] == "alive"), 1)
 
     def _blob_store(self) -> BlobStore:
         with _calls_turn:
