@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
     from ._actors.handle import Actor
+    from ._dask_scheduler import DaskScheduler
     from ._mapped import Mapped
     from ._submit import Calls
 
@@ -286,6 +287,15 @@ class Session(Backend, PackageStore):
 
         with use_backend(self):
             yield
+
+    def dask(self) -> DaskScheduler:
+        """A Dask scheduler whose tasks run on the peers: ``with mesh.dask():`` or ``x.compute(scheduler=mesh.dask())``.
+
+        It serves arrays, frames, bags, ``delayed`` and xarray. The peers need Dask too.
+        """
+        from ._dask_scheduler import DaskScheduler
+
+        return DaskScheduler(self)
 
     def map(
         self,

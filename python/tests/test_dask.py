@@ -1,0 +1,118 @@
+"""Dask's graphs on the peers. Only the slow tests have Dask and xarray installed."""
+
+from __future__ import annotations
+
+import operator
+import os
+import signal
+import sys
+import threading
+import time
+import weakref
+from concurrent.futures import Future
+from pathlib import Path
+from typing import Any
+
+import numpy
+import pandas
+import pytest
+
+import shoal
+
+from .conftest import wait
+from .peer_killer import mesh_that_loses_a_peer
+
+LEFT = pandas.DataFrame({"key": numpy.arange(600) % 50, "x": numpy.arange(600)})
+RIGHT = pandas.DataFrame({"key": numpy.arange(100) % 60, "y": numpy.arange(100)})
+
+
+def check_merge(merged: pandas.DataFrame) -> None:
+    assert sorted(merged.values.tolist()) == sorted(LEFT.merge(RIGHT, on="key").values.tolist())
+
+
+def test_without_dask_the_error_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "dask", None)
+    monkeypatch.delitem(sys.modules, "shoal._dask_scheduler", raising=False)
+    with pytest.raises(shoal.Error, match="pip install dask"):
+        shoal.Folder().dask()
+
+
+@pytest.mark.slow
+def test_a_merge_gives_the_local_result_though_a_peer_dies(tmp_path: Path) -> None:
+    import dask.dataframe as dd
+
+    with mesh_that_loses_a_peer(tmp_path) as (mesh, hold), mesh.dask():
+
+        def held(part: pandas.DataFrame) -> pandas.DataFrame:
+            hold()
+            return part
+
+        merged = dd.from_pandas(LEFT, 6).merge(dd.from_pandas(RIGHT, 3), on="key", broadcast=False)
+        check_merge(merged.map_partitions(held, meta=merged._meta).compute())
+
+
+@pytest.mark.slow
+def test_shuffles_that_were_planned_for_a_disk_go_by_tasks(workers: shoal.Mesh) -> None:
+    import dask.dataframe as dd
+
+    left, scheduler = dd.from_pandas(LEFT, 4), workers.dask()
+    check_merge(left.merge(dd.from_pandas(RIGHT, 3), on="key", broadcast=False).compute(scheduler=scheduler))
+    assert list(left.sort_values("x", ascending=False).compute(scheduler=scheduler).x) == list(range(599, -1, -1))
+    part = left.shuffle("key").partitions[2]
+    assert sorted(part.compute(scheduler=scheduler).x) == sorted(part.compute(scheduler="sync").x)
+
+
+@pytest.mark.slow
+def test_xarray_gives_the_local_result(workers: shoal.Mesh) -> None:
+    import dask
+    import xarray
+
+    days = pandas.date_range("2020-01-01", periods=90)
+    heat = xarray.DataArray(numpy.random.default_rng(0).random((90, 8)), {"time": days}, ["time", "place"])
+
+    def anomaly(values: Any) -> Any:
+        return (values.groupby("time.month") - values.groupby("time.month").mean()).std("time")
+
+    with workers.dask():
+        xarray.testing.assert_allclose(anomaly(heat.chunk(time=30).persist()).compute(), anomaly(heat))
+        assert dask.delayed(os.getpid)().compute() != os.getpid()
+    assert dask.delayed(os.getpid)().compute() == os.getpid()
+
+
+@pytest.mark.slow
+def test_chains_are_fused_and_used_values_are_freed(workers: shoal.Mesh, monkeypatch: pytest.MonkeyPatch) -> None:
+    futures: weakref.WeakSet[Future[Any]] = weakref.WeakSet()
+    alive, submit = [], workers.submit
+
+    def count(*args: Any) -> Future[Any]:
+        futures.add(future := submit(*args))
+        alive.append(len(futures))
+        return future
+
+    monkeypatch.setattr(workers, "submit", count)
+    chain = {"n0": 0, **{f"n{n + 1}": (operator.add, f"n{n}", 1) for n in range(20)}}
+    assert workers.dask()(chain, "n20") == 20 and len(alive) == 1
+    fibonacci = {"n0": 0, "n1": 1, **{f"n{n + 2}": (operator.add, f"n{n}", f"n{n + 1}") for n in range(29)}}
+    assert workers.dask()(fibonacci, [["n30"], "n1"]) == ((832_040,), 1)
+    assert max(alive) < 10
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", [ZeroDivisionError, KeyboardInterrupt])
+def test_an_exception_cancels_what_is_left(workers: shoal.Mesh, kind: type[BaseException]) -> None:
+    import dask
+
+    tasks, scheduler = [dask.delayed(time.sleep)(600)], workers.dask()
+    if kind is ZeroDivisionError:
+        tasks.append(dask.delayed(divmod)(1, 0))
+    else:
+        threading.Timer(1, os.kill, [os.getpid(), signal.SIGINT]).start()
+    with pytest.raises(kind):
+        dask.compute(tasks, scheduler=scheduler)
+    wait("the end of all jobs", lambda: all(job.state != "running" for job in workers.jobs()))
+
+
+@pytest.mark.slow
+def test_a_missing_key_is_named(workers: shoal.Mesh) -> None:
+    with pytest.raises(shoal.Error, match="no task for the key 'b'"):
+        workers.dask()({"a": 1}, "b")
