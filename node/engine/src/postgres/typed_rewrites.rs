@@ -149,7 +149,7 @@ fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
                     _ => {}
                 }
             } else if let Some(time) = call.args.first_mut().filter(|_| to.is_string())
-                && matches!(type_of(time), DataType::Timestamp(..))
+                && Some(type_of(time)).is_some_and(|of| of.is_temporal() && of != DataType::Date32)
             {
                 *time = as_text(std::mem::take(time));
             }

@@ -190,13 +190,13 @@ impl<'a> PlainOperands<'a> {
     /// Beside a day, a constant loses its time, as it does beside a DATE. A row that no sample had may have a time.
     fn comparison(&mut self, expr: &mut Expr) {
         let operands = compared_operands(expr);
-        let mut variables = operands.iter().filter(|operand| constant(operand).is_none());
-        let has_time = |operand: &&mut Expr| constant(operand).and_then(day_of_time).is_some();
-        let days = variables.next().filter(|it| self.column(it).is_some_and(SpelledColumn::is_days));
-        let Some(days) = days.filter(|_| variables.next().is_none() && operands.iter().any(has_time)) else {
-            return self.compare_texts(expr);
-        };
-        let (has_time, mut as_days) = ((**days).clone().like(lit("%:%")), expr.clone());
+        let variables = || operands.iter().filter(|operand| constant(operand).is_none());
+        let is_time = |operand: &&mut Expr| constant(operand).and_then(day_of_time).is_some();
+        let applies =
+            operands.iter().any(is_time) && variables().all(|it| self.column(it).is_some_and(SpelledColumn::is_days));
+        let has_time = variables().filter(|_| applies).map(|days| (**days).clone().like(lit("%:%"))).reduce(Expr::or);
+        let Some(has_time) = has_time else { return self.compare_texts(expr) };
+        let mut as_days = expr.clone();
         for operand in compared_operands(&mut as_days) {
             if let Some(day) = constant(operand).and_then(day_of_time) {
                 *operand = lit(day);
