@@ -15,7 +15,6 @@ use shoal_host::cores;
 
 pub(crate) use self::files::DataOptions;
 use self::mesh_client::MeshClient;
-pub(crate) use self::mesh_client::time_on_mesh;
 pub(crate) use self::queries::{GROUPBY, NamedQuery, WEBLOG, choose_queries};
 use self::report::{Comparison, Report, Row};
 use crate::bench_mesh::{start_mesh, temporary_dir};

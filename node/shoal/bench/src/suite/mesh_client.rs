@@ -44,7 +44,7 @@ impl MeshClient {
 }
 
 /// Returns the seconds until all rows of a query are here, and the rows.
-pub(crate) async fn time_on_mesh(client: &Client, query: NamedQuery) -> Result<(f64, Vec<RecordBatch>), Failure> {
+async fn time_on_mesh(client: &Client, query: NamedQuery) -> Result<(f64, Vec<RecordBatch>), Failure> {
     let started = Instant::now();
     let (batches, ..) = query_on_mesh(client, query.sql).await.map_err(|failure| failure.about(query.name))?;
     Ok((started.elapsed().as_secs_f64(), batches))
