@@ -19,6 +19,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-register", &["shoal-types"]),
     ("shoal-job", &["shoal-types"]),
     ("shoal-stream", &["shoal-types"]),
+    ("shoal-actor", &["shoal-types"]),
     ("shoal-ports", &["shoal-types"]),
     ("shoal-net", &["shoal-types", "shoal-relay", "shoal-ports"]),
     ("shoal-store", &["shoal-types", "shoal-ports"]),
@@ -77,6 +78,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-messages",
             "shoal-job",
             "shoal-stream",
+            "shoal-actor",
             "shoal-cluster",
             "shoal-objects",
             "shoal-table-guard",
@@ -84,7 +86,15 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     (
         "shoal-tasks",
-        &["shoal-types", "shoal-messages", "shoal-ports", "shoal-chunker", "shoal-table-guard", "shoal-runtime"],
+        &[
+            "shoal-types",
+            "shoal-messages",
+            "shoal-actor",
+            "shoal-ports",
+            "shoal-chunker",
+            "shoal-table-guard",
+            "shoal-runtime",
+        ],
     ),
     (
         "shoal-mesh",
@@ -101,6 +111,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         ],
     ),
     ("shoal-features", &[]),
+    ("bank", &["shoal-mesh", "shoal-features"]),
     ("word-count", &["shoal-mesh", "shoal-features"]),
     (
         "shoal-host",
@@ -158,7 +169,10 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-s3", &["shoal-types", "shoal-runtime"]),
     ("shoal-webhdfs", &["shoal-types", "shoal-listener", "shoal-runtime", "shoal-table-guard"]),
     ("shoal-postgres", &["shoal-types", "shoal-arrow", "shoal-sql", "shoal-runtime", "shoal-listener"]),
-    ("shoal-gateway", &["shoal-types", "shoal-listener", "shoal-runtime", "shoal-table-guard"]),
+    (
+        "shoal-gateway",
+        &["shoal-types", "shoal-messages", "shoal-actor", "shoal-listener", "shoal-runtime", "shoal-table-guard"],
+    ),
     (
         "shoal-cli",
         &[

@@ -85,5 +85,5 @@ pub use shrink::{ShrinkStep, Shrunk, Size, shrink};
 pub use simulation::{STACK_BYTES, Simulation};
 pub use swarm::{Found, Swarm, SwarmProgress, SwarmReport, on_own_stack};
 pub use swim::{NetworkConditions, Sent, SwimWorld};
-pub use tasks::{SimulatedMesh, SimulatedRun};
+pub use tasks::{SimulatedCall, SimulatedMesh, SimulatedRun};
 pub use watch::Watch;

@@ -1,5 +1,6 @@
 //! Runs a program's own tasks on a simulated mesh, under deaths and partitions.
 
+mod actors;
 mod client;
 mod compute;
 mod faults;
@@ -9,9 +10,11 @@ mod tests;
 use std::time::Duration;
 
 use bytes::Bytes;
-use shoal_tasks::{Input, Task, TaskRequest, Tasks, Value};
+use shoal_runtime::InjectedMemberBug;
+use shoal_tasks::{Input, Task, TaskRequest, Tasks};
 use shoal_types::{Error, Result};
 
+pub use self::actors::SimulatedCall;
 use crate::executor::{self, Idle};
 use crate::scenario::Scenario;
 use crate::world::World;
@@ -40,6 +43,7 @@ pub struct SimulatedMesh {
     peers: u32,
     faults: u32,
     objects: Vec<(String, Bytes)>,
+    planted: Option<InjectedMemberBug>,
 }
 
 /// The results of a job on a [`SimulatedMesh`], and what it went through.
@@ -59,7 +63,7 @@ pub struct SimulatedRun<T> {
 impl SimulatedMesh {
     /// Five peers that each have these tasks.
     pub fn new(tasks: Tasks, seed: u64) -> Self {
-        Self { tasks, seed, peers: 5, faults: 6, objects: Vec::new() }
+        Self { tasks, seed, peers: 5, faults: 6, objects: Vec::new(), planted: None }
     }
 
     /// Another number of peers: 1 to 200.
@@ -83,25 +87,36 @@ impl SimulatedMesh {
     /// # Errors
     /// That of the job: a function has failed, or has given other values when it ran again.
     pub fn run<T: Task>(&self, task: T, input: impl Input<T>) -> Result<SimulatedRun<T::Item>> {
+        let (request, objects) = (TaskRequest::new(task, input)?, self.objects.clone());
+        self.run_client(|world, faults| client::run_job(world, objects, request, faults))
+    }
+
+    /// Starts a new mesh, and runs it until its client has ended.
+    fn run_client<T: Send + 'static, F: Future<Output = Result<Vec<T>>> + Send + 'static>(
+        &self,
+        client: impl FnOnce(World, faults::FaultSchedule) -> F + Send,
+    ) -> Result<SimulatedRun<T>> {
         if !(1..=PEERS_MAX).contains(&self.peers) || self.faults > FAULTS_MAX {
             let what = format!("a simulated mesh has 1 to {PEERS_MAX} peers, and at most {FAULTS_MAX} faults");
             return Err(Error::invalid(what, ""));
         }
         self.tasks.capabilities()?;
-        let request = TaskRequest::new(task, input)?;
         on_own_stack(|| {
             let _panics = panics::listen();
-            let run = executor::run(async |idle| self.run_on(&idle, request).await);
+            let run = executor::run(async |idle| self.run_on(&idle, client).await);
             run.map_err(|error| Error::bug(format!("no runtime: {error}")))?
         })?
     }
 
-    async fn run_on<T: Value>(&self, idle: &Idle, request: TaskRequest<T>) -> Result<SimulatedRun<T>> {
-        let world = self.start_world()?;
-        let (objects, faults) = (self.objects.clone(), faults::FaultSchedule::new(self.faults));
-        let (done, mut outcome) = futures::channel::oneshot::channel();
-        let (client, schedule) = (world.clone(), faults.clone());
-        tokio::spawn(async move { drop(done.send(client::run_job(client, objects, request, schedule).await)) });
+    async fn run_on<T: Send + 'static, F: Future<Output = Result<Vec<T>>> + Send + 'static>(
+        &self,
+        idle: &Idle,
+        client: impl FnOnce(World, faults::FaultSchedule) -> F,
+    ) -> Result<SimulatedRun<T>> {
+        let (world, faults) = (self.start_world()?, faults::FaultSchedule::new(self.faults));
+        let ((done, mut outcome), client) =
+            (futures::channel::oneshot::channel(), client(world.clone(), faults.clone()));
+        tokio::spawn(async move { drop(done.send(client.await)) });
         let results = loop {
             world.run_until(idle, world.now() + Duration::from_millis(100)).await;
             if let Some((broken, _)) = world.state().broken.first() {
@@ -129,6 +144,7 @@ impl SimulatedMesh {
         scenario.workload.chunk = scenario.workload.chunk_real;
         let world = Simulation::new(scenario, self.seed).world()?;
         world.state().tasks = Some(self.tasks.clone());
+        world.state().planted_member_bug = self.planted;
         world.hosts().into_iter().for_each(|host| world.start(host));
         Ok(world)
     }

@@ -45,6 +45,7 @@
 //!   POST   /v1/run                      a job of programs, then the bytes of their files -> as /v1/sql
 //!   POST   /v1/actors?command=          the input of a process -> its output, as it is written
 //!   GET    /v1/actors                   those that run; DELETE /v1/actors/ID kills one
+//!   GET    /v1/named-actors?prefix=     the durable ones; POST /v1/named-actors/NAME calls one, DELETE removes it
 //! ```
 //!
 //! [`Gateway`] serves a running [`Peer`](shoal_runtime::Peer); [`Client`] is

@@ -15,6 +15,7 @@ mod keys;
 mod limits;
 mod members;
 mod metrics;
+mod named_actors;
 mod objects;
 mod page;
 mod proof;
@@ -142,6 +143,9 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/run", post(run::run))
         .route("/v1/actors", get(actors::list).post(actors::run))
         .route("/v1/actors/{id}", delete(actors::kill))
+        .route("/v1/named-actors", get(named_actors::list))
+        .route("/v1/named-actors/{*name}", post(named_actors::call).delete(named_actors::remove))
+        .route("/v1/actor-code/{bucket}/{id}", put(named_actors::put_code))
         .route("/v1/sql/tables", post(sql::tables).layer(DefaultBodyLimit::max(sql::SQL_BYTES_MAX)))
         .route("/v1/sql/watch", post(streams::watch).layer(DefaultBodyLimit::max(sql::SQL_BYTES_MAX)))
         .route("/v1/streams", get(streams::list))

@@ -129,6 +129,7 @@ async fn start(parts: Parts, remote: RemoteConfig, system: SystemPorts) -> Resul
     peer.use_connector(connector.clone());
     peer.limit_remote_cache(shares.remote_files);
     peer.limit_answer_cache(shares.answers);
+    peer.host_named_actors(None);
     Ok(RunningPeer { peer, addresses: started.first_addresses.clone(), started, connector, programs })
 }
 

@@ -10,7 +10,7 @@ use shoal_chunker::SpoolDir;
 use shoal_net::Secret;
 use shoal_ports::Rng;
 use shoal_runtime::{Peer, ready_layout, remembered_name, remembered_secrets};
-use shoal_tasks::{TaskCompute, TaskComputeConfig, Tasks};
+use shoal_tasks::{ActorClient, TaskCompute, TaskComputeConfig, Tasks};
 use shoal_types::{Error, Layout, PeerInfo, Result, RoleChange, SecretText};
 
 use crate::host::data_dir::DataDir;
@@ -146,7 +146,11 @@ impl MeshBuilder {
             let OpenedPeer { parts, system, compute } =
                 blocking(move || self.open(&opened_dir, own, listen, memory_bytes, given.as_ref())).await?;
             let (spawner, secret) = (system.spawner(), host::secrets_of(&parts.network).current);
+            let (clock, mut random) = (system.clock(), [0; 16]);
+            OsRng::new()?.fill(&mut random);
             let started = StartedPeer::start(parts, system).await?;
+            started.peer.host_named_actors(Some(compute.actor_runner()));
+            let actors = ActorClient::new(Box::new(started.peer.clone()), clock, u128::from_le_bytes(random));
             let joined = joining::wait_until_joined(&started.peer, invite.as_ref(), knows_mesh).await;
             // The secret of a mesh that was not joined is not kept.
             if let Err(error) = joined.and_then(|()| DataDir(&dir).store_secret(&secret)) {
@@ -154,7 +158,7 @@ impl MeshBuilder {
                 return Err(error);
             }
             spawner.spawn("secret file", Box::pin(keep_secrets(started.peer.clone(), dir)));
-            Ok(Mesh::new(started, compute, temporary))
+            Ok(Mesh::new(started, compute, actors, temporary))
         })
     }
 

@@ -15,10 +15,12 @@
 //! - A task has a typed name: a [`Function`], a [`Map`] or a [`MapReduce`]. [`Tasks`] gives names their functions.
 //! - [`Mesh`] is the running peer, started by a [`MeshBuilder`]. It stores objects and submits jobs.
 //! - A [`Job`] is a stream of results, and a [`Submission`] has its options.
+//! - An [`Actor`] keeps its state under a name, whoever dies. A [`NamedActor`] is its handle.
 //!
 //! It is the peer of `shoal up` without the query engine, and can join a mesh of those. `SimulatedMesh` of the crate
 //! `shoal-sim` runs the same tasks under deaths and partitions, from a seed. The manual is `docs/guides/rust/tasks.md`.
 
+mod actors;
 mod builder;
 #[doc(hidden)]
 pub mod host;
@@ -29,8 +31,9 @@ mod threads;
 
 pub use builder::MeshBuilder;
 pub use mesh::{Mesh, PeerSummary};
+pub use shoal_runtime::NamedActorSummary;
 pub use shoal_tasks::{
-    Chunk, Function, Input, Job, Map, MapReduce, ObjectNames, Outcome, Progress, Submission, Task, Tasks, Value,
-    Values, is_cancelled,
+    Actor, ActorContext, Chunk, Function, Input, Job, Map, MapReduce, NamedActor, ObjectNames, Outcome, Progress,
+    StoredState, Submission, Task, Tasks, Value, Values, is_cancelled,
 };
 pub use shoal_types::{Error, ErrorClass, JobId, PeerId, Result};

@@ -1,12 +1,13 @@
 //! A running peer: its jobs, its mesh, and its end.
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::TryStreamExt;
 use shoal_messages::release_of;
 use shoal_runtime::Peer;
-use shoal_tasks::{Function, Input, Job, Progress, Submission, Task, TaskCompute, TaskRequest, Value};
+use shoal_tasks::{ActorClient, Function, Input, Job, Progress, Submission, Task, TaskCompute, TaskRequest, Value};
 use shoal_types::{Error, ErrorClass, JobId, PeerId, Result, RoleChange};
 use tempfile::TempDir;
 use tokio::runtime::Handle;
@@ -26,6 +27,7 @@ const RETRY_PAUSES_MS: [u64; 6] = [100, 400, 1_000, 2_000, 4_000, 8_000];
 pub struct Mesh {
     pub(crate) peer: Peer,
     compute: TaskCompute,
+    pub(crate) actors: Arc<ActorClient>,
     /// With its directory, if that is temporary. `None` once it is stopping.
     running: Option<(StartedPeer, Option<TempDir>)>,
     runtime: Handle,
@@ -49,8 +51,19 @@ impl Mesh {
         MeshBuilder::default()
     }
 
-    pub(crate) fn new(started: StartedPeer, compute: TaskCompute, temporary: Option<TempDir>) -> Self {
-        Self { peer: started.peer.clone(), compute, running: Some((started, temporary)), runtime: Handle::current() }
+    pub(crate) fn new(
+        started: StartedPeer,
+        compute: TaskCompute,
+        actors: Arc<ActorClient>,
+        temporary: Option<TempDir>,
+    ) -> Self {
+        Self {
+            peer: started.peer.clone(),
+            compute,
+            actors,
+            running: Some((started, temporary)),
+            runtime: Handle::current(),
+        }
     }
 
     /// Runs a task over its input, and returns all results. Dropping the future cancels the job.

@@ -13,6 +13,7 @@ mod kept_answers;
 mod kept_results;
 pub(crate) mod lookup;
 mod messages;
+pub(crate) mod named_actors;
 mod outcome;
 pub(crate) mod output;
 pub(crate) mod output_retention;
@@ -144,6 +145,7 @@ pub(crate) struct Jobs {
     result_tally: kept_results::ResultTally,
     program_peers: ProgramPeers,
     user_actors: user_actors::UserActors,
+    named_actors: named_actors::NamedActors,
     pub(crate) remote_cache: remote::RangeCache,
     block_owners: remote::BlockOwners,
     /// Hears of each job that has ended here.
@@ -192,6 +194,7 @@ impl Jobs {
             result_tally: kept_results::ResultTally::default(),
             program_peers: ProgramPeers::default(),
             user_actors: Default::default(),
+            named_actors: named_actors::NamedActors::new(metadata.node.config.info.slots),
             remote_cache: Default::default(),
             block_owners: Default::default(),
             ended: Subscriber::default(),

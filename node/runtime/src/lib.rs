@@ -40,6 +40,9 @@ pub use admin::disaster::{RecoveryCommand, RecoveryReport, RecoveryUpdate};
 pub use admin::doctor::Examination;
 pub use admin::health::{Checkup, CheckupUpdate, MemberCheck};
 pub use jobs::answer::{Answer, Update};
+#[doc(hidden)]
+pub use jobs::named_actors::{ActorAnswer, ActorRequest, ActorRunner, ActorWork, TurnInput, TurnOutput};
+pub use jobs::named_actors::{NamedActorPage, NamedActorSummary};
 pub use jobs::remote::RemoteCacheUsage;
 #[doc(hidden)]
 pub use jobs::session_record::SessionRecord;

@@ -12,6 +12,8 @@ const TASKS: &str = "tasks";
 /// The name of a task's capability, and of the front end of its jobs, begins with this.
 const TASK_PREFIX: &str = "task:";
 
+const ACTOR_PREFIX: &str = "actor:";
+
 /// The hex digits of a hash that name a set of capabilities.
 const DIGEST_DIGITS: usize = 12;
 
@@ -39,6 +41,11 @@ impl Capability {
     /// Runs this version of a Rust task.
     pub fn task(name: &str, version: u32) -> Self {
         Self(format!("{TASK_PREFIX}{name}@{version}"))
+    }
+
+    /// Hosts the actors of a Rust type.
+    pub fn actor(class: &str) -> Self {
+        Self(format!("{ACTOR_PREFIX}{class}"))
     }
 
     /// The Rust task that a job runs; `None` for the engine's jobs.

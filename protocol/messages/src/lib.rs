@@ -8,11 +8,13 @@
 mod call;
 mod capabilities;
 mod orders;
+mod parts;
 mod promise_history;
 
 pub use call::{Call, Reply};
 pub use capabilities::{Capabilities, Capability, release_of};
 pub use orders::{OrdersHeader, TaskOrder};
+pub use parts::{decode_parts, encode_parts, parts_length};
 pub use promise_history::{PromiseHistory, PromiseMark};
 
 /// The first frame of the answer of a Rust task begins with this. That of a query begins as Arrow's IPC does.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use shoal_messages::Capabilities;
 use shoal_ports::{Inbound, Ports, Store};
-use shoal_runtime::{Peer, PeerConfig, StopReason, next_incarnation, remembered_role, remembered_secrets};
+use shoal_runtime::{ActorRunner, Peer, PeerConfig, StopReason, next_incarnation, remembered_role, remembered_secrets};
 use shoal_store::{LocalStore, StoreConfig};
 use shoal_types::{PeerId, PeerInfo, Result, RoleChange, SecretText};
 use tokio::sync::mpsc;
@@ -50,6 +50,7 @@ pub enum Death {
 /// What a peer starts with.
 struct Birth {
     capabilities: Capabilities,
+    actors: Option<Arc<dyn ActorRunner>>,
     config: PeerConfig,
     ports: Ports,
     inbound: mpsc::Receiver<Inbound>,
@@ -79,13 +80,16 @@ impl Host {
 impl World {
     /// Starts the peer of a host, unless it is up.
     pub(crate) fn start(&self, id: HostId) {
-        let Some(Birth { capabilities, config, ports, inbound, incarnation }) = self.birth(id) else {
+        let Some(Birth { capabilities, actors, config, ports, inbound, incarnation }) = self.birth(id) else {
             return;
         };
         let (world, number) = (self.clone(), incarnation.number);
         let starting = incarnation.spawn("start", async move {
             match Peer::start_with(capabilities, config, ports, inbound).await {
-                Ok(peer) => world.started(id, number, peer),
+                Ok(peer) => {
+                    actors.into_iter().for_each(|actors| peer.host_named_actors(Some(actors)));
+                    world.started(id, number, peer);
+                }
                 Err(error) => world.failed_to_start(id, number, &error.to_string()),
             }
         });
@@ -156,7 +160,8 @@ impl World {
             spawner: Arc::new(SpawnerPort::new(self.clone(), incarnation.clone())),
             files: None,
         };
-        let capabilities = self.install_tasks(id, number, &mut ports).unwrap_or_else(Capabilities::stock);
+        let (capabilities, actors) = self.install_tasks(id, number, &mut ports).unzip();
+        let capabilities = capabilities.unwrap_or_else(Capabilities::stock);
         info.version = capabilities.version(&info.version);
         let mut state = self.state();
         let now = state.heap.now();
@@ -182,7 +187,7 @@ impl World {
             since: now,
         });
         state.trace.line(now, Some(id), "starts".into());
-        Some(Birth { capabilities, config, ports, inbound, incarnation })
+        Some(Birth { capabilities, actors, config, ports, inbound, incarnation })
     }
 
     /// Opens the store of a host that is down.

@@ -53,7 +53,7 @@ pub(super) async fn run_job<T: Value>(
 }
 
 /// Asks a random peer; `None` if that dies, or none is up.
-async fn at_any_peer<T, F>(world: &World, random: &mut Random, ask: impl FnOnce(Peer) -> F) -> Option<T>
+pub(super) async fn at_any_peer<T, F>(world: &World, random: &mut Random, ask: impl FnOnce(Peer) -> F) -> Option<T>
 where
     T: Send + 'static,
     F: Future<Output = T> + Send + 'static,

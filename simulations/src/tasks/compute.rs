@@ -7,6 +7,7 @@ use futures::future::{BoxFuture, FutureExt};
 use shoal_chunker::CutLimits;
 use shoal_messages::Capabilities;
 use shoal_ports::{Clock, Ports};
+use shoal_runtime::ActorRunner;
 use shoal_tasks::{TaskCompute, TaskComputeConfig, TaskThreads};
 use shoal_types::Result;
 
@@ -38,13 +39,19 @@ impl TaskThreads for VirtualThreads {
 }
 
 impl World {
-    /// Replaces the engine of a peer that starts, if this world has a user's tasks. Returns its capabilities then.
-    pub(crate) fn install_tasks(&self, host: HostId, incarnation: u64, ports: &mut Ports) -> Option<Capabilities> {
+    /// Replaces the engine of a peer that starts, if this world has a user's tasks. Returns its capabilities then,
+    /// and what runs its actors.
+    pub(crate) fn install_tasks(
+        &self,
+        host: HostId,
+        incarnation: u64,
+        ports: &mut Ports,
+    ) -> Option<(Capabilities, Arc<dyn ActorRunner>)> {
         let tasks = self.state().tasks.clone()?;
         let capabilities = tasks.capabilities().ok()?;
         let random = Mutex::new(self.random(&[700, u64::from(host.0), incarnation]));
         let target_bytes = self.config().chunk_bytes;
-        ports.compute = Arc::new(TaskCompute::new(TaskComputeConfig {
+        let compute = Arc::new(TaskCompute::new(TaskComputeConfig {
             peer: ports.transport.local(),
             tasks,
             threads: Arc::new(VirtualThreads { clock: ports.clock.clone(), random }),
@@ -54,6 +61,7 @@ impl World {
             spill_dir: None,
             small_chunks: Some(CutLimits { target_bytes, min_bytes: target_bytes / 4, ..CutLimits::default() }),
         }));
-        Some(capabilities)
+        ports.compute = compute.clone();
+        Some((capabilities, compute.actor_runner()))
     }
 }

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::time::Duration;
 
-use crate::faults::{Crash, CrashCoordinator, FaultKind, Partition, Strike};
+use crate::faults::{self, Chaos, Crash, CrashCoordinator, FaultKind, Partition, Strike};
 use crate::host::Death;
+use crate::scenario::{Scenario, Span};
 use crate::world::World;
 
 /// The first fault strikes within this time of the submission, and each other within this of the one before.
@@ -46,6 +47,24 @@ impl FaultSchedule {
             world.after(at, "fault counts", move |_| _ = counter.fetch_add(1, Relaxed));
         }
         world.now() + at + LASTS_MAX
+    }
+
+    /// Like [`Self::schedule`], with faults of a few kinds that the seed draws from all: of links, clocks and disks.
+    pub(super) fn schedule_chaos(&self, world: &World) -> Duration {
+        let (chaos, seed) = (Chaos::default(), world.random(&[703]).next_u64());
+        let duration = chaos.every.0 * self.count;
+        let peers = world.hosts().len() as u32;
+        let scenario = Scenario { peers, duration: Span(duration), chaos: Some(chaos), ..Scenario::default() };
+        for strike in faults::plan(&scenario, seed).into_iter().take(self.count as usize) {
+            let counter = match strike.kind {
+                FaultKind::Partition(_) => Some(self.partitions.clone()),
+                FaultKind::Crash(_) | FaultKind::Reclaim(_) | FaultKind::DiskLost(_) => Some(self.deaths.clone()),
+                _ => None,
+            };
+            world.after(strike.at, "fault counts", move |_| _ = counter.map(|it| it.fetch_add(1, Relaxed)));
+            strike.schedule(world);
+        }
+        world.now() + duration
     }
 
     /// The deaths and the partitions so far.

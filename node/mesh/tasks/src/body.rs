@@ -133,16 +133,21 @@ fn map_chunk<T, R: Values<T>, F: Fn(&Chunk) -> R>(
 
 /// Turns the error or the panic of a user's code into the failure of its task.
 pub(crate) fn call_user<T>(name: &str, place: &dyn Display, call: impl FnOnce() -> Result<T, String>) -> Result<T> {
-    let (verb, text) = match catch_unwind(AssertUnwindSafe(call)) {
+    let (verb, text) = match catch_panic(call) {
         Ok(Ok(value)) => return Ok(value),
         Ok(Err(text)) => ("failed", text),
-        Err(panic) => {
-            let text = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
-            ("panicked", text.unwrap_or("a panic without a message").to_owned())
-        }
+        Err(text) => ("panicked", text),
     };
     let text: String = text.chars().take(FAILURE_CHARS_MAX).collect();
     Err(Error::invalid(format!("the task '{name}' {verb} {place}: {text}"), ""))
+}
+
+/// Turns a panic of a user's code into its text.
+pub(crate) fn catch_panic<T>(call: impl FnOnce() -> T) -> Result<T, String> {
+    catch_unwind(AssertUnwindSafe(call)).map_err(|panic| {
+        let text = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
+        text.unwrap_or("a panic without a message").chars().take(FAILURE_CHARS_MAX).collect()
+    })
 }
 
 fn wrong_input(name: &str) -> Error {

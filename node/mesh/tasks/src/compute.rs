@@ -10,11 +10,13 @@ use bytes::Bytes;
 use futures::future::{self, BoxFuture, FutureExt};
 use shoal_chunker::{CutLimits, SpoolDir};
 use shoal_ports::{Clock, Compute, Cut, Cutter, FrameStream, Planning, Spawner, Spool, TaskIo};
+use shoal_runtime::ActorRunner;
 use shoal_types::{
     Error, Format, JobId, JobPlan, OutputId, PeerId, Query, QuerySource, Result, TaskReport, TaskSpec, wire,
 };
 
 use self::outputs::Outputs;
+use crate::actor::ActorTypes;
 use crate::request::RequestHead;
 use crate::run::MemoryBudget;
 use crate::{Tasks, plan};
@@ -54,6 +56,12 @@ impl TaskCompute {
     pub fn new(config: TaskComputeConfig) -> Self {
         let budget = MemoryBudget::new(config.memory_bytes);
         Self(Arc::new(Shared { config, budget, outputs: Outputs::default() }))
+    }
+
+    /// What runs the program's own actors.
+    pub fn actor_runner(&self) -> Arc<dyn ActorRunner> {
+        let TaskComputeConfig { tasks, threads, .. } = &self.0.config;
+        Arc::new(ActorTypes { bodies: tasks.actors.clone(), threads: threads.clone() })
     }
 
     /// The bytes that have found no room in memory since the peer started.

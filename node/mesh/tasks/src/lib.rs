@@ -9,6 +9,7 @@
 //!
 //! This crate is internal to Shoal and may change in any release: programs use its items through `shoal-mesh`.
 
+mod actor;
 mod body;
 mod cancellation;
 mod chunk;
@@ -26,6 +27,7 @@ mod run;
 mod submission;
 mod task;
 
+pub use actor::{Actor, ActorClient, ActorContext, ActorRoute, NamedActor, StoredState};
 pub use cancellation::is_cancelled;
 pub use chunk::Chunk;
 pub use compute::{TaskCompute, TaskComputeConfig, TaskThreads};

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use shoal_messages::{Capabilities, Capability};
 use shoal_types::{Error, Result};
 
+use crate::actor::ActorBody;
 use crate::body::{CallBody, MapBody, MapReduceBody, TaskBody};
 use crate::task::TaskIdentity;
-use crate::{Chunk, Function, Map, MapReduce, Outcome, Task, Value, Values};
+use crate::{Actor, Chunk, Function, Map, MapReduce, Outcome, Task, Value, Values};
 
 /// The longest name of a task, in bytes.
 const NAME_BYTES_MAX: usize = 128;
@@ -22,7 +23,10 @@ const TASKS_MAX: usize = 1_000;
 /// A function must give the same result for the same input, since lost work runs again and slow work runs twice. It
 /// may block: it has a thread of its own. A panic or an `Err` fails its job, and never the peer.
 #[derive(Clone, Default)]
-pub struct Tasks(Vec<(TaskIdentity, Arc<dyn TaskBody>)>);
+pub struct Tasks {
+    tasks: Vec<(TaskIdentity, Arc<dyn TaskBody>)>,
+    pub(crate) actors: Vec<ActorBody>,
+}
 
 impl Tasks {
     pub fn new() -> Self {
@@ -71,8 +75,15 @@ impl Tasks {
         self.with(task, MapReduceBody { map, reduce, types: PhantomData })
     }
 
+    /// Lets this peer host the actors of a type.
+    #[must_use]
+    pub fn actor<A: Actor>(mut self) -> Self {
+        self.actors.push(ActorBody::of::<A>());
+        self
+    }
+
     fn with(mut self, task: impl Task, body: impl TaskBody + 'static) -> Self {
-        self.0.push((task.identity(), Arc::new(body)));
+        self.tasks.push((task.identity(), Arc::new(body)));
         self
     }
 
@@ -82,11 +93,11 @@ impl Tasks {
     /// [`Error::Invalid`] for too many tasks, an impossible name, or two tasks with one name and version.
     #[doc(hidden)]
     pub fn capabilities(&self) -> Result<Capabilities> {
-        if self.0.len() > TASKS_MAX {
+        if self.tasks.len() + self.actors.len() > TASKS_MAX {
             return Err(Error::invalid(format!("a program has at most {TASKS_MAX} tasks"), "join some of them"));
         }
-        let capabilities: Vec<Capability> = self.0.iter().map(|(task, _)| task.capability()).collect();
-        for (at, (TaskIdentity { name, .. }, _)) in self.0.iter().enumerate() {
+        let capabilities: Vec<Capability> = self.tasks.iter().map(|(task, _)| task.capability()).collect();
+        for (at, (TaskIdentity { name, .. }, _)) in self.tasks.iter().enumerate() {
             if name.is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(char::is_control) {
                 let hint = format!("a name has 1 to {NAME_BYTES_MAX} bytes of printable characters");
                 return Err(Error::invalid(format!("{name:?} cannot be the name of a task"), hint));
@@ -96,12 +107,19 @@ impl Tasks {
                 return Err(Error::invalid(what, "give one of them another name or version"));
             }
         }
-        Ok(capabilities.into_iter().chain([Capability::tasks()]).collect())
+        for (at, ActorBody { class, .. }) in self.actors.iter().enumerate() {
+            if !(1..=NAME_BYTES_MAX).contains(&class.len()) || self.actors[..at].iter().any(|it| it.class == *class) {
+                let hint = format!("give each type a CLASS of its own, with 1 to {NAME_BYTES_MAX} bytes");
+                return Err(Error::invalid(format!("{class:?} cannot be the class of this actor"), hint));
+            }
+        }
+        let actors = self.actors.iter().map(|body| Capability::actor(body.class));
+        Ok(capabilities.into_iter().chain(actors).chain([Capability::tasks()]).collect())
     }
 
     /// The function of a task, if it has the same types here.
     pub(crate) fn body_of(&self, wanted: &TaskIdentity) -> Result<Arc<dyn TaskBody>> {
-        let found = self.0.iter().find(|(task, _)| task.name == wanted.name && task.version == wanted.version);
+        let found = self.tasks.iter().find(|(task, _)| task.name == wanted.name && task.version == wanted.version);
         match found {
             Some((task, body)) if task == wanted => Ok(body.clone()),
             Some((task, _)) => Err(Error::invalid(
@@ -120,6 +138,6 @@ impl Tasks {
 
 impl fmt::Debug for Tasks {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_list().entries(self.0.iter().map(|(task, _)| (&task.name, task.version))).finish()
+        f.debug_list().entries(self.tasks.iter().map(|(task, _)| (&task.name, task.version))).finish()
     }
 }

@@ -1,5 +1,6 @@
 //! Peers of `shoal-mesh` on real sockets and disks, one module per promise.
 
+mod actors;
 mod capabilities;
 mod deaths;
 mod failures;

@@ -81,7 +81,7 @@ type Piece = Result<Option<Bytes>>;
 
 impl Jobs {
     /// Ends when the peer at the other end of a flow is lost, or this one stops.
-    async fn until_parted(self: Arc<Self>, peer: PeerId) -> Error {
+    pub(super) async fn until_parted(self: Arc<Self>, peer: PeerId) -> Error {
         loop {
             self.ports.clock.sleep(HEARTBEAT_INTERVAL).await;
             if self.is_stopping() {

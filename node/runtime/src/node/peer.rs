@@ -10,6 +10,7 @@ mod garbage;
 pub(crate) mod jobs;
 mod keys;
 mod limits;
+mod named_actors;
 mod objects;
 mod readiness;
 mod remote;

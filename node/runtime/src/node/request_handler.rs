@@ -182,6 +182,9 @@ impl Services {
             self.await_links_as_guest().await;
             return self.jobs.serve_orders(from, OrdersHeader::decode(header)?, flow).boxed().await;
         }
+        if header == crate::jobs::named_actors::FLOW_HEADER {
+            return self.jobs.serve_named_actor(flow).boxed().await;
+        }
         let header = match wire::decode::<FlowHeader>(header) {
             Ok(header) => header,
             Err(error) => {

@@ -140,6 +140,8 @@ pub enum InjectedMemberBug {
     IgnoresWitnesses,
     /// A peer takes another's word for a death.
     BelievesDeaths,
+    /// The host of an actor writes its state whatever another host has written meanwhile.
+    OverwritesActors,
 }
 
 impl fmt::Display for InjectedBug {
@@ -168,7 +170,7 @@ impl Node {
         self.config.planted == Some(bug)
     }
 
-    pub(crate) fn has_member_bug(&self, _bug: InjectedMemberBug) -> bool {
+    pub fn has_member_bug(&self, _bug: InjectedMemberBug) -> bool {
         #[cfg(feature = "planted")]
         return self.config.planted_member_bug == Some(_bug);
         #[cfg(not(feature = "planted"))]

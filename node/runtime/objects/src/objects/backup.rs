@@ -33,6 +33,9 @@ const RECORD_BYTES_MAX: usize = RegisterOp::VALUE_BYTES_MAX + (4 << 10);
 /// The folders of the mesh's own bucket that hold settings, and reminders of dropped tables.
 const SETTINGS: [&str; 4] = ["buckets/", "cors/", "limits/", "trash/"];
 
+/// Its folders that hold named actors, their code and their markers.
+const ACTORS: [&str; 3] = ["actors/", "actor-code/", "actor-markers/"];
+
 /// The objects of the mesh's own bucket that hold secrets.
 const SECRETS: [&str; 2] = ["credentials/all", "keys/all"];
 
@@ -86,6 +89,7 @@ impl RecordClass {
         }
         match SECRETS.contains(&name.key()) {
             true => Some(Self::Secret),
+            false if ACTORS.iter().any(|folder| name.key().starts_with(folder)) => Some(Self::Data),
             false => SETTINGS.iter().any(|folder| name.key().starts_with(folder)).then_some(Self::Setting),
         }
     }

@@ -100,6 +100,18 @@ impl Objects {
         }
     }
 
+    /// Stores a record that is replaced often. Up to so many bytes lie in its register, and leave no chunk behind.
+    pub(super) async fn take_in_inline(
+        self: &Arc<Self>,
+        name: &ObjectName,
+        content: Bytes,
+        inline_bytes_max: usize,
+    ) -> Result<(PutOutcome, Lease)> {
+        let options = IngestOptions::of(Format::Bytes.into(), None);
+        let intake = IngestOptions { inline_bytes_max, is_charged: false, ..options };
+        self.take_in_as(name, intake, stream::iter([Ok(content)]).boxed()).await
+    }
+
     /// Stores the bytes that are to have this name, and does not write the name.
     pub(super) async fn take_in(
         self: &Arc<Self>,

@@ -21,6 +21,10 @@ use crate::objects::Objects;
 /// The folder of stored answers, in the mesh's own bucket. One whose name ends in `@BUCKET` counts for that bucket.
 pub const ANSWERS: &str = "answers/";
 
+/// The folders of named actors and of their code, in the same bucket. Their folders `BUCKET/` count for that bucket.
+pub const ACTORS: &str = "actors/";
+pub const ACTOR_CODE: &str = "actor-code/";
+
 /// The bucket of the keys' scratch folders. What lies in its folder `BUCKET/` counts for that bucket.
 pub const SCRATCH_BUCKET: &str = "_shoal-scratch";
 
@@ -159,7 +163,8 @@ impl Objects {
             // In the order in which bytes move, so that none is missed.
             let mut bytes = self.bytes_of_uploads(bucket).await?;
             let (root, answers) = (format!("{bucket}/"), format!("{}/{ANSWERS}", BucketName::SYSTEM));
-            for prefix in [&root, &answers, &format!("{SCRATCH_BUCKET}/{root}")] {
+            let [actors, code] = [ACTORS, ACTOR_CODE].map(|folder| format!("{}/{folder}{root}", BucketName::SYSTEM));
+            for prefix in [&root, &answers, &format!("{SCRATCH_BUCKET}/{root}"), &actors, &code] {
                 let (mut after, mut more) = (None::<String>, true);
                 while more {
                     let (objects, has_more) = self.metadata.list_stored(prefix, after.as_deref(), PAGE).await?;
@@ -307,6 +312,9 @@ fn payer_of(name: &ObjectName) -> Option<BucketName> {
     }
     if name.bucket() != BucketName::SYSTEM {
         return Some(name.bucket_name());
+    }
+    if let Some(rest) = name.key().strip_prefix(ACTORS).or(name.key().strip_prefix(ACTOR_CODE)) {
+        return rest.split('/').next()?.parse().ok();
     }
     name.key().strip_prefix(ANSWERS)?.rsplit_once('@')?.1.parse().ok()
 }

@@ -51,6 +51,17 @@ impl Objects {
         Ok(self.unpublished(stored.manifest, lease))
     }
 
+    /// Like [`Objects::store_unnamed_record`], for one that is replaced often, and lies in its register if it fits.
+    pub async fn store_unnamed_inline(
+        self: &Arc<Self>,
+        name: &ObjectName,
+        content: Bytes,
+        inline_bytes_max: usize,
+    ) -> Result<UnpublishedObject> {
+        let (stored, lease) = self.take_in_inline(name, content, inline_bytes_max).await?;
+        Ok(self.unpublished(stored.manifest, lease))
+    }
+
     fn unpublished(&self, content: Manifest, _lease: Lease) -> UnpublishedObject {
         let chunks = content.chunks.iter().map(|chunk| chunk.id).collect();
         UnpublishedObject { content, _hold: self.gc.holds.hold(chunks), _lease }

@@ -128,7 +128,7 @@ impl Jobs {
         Error::invalid(what, refusals.first().map(|(_, error)| error.hint()).unwrap_or_default())
     }
 
-    pub(super) fn host_name(&self, peer: PeerId) -> String {
+    pub(crate) fn host_name(&self, peer: PeerId) -> String {
         if peer == self.me {
             return self.info().name.clone();
         }

@@ -1,0 +1,82 @@
+//! Runs the turns of a program's own actors, each on a thread.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::channel::oneshot;
+use futures::future::{BoxFuture, FutureExt};
+use shoal_actor::{ActorCode, Call, Effects, Input, Outcome};
+use shoal_runtime::{ActorRunner, TurnInput, TurnOutput};
+use shoal_types::{Error, Result};
+
+use super::{Actor, ActorContext, StoredState, bytes_of};
+use crate::TaskThreads;
+use crate::body::catch_panic;
+use crate::encoding::decode;
+
+/// The code of one type of actors.
+#[derive(Clone, Copy)]
+pub(crate) struct ActorBody {
+    pub(crate) class: &'static str,
+    version: u32,
+    run: fn(TurnInput) -> Result<TurnOutput>,
+}
+
+pub(crate) struct ActorTypes {
+    pub(crate) bodies: Vec<ActorBody>,
+    pub(crate) threads: Arc<dyn TaskThreads>,
+}
+
+impl ActorBody {
+    pub(crate) fn of<A: Actor>() -> Self {
+        Self { class: A::CLASS, version: A::VERSION, run: run_turn::<A> }
+    }
+}
+
+impl ActorRunner for ActorTypes {
+    fn version_of(&self, class: &str) -> Option<u32> {
+        self.bodies.iter().find(|body| body.class == class).map(|body| body.version)
+    }
+
+    fn run(&self, turn: TurnInput) -> BoxFuture<'static, Result<TurnOutput>> {
+        let (body, name) = (self.bodies.iter().find(|body| body.class == turn.class.name).copied(), turn.name.clone());
+        let (done, outcome) = oneshot::channel();
+        let run = move || body.map_or_else(|| Err(Error::bug("a turn of an unknown class")), |body| (body.run)(turn));
+        let panicked = move |text| Error::invalid(format!("the actor '{name}' panicked, and is unchanged: {text}"), "");
+        // A turn that was given up has no receiver.
+        let started = self.threads.start(Box::new(move || drop(done.send(catch_panic(run).map_err(panicked)))));
+        async move {
+            started.await?;
+            outcome.await.map_err(|_| Error::Cancelled)??
+        }
+        .boxed()
+    }
+}
+
+fn run_turn<A: Actor>(TurnInput { name, class, state, now_ms, calls }: TurnInput) -> Result<TurnOutput> {
+    let mut actor = match (state, class.code) {
+        (None, _) => A::default(),
+        (Some(bytes), ActorCode::Rust { version }) if version < A::VERSION => {
+            A::upgrade(StoredState { version, bytes: &bytes })?
+        }
+        (Some(bytes), _) => decode(&bytes)?,
+    };
+    let mut outcomes = Vec::new();
+    for Call { id: call_id, input } in calls {
+        let mut context =
+            ActorContext { name: name.clone(), call_id, now_ms, effects: Effects::default(), failure: None };
+        let reply = match input {
+            Input::Construct(_) => Bytes::new(),
+            Input::Message(message) => bytes_of(&actor.handle(decode(&message)?, &mut context))?,
+            Input::Alarm => {
+                actor.alarm(&mut context);
+                Bytes::new()
+            }
+        };
+        context.failure.map_or(Ok(()), Err)?;
+        outcomes.push(Outcome { reply: Ok(reply), failure: None, effects: context.effects });
+    }
+    // A state that cannot be read again must not be stored.
+    let state = bytes_of(&actor)?;
+    decode::<A>(&state).map(|_| TurnOutput { state, outcomes })
+}

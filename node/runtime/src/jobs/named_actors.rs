@@ -1,0 +1,183 @@
+//! Hosts named, durable actors, and finds the host of each. See `docs/design/actors.md`.
+//!
+//! ```text
+//!   caller ─▶ any peer ─▶ first fit peer in rank ─▶ activation ─▶ turn: the user's code
+//!              (routing)                               │  ▲        then one compare-and-set, then the replies
+//!                                              letters ▼  └─ waker, by markers
+//! ```
+
+mod activation;
+mod listing;
+mod outbox;
+mod program;
+mod records;
+mod routing;
+mod running;
+mod turns;
+mod waker;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::channel::mpsc::UnboundedSender;
+use serde::{Deserialize, Serialize};
+use shoal_actor::{ActorClass, ActorCode, Batch, Call, Creation, Delivery, Outcome, Replies};
+use shoal_messages::Capability;
+use shoal_ports::BoxFuture;
+use shoal_types::{Caller, Error, Manifest, ObjectName, PeerId, Result};
+use tokio::sync::Semaphore;
+
+pub use self::listing::{NamedActorPage, NamedActorSummary};
+
+/// Opens a flow with one [`ActorRequest`] and its answer. Only peers of one release host actors for each other.
+pub(crate) const FLOW_HEADER: &[u8] = b"A";
+
+/// The bytes of all requests that wait at one peer.
+const WAITING_BYTES_MAX: usize = 128 << 20;
+
+/// The most turns that run the user's code at once, slow ones too.
+const RUNNING_TURNS_MAX: usize = 32;
+
+/// Runs the turns of actors whose code is part of this program.
+pub trait ActorRunner: Send + Sync {
+    /// The version that this program has of a class.
+    fn version_of(&self, class: &str) -> Option<u32>;
+
+    /// A failure leaves the actor as it was.
+    fn run(&self, turn: TurnInput) -> BoxFuture<'static, Result<TurnOutput>>;
+}
+
+#[derive(Debug, Clone)]
+pub struct TurnInput {
+    pub name: ObjectName,
+    pub class: ActorClass,
+    /// `None` before the constructor.
+    pub state: Option<Bytes>,
+    pub now_ms: u64,
+    pub calls: Vec<Call>,
+}
+
+#[derive(Debug, Clone)]
+pub struct TurnOutput {
+    pub state: Bytes,
+    pub outcomes: Vec<Outcome>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ActorRequest {
+    pub name: ObjectName,
+    /// The name of the class that the actor must have, and whether that is a Rust type.
+    pub class: String,
+    pub is_rust: bool,
+    pub creation: Option<Creation>,
+    pub work: ActorWork,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum ActorWork {
+    Calls(Batch),
+    Letters(Delivery),
+    /// The actor gets the class of the creation, and keeps its state.
+    ReplaceCode,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ActorAnswer {
+    /// `None` if its constructor has failed. The one reply is then the constructor's.
+    pub version: Option<u64>,
+    /// That of its program, if the request has a creation.
+    pub digest: Option<String>,
+    pub replies: Replies,
+}
+
+/// Why a host does not answer a request.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+enum Refusal {
+    /// No host ever would.
+    Rejected(Error),
+    /// It cannot run the actor's code, and has changed nothing.
+    Unfit(Error),
+    /// It has no room now, and has changed nothing.
+    Busy(Error),
+    /// It has failed, perhaps after the write.
+    Failed(Error),
+}
+
+type HostAnswer = Result<ActorAnswer, Refusal>;
+
+pub(crate) struct NamedActors {
+    /// Set once the peer's host has started: with the program's own actors, if it has any.
+    runner: OnceLock<Option<Arc<dyn ActorRunner>>>,
+    awake: Mutex<BTreeMap<ObjectName, UnboundedSender<activation::Mail>>>,
+    waiting_bytes: Arc<Semaphore>,
+    /// The bytes of the heads that awake actors hold, and of those that have become garbage since a collection.
+    cached_bytes: AtomicUsize,
+    garbage_bytes: AtomicUsize,
+    /// A turn holds one of the first until it has proved slow, and one of the second until it ends.
+    quick_turns: Semaphore,
+    running_turns: Semaphore,
+    code_files: Mutex<BTreeMap<ObjectName, Manifest>>,
+    /// Until when a peer comes last for the actors of a class.
+    unfit: Mutex<BTreeMap<(PeerId, String), Duration>>,
+}
+
+impl NamedActors {
+    pub(super) fn new(slots: u32) -> Self {
+        Self {
+            runner: OnceLock::new(),
+            awake: Mutex::default(),
+            waiting_bytes: Arc::new(Semaphore::new(WAITING_BYTES_MAX)),
+            cached_bytes: AtomicUsize::new(0),
+            garbage_bytes: AtomicUsize::new(0),
+            quick_turns: Semaphore::new(slots.max(1) as usize),
+            running_turns: Semaphore::new(RUNNING_TURNS_MAX.max(slots as usize)),
+            code_files: Mutex::default(),
+            unfit: Mutex::default(),
+        }
+    }
+}
+
+impl ActorRequest {
+    /// A request to an actor of this class, which is not made if it does not exist.
+    pub fn new(name: ObjectName, class: &ActorClass, work: ActorWork) -> Self {
+        let is_rust = matches!(class.code, ActorCode::Rust { .. });
+        Self { name, class: class.name.clone(), is_rust, creation: None, work }
+    }
+
+    fn capability(&self) -> Capability {
+        if self.is_rust { Capability::actor(&self.class) } else { Capability::engine() }
+    }
+
+    /// About what it takes of a peer's memory.
+    pub(crate) fn bytes(&self) -> usize {
+        let messages: usize = match &self.work {
+            ActorWork::Calls(batch) => batch.messages.iter().map(|it| it.len() + 128).sum(),
+            ActorWork::Letters(delivery) => delivery.messages.iter().map(|(_, it)| it.len() + 128).sum(),
+            ActorWork::ReplaceCode => 0,
+        };
+        1024 + messages + self.creation.as_ref().map_or(0, |creation| creation.arguments.len())
+    }
+
+    fn mark_resent(&mut self) {
+        if let ActorWork::Calls(batch) = &mut self.work {
+            batch.is_resent = true;
+        }
+    }
+}
+
+impl Refusal {
+    fn into_error(self) -> Error {
+        let (Self::Rejected(error) | Self::Unfit(error) | Self::Busy(error) | Self::Failed(error)) = self;
+        error
+    }
+}
+
+fn no_actor(name: &ObjectName) -> Error {
+    Error::not_found(format!("there is no actor '{name}'"), "list them with: shoal actor ls")
+}
+
+/// A request with the caller whose rights were checked for it.
+type Asked = (ActorRequest, Caller);

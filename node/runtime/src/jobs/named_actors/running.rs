@@ -1,0 +1,149 @@
+//! Runs the user's code for a turn, and finds the call that is to blame if that fails.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::{Either, select};
+use shoal_actor::{ActorClass, ActorCode, Budget, Call, Head, Outcome, Turn};
+use shoal_types::{Error, ErrorClass, Fitness, Result};
+
+use super::activation::Activation;
+use super::turns::Interruption;
+use super::{Refusal, TurnInput, TurnOutput};
+
+/// A turn that takes longer lets another begin beside it.
+const QUICK: Duration = Duration::from_secs(2);
+
+/// How long a turn of a Rust actor may take.
+const RUST_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// How long code may take to start and read a state, whatever its timeout.
+const LOADING_TIMEOUT: Duration = Duration::from_secs(300);
+
+const PREPARING_RETRY_MS: u64 = 500;
+
+impl Activation {
+    /// Returns the class as this peer runs it: a Rust type may have a later version here.
+    pub(super) async fn fit_class(&mut self, class: &ActorClass) -> Result<ActorClass, Interruption> {
+        let program = match &class.code {
+            ActorCode::Program(_) if self.fit_for.as_ref() == Some(class) => return Ok(class.clone()),
+            ActorCode::Program(program) => program,
+            ActorCode::Rust { version: stored } => {
+                let runner = self.jobs.named_actors.runner.get().and_then(Option::as_ref);
+                let version = runner.and_then(|runner| runner.version_of(&class.name)).filter(|own| own >= stored);
+                self.fit_for = version.map(|version| ActorClass { code: ActorCode::Rust { version }, ..class.clone() });
+                let what = format!("it lacks version {stored} of the class '{}'", class.name);
+                return Ok(self.fit_for.clone().ok_or(Refusal::Unfit(Error::invalid(what, "upgrade its program")))?);
+            }
+        };
+        self.fit_for = None;
+        let refusal = match self.jobs.fitness_here(program.needs.clone()).await {
+            Fitness::Ready { processes: Some(0) } => Refusal::Unfit(crate::jobs::user_actors::held_by_actors()),
+            Fitness::Ready { .. } => match self.jobs.actor_code(self.name.bucket(), &program.file).await {
+                Ok(_) => return Ok(self.fit_for.insert(class.clone()).clone()),
+                Err(error) if error.class() == ErrorClass::User => Refusal::Rejected(error),
+                Err(error) => Refusal::Failed(error),
+            },
+            Fitness::Unfit(error) => Refusal::Unfit(error),
+            _ => Refusal::Busy(Error::Busy { peer: self.jobs.me, retry_after_ms: PREPARING_RETRY_MS }),
+        };
+        Err(refusal.into())
+    }
+
+    /// Returns the state of a Rust actor as this program's later version writes it.
+    pub(super) async fn upgrade(&self, head: &Head) -> Result<Bytes, Refusal> {
+        Ok(self.load(&head.class, Some(head.state.clone())).await?.state)
+    }
+
+    /// Runs all calls together. If that fails, it runs them one by one, and one that fails again changes nothing.
+    pub(super) async fn run_code(
+        &self,
+        turn: &Turn,
+        class: &ActorClass,
+        mut state: Option<Bytes>,
+    ) -> Result<TurnOutput, Refusal> {
+        let mut budget = turn.budget();
+        if !turn.calls().is_empty()
+            && let Ok((output, _)) = self.run_within(budget, class, state.clone(), turn.calls()).await?
+        {
+            return Ok(output);
+        }
+        let (loaded, mut outcomes) = (self.load(class, state.clone()).await?, Vec::new());
+        for (at, call) in turn.calls().iter().enumerate() {
+            match self.run_within(budget, class, state.clone(), std::slice::from_ref(call)).await? {
+                Ok((output, rest)) => {
+                    (state, budget) = (Some(output.state), rest);
+                    outcomes.extend(output.outcomes);
+                }
+                Err(error) => {
+                    outcomes.push(Outcome::failed(error));
+                    // The start of a new process is not the next call's time.
+                    if at + 1 < turn.calls().len() {
+                        self.load(class, state.clone()).await?;
+                    }
+                }
+            }
+        }
+        Ok(TurnOutput { state: state.filter(|_| !outcomes.is_empty()).unwrap_or(loaded.state), outcomes })
+    }
+
+    /// Has the code read a state and write it again. If it cannot, no call is to blame.
+    async fn load(&self, class: &ActorClass, state: Option<Bytes>) -> Result<TurnOutput, Refusal> {
+        self.run_once(class, state, &[], LOADING_TIMEOUT).await?.map_err(Refusal::Unfit)
+    }
+
+    async fn run_within(
+        &self,
+        budget: Budget,
+        class: &ActorClass,
+        state: Option<Bytes>,
+        calls: &[Call],
+    ) -> Result<Result<(TurnOutput, Budget)>, Refusal> {
+        let timeout = match &class.code {
+            ActorCode::Program(program) => Duration::from_millis(program.timeout_ms),
+            ActorCode::Rust { .. } => RUST_TIMEOUT,
+        };
+        Ok(self.run_once(class, state, calls, timeout).await?.and_then(|output| {
+            let rest = budget.after(&self.name, &output.state, &output.outcomes)?;
+            Ok((output, rest))
+        }))
+    }
+
+    /// The inner error is the code's own.
+    async fn run_once(
+        &self,
+        class: &ActorClass,
+        state: Option<Bytes>,
+        calls: &[Call],
+        timeout: Duration,
+    ) -> Result<Result<TurnOutput>, Refusal> {
+        let (jobs, actors) = (&self.jobs, &self.jobs.named_actors);
+        let (quick, _running) = (actors.quick_turns.acquire().await, actors.running_turns.acquire().await);
+        let (name, now_ms) = (self.name.clone(), jobs.ports.clock.wall_ms());
+        let input = TurnInput { name, class: class.clone(), state, now_ms, calls: calls.to_vec() };
+        let run = pin!(async {
+            match (&class.code, actors.runner.get().and_then(Option::as_ref)) {
+                (ActorCode::Program(program), _) => jobs.run_actor_program(program, input).await,
+                (ActorCode::Rust { .. }, Some(runner)) => runner.run(input).await,
+                (ActorCode::Rust { .. }, None) => Err(jobs.not_ready("it has no actors of its own")),
+            }
+        });
+        let overdue = pin!(async {
+            jobs.ports.clock.sleep(QUICK.min(timeout)).await;
+            drop(quick);
+            jobs.ports.clock.sleep(timeout.saturating_sub(QUICK)).await;
+        });
+        match select(run, overdue).await {
+            Either::Left((Ok(output), _)) if output.outcomes.len() != calls.len() => {
+                Ok(Err(Error::invalid("the code of the actor has not answered each call", "")))
+            }
+            Either::Left((Err(error), _)) if error.class() == ErrorClass::Retry => Err(Refusal::Busy(error)),
+            Either::Left((output, _)) => Ok(output),
+            Either::Right(_) => Ok(Err(Error::invalid(
+                format!("a call of '{}' has not ended within {timeout:?}, and has changed nothing", self.name),
+                "do less in one call; in Python, give named_actor a timeout with replace_code=True",
+            ))),
+        }
+    }
+}

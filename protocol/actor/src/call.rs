@@ -1,0 +1,103 @@
+//! What comes to an actor, and what its code gives back.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use shoal_types::{Error, ObjectName, Result};
+
+use crate::ActorClass;
+
+/// A client that has one batch at a time under way to each actor.
+pub type CallerId = [u8; 16];
+
+/// An actor that sends letters. One that is removed and made again has another number.
+pub type SenderId = (ObjectName, u64);
+
+pub type Replies = Vec<Result<Bytes>>;
+
+/// Calls of one client, which are made in their order, and all or none. An empty one asks for the actor's version.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Batch {
+    pub caller: CallerId,
+    /// Greater than that of the caller's earlier batches.
+    pub number: u64,
+    /// A version of the actor from before the batch was first sent.
+    pub since: u64,
+    /// Whether another copy may have reached a host, or still may.
+    pub is_resent: bool,
+    pub messages: Vec<Bytes>,
+}
+
+/// The oldest letters in the outbox of one actor for another, by their numbers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Delivery {
+    pub sender: SenderId,
+    pub messages: Vec<(u64, Bytes)>,
+}
+
+/// A call from one actor to another, which has no reply.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Letter {
+    pub to: ObjectName,
+    pub class: ActorClass,
+    /// For the constructor, if the letter makes an actor that does not exist.
+    pub arguments: Option<Bytes>,
+    pub message: Bytes,
+}
+
+/// One call as the user's code gets it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Call {
+    /// The same whenever this call is run.
+    pub id: String,
+    pub input: Input,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Input {
+    Construct(Bytes),
+    Message(Bytes),
+    Alarm,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum AlarmChange {
+    #[default]
+    Keep,
+    Cancel,
+    /// By the wall clock.
+    Set {
+        at_ms: u64,
+    },
+}
+
+/// What a call does beside changing the state. Both are stored together.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Effects {
+    pub letters: Vec<Letter>,
+    pub alarm: AlarmChange,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Outcome {
+    pub reply: Result<Bytes>,
+    /// Why the call has failed, also where the reply tells that in the code's own way.
+    pub failure: Option<String>,
+    pub effects: Effects,
+}
+
+impl Outcome {
+    /// Of a call that has changed nothing.
+    pub fn failed(error: Error) -> Self {
+        Self { failure: Some(error.to_string()), reply: Err(error), effects: Effects::default() }
+    }
+}
+
+impl Letter {
+    pub(crate) fn bytes(&self) -> usize {
+        let code = match &self.class.code {
+            crate::ActorCode::Program(program) => program.command.len() + program.file.len() + program.digest.len(),
+            crate::ActorCode::Rust { .. } => 0,
+        };
+        self.to.as_str().len() + code + self.arguments.as_ref().map_or(0, Bytes::len) + self.message.len()
+    }
+}

@@ -1,0 +1,171 @@
+//! The stored record of an actor.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use shoal_types::{Caller, Error, ObjectName, Result, wire};
+
+use crate::{ActorClass, CallerId, Delivery, Letter, Replies, SenderId};
+
+const FORMAT: u8 = 1;
+
+/// A caller's last replies are kept for so long, and with many callers or bytes for the shorter time.
+const REMEMBERED_MS: u64 = 600_000;
+const REMEMBERED_MS_MIN: u64 = 60_000;
+const CALLERS_FEW: usize = 256;
+const REPLY_BYTES_FEW: usize = 1 << 20;
+
+/// The senders that are remembered without asking whether they still need it.
+const SENDERS_FEW: usize = 64;
+
+/// A delivery has at most so many letters, and ends with the one that passes so many bytes.
+const DELIVERY_LETTERS_MAX: usize = 256;
+const DELIVERY_BYTES_MAX: usize = 1 << 20;
+
+/// The most letters of a failure that are kept.
+const FAILURE_CHARS_MAX: usize = 300;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Head {
+    /// Tells it from earlier actors of its name.
+    pub id: u64,
+    /// Grows with each write. It begins at the time of the creation, so it exceeds those of earlier actors.
+    pub version: u64,
+    pub class: ActorClass,
+    /// The caller that has last changed it. Its letters wait once that key has ended.
+    pub owner: Caller,
+    pub state: Bytes,
+    pub(crate) callers: BTreeMap<CallerId, CallerRecord>,
+    /// The highest version at which a caller was recorded that is forgotten now.
+    pub(crate) forgotten: u64,
+    /// For each sender, the number of its last letter that has come.
+    pub(crate) senders: BTreeMap<SenderId, u64>,
+    pub outbox: VecDeque<QueuedLetter>,
+    pub(crate) last_letter: u64,
+    pub alarm: Option<Alarm>,
+    pub marker: Option<Marker>,
+    /// The last failure of a letter or an alarm, which has no caller to hear of it.
+    pub failure: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CallerRecord {
+    pub(crate) number: u64,
+    pub(crate) replies: Replies,
+    pub(crate) version: u64,
+    pub(crate) at_ms: u64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueuedLetter {
+    pub number: u64,
+    pub letter: Letter,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Alarm {
+    pub at_ms: u64,
+    /// The caller that has set it. It ends with that key.
+    pub owner: Caller,
+}
+
+/// Names the record by which the mesh finds an actor that has work to do by then.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Marker {
+    pub due_ms: u64,
+    pub nonce: u64,
+}
+
+impl Head {
+    /// An actor whose constructor has yet to run.
+    pub fn new(id: u64, class: ActorClass, owner: Caller, now_ms: u64) -> Self {
+        let version = now_ms << 10;
+        Self {
+            id,
+            version,
+            class,
+            owner,
+            state: Bytes::new(),
+            callers: BTreeMap::new(),
+            forgotten: version,
+            senders: BTreeMap::new(),
+            outbox: VecDeque::new(),
+            last_letter: 0,
+            alarm: None,
+            marker: None,
+            failure: None,
+        }
+    }
+
+    pub fn encode(&self) -> Result<Bytes> {
+        wire::encode(&(FORMAT, self))
+    }
+
+    pub fn decode(bytes: &[u8]) -> Result<Self> {
+        match wire::decode_prefix::<u8>(bytes)?.0 {
+            FORMAT => Ok(wire::decode::<(u8, Self)>(bytes)?.1),
+            later => Err(Error::invalid(format!("the actor is stored in the format {later}"), "upgrade this peer")),
+        }
+    }
+
+    /// When it has work that no call brings: at once for letters, or at its alarm.
+    pub fn due_ms(&self, sends_letters: bool) -> Option<u64> {
+        (sends_letters && !self.outbox.is_empty()).then_some(0).or(self.alarm.as_ref().map(|alarm| alarm.at_ms))
+    }
+
+    /// The next letters for an actor that go together, and the first of them.
+    pub fn delivery(&self, from: &ObjectName, to: &ObjectName) -> Option<(Delivery, &Letter)> {
+        let waiting = || self.outbox.iter().filter(|queued| queued.letter.to == *to);
+        let (first, mut bytes) = (&waiting().next()?.letter, 0);
+        let together = waiting().take(DELIVERY_LETTERS_MAX).take_while(|QueuedLetter { letter, .. }| {
+            let has_room = bytes < DELIVERY_BYTES_MAX;
+            bytes += letter.message.len();
+            has_room && (&letter.class, &letter.arguments) == (&first.class, &first.arguments)
+        });
+        let messages = together.map(|queued| (queued.number, queued.letter.message.clone())).collect();
+        Some((Delivery { sender: (from.clone(), self.id), messages }, first))
+    }
+
+    /// The number of its oldest letter that waits for an actor.
+    pub fn first_letter_for(&self, to: &ObjectName) -> Option<u64> {
+        self.outbox.iter().find(|queued| queued.letter.to == *to).map(|queued| queued.number)
+    }
+
+    pub fn knows_sender(&self, sender: &SenderId) -> bool {
+        self.senders.contains_key(sender)
+    }
+
+    /// Up to so many senders that are too many to remember, the longest silent first, each with its last letter.
+    pub fn surplus_senders(&self, count: usize) -> Vec<(SenderId, u64)> {
+        let count = count.min(self.senders.len().saturating_sub(SENDERS_FEW));
+        let mut senders: Vec<_> = self.senders.iter().take(if count == 0 { 0 } else { usize::MAX }).collect();
+        senders.sort_by_key(|(_, number)| **number);
+        senders.into_iter().take(count).map(|(sender, number)| (sender.clone(), *number)).collect()
+    }
+
+    pub(crate) fn reply_bytes(&self) -> usize {
+        self.callers.values().map(CallerRecord::bytes).sum()
+    }
+
+    /// Drops the records of callers that have had time to fetch their replies.
+    pub(crate) fn forget_callers(&mut self, now_ms: u64) {
+        let is_crowded = self.callers.len() > CALLERS_FEW || self.reply_bytes() > REPLY_BYTES_FEW;
+        let (kept_ms, forgotten) = (if is_crowded { REMEMBERED_MS_MIN } else { REMEMBERED_MS }, &mut self.forgotten);
+        self.callers.retain(|_, record| {
+            let is_kept = now_ms < record.at_ms.saturating_add(kept_ms);
+            *forgotten = (*forgotten).max(if is_kept { 0 } else { record.version });
+            is_kept
+        });
+    }
+
+    pub(crate) fn note_failure(&mut self, what: &str, why: &str) {
+        self.failure = Some(format!("{what}: {why}").chars().take(FAILURE_CHARS_MAX).collect());
+    }
+}
+
+impl CallerRecord {
+    fn bytes(&self) -> usize {
+        self.replies.iter().flatten().map(Bytes::len).sum()
+    }
+}

@@ -1,0 +1,101 @@
+use super::*;
+use crate::{ActorCode, Effects, Letter};
+
+const MINUTE_MS: u64 = 60_000;
+
+fn class() -> ActorClass {
+    ActorClass { name: "Log".into(), code: ActorCode::Rust { version: 1 } }
+}
+
+fn name(text: &str) -> ObjectName {
+    ObjectName::new(text).unwrap()
+}
+
+fn batch(head: &Head, caller: u8, number: u64, message: &'static str) -> Batch {
+    Batch { caller: [caller; 16], number, since: head.version, is_resent: false, messages: vec![message.into()] }
+}
+
+/// Runs a turn of an actor that appends each message to its state, and replies with that. Returns whether it writes.
+fn run(head: &mut Head, now_ms: u64, fill: impl FnOnce(&mut Turn)) -> (bool, Vec<Result<Replies, TurnRefusal>>) {
+    let (mut turn, mut state) = (Turn::new(head, now_ms), head.state.to_vec());
+    fill(&mut turn);
+    let call = |call: &Call| {
+        if let Input::Message(message) = &call.input {
+            state.extend_from_slice(message);
+        }
+        Outcome { reply: Ok(state.clone().into()), failure: None, effects: Effects::default() }
+    };
+    let outcomes = turn.calls().iter().map(call).collect();
+    let FinishedTurn { next, replies } = turn.finish(state.into(), outcomes);
+    (next.map(|next| *head = Head::decode(&next.encode().unwrap()).unwrap()).is_some(), replies)
+}
+
+fn send(head: &mut Head, now_ms: u64, batches: &[&Batch]) -> (bool, Vec<Result<Replies, TurnRefusal>>) {
+    run(head, now_ms, |turn| batches.iter().for_each(|batch| turn.add_batch(batch, &Caller::Owner)))
+}
+
+fn reply(text: &'static str) -> Result<Replies, TurnRefusal> {
+    Ok(vec![Ok(text.into())])
+}
+
+#[test]
+fn each_copy_of_a_batch_gets_the_replies_of_the_first() {
+    let mut head = Head::new(1, class(), Caller::Owner, 1);
+    let (first, other) = (batch(&head, 1, 1, "a"), batch(&head, 2, 1, "b"));
+    assert_eq!(send(&mut head, 1, &[&first, &other, &first]), (true, vec![reply("a"), reply("ab"), reply("a")]));
+    assert_eq!(send(&mut head, 2, &[&first]), (false, vec![reply("a")]));
+    let second = batch(&head, 1, 2, "c");
+    assert_eq!(send(&mut head, 3, &[&second, &first]).1, [reply("abc"), Err(TurnRefusal::Forgotten)]);
+}
+
+#[test]
+fn a_copy_that_comes_after_its_caller_is_forgotten_is_refused() {
+    let mut head = Head::new(1, class(), Caller::Owner, 1);
+    let first = batch(&head, 1, 1, "a");
+    send(&mut head, 1, &[&first]);
+    let later = batch(&head, 2, 1, "b");
+    send(&mut head, 11 * MINUTE_MS, &[&later]);
+    let again = batch(&head, 1, 2, "c");
+    assert_eq!(head.callers.len(), 1);
+    assert_eq!(send(&mut head, 0, &[&first, &again]).1, [Err(TurnRefusal::Forgotten), reply("abc")]);
+}
+
+#[test]
+fn a_call_that_changes_nothing_is_recorded_only_if_it_has_a_copy() {
+    let mut head = Head::new(1, class(), Caller::Owner, 1);
+    let read = batch(&head, 1, 1, "");
+    assert!(!send(&mut head, 1, &[&read]).0);
+    assert!(send(&mut head, 1, &[&Batch { is_resent: true, ..read }]).0);
+}
+
+#[test]
+fn letters_leave_in_order_and_count_once() {
+    let (from, to) = (name("b/from"), name("b/to"));
+    let (sender, mut head) = (Head::new(1, class(), Caller::Owner, 1), Head::new(2, class(), Caller::Owner, 1));
+    let letter = |text: &'static str| Letter { to: to.clone(), class: class(), arguments: None, message: text.into() };
+    let mut turn = Turn::new(&sender, 1);
+    turn.construct(Bytes::new());
+    let effects = Effects { letters: vec![letter("a"), letter("b")], ..Effects::default() };
+    let sender = turn.finish(Bytes::new(), vec![Outcome { reply: Ok(Bytes::new()), failure: None, effects }]).next;
+    let mut sender = sender.unwrap();
+    let (both, _) = sender.delivery(&from, &to).unwrap();
+    let one = Delivery { messages: both.messages[..1].to_vec(), ..both.clone() };
+    for delivery in [&one, &both, &one, &both] {
+        run(&mut head, 1, |turn| turn.add_delivery(delivery, &Caller::Owner));
+    }
+    assert_eq!((&head.state[..], sender.due_ms(true)), (&b"ab"[..], Some(0)));
+    run(&mut sender, 1, |turn| turn.delivered(&to, both.messages[1].0, None));
+    assert_eq!(sender.due_ms(true), None);
+}
+
+#[test]
+fn a_call_beyond_a_limit_or_its_bucket_is_refused() {
+    let budget = Turn::new(&Head::new(1, class(), Caller::Owner, 1), 1).budget();
+    let sends = |to: &str, count| {
+        let letter = Letter { to: name(to), class: class(), arguments: None, message: Bytes::new() };
+        let effects = Effects { letters: vec![letter; count], ..Effects::default() };
+        budget.after(&name("b/x"), b"", &[Outcome { reply: Ok(Bytes::new()), failure: None, effects }]).is_ok()
+    };
+    assert_eq!([sends("b/y", LETTERS_MAX), sends("b/y", LETTERS_MAX + 1), sends("c/y", 1)], [true, false, false]);
+    assert!(budget.after(&name("b/x"), &vec![0; STATE_BYTES_MAX + 1], &[]).is_err());
+}
