@@ -14,6 +14,8 @@ from typing import Any
 
 import pytest
 
+from shoal._named_actors.parts import encode_parts
+
 from .secure_mesh import Peer, attempt, send, start_mesh
 
 ROUTER = Path(__file__).parents[2] / "node/gateway/src/routes.rs"
@@ -92,6 +94,10 @@ ROWS = [
     Row("POST /v1/actors", EXEC, "/v1/actors?command=cat", b"x"),
     Row("GET /v1/actors", ANY_KEY),
     Row("DELETE /v1/actors/{id}", ANY_KEY, "/v1/actors/$JOB", status=404),
+    Row("GET /v1/named-actors", READERS, "/v1/named-actors?prefix=b/"),
+    Row("POST /v1/named-actors/{*name}", EXEC, "/v1/named-actors/b/x", encode_parts({"class": "C"}, []), 404),
+    Row("DELETE /v1/named-actors/{*name}", EXEC, "/v1/named-actors/b/x", status=404),
+    Row("PUT /v1/actor-code/{bucket}/{id}", EXEC, "/v1/actor-code/b/1", b"x", 204),
     Row("GET /v1/jobs", ANY_KEY),
     Row("GET /v1/jobs/{id}/result", SUBMITTER, "/v1/jobs/$JOB/result", refusal=404),
     Row("GET /v1/jobs/{id}", SUBMITTER, "/v1/jobs/$JOB", refusal=404),

@@ -29,13 +29,16 @@ from ._connect import connect
 from ._error import Error
 from ._folder import Folder
 from ._job import JobHandle
-from ._listing import Job, Listing, Member, Object, Status
+from ._listing import Job, Listing, Member, Object, Status, StoredActor
 from ._mesh import Mesh
+from ._named_actors.context import ActorContext, this_actor
+from ._named_actors.handle import NamedActor
 from ._params import Params
 from ._streams import Appended, Stream, Tail
 
 __all__ = [
     "Actor",
+    "ActorContext",
     "ActorDied",
     "Answer",
     "Appended",
@@ -46,19 +49,23 @@ __all__ = [
     "Listing",
     "Member",
     "Mesh",
+    "NamedActor",
     "Object",
     "Status",
+    "StoredActor",
     "Stream",
     "Tail",
     "as_completed",
     "connect",
     "sql",
+    "this_actor",
 ]
 
 # Tracebacks and help name them as programs do.
 for _public in (Answer, Appended, Error, Folder, Job, JobHandle, Listing, Member, Mesh, Object, Status, Stream, Tail):
     _public.__module__ = __name__
-Actor.__module__ = ActorDied.__module__ = __name__
+for _public in (Actor, ActorContext, ActorDied, NamedActor, StoredActor):
+    _public.__module__ = __name__
 
 #: The connection of :func:`sql`.
 _here = Folder()

@@ -99,6 +99,28 @@ class Member(_Listed):
 
 
 @dataclass(frozen=True)
+class StoredActor(_Listed):
+    """A named actor, awake or asleep."""
+
+    name: str
+    class_name: str
+    state_bytes: int
+    changed: datetime
+    alarm: datetime | None
+    #: Its calls to other actors that have not arrived yet.
+    unsent: int
+    #: The last failure of an alarm, or of a call between actors.
+    failure: str | None
+
+    _names = ("name", "class", "bytes", "changed", "failure")
+    _right_aligned = (False, False, True, False, False)
+
+    def _cells(self) -> list[str]:
+        changed, failure = f"{self.changed.astimezone():%Y-%m-%d %H:%M:%S}", " ".join((self.failure or "").split())
+        return [self.name, self.class_name, f"{self.state_bytes:,}", changed, failure[:60]]
+
+
+@dataclass(frozen=True)
 class Status:
     """A mesh as one of its peers sees it."""
 
@@ -120,6 +142,13 @@ def object_of(view: Mapping[str, Any]) -> Object:
 def job_of(view: dict[str, Any]) -> Job:
     submitted, seconds = _time(view["submitted_ms"]), view["elapsed_ms"] / 1000
     return Job(view["id"], view["title"], view["state"], submitted, seconds, view.get("rows"), view)
+
+
+def stored_actor_of(view: Mapping[str, Any]) -> StoredActor:
+    changed, alarm = _time(view["changed_ms"]), None if view["alarm_ms"] is None else _time(view["alarm_ms"])
+    return StoredActor(
+        view["name"], view["class"], view["state_bytes"], changed, alarm, view["unsent"], view["failure"]
+    )
 
 
 def status_of(view: dict[str, Any]) -> Status:

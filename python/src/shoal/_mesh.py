@@ -5,12 +5,14 @@ from __future__ import annotations
 import http.client
 import os
 import tempfile
+import threading
 import time
 import uuid
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
-from typing import IO, Any
+from typing import IO, TYPE_CHECKING, Any
+from urllib.parse import quote
 
 import pyarrow as pa
 
@@ -18,13 +20,18 @@ from ._error import Error
 from ._files import existing_file, temporary_name, write_arrow, writer_of
 from ._frames import to_arrow
 from ._http import Gateway, object_path, plain_path
-from ._listing import Job, Listing, Object, Status, job_of, object_of, status_of
+from ._listing import Job, Listing, Object, Status, StoredActor, job_of, object_of, status_of, stored_actor_of
 from ._login import Login
+from ._named_actors.handle import NamedActor
+from ._packages import Packages
 from ._peers import Peers
 from ._python import Python
 from ._session import Session
 from ._state import ConnectionState
 from ._streams import Appended, Stream, Tail, append, stream_of
+
+if TYPE_CHECKING:
+    from ._named_actors.mailbox import PostOffice
 
 #: Where frames are while a query reads them, and large values while calls use them.
 FRAMES_BUCKET = "shoal-frames"
@@ -33,6 +40,7 @@ FRAME_SECONDS_MAX = 24 * 3600
 #: Where wheels and their lock files are.
 PACKAGES_BUCKET = "shoal-packages"
 _PIECE = 1 << 20
+_office_turn = threading.Lock()
 
 
 class Mesh(Session):
@@ -42,6 +50,7 @@ class Mesh(Session):
     """
 
     _is_mesh = True
+    _office: PostOffice | None = None
 
     def __init__(
         self,
@@ -116,6 +125,47 @@ class Mesh(Session):
         """The rows of a source or an append-only view, behind the append ``after``. With ``follow`` they never end."""
         return Tail(self, name, after, follow)
 
+    def named_actor(
+        self,
+        cls: type,
+        name: str,
+        /,
+        *,
+        args: Sequence[Any] = (),
+        kwargs: Mapping[str, Any] | None = None,
+        replace_code: bool = False,
+        timeout: float = 300,
+        packages: Packages | None = None,
+        gpus: float | None = None,
+        memory: int | None = None,
+        labels: Mapping[str, str] | None = None,
+    ) -> NamedActor:
+        """The actor ``BUCKET/KEY``, which outlives its peer and this program: ``named_actor(Cart, "shop/7").add(1)``.
+
+        If there is none, it is built as ``cls(*args, **kwargs)``. The mesh stores the object after each change, before
+        the result leaves, and each call counts once. An actor keeps its code and options, unless ``replace_code``.
+        A call may take ``timeout`` seconds. The other options are those of :meth:`actor`.
+        """
+        from ._named_actors.opening import open_actor
+
+        self._refuse_in_transaction("a named actor")
+        needs: dict[str, Any] = {"packages": packages, "gpus": gpus, "memory": memory, "labels": labels}
+        return open_actor(self, cls, name, args, kwargs, replace_code=replace_code, timeout=timeout, **needs)
+
+    def named_actors(self, prefix: str = "") -> Listing[StoredActor]:
+        """The named actors whose names begin so, awake or asleep."""
+        found: Listing[StoredActor] = Listing()
+        while True:
+            page = self._json("GET", "named-actors", {"prefix": prefix, "after": found[-1].name if found else None})
+            found.extend(map(stored_actor_of, page["actors"]))
+            if not page["more"]:
+                return found
+
+    def remove_actor(self, name: str) -> None:
+        """Deletes a named actor with its state, its alarm, and the calls that it has yet to send."""
+        self._json("DELETE", f"named-actors/{quote(name)}")
+        self._post_office().forget(name)
+
     def streams(self) -> Listing[Stream]:
         """The sources, materialized views and sinks, with their rows and lag."""
         return Listing(stream_of(view) for view in self._json("GET", "streams"))
@@ -132,6 +182,15 @@ class Mesh(Session):
         """The members, and what is wrong."""
         self._peers.put_off_refresh()
         return status_of(self._with_failover(self._peers.status_of))
+
+    def _post_office(self) -> PostOffice:
+        from ._named_actors.mailbox import PostOffice
+
+        with _office_turn:
+            # A fork has none of the threads, and must be another caller.
+            if self._office is None or self._office.process != os.getpid():
+                self._office = PostOffice(self)
+            return self._office
 
     def _refresh_peers(self) -> None:
         self._peers.refresh()

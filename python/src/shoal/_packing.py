@@ -26,6 +26,7 @@ from ._error import Error
 from ._folder import Folder
 from ._generators import reduce_generator
 from ._mesh import Mesh
+from ._named_actors.handle import NamedActor
 from ._own_modules import is_installed, own_imports, own_modules, variables_of
 from ._packed import Packed
 from ._sources import Bundle, ModuleVersion, bundle_of
@@ -160,6 +161,13 @@ def _pack_handed_out(bundle: Bundle, recent: RecentBlobs, sent: Collection[_Vari
 
 
 @contextmanager
+def own_modules_by_value() -> Iterator[None]:
+    """Has any cloudpickle send the functions and classes of the program's own files whole."""
+    with _turn, _own_modules_by_value():
+        yield
+
+
+@contextmanager
 def _own_modules_by_value() -> Iterator[frozenset[str]]:
     """Gives the modules that the program itself has told cloudpickle to send by value."""
     global _registered
@@ -260,6 +268,9 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         if kind is Mesh or kind is Folder:
             hint = "submit from the program, and give one call the future of another as an argument"
             raise _Unsendable(f"a {kind.__name__.lower()} is not there inside of a call", hint)
+        if kind is NamedActor:
+            hint = "call it from the program or from another named actor, and pass the future of that call"
+            raise _Unsendable("a named actor cannot be called from a function, or from an actor without a name", hint)
         if is_disk_store(kind):
             raise _Unsendable(DISK_SHUFFLE, DISK_SHUFFLE_HINT)
         return reduce_generator(value)

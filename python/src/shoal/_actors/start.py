@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, get_origin
 from .._error import Error
 from .._function import Function, pack, pack_arguments
 from .._futures import with_inputs
+from .._named_actors.handle import methods_of
 from .._packed import Packed
 from .._terms import Terms
 from .calls import ActorCall
@@ -21,9 +22,6 @@ from .options import UNSET, check_values, refuse_ambiguous
 
 if TYPE_CHECKING:
     from .._session import Session
-
-#: The special methods that can be called by their names. Python would call others, such as ``__reduce__``, by itself.
-_SPECIAL = ("__call__", "__contains__", "__delitem__", "__getitem__", "__len__", "__next__", "__setitem__")
 
 
 class Caller:
@@ -69,11 +67,5 @@ def start_actor(session: Session, cls: Any, args: Sequence[Any], kwargs: Mapping
     caller = Caller(Mailbox(connect, constructor, arguments, options.get("restarts") or 0))
     # For tracebacks, and for results that name what the constructor took along.
     known = Packed(b"", codes=constructor.packed.codes, named=(*constructor.packed.all_named(), *arguments.all_named()))
-    methods = {name: Function(f"{constructor.name}.{name}", known) for name in _methods_of(cls)}
+    methods = {name: Function(f"{constructor.name}.{name}", known) for name in methods_of(cls)}
     return Actor(caller, {name: partial(caller.call, function, name) for name, function in methods.items()})
-
-
-def _methods_of(cls: type) -> list[str]:
-    attributes = {name: getattr(cls, name, None) for name in dir(cls) if name in _SPECIAL or name[:2] != "__"}
-    # A notebook would call `_repr_html_` and its like to show the handle.
-    return [name for name, its in attributes.items() if callable(its) and not name.startswith(("_repr_", "_ipython_"))]

@@ -1,0 +1,82 @@
+"""What a method of a named actor knows of its call, and what it can do beside changing the object."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Mapping, Sequence
+from concurrent.futures import Future
+from datetime import datetime, timedelta
+from typing import Any, NoReturn
+
+from .._error import Error
+from .handle import Address, NamedActor, address_of
+from .pickling import code_classes, dump, key_of
+
+#: That of the call that runs in this process.
+current: ActorContext | None = None
+
+
+def this_actor() -> ActorContext:
+    """Inside a method of a named actor: its name, its alarm, and the way to other actors."""
+    if current is None:
+        raise Error("this_actor() is for the methods of a named actor", "make one with mesh.named_actor(Class, name)")
+    return current
+
+
+class ActorContext:
+    """One call of a named actor. What it sends or sets is stored together with the state, or not at all."""
+
+    def __init__(self, name: str, call_id: str, cls: type) -> None:
+        #: The actor's own name.
+        self.name = name
+        #: The same whenever this call is run: another system can tell a repeat by it.
+        self.call_id = call_id
+        self._class = cls
+        self._letters: list[tuple[Address, bytes]] = []
+        self._sets_alarm = False
+        self._alarm_ms: int | None = None
+
+    def set_alarm(self, when: float | timedelta | datetime) -> None:
+        """Has the method ``alarm()`` called after so many seconds, or at a time. It replaces an earlier alarm."""
+        if not callable(getattr(self._class, "alarm", None)):
+            raise Error(f"{self._class.__name__} sets an alarm, and has no method alarm(self)", "add that method")
+        if isinstance(when, datetime):
+            at = when.timestamp() if when.utcoffset() is not None else math.nan
+        else:
+            at = time.time() + (when.total_seconds() if isinstance(when, timedelta) else when)
+        if not math.isfinite(at) or at >= 1 << 37:
+            raise Error(f"{when!r} is no time for an alarm", "give seconds, a timedelta, or a datetime with its zone")
+        self._sets_alarm, self._alarm_ms = True, max(math.ceil(at * 1000), 0)
+
+    def cancel_alarm(self) -> None:
+        self._sets_alarm, self._alarm_ms = True, None
+
+    def named_actor(
+        self, cls: type, name: str, /, *, args: Sequence[Any] = (), kwargs: Mapping[str, Any] | None = None
+    ) -> NamedActor:
+        """The handle of an actor in the same bucket. If there is none, its first call makes it with this one's code."""
+        address = address_of(cls, name)
+        if code_classes.get(key_of(cls)) is not cls:
+            what = f"{cls.__name__} is not part of this actor's code"
+            raise Error(what, "name a class of your program in a method, or give the actor a handle as an argument")
+        return NamedActor(address._replace(arguments=dump((tuple(args), dict(kwargs or {})))), send_letter)
+
+
+class _Unanswered(Future[Any]):
+    """Stands for a call from one actor to another."""
+
+    def result(self, timeout: float | None = None) -> NoReturn:
+        what = "a named actor cannot wait for another: its calls leave once its own state is stored"
+        raise Error(what, "have the other one call back, with a handle or a name")
+
+    def exception(self, timeout: float | None = None) -> NoReturn:
+        self.result()
+
+    def add_done_callback(self, fn: Any) -> NoReturn:
+        self.result()
+
+
+def send_letter(address: Address, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Future[Any]:
+    this_actor()._letters.append((address, dump((method, args, kwargs))))
+    return _Unanswered()

@@ -1,0 +1,154 @@
+"""A named actor has one state, which only its answered calls change."""
+
+from __future__ import annotations
+
+import os
+import pickle
+import sys
+import threading
+import time
+import uuid
+from dataclasses import dataclass
+
+import pytest
+
+import shoal
+
+from .conftest import PATIENCE_SECONDS, run_python, wait
+
+
+@dataclass
+class Item:
+    name: str
+
+
+class Cart:
+    def __init__(self, *items):
+        self.items = list(items)
+
+    def add(self, item):
+        self.items.append(item)
+        return len(self.items)
+
+    def read(self):
+        return self.items
+
+    def add_and(self, item, mishap):
+        self.items.append(item)
+        mishap(self)
+
+    def give(self, other, *items):
+        for item in items:
+            other.add(item)
+
+    def give_to_new(self, name, item):
+        shoal.this_actor().named_actor(Cart, name, args=["first"]).add(item)
+
+    def ring_in(self, seconds):
+        shoal.this_actor().set_alarm(seconds)
+
+    def alarm(self):
+        self.items.append("rung")
+
+
+@pytest.fixture
+def name():
+    return f"shop/{uuid.uuid4().hex}/cart"
+
+
+def result(future):
+    return future.result(PATIENCE_SECONDS)
+
+
+def test_calls_keep_their_order_and_other_programs_and_peers_see_them(workers, peers, name):
+    cart = workers.named_actor(Cart, name, args=[Item("tea")])
+    assert [result(its) for its in [cart.add(n) for n in range(300)]] == list(range(2, 302))
+    other = shoal.connect(peers.gateways[1], python=sys.executable).named_actor(Cart, name, args=["not used"])
+    assert result(other.read()) == [Item("tea"), *range(300)]
+    program = f"import pickle; print(pickle.loads({pickle.dumps(cart)!r}).add('milk').result())"
+    assert run_python(program, SHOAL_PEER=peers.gateways[2]).communicate(timeout=PATIENCE_SECONDS) == ("302\n", "")
+
+
+def test_an_exception_keeps_its_changes_and_other_mishaps_change_nothing(workers, name):
+    cart = workers.named_actor(Cart, name, timeout=4)
+    calls = [
+        cart.add_and("raised", lambda _: {}["sugar"]),
+        cart.add_and("crashed", lambda _: os._exit(3)),
+        cart.add("between"),
+        cart.add_and("locked", lambda self: setattr(self, "lock", threading.Lock())),
+        cart.add_and("large", lambda self: setattr(self, "load", bytes(17 << 20))),
+    ]
+    raised, crashed, between, locked, large = (its.exception(PATIENCE_SECONDS) for its in calls)
+    assert isinstance(raised, KeyError) and between is None
+    assert "exit code 3" in str(crashed) and "cannot be pickled" in str(locked) and "16 MiB" in str(large)
+    assert result(cart.read()) == ["raised", "between"]
+
+
+@pytest.mark.slow
+def test_a_call_that_passes_its_timeout_changes_nothing(workers, name):
+    cart = workers.named_actor(Cart, name, timeout=4)
+    with pytest.raises(shoal.Error, match="has not ended within"):
+        result(cart.add_and("stuck", lambda _: time.sleep(600)))
+    assert result(cart.read()) == []
+
+
+def test_actors_call_and_make_each_other_and_never_wait(workers, name):
+    one, other = workers.named_actor(Cart, name), workers.named_actor(Cart, f"{name}-other")
+    for start in range(0, 600, 100):
+        one.give(other, *range(start, start + 100))
+    wait("all letters", lambda: len(result(other.read())) >= 600)
+    assert result(other.read()) == list(range(600))
+    result(one.give_to_new(f"{name}-new", "second"))
+    wait("the new actor", lambda: workers.named_actors(f"{name}-new"))
+    new = workers.named_actor(Cart, f"{name}-new")
+    wait("its first call", lambda: result(new.read()) == ["first", "second"])
+    with pytest.raises(shoal.Error, match="cannot wait for another"):
+        result(one.add_and("waited", lambda _: other.read().result()))
+    with pytest.raises(shoal.Error, match="another bucket"):
+        result(one.give(workers.named_actor(Cart, f"far-{name}"), "tea"))
+
+
+def test_an_alarm_rings_once_and_a_later_one_replaces_it(workers, name):
+    cart = workers.named_actor(Cart, name)
+    result(cart.ring_in(3600))
+    assert 3500 < workers.named_actors(name)[0].alarm.timestamp() - time.time() <= 3601
+    result(cart.ring_in(0.2))
+    wait("the alarm", lambda: workers.named_actors(name)[0].alarm is None)
+    assert result(cart.read()) == ["rung"]
+
+
+def test_code_is_replaced_only_on_request_and_keeps_the_state(workers, name):
+    def version(factor):
+        class Meter:
+            count = 0
+
+        Meter.add = {
+            1: lambda self: vars(self).update(count=self.count + 1) or self.count,
+            10: lambda self: self.count * 10,
+        }[factor]
+        return Meter
+
+    assert result(workers.named_actor(version(1), name).add()) == 1
+    with pytest.warns(UserWarning, match="replace_code"):
+        assert result(workers.named_actor(version(10), name).add()) == 2
+    assert result(workers.named_actor(version(10), name, replace_code=True).add()) == 20
+    with pytest.raises(shoal.Error, match="is a Python Meter, not a Python Cart"):
+        workers.named_actor(Cart, name)
+
+
+def test_a_failed_constructor_makes_no_actor_and_a_removed_one_is_gone(workers, name):
+    with pytest.raises(TypeError, match="colour"):
+        workers.named_actor(Cart, name, kwargs={"colour": "red"})
+    assert workers.named_actors(name) == []
+    cart = workers.named_actor(Cart, name, args=["tea"])
+    assert [(its.name, its.class_name) for its in workers.named_actors(name)] == [(name, "Cart")]
+    workers.remove_actor(name)
+    with pytest.raises(shoal.Error, match="there is no actor"):
+        result(cart.add("milk"))
+    assert result(workers.named_actor(Cart, name).read()) == []
+
+
+@pytest.mark.parametrize("wrong", ["cart", "shop/", "shop/../cart", ".shoal/keys/all", "shop/" + "x" * 600])
+def test_what_is_no_name_is_refused(workers, wrong):
+    with pytest.raises(shoal.Error, match="name|bucket"):
+        workers.named_actor(Cart, wrong)
