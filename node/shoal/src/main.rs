@@ -21,11 +21,11 @@ fn main() -> ExitCode {
     }
     let outcome = threads::async_runtime().and_then(|runtime| {
         let outcome = runtime.block_on(cli.command.run());
+        telemetry::end();
         // Do not wait for threads that still block on a disk or a pipe.
         runtime.shutdown_background();
         outcome
     });
-    telemetry::end();
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => failure.report(),

@@ -1,7 +1,7 @@
 //! Logging to stderr, filtered by `RUST_LOG`.
 
 use std::io::{self, IsTerminal, Write};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TrySendError, sync_channel};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -44,8 +44,9 @@ pub fn start(peer: bool) {
     }
 }
 
-/// Flushes the log, waiting at most a second.
+/// Flushes the log, waiting at most a second. Later lines are dropped: tasks that end with the process have not failed.
 pub fn end() {
+    HAS_ENDED.store(true, Ordering::SeqCst);
     if let Some(lines) = LOG_QUEUE.get() {
         let (done, written) = sync_channel(1);
         // The queue may be full, if stderr is blocked.
@@ -66,6 +67,8 @@ fn with_runtime_parts(filter: &str) -> String {
 fn say(line: String) {
     let _ = writeln!(io::stderr(), "{line}");
 }
+
+static HAS_ENDED: AtomicBool = AtomicBool::new(false);
 
 /// The log queue of the process.
 static LOG_QUEUE: OnceLock<LogQueue> = OnceLock::new();
@@ -119,7 +122,9 @@ fn write(lines: &Receiver<Entry>, left_out: &AtomicU64, out: &mut impl Write) {
 
 impl Write for LogQueue {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        if let Err(TrySendError::Full(_)) = self.queue.try_send(Entry::Line(line.to_vec())) {
+        if !HAS_ENDED.load(Ordering::SeqCst)
+            && let Err(TrySendError::Full(_)) = self.queue.try_send(Entry::Line(line.to_vec()))
+        {
             self.left_out.fetch_add(1, Ordering::Relaxed);
         }
         Ok(line.len())
