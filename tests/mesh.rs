@@ -47,8 +47,10 @@ impl Peer {
         let _ = std::fs::remove_file(peer_dir.join("peer.json"));
         let log_file = std::fs::OpenOptions::new().create(true).append(true).open(&log).unwrap();
         let listen: &[&str] = if extra.contains(&"--listen") { &[] } else { &["--listen", "127.0.0.1:0"] };
+        let slots: &[&str] = if extra.contains(&"--slots") { &[] } else { &["--slots", "2"] };
         let child = isolated(SHOAL)
-            .args(["up", "--gateway", "127.0.0.1:0", "--no-mdns", "--slots", "2"])
+            .args(["up", "--gateway", "127.0.0.1:0", "--no-mdns"])
+            .args(slots)
             .args(listen)
             .args(["--name", name, "--dir"])
             .arg(&peer_dir)
