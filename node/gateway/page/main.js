@@ -8,6 +8,7 @@ import * as jobs from "./jobs.js";
 import * as objects from "./objects.js";
 import * as tables from "./tables.js";
 import * as streams from "./streams.js";
+import * as actors from "./actors.js";
 import * as query from "./query.js";
 import * as usage from "./usage.js";
 
@@ -23,7 +24,7 @@ const FAILURES_MAX = 2;
 const LINKS_MAX = 5;
 
 const state = { status: undefined, jobs: [], details: new Map(), health: undefined };
-const parts = { mesh, jobs, objects, tables, streams, sql: query };
+const parts = { mesh, jobs, objects, tables, streams, actors, sql: query };
 const came = broughtAlong();
 let failures = 0;
 let healthAt = -Infinity;

@@ -50,6 +50,7 @@ const FILES: &[PageFile] = files![
     "objects.js" SCRIPT,
     "tables.js" SCRIPT,
     "streams.js" SCRIPT,
+    "actors.js" SCRIPT,
     "query.js" SCRIPT,
     "chart.js" SCRIPT,
 ];
