@@ -18,6 +18,9 @@ use crate::reply::ErrorReply;
 /// How a peer calls itself when it reads a URL for a query.
 const PEER_AGENT: &str = "shoal/";
 
+/// Who may ask as the owner may also ask with the lesser rights of a key, by its access key id. A job's process does.
+const ON_BEHALF: &str = "as:";
+
 const SEND_A_KEY: &str = "use one by: shoal login URL, by SHOAL_KEY, or by the header 'Authorization: Bearer KEY'; \
                           the peer's owner makes one with: shoal key new NAME";
 
@@ -45,6 +48,10 @@ pub(crate) async fn identify(
     }
     let connection = parts.extensions.get::<Connection>();
     let peer = match bearer(&parts.headers) {
+        Some(token) if let Some(id) = token.strip_prefix(ON_BEHALF) => {
+            check_keyless(connection, &parts.headers, local_access).await?;
+            peer.as_caller(peer.access_key(id).await?.0)
+        }
         Some(token) => peer.authenticate(token, connection.map(|connection| connection.client().ip())).await?,
         None => check_keyless(connection, &parts.headers, local_access).await.map(|()| peer)?,
     };

@@ -6,7 +6,7 @@
 use axum::http::HeaderMap;
 use reqwest::Url;
 use serde::Deserialize;
-use shoal_types::{Error, JobOptions, JobTerms, ProgramNeeds, RequestId, Result};
+use shoal_types::{Error, JobOptions, JobTerms, ParseIdError, ProgramNeeds, RequestId, Result};
 
 use crate::query::RouteParameters;
 use crate::{REQUEST_ID_HEADER, condition};
@@ -34,6 +34,8 @@ pub(crate) struct JobParameters {
     reuse_version: Option<String>,
     no_reuse: bool,
     verify: bool,
+    near: Option<String>,
+    waiter: Option<String>,
 }
 
 impl RouteParameters for JobParameters {
@@ -55,6 +57,8 @@ impl RouteParameters for JobParameters {
         "reuse_version=TEXT",
         "no_reuse=true",
         "verify=true",
+        "near=PEER",
+        "waiter=ID",
     ];
 }
 
@@ -73,6 +77,8 @@ impl JobParameters {
         terms.reuse = self.reuse.then(|| self.reuse_version.clone().unwrap_or_default());
         terms.is_fresh = self.no_reuse;
         terms.verifies = self.verify;
+        terms.near = self.near.as_deref().map(parse_id).transpose()?;
+        terms.waiter = self.waiter.as_deref().map(parse_id).transpose()?;
         Ok(terms)
     }
 
@@ -109,6 +115,10 @@ pub fn parse_request_id(text: &str) -> Result<RequestId> {
         let hash = blake3::hash(text.as_bytes());
         RequestId::from_bytes(std::array::from_fn(|at| hash.as_bytes()[at]))
     }))
+}
+
+pub(crate) fn parse_id<T: std::str::FromStr<Err = ParseIdError>>(text: &str) -> Result<T> {
+    text.parse().map_err(|error: ParseIdError| Error::invalid(error.to_string(), ""))
 }
 
 /// Parses a priority: a whole number, or `low` (-10), `normal` (0) or `high` (10).

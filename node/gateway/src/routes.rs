@@ -32,6 +32,7 @@ mod stored_files;
 mod streams;
 mod transfers;
 mod usage;
+mod values;
 mod versions;
 
 use axum::extract::DefaultBodyLimit;
@@ -143,6 +144,8 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/run", post(run::run))
         .route("/v1/actors", get(actors::list).post(actors::run))
         .route("/v1/actors/{id}", delete(actors::kill))
+        .route("/v1/values/{owner}", post(values::release).delete(values::release_all))
+        .route("/v1/values/{owner}/{value}/{holder}", get(values::read))
         .route("/v1/named-actors", get(named_actors::list))
         .route("/v1/named-actors/{*name}", post(named_actors::call).delete(named_actors::remove))
         .route("/v1/actor-code/{bucket}/{id}", put(named_actors::put_code))

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::{self, BoxFuture, FutureExt};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
-use shoal_types::{Error, Fitness, JobId, ProgramFile, ProgramLimits, ProgramLog, ProgramNeeds, ProgramReport, Result};
+use shoal_types::{
+    Error, Fitness, JobId, ProgramFile, ProgramLimits, ProgramLog, ProgramNeeds, ProgramReport, RequestId, Result,
+};
 
 use crate::TaskIo;
 
@@ -86,6 +88,16 @@ pub trait Programs: fmt::Debug + Send + Sync {
     fn fitness(&self, needs: ProgramNeeds, _io: Arc<dyn TaskIo>) -> BoxFuture<'static, Fitness> {
         let fitness = if needs.is_empty() { Fitness::Ready { processes: None } } else { Fitness::Unfit(unmet_needs()) };
         future::ready(fitness).boxed()
+    }
+
+    /// Reads a value that a process has left on this machine for a client.
+    fn read_value(&self, _owner: RequestId, _value: RequestId) -> ByteStream {
+        stream::iter([Err(Error::not_found("programs leave no values here", ""))]).boxed()
+    }
+
+    /// Drops these values of a client, and keeps its others for a while. Without a list, it drops all.
+    fn release_values(&self, _owner: RequestId, _released: Option<Vec<RequestId>>) -> BoxFuture<'static, ()> {
+        future::ready(()).boxed()
     }
 
     /// What processes of a job have written to their standard error, as far as it is kept.

@@ -45,6 +45,8 @@ mod takeover;
 mod title;
 mod tombstone;
 pub(crate) mod user_actors;
+pub(crate) mod values;
+mod waiters;
 pub(crate) mod worker;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -146,6 +148,7 @@ pub(crate) struct Jobs {
     program_peers: ProgramPeers,
     user_actors: user_actors::UserActors,
     named_actors: named_actors::NamedActors,
+    waiters: waiters::Waiters,
     pub(crate) remote_cache: remote::RangeCache,
     block_owners: remote::BlockOwners,
     /// Hears of each job that has ended here.
@@ -194,6 +197,7 @@ impl Jobs {
             result_tally: kept_results::ResultTally::default(),
             program_peers: ProgramPeers::default(),
             user_actors: Default::default(),
+            waiters: Default::default(),
             named_actors: named_actors::NamedActors::new(metadata.node.config.info.slots),
             remote_cache: Default::default(),
             block_owners: Default::default(),

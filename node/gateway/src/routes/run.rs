@@ -38,6 +38,7 @@ pub(crate) async fn run(
 ) -> Result<Response, ErrorReply> {
     peer.caller().check_exec()?;
     let peer = peer.with_terms(parameters.terms()?);
+    peer.check_waiter()?;
     let job_options = parameters.into_options(&headers)?;
     let mut parts = BodyReader { body: body.into_data_stream(), rest: Bytes::new() };
     let (line, stored_files) = stored_files::split_off(parts.line().await?, &peer).await?;

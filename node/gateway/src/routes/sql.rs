@@ -94,6 +94,7 @@ pub(crate) async fn sql(
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Response, ErrorReply> {
     let peer = peer.with_terms(parameters.terms()?);
+    peer.check_waiter()?;
     let options = parameters.into_options(&headers)?;
     let request = parse(body)?;
     let source = source_of(&request)?;

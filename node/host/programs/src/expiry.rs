@@ -22,7 +22,7 @@ const TRASH: &str = ".shoal-expired";
 /// The sweeps of one peer. Dropping it ends them.
 #[derive(Debug)]
 pub(crate) struct Expiry {
-    _sweeps: JoinSet<()>,
+    sweeps: JoinSet<()>,
 }
 
 impl Expiry {
@@ -35,7 +35,15 @@ impl Expiry {
                 sweeps.spawn(sweep_cache_periodically(dir));
             }
         }
-        Self { _sweeps: sweeps }
+        Self { sweeps }
+    }
+
+    /// Adds another sweep.
+    pub(crate) fn with(mut self, sweep: impl Future<Output = ()> + Send + 'static) -> Self {
+        if Handle::try_current().is_ok() {
+            self.sweeps.spawn(sweep);
+        }
+        self
     }
 }
 

@@ -39,6 +39,7 @@ mod run;
 mod running_logs;
 mod spool;
 mod stderr;
+mod values;
 mod waiting;
 mod watchdog;
 

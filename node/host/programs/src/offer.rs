@@ -2,16 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::env;
-use std::path::PathBuf;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 
 use shoal_ports::Program;
-use shoal_types::{Error, ProgramNeeds, Result};
+use shoal_types::{Error, PeerId, ProgramNeeds, Result};
 
 use crate::messages::size;
 use crate::resources::WHOLE_GPU;
 
 const DEVICES_VARIABLE: &str = "CUDA_VISIBLE_DEVICES";
 const CACHE_VARIABLE: &str = "SHOAL_CACHE";
+const HOST_VARIABLE: &str = "SHOAL_HOST";
 
 /// These would put the peer's packages before those that go along with a job.
 const PYTHON_VARIABLES: [&str; 2] = ["PYTHONPATH", "PYTHONHOME"];
@@ -31,6 +33,8 @@ pub struct ProgramOffer {
     pub passed_variables: Vec<String>,
     /// A folder that outlasts processes. They find it in `SHOAL_CACHE`. Entries that are unused for 30 days go.
     pub cache_dir: Option<PathBuf>,
+    /// The peer and its gateway, by which processes start jobs and fetch the values of others.
+    pub gateway: Option<(PeerId, SocketAddr)>,
 }
 
 impl ProgramOffer {
@@ -98,6 +102,13 @@ impl ProgramOffer {
             .filter_map(|name| Some((name.clone(), env::var(name).ok()?)));
         let own = std::mem::take(&mut program.environment);
         program.environment = cache.into_iter().chain(passed).chain(own).collect();
+    }
+
+    /// Tells a program its peer, and the folder for the values that it leaves there.
+    pub(crate) fn show_peer(&self, program: &mut Program, values: &Path) {
+        if let Some(((peer, gateway), values)) = self.gateway.zip(values.to_str()) {
+            program.environment.push((HOST_VARIABLE.into(), format!("{peer} {gateway} {values}")));
+        }
     }
 
     /// Tells a program its GPUs, given their places in the offer.

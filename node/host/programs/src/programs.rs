@@ -6,7 +6,7 @@ use close_fds::CloseFdsBuilder;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use shoal_ports::{AnswerEnd, BoxFuture, ByteStream, Launch, Program, ProgramEvent, Programs, TaskIo};
-use shoal_types::{Error, Fitness, JobId, ProgramLog, ProgramNeeds, Result};
+use shoal_types::{Error, Fitness, JobId, ProgramLog, ProgramNeeds, RequestId, Result};
 use tokio::sync::mpsc;
 
 use crate::actor_shares::{ActorShares, Reservation};
@@ -21,6 +21,7 @@ use crate::mark::Marks;
 use crate::offer::ProgramOffer;
 use crate::resources::{Claim, Resources};
 use crate::running_logs::RunningLogs;
+use crate::values::Values;
 use crate::waiting::{Worker, WorkerPool};
 use crate::watchdog::Watchdog;
 
@@ -35,6 +36,7 @@ pub struct LocalPrograms(Arc<ProgramsState>);
 struct ProgramsState {
     folders: Folders,
     files: Files,
+    values: Values,
     _expiry: Expiry,
     environments: Environments,
     resources: Resources,
@@ -75,11 +77,12 @@ impl LocalPrograms {
         // As the kernel tells it of processes in there.
         let dir = dir.canonicalize().map_err(failed)?;
         let marks = Marks::draw(&dir).map_err(failed)?;
-        let environments = Environments::beside(&dir);
+        let (environments, values) = (Environments::beside(&dir), Values(dir.join("values")));
         Ok(Self(Arc::new(ProgramsState {
             folders: Folders::new(dir.join("tasks"), marks),
             files: Files::new(dir.join("files")),
-            _expiry: Expiry::start(&environments, offer.cache_dir.clone()),
+            _expiry: Expiry::start(&environments, offer.cache_dir.clone()).with(values.clone().sweep_periodically()),
+            values,
             environments,
             resources: Resources::new(offer),
             actors: ActorShares::default(),
@@ -103,6 +106,7 @@ impl ProgramsState {
     ) -> Result<EnvironmentLease> {
         self.resources.offer.capacity(needs)?;
         self.resources.offer.pass_variables(program, needs);
+        self.resources.offer.show_peer(program, &self.values.0);
         program.limits.memory_bytes = program.limits.memory_bytes.max(needs.memory_bytes);
         self.environments.enter(program, needs.packages.as_deref(), io).await
     }
@@ -241,6 +245,14 @@ impl Programs for LocalPrograms {
     fn fitness(&self, needs: ProgramNeeds, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Fitness> {
         let this = Arc::clone(&self.0);
         Box::pin(async move { this.fitness(&needs, &io).await.unwrap_or_else(Fitness::Unfit) })
+    }
+
+    fn read_value(&self, owner: RequestId, value: RequestId) -> ByteStream {
+        self.0.values.read(owner, value)
+    }
+
+    fn release_values(&self, owner: RequestId, released: Option<Vec<RequestId>>) -> BoxFuture<'static, ()> {
+        Box::pin(self.0.values.clone().release(owner, released))
     }
 
     fn logs(&self, job: JobId) -> Vec<ProgramLog> {

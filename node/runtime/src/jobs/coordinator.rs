@@ -136,8 +136,10 @@ pub(crate) enum JobOrigin {
 
 impl CoordinatorArgs {
     /// Whether the job may wait in the queue. One with a plan may not: others wait for it, or keep its outputs.
+    /// Nor may one that a task waits for.
     pub(super) fn may_wait(&self) -> bool {
         matches!(self.record.progress, JobProgress::Planning { .. })
+            && self.record.terms.waiter.is_none()
             && !matches!(self.origin, JobOrigin::Takeover { verdict: Some(_), .. })
     }
 }
@@ -211,6 +213,7 @@ pub(crate) struct CoordinatorState {
     /// Keep the chunks that the job reads from being deleted.
     holds: Vec<Hold>,
     _files: Vec<UnpublishedObject>,
+    _loan: Option<super::waiters::SlotLoan>,
     /// Reports changes of the members.
     watch: TaskHandle,
     /// Reports the end of the job's key.
@@ -270,6 +273,7 @@ impl Actor for Coordinator {
             involved: BTreeSet::new(),
             holds: Vec::new(),
             _files: files,
+            _loan: record.terms.waiter.map(|waiter| jobs.lend_slot(waiter)),
             watch: jobs.watch_members(&myself),
             key_watch: jobs.watch_key(&record.caller, &origin, &myself),
             has_quit: false,

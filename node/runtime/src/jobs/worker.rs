@@ -63,6 +63,8 @@ pub(crate) enum WorkerMsg {
     Waiting(JobId, RpcReplyPort<Vec<OutputId>>),
     /// A slot has been kept for a job for long enough.
     EndReservation(JobId, u64),
+    /// A task has begun or ended to wait for jobs of its own.
+    LoansChanged,
     /// Time to ask the coordinators of idle jobs.
     Look,
     /// The reply about a job.
@@ -147,6 +149,7 @@ impl Actor for Worker {
             WorkerMsg::Waiting(job, reply) => {
                 let _ = reply.send(state.slots.waiting_of(job).map(|task| task.spec.output).collect());
             }
+            WorkerMsg::LoansChanged => state.slots.set_lent(state.jobs.lent_slots()),
             WorkerMsg::Look => {
                 state.looks = false;
                 state.ask_after(&myself);

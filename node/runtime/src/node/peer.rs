@@ -4,6 +4,7 @@ mod actors;
 mod admin;
 mod backups;
 mod buckets;
+mod calls;
 mod faces;
 mod folders;
 mod garbage;

@@ -185,6 +185,9 @@ impl Services {
         if header == crate::jobs::named_actors::FLOW_HEADER {
             return self.jobs.serve_named_actor(flow).boxed().await;
         }
+        if header == crate::jobs::values::FLOW_HEADER {
+            return self.jobs.serve_value(flow).boxed().await;
+        }
         let header = match wire::decode::<FlowHeader>(header) {
             Ok(header) => header,
             Err(error) => {

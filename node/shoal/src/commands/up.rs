@@ -75,7 +75,7 @@ impl UpArgs {
             say("hint: --local-access owner asks other accounts for a key");
         }
         let (home, memory) = (Home::locate(self.dir.as_deref())?, self.memory.unwrap_or_else(memory_bytes));
-        let offer = self.offer.offer(self.allow_exec, &home, memory)?;
+        let mut offer = self.offer.offer(self.allow_exec, &home, memory)?;
         let answer_cache = self.answer_cache()?;
         if self.detach {
             return detach::run(&self, options).await;
@@ -123,6 +123,7 @@ impl UpArgs {
         home.store_secret(&secrets.current)?;
         let name = self.name.clone().or(remembered_name(&*store)?).unwrap_or_else(host_name);
         let slots = self.slots.unwrap_or_else(|| slots(cores(), memory));
+        offer.gateway = Some((peer, gateway.address()));
         let programs = self.allow_exec.then(|| programs_with(&home.programs(), offer)).transpose()?;
         let mut parts = Parts {
             network: Network::Mesh {

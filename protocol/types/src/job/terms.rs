@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Error, JobWork, ProgramNeeds, Result};
+use crate::{Error, JobWork, PeerId, ProgramNeeds, RequestId, Result};
 
 /// How a job's tasks are run. Its subqueries and statements inherit them. Start from [`Default`], and set fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,6 +20,12 @@ pub struct JobTerms {
     pub is_fresh: bool,
     /// Whether each task runs on two machines, which must agree.
     pub verifies: bool,
+    /// The peer that has the inputs of its programs. Only the first coordinator knows it.
+    #[serde(skip)]
+    pub near: Option<PeerId>,
+    /// The process at the coordinator that waits for the job, and gives up its slot meanwhile. It is not stored.
+    #[serde(skip)]
+    pub waiter: Option<RequestId>,
 }
 
 impl JobTerms {
@@ -27,7 +33,7 @@ impl JobTerms {
 
     /// Whether it asks for nothing.
     pub fn is_empty(&self) -> bool {
-        *self == Self::default()
+        *self == Self { near: self.near, waiter: self.waiter, ..Self::default() }
     }
 
     /// Whether scans have a task for each file, row group or chunk. Reuse needs bounds that no other file moves.

@@ -256,7 +256,11 @@ impl CoordinatorState {
         self.begin_verification()?;
         let (jobs, id) = (self.jobs.clone(), self.record.job);
         let layout = jobs.layout();
-        let program_peers = if self.runs_programs() { jobs.program_peers.in_turn(id) } else { Vec::new() };
+        let program_peers = match self.record.terms.near.filter(|peer| jobs.is_live(*peer)) {
+            _ if !self.runs_programs() => Vec::new(),
+            Some(near) => vec![near],
+            None => jobs.program_peers.in_turn(id),
+        };
         let executors = self.executors();
         let slots = executors.iter().map(|(peer, executor)| (*peer, executor.slots)).collect();
         let runs = task_placement::runs(plan, &slots);

@@ -19,6 +19,8 @@ pub(crate) const fn express_slots(slots: usize) -> usize {
 pub(super) struct Slots<T> {
     slots: usize,
     taken: usize,
+    /// The taken slots whose tasks wait for other jobs.
+    lent: usize,
     waiting: usize,
     turns: u64,
     jobs: BTreeMap<JobId, JobShare<T>>,
@@ -37,7 +39,7 @@ struct JobShare<T> {
 
 impl<T> Slots<T> {
     pub(super) fn new(slots: usize) -> Self {
-        Self { slots, taken: 0, waiting: 0, turns: 0, jobs: BTreeMap::new() }
+        Self { slots, taken: 0, lent: 0, waiting: 0, turns: 0, jobs: BTreeMap::new() }
     }
 
     pub(super) fn push(&mut self, job: JobId, terms: TaskTerms, task: T) {
@@ -52,12 +54,13 @@ impl<T> Slots<T> {
 
     /// Takes a slot for the next task, if there is one of both.
     pub(super) fn next(&mut self) -> Option<T> {
-        if self.waiting == 0 || self.taken >= self.slots + express_slots(self.slots) {
+        let busy = self.taken.saturating_sub(self.lent);
+        if self.waiting == 0 || busy >= self.slots + express_slots(self.slots) {
             return None;
         }
         let reserved: Vec<i32> =
             self.jobs.values().flat_map(|share| share.reserved.iter().map(|_| share.terms.priority)).collect();
-        let free = self.slots.saturating_sub(self.taken);
+        let free = self.slots.saturating_sub(busy);
         let has_room = |share: &JobShare<T>| free > reserved.iter().filter(|it| **it > share.terms.priority).count();
         let is_small = |share: &JobShare<T>| share.running == 0 && share.served < SMALL && !share.terms.runs_programs;
         let shares =
@@ -67,6 +70,10 @@ impl<T> Slots<T> {
         (share.running, share.turn) = (share.running + 1, self.turns);
         (self.taken, self.waiting) = (self.taken + 1, self.waiting - 1);
         share.waiting.pop_front()
+    }
+
+    pub(super) fn set_lent(&mut self, lent: usize) {
+        self.lent = lent;
     }
 
     /// Frees the slot of a task that ran so long.
