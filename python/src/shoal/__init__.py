@@ -25,6 +25,7 @@ from typing import Any
 
 from ._actors.handle import Actor, ActorDied
 from ._answer import Answer
+from ._call_options import Submitter
 from ._connect import connect
 from ._error import Error
 from ._folder import Folder
@@ -54,6 +55,7 @@ __all__ = [
     "Status",
     "StoredActor",
     "Stream",
+    "Submitter",
     "Tail",
     "as_completed",
     "connect",
@@ -64,8 +66,8 @@ __all__ = [
 # Tracebacks and help name them as programs do.
 for _public in (Answer, Appended, Error, Folder, Job, JobHandle, Listing, Member, Mesh, Object, Status, Stream, Tail):
     _public.__module__ = __name__
-for _public in (Actor, ActorContext, ActorDied, NamedActor, StoredActor):
-    _public.__module__ = __name__
+for _of_calls in (Actor, ActorContext, ActorDied, NamedActor, StoredActor, Submitter):
+    _of_calls.__module__ = __name__
 
 #: The connection of :func:`sql`.
 _here = Folder()

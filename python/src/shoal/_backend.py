@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping
 from contextlib import ExitStack
 from types import FrameType
-from typing import Any, Callable, TypeVar
+from typing import TYPE_CHECKING, Any, Callable, TypeVar
 
 import pyarrow as pa
 
@@ -17,6 +17,9 @@ from ._listing import Object
 from ._read_only import statements_of
 from ._state import ConnectionState, Transaction, part_of
 from ._worker.copies import copy_table
+
+if TYPE_CHECKING:
+    from ._named_actors.mailbox import PostOffice
 
 _Answered = TypeVar("_Answered")
 
@@ -42,6 +45,9 @@ class Backend(ABC):
 
     def _refresh_peers(self) -> None:
         """Learns, now and then, whom else to ask: peers come and go during a long job."""
+
+    def _post_office(self) -> PostOffice:
+        raise Error("named actors need a mesh", "start a peer with: shoal up -d --allow-exec")
 
     def _check_write(self) -> None:
         """Refuses a write that would not go where the program means it to."""

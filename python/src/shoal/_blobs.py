@@ -50,6 +50,9 @@ class RecentBlobs:
         self._blobs.append(blob)
         return blob
 
+    def clear(self) -> None:
+        self._blobs.clear()
+
     def forget_old(self, but: int) -> None:
         """Keeps to the bounds; the last few stay however large they are."""
         blobs = self._blobs
@@ -90,6 +93,9 @@ class BlobStore:
             for blob in lost:
                 del self._names[blob]
             return bool(lost)
+
+    def has_any(self) -> bool:
+        return bool(self._stored)
 
     def remove_unwanted(self) -> None:
         if not self._unwanted:

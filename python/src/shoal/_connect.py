@@ -62,7 +62,7 @@ def connect(
         if _is_in_call():
             raise Error(
                 "inside of a call, connect() has no mesh, and its folder is deleted with all that is stored there",
-                "return the value, and store it in the program; or name a peer: connect(ADDRESS, key=…)",
+                "let the function refer to the program's mesh; or name a peer: connect(ADDRESS, key=…)",
             )
         remark = "it is deleted with all that is stored there" if _is_run_by_peer() else "start one with: shoal up -d"
         print(f"no peer runs here: tables are the files of {os.getcwd()}; {remark}", file=sys.stderr)

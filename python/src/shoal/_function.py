@@ -83,6 +83,11 @@ def pack_arguments(function: Function, args: Sequence[Any], kwargs: Mapping[str,
     return pack_value((args, kwargs), f"an argument of '{function.name}'", recent_arguments)
 
 
+def forget_recent() -> None:
+    _recent_variables.clear()
+    recent_arguments.clear()
+
+
 def _name_of(function: Any) -> str:
     if isinstance(function, functools.partial):
         return _name_of(function.func)

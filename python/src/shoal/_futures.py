@@ -5,10 +5,11 @@ from __future__ import annotations
 import functools
 import hashlib
 import threading
+import weakref
 from collections import deque
 from concurrent.futures import CancelledError, Future, InvalidStateError
 from contextlib import suppress
-from typing import Any, Callable
+from typing import TYPE_CHECKING, Any, Callable
 
 from ._blobs import Blob, RecentBlobs
 from ._error import Error
@@ -16,6 +17,10 @@ from ._function import Function, recent_arguments
 from ._packed import Packed, bytes_of
 from ._packing import pack_value
 from ._worker.outcomes import ATOMS, load
+
+if TYPE_CHECKING:
+    from ._kept import Hold, KeptValues
+    from ._submit import Calls
 
 #: Gives the packed value of a future that is done, or raises what that has raised.
 Input = Callable[[], Packed]
@@ -27,6 +32,21 @@ _NOTHING = Packed(b"")
 
 class Call(Future[Any]):
     """A call of a function on a peer. It can be cancelled until its result is here."""
+
+    #: In the result of a call that has made it, it is replaced by its own result.
+    _stands_for_result = True
+    #: What sends it, unless it is an actor's.
+    _calls: Calls
+    #: From how many bytes its result stays on the peer, and the lost value that it computes again.
+    _kept_bytes_min: int | None = None
+    _restores: weakref.ref[Hold] | None = None
+    #: Its result, if that has stayed there.
+    _hold: Hold | None = None
+    #: How often it has failed by itself, and how often an input of it was lost.
+    _failures = 0
+    _lost_inputs = 0
+    #: The peer that has most of its inputs.
+    _near: str | None = None
 
     def __init__(self, function: Function, arguments: Packed) -> None:
         super().__init__()
@@ -61,6 +81,17 @@ class Call(Future[Any]):
         """The classes and sentinels that it takes along."""
         return [*self._function.packed.all_named(), *self._arguments.all_named()]
 
+    def _holds(self) -> list[Hold]:
+        """Its inputs that are kept on the peers."""
+        return [its.kept for its in (*self._function.packed.inputs, *self._arguments.inputs) if its.kept]
+
+    def _as_input(self) -> Packed:
+        """Waits for the result, and gives it as another call takes it."""
+        return self._pack_result(self._result_as_returned())
+
+    def _pack_result(self, value: Any) -> Packed:
+        return _pack_value(value)
+
     def _end_with_result(self, value: Any, pickled: bytes | memoryview) -> None:
         """Gives it the value that was loaded from this pickle."""
         if type(value) not in ATOMS and not self.done():
@@ -90,7 +121,13 @@ class Call(Future[Any]):
         with _turn:
             followers, self._followers = self._followers, None
         if followers:
-            outcome = functools.cache(lambda: _pack_outcome(value, error))
+
+            @functools.cache
+            def outcome() -> Packed:
+                if error is not None:
+                    raise error
+                return self._pack_result(value)
+
             _run_in_turn([functools.partial(follower, outcome) for follower in followers])
 
 
@@ -124,8 +161,11 @@ def with_inputs(packed: Packed) -> Packed:
     return packed._replace(futures=(), inputs=tuple(map(_input_of, packed.futures)))
 
 
-def await_inputs(call: Call, send: Callable[[Call], None]) -> None:
-    """Sends a call once the futures that it refers to are done. It fails, or is cancelled, with the first of them."""
+def await_inputs(call: Call, send: Callable[[Call], None], values: KeptValues | None = None) -> None:
+    """Sends a call once the futures that it refers to are done. It fails, or is cancelled, with the first of them.
+
+    Of kept results it names those among ``values``, and gets a copy of the others.
+    """
     function, arguments = call._function, call._arguments
     futures = {*function.packed.futures, *arguments.futures}
     inputs: dict[Future[Any], Packed] = {}
@@ -150,21 +190,31 @@ def await_inputs(call: Call, send: Callable[[Call], None]) -> None:
                 call._function, call._arguments = Function(function.name, filled(function.packed)), filled(arguments)
                 send(call)
 
+    def take_or_fetch(future: Future[Any], outcome: Input) -> None:
+        hold = future._hold if isinstance(future, Call) else None
+        if hold is None or hold.values is values:
+            take(future, outcome)
+        else:
+            fetch = future, lambda: _pack_value(hold.fetch())
+            threading.Thread(target=take, args=fetch, name="shoal-values", daemon=True).start()
+
     for future in futures:
-        _follow(future, functools.partial(take, future))
+        follow(future, functools.partial(take_or_fetch, future))
 
 
-def _follow(future: Future[Any], follower: Callable[[Input], None]) -> None:
+def follow(future: Future[Any], follower: Callable[[Input], None]) -> None:
     if isinstance(future, Call):
         with _turn:
             if future._followers is not None:
                 future._followers.append(follower)
                 return
-    future.add_done_callback(lambda done: follower(lambda: _input_of(done)))
+    future.add_done_callback(
+        lambda done: follower(done._as_input if isinstance(done, Call) else lambda: _input_of(done))
+    )
 
 
 def _input_of(future: Future[Any]) -> Packed:
-    return future._packed if isinstance(future, Scattered) else _pack_outcome(_result_of(future), None)
+    return future._packed if isinstance(future, Scattered) else _pack_value(_result_of(future))
 
 
 def _result_of(future: Future[Any]) -> Any:
@@ -178,9 +228,7 @@ def _digest_of(packed: Packed) -> str:
     return digest.hexdigest()
 
 
-def _pack_outcome(value: Any, error: BaseException | None) -> Packed:
-    if error is not None:
-        raise error
+def _pack_value(value: Any) -> Packed:
     return with_inputs(pack_value(value, "the result of a future", recent_arguments))
 
 

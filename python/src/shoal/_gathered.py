@@ -7,6 +7,8 @@ from typing import Callable
 
 from ._error import Error
 from ._futures import Call
+from ._kept import LOSSES_MAX, Place, Recipe
+from ._named_actors.handle import loading_post
 from ._printed import Printed
 from ._raised import error_of_outcome
 from ._worker.control import Outcome
@@ -55,13 +57,47 @@ class Gathered(Printed):
 
 def end_call(call: Call, kind: int, data: bytes | memoryview) -> None:
     """Gives a call the outcome that a peer has sent."""
+    before = loading_post.set(call._calls.post_to_actor)
     try:
         value = load(data, call._named)
     except Exception as error:  # noqa: BLE001, a pickle can raise anything
         why = f"the result of '{call._function.name}' cannot be read here: {error}"
         call._end(error=Error(why, "have the same packages here and there"))
         return
-    if kind == Outcome.VALUE:
+    finally:
+        loading_post.reset(before)
+    if kind == Outcome.KEPT:
+        _keep(call, Place(*value))
+    elif kind == Outcome.LOST:
+        _lose_input(call, value)
+    elif kind == Outcome.VALUE and call._restores:
+        what = f"the lost result of '{call._function.name}' was computed again, and the peer has no room for it"
+        call._end(error=Error(what, "free some of its disk: shoal doctor"))
+    elif kind == Outcome.VALUE:
         call._end_with_result(value, data)
-    else:
+    elif kind == Outcome.REFUSED or not call._calls.retry(call):
         call._end(error=error_of_outcome(Outcome(kind), value, call._function))
+
+
+def _keep(call: Call, place: Place) -> None:
+    try:
+        hold = (call._restores and call._restores()) or Recipe(call, place).hold()
+        hold.settle(place)
+    except Error as error:
+        call._end(error=error.with_traceback(None))
+    else:
+        call._hold = None if call._restores else hold
+        call._end(call._hold)
+
+
+def _lose_input(call: Call, name: str) -> None:
+    holds = call._holds()
+    for hold in holds:
+        if hold.place and hold.place.name == name:
+            hold.lose(hold.place)
+    call._lost_inputs += 1
+    if call._lost_inputs <= LOSSES_MAX + len(holds):
+        call._calls.enqueue(call)
+    else:
+        what = f"'{call._function.name}' cannot get its inputs from other peers, though they were computed again"
+        call._end(error=Error(what, "see whether the peers reach each other: shoal doctor", "unreachable"))

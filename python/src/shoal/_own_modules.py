@@ -15,10 +15,21 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
+from . import _worker
 from ._worker.wire import Source
 
 #: Paths and pieces of code about which something is remembered.
 REMEMBERED_MAX = 1 << 14
+
+#: Inside of a call: the modules that have come as text.
+_given_sources: Mapping[str, Source] = {}
+
+
+def begin_call(sources: Mapping[str, Source]) -> None:
+    """Each call has other modules."""
+    global _given_sources
+    _given_sources = sources
+    _own_modules.cache_clear()
 
 
 def own_modules() -> frozenset[str]:
@@ -50,7 +61,7 @@ def own_imports(function: types.FunctionType) -> tuple[list[types.ModuleType], d
         if name in own_modules():
             modules[name] = sys.modules[name]
         elif name not in sys.modules and name not in sources:
-            source = _source_of(name)
+            source = _given_sources.get(name) or _source_of(name)
             if source is not None:
                 sources[name] = source
                 names += _imports_of_text(source[1], name if source[2] else name.rpartition(".")[0])
@@ -100,7 +111,7 @@ def _is_own(path: str) -> bool:
 def _installed_roots() -> tuple[str, ...]:
     paths = sysconfig.get_paths()
     installed = [paths[name] for name in ("stdlib", "platstdlib", "purelib", "platlib")]
-    installed += [*site.getsitepackages(), site.getusersitepackages(), os.path.dirname(__file__)]
+    installed += [*site.getsitepackages(), site.getusersitepackages(), os.path.dirname(__file__), *_worker.__path__]
     return tuple(os.path.join(os.path.realpath(path), "") for path in installed)
 
 

@@ -5,11 +5,14 @@ from __future__ import annotations
 import types
 from collections.abc import Iterator
 from concurrent.futures import Future
-from typing import Any, Callable, NamedTuple
+from typing import TYPE_CHECKING, Any, Callable, NamedTuple
 
 from ._blobs import Blob
 from ._sources import Bundle
 from ._worker.wire import Part, Wire
+
+if TYPE_CHECKING:
+    from ._kept import Hold
 
 
 class Packed(NamedTuple):
@@ -27,6 +30,10 @@ class Packed(NamedTuple):
     #: The sources of its own modules, and the variables of code that their imports hand to libraries.
     bundle: Bundle | None = None
     handed_out: Packed | None = None
+    #: Whether it refers to its mesh, or to a named actor.
+    has_mesh: bool = False
+    #: Set if it only stands for a result that is kept on a peer. Its input then has the classes of that.
+    kept: Hold | None = None
 
     def parts(self) -> Iterator[bytes | Blob]:
         """All that it is made of."""
@@ -59,6 +66,8 @@ class Packed(NamedTuple):
         return self._wire(bytes_of)
 
     def _wire(self, part_of: Callable[[bytes | Blob], Part]) -> Wire:
+        if self.kept is not None:
+            return self._replace(body=self.kept.reference(), kept=None)._wire(part_of)
         if isinstance(self.body, bytes) and not (self.buffers or self.inputs or self.bundle):
             return self.body
         return (

@@ -15,6 +15,7 @@ import uuid
 from collections.abc import Callable, Collection, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
+from contextvars import Context, ContextVar
 from typing import Any, NamedTuple
 
 import cloudpickle
@@ -26,11 +27,11 @@ from ._error import Error
 from ._folder import Folder
 from ._generators import reduce_generator
 from ._mesh import Mesh
-from ._named_actors.handle import NamedActor
+from ._named_actors.handle import NamedActor, parts_of
 from ._own_modules import is_installed, own_imports, own_modules, variables_of
 from ._packed import Packed
 from ._sources import Bundle, ModuleVersion, bundle_of
-from ._worker import scope
+from ._worker import nested, scope
 from ._worker.log_levels import LogLevels, WithLogLevels
 from ._worker.outcomes import name_class, reduce_exception, reduce_member
 
@@ -42,6 +43,11 @@ _DISPATCHER_CODE = getattr(functools.singledispatch(len), "__code__", None)
 
 #: The names of a module and of its variable.
 _Variable = tuple[str, str]
+
+#: The session whose ``submit`` packs. Only its calls can use the mesh.
+submitting: ContextVar[Any] = ContextVar("submitting", default=None)
+#: Inside of a call: gives the sources and variables of the own modules, as they have come.
+inherited: Callable[[], tuple[Bundle | None, Packed | None]] | None = None
 
 _turn = threading.RLock()
 #: Variables of own modules that cannot be pickled, with the reason: by module and name.
@@ -77,7 +83,10 @@ def pack_value(
             packed, packer = _pack(WithLogLevels(value, levels) if levels else value, recent, withheld=withheld)
         except Exception as error:
             raise _refusal(value, what, error) from error
-        if bundle := bundle_of(packer.module_names, by_value if imports else own_modules()):
+        if inherited:
+            bundle, handed_out = inherited() if packer.module_names else (None, None)
+            packed = packed._replace(bundle=bundle, handed_out=handed_out)
+        elif bundle := bundle_of(packer.module_names, by_value if imports else own_modules()):
             packed = packed._replace(bundle=bundle, handed_out=_pack_handed_out(bundle, recent, packer.variables))
         recent.forget_old(but=sum(isinstance(part, Blob) for part in packed.parts()) or 1)
         return packed
@@ -155,7 +164,7 @@ def _pack_handed_out(bundle: Bundle, recent: RecentBlobs, sent: Collection[_Vari
     if modules := bundle.handed_out():
         # The value itself is complete without them.
         with suppress(Exception):
-            packed, _ = _pack(_HandedOut(modules), recent, sent)
+            packed, _ = Context().run(_pack, _HandedOut(modules), recent, sent)
             return None if packed.futures else packed
     return None
 
@@ -218,6 +227,7 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         self._futures: list[Future[Any]] = []
         self._codes: list[types.CodeType] = []
         self._named: list[Any] = []
+        self._has_mesh = False
         #: The modules whose variables it has taken, and the names of all that it has taken something from.
         self.modules: list[types.ModuleType] = []
         self.module_names: set[str] = set()
@@ -230,7 +240,9 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         self.dump(value)
         data = self._file.getvalue()
         body = data if len(data) < BLOB_BYTES_MIN else self._recent.blob_of(data)
-        return Packed(body, (*self._buffers,), (*self._futures,), (), (*self._codes,), (*self._named,))
+        return Packed(
+            body, (*self._buffers,), (*self._futures,), (), (*self._codes,), (*self._named,), has_mesh=self._has_mesh
+        )
 
     def reducer_override(self, value: Any) -> Any:
         kind = type(value)
@@ -265,12 +277,13 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         if value is os.environ or value is os.environb:
             # However it was imported, it stands for the variables of the process that runs the function.
             return scope.module_variable, ("os", "environ" if value is os.environ else "environb")
-        if kind is Mesh or kind is Folder:
-            hint = "submit from the program, and give one call the future of another as an argument"
-            raise _Unsendable(f"a {kind.__name__.lower()} is not there inside of a call", hint)
-        if kind is NamedActor:
-            hint = "call it from the program or from another named actor, and pass the future of that call"
-            raise _Unsendable("a named actor cannot be called from a function, or from an actor without a name", hint)
+        if issubclass(kind, (Mesh, Folder, NamedActor)):
+            if refusal := _why_not_in_call(value):
+                raise refusal
+            self._has_mesh = True
+            if kind is NamedActor:
+                return nested.actor_of_call, tuple(parts_of(value)[0])
+            return nested.mesh_of_call, (value._state.text,)
         if is_disk_store(kind):
             raise _Unsendable(DISK_SHUFFLE, DISK_SHUFFLE_HINT)
         return reduce_generator(value)
@@ -333,7 +346,11 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         variables, reasons = {}, {}
         for name, value in every.items():
             known = _unsendable.get((module.__name__, name))
-            if known is not None and known[0] is value:
+            if (
+                known is not None
+                and known[0] is value
+                and (not isinstance(value, (Mesh, NamedActor)) or _why_not_in_call(value))
+            ):
                 reasons[name] = known[1]
             elif (module.__name__, name) in self._withheld:
                 reasons[name] = "it holds a secret, and the function was registered without allow_secrets=True"
@@ -353,6 +370,24 @@ class _Unsendable(TypeError):
     def __init__(self, why: str, hint: str) -> None:
         super().__init__(why)
         self.hint = hint
+
+
+def _why_not_in_call(value: Mesh | Folder | NamedActor) -> _Unsendable | None:
+    session = submitting.get()
+    if isinstance(value, Folder) or not isinstance(session, Mesh):
+        what = "named actor" if isinstance(value, NamedActor) else "folder" if isinstance(value, Folder) else "mesh"
+        hint = "only a function of mesh.submit can use its mesh; else use it in the program, and pass the future"
+        return _Unsendable(f"a {what} is not there inside of a call", hint)
+    own = (
+        getattr(getattr(parts_of(value)[1], "__self__", None), "_mesh", session)
+        if isinstance(value, NamedActor)
+        else value
+    )
+    if own._peers is not session._peers and own._peers.mesh_id != session._peers.mesh_id:
+        return _Unsendable("it refers to another mesh than the one that runs it", "connect to that inside the function")
+    if isinstance(value, Mesh) and value._transaction():
+        return _Unsendable("a call cannot take part in a transaction", "submit it before or after")
+    return None
 
 
 def _is_empty_instance(value: Any) -> bool:

@@ -49,6 +49,10 @@ class Peers:
         self._has_no_authority = False
         self.current, self._liveness = self._watch(address)
 
+    @property
+    def mesh_id(self) -> str | None:
+        return self._mesh
+
     def status_of(self, peer: Gateway) -> StatusView:
         status: StatusView = peer.json("GET", "status")
         self._learn(peer, status)

@@ -80,7 +80,7 @@ def run(session: Session, gateway: Gateway, work: Work, printed: Printed) -> Rec
     store.remove_unwanted()
 
     def start() -> Records:
-        body = _body_of(work, session._python, store)
+        body = _body_of(work, session, store)
         options = _options_of(work, session._python)
         submission = Submission(session, gateway, "run", body, options, is_write="output" in work.head)
         return Records(submission, ExitStack(), progress=printed)
@@ -99,7 +99,7 @@ def run(session: Session, gateway: Gateway, work: Work, printed: Printed) -> Rec
 
 def detach_work(session: Session, work: Work) -> JobHandle:
     """Hands a job of the worker to the mesh. Its blobs go along: stored ones are removed when this program ends."""
-    body = _body_of(work, session._python, None)
+    body = _body_of(work, session, None)
     return send_detached(Submission(session, session._gateway(), "run", body, _options_of(work, session._python)))
 
 
@@ -108,7 +108,13 @@ def _options_of(work: Work, python: Python) -> JobOptions:
     return replace(work.options, terms=replace(terms, packages=terms.packages or python.packages))
 
 
-def _body_of(work: Work, python: Python, store: BlobStore | None) -> bytes:
+def program_id(session: Session) -> str:
+    """Calls with one id share processes."""
+    return session._nesting.program if session._nesting else f"{_PROGRAM}-{os.getpid()}"
+
+
+def _body_of(work: Work, session: Session, store: BlobStore | None) -> bytes:
+    python = session._python
     names = {its: store.name_of(its) for its in work.blobs if its.is_stored} if store and store.is_usable else {}
     # Without a mesh, the worker reads them where they are.
     paths = {blob.id: name for blob, name in names.items() if os.path.isabs(name)}
@@ -124,7 +130,7 @@ def _body_of(work: Work, python: Python, store: BlobStore | None) -> bytes:
             objects[path] = names[blob]
         else:
             files[path] = blob.data if blob else b""
-    program, kind = f"{_PROGRAM}-{os.getpid()}", work.kind
+    program, kind = program_id(session), work.kind
     if work.told.get("is_class"):
         # Each run builds its own objects unless they are kept warm: a file that the constructor reads may have changed.
         program += f"-{work.told.get('model') or uuid.uuid4().hex}"

@@ -18,6 +18,7 @@ from ._actors.options import UNSET
 from ._answer import Answer
 from ._backend import Backend
 from ._blobs import BlobStore
+from ._call_options import CallOptions, Submitter, submitter_of
 from ._calling import Calling, OnError
 from ._error import Error
 from ._files import is_meant_as_it_is, target_of
@@ -40,11 +41,13 @@ if TYPE_CHECKING:
     from ._actors.handle import Actor
     from ._dask_scheduler import DaskScheduler
     from ._mapped import Mapped
+    from ._nested import Nesting
     from ._submit import Calls
 
 _Result = TypeVar("_Result")
 _Registered = TypeVar("_Registered", bound=Callable[..., Any])
 _calls_turn = threading.Lock()
+_PLAIN = CallOptions()
 
 
 class Session(Backend, PackageStore):
@@ -56,7 +59,10 @@ class Session(Backend, PackageStore):
     _is_mesh = False
     #: The key that it shows to the peers.
     _key: str | None = None
-    _calls: Calls | None = None
+    #: By their options.
+    _calls: dict[Any, Calls] | None = None
+    #: Set for the mesh inside of a call.
+    _nesting: Nesting | None = None
     _blobs: BlobStore | None = None
 
     @overload
@@ -179,16 +185,29 @@ class Session(Backend, PackageStore):
         The future is one of ``concurrent.futures``, so :func:`shoal.as_completed`
         and ``wait`` take it. What the function refers to goes along; packages
         must be there. A future among the arguments stands for its result. If a
-        peer dies, its calls are made again on another one.
+        peer dies, its calls are made again on another one. The function may use this mesh too.
         """
-        from ._submit import Calls
+        return self._calls_with(_PLAIN).submit(function, args, kwargs)
 
-        with _calls_turn:
-            # A fork has none of the threads.
-            if self._calls is None or self._calls.process != os.getpid():
-                self._calls = Calls(self)
-            calls = self._calls
-        return calls.submit(function, args, kwargs)
+    def options(
+        self,
+        *,
+        keep: bool = False,
+        retries: int = 0,
+        packages: Packages | None = None,
+        gpus: float | None = None,
+        memory: int | None = None,
+        labels: Mapping[str, str] | None = None,
+    ) -> Submitter:
+        """Gives calls options: ``mesh.options(gpus=1, retries=2).submit(f, x)``.
+
+        With ``keep``, a large result stays on its peer until ``result()`` asks for it. Calls that take its future run
+        there, and it is computed again if it is lost. A call that raises or crashes is made up to ``retries`` more
+        times. The other options are those of :meth:`actor`.
+        """
+        return submitter_of(
+            self, keep=keep, retries=retries, packages=packages, gpus=gpus, memory=memory, labels=labels
+        )
 
     def actor(
         self,
@@ -395,6 +414,20 @@ class Session(Backend, PackageStore):
         """How many tasks the live members can run at once."""
         members = self.status().details["members"]
         return max(sum(its.get("slots") or 1 for its in members if its["state"] == "alive"), 1)
+
+    def _calls_with(self, options: CallOptions) -> Calls:
+        from ._kept import KeptValues
+        from ._submit import Calls
+
+        key = options is _PLAIN or options.key
+        with _calls_turn:
+            other = next(iter((self._calls or {}).values()), None)
+            # A fork has none of the threads.
+            if self._calls is None or (other and other.process != os.getpid()):
+                self._calls, other = {}, None
+            if key not in self._calls:
+                self._calls[key] = Calls(self, options, other.values if other else KeptValues(self))
+            return self._calls[key]
 
     def _blob_store(self) -> BlobStore:
         with _calls_turn:

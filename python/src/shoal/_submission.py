@@ -44,6 +44,8 @@ class JobOptions:
     request_id: str | None = None
     speculate: bool = False
     terms: Terms = NO_TERMS
+    #: The id of the peer that has its inputs.
+    near: str | None = None
 
     def parameters(self) -> dict[str, object]:
         """The options that are set, as the gateway takes them."""
@@ -54,6 +56,7 @@ class JobOptions:
             "keep_s": seconds_of(self.keep),
             "request_id": self.request_id,
             "speculate": "true" if self.speculate else None,
+            "near": self.near,
             **self.terms.parameters(),
         }
         return {name: value for name, value in every.items() if value is not None}
@@ -85,6 +88,8 @@ class Submission:
         self._parameters = options.parameters()
         if not session._is_mesh and (options.detach or options.keep is not None or options.request_id is not None):
             raise Error("detach, keep and request_id need a mesh", "start a peer with: shoal up -d; then connect()")
+        if session._nesting and not options.detach:
+            self._parameters = {**session._nesting.job_parameters(), **self._parameters}
         self._terms = options.terms
         self._needs_options = bool(self._parameters)
         if session._is_mesh and body is not None:

@@ -6,23 +6,31 @@ import os
 import pickle
 import threading
 import time
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Mapping, Sequence
+from concurrent.futures import Future
 from itertools import takewhile
 from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 
 from ._blobs import Blob
+from ._call_options import CallOptions
 from ._error import Error
 from ._function import Function, pack, pack_arguments
-from ._futures import Call, await_inputs
+from ._futures import Call, Input, await_inputs, follow
 from ._gathered import Gathered, Unwanted, end_call
 from ._http import Gateway, PeersLost
+from ._kept import KeptCall, KeptValues
+from ._named_actors.handle import Address
+from ._nested import key_for_calls, nesting_for
 from ._packed import bytes_of
+from ._packing import submitting
 from ._raised import explained, refusal_of
 from ._run import BLOB_FILES, Work, run, stream_of, tables_of
+from ._submission import JobOptions
 from ._worker.control import CALLS_SECONDS_MAX, Outcome, outcomes_in
+from ._worker.kept import KEPT_BYTES_MIN
 from ._worker.wire import Wire, batch_of
 
 if TYPE_CHECKING:
@@ -51,11 +59,16 @@ RETRY_SECONDS_MAX = 8.0
 TABLE_BYTES_MAX = 16 << 20
 #: Functions of which it is remembered how long they take.
 FUNCTIONS_MAX = 4096
+#: A call goes to the peer that has so many bytes of its inputs, unless as many jobs for each slot are there already.
+NEAR_BYTES_MIN = 256 << 10
+NEAR_JOBS_PER_SLOT = 4
 
 #: Kinds of errors that are no call's fault.
 _TRANSIENT = {
     "bad_frame", "busy", "chunk_lost", "no_quorum", "not_ready", "output_lost", "stale_layout", "timeout", "unreachable"
 }  # fmt: skip
+#: These outcomes say nothing of how long a call takes.
+_UNTIMED = Outcome.DIED, Outcome.LOST
 #: Said of results that were lost on their way, where the calls gave others when made again.
 _OTHER_RESULTS = "the answer was lost in the middle"
 
@@ -67,8 +80,9 @@ class Calls:
     small calls are cheap, and results come as they are done.
     """
 
-    def __init__(self, session: Session) -> None:
-        self._session = session
+    def __init__(self, session: Session, options: CallOptions, values: KeptValues) -> None:
+        self._session, self._options, self.values = session, options, values
+        self._keeps = options.keep and session._is_mesh
         self.process = os.getpid()
         self._changed = threading.Condition()
         self._waiting: deque[Call] = deque()
@@ -78,24 +92,61 @@ class Calls:
         self._idle = 0
         self._slots = 1
         self._slots_until = 0.0
+        #: By the id of a peer: its slots, and the jobs that were sent there for their inputs.
+        self._slots_of: dict[str, int] = {}
+        self._near_jobs: Counter[str | None] = Counter()
+        # A parent that waits for its first child would hold up the others.
+        self._first_seconds = 0.0 if session._nesting else FIRST_SECONDS_MAX
         #: By the function's key: seconds that a call takes, and when the first one was sent.
         self._seconds: dict[Any, float] = {}
         self._first_sent: dict[Any, float] = {}
 
     def submit(self, function: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Call:
         """Sends a call soon, or once the futures that it refers to are done."""
-        packed = pack(function)
-        call = Call(packed, pack_arguments(packed, args, kwargs))
-        if packed.packed.futures or call._arguments.futures:
-            await_inputs(call, self._enqueue)
-        else:
-            self._enqueue(call)
+        if nesting := self._session._nesting:
+            nesting.check_child(self._options.terms)
+        before = submitting.set(self._session)
+        try:
+            packed = pack(function)
+            call = (KeptCall if self._keeps else Call)(packed, pack_arguments(packed, args, kwargs))
+        finally:
+            submitting.reset(before)
+        if nesting:
+            nesting.note(call)
+        self.send(call, KEPT_BYTES_MIN if self._keeps else None)
         return call
 
-    def _enqueue(self, call: Call) -> None:
+    def send(self, call: Call, kept_bytes_min: int | None) -> None:
+        call._calls, call._kept_bytes_min = self, kept_bytes_min
+        if self._keeps:
+            self.values.start()
+        if call._function.packed.futures or call._arguments.futures:
+            await_inputs(call, self.enqueue, self.values)
+        else:
+            self.enqueue(call)
+
+    def enqueue(self, call: Call) -> None:
+        if holds := call._holds():
+            held: Counter[str] = Counter()
+            for place in (hold.place for hold in holds if hold.place and hold.is_there):
+                held[place.holder] += place.size
+            call._near = next((peer for peer, size in held.most_common(1) if size >= NEAR_BYTES_MIN), None)
         with self._changed:
             self._waiting.append(call)
             self._wake()
+
+    def retry(self, call: Call) -> bool:
+        """Sends a call again that has failed by itself, if it may be. Returns whether it was."""
+        call._failures += 1
+        if may := call._failures <= self._options.retries:
+            self.enqueue(call)
+        return may
+
+    def post_to_actor(
+        self, address: Address, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]
+    ) -> Future[Any]:
+        """Serves the handles in results."""
+        return self._session._post_office().post(address, method, args, kwargs)
 
     def _wake(self) -> None:
         """Has a thread for what waits."""
@@ -113,8 +164,27 @@ class Calls:
                 tasks = self._take()
                 if tasks and (self._waiting or self._again):
                     self._wake()
+            tasks = list(filter(None, [list(filter(self._has_inputs, task)) for task in tasks]))
             if tasks:
                 self._run(tasks)
+            # An idle thread must not keep their values on the peers.
+            del tasks
+
+    def _has_inputs(self, call: Call) -> bool:
+        """A call with lost inputs is sent once those are computed again."""
+        lost = [hold.restore() for hold in call._holds() if not hold.is_there]
+
+        def take(outcome: Input) -> None:
+            try:
+                outcome()
+            except BaseException as error:  # noqa: BLE001, it is the outcome
+                call._end(error=error.with_traceback(None))
+            else:
+                self.enqueue(call)
+
+        if lost:
+            follow(lost[-1], take)
+        return not lost
 
     def _wait(self) -> bool:
         """Waits for calls. Returns whether there are any: else the thread ends."""
@@ -140,7 +210,8 @@ class Calls:
         except Error:
             # The next request says what is wrong.
             return
-        self._slots = max(sum(its.get("slots") or 1 for its in members if its["state"] == "alive"), 1)
+        self._slots_of = {its["id"]: its.get("slots") or 1 for its in members if its["state"] == "alive"}
+        self._slots = max(sum(self._slots_of.values()), 1)
 
     def _take(self) -> list[list[Call]]:
         """The calls of the next job, by tasks."""
@@ -154,6 +225,8 @@ class Calls:
             if not task:
                 break
             tasks.append(task)
+            if self._waiting and (task[0]._near or self._waiting[0]._near):
+                break
         return tasks
 
     def _take_task(self, stored: set[Blob]) -> list[Call]:
@@ -167,6 +240,8 @@ class Calls:
             if call.done():
                 self._waiting.popleft()
                 continue
+            if task and call._near != task[0]._near:
+                break
             function, parts = call._function, list(call._arguments.parts())
             if function is not before:
                 parts += (part for part in function.packed.parts() if not before or part != before.packed.body)
@@ -177,7 +252,7 @@ class Calls:
             if takes is None:
                 # How long it takes is not known: it goes alone.
                 sent = self._first_sent.setdefault(function.key, now)
-                if not task and (sent == now or now - sent > FIRST_SECONDS_MAX):
+                if not task and (sent == now or now - sent > self._first_seconds):
                     task.append(self._waiting.popleft())
                     stored |= blobs
                 break
@@ -201,8 +276,12 @@ class Calls:
         losses = max((call._losses for call in calls), key=len).copy()
         for call in calls:
             call._losses = losses
+        near = calls[0]._near
+        with self._changed:
+            near = near if self._near_jobs[near] < NEAR_JOBS_PER_SLOT * self._slots_of.get(near or "", 0) else None
+            self._near_jobs[near] += 1
         try:
-            work = _work_of(tasks)
+            work = self._work_of(tasks, near)
             answer = self._session._with_failover(lambda gateway: self._ask(gateway, work, watch), losses=losses)
             self._deliver(tasks, answer, watch)
         except Unwanted:
@@ -217,6 +296,9 @@ class Calls:
             # Nobody is to wait for ever.
             for call in watch.remove(calls):
                 call._end(error=error)
+        finally:
+            with self._changed:
+                self._near_jobs[near] -= 1
 
     def _ask(self, gateway: Gateway, work: Work, watch: Gathered) -> memoryview:
         """The outcomes of all tasks."""
@@ -237,7 +319,7 @@ class Calls:
                 raise Error(f"a task of {len(task)} calls has no outcome", "report it, please", "bug")
             ended += zip(task, own)
             left += task[len(own) :]
-        self._learn([(call._function, seconds) for call, (kind, seconds, _) in ended if kind != Outcome.DIED])
+        self._learn([(call._function, seconds) for call, (kind, seconds, _) in ended if kind not in _UNTIMED])
         self._take_back(watch.remove(left))
         for call, (kind, _, data) in ended:
             if watch.remove([call]):
@@ -288,28 +370,34 @@ class Calls:
             # How the package asked is of no use to who reads the traceback.
             outcome = (reason or explained(error, calls[0]._function)).with_traceback(None)
             for call in calls:
-                call._end(error=outcome)
+                if reason or not watch.has_started or not self.retry(call):
+                    call._end(error=outcome)
             return
         with self._changed:
             self._again.extend(again)
             self._wake()
 
-
-def _work_of(tasks: list[list[Call]]) -> Work:
-    """Each task as one pickle, in which a function that comes again stands once."""
-    blobs: dict[Blob, None] = {}
-    functions: dict[Wire, Wire] = {}
-    batches, size = [], 0
-    for number, task in enumerate(tasks):
-        calls = []
-        for call in task:
-            function = call._function.packed.wire(blobs)
-            calls.append((call._function.name, functions.setdefault(function, function), call._arguments.wire(blobs)))
-        data = pickle.dumps((number, calls), pickle.HIGHEST_PROTOCOL)
-        if size + len(data) > TABLE_BYTES_MAX:
-            blob = Blob(data)
-            blobs[blob], data = None, pickle.dumps(blob.id)
-        size += len(data)
-        batches.append(batch_of(data))
-    title = f"{tasks[0][0]._function.name} × {sum(map(len, tasks)):,}"
-    return Work("calls", {"title": title}, blobs, stream_of(batches))
+    def _work_of(self, tasks: list[list[Call]], near: str | None) -> Work:
+        """Each task as one pickle, in which a function that comes again stands once."""
+        blobs: dict[Blob, None] = {}
+        functions: dict[Wire, Wire] = {}
+        batches, size = [], 0
+        for number, task in enumerate(tasks):
+            calls = []
+            for call in task:
+                function = call._function.packed.wire(blobs)
+                function, arguments = functions.setdefault(function, function), call._arguments.wire(blobs)
+                calls.append((call._function.name, function, arguments, call._kept_bytes_min))
+            data = pickle.dumps((number, calls), pickle.HIGHEST_PROTOCOL)
+            if size + len(data) > TABLE_BYTES_MAX:
+                blob = Blob(data)
+                blobs[blob], data = None, pickle.dumps(blob.id)
+            size += len(data)
+            batches.append(batch_of(data))
+        title = f"{tasks[0][0]._function.name} × {sum(map(len, tasks)):,}"
+        told: dict[str, Any] = {"owner": self.values.owner, "key": key_for_calls(self._session._key)}
+        if any(call._function.packed.has_mesh or call._arguments.has_mesh for task in tasks for call in task):
+            told["nesting"] = nesting_for(self._session, self._options.terms, blobs)
+        return Work(
+            "calls", {"title": title}, blobs, stream_of(batches), told, JobOptions(terms=self._options.terms, near=near)
+        )

@@ -13,7 +13,7 @@ UNSET: Any = ...
 
 
 def check_values(options: Mapping[str, Any]) -> None:
-    for name in ("restarts", "memory"):
+    for name in ("restarts", "retries", "memory"):
         if options.get(name) is not None and (type(options[name]) is not int or options[name] < 0):
             raise Error(f"{name} is {options[name]!r}", "a whole number from 0 is wanted")
     labels = options.get("labels")

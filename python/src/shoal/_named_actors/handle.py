@@ -76,6 +76,10 @@ class NamedActor:
         return f"<shoal.NamedActor {self.__address.name}>"
 
 
+def parts_of(handle: NamedActor) -> tuple[Address, Post]:
+    return vars(handle)["_NamedActor__address"], vars(handle)["_NamedActor__post"]
+
+
 def address_of(cls: Any, name: Any) -> Address:
     if not isinstance(cls, type) or not isinstance(name, str):
         what = f"a named actor takes a class and a name, and not a {type(cls).__name__} and a {type(name).__name__}"

@@ -60,6 +60,7 @@ _serving = threading.local()
 class NamedCall(Future[Any]):
     """A call of a named actor. It can be cancelled until it is sent."""
 
+    _stands_for_result = True
     _unread: UnreadError | None = None
 
     def __init__(self, address: Address, method: str, message: bytes) -> None:
@@ -111,6 +112,8 @@ class PostOffice:
             what = f"the arguments have {len(message):,} bytes, and those of a named actor may have 16 MiB"
             raise Error(what, "store large values, and pass their names")
         call = NamedCall(address, method, message)
+        if self._mesh._nesting:
+            self._mesh._nesting.note(call)
         with self._changed:
             self._changed.wait_for(lambda: self._waiting_bytes < WAITING_BYTES_MAX or hasattr(_serving, "is_on"))
             if address.name not in self._mailboxes:

@@ -50,7 +50,7 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
                     actor, result = cls(*args, **kwargs), None
                 else:
                     result = _call_method(actor, *(("alarm", (), {}) if kind == "alarm" else pickle.loads(value)))
-            outcome = dump(result), None
+            outcome: tuple[bytes, str | None] = dump(result), None
         except BaseException as error:  # noqa: BLE001, it is the outcome
             failure = traceback.format_exception_only(type(error), error)[-1].strip()
             outcome = _dump_exception(error), _describe(error)

@@ -42,6 +42,10 @@ class Outcome(IntEnum):
     END = 4
     #: No outcome, and only first: its seconds are the time after which no call begins, its bytes the task's number.
     DEADLINE = 5
+    #: Its result stays on the peer: the id of that, and the value's name, length and checksum.
+    KEPT = 6
+    #: The name of a kept value that it needs and cannot get. It has not begun.
+    LOST = 7
 
 
 def outcomes_in(data: memoryview) -> Iterator[tuple[int, float, memoryview]]:

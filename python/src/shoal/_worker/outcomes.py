@@ -31,11 +31,14 @@ CAUSES_MAX = 8
 #: Values whose pickles name no class.
 ATOMS = frozenset({type(None), bool, int, float, str, bytes})
 
+#: Whether a buffer is to be part of its pickle.
+IsInBand = Callable[[pickle.PickleBuffer], bool]
+
 #: Classes that went along, in the program and on the peers, by names that both share.
 _classes: weakref.WeakValueDictionary[str, type] = weakref.WeakValueDictionary()
 _tokens: weakref.WeakKeyDictionary[type, str] = weakref.WeakKeyDictionary()
-#: While the program loads a result: lists the classes and sentinels that its call took along.
-_named: ContextVar[Callable[[], Iterable[Any]]] = ContextVar("named")
+#: While a result is loaded: gives the sentinels that its call took along, by their identity in the program.
+_sentinels: ContextVar[Callable[[], Mapping[int, Any]]] = ContextVar("sentinels")
 
 
 def has_token(kind: type) -> bool:
@@ -59,8 +62,7 @@ def class_named(token: str) -> type:
 @hook
 def original_sentinel(identity: int, kind: type) -> Any:
     """The program's own sentinel, for the copy that a call returns."""
-    named = _named.get(list)()
-    return next((its for its in named if id(its) == identity), object.__new__(kind))
+    return _sentinels.get(dict)().get(identity, object.__new__(kind))
 
 
 def reduce_member(member: enum.Enum) -> Any:
@@ -99,8 +101,8 @@ def _slots_of(error: BaseException) -> dict[str, Any]:
 
 
 class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
-    def __init__(self, file: io.BytesIO, sentinels: Mapping[int, Any]) -> None:
-        super().__init__(file, pickle.HIGHEST_PROTOCOL)
+    def __init__(self, file: io.BytesIO, sentinels: Mapping[int, Any], is_in_band: IsInBand | None) -> None:
+        super().__init__(file, pickle.HIGHEST_PROTOCOL, is_in_band)
         # A call may have given attributes to an empty object.
         self._identities = {id(its): key for key, its in sentinels.items() if not getattr(its, "__dict__", None)}
 
@@ -113,25 +115,36 @@ class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
             return class_named, (_tokens[value],)
         if isinstance(value, BaseException):
             return reduce_exception(value)
+        if getattr(type(value), "_stands_for_result", False) is True and not isinstance(value, type):
+            return operator.getitem, ((value.result(),), 0)
         return super().reducer_override(value)
 
 
-def dump(value: Any, sentinels: Mapping[int, Any] | None = None) -> bytes:
+def dump(value: Any, sentinels: Mapping[int, Any] | None = None, is_in_band: IsInBand | None = None) -> bytes:
     """A result as bytes. The call's sentinels are given by their identity in the program."""
     if type(value) in ATOMS:
         return pickle.dumps(value, pickle.HIGHEST_PROTOCOL)
     file = io.BytesIO()
-    _Pickler(file, sentinels or {}).dump(value)
+    _Pickler(file, sentinels or {}, is_in_band).dump(value)
     return file.getvalue()
 
 
-def load(data: bytes | memoryview, named: Callable[[], Iterable[Any]]) -> Any:
+def load(data: bytes | memoryview, named: Callable[[], Iterable[Any]], buffers: Iterable[memoryview] = ()) -> Any:
     """Loads a result in the program. ``named`` lists the sentinels that its call took along."""
-    before = _named.set(named)
+    return _load(data, buffers, lambda: {id(its): its for its in named()})
+
+
+def load_among(data: memoryview, buffers: Iterable[memoryview], sentinels: Mapping[int, Any]) -> Any:
+    """Loads a result in another call, which has these copies of the sentinels."""
+    return _load(data, buffers, lambda: sentinels)
+
+
+def _load(data: bytes | memoryview, buffers: Iterable[memoryview], sentinels: Callable[[], Mapping[int, Any]]) -> Any:
+    before = _sentinels.set(sentinels)
     try:
-        return pickle.loads(data)
+        return pickle.loads(data, buffers=buffers)
     finally:
-        _named.reset(before)
+        _sentinels.reset(before)
 
 
 def dump_raised(error: BaseException) -> bytes:

@@ -18,7 +18,7 @@ from typing import Any, Callable
 
 import pyarrow as pa
 
-from . import classes, log_levels  # noqa: F401, pickles name their hooks
+from . import classes, kept, log_levels, nested  # noqa: F401, pickles name their hooks
 from .batches import BatchCalls, cut
 from .context import copy_of_context
 from .control import ANSWER, BEGUN, CALLS_SECONDS_MAX, DONE, FAILED, OUTCOME_HEAD, REQUEST_FILE, Outcome
@@ -69,6 +69,9 @@ class Runner:
             self._request = json.load(file)
         values = self._request["values"].items()
         self._paths = {value: os.path.join(self._worker_folder, path) for value, path in values}
+        kept.request = self._request
+        if nesting := self._request.get("nesting"):
+            nested.install_package(nesting["digest"], self._paths[nesting["package"]])
         with pa.ipc.open_stream(self._source) as batches:
             if self._kind != "calls":
                 return self._map_batches(batches)
@@ -92,8 +95,9 @@ class Runner:
                 writer.write_batch(batch)
         self._sink.flush()
 
-    def _calls_of(self, task: bytes) -> tuple[int, list[tuple[str, Wire, Wire]]]:
-        """The task's number, and the name, function and arguments of each call. A task that is large is a value."""
+    def _calls_of(self, task: bytes) -> tuple[int, list[tuple[str, Wire, Wire, int | None]]]:
+        """The task's number, and the name, function and arguments of each call, and from how many bytes its result is
+        kept here. A task that is large is a value."""
         calls = pickle.loads(task)
         if isinstance(calls, str):
             with open(self._paths[calls], "rb") as file:
@@ -101,10 +105,10 @@ class Runner:
         number, listed = calls
         return number, listed
 
-    def _make_calls(self, task: int, calls: list[tuple[str, Wire, Wire]]) -> None:
+    def _make_calls(self, task: int, calls: list[tuple[str, Wire, Wire, int | None]]) -> None:
         """Writes each outcome at once: the next call may end the process."""
         until = None
-        for name, function, arguments in calls:
+        for name, function, arguments, kept_bytes_min in calls:
             began = shared_clock()
             with Scope(self._paths) as scope:
                 try:
@@ -115,11 +119,14 @@ class Runner:
                         until = began + CALLS_SECONDS_MAX
                         if len(calls) > 1:
                             self._write_outcome(Outcome.DEADLINE, until, b"%d" % task)
-                    kind, data = Outcome.VALUE, dump(self._call(call), scope.sentinels)
+                    kind, data = _outcome_of(self._call(call), scope, kept_bytes_min)
+                except kept.ValueLost as lost:
+                    kind, data = Outcome.LOST, dump(lost.args[0])
                 except Refusal as refusal:
                     kind, data = Outcome.REFUSED, dump(refusal.args)
                 except BaseException as error:  # noqa: BLE001, it is the outcome
                     kind, data = Outcome.RAISED, dump_raised(error)
+                nested.end_call(has_returned=False)
                 call = None
             self._tidy()
             self._write_outcome(kind, shared_clock() - began, data)
@@ -205,6 +212,8 @@ class Runner:
             what = "the function"
             # It comes last, so its variables replace those of values that were packed earlier.
             return partial(load(function), *args, **kwargs)
+        except kept.ValueLost:
+            raise
         except ModuleNotFoundError as missing:
             raise Refusal.without(missing) from None
         except Exception as error:  # noqa: BLE001, a pickle can raise anything
@@ -246,6 +255,13 @@ class Runner:
             return
         self._surroundings.restore()
         garbage.collect()
+
+
+def _outcome_of(value: Any, scope: Scope, kept_bytes_min: int | None) -> tuple[Outcome, bytes]:
+    nested.end_call(has_returned=True)
+    if kept_bytes_min is None:
+        return Outcome.VALUE, dump(value, scope.sentinels)
+    return kept.outcome_of(value, scope.sentinels, kept_bytes_min)
 
 
 def _take_each(values: Iterable[Any], take: Callable[[Any], None]) -> None:

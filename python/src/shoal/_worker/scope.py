@@ -16,10 +16,10 @@ import types
 import weakref
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any, Callable
+from typing import Any, BinaryIO, Callable
 
 from .classes import has_members, make_enum
-from .imports import ImportedModule, import_modules, read_bundle
+from .imports import ImportedModule, Sources, import_modules, read_bundle
 from .module_table import ModuleTable, SourceFinder, installed_folders, run_source
 from .outcomes import class_named, has_token, name_class
 from .wire import Part, Source, Wire, hook
@@ -77,6 +77,9 @@ class Scope(SourceFinder):
         self.borrowed: list[ImportedModule] = []
         #: The variables that could not be sent and are those of the import, by module and name.
         self.from_imports: set[tuple[str, str]] = set()
+        #: For calls that this one makes: the bundles that it has got, and the last variables for their imports.
+        self.bundles: list[tuple[tuple[str, ...], Sources]] = []
+        self.handed_out: Wire | None = None
         #: What is being loaded, the values of its futures, and how many caches it had so far.
         self.loading: Wire = b""
         self.inputs: list[Any] = []
@@ -109,6 +112,7 @@ class Scope(SourceFinder):
         values = [self.load(its) for its in inputs]
         if bundle is not None:
             self._import(bundle)
+        self.handed_out = handed_out or self.handed_out
         if handed_out is not None and self.imported:
             # These may need a package that the peer lacks, and the value itself does not.
             with suppress(Exception):
@@ -120,6 +124,7 @@ class Scope(SourceFinder):
 
     def _import(self, bundle: Part) -> None:
         names, sources = read_bundle(bundle if isinstance(bundle, bytes) else _read_blob(bundle, self._paths[bundle]))
+        self.bundles.append((names, sources))
         for name, imported in import_modules(names, sources).items():
             if self.imported.get(name) is not imported:
                 self.imported[name] = imported
@@ -133,13 +138,7 @@ class Scope(SourceFinder):
             garbage.bytes += len(part)
             return bytearray(part)
         with open(self._paths[part], "rb") as file:
-            if len(garbage.maps) < MAPS_MAX:
-                mapped = mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY)
-                garbage.maps.add(mapped)
-                return mapped
-            data = bytearray(os.fstat(file.fileno()).st_size)
-            garbage.bytes += file.readinto(data)
-            return data
+            return private_copy(file)
 
     def find_spec(self, name: str, *_: object) -> importlib.machinery.ModuleSpec | None:
         """As a finder of ``sys.meta_path``."""
@@ -149,6 +148,20 @@ class Scope(SourceFinder):
         """As a loader."""
         self.table.add(module.__name__, module)
         run_source(module, *self.sources[module.__name__][:2])
+
+
+def current() -> Scope:
+    return _current
+
+
+def private_copy(file: BinaryIO) -> Any:
+    if len(garbage.maps) < MAPS_MAX:
+        mapped = mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY)
+        garbage.maps.add(mapped)
+        return mapped
+    data = bytearray(file.read())
+    garbage.bytes += len(data)
+    return data
 
 
 @functools.lru_cache(maxsize=CACHES_MAX)
