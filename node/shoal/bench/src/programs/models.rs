@@ -16,6 +16,7 @@ use crate::bench_mesh::temporary_dir;
 
 const EMBEDDING: &str = include_str!("embedding.py");
 const ACTOR_CALLS: &str = include_str!("actor_calls.py");
+const GRAPHS: &str = include_str!("graphs.py");
 const LOCAL_RAY: &str = include_str!("local_ray.py");
 
 const HINT: &str = "beside shoal, --embed needs: pip install onnxruntime 'tokenizers~=1.0' huggingface_hub; \
@@ -33,7 +34,12 @@ pub(super) struct ModelOptions {
     #[arg(long, requires = "python", group = "workloads")]
     actors: bool,
 
-    /// What to compare --embed and --actors with.
+    /// Also time a tree sum of so many MiB, a graph of 100 small tasks for each, and the calls of a named actor.
+    #[arg(long, value_name = "MIB", requires = "python", group = "workloads")]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=65_536))]
+    graphs: Option<u32>,
+
+    /// What to compare --embed, --actors and --graphs with.
     #[arg(long, value_enum, requires = "workloads")]
     versus: Option<Baseline>,
 }
@@ -50,6 +56,16 @@ pub(super) struct ModelReport {
     embedding: Option<Embedding>,
     #[serde(skip_serializing_if = "Option::is_none")]
     actors: Option<Vec<ActorRates>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    graphs: Option<Vec<GraphFigure>>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct GraphFigure {
+    /// It ends with the unit.
+    what: String,
+    mesh: f64,
+    ray: Option<f64>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -88,6 +104,11 @@ impl ModelOptions {
         if self.actors {
             report.actors = Some(run(python, ACTOR_CALLS, &settings).await?);
         }
+        if let Some(mb) = self.graphs {
+            let mut settings = settings.clone();
+            settings["mb"] = mb.into();
+            report.graphs = Some(run(python, GRAPHS, &settings).await?);
+        }
         if let Some(texts) = self.embed {
             settings["texts"] = texts.into();
             report.embedding = Some(run(python, EMBEDDING, &settings).await?);
@@ -115,6 +136,14 @@ impl ModelReport {
                 vec![it.who.clone(), format!("{single:.0}"), format!("{pipelined:.0}"), yes(it.equal)]
             };
             stdout::table(&["ACTOR", "ONE_BY_ONE", "PIPELINED", "EQUAL"], &rates.iter().map(row).collect::<Vec<_>>())?;
+        }
+        if let Some(figures) = &self.graphs {
+            eprintln!("\ngraphs and named actors; the processes of both sides are running, and results are checked");
+            let shown = |figure: Option<f64>| figure.map_or_else(|| "-".into(), |it| format!("{it:.2}"));
+            let row = |it: &GraphFigure| {
+                vec![it.what.clone(), shown(Some(it.mesh)), shown(it.ray), shown(it.ray.map(|ray| it.mesh / ray))]
+            };
+            stdout::table(&["WHAT", "MESH", "RAY", "RATIO"], &figures.iter().map(row).collect::<Vec<_>>())?;
         }
         Ok(())
     }
