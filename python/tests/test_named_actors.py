@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import enum
 import os
 import pickle
 import sys
 import threading
 import time
 import uuid
+from collections import Counter, namedtuple
 from dataclasses import dataclass
 
 import pytest
 
 import shoal
+from shoal._named_actors.digest import digests_of
 
 from .conftest import PATIENCE_SECONDS, run_python, wait
 
@@ -152,3 +155,107 @@ def test_a_failed_constructor_makes_no_actor_and_a_removed_one_is_gone(workers, 
 def test_what_is_no_name_is_refused(workers, wrong):
     with pytest.raises(shoal.Error, match="name|bucket"):
         workers.named_actor(Cart, wrong)
+
+
+PRICES = """
+import decimal, functools, threading
+
+decimal.getcontext().prec = 3
+LOCK = threading.Lock()
+
+@functools.lru_cache
+def third():
+    return str(decimal.Decimal(1) / 3)
+
+class Till:
+    def origin(self):
+        return "module"
+"""
+
+TILL = """
+import functools, sys, prices, shoal
+from shoal._named_actors.code import pack_class
+
+class Till(prices.Till):
+    @functools.cached_property
+    def third(self):
+        return prices.third()
+
+    def origin(self):
+        return "script"
+
+    def read(self, other):
+        import later
+
+        return self.origin(), other.origin(), self.third, later.SEVEN
+
+till = shoal.connect(python=sys.executable).named_actor(Till, NAME)
+print(*till.read(prices.Till()).result(), pack_class(Till, 1).id)
+"""
+
+
+@pytest.mark.slow
+def test_own_modules_go_along_as_for_functions_and_alike_in_each_run(peers, name, tmp_path):
+    (tmp_path / "prices.py").write_text(PRICES)
+    (tmp_path / "later.py").write_text("SEVEN = 7")
+    program = f"import sys; sys.path.insert(0, {str(tmp_path)!r}); NAME = {name!r}\n{TILL}"
+    first, second = (
+        run_python(program, SHOAL_PEER=peers.gateways[0]).communicate(timeout=PATIENCE_SECONDS) for _ in range(2)
+    )
+    assert first[0].startswith("script module 0.333 7 ") and first[1] == "" and second == first
+
+
+def test_classes_of_one_name_stay_apart(workers, name):
+    @dataclass(frozen=True, **({"slots": True} if sys.version_info >= (3, 10) else {}))
+    class Line:
+        count: int = 1
+
+    cart = workers.named_actor(Cart, name, args=[Line(2), enum.Enum("Size", "S M").M])
+    result(cart.add(namedtuple("Row", "a b")(1, 2)))
+    result(cart.add(namedtuple("Row", "b a")(1, 2)))
+    line, size, *rows = result(cart.read())
+    assert (line, size.value, [its.a for its in rows]) == (Line(2), 2, [1, 2])
+    other = workers.named_actor(Cart, f"{name}-other", args=[enum.Enum("Size", "XS S M").M])
+    assert result(other.read())[0].value == 3
+
+
+def test_an_installed_class_can_be_an_actor(workers, name):
+    assert result(workers.named_actor(Counter, name, args=["aab"]).most_common()) == [("a", 2), ("b", 1)]
+
+
+def test_a_future_among_the_arguments_gives_its_result_or_its_exception(workers, name):
+    cart = workers.named_actor(Cart, name)
+    result(cart.add(workers.submit(lambda n: n + 1, workers.submit(lambda: time.sleep(0.2) or 1))))
+    with pytest.raises(KeyError, match="sugar"):
+        cart.add(workers.submit(lambda: {}["sugar"]))
+    assert result(cart.read()) == [2]
+
+
+def test_slips_that_would_lose_an_alarm_are_refused(workers, name):
+    cart = workers.named_actor(Cart, name)
+    with pytest.raises(shoal.Error, match="seconds from now"):
+        result(cart.ring_in(time.time() + 60))
+    with pytest.raises(shoal.Error, match="cannot be kept"):
+        result(cart.add_and("kept", lambda self: setattr(self, "me", shoal.this_actor())))
+
+
+@pytest.mark.parametrize("changed", range(6))
+def test_code_differs_by_all_that_a_class_reaches(changed):
+    text = """
+TAX = {}
+def gross(net): return net * TAX + {}
+class Line:
+    def total(self): return {}
+class Till:
+    limit = {}
+    def add(self, count={}): return gross(Line().total())
+    @property
+    def size(self): return {}
+"""
+
+    def digest(numbers, before=""):
+        variables = {"__name__": "__main__"}
+        exec(before + text.format(*numbers), variables)  # noqa: S102
+        return digests_of([variables["Till"]], None)
+
+    assert digest([1] * 6) == digest([1] * 6, "\n\n") != digest([1 + (at == changed) for at in range(6)])

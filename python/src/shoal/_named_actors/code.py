@@ -2,18 +2,27 @@
 
 from __future__ import annotations
 
+import enum
 import hashlib
 import io
+import pickle
 import sys
-import types
 import zipfile
+from concurrent.futures import Future
 from functools import cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import cloudpickle
+
+from .._blobs import RecentBlobs
 from .._error import Error
-from .._packing import own_modules_by_value
-from .pickling import dump
+from .._packed import bytes_of
+from .._packing import _find_unsendable, _own_modules_by_value, _Packer, own_modules_by_value
+from .._sources import Bundle, bundle_of
+from .._worker import scope
+from .handle import NamedActor
+from .pickling import Key, dump, reduce_class
 
 #: The modules of this package that the process imports.
 _MODULES = """_classes _error _own_modules _named_actors/__init__ _named_actors/context _named_actors/handle
@@ -54,6 +63,8 @@ class Code(NamedTuple):
 
     pickled: bytes
     main: bytes
+    #: The classes of the program that it has.
+    classes: tuple[type, ...]
 
     @property
     def id(self) -> str:
@@ -69,30 +80,69 @@ class Code(NamedTuple):
 
 def pack_class(cls: type, threads: int) -> Code:
     main = _MAIN.format(version="{}.{}".format(*sys.version_info), threads=threads)
-    return Code(pack(cls, f"the class '{cls.__name__}'"), main.encode())
+    while True:
+        with own_modules_by_value(), _own_modules_by_value() as by_value:
+            packer = _CodePacker()
+            try:
+                packed = packer.pack(cls)
+            except Exception as error:
+                if _find_unsendable(packer.modules):
+                    continue
+                raise _refusal(f"the class '{cls.__name__}'", error) from error
+            bundle = bundle_of(packer.module_names, by_value)
+        inputs = tuple(pack(its, f"a variable of '{cls.__name__}'") for its in packed.futures)
+        wire = bytes_of(packed.body), tuple(map(bytes_of, packed.buffers)), inputs, bundle and _sources(bundle), None
+        return Code(pickle.dumps(wire, pickle.HIGHEST_PROTOCOL), main.encode(), tuple(packer.classes.values()))
 
 
 def pack(value: Any, what: str) -> bytes:
-    try:
-        with own_modules_by_value():
-            return dump(value)
-    except Error:
-        raise
-    except Exception as error:
-        raise Error(f"{what} cannot be sent to the peers: {error}", "make or open it inside a method") from error
+    """Waits for the futures in a value, and raises the exception of one that has failed."""
+    results: dict[Future[Any], Any] = {}
+    missing: list[Future[Any]] = []
+    while True:
+        try:
+            with own_modules_by_value():
+                pickled = dump(value, result_of=lambda its: results[its] if its in results else missing.append(its))
+        except Error:
+            raise
+        except Exception as error:
+            raise _refusal(what, error) from error
+        if not missing:
+            return pickled
+        # Only one thread packs at a time, and the calls behind these futures may have yet to be packed.
+        results.update({its: its.result() for its in missing})
+        missing.clear()
 
 
-def digest_of(cls: type, options: Any) -> str:
-    """Names what the methods of a class do, wherever they stand in their file."""
-    attributes = [(name, getattr(its, "__func__", its)) for base in cls.__mro__ for name, its in vars(base).items()]
-    methods = [(name, _steps(its.__code__)) for name, its in attributes if isinstance(its, types.FunctionType)]
-    return hashlib.sha256(repr((sorted(methods), options)).encode()).hexdigest()[:16]
+def _refusal(what: str, error: Exception) -> Error:
+    hint = getattr(error, "hint", "make or open it inside a method")
+    return Error(f"{what} cannot be sent to the peers: {error}", hint)
 
 
-def _steps(value: Any) -> str:
-    if isinstance(value, types.CodeType):
-        return repr((value.co_code, value.co_names, [_steps(its) for its in value.co_consts]))
-    return repr(sorted(map(repr, value)) if isinstance(value, frozenset) else value)
+class _CodePacker(_Packer):
+    """Packs as for a function, but gives the same bytes in each run, and knows classes by their names."""
+
+    def __init__(self) -> None:
+        super().__init__(RecentBlobs())
+        self.classes: dict[Key, type] = {}
+
+    def reducer_override(self, value: Any) -> Any:
+        if isinstance(value, (NamedActor, enum.Enum)):
+            return NotImplemented
+        reduced = super().reducer_override(value)
+        # The id of a sentinel differs in each run.
+        return NotImplemented if isinstance(reduced, tuple) and reduced[0] is scope.sentinel else reduced
+
+    def _reduce_class(self, value: type) -> Any:
+        reduced = reduce_class(value, cloudpickle.CloudPickler.reducer_override(self, value), self.classes)
+        self.module_names.add(value.__module__)
+        return reduced
+
+
+def _sources(bundle: Bundle) -> bytes:
+    """The sources of own modules, without their random ids: a process has only one version of each."""
+    names, sources = pickle.loads(bytes_of(bundle.pickled))
+    return pickle.dumps((names, {name: (name, source) for name, (_, source) in sources.items()}))
 
 
 @cache

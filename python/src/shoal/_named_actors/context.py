@@ -11,7 +11,10 @@ from typing import Any, NoReturn
 
 from .._error import Error
 from .handle import Address, NamedActor, address_of
-from .pickling import code_classes, dump, key_of
+from .pickling import class_named, dump
+
+#: More seconds than these, some 30 years, are a time that was meant as a date.
+ALARM_SECONDS_MAX = 1e9
 
 #: That of the call that runs in this process.
 current: ActorContext | None = None
@@ -37,16 +40,22 @@ class ActorContext:
         self._sets_alarm = False
         self._alarm_ms: int | None = None
 
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("this_actor() serves one call and cannot be kept; call it again in each method")
+
     def set_alarm(self, when: float | timedelta | datetime) -> None:
         """Has the method ``alarm()`` called after so many seconds, or at a time. It replaces an earlier alarm."""
         if not callable(getattr(self._class, "alarm", None)):
             raise Error(f"{self._class.__name__} sets an alarm, and has no method alarm(self)", "add that method")
         if isinstance(when, datetime):
             at = when.timestamp() if when.utcoffset() is not None else math.nan
+        elif isinstance(when, timedelta):
+            at = time.time() + when.total_seconds()
         else:
-            at = time.time() + (when.total_seconds() if isinstance(when, timedelta) else when)
+            at = time.time() + when if when < ALARM_SECONDS_MAX else math.nan
         if not math.isfinite(at) or at >= 1 << 37:
-            raise Error(f"{when!r} is no time for an alarm", "give seconds, a timedelta, or a datetime with its zone")
+            hint = "give the seconds from now, a timedelta, or a datetime with its zone"
+            raise Error(f"{when!r} is no time for an alarm", hint)
         self._sets_alarm, self._alarm_ms = True, max(math.ceil(at * 1000), 0)
 
     def cancel_alarm(self) -> None:
@@ -57,7 +66,7 @@ class ActorContext:
     ) -> NamedActor:
         """The handle of an actor in the same bucket. If there is none, its first call makes it with this one's code."""
         address = address_of(cls, name)
-        if code_classes.get(key_of(cls)) is not cls:
+        if class_named(address.class_name) is not cls:
             what = f"{cls.__name__} is not part of this actor's code"
             raise Error(what, "name a class of your program in a method, or give the actor a handle as an argument")
         return NamedActor(address._replace(arguments=dump((tuple(args), dict(kwargs or {})))), send_letter)

@@ -16,7 +16,8 @@ from .._error import Error
 from .._http import Gateway
 from .._packages import Packages
 from .._terms import Terms
-from .code import digest_of, pack, pack_class
+from .code import pack, pack_class
+from .digest import digests_of
 from .handle import NamedActor, address_of
 from .mailbox import PostOffice
 
@@ -52,9 +53,10 @@ def open_actor(
         "memory": mesh._python.memory,
         **Terms(lock, gpus, memory, labels).parameters(),
     }
-    code, digest, office = pack_class(cls, mesh._python.threads), digest_of(cls, options), mesh._post_office()
+    code, office = pack_class(cls, mesh._python.threads), mesh._post_office()
+    digests = digests_of((cls, *code.classes), options)
     arguments = pack((tuple(args), dict(kwargs or {})), f"an argument of '{address.class_name}'")
-    head = {"class": address.class_name, "program": {"file": code.id, "digest": digest, **options}}
+    head = {"class": address.class_name, "program": {"file": code.id, "digest": " ".join(digests), **options}}
 
     def put_code(peer: Gateway) -> None:
         peer.ask("PUT", f"actor-code/{quote(bucket)}/{code.id}", body=code.archive()).close()
@@ -71,7 +73,7 @@ def open_actor(
         answer, replies = ask()
     if answer["version"] is None:
         office.load_reply(address.class_name, answer, 0, replies[0])
-    if answer["digest"] != digest:
+    if digests[0] not in answer["digest"].split():
         what = f"actors of {address.class_name} keep the code and options that they were made with, which differ"
         warnings.warn(f"{what}; to give one these: named_actor(…, replace_code=True)", stacklevel=3)
     return NamedActor(address, office.post)

@@ -6,6 +6,8 @@ A class that peers cannot import also goes along whole, for a reader that has no
 from __future__ import annotations
 
 import io
+import itertools
+import os
 import pickle
 import sys
 import weakref
@@ -18,8 +20,10 @@ import cloudpickle
 from .._classes import correct_class, reduce_installed_sentinel
 from .._worker.outcomes import ATOMS, reduce_exception
 
-#: The module and the qualified name of a class.
+#: The module and the qualified name of a class. The module of the script ``shop.py`` is ``__main__:shop``.
 Key = tuple[str, str]
+
+_SCRIPT = "__main__:"
 
 #: In an actor's process: the classes of its code. No pickle changes them.
 code_classes: dict[Key, type] = {}
@@ -27,32 +31,77 @@ code_classes: dict[Key, type] = {}
 _sent: MutableMapping[Key, type] = weakref.WeakValueDictionary()
 #: Classes that only pickles have brought. Each has the definition that came last.
 _brought: dict[Key, type] = {}
+#: The keys of classes that pickles have made, and of those that share their name with another.
+_keys: MutableMapping[type, Key] = weakref.WeakKeyDictionary()
+#: Whether this is an actor's process.
+_runs_actors = False
 
 
-def dump(value: Any, *, is_state: bool = False) -> bytes:
-    """A state only names the classes of the actor's code."""
+def dump(value: Any, *, is_state: bool = False, result_of: Callable[[Future[Any]], Any] | None = None) -> bytes:
+    """A state only names the classes of the actor's code. ``result_of`` gives what a future stands for."""
     if type(value) in ATOMS:
         return pickle.dumps(value, pickle.HIGHEST_PROTOCOL)
     file = io.BytesIO()
-    _Pickler(file, is_state).dump(value)
+    _Pickler(file, is_state, result_of).dump(value)
     return file.getvalue()
 
 
-def load_code(data: bytes) -> None:
-    """Makes the classes of an actor's code."""
-    pickle.loads(data)
-    code_classes.update(_brought)
+def load_code(load: Callable[[], type]) -> None:
+    """Makes the classes of an actor's code. The class that it was packed for comes last."""
+    global _runs_actors
+    _runs_actors = True
+    main = load()
+    code_classes.update({key: its for key, its in _brought.items() if its is not main})
+    code_classes[key_of(main)] = main
+    forget_brought()
+
+
+def forget_brought() -> None:
+    """The classes that one actor was given must not change those of the next."""
     _brought.clear()
 
 
+def class_named(name: str) -> type | None:
+    """The class of the code that an actor of this class name has. A subclass may be called like its base."""
+    found = (its for key, its in reversed(code_classes.items()) if key[1].rpartition("<locals>.")[2] == name)
+    return next(found, None)
+
+
 def key_of(kind: type) -> Key:
-    return kind.__module__, kind.__qualname__
+    if kind in _keys:
+        return _keys[kind]
+    module, name = kind.__module__, kind.__qualname__
+    if issubclass(kind, tuple) and "_fields" in vars(kind) and _listed_class(module, name) is not kind:
+        # Libraries make a `Row` for each list of columns.
+        name += repr(vars(kind)["_fields"])
+    if module == "__main__":
+        file = getattr(sys.modules[module], "__file__", None) or ""
+        module = _SCRIPT + os.path.basename(file).removesuffix(".py")
+    return module, name
+
+
+def reduce_class(value: type, reduced: Any, taken: dict[Key, type]) -> Any:
+    """Corrects how cloudpickle has reduced a class. ``taken`` has the classes of this pickle."""
+    if reduced is NotImplemented or len(reduced) < 6:
+        return reduced
+    key = key_of(value)
+    if taken.setdefault(key, value) is not value and _listed_class(value.__module__, value.__qualname__) is not value:
+        # A factory makes namesakes, and so does `dataclass(slots=True)`.
+        numbered = ((key[0], f"{key[1]}#{number}") for number in itertools.count(2))
+        key = _keys[value] = next(its for its in numbered if taken.setdefault(its, value) is value)
+    if _brought.get(key) is not value:
+        _sent[key] = value
+    # cloudpickle's own id of a class is random, and would make equal code differ.
+    make, args, state, fill = correct_class(value, (reduced[0], (*reduced[1][:-2], None, None), *reduced[2:]))
+    return _named_class, (key, value.__qualname__, make, args), (fill, state), None, None, _fill_class
 
 
 class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
-    def __init__(self, file: io.BytesIO, is_state: bool) -> None:
+    def __init__(self, file: io.BytesIO, is_state: bool, result_of: Callable[[Future[Any]], Any] | None) -> None:
         super().__init__(file, pickle.HIGHEST_PROTOCOL)
         self._is_state = is_state
+        self._result_of = result_of
+        self._taken: dict[Key, type] = {}
 
     def reducer_override(self, value: Any) -> Any:
         if isinstance(value, type):
@@ -60,56 +109,64 @@ class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
         if isinstance(value, BaseException):
             return reduce_exception(value)
         if isinstance(value, Future):
-            return _itself, (value.result(),)
+            return _itself, (self._result_of(value) if self._result_of else value.result(),)
         if type(value).__module__ == "dataclasses":
             return reduce_installed_sentinel(value)
         return super().reducer_override(value)
 
     def _reduce_class(self, value: type) -> Any:
         key = key_of(value)
-        if self._is_state and code_classes.get(key) is value:
+        if self._is_state and code_classes.get(key) is value and value in _keys:
             return _code_class, (key,)
-        reduced = super().reducer_override(value)
-        if reduced is NotImplemented or len(reduced) < 6:
-            return reduced
-        if _brought.get(key) is not value:
-            _sent[key] = value
-        # cloudpickle's own id of a class is random, and would make equal code differ.
-        make, args, state, fill = correct_class(value, (reduced[0], (*reduced[1][:-2], None, None), *reduced[2:]))
-        return _named_class, (key, make, args), (fill, state), None, None, _fill_class
+        return reduce_class(value, super().reducer_override(value), self._taken)
 
 
 def _itself(value: Any) -> Any:
     return value
 
 
+def _listed_class(module: str, name: str) -> type | None:
+    found: Any = sys.modules.get(module)
+    for part in name.split("."):
+        found = getattr(found, part, None)
+    return found if isinstance(found, type) else None
+
+
 def _own_class(key: Key) -> type | None:
-    """A script's classes are those of a module for a program that imports it."""
+    """All scripts count as one module. A script's classes are also those of a program that imports it."""
     module, name = key
-    known = code_classes or _sent
-    found: Any = known.get(key)
-    if found is None and not code_classes:
-        found = sys.modules.get(module)
-        for part in name.split("."):
-            found = getattr(found, part, None)
-    if isinstance(found, type):
+    known = code_classes if _runs_actors else _sent
+    found = known.get(key)
+    if found is None and not _runs_actors:
+        found = _listed_class(module.partition(":")[0], name)
+    if found is not None:
         return found
-    return next((its for (of, named), its in list(known.items()) if named == name and "__main__" in (of, module)), None)
+    return next((its for (of, named), its in list(known.items()) if named == name and _are_one(of, module)), None)
+
+
+def _are_one(*modules: str) -> bool:
+    scripts = [its.removeprefix(_SCRIPT) for its in modules if its.startswith(_SCRIPT)]
+    return len(scripts) == 2 or any(its.rpartition(".")[2] in scripts for its in modules)
 
 
 def _code_class(key: Key) -> type:
-    found = _own_class(key)
+    """New code may have moved a class out of the script, or into it."""
+    moved = (its for (of, name), its in code_classes.items() if name == key[1] and _SCRIPT in of + key[0])
+    found = _own_class(key) or next(moved, None)
     if found is None:
-        raise pickle.UnpicklingError(f"the state has a {'.'.join(key)}, and the code has no such class")
+        raise pickle.UnpicklingError(
+            f"the state has a {key[1]} of {key[0]}, and no method of the code names that class"
+        )
     return found
 
 
-def _named_class(key: Key, make: Callable[..., type], args: tuple[Any, ...]) -> type:
-    found = _own_class(key) or _brought.get(key)
+def _named_class(key: Key, qualname: str, make: Callable[..., type], args: tuple[Any, ...]) -> type:
+    namesakes = (its for (of, name), its in _brought.items() if name == key[1] and _are_one(of, key[0]))
+    found = _own_class(key) or _brought.get(key) or (next(namesakes, None) if code_classes else None)
     if found is None:
         found = _brought[key] = make(*args)
         # cloudpickle drops what a class is nested in.
-        found.__qualname__ = key[1]
+        found.__qualname__, _keys[found] = qualname, key
     return found
 
 

@@ -14,10 +14,11 @@ import types
 from contextlib import redirect_stderr, redirect_stdout
 from typing import Any
 
+from .._worker import classes, scope  # noqa: F401, pickles name their hooks
 from . import context
 from .handle import loading_post
 from .parts import LENGTH, decode_parts, encode_parts
-from .pickling import code_classes, dump, load_code
+from .pickling import class_named, dump, forget_brought, load_code
 
 #: So many last letters of what a call prints go back to its caller.
 PRINTED_LETTERS_MAX = 4096
@@ -29,7 +30,8 @@ def main(code: bytes) -> None:
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.dup2(2, 1)
     loading_post.set(context.send_letter)
-    load_code(code)
+    modules = scope.Scope({}).__enter__()
+    load_code(lambda: modules.load(pickle.loads(code)))
     while length := turns.read(LENGTH.size):
         answers.write(_run_turn(*decode_parts(turns.read(*LENGTH.unpack(length)))))
         answers.flush()
@@ -37,7 +39,10 @@ def main(code: bytes) -> None:
 
 def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
     """A state that cannot be read or written ends the process. The peer then finds the call that is to blame."""
-    cls = _class_named(turn["class"])
+    forget_brought()
+    cls = class_named(turn["class"])
+    if cls is None:
+        sys.exit(f"the code has no class {turn['class']}")
     actor = pickle.loads(values.pop(0)) if turn["has_state"] else None
     views, results = [], []
     for (call_id, kind), value in zip(turn["calls"], values):
@@ -66,14 +71,6 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
             {"failure": failure, "letters": letters, "sets_alarm": call._sets_alarm, "alarm_ms": call._alarm_ms}
         )
     return encode_parts({"calls": views}, [_dump_state(actor, turn["name"]), *results])
-
-
-def _class_named(name: str) -> type:
-    """The actor's own class was made first."""
-    for (_, qualified), its in code_classes.items():
-        if qualified.rpartition("<locals>.")[2] == name:
-            return its
-    sys.exit(f"the code has no class {name}")
 
 
 def _call_method(actor: Any, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:

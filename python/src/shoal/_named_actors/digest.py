@@ -1,0 +1,82 @@
+"""Names what a class does, so that a program can tell whether an actor has other code."""
+
+from __future__ import annotations
+
+import enum
+import functools
+import hashlib
+import types
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from typing import Any
+
+from .._own_modules import is_installed
+
+#: So many classes of one code have a digest. An actor that another has made has the code of that one.
+CLASSES_MAX = 16
+
+_CONSTANTS = (bool, bytes, complex, float, int, str, type(None))
+#: Attributes that tell where a class stands, or that Python adds later.
+_IGNORED = ("__doc__", "__firstlineno__", "__module__", "__slotnames__", "__annotations__", "_value2member_map_")
+
+
+def digests_of(classes: Iterable[type], options: Any) -> list[str]:
+    """Each covers the own functions, classes and plain constants that a class reaches, wherever they stand."""
+    described = (repr((_describe(its, set(), ()), options)) for its in list(dict.fromkeys(classes))[:CLASSES_MAX])
+    return [hashlib.sha256(its.encode()).hexdigest()[:12] for its in described]
+
+
+def _describe(value: Any, seen: set[int], names: tuple[str, ...]) -> Any:
+    """Of a module, only the variables with these names count."""
+    kind = type(value)
+    if kind in _CONSTANTS or kind.__module__ in ("datetime", "decimal", "fractions"):
+        return repr(value)
+    if kind in (set, frozenset):
+        return sorted(repr(its) for its in value if type(its) in _CONSTANTS)
+    if kind is tuple:
+        return [_describe(its, seen, names) for its in value]
+    if kind is types.CodeType:
+        return value.co_code, value.co_names, _describe(value.co_consts, seen, ())
+    if id(value) in seen:
+        return None
+    if kind is not types.ModuleType:
+        seen.add(id(value))
+    names = _names_in(value.__code__) if kind is types.FunctionType else names
+    return kind.__name__, [_describe(its, seen, names) for its in _parts(value, names)]
+
+
+def _parts(value: Any, names: tuple[str, ...]) -> Iterator[Any]:
+    if isinstance(value, types.FunctionType):
+        if not is_installed(value.__globals__.get("__name__")):
+            yield from (value.__code__, value.__defaults__, *(value.__kwdefaults__ or {}).items())
+            yield from (value.__globals__[name] for name in names if name in value.__globals__ and name[:2] != "__")
+            for cell in value.__closure__ or ():
+                with suppress(ValueError):
+                    yield cell.cell_contents
+        yield vars(value).get("__wrapped__")
+    elif isinstance(value, type):
+        yield value.__name__
+        if not is_installed(value.__module__):
+            yield value.__bases__
+            yield from (its for its in sorted(vars(value).items()) if its[0] not in _IGNORED)
+    elif isinstance(value, types.ModuleType):
+        if not is_installed(value.__name__):
+            found = [vars(value)[name] for name in names if name in vars(value) and name[:2] != "__"]
+            yield from (its for its in found if not isinstance(its, types.ModuleType))
+    elif type(value) in (list, dict):
+        yield from value.items() if isinstance(value, dict) else value
+    elif isinstance(value, enum.Enum):
+        yield from (type(value), value.value)
+    elif isinstance(value, property):
+        yield from (value.fget, value.fset)
+    elif isinstance(value, (functools.cached_property, functools.partial)):
+        yield value.func
+    elif isinstance(value, (classmethod, staticmethod)):
+        yield value.__func__
+    elif isinstance(value, type(functools.lru_cache(len))):
+        yield value.__wrapped__
+
+
+def _names_in(code: types.CodeType) -> tuple[str, ...]:
+    inner = (name for its in code.co_consts if isinstance(its, types.CodeType) for name in _names_in(its))
+    return tuple(dict.fromkeys((*code.co_names, *inner)))
