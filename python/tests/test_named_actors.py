@@ -259,3 +259,11 @@ class Till:
         return digests_of([variables["Till"]], None)
 
     assert digest([1] * 6) == digest([1] * 6, "\n\n") != digest([1 + (at == changed) for at in range(6)])
+
+
+def test_a_call_that_is_made_while_the_program_ends_arrives(workers, peers, name):
+    cart = workers.named_actor(Cart, name)
+    program = f"import atexit, pickle; atexit.register(pickle.loads({pickle.dumps(cart)!r}).add, 'last')"
+    program = f"import shoal._named_actors.opening; {program}"
+    assert run_python(program, SHOAL_PEER=peers.gateways[0]).communicate(timeout=PATIENCE_SECONDS) == ("", "")
+    assert result(cart.read()) == ["last"]

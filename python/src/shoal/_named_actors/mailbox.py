@@ -72,7 +72,7 @@ class NamedCall(Future[Any]):
         return super().result()
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
-        if getattr(_serving, "is_on", False) and not self.done():
+        if _is_serving() and not self.done():
             raise Error("a callback cannot wait for a call of a named actor", "give that call a callback of its own")
         error = super().exception(timeout)
         if self._unread is not None:
@@ -115,11 +115,16 @@ class PostOffice:
         if self._mesh._nesting:
             self._mesh._nesting.note(call)
         with self._changed:
-            self._changed.wait_for(lambda: self._waiting_bytes < WAITING_BYTES_MAX or hasattr(_serving, "is_on"))
-            if address.name not in self._mailboxes:
-                self._threads.submit(self._serve, address.name)
+            self._changed.wait_for(lambda: self._waiting_bytes < WAITING_BYTES_MAX or _is_serving())
+            is_served = address.name in self._mailboxes or self._start_serving(address.name)
             self._mailboxes.setdefault(address.name, deque()).append(call)
             self._waiting_bytes += FUTURE_BYTES + len(message)
+        if not is_served:
+            was_serving = _is_serving()
+            try:
+                self._serve(address.name)
+            finally:
+                _serving.is_on = was_serving
         return call
 
     def forget(self, name: str) -> None:
@@ -186,6 +191,16 @@ class PostOffice:
         raised = value if value is not None else Error(f"'{title}' raised " + trace.strip().rpartition("\n")[2])
         raise with_traceback(raised, trace, Function(title, Packed(b"")))
 
+    def _start_serving(self, name: str) -> bool:
+        """Once the main thread has ended, the pool takes no work. Callbacks and other threads may still call."""
+        try:
+            self._threads.submit(self._serve, name)
+        except RuntimeError as error:
+            if "shutdown" not in str(error):
+                raise
+            return False
+        return True
+
     def _serve(self, name: str) -> None:
         _serving.is_on, most = True, 1
         while calls := self._take(name, most):
@@ -233,6 +248,10 @@ class PostOffice:
             since = self.ask(name, dict(head), [])[0]["version"]
         batch = {**head, "caller": self._caller, "number": next(self._numbers), "since": since}
         return self.ask(name, batch, [call._message for call in calls])
+
+
+def _is_serving() -> bool:
+    return getattr(_serving, "is_on", False)
 
 
 def _doubt(cause: Error) -> Error:
