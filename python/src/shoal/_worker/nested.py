@@ -36,6 +36,11 @@ class _WorkerAlias:
         sys.modules[module.__name__] = importlib.import_module(module.__name__.replace("shoal._worker", __package__))
 
 
+def share_worker() -> None:
+    """Has any ``shoal`` that a call imports use this folder. A second copy would replace the hooks of this one."""
+    sys.meta_path.insert(0, _WorkerAlias())
+
+
 def install_package(digest: str, archive: str) -> None:
     """Makes ``shoal`` the package in this archive, in the place of any that the peer has."""
     global _installed
@@ -53,7 +58,6 @@ def install_package(digest: str, archive: str) -> None:
             shutil.rmtree(unpacked)
     for name in [name for name in sys.modules if name.partition(".")[0] == "shoal"]:
         del sys.modules[name]
-    sys.meta_path.insert(0, _WorkerAlias())
     spec = importlib.util.spec_from_file_location("shoal", os.path.join(folder, "__init__.py"))
     assert spec is not None and spec.loader is not None
     package = sys.modules["shoal"] = importlib.util.module_from_spec(spec)

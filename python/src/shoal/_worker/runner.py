@@ -53,6 +53,7 @@ class Runner:
         self._context = contextvars.Context()
         self._surroundings = Surroundings(os.path.expanduser("~/work"))
         faulthandler.enable(2)
+        nested.share_worker()
 
     def serve(self, control: int) -> None:
         """Does what the supervisor says."""
