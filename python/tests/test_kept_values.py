@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import concurrent.futures
+import gc
 import os
 import sys
+import time
+import weakref
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -136,3 +140,38 @@ def test_calls_get_gpus_on_a_peer_with_their_labels(tmp_path):
             mesh.options(labels={"site": "office"}).submit(abs, 1).result(PATIENCE_SECONDS)
         with pytest.raises(shoal.Error, match="holds gpus"):
             both.submit(lambda: mesh.options(gpus=1).submit(abs, 1)).result(PATIENCE_SECONDS)
+
+
+def test_asyncio_gets_a_kept_value_or_why_it_is_lost(workers):
+    async def awaited(future):
+        return await asyncio.wait_for(asyncio.wrap_future(future), PATIENCE_SECONDS)
+
+    keep = workers.options(keep=True)
+    assert (asyncio.run(awaited(keep.submit(block, 1))) == block(1)).all()
+    noise = keep.submit(os.urandom, 1 << 17)
+    workers.submit(len, noise).result(PATIENCE_SECONDS)
+    noise._hold.lose(noise._hold.place)
+    with pytest.raises(shoal.Error, match="came out otherwise"):
+        asyncio.run(awaited(noise))
+
+
+def test_a_cancelled_call_keeps_no_input(workers):
+    made = workers.options(keep=True).submit(block, 1)
+    made.exception(PATIENCE_SECONDS)
+    hold, sleeping = weakref.ref(made._hold), workers.submit(lambda _: time.sleep(PATIENCE_SECONDS), made)
+    del made
+    assert sleeping.cancel()
+    wait("the release of the value", lambda: gc.collect() is not None and hold() is None)
+
+
+def test_the_class_of_a_kept_value_may_refer_to_a_future(workers):
+    weights = workers.scatter([7])
+
+    class Model:
+        def __init__(self):
+            self.numbers = block(1)
+
+        def weight(self):
+            return weights[0]
+
+    assert workers.submit(Model.weight, workers.options(keep=True).submit(Model)).result(PATIENCE_SECONDS) == 7

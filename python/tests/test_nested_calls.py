@@ -96,3 +96,52 @@ def test_endless_recursion_is_refused(workers):
 
     with pytest.raises(shoal.Error, match="32 deep"):
         workers.submit(deeper).result(3 * PATIENCE_SECONDS)
+
+
+def test_a_call_that_imports_the_package_spoils_no_later_call(tmp_path):
+    with start_mesh(tmp_path, ["127.0.0.1"], "--allow-exec", "--local-access", "owner", "--slots", "1") as (peer,):
+        mesh = shoal.connect(peer.gateway, key=peer.new_key("runner", "--exec"), python=sys.executable)
+        assert result(mesh.submit(lambda: shoal.__name__)) == "shoal"
+        assert result(mesh.submit(lambda span: span.end, Span(1, 2))) == 2
+
+
+def test_a_module_keeps_its_mesh_for_calls_after_it_went_without(workers, write):
+    write({"fanning.py": "mesh = None\ndef fan(n):\n    return mesh.submit(abs, n).result()\n"})
+    fanning = importlib.import_module("fanning")
+    fanning.mesh = workers
+    workers.scatter(fanning)
+    assert result(workers.submit(lambda: fanning.fan(-3))) == 3
+
+
+def test_a_value_that_refers_to_the_mesh_passes_from_call_to_call(workers):
+    cart = workers.named_actor(Cart, f"shop/{uuid.uuid4().hex}")
+
+    class Node:
+        def __init__(self):
+            self.data = bytes(1 << 17)
+
+        def size(self):
+            return workers.submit(len, "abc").result()
+
+    keep = workers.options(keep=True)
+    for node in workers.submit(Node), keep.submit(Node), workers.scatter(Node()):
+        assert result(workers.submit(lambda given: given.size(), node)) == 3
+    for submit in workers.submit, keep.submit:
+        pair = submit(lambda: (cart, bytes(1 << 17)))
+        result(workers.submit(lambda given: given[0].add(1).result(), pair))
+    assert result(cart.read()) == [1, 1]
+    with pytest.raises(shoal.Error, match="not there inside of a call"):
+        workers.actor(list, [workers.scatter(Node())])
+
+
+def test_a_returned_future_stands_for_what_its_call_returned(workers):
+    def parent():
+        child = workers.submit(list, "ab")
+        child.result().clear()
+        return child
+
+    assert result(workers.submit(parent)) == ["a", "b"]
+    with pytest.raises(TypeError, match="refers to the mesh"):
+        result(workers.submit(lambda: workers.sql("SELECT 1")))
+    with pytest.raises(TypeError, match="return the value itself"):
+        result(workers.submit(lambda: workers.scatter(1)))

@@ -15,11 +15,12 @@ from ._blobs import Blob, RecentBlobs
 from ._error import Error
 from ._function import Function, recent_arguments
 from ._packed import Packed, bytes_of
-from ._packing import pack_value
+from ._packing import pack_value, packing_for, submitting
 from ._worker.outcomes import ATOMS, load
 
 if TYPE_CHECKING:
     from ._kept import Hold, KeptValues
+    from ._session import Session
     from ._submit import Calls
 
 #: Gives the packed value of a future that is done, or raises what that has raised.
@@ -75,6 +76,8 @@ class Call(Future[Any]):
             # Those who wait for it hear of it only so.
             self.set_running_or_notify_cancel()
             self._tell_followers(None, CancelledError())
+            if hasattr(self, "_calls"):
+                self._drop_inputs()
         return True
 
     def _named(self) -> list[Any]:
@@ -109,13 +112,16 @@ class Call(Future[Any]):
     def _end(self, value: Any = None, error: BaseException | None = None) -> None:
         """Gives it its result, or its exception, unless it was cancelled."""
         self._tell_followers(value, error)
-        # A future may be kept for long, and large values with it.
-        self._function, self._arguments = Function(self._function.name, _NOTHING), _NOTHING
+        self._drop_inputs()
         with suppress(InvalidStateError):
             if error is None:
                 self.set_result(value)
             else:
                 self.set_exception(error)
+
+    def _drop_inputs(self) -> None:
+        """A future may be kept for long, and large values with it."""
+        self._function, self._arguments = Function(self._function.name, _NOTHING), _NOTHING
 
     def _tell_followers(self, value: Any, error: BaseException | None) -> None:
         with _turn:
@@ -123,10 +129,13 @@ class Call(Future[Any]):
         if followers:
 
             @functools.cache
+            def packed_for(_session: Session | None) -> Packed:
+                return self._pack_result(value)
+
             def outcome() -> Packed:
                 if error is not None:
                     raise error
-                return self._pack_result(value)
+                return packed_for(submitting.get())
 
             _run_in_turn([functools.partial(follower, outcome) for follower in followers])
 
@@ -134,13 +143,27 @@ class Call(Future[Any]):
 class Scattered(Future[Any]):
     """A value that is packed once, for many calls. It is done from the start."""
 
-    def __init__(self, value: Any) -> None:
+    _why_not_returned = "a scattered value ends with the call that has scattered it; return the value itself"
+
+    def __init__(self, value: Any, session: Session) -> None:
         super().__init__()
-        self._packed = with_inputs(pack_value(value, "the value", RecentBlobs()))
+        #: If the value refers to the mesh: why only calls can take it.
+        self._refusal: Error | None = None
+        try:
+            self._packed = with_inputs(pack_value(value, "the value", RecentBlobs()))
+        except Error as refusal:
+            with packing_for(session):
+                self._packed = with_inputs(pack_value(value, "the value", RecentBlobs()))
+            self._refusal = Error(refusal.message, refusal.hint)
         for part in self._packed.parts():
             if isinstance(part, Blob):
                 part.is_stored = True
         self.set_result(value)
+
+    def _as_input(self) -> Packed:
+        if self._refusal and submitting.get() is None:
+            raise self._refusal
+        return self._packed
 
     def _value_to_hash(self) -> Any:
         """The original while it equals the copy: its hash is the same in every process. Else the copy's digest."""
@@ -177,7 +200,8 @@ def await_inputs(call: Call, send: Callable[[Call], None], values: KeptValues | 
         if call.done():
             return
         try:
-            packed = outcome()
+            with packing_for(values and values.session):
+                packed = outcome()
         except CancelledError:
             call.cancel()
         except BaseException as error:  # noqa: BLE001, it is the outcome
@@ -214,7 +238,7 @@ def follow(future: Future[Any], follower: Callable[[Input], None]) -> None:
 
 
 def _input_of(future: Future[Any]) -> Packed:
-    return future._packed if isinstance(future, Scattered) else _pack_value(_result_of(future))
+    return future._as_input() if isinstance(future, Scattered) else _pack_value(_result_of(future))
 
 
 def _result_of(future: Future[Any]) -> Any:

@@ -80,6 +80,9 @@ def end_call(call: Call, kind: int, data: bytes | memoryview) -> None:
 
 
 def _keep(call: Call, place: Place) -> None:
+    if call.done():
+        call._calls.values.released.append(place.name)
+        return
     try:
         hold = (call._restores and call._restores()) or Recipe(call, place).hold()
         hold.settle(place)

@@ -13,14 +13,14 @@ import weakref
 from collections import deque
 from concurrent.futures import Future
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Callable, NamedTuple
 
 from ._error import Error
 from ._function import Function, recent_arguments
-from ._futures import Call
+from ._futures import Call, with_inputs
 from ._http import Gateway, PeersLost
 from ._packed import Packed
-from ._packing import pack_value
+from ._packing import pack_value, packing_for
 from ._worker.kept import kept_value, parts_of, read_whole
 from ._worker.outcomes import load
 
@@ -52,7 +52,8 @@ class Recipe:
         self.calls: Calls = call._calls
         self.title = call._function.name
         self.named = list({id(its): its for its in call._named()}.values())
-        self.classes = (pack_value(self.named, "a class", recent_arguments),) if self.named else ()
+        with packing_for(self.calls.values.session):
+            self.classes = _pack_classes(self.named)
         self.content = place.size, place.checksum
         #: Whether the value has counted for something, so that another must not take its place.
         self.is_used = False
@@ -74,6 +75,15 @@ class Recipe:
             for packed, inputs in self._parts
         )
         return Call(Function(self.title, function), arguments)
+
+
+def _pack_classes(named: list[Any]) -> tuple[Packed, ...]:
+    """Leaves out a class whose variables have since become unsendable or pending. A result seldom needs all."""
+    with suppress(Exception):
+        packed = pack_value(named, "a class", recent_arguments) if named else None
+        if packed and all(future.done() for future in packed.futures):
+            return (with_inputs(packed),)
+    return tuple(packed for its in named for packed in _pack_classes([its])) if len(named) > 1 else ()
 
 
 class Hold:
@@ -102,7 +112,7 @@ class Hold:
             what = (
                 f"the result of '{recipe.title}' was lost after its first use, and came out otherwise the second time"
             )
-            raise Error(what, "give the function a seed, or call it without keep=True")
+            raise Error(what, "give a random function a seed; else call it without keep=True")
         recipe.content, self.place, self.is_there = (place.size, place.checksum), place, True
 
     def restore(self) -> Future[Any]:
@@ -154,6 +164,8 @@ class KeptCall(Call):
     """A call that is done once its result is on a peer. ``result()`` fetches that."""
 
     _fetched: list[Any] | None = None
+    #: Why the result could not be fetched for asyncio.
+    _fetch_error: BaseException | None = None
 
     def result(self, timeout: float | None = None) -> Any:
         value = super().result(timeout)
@@ -162,6 +174,28 @@ class KeptCall(Call):
         if self._fetched is None:
             self._fetched = [value.fetch(timeout)]
         return self._fetched[0]
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        error = super().exception(timeout)
+        return self._fetch_error if error is None and self._fetched is None else error
+
+    def add_done_callback(self, fn: Callable[[Future[Any]], object]) -> None:
+        """asyncio is told once the value is here: its loop must not wait, and would lose an error of ``result()``."""
+
+        def fetch_and_tell() -> None:
+            try:
+                self.result()
+            except BaseException as error:  # noqa: BLE001, it is the outcome
+                self._fetch_error = error
+            fn(self)
+
+        def tell(_: Future[Any]) -> None:
+            if self._hold is None:
+                fn(self)
+            else:
+                threading.Thread(target=fetch_and_tell, name="shoal-values", daemon=True).start()
+
+        super().add_done_callback(tell if getattr(fn, "__module__", None) == "asyncio.futures" else fn)
 
     def _result_as_returned(self) -> Any:
         value = super().result()
@@ -183,7 +217,7 @@ class KeptValues:
         self.owner = uuid.uuid4().hex
         #: A finalizer may run anywhere, so it only notes the name.
         self.released: deque[str] = deque()
-        self._session = session
+        self.session = session
         self._started = threading.Lock()
 
     def start(self) -> None:
@@ -200,7 +234,7 @@ class KeptValues:
                 except (http.client.HTTPException, OSError) as error:
                     raise Error(f"its transfer has broken off: {error}", kind="unreachable") from error
 
-        return self._session._with_failover(read)
+        return self.session._with_failover(read)
 
     def _tell_peers(self) -> None:
         told = time.monotonic()
@@ -217,4 +251,4 @@ class KeptValues:
     def _tell(self, method: str, names: list[str] | None) -> None:
         # What they do not hear of goes with the program's last word.
         with suppress(Error):
-            self._session._with_failover(lambda peer: peer.json(method, f"values/{self.owner}", send=names))
+            self.session._with_failover(lambda peer: peer.json(method, f"values/{self.owner}", send=names))

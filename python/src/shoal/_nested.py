@@ -75,6 +75,7 @@ class _MeshOfCall(Mesh):
     """Its peer ends only with this process, so it asks no other."""
 
     _nesting: Nesting
+    _why_not_returned = "it refers to the mesh, as a query or a function may; return rows, such as answer.arrow()"
 
     def _gateway(self, before: Gateway | None = None) -> Gateway:
         if kept.host is None:

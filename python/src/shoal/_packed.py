@@ -50,6 +50,10 @@ class Packed(NamedTuple):
         for its in self._inner():
             yield from its.all_named()
 
+    def needs_mesh(self) -> bool:
+        """Whether it, or a value in it, refers to its mesh."""
+        return self.has_mesh or any(its.needs_mesh() for its in self.inputs)
+
     def wire(self, stored: dict[Blob, None]) -> Wire:
         """What is sent of it. Adds the blobs that it only names."""
 

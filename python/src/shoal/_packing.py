@@ -44,6 +44,14 @@ _DISPATCHER_CODE = getattr(functools.singledispatch(len), "__code__", None)
 #: The names of a module and of its variable.
 _Variable = tuple[str, str]
 
+
+class _Why(NamedTuple):
+    """Why a value cannot be sent. A value that refers to a mesh can be sent to some calls, and not to others."""
+
+    text: str
+    is_about_mesh: bool
+
+
 #: The session whose ``submit`` packs. Only its calls can use the mesh.
 submitting: ContextVar[Any] = ContextVar("submitting", default=None)
 #: Inside of a call: gives the sources and variables of the own modules, as they have come.
@@ -51,7 +59,7 @@ inherited: Callable[[], tuple[Bundle | None, Packed | None]] | None = None
 
 _turn = threading.RLock()
 #: Variables of own modules that cannot be pickled, with the reason: by module and name.
-_unsendable: dict[_Variable, tuple[Any, str]] = {}
+_unsendable: dict[_Variable, tuple[Any, _Why]] = {}
 #: The own modules that are registered with cloudpickle while a value is packed.
 _registered: frozenset[str] = frozenset()
 
@@ -90,6 +98,16 @@ def pack_value(
             packed = packed._replace(bundle=bundle, handed_out=_pack_handed_out(bundle, recent, packer.variables))
         recent.forget_old(but=sum(isinstance(part, Blob) for part in packed.parts()) or 1)
         return packed
+
+
+@contextmanager
+def packing_for(session: Any) -> Iterator[None]:
+    """Packs for the calls of this session, which may refer to its mesh. ``None`` packs for anything else."""
+    before = submitting.set(session)
+    try:
+        yield
+    finally:
+        submitting.reset(before)
 
 
 def variables_holding(value: Any, find: Callable[[Packed], object]) -> set[_Variable]:
@@ -346,12 +364,11 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         variables, reasons = {}, {}
         for name, value in every.items():
             known = _unsendable.get((module.__name__, name))
-            if (
-                known is not None
-                and known[0] is value
-                and (not isinstance(value, (Mesh, NamedActor)) or _why_not_in_call(value))
-            ):
-                reasons[name] = known[1]
+            why = known[1] if known is not None and known[0] is value else None
+            if why and why.is_about_mesh and submitting.get() is not None:
+                why = _why_unsendable(value)
+            if why:
+                reasons[name] = why.text
             elif (module.__name__, name) in self._withheld:
                 reasons[name] = "it holds a secret, and the function was registered without allow_secrets=True"
             else:
@@ -372,21 +389,28 @@ class _Unsendable(TypeError):
         self.hint = hint
 
 
-def _why_not_in_call(value: Mesh | Folder | NamedActor) -> _Unsendable | None:
+class _NotInCall(_Unsendable):
+    """The receiver of a value cannot use the mesh that it refers to."""
+
+
+def _why_not_in_call(value: Mesh | Folder | NamedActor) -> _NotInCall | None:
     session = submitting.get()
-    if isinstance(value, Folder) or not isinstance(session, Mesh):
-        what = "named actor" if isinstance(value, NamedActor) else "folder" if isinstance(value, Folder) else "mesh"
+    if isinstance(value, Folder):
+        hint = "calls can use only a mesh: shoal dev -n 1 --allow-exec -- python …; else use it in the program"
+        return _NotInCall("a folder is not there inside of a call", hint)
+    if not isinstance(session, Mesh):
+        what = "named actor" if isinstance(value, NamedActor) else "mesh"
         hint = "only a function of mesh.submit can use its mesh; else use it in the program, and pass the future"
-        return _Unsendable(f"a {what} is not there inside of a call", hint)
+        return _NotInCall(f"a {what} is not there inside of a call", hint)
     own = (
         getattr(getattr(parts_of(value)[1], "__self__", None), "_mesh", session)
         if isinstance(value, NamedActor)
         else value
     )
     if own._peers is not session._peers and own._peers.mesh_id != session._peers.mesh_id:
-        return _Unsendable("it refers to another mesh than the one that runs it", "connect to that inside the function")
+        return _NotInCall("it refers to another mesh than the one that runs it", "connect to that inside the function")
     if isinstance(value, Mesh) and value._transaction():
-        return _Unsendable("a call cannot take part in a transaction", "submit it before or after")
+        return _NotInCall("a call cannot take part in a transaction", "submit it before or after")
     return None
 
 
@@ -410,11 +434,11 @@ def _goes_along(function: Any) -> bool:
     return not is_installed(function.__module__) or "<" in getattr(function, "__qualname__", "<")
 
 
-def _why_unsendable(value: Any) -> str | None:
+def _why_unsendable(value: Any) -> _Why | None:
     try:
         _Packer(RecentBlobs(), is_trial=True).dump(value)
     except Exception as error:  # noqa: BLE001, a pickle can raise anything
-        return str(error)
+        return _Why(str(error), isinstance(error, _NotInCall))
     return None
 
 

@@ -288,7 +288,7 @@ class Session(Backend, PackageStore):
         """
         from ._futures import Scattered
 
-        return Scattered(value)
+        return Scattered(value, self)
 
     def executor(self) -> Executor:
         """A ``concurrent.futures.Executor`` whose calls run on the peers."""

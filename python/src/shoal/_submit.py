@@ -25,7 +25,7 @@ from ._kept import KeptCall, KeptValues
 from ._named_actors.handle import Address
 from ._nested import key_for_calls, nesting_for
 from ._packed import bytes_of
-from ._packing import submitting
+from ._packing import packing_for
 from ._raised import explained, refusal_of
 from ._run import BLOB_FILES, Work, run, stream_of, tables_of
 from ._submission import JobOptions
@@ -105,12 +105,9 @@ class Calls:
         """Sends a call soon, or once the futures that it refers to are done."""
         if nesting := self._session._nesting:
             nesting.check_child(self._options.terms)
-        before = submitting.set(self._session)
-        try:
+        with packing_for(self._session):
             packed = pack(function)
             call = (KeptCall if self._keeps else Call)(packed, pack_arguments(packed, args, kwargs))
-        finally:
-            submitting.reset(before)
         if nesting:
             nesting.note(call)
         self.send(call, KEPT_BYTES_MIN if self._keeps else None)
@@ -396,7 +393,7 @@ class Calls:
             batches.append(batch_of(data))
         title = f"{tasks[0][0]._function.name} × {sum(map(len, tasks)):,}"
         told: dict[str, Any] = {"owner": self.values.owner, "key": key_for_calls(self._session._key)}
-        if any(call._function.packed.has_mesh or call._arguments.has_mesh for task in tasks for call in task):
+        if any(call._function.packed.needs_mesh() or call._arguments.needs_mesh() for task in tasks for call in task):
             told["nesting"] = nesting_for(self._session, self._options.terms, blobs)
         return Work(
             "calls", {"title": title}, blobs, stream_of(batches), told, JobOptions(terms=self._options.terms, near=near)

@@ -25,6 +25,9 @@ ALIGNMENT = 64
 #: How long a peer may be silent while a value is fetched, in seconds.
 SILENCE_SECONDS_MAX = 60.0
 
+#: A pickle with a handle of a named actor has these bytes. Only the program can tie the handle to its mesh.
+_HANDLE = b"shoal._named_actors.handle"
+
 #: What the program has told of the current task: its ``owner`` of values, and the ``key`` to ask with.
 request: Mapping[str, Any] = {}
 
@@ -55,7 +58,7 @@ def outcome_of(value: Any, sentinels: Mapping[int, Any], bytes_min: int) -> tupl
         return is_small
 
     pickled = dump(value, sentinels, is_in_band)
-    if host and (buffers or len(pickled) >= bytes_min):
+    if host and (buffers or len(pickled) >= bytes_min) and _HANDLE not in pickled:
         name, pieces, checksum = os.urandom(16).hex(), list(_pieces([memoryview(pickled), *buffers])), 0
         if _store(name, pieces):
             for piece in pieces:

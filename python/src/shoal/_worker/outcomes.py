@@ -116,7 +116,9 @@ class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
         if isinstance(value, BaseException):
             return reduce_exception(value)
         if getattr(type(value), "_stands_for_result", False) is True and not isinstance(value, type):
-            return operator.getitem, ((value.result(),), 0)
+            return operator.getitem, ((getattr(value, "_result_as_returned", value.result)(),), 0)
+        if isinstance(why := getattr(type(value), "_why_not_returned", None), str):
+            raise TypeError(f"the result of a call cannot be sent back: {why}")
         return super().reducer_override(value)
 
 
