@@ -43,7 +43,7 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
     cls = class_named(turn["class"])
     if cls is None:
         sys.exit(f"the code has no class {turn['class']}")
-    actor = pickle.loads(values.pop(0)) if turn["has_state"] else None
+    actor = _load_state(values.pop(0), turn["name"]) if turn["has_state"] else None
     views, results = [], []
     for (call_id, kind), value in zip(turn["calls"], values):
         call = context.current = context.ActorContext(turn["name"], call_id, cls)
@@ -80,6 +80,16 @@ def _call_method(actor: Any, method: str, args: tuple[Any, ...], kwargs: dict[st
 
         return asyncio.run(result)
     return result
+
+
+def _load_state(state: bytes, name: str) -> Any:
+    try:
+        return pickle.loads(state)
+    except Exception as error:  # noqa: BLE001, a pickle can raise anything
+        sys.exit(
+            f"this code cannot read the state of '{name}': {type(error).__name__}: {error}\n"
+            "new code must name each class of the state, as in an attribute of the class: keeps = (Line,)"
+        )
 
 
 def _dump_state(actor: Any, name: str) -> bytes:
