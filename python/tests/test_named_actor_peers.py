@@ -58,6 +58,7 @@ def test_state_and_alarm_come_back_from_a_backup(tmp_path):
         assert mesh.named_actors() == []
 
 
+@pytest.mark.slow
 def test_keys_and_quotas_bound_actors(tmp_path):
     with start_mesh(tmp_path, ["127.0.0.1"], *OPTIONS) as (peer,):
         keys = {

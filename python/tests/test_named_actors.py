@@ -267,3 +267,19 @@ def test_a_call_that_is_made_while_the_program_ends_arrives(workers, peers, name
     program = f"import shoal._named_actors.opening; {program}"
     assert run_python(program, SHOAL_PEER=peers.gateways[0]).communicate(timeout=PATIENCE_SECONDS) == ("", "")
     assert result(cart.read()) == ["last"]
+
+
+def test_a_list_of_the_class_is_not_taken_for_state(workers, name):
+    class Tagged:
+        tags: list[str] = []  # noqa: RUF012
+
+        def tag(self, word):
+            self.tags.append(word)
+
+    with pytest.raises(shoal.Error, match="'tags' belongs to the class"):
+        result(workers.named_actor(Tagged, name).tag("ann"))
+
+
+def test_queries_need_no_cloudpickle():
+    program = "import sys; sys.modules['cloudpickle'] = None; import shoal; print(shoal.sql('SELECT 7').rows())"
+    assert run_python(program).communicate(timeout=PATIENCE_SECONDS)[0] == "[(7,)]\n"

@@ -11,7 +11,6 @@ from typing import Any, NoReturn
 
 from .._error import Error
 from .handle import Address, NamedActor, address_of
-from .pickling import class_named, dump
 
 #: More seconds than these, some 30 years, are a time that was meant as a date.
 ALARM_SECONDS_MAX = 1e9
@@ -65,6 +64,8 @@ class ActorContext:
         self, cls: type, name: str, /, *, args: Sequence[Any] = (), kwargs: Mapping[str, Any] | None = None
     ) -> NamedActor:
         """The handle of an actor in the same bucket. If there is none, its first call makes it with this one's code."""
+        from .pickling import class_named, dump
+
         address = address_of(cls, name)
         if class_named(address.class_name) is not cls:
             what = f"{cls.__name__} is not part of this actor's code"
@@ -87,5 +88,8 @@ class _Unanswered(Future[Any]):
 
 
 def send_letter(address: Address, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Future[Any]:
+    # `import shoal` must work without cloudpickle.
+    from .pickling import dump
+
     this_actor()._letters.append((address, dump((method, args, kwargs))))
     return _Unanswered()

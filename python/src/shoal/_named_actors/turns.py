@@ -18,7 +18,7 @@ from .._worker import classes, scope  # noqa: F401, pickles name their hooks
 from . import context
 from .handle import loading_post
 from .parts import LENGTH, decode_parts, encode_parts
-from .pickling import class_named, dump, forget_brought, load_code
+from .pickling import class_named, code_classes, dump, forget_brought, load_code
 
 #: So many last letters of what a call prints go back to its caller.
 PRINTED_LETTERS_MAX = 4096
@@ -44,7 +44,7 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
     if cls is None:
         sys.exit(f"the code has no class {turn['class']}")
     actor = _load_state(values.pop(0), turn["name"]) if turn["has_state"] else None
-    views, results = [], []
+    views, results, shared = [], [], _class_attributes(cls)
     for (call_id, kind), value in zip(turn["calls"], values):
         call = context.current = context.ActorContext(turn["name"], call_id, cls)
         printed, failure = io.StringIO(), None
@@ -70,7 +70,25 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
         views.append(
             {"failure": failure, "letters": letters, "sets_alarm": call._sets_alarm, "alarm_ms": call._alarm_ms}
         )
+    if changed := [name for name, its in _class_attributes(cls).items() if shared.get(name) != its]:
+        sys.exit(
+            f"'{changed[0]}' belongs to the class, which is not stored, so the call has changed nothing\n"
+            "set it in __init__; or, if it is a cache, begin its name with an underscore"
+        )
     return encode_parts({"calls": views}, [_dump_state(actor, turn["name"]), *results])
+
+
+def _class_attributes(cls: type) -> dict[str, object]:
+    """Tells whether a public attribute of the actor's classes was replaced, or has got other items."""
+
+    def identity(value: Any) -> object:
+        items = (
+            [*value, *value.values()] if isinstance(value, dict) else value if isinstance(value, (list, set)) else ()
+        )
+        return id(value), list(map(id, items))
+
+    own = [its for its in cls.__mro__ if any(its is other for other in code_classes.values())]
+    return {name: identity(value) for its in own for name, value in vars(its).items() if name[0] != "_"}
 
 
 def _call_method(actor: Any, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
