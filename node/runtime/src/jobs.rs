@@ -46,7 +46,7 @@ mod title;
 mod tombstone;
 pub(crate) mod user_actors;
 pub(crate) mod values;
-mod waiters;
+pub(crate) mod waiters;
 pub(crate) mod worker;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -47,6 +47,7 @@ pub use jobs::remote::RemoteCacheUsage;
 #[doc(hidden)]
 pub use jobs::session_record::SessionRecord;
 pub use jobs::user_actors::{ActorList, ActorSummary};
+pub use jobs::waiters::WAITERS_PER_SLOT;
 pub use keys::scratch::scratch_folder;
 pub use node::peer::Peer;
 pub use node::peer::jobs::JobListOptions;

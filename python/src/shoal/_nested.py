@@ -38,6 +38,7 @@ if TYPE_CHECKING:
 
 #: Calls within calls go so deep.
 DEPTH_MAX = 32
+HIGH_PRIORITY = 10
 
 #: By what the program has told.
 _meshes: dict[str, _MeshOfCall] = {}
@@ -55,9 +56,10 @@ class Nesting:
         self.held: list[str] = told["held"]
         self.open: set[Future[Any]] = set()
 
-    def job_parameters(self) -> dict[str, object]:
-        """Deeper calls come first, so that few wait at a time."""
-        return {"waiter": _WAITER, "priority": self.depth}
+    def job_parameters(self, priority: int | str | None) -> dict[str, object]:
+        """The slot of a waiting call serves only deeper ones, so no job here may have less than its depth."""
+        wanted = HIGH_PRIORITY if priority == "high" else priority if isinstance(priority, int) else 0
+        return {"waiter": _WAITER, "priority": max(self.depth, wanted)}
 
     def check_child(self, terms: Terms) -> None:
         if self.depth >= DEPTH_MAX:

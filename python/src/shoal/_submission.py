@@ -89,7 +89,7 @@ class Submission:
         if not session._is_mesh and (options.detach or options.keep is not None or options.request_id is not None):
             raise Error("detach, keep and request_id need a mesh", "start a peer with: shoal up -d; then connect()")
         if session._nesting and not options.detach:
-            self._parameters = {**session._nesting.job_parameters(), **self._parameters}
+            self._parameters.update(session._nesting.job_parameters(options.priority))
         self._terms = options.terms
         self._needs_options = bool(self._parameters)
         if session._is_mesh and body is not None:

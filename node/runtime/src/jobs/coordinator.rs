@@ -273,7 +273,7 @@ impl Actor for Coordinator {
             involved: BTreeSet::new(),
             holds: Vec::new(),
             _files: files,
-            _loan: record.terms.waiter.map(|waiter| jobs.lend_slot(waiter)),
+            _loan: record.terms.waiter.map(|waiter| jobs.lend_slot(waiter, record.options.priority)),
             watch: jobs.watch_members(&myself),
             key_watch: jobs.watch_key(&record.caller, &origin, &myself),
             has_quit: false,

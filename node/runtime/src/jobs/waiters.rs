@@ -1,4 +1,7 @@
 //! A task that waits for jobs of its own lends its slot meanwhile, so that those can run.
+//!
+//! Only jobs with at least their priority get it. Deeper jobs have a higher one, so the deepest always finds a slot,
+//! and each level has no more tasks at a peer than that has slots.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -10,14 +13,19 @@ use crate::jobs::Jobs;
 use crate::jobs::worker::WorkerMsg;
 
 /// The processes that may wait at one peer, for each of its slots. Each keeps its memory.
-const WAITERS_PER_SLOT: usize = 32;
+#[doc(hidden)]
+pub const WAITERS_PER_SLOT: usize = 32;
 
-/// For each waiting process, the number of its jobs.
+/// For each waiting process, the priorities of its jobs.
 #[derive(Default)]
-pub(super) struct Waiters(Mutex<BTreeMap<RequestId, usize>>);
+pub(super) struct Waiters(Mutex<BTreeMap<RequestId, Vec<i32>>>);
 
 /// Held by a job for which a process waits.
-pub(super) struct SlotLoan(Arc<Jobs>, RequestId);
+pub(super) struct SlotLoan {
+    jobs: Arc<Jobs>,
+    waiter: RequestId,
+    priority: i32,
+}
 
 impl Jobs {
     pub(crate) fn check_room_to_wait(&self, waiter: RequestId) -> Result<()> {
@@ -29,23 +37,26 @@ impl Jobs {
         Err(Error::invalid(what, "nest less deeply: compute small cases in place"))
     }
 
-    pub(super) fn lend_slot(self: &Arc<Self>, waiter: RequestId) -> SlotLoan {
-        *lock(&self.waiters.0).entry(waiter).or_default() += 1;
+    pub(super) fn lend_slot(self: &Arc<Self>, waiter: RequestId, priority: i32) -> SlotLoan {
+        lock(&self.waiters.0).entry(waiter).or_default().push(priority);
         self.actor.cast(WorkerMsg::LoansChanged);
-        SlotLoan(self.clone(), waiter)
+        SlotLoan { jobs: self.clone(), waiter, priority }
     }
 
-    pub(super) fn lent_slots(&self) -> usize {
-        lock(&self.waiters.0).len()
+    /// For each lent slot, the least priority that may use it.
+    pub(super) fn lent_slots(&self) -> Vec<i32> {
+        lock(&self.waiters.0).values().filter_map(|priorities| priorities.iter().min().copied()).collect()
     }
 }
 
 impl Drop for SlotLoan {
     fn drop(&mut self) {
-        lock(&self.0.waiters.0).retain(|waiter, jobs| {
-            *jobs -= usize::from(*waiter == self.1);
-            *jobs > 0
+        lock(&self.jobs.waiters.0).retain(|waiter, priorities| {
+            if let Some(at) = priorities.iter().position(|it| (*waiter, *it) == (self.waiter, self.priority)) {
+                priorities.swap_remove(at);
+            }
+            !priorities.is_empty()
         });
-        self.0.actor.cast(WorkerMsg::LoansChanged);
+        self.jobs.actor.cast(WorkerMsg::LoansChanged);
     }
 }

@@ -19,8 +19,8 @@ pub(crate) const fn express_slots(slots: usize) -> usize {
 pub(super) struct Slots<T> {
     slots: usize,
     taken: usize,
-    /// The taken slots whose tasks wait for other jobs.
-    lent: usize,
+    /// For each taken slot whose task waits for other jobs, the least priority that may use it meanwhile.
+    lent: Vec<i32>,
     waiting: usize,
     turns: u64,
     jobs: BTreeMap<JobId, JobShare<T>>,
@@ -39,7 +39,7 @@ struct JobShare<T> {
 
 impl<T> Slots<T> {
     pub(super) fn new(slots: usize) -> Self {
-        Self { slots, taken: 0, lent: 0, waiting: 0, turns: 0, jobs: BTreeMap::new() }
+        Self { slots, taken: 0, lent: Vec::new(), waiting: 0, turns: 0, jobs: BTreeMap::new() }
     }
 
     pub(super) fn push(&mut self, job: JobId, terms: TaskTerms, task: T) {
@@ -54,15 +54,21 @@ impl<T> Slots<T> {
 
     /// Takes a slot for the next task, if there is one of both.
     pub(super) fn next(&mut self) -> Option<T> {
-        let busy = self.taken.saturating_sub(self.lent);
-        if self.waiting == 0 || busy >= self.slots + express_slots(self.slots) {
+        let most = self.slots + express_slots(self.slots);
+        if self.waiting == 0 || self.taken >= most + self.lent.len() {
             return None;
         }
         let reserved: Vec<i32> =
             self.jobs.values().flat_map(|share| share.reserved.iter().map(|_| share.terms.priority)).collect();
-        let free = self.slots.saturating_sub(busy);
-        let has_room = |share: &JobShare<T>| free > reserved.iter().filter(|it| **it > share.terms.priority).count();
-        let is_small = |share: &JobShare<T>| share.running == 0 && share.served < SMALL && !share.terms.runs_programs;
+        let busy = |share: &JobShare<T>| {
+            self.taken.saturating_sub(self.lent.iter().filter(|least| **least <= share.terms.priority).count())
+        };
+        let has_room = |share: &JobShare<T>| {
+            self.slots.saturating_sub(busy(share)) > reserved.iter().filter(|it| **it > share.terms.priority).count()
+        };
+        let is_small = |share: &JobShare<T>| {
+            share.running == 0 && share.served < SMALL && !share.terms.runs_programs && busy(share) < most
+        };
         let shares =
             self.jobs.values_mut().filter(|share| !share.waiting.is_empty() && (has_room(share) || is_small(share)));
         let share = shares.min_by_key(|share| (Reverse(share.terms.priority), share.running, share.turn))?;
@@ -72,7 +78,7 @@ impl<T> Slots<T> {
         share.waiting.pop_front()
     }
 
-    pub(super) fn set_lent(&mut self, lent: usize) {
+    pub(super) fn set_lent(&mut self, lent: Vec<i32>) {
         self.lent = lent;
     }
 
