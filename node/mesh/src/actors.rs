@@ -13,7 +13,7 @@ impl Mesh {
     /// # Errors
     /// If that is no name.
     pub fn named_actor<A: Actor>(&self, name: &str) -> Result<NamedActor<A>> {
-        self.actors.handle(name)
+        self.parts.actors.handle(name)
     }
 
     /// The named actors whose names begin so, in their order.
@@ -30,7 +30,7 @@ impl Mesh {
 
     /// Deletes an actor with its state, its alarm, and the messages that it has yet to send.
     pub async fn remove_actor(&self, name: &str) -> Result<()> {
-        self.actors.forget(name);
+        self.parts.actors.forget(name);
         retry(|| self.peer.remove_named_actor(name)).await
     }
 }

@@ -12,6 +12,7 @@ use shoal_ports::Rng;
 use shoal_runtime::{Peer, ready_layout, remembered_name, remembered_secrets};
 use shoal_tasks::{ActorClient, TaskCompute, TaskComputeConfig, Tasks};
 use shoal_types::{Error, Layout, PeerInfo, Result, RoleChange, SecretText};
+use tokio::runtime::Handle;
 
 use crate::host::data_dir::DataDir;
 use crate::host::invite::Invite;
@@ -19,6 +20,7 @@ use crate::host::{
     self, DiskOptions, Invitation, MemoryShares, Network, OsRng, Patience, PeerParts, PeerStore, StartedPeer,
     SystemPorts,
 };
+use crate::task_mesh::{MeshLink, MeshParts};
 use crate::threads::SystemThreads;
 use crate::{Mesh, joining};
 
@@ -143,7 +145,7 @@ impl MeshBuilder {
                 (own, knows_mesh) = Invitation { invite, own_ports, patience: Patience::Bounded }.accept(own).await?;
             }
             let (opened_dir, given) = (dir.clone(), invite.clone());
-            let OpenedPeer { parts, system, compute } =
+            let OpenedPeer { parts, system, compute, link } =
                 blocking(move || self.open(&opened_dir, own, listen, memory_bytes, given.as_ref())).await?;
             let (spawner, secret) = (system.spawner(), host::secrets_of(&parts.network).current);
             let (clock, mut random) = (system.clock(), [0; 16]);
@@ -151,6 +153,8 @@ impl MeshBuilder {
             let started = StartedPeer::start(parts, system).await?;
             started.peer.host_named_actors(Some(compute.actor_runner()));
             let actors = ActorClient::new(Box::new(started.peer.clone()), clock, u128::from_le_bytes(random));
+            let shared = Arc::new(MeshParts { peer: started.peer.clone(), actors, runtime: Handle::current() });
+            link.get_or_init(|| Arc::downgrade(&shared));
             let joined = joining::wait_until_joined(&started.peer, invite.as_ref(), knows_mesh).await;
             // The secret of a mesh that was not joined is not kept.
             if let Err(error) = joined.and_then(|()| DataDir(&dir).store_secret(&secret)) {
@@ -158,7 +162,7 @@ impl MeshBuilder {
                 return Err(error);
             }
             spawner.spawn("secret file", Box::pin(keep_secrets(started.peer.clone(), dir)));
-            Ok(Mesh::new(started, compute, actors, temporary))
+            Ok(Mesh::new(started, compute, shared, temporary))
         })
     }
 
@@ -212,10 +216,11 @@ impl MeshBuilder {
         DataDir(&data.spill()).create()?;
         let (system, slots) =
             (SystemPorts::new(peer), self.slots.unwrap_or_else(|| host::slots(host::cores(), memory_bytes)));
+        let link = MeshLink::default();
         let compute = TaskCompute::new(TaskComputeConfig {
             peer,
             tasks: self.tasks,
-            threads: Arc::new(SystemThreads::new(peer, slots)),
+            threads: Arc::new(SystemThreads::new(peer, slots, link.clone())),
             spawner: system.spawner(),
             clock: system.clock(),
             memory_bytes: MemoryShares::of(memory_bytes).exchange,
@@ -237,7 +242,7 @@ impl MeshBuilder {
             join: invite.map(|invite| invite.addresses.clone()).unwrap_or_default(),
             form: invite.is_none(),
         };
-        Ok(OpenedPeer { parts, system, compute })
+        Ok(OpenedPeer { parts, system, compute, link })
     }
 }
 
@@ -245,6 +250,7 @@ struct OpenedPeer {
     parts: PeerParts,
     system: SystemPorts,
     compute: TaskCompute,
+    link: MeshLink,
 }
 
 /// Opens the identity and the store in a directory. It blocks.

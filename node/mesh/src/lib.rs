@@ -16,6 +16,7 @@
 //! - [`Mesh`] is the running peer, started by a [`MeshBuilder`]. It stores objects and submits jobs.
 //! - A [`Job`] is a stream of results, and a [`Submission`] has its options.
 //! - An [`Actor`] keeps its state under a name, whoever dies. A [`NamedActor`] is its handle.
+//! - Inside of a task, [`this_mesh`] runs other tasks and calls actors.
 //!
 //! It is the peer of `shoal up` without the query engine, and can join a mesh of those. `SimulatedMesh` of the crate
 //! `shoal-sim` runs the same tasks under deaths and partitions, from a seed. The manual is `docs/guides/rust/tasks.md`.
@@ -27,6 +28,7 @@ pub mod host;
 mod joining;
 mod mesh;
 mod objects;
+mod task_mesh;
 mod threads;
 
 pub use builder::MeshBuilder;
@@ -37,3 +39,4 @@ pub use shoal_tasks::{
     StoredState, Submission, Task, Tasks, Value, Values, is_cancelled,
 };
 pub use shoal_types::{Error, ErrorClass, JobId, PeerId, Result};
+pub use task_mesh::{TaskMesh, this_mesh};

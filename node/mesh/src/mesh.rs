@@ -7,15 +7,15 @@ use std::time::Duration;
 use futures::TryStreamExt;
 use shoal_messages::release_of;
 use shoal_runtime::Peer;
-use shoal_tasks::{ActorClient, Function, Input, Job, Progress, Submission, Task, TaskCompute, TaskRequest, Value};
+use shoal_tasks::{Function, Input, Job, Progress, Submission, Task, TaskCompute, TaskRequest, Value};
 use shoal_types::{Error, ErrorClass, JobId, PeerId, Result, RoleChange};
 use tempfile::TempDir;
-use tokio::runtime::Handle;
 
 use crate::MeshBuilder;
 use crate::host::StartedPeer;
 use crate::host::invite::Invite;
 use crate::joining::{POLL, stop_error};
+use crate::task_mesh::MeshParts;
 
 /// The pauses before work is tried again that has failed because a peer, a link or a disk did.
 const RETRY_PAUSES_MS: [u64; 6] = [100, 400, 1_000, 2_000, 4_000, 8_000];
@@ -27,10 +27,9 @@ const RETRY_PAUSES_MS: [u64; 6] = [100, 400, 1_000, 2_000, 4_000, 8_000];
 pub struct Mesh {
     pub(crate) peer: Peer,
     compute: TaskCompute,
-    pub(crate) actors: Arc<ActorClient>,
+    pub(crate) parts: Arc<MeshParts>,
     /// With its directory, if that is temporary. `None` once it is stopping.
     running: Option<(StartedPeer, Option<TempDir>)>,
-    runtime: Handle,
 }
 
 /// A live peer of the mesh.
@@ -54,16 +53,10 @@ impl Mesh {
     pub(crate) fn new(
         started: StartedPeer,
         compute: TaskCompute,
-        actors: Arc<ActorClient>,
+        parts: Arc<MeshParts>,
         temporary: Option<TempDir>,
     ) -> Self {
-        Self {
-            peer: started.peer.clone(),
-            compute,
-            actors,
-            running: Some((started, temporary)),
-            runtime: Handle::current(),
-        }
+        Self { peer: started.peer.clone(), compute, parts, running: Some((started, temporary)) }
     }
 
     /// Runs a task over its input, and returns all results. Dropping the future cancels the job.
@@ -189,7 +182,7 @@ impl Drop for Mesh {
     fn drop(&mut self) {
         if let Some(running) = self.running.take() {
             self.peer.hand_over_jobs();
-            self.runtime.spawn(stop(running));
+            self.parts.runtime.spawn(stop(running));
         }
     }
 }

@@ -4,9 +4,12 @@ use std::sync::Arc;
 use std::thread;
 
 use futures::future::{self, BoxFuture, FutureExt};
+use shoal_runtime::WAITERS_PER_SLOT;
 use shoal_tasks::TaskThreads;
 use shoal_types::{Error, PeerId, Result};
 use tokio::sync::Semaphore;
+
+use crate::task_mesh::{LINK, MeshLink};
 
 /// The stack of a function, in bytes: that of a program's first thread.
 const STACK_BYTES: usize = 8 << 20;
@@ -19,12 +22,14 @@ const RETRY_AFTER_MS: u64 = 1_000;
 pub(crate) struct SystemThreads {
     peer: PeerId,
     room: Arc<Semaphore>,
+    link: MeshLink,
 }
 
 impl SystemThreads {
-    pub(crate) fn new(peer: PeerId, slots: u32) -> Self {
-        // A peer runs short tasks beside those that fill its slots.
-        Self { peer, room: Arc::new(Semaphore::new(2 * slots as usize + CANCELLED_THREADS_MAX)) }
+    pub(crate) fn new(peer: PeerId, slots: u32, link: MeshLink) -> Self {
+        // A peer runs short tasks beside those that fill its slots, and those that wait.
+        let threads = (2 + WAITERS_PER_SLOT) * slots as usize + CANCELLED_THREADS_MAX;
+        Self { peer, room: Arc::new(Semaphore::new(threads)), link }
     }
 }
 
@@ -32,7 +37,9 @@ impl TaskThreads for SystemThreads {
     fn start(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, Result<()>> {
         let started = self.room.clone().try_acquire_owned().ok().and_then(|permit| {
             let thread = thread::Builder::new().name("shoal-task".into()).stack_size(STACK_BYTES);
+            let link = self.link.clone();
             let run = move || {
+                LINK.set(Some(link));
                 work();
                 drop(permit);
             };

@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use shoal_types::{Error, Result};
 
 thread_local! {
-    static CURRENT: RefCell<Option<Arc<AtomicBool>>> = const { RefCell::new(None) };
+    /// Whether this thread's task is cancelled, and its depth.
+    static CURRENT: RefCell<Option<(Arc<AtomicBool>, u8)>> = const { RefCell::new(None) };
 }
 
 /// Whether the task that runs on this thread was cancelled, or another attempt at it has won.
@@ -15,7 +16,12 @@ thread_local! {
 /// A thread cannot be stopped from outside, so a function that runs for long should ask now and then, and return
 /// anything if so: its result is dropped. Outside a task it is `false`.
 pub fn is_cancelled() -> bool {
-    CURRENT.with_borrow(|flag| flag.as_ref().is_some_and(|flag| flag.load(Relaxed)))
+    CURRENT.with_borrow(|task| task.as_ref().is_some_and(|(flag, _)| flag.load(Relaxed)))
+}
+
+/// The number of tasks that wait for the one on this thread. Outside a task it is `None`.
+pub fn task_depth() -> Option<u8> {
+    CURRENT.with_borrow(|task| task.as_ref().map(|(_, depth)| *depth))
 }
 
 pub(crate) fn check_cancelled() -> Result<()> {
@@ -28,10 +34,10 @@ pub(crate) struct CancelOnDrop(Arc<AtomicBool>);
 
 impl CancelOnDrop {
     /// Wraps work so that [`is_cancelled`] answers for this task. The work must not unwind.
-    pub(crate) fn watch<T, F: FnOnce() -> T>(&self, work: F) -> impl FnOnce() -> T + use<T, F> {
+    pub(crate) fn watch<T, F: FnOnce() -> T>(&self, depth: u8, work: F) -> impl FnOnce() -> T + use<T, F> {
         let flag = self.0.clone();
         move || {
-            let outer = CURRENT.replace(Some(flag));
+            let outer = CURRENT.replace(Some((flag, depth)));
             let value = work();
             CURRENT.set(outer);
             value

@@ -21,6 +21,7 @@ pub(crate) struct Fragment {
     pub(crate) task: TaskIdentity,
     pub(crate) step: Step,
     pub(crate) sink: Sink,
+    pub(crate) depth: u8,
     /// The number of parts that follow.
     pub(crate) parts: u32,
 }

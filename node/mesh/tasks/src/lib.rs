@@ -28,7 +28,7 @@ mod submission;
 mod task;
 
 pub use actor::{Actor, ActorClient, ActorContext, ActorRoute, NamedActor, StoredState};
-pub use cancellation::is_cancelled;
+pub use cancellation::{is_cancelled, task_depth};
 pub use chunk::Chunk;
 pub use compute::{TaskCompute, TaskComputeConfig, TaskThreads};
 pub use job::{Job, Progress};

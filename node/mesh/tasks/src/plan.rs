@@ -109,7 +109,7 @@ impl Stages {
     fn push(&mut self, title: &str, step: Step, sink: Sink, parts: &[Bytes], inputs: Vec<StageInput>) -> Result<()> {
         let (task, partitions) = (self.head.task.clone(), parts.len() as u32);
         let title = format!("{title} {}", task.name);
-        let fragment = Fragment { task, step, sink, parts: partitions }.encode(parts)?;
+        let fragment = Fragment { task, step, sink, depth: self.head.depth, parts: partitions }.encode(parts)?;
         self.stages.push(StagePlan { title, fragment, partitions, buckets: 1, inputs, chunks: Vec::new() });
         Ok(())
     }

@@ -54,6 +54,8 @@ pub(crate) struct RequestHead {
     pub(crate) task: TaskIdentity,
     /// Where the results are stored; `None` if they are the job's answer.
     pub(crate) output: Option<ProgramOutput>,
+    /// The number of tasks that wait for it, one within the other.
+    pub(crate) depth: u8,
 }
 
 impl<I: Value, O, C: IntoIterator<Item = I>> Input<Function<I, O>> for C {
@@ -113,7 +115,7 @@ impl<S: AsRef<str>, const N: usize> ObjectNames for [S; N] {
 impl<T> TaskRequest<T> {
     /// Encodes the input at once: what happens to it later does not change the job.
     pub fn new<K: Task<Item = T>>(task: K, input: impl Input<K>) -> Result<Self> {
-        let head = RequestHead { task: task.identity(), output: None };
+        let head = RequestHead { task: task.identity(), output: None, depth: 0 };
         Ok(Self { head, input: input.into_job_input()?, results: PhantomData })
     }
 
@@ -134,6 +136,16 @@ impl<T> TaskRequest<T> {
 impl<T> Clone for TaskRequest<T> {
     fn clone(&self) -> Self {
         Self { head: self.head.clone(), input: self.input.clone(), results: PhantomData }
+    }
+}
+
+impl<T> TaskRequest<T> {
+    /// The request as a task makes it that lies this deep.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn within(mut self, depth: u8) -> Self {
+        self.head.depth = depth.saturating_add(1);
+        self
     }
 }
 

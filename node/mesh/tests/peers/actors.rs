@@ -9,10 +9,10 @@ use shoal_mesh::{Actor, ActorContext, Mesh, Result, StoredState, Tasks};
 use crate::{mesh_of, peer, wait_until};
 
 #[derive(Default, Serialize, Deserialize)]
-struct Counter(u32);
+pub(crate) struct Counter(u32);
 
 #[derive(Serialize, Deserialize)]
-enum Order {
+pub(crate) enum Order {
     Add(u32),
     AddAndPanic,
     Ring,

@@ -5,6 +5,7 @@ mod capabilities;
 mod deaths;
 mod failures;
 mod joining;
+mod nesting;
 mod objects;
 mod results;
 

@@ -32,6 +32,7 @@ type Finished = (Vec<Run>, TaskReport);
 struct Attempt {
     shared: Arc<Shared>,
     spec: TaskSpec,
+    depth: u8,
     io: Arc<dyn TaskIo>,
     /// Where the output goes.
     store: FrameStore,
@@ -46,9 +47,9 @@ pub(super) async fn run(
     io: Arc<dyn TaskIo>,
 ) -> Result<TaskReport> {
     let (began, id) = (shared.config.clock.now(), spec.output);
-    let (Fragment { task, step, sink, .. }, part) = Fragment::decode(&fragment, id.task.partition)?;
+    let (Fragment { task, step, sink, depth, .. }, part) = Fragment::decode(&fragment, id.task.partition)?;
     let store = shared.outputs.store_of(id.task.job, shared.new_store())?;
-    let mut attempt = Attempt { shared: shared.clone(), spec, io, store, traffic: TaskReport::default() };
+    let mut attempt = Attempt { shared: shared.clone(), spec, depth, io, store, traffic: TaskReport::default() };
     let is_publication = matches!(step, Step::Publish(_));
     let (mut buckets, mut report) = match step {
         Step::Call { values_per_task } => {
@@ -102,7 +103,7 @@ impl Attempt {
     async fn call(&self, task: &TaskIdentity, input: TaskInput, store: FrameStore, is_json: bool) -> Result<Finished> {
         let (body, name, buckets) = (self.shared.config.tasks.body_of(task)?, task.name.clone(), self.spec.buckets);
         let (cancel, (done, result)) = (CancelOnDrop::default(), oneshot::channel());
-        let work = cancel.watch(move || {
+        let work = cancel.watch(self.depth, move || {
             let run = || {
                 let mut output = Output::new(&store, buckets, is_json);
                 body.run(&name, input, &mut output)?;
