@@ -263,7 +263,7 @@ def test_what_cannot_be_sent_is_told_at_once(mesh: shoal.Mesh) -> None:
     with pytest.raises(shoal.Error, match="argument of 'scaled'"):
         mesh.submit(scaled, lock)
     with pytest.raises(shoal.Error, match="a mesh is not there inside of a call"):
-        mesh.scatter(mesh)
+        mesh.actor(list, mesh)
 
 
 def test_without_a_peer_functions_run_on_this_machine(folder: Path) -> None:
