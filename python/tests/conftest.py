@@ -5,6 +5,7 @@ from __future__ import annotations
 import importlib
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -25,6 +26,9 @@ Write = Callable[[dict[str, str]], None]
 
 # Tests repeat queries to see them computed again, as after a death.
 os.environ["SHOAL_ANSWER_CACHE"] = "0"
+
+# Tests press Ctrl-C, which a shell's background job ignores.
+signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 class LocalMesh:

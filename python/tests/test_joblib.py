@@ -75,13 +75,8 @@ def test_an_exception_cancels_what_is_left(workers: shoal.Mesh, kind: type[BaseE
         else:
             threading.Timer(0.3, os.kill, [os.getpid(), signal.SIGINT]).start()
 
-    # A shell's background job begins with this signal ignored.
-    before = signal.signal(signal.SIGINT, signal.default_int_handler)
-    try:
-        with workers.joblib(), pytest.raises(kind):
-            Parallel(timeout=PATIENCE_SECONDS)(tasks())
-    finally:
-        signal.signal(signal.SIGINT, before)
+    with workers.joblib(), pytest.raises(kind):
+        Parallel(timeout=PATIENCE_SECONDS)(tasks())
     wait("the end of all jobs", lambda: all(job.state != "running" for job in workers.jobs()))
 
 
