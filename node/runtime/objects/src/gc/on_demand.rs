@@ -57,7 +57,8 @@ const COUNT_WAIT: Duration = Duration::from_secs(1);
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 const PAUSE_MAX: Duration = Duration::from_secs(20);
 
-/// The pause is also so many times the work of the collection, unless that has found garbage on a full disk.
+/// The pause is also so many times the search of the collection, unless that has found garbage on a full disk.
+/// Deleting does not count: each pause would leave more garbage, and so a longer pause.
 const PAUSE_FACTOR: u32 = 20;
 
 /// The state of collections on demand.
@@ -168,13 +169,13 @@ impl Gc {
             let began = self.ports.clock.now();
             let store = self.ports.store.clone();
             let was_full = self.blocking(move || Ok(is_full(&store.disk()))).await?;
-            let garbage = self.sweep().await?;
+            let (garbage, searched) = self.sweep().await?;
             let now = self.ports.clock.now();
             *lock(&self.collections.count) = (None, now);
             let mut next = lock(&self.collections.next);
             *next = if garbage.chunks > 0 {
                 tracing::info!(count = garbage.chunks, bytes = garbage.bytes, "deleted unreferenced chunks");
-                let work = if was_full { Duration::ZERO } else { now.saturating_sub(began + 2 * SETTLE) };
+                let work = if was_full { Duration::ZERO } else { searched.saturating_sub(began + 2 * SETTLE) };
                 (now + PAUSE_MIN.max(work * PAUSE_FACTOR), PAUSE_MIN)
             } else {
                 let pause = (next.1 * 2).clamp(PAUSE_MIN, PAUSE_MAX);
@@ -190,7 +191,8 @@ impl Gc {
         self.measure(self.unlisted(&layout, held).await?).await
     }
 
-    async fn sweep(&self) -> Result<Garbage> {
+    /// Also returns when its search has ended.
+    async fn sweep(&self) -> Result<(Garbage, Duration)> {
         let layout = self.require_everyone()?;
         let watch = self.chunks.guard.watch_uses();
         let (held, guests) = self.held_anywhere(&layout).await?;
@@ -201,7 +203,7 @@ impl Gc {
             let (held, _) = self.held_anywhere(&layout).await?;
             unlisted.retain(|chunk| !held.contains(&short(*chunk)));
         }
-        let mut all = Garbage::default();
+        let (mut all, searched) = (Garbage::default(), self.ports.clock.now());
         for some in unlisted.chunks(DELETED_AT_ONCE) {
             if self.require_everyone()?.id() != layout.id() {
                 return Err(self.not_ready("members come or go"));
@@ -218,7 +220,7 @@ impl Gc {
         if let Err(error) = self.blocking(compact).await {
             tracing::warn!(%error, "could not compact the registers");
         }
-        Ok(all)
+        Ok((all, searched))
     }
 
     /// The chunks here that are neither `held` nor listed by a register of any member.
