@@ -128,10 +128,14 @@ MONEY = """
     INSERT INTO euros VALUES (0.123456, 3, 0.195);
     CREATE TEMP TABLE thirds AS SELECT net, net / 3.0 AS third FROM cents;
     CREATE TEMP TABLE wide (a numeric, b numeric(38, 18), doc jsonb);
+    CREATE TEMP TABLE printed (v varchar);
+    INSERT INTO printed SELECT time '23:59:59.5';
+    INSERT INTO printed SELECT interval '1 day 90 minutes';
     INSERT INTO wide VALUES (20.5, 19.99, '{"b": 1, "a": [1, 2]}'), (0.1, 30, '{"a":[1,2.0],"b":1}')
 """
 
 QUERIES = [
+    "SELECT v FROM printed",
     "SELECT count(*) FROM cents WHERE net / 100.0 + 20 / 100.0 <> (net + 20) / 100.0",
     "SELECT count(*) FROM cents WHERE floor(net::numeric / 100 * 100) <> net",
     "SELECT count(*) FROM (SELECT 0.1 AS x FROM cents) t WHERE x = (SELECT avg(0.1) FROM cents)",

@@ -51,9 +51,9 @@ impl StatementRequest<'_> {
             let to = field.data_type();
             let is_local = has_zone && at.is_some_and(|at| depends_on_zone(given.field(at).data_type(), to));
             needs_zone |= is_local;
-            let is_printed = is_postgres
-                && to.is_string()
-                && at.is_some_and(|at| matches!(given.field(at).data_type(), DataType::Timestamp(..)));
+            let has_clock = |of: &DataType| of.is_temporal() && *of != DataType::Date32;
+            let is_printed =
+                is_postgres && to.is_string() && at.is_some_and(|at| has_clock(given.field(at).data_type()));
             // A text that is also stored as a text must stay as it is written.
             if let Some(at) = at.filter(|at| {
                 is_local
