@@ -48,7 +48,7 @@ const GROUPS: [(&str, &[(&str, &str)]); 7] = [
         &[
             ("run", "Run any program where the data is"),
             ("job", "List, watch and cancel jobs, and fetch their results"),
-            ("actor", "List and kill the actors of Python programs"),
+            ("actor", "List actors, kill them or remove their state"),
             ("packages", "Pin Python packages for programs"),
         ],
     ),
