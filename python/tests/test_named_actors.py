@@ -5,6 +5,7 @@ from __future__ import annotations
 import enum
 import os
 import pickle
+import socket
 import sys
 import threading
 import time
@@ -70,6 +71,24 @@ def test_calls_keep_their_order_and_other_programs_and_peers_see_them(workers, p
     assert result(other.read()) == [Item("tea"), *range(300)]
     program = f"import pickle; print(pickle.loads({pickle.dumps(cart)!r}).add('milk').result())"
     assert run_python(program, SHOAL_PEER=peers.gateways[2]).communicate(timeout=PATIENCE_SECONDS) == ("302\n", "")
+
+
+def test_calls_share_a_connection_and_replace_one_that_has_ended(workers, name, monkeypatch):
+    cart, opened, connect = workers.named_actor(Cart, name), [], socket.create_connection
+
+    def open_and_note(*args):
+        plain = connect(*args)
+        opened.extend([plain] if threading.current_thread().name.startswith("shoal-actors") else [])
+        return plain
+
+    monkeypatch.setattr("shoal._idle_sockets.IDLE_SECONDS_MAX", 0)
+    monkeypatch.setattr(socket, "create_connection", open_and_note)
+    assert result(cart.add("tea")) == 1 and opened
+    monkeypatch.setattr("shoal._idle_sockets.IDLE_SECONDS_MAX", PATIENCE_SECONDS)
+    before = len(opened)
+    assert [result(cart.add("tea")) for _ in range(3)] == [2, 3, 4] and len(opened) == before
+    opened[-1].shutdown(socket.SHUT_RDWR)
+    assert result(cart.add("tea")) == 5 and len(opened) == before + 1
 
 
 def test_an_exception_keeps_its_changes_and_other_mishaps_change_nothing(workers, name):

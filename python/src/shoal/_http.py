@@ -15,6 +15,7 @@ from typing import IO, Any, Callable, Union, cast
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._error import Error, error_of
+from ._idle_sockets import IdleSockets
 from ._liveness import Liveness, Silence
 from ._login import Login
 
@@ -63,6 +64,7 @@ class Gateway:
         self._host = "localhost" if is_path else self.address.removeprefix(_HTTPS)
         self._login = login or Login()
         self._liveness = liveness
+        self._idle = IdleSockets()
         self._headers = {"x-shoal": "1"}
         if self._login.key:
             if not self.is_tls and not _is_loopback(self._host):
@@ -88,8 +90,33 @@ class Gateway:
         url = f"/v1/{path}"
         if parameters:
             url += "?" + urlencode({name: value for name, value in parameters.items() if value is not None})
+        return self._request(self._connection(tick, seconds_max), method, url, headers, body)
+
+    def post(self, path: str, body: bytes) -> bytes:
+        """Sends one of many small requests, and reads its answer. Their connections are used again."""
+        connection = self._connection(None, None)
+        connection.lend(self._idle.take())
+        try:
+            with self._request(connection, "POST", f"/v1/{path}", None, body) as response:
+                try:
+                    answer = response.read()
+                except (http.client.HTTPException, OSError) as error:
+                    raise self.lost(error) from error
+            if connection.lent and not response.will_close:
+                self._idle.keep(connection.lent)
+                connection.lent = None
+            return answer
+        finally:
+            if connection.lent:
+                connection.lent.close()
+
+    def _connection(self, tick: Tick | None, seconds_max: float | None) -> _Connection:
         trust = (self._login.trust or _system_trust()) if self.is_tls else None
-        connection = _Connection(self._host, self._path, trust, _Waiter(self._liveness, tick, seconds_max))
+        return _Connection(self._host, self._path, trust, _Waiter(self._liveness, tick, seconds_max))
+
+    def _request(
+        self, connection: _Connection, method: str, url: str, headers: Mapping[str, str] | None, body: Body | None
+    ) -> http.client.HTTPResponse:
         try:
             connection.connect()
         except OSError as error:
@@ -236,8 +263,20 @@ class _Connection(http.client.HTTPConnection):
         self._path = path
         self._trust = trust
         self._waiter = waiter
+        self._owns_socket = True
+        #: The socket, if its caller closes it.
+        self.lent: socket.socket | None = None
+
+    def lend(self, plain: socket.socket | None) -> None:
+        """Leaves the socket to the caller. Without one, a new one is opened."""
+        self._owns_socket, self.lent = False, plain
 
     def connect(self) -> None:
+        plain = self.lent or self._open()
+        self.lent = None if self._owns_socket else plain
+        self.sock = _Socket(plain, self._waiter, plain.close if self._owns_socket else lambda: None)
+
+    def _open(self) -> socket.socket:
         if self._path is None:
             host = self.host.strip("[]")
             seconds_max = HANDSHAKE_SECONDS_MAX if self._trust else CONNECT_SECONDS_MAX
@@ -254,7 +293,7 @@ class _Connection(http.client.HTTPConnection):
                 plain.close()
                 raise
         plain.settimeout(TICK_SECONDS)
-        self.sock = _Socket(plain, self._waiter)
+        return plain
 
 
 def _keep_alive(plain: socket.socket) -> None:
@@ -295,9 +334,10 @@ class _Waiter:
 class _Socket:
     """A socket that waits by a :class:`_Waiter`."""
 
-    def __init__(self, plain: socket.socket, waiter: _Waiter) -> None:
+    def __init__(self, plain: socket.socket, waiter: _Waiter, release: Callable[[], None]) -> None:
         self._plain = plain
         self._waiter = waiter
+        self._release = release
         self._has_reader = False
 
     def sendall(self, data: bytes) -> None:
@@ -307,18 +347,19 @@ class _Socket:
 
     def makefile(self, _mode: str) -> io.BufferedReader:
         self._has_reader = True
-        return io.BufferedReader(_Reader(self._plain, self._waiter), 1 << 16)
+        return io.BufferedReader(_Reader(self._plain, self._waiter, self._release), 1 << 16)
 
     def close(self) -> None:
         # The answer is read after http.client has let go of the connection.
         if not self._has_reader:
-            self._plain.close()
+            self._release()
 
 
 class _Reader(io.RawIOBase):
-    def __init__(self, plain: socket.socket, waiter: _Waiter) -> None:
+    def __init__(self, plain: socket.socket, waiter: _Waiter, release: Callable[[], None]) -> None:
         self._plain = plain
         self._waiter = waiter
+        self._release = release
 
     def readable(self) -> bool:
         return True
@@ -328,5 +369,5 @@ class _Reader(io.RawIOBase):
 
     def close(self) -> None:
         if not self.closed:
-            self._plain.close()
+            self._release()
         super().close()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import http.client
 import itertools
 import os
 import pickle
@@ -135,17 +134,9 @@ class PostOffice:
         until, is_in_doubt = None, False
 
         def send(peer: Gateway) -> bytes:
-            body = encode_parts(head, values)
-            with peer.ask("POST", f"named-actors/{quote(name)}", body=body) as response:
-                try:
-                    return response.read()
-                except (http.client.HTTPException, OSError) as error:
-                    raise peer.lost(error) from error
-
-        def send_once_more(peer: Gateway) -> bytes:
             nonlocal is_in_doubt
             try:
-                return send(peer)
+                return peer.post(f"named-actors/{quote(name)}", encode_parts(head, values))
             except Error as error:
                 head["is_resent"] = True
                 is_in_doubt |= error.kind in _TRANSIENT and not getattr(error, "was_refused", False)
@@ -154,7 +145,7 @@ class PostOffice:
         while True:
             asked = time.monotonic()
             try:
-                answer, replies = decode_parts(self._mesh._with_failover(send_once_more)[LENGTH.size :])
+                answer, replies = decode_parts(self._mesh._with_failover(send)[LENGTH.size :])
             except Error as error:
                 self.forget(name)
                 # A peer is busy for as long as it installs packages.
