@@ -48,6 +48,12 @@ def test_a_future_stands_for_its_result_wherever_it_is(workers: shoal.Mesh) -> N
     assert workers.map(lambda batch: {"n": total}, pa.table({"n": [1]})).rows() == [(15,)]
 
 
+def test_a_future_that_is_given_twice_is_one_value(workers):
+    one, other = workers.submit(list, "a"), workers.submit(list, "b")
+    both = workers.submit(lambda *args, last: (args, last, args[0] is last), one, 7, other, last=one)
+    assert both.result(PATIENCE_SECONDS) == ((["a"], 7, ["b"]), ["a"], True)
+
+
 def test_a_failure_passes_down_a_long_chain_of_calls(workers: shoal.Mesh) -> None:
     gate: Future[int] = Future()
     last: Future[Any] = workers.submit(divmod, 1, gate)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from concurrent.futures import Future
 from dataclasses import dataclass
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, Callable, TypeVar
 
 from ._actors.options import check_values
@@ -24,7 +25,7 @@ class CallOptions:
     retries: int = 0
     keep: bool = False
 
-    @property
+    @cached_property
     def key(self) -> tuple[Any, ...]:
         return (*self.terms.parameters().items(), self.retries, self.keep)
 

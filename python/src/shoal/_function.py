@@ -7,6 +7,7 @@ import functools
 import pickle
 import types
 from collections.abc import Mapping, Sequence
+from concurrent.futures import Future
 from typing import Any, NamedTuple
 
 from ._blobs import BLOB_BYTES_MIN, RecentBlobs
@@ -16,6 +17,7 @@ from ._packed import Packed
 from ._packing import pack_value
 from ._worker.log_levels import LogLevels, log_levels
 from ._worker.outcomes import ATOMS
+from ._worker.scope import future_value
 
 #: Functions without a variable that can change in place: so many are kept packed, for further calls.
 KEPT_MAX = 64
@@ -76,11 +78,33 @@ def pack(function: Any) -> Function:
 
 def pack_arguments(function: Function, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Packed:
     """The arguments of a call."""
-    if ATOMS.issuperset(map(type, (*args, *kwargs.values()))):
-        body = pickle.dumps((args, kwargs), pickle.HIGHEST_PROTOCOL)
-        if len(body) < BLOB_BYTES_MIN:
-            return Packed(body)
-    return pack_value((args, kwargs), f"an argument of '{function.name}'", recent_arguments)
+    others = [its for its in (*args, *kwargs.values()) if type(its) not in ATOMS]
+    if not others:
+        packed = pack_small((args, kwargs))
+    elif all(issubclass(type(its), Future) for its in others):
+        futures = {id(its): its for its in others}
+        places = {key: _FuturePlace(at) for at, key in enumerate(futures)}
+        named = {name: places.get(id(its), its) for name, its in kwargs.items()}
+        packed = pack_small((tuple(places.get(id(its), its) for its in args), named), tuple(futures.values()))
+    else:
+        packed = None
+    return packed or pack_value((args, kwargs), f"an argument of '{function.name}'", recent_arguments)
+
+
+def pack_small(value: Any, futures: tuple[Future[Any], ...] = ()) -> Packed | None:
+    """Packs a value that refers to no code, which is much quicker. ``None`` if it is long enough for a blob."""
+    body = pickle.dumps(value, pickle.HIGHEST_PROTOCOL)
+    return Packed(body, futures=futures) if len(body) < BLOB_BYTES_MIN else None
+
+
+class _FuturePlace:
+    """Is unpickled as the value of the future with this number."""
+
+    def __init__(self, number: int) -> None:
+        self._number = number
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return future_value, (self._number,)
 
 
 def forget_recent() -> None:

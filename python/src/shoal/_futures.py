@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Callable
 
 from ._blobs import Blob, RecentBlobs
 from ._error import Error
-from ._function import Function, recent_arguments
+from ._function import Function, pack_small, recent_arguments
 from ._packed import Packed, bytes_of
 from ._packing import pack_value, packing_for, submitting
 from ._worker.outcomes import ATOMS, load
@@ -253,6 +253,8 @@ def _digest_of(packed: Packed) -> str:
 
 
 def _pack_value(value: Any) -> Packed:
+    if type(value) in ATOMS and (packed := pack_small(value)):
+        return packed
     return with_inputs(pack_value(value, "the result of a future", recent_arguments))
 
 

@@ -36,8 +36,9 @@ from ._worker.wire import Wire, batch_of
 if TYPE_CHECKING:
     from ._session import Session
 
-#: How long calls wait for company, in seconds.
+#: How long calls wait for company, in seconds. They do so several times while more come and other jobs run.
 GATHER_SECONDS = 0.003
+GATHERS_MAX = 16
 #: Calls of a task are to take about so long together, in seconds: results come task by task.
 TASK_SECONDS = 0.2
 #: The most calls of a task, and of bytes that they take along.
@@ -155,7 +156,7 @@ class Calls:
 
     def _serve(self) -> None:
         while self._wait():
-            time.sleep(GATHER_SECONDS)
+            self._gather()
             self._look_for_slots()
             with self._changed:
                 tasks = self._take()
@@ -166,6 +167,15 @@ class Calls:
                 self._run(tasks)
             # An idle thread must not keep their values on the peers.
             del tasks
+
+    def _gather(self) -> None:
+        """A job costs this program as much as some twenty calls do."""
+        for _ in range(GATHERS_MAX):
+            before = len(self._waiting)
+            time.sleep(GATHER_SECONDS)
+            with self._changed:
+                if len(self._waiting) <= before or not any(self._near_jobs.values()):
+                    return
 
     def _has_inputs(self, call: Call) -> bool:
         """A call with lost inputs is sent once those are computed again."""
