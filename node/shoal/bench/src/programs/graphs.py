@@ -77,11 +77,13 @@ def time_actors(mesh: Any, gateway: str) -> dict[str, float]:
     callers = [shoal.connect(gateway, python=sys.executable).named_actor(Account, name) for _ in range(CALLERS)]
     with ThreadPoolExecutor(CALLERS) as threads:
         calls = sum(threads.map(count_calls, callers))
+        shared_calls = sum(threads.map(count_calls, [account] * CALLERS))
     started = time.perf_counter()
-    if [account.add() for _ in range(20_000)][-1].result() != calls + 20_000:
+    if [account.add() for _ in range(20_000)][-1].result() != calls + shared_calls + 20_000:
         sys.exit("an actor has miscounted")
     return {
         f"durable calls a second, {CALLERS} callers": calls / RUN_SECONDS,
+        f"durable calls a second, {CALLERS} threads of one caller": shared_calls / RUN_SECONDS,
         "durable calls a second, pipelined": 20_000 / (time.perf_counter() - started),
         "a durable call, ms": 1000 * median_seconds(lambda: account.add().result()),
         "a put of 1 KiB, ms": 1000 * median_seconds(lambda: mesh._store_blob(bytes(1024))),
