@@ -28,6 +28,8 @@ def reason(case: Case, dialect: str, is_refused: bool) -> str | None:
             return "a text is read as the value beside it, or makes text of a column, as released"
         if case.context in {"+", "-"} and "born" in operands and operands & {"big", "20260105"}:
             return "days are added as any whole number, since that of a file is a BIGINT"
+        if case.context == "+" and operands == {"opens"}:
+            return "two times of day add up to an interval, as released"
         return None
     if has_text and operands & (NUMBERS | {"raw"}) and case.context in MERGING:
         return "a text in one column with numbers or bytes makes text of them, as released"

@@ -46,12 +46,6 @@ impl ExprPlanner for TimeArithmeticPlanner {
             Divide if is_span(&left_type) && !is_span(&right_type) => {
                 PlannerResult::Planned(scaled_interval().call(vec![left, lit(1.0), right]))
             }
-            Plus if [&left_type, &right_type]
-                .iter()
-                .all(|of| matches!(of, DataType::Time32(_) | DataType::Time64(_))) =>
-            {
-                return Err(external(Error::invalid("two values of the type TIME cannot be added", "add an INTERVAL")));
-            }
             Plus | Minus => {
                 let (is_left_whole, is_right_whole) = (is_whole_days(&left), is_whole_days(&right));
                 let left = widen(left, &left_type, &right_type, is_right_whole);
