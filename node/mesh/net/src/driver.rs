@@ -39,6 +39,9 @@ const LISTEN_TIMEOUT: Duration = Duration::from_secs(2);
 /// All interfaces are known once none was told for so long.
 const INTERFACES_QUIET: Duration = Duration::from_millis(100);
 
+/// How long stopping waits for other peers to read the last gossip, which holds this peer's goodbye.
+const LAST_GOSSIP_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// How long stopping waits for connections to say goodbye.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -170,17 +173,22 @@ impl Driver {
     }
 
     async fn stop(mut self) {
+        self.shared.links().end_gossip();
+        let _ = timeout(LAST_GOSSIP_TIMEOUT, self.run_while(|driver| driver.shared.links().has_control_link())).await;
         self.shared.links().stop();
-        let _ = timeout(STOP_TIMEOUT, async {
-            while self.swarm.network_info().connection_counters().num_established() > 0 {
-                tokio::select! {
-                    event = self.swarm.select_next_some() => self.on_event(event),
-                    Some(id) = self.closes.recv() => drop(self.swarm.close_connection(id)),
-                }
-            }
-        })
-        .await;
+        let is_connected = |driver: &Self| driver.swarm.network_info().connection_counters().num_established() > 0;
+        let _ = timeout(STOP_TIMEOUT, self.run_while(is_connected)).await;
         // The swarm's end is the end of its listeners and of what is left.
+    }
+
+    /// Serves the connections that there are, and dials nobody.
+    async fn run_while(&mut self, condition: impl Fn(&Self) -> bool) {
+        while condition(self) {
+            tokio::select! {
+                event = self.swarm.select_next_some() => self.on_event(event),
+                Some(id) = self.closes.recv() => drop(self.swarm.close_connection(id)),
+            }
+        }
     }
 
     fn dial_due(&mut self) {

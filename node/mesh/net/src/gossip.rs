@@ -15,21 +15,31 @@ use crate::link::{GOSSIP, Link};
 use crate::shared::NetState;
 
 /// Sends what is in the link's queue. A link on which this fails is closed.
+///
+/// When this peer stops, the stream ends behind the last frame. The other side closes the link once it has read so far.
 pub(crate) async fn send(link: Arc<Link>, mut queue: mpsc::Receiver<Bytes>) {
     let sending = async {
         let mut sink = FrameSink::new(link.stream(GOSSIP).await.map_err(io::Error::other)?);
-        while let Some(frame) = queue.recv().await {
+        while let Some(frame) = next_frame(&link, &mut queue).await {
             sink.push(&length(&frame)?, &frame).await?;
             while let Ok(frame) = queue.try_recv() {
                 sink.push(&length(&frame)?, &frame).await?;
             }
             sink.flush().await?;
         }
-        io::Result::Ok(())
+        sink.close().await
     };
     if let Err(error) = sending.await {
         tracing::debug!(?link, %error, "gossip broke");
         link.close();
+    }
+}
+
+/// Waits for a frame. There is none once this peer stops and the queue is empty.
+async fn next_frame(link: &Link, queue: &mut mpsc::Receiver<Bytes>) -> Option<Bytes> {
+    match link.stopping.run_until_cancelled(queue.recv()).await {
+        Some(frame) => frame,
+        None => queue.try_recv().ok(),
     }
 }
 

@@ -73,6 +73,8 @@ pub(crate) struct Link {
     pub(crate) since: Instant,
     /// Cancelled when the link is no more: everything on it ends.
     pub(crate) closed: CancellationToken,
+    /// Cancelled when this peer stops: the gossip that waits is the last.
+    pub(crate) stopping: CancellationToken,
     /// Cancelled when the runtime has heard of the peer: what came from it is
     /// shown only then.
     pub(crate) announced: CancellationToken,
@@ -126,6 +128,7 @@ impl Link {
             info,
             since: Instant::now(),
             closed: CancellationToken::new(),
+            stopping: CancellationToken::new(),
             announced: CancellationToken::new(),
             gossip,
             calls,

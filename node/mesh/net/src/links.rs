@@ -470,6 +470,16 @@ impl Links {
             .map(|dial| dial.why.clone())
     }
 
+    /// Has each link send its last gossip; nothing is taken in any more.
+    pub(crate) fn end_gossip(&mut self) {
+        self.stopped = true;
+        self.peers.values().flat_map(|peer| &peer.control).for_each(|link| link.stopping.cancel());
+    }
+
+    pub(crate) fn has_control_link(&self) -> bool {
+        self.peers.values().any(|peer| !peer.control.is_empty())
+    }
+
     /// Closes everything; nothing is taken in any more.
     pub(crate) fn stop(&mut self) {
         self.stopped = true;

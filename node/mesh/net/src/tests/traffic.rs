@@ -21,6 +21,18 @@ async fn gossip_arrives_both_ways() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn gossip_that_waits_when_its_peer_stops_arrives_before_the_link_ends() {
+    let (a, mut b) = pair().await;
+    let (id, frames) = (a.id, (0..100).map(|number| Bytes::from(vec![number; 1 << 10])));
+    frames.clone().for_each(|frame| a.transport.gossip(b.id, frame));
+    a.close().await;
+    for frame in frames {
+        assert_eq!(b.next().await, Heard::Gossip(id, frame));
+    }
+    assert_eq!(b.next().await, Heard::Down(id));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_first_gossip_to_a_peer_of_known_address_makes_the_link_and_arrives() {
     let (a, mut b) = (peer().await, peer().await);
     a.learn(&b);
