@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use arrow::array::Int64Array;
 use arrow::compute::{DatePart, cast};
 use arrow::datatypes::{DataType, FieldRef};
 use chrono::{Datelike, NaiveDate, NaiveTime, TimeZone, Weekday};
@@ -18,6 +17,7 @@ use datafusion::logical_expr::{
 
 use crate::clock::{DAY_NS, SECOND_NS, TimestampClock, moment, month_number, out_of_range, ticks_of, timestamp_type};
 use crate::kernel::{is_text, over_arrays};
+use crate::time_spans::TimeSpans;
 
 pub(crate) fn date_trunc() -> Arc<ScalarUDF> {
     let signature = Signature::user_defined(Volatility::Immutable);
@@ -80,9 +80,10 @@ impl ScalarUDFImpl for DateTrunc {
         };
         let clock = TimestampClock::of(to)?;
         over_arrays(&args.args[1..], |times| {
-            let truncate = |ticks| unit.truncate(ticks, clock).ok_or_else(|| out_of_range("date_trunc"));
-            let truncated: Int64Array = ticks_of(&times[0])?.try_unary(truncate)?;
-            Ok(cast(&truncated, to)?)
+            let is_span = clock.zone.is_none() && matches!(unit, Unit::Nanoseconds(_));
+            let truncate = |start: Option<i64>| if is_span { start } else { unit.truncate(start?, clock) };
+            let truncate = |start| truncate(start).ok_or_else(|| out_of_range("date_trunc"));
+            Ok(cast(&unit.spans(clock).map(&ticks_of(&times[0])?, truncate)?, to)?)
         })
     }
 }
@@ -117,15 +118,19 @@ impl Unit {
         })
     }
 
+    /// Spans that no unit divides. A zone may change its offset at any second.
+    fn spans(self, clock: TimestampClock) -> TimeSpans {
+        let width_ns = if let Self::Nanoseconds(width) = self { width } else { DAY_NS };
+        let width_ns = if clock.zone.is_some() { width_ns.min(SECOND_NS) } else { width_ns };
+        TimeSpans { width: (width_ns / clock.tick_ns).max(1), origin: 0 }
+    }
+
     /// Returns the start of the unit that holds a time, by the calendar of the time's zone.
     fn truncate(self, ticks: i64, clock: TimestampClock) -> Option<i64> {
         let floor = |width_ns: i64, offset_s: i32| {
             let local = ticks.checked_add(i64::from(offset_s) * (SECOND_NS / clock.tick_ns))?;
             ticks.checked_sub(local.rem_euclid((width_ns / clock.tick_ns).max(1)))
         };
-        if let (Self::Nanoseconds(width), None) = (self, clock.zone) {
-            return floor(width, 0);
-        }
         let time = clock.read(ticks)?;
         let day = time.date_naive();
         let first = match self {

@@ -56,6 +56,7 @@ mod text_tools;
 mod time_arithmetic;
 mod time_bucket;
 mod time_format;
+mod time_spans;
 mod timestamp_casts;
 mod type_of;
 pub mod volatile;

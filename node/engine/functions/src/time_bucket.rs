@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use arrow::array::timezone::Tz;
-use arrow::array::{Array, ArrayRef, AsArray, Int64Array};
+use arrow::array::{Array, ArrayRef, AsArray, Int64Array, IntervalMonthDayNanoArray};
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, IntervalMonthDayNano, IntervalMonthDayNanoType, TimeUnit};
 use chrono::{Months, TimeZone};
@@ -15,6 +15,7 @@ use crate::clock::{DAY_NS, TimestampClock, moment, month_number, out_of_range, p
 use crate::in_zone::local;
 use crate::intervals::{INTERVAL, length_ns};
 use crate::kernel::{ScalarDefinition, argument_type, is_text};
+use crate::time_spans::TimeSpans;
 
 /// The days from 1970 to 2000.
 const DAYS_TO_2000: i64 = 10_957;
@@ -74,6 +75,10 @@ fn bucket_all(
     let (widths, times) = (args[0].as_primitive::<IntervalMonthDayNanoType>(), ticks_of(&args[1])?);
     let origins = args.get(2).map(ticks_of).transpose()?;
     let clock = TimestampClock { zone: None, ..TimestampClock::of(to)? };
+    if let Some(width) = fixed_width(widths, clock).filter(|_| origins.is_none() && zone.is_none()) {
+        let spans = TimeSpans { width, origin: origin_days(widths.value(0)) * (DAY_NS / clock.tick_ns) };
+        return Ok(cast(&spans.map(&times, |start| start.ok_or_else(|| out_of_range("time_bucket")))?, to)?);
+    }
     let one = |row: usize| -> DfResult<Option<i64>> {
         if args.iter().any(|arg| arg.is_null(row)) {
             return Ok(None);
@@ -91,6 +96,13 @@ fn bucket_all(
         start.map(Some).ok_or_else(|| out_of_range("time_bucket"))
     };
     Ok(cast(&(0..times.len()).map(one).collect::<DfResult<Int64Array>>()?, to)?)
+}
+
+/// The ticks of a width that all rows have, if that is a positive whole number.
+fn fixed_width(widths: &IntervalMonthDayNanoArray, clock: TimestampClock) -> Option<i64> {
+    let first = *widths.values().first().filter(|first| first.months == 0 && widths.null_count() == 0)?;
+    let width_ns = i64::try_from(length_ns(first)).ok().filter(|ns| *ns > 0 && ns % clock.tick_ns == 0)?;
+    widths.values().iter().all(|width| *width == first).then_some(width_ns / clock.tick_ns)
 }
 
 /// `origin` is a local time.

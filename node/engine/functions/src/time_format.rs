@@ -175,15 +175,25 @@ fn write(args: &[ArrayRef], compile: Compile) -> DfResult<ArrayRef> {
     };
     let mut formats = Formats::new(formats, compile);
     let (mut texts, mut text) = (StringBuilder::new(), String::new());
+    // Neighbours in a log often have the same text: that of the same format, unit and offset.
+    let (mut unit, mut printed) = (None, None);
     for (row, ticks) in ticks_of(times)?.iter().enumerate() {
         let Some(ticks) = ticks.filter(|_| formats.texts.is_valid(row)) else {
             texts.append_null();
             continue;
         };
         let time = clock.read(ticks).ok_or_else(|| out_of_range("strftime"))?;
-        text.clear();
-        if formats.pattern(row)?.print(&time, zone, &mut text).is_err() {
-            return exec_err!("the format '{}' reads times, but does not write them", formats.texts.value(row));
+        let (format, offset) = (formats.texts.value(row), time.offset().local_minus_utc());
+        if unit.is_none_or(|(known, _)| known != format) {
+            (unit, printed) = (Some((format, formats.pattern(row)?.unit_seconds())), None);
+        }
+        let local = time.timestamp() + i64::from(offset);
+        let span = unit.and_then(|(_, seconds)| Some((local.div_euclid(seconds?), offset)));
+        if span.is_none() || std::mem::replace(&mut printed, span) != span {
+            text.clear();
+            if formats.pattern(row)?.print(&time, zone, &mut text).is_err() {
+                return exec_err!("the format '{format}' reads times, but does not write them");
+            }
         }
         texts.append_value(&text);
     }
@@ -223,6 +233,25 @@ mod tests {
                 let (pattern, mut text) = (TimePattern::either(format).unwrap(), String::new());
                 pattern.print(&time, "", &mut text).unwrap();
                 prop_assert_eq!(pattern.parse(&text).map(|time| time.utc), Some(time.naive_utc()), "{}", text);
+            }
+        }
+
+        #[test]
+        fn a_time_among_neighbours_is_written_as_it_is_alone(
+            format in "(%[a-zA-Z+]|[ :]){1,3}|YYYY-MM-DD( HH24(:MI(:SS)?)?)?( TZH:TZM| AM| WW)?",
+            steps_ms in prop::collection::vec(prop_oneof![0..900i64, 0..90_000i64, 0..9_000_000i64], 1..30),
+            zone in prop::sample::select(&["UTC", "Australia/Lord_Howe"]),
+        ) {
+            // The clocks of that island go back by half an hour, an hour later.
+            let times = steps_ms.iter().scan(1_775_311_200_000, |time, step| Some(std::mem::replace(time, *time + step)));
+            let times = arrow::array::TimestampMillisecondArray::from_iter_values(times).with_timezone(zone);
+            let formats = StringArray::from_iter_values(std::iter::repeat_n(&format, times.len()));
+            let written = |at, rows| {
+                write(&[Arc::new(times.slice(at, rows)), Arc::new(formats.slice(at, rows))], TimePattern::either).ok()
+            };
+            let together = written(0, times.len());
+            for at in 0..times.len() {
+                prop_assert_eq!(together.as_ref().map(|texts| texts.slice(at, 1)), written(at, 1));
             }
         }
 
