@@ -1,7 +1,9 @@
 //! A thread for each running function, so that none delays the peer and none keeps the process from ending.
 
-use std::sync::Arc;
+use std::collections::VecDeque;
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread;
+use std::time::Duration;
 
 use futures::future::{self, BoxFuture, FutureExt};
 use shoal_runtime::WAITERS_PER_SLOT;
@@ -19,32 +21,99 @@ const CANCELLED_THREADS_MAX: usize = 64;
 
 const RETRY_AFTER_MS: u64 = 1_000;
 
+/// How long a thread waits for the next function. Starting one takes longer than an empty task.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(1);
+
+type Work = Box<dyn FnOnce() + Send>;
+
 pub(crate) struct SystemThreads {
     peer: PeerId,
     room: Arc<Semaphore>,
     link: MeshLink,
+    idle: Arc<IdleThreads>,
 }
 
 impl SystemThreads {
     pub(crate) fn new(peer: PeerId, slots: u32, link: MeshLink) -> Self {
         // A peer runs short tasks beside those that fill its slots, and those that wait.
         let threads = (2 + WAITERS_PER_SLOT) * slots as usize + CANCELLED_THREADS_MAX;
-        Self { peer, room: Arc::new(Semaphore::new(threads)), link }
+        Self { peer, room: Arc::new(Semaphore::new(threads)), link, idle: Arc::default() }
     }
 }
 
 impl TaskThreads for SystemThreads {
-    fn start(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, Result<()>> {
+    fn start(&self, work: Work) -> BoxFuture<'static, Result<()>> {
         let started = self.room.clone().try_acquire_owned().ok().and_then(|permit| {
-            let thread = thread::Builder::new().name("shoal-task".into()).stack_size(STACK_BYTES);
             let link = self.link.clone();
             let run = move || {
                 LINK.set(Some(link));
                 work();
+                LINK.set(None);
                 drop(permit);
             };
-            thread.spawn(run).inspect_err(|error| tracing::warn!(%error, "could not start a thread for a task")).ok()
+            let started = self.idle.run(Box::new(run));
+            started.inspect_err(|error| tracing::warn!(%error, "could not start a thread for a task")).ok()
         });
-        future::ready(started.map(drop).ok_or(Error::Busy { peer: self.peer, retry_after_ms: RETRY_AFTER_MS })).boxed()
+        future::ready(started.ok_or(Error::Busy { peer: self.peer, retry_after_ms: RETRY_AFTER_MS })).boxed()
+    }
+}
+
+/// The threads whose function has returned.
+#[derive(Default)]
+struct IdleThreads {
+    /// Their number, and the work that they are about to take. That is never more.
+    waiting: Mutex<(usize, VecDeque<Work>)>,
+    has_work: Condvar,
+}
+
+impl IdleThreads {
+    /// Starts the work at once: on an idle thread, or else on a new one.
+    fn run(self: &Arc<Self>, work: Work) -> std::io::Result<()> {
+        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        if waiting.0 > waiting.1.len() {
+            waiting.1.push_back(work);
+            drop(waiting);
+            self.has_work.notify_one();
+            return Ok(());
+        }
+        drop(waiting);
+        let idle = self.clone();
+        let serve = move || std::iter::once(work).chain(std::iter::from_fn(|| idle.next())).for_each(|work| work());
+        thread::Builder::new().name("shoal-task".into()).stack_size(STACK_BYTES).spawn(serve).map(drop)
+    }
+
+    fn next(&self) -> Option<Work> {
+        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        waiting.0 += 1;
+        let woken = self.has_work.wait_timeout_while(waiting, IDLE_TIME_MAX, |(_, work)| work.is_empty());
+        let (mut waiting, _) = woken.unwrap_or_else(PoisonError::into_inner);
+        waiting.0 -= 1;
+        waiting.1.pop_front()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+    use std::sync::{Barrier, mpsc};
+
+    use super::*;
+
+    #[test]
+    fn functions_that_run_together_have_a_thread_each_and_later_ones_reuse_these() {
+        let (idle, (tell, threads)) = (Arc::<IdleThreads>::default(), mpsc::channel());
+        for _ in 0..50 {
+            let together = Arc::new(Barrier::new(4));
+            for (together, tell) in std::iter::repeat_n((together.clone(), tell.clone()), 3) {
+                let work = move || {
+                    tell.send(thread::current().id()).unwrap();
+                    together.wait();
+                };
+                idle.run(Box::new(work)).unwrap();
+            }
+            together.wait();
+        }
+        let count = threads.try_iter().collect::<HashSet<_>>().len();
+        assert!((3..75).contains(&count), "{count} threads for 150 functions");
     }
 }
