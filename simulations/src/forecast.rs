@@ -45,11 +45,11 @@ impl LargeJoin {
             cores: 8,
             network: 1.25e9,
             disk: 1e9,
-            scan: 43e6,
-            join: 54e6,
-            shuffled: 2.0,
-            per_file: Duration::from_micros(700),
-            per_task: Duration::from_micros(1_800),
+            scan: 35e6,
+            join: 53e6,
+            shuffled: 1.0,
+            per_file: Duration::from_micros(170),
+            per_task: Duration::from_micros(350),
         }
     }
 }

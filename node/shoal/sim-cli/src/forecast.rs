@@ -12,6 +12,7 @@ see docs/reference/benchmarks.md.
 
 Examples:
   shoal sim forecast --size 10TB --peers 500
+  shoal sim forecast --size 27.5GB --peers 50 --network 125MB    TPC-H's largest join at scale 100
   shoal sim forecast --size 200GB --peers 3 --cores 16 --network 125MB --json"
 )]
 pub(super) struct ForecastArgs {
