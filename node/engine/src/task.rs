@@ -212,7 +212,9 @@ impl TaskRunner {
         self.worker.decoded_plans.fetch_add(1, Ordering::Relaxed);
         let codec = ShoalCodec::for_task(Arc::clone(store), Arc::clone(inputs), self.runner(), self.task.output.task);
         let codec = codec.with_functions_of(&self.worker.planner);
-        Ok((decode_plan(&stage.plan, stage.union.as_deref(), context, &codec)?, codec.has_drawn()))
+        // A template has the branches of all tasks.
+        let union = stage.union.as_deref().filter(|_| !stage.is_shared);
+        Ok((decode_plan(&stage.plan, union, context, &codec)?, codec.has_drawn()))
     }
 
     async fn template(&self, stage: &StageFragment) -> DfResult<Arc<PlanTemplate>> {
@@ -243,7 +245,7 @@ impl TaskRunner {
         });
         let (context, account) = self.context(&store).map_err(unplannable)?;
         let root = match &template {
-            Some(template) => template.bind(&store, &inputs, &context).map(|root| (root, false)),
+            Some(template) => template.bind((stage, partition), &store, &inputs, &context).map(|root| (root, false)),
             None => self.decode(stage, &store, &inputs, &context),
         };
         let (root, has_drawn) = root.map_err(unplannable)?;

@@ -17,6 +17,8 @@ use shoal_tables::snapshot::SnapshotStore;
 use shoal_tables::table::with_sanitized_statistics;
 use shoal_types::{ChunkId, Error, InputPin, Result};
 
+use crate::planner::StageFragment;
+
 /// A decoded plan that never runs, and the files that it names.
 pub(crate) struct PlanTemplate {
     pub(super) plan: Arc<dyn ExecutionPlan>,
@@ -27,11 +29,13 @@ impl PlanTemplate {
     /// Returns a copy whose operators share no state with other copies.
     pub(super) fn bind(
         &self,
+        (stage, partition): (&StageFragment, usize),
         store: &Arc<SnapshotStore>,
         inputs: &Arc<TaskInputs>,
         context: &TaskContext,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
-        let plan = Arc::clone(&self.plan).transform_up(|node| {
+        let own = stage.union.as_ref().map(|union| union.prune(&self.plan, partition)).transpose()?;
+        let plan = own.unwrap_or_else(|| Arc::clone(&self.plan)).transform_up(|node| {
             let bound: Arc<dyn ExecutionPlan> = if let Some(read) = node.downcast_ref::<ExchangeReadExec>() {
                 Arc::new(ExchangeReadExec { inputs: Some(Arc::clone(inputs)), ..read.clone() })
             } else if let Some(scan) = node.downcast_ref::<RecordScanExec>() {

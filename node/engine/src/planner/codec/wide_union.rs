@@ -1,5 +1,5 @@
-//! Lets a task decode only its own branch of a wide union. Decoding all in each task takes time in the square of their
-//! number.
+//! Gives a task only its own branch of a wide union. Decoding or binding all in each task takes time in the square of
+//! their number.
 //!
 //! ```text
 //! the stage               for task 7
@@ -13,9 +13,10 @@ use std::iter::successors;
 use std::sync::Arc;
 
 use datafusion::common::{Result as DfResult, internal_err};
+use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
+use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::union::UnionExec;
-use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use serde::{Deserialize, Serialize};
 use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 
@@ -34,7 +35,7 @@ impl WideUnion {
     /// Finds the union, if each task reads one partition of it. Joins are left alone: tasks share their tables by their
     /// place in the plan.
     pub(in crate::planner) fn of(stage: &Arc<dyn ExecutionPlan>) -> Option<Self> {
-        let union = chain(stage).last().filter(|node| node.is::<UnionExec>() && node.output_ordering().is_none())?;
+        let union = chain(stage).last().filter(|node| node.is::<UnionExec>())?;
         let branches = union.children();
         let fits = branches.len() >= BRANCHES_MIN
             && chain(stage).all(|node| partitions(node) == partitions(union))
@@ -42,6 +43,14 @@ impl WideUnion {
             && branches.iter().all(|branch| chain(branch).all(|node| node.children().len() <= 1));
         let schema = fits.then(|| encode_schema(&union.schema()).ok())??;
         Some(Self { schema, branch_partitions: branches.into_iter().map(partitions).collect() })
+    }
+
+    /// Returns a decoded stage without the branches of other partitions.
+    pub(crate) fn prune(&self, node: &Arc<dyn ExecutionPlan>, partition: usize) -> DfResult<Arc<dyn ExecutionPlan>> {
+        match node.children()[..] {
+            [input] => replace_children_if_necessary(Arc::clone(node), vec![self.prune(input, partition)?]),
+            ref branches => self.decode(partition, branches, |branch| Ok(Arc::clone(branch))),
+        }
     }
 
     /// Builds the union with the branch that has `partition`, and placeholders for the others.
