@@ -19,7 +19,7 @@ pub use crate::planner::stored_options::check_reading;
 pub use crate::planner::text_columns::names;
 pub use crate::session::{SessionResources, planning_state, running_state};
 pub use crate::statements::lossless::is_lossless;
-pub use crate::task::balance::{InputSizes, divide};
+pub use crate::task::balance::{InputSizes, divide, place};
 pub use crate::task::budget::{MemoryAccount, MemoryBudget};
 pub use crate::task::memory::{SHARED_TABLE, TaskMemory};
 pub use crate::task::windows::with_own_windows;

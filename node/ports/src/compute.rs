@@ -193,6 +193,11 @@ pub trait Compute: Send + Sync {
     /// Drops one output, which the client has read.
     fn drop_output(&self, _: OutputId) {}
 
+    /// Counts so many prefetched bytes as exchange memory, until the result is dropped. `None` if there is no room.
+    fn reserve_prefetch(&self, _bytes: u64) -> Option<Box<dyn Send + Sync>> {
+        None
+    }
+
     /// Cuts the bytes of a new object into chunks, by its format.
     fn cutter(&self, name: &str, format: Format) -> Box<dyn Cutter>;
 

@@ -9,6 +9,7 @@ mod compute;
 mod compute_request;
 mod connector;
 mod disk;
+mod output_selection;
 mod programs;
 mod remote;
 mod rng;
@@ -34,6 +35,8 @@ pub use connector::{
 };
 pub use disk::{Disk, DiskFile};
 pub use futures::future::BoxFuture;
+#[doc(hidden)]
+pub use output_selection::{BUCKETS_AT_ONCE_MAX, OutputSelection};
 pub use programs::{AnswerEnd, ByteStream, Launch, Program, ProgramEvent, Programs};
 pub use remote::{CredentialSource, RemoteFolder, RemoteStores};
 pub use rng::Rng;

@@ -18,6 +18,7 @@ mod outcome;
 pub(crate) mod output;
 pub(crate) mod output_retention;
 pub(crate) mod plan_cache;
+mod prefetch;
 pub(crate) mod program_peers;
 mod program_reports;
 pub(crate) mod publication;
@@ -137,6 +138,7 @@ pub(crate) struct Jobs {
     standbys: Standbys,
     recent_scans: scan_homes::RecentScans,
     fetched_fragments: PlanCache,
+    prefetched: prefetch::Prefetched,
     is_stopping: AtomicBool,
     numbers: AtomicU64,
     running_tasks: Level,
@@ -186,6 +188,7 @@ impl Jobs {
             capabilities: capabilities::KnownCapabilities::new(capabilities, &metadata.node.config.info.version),
             inner: Mutex::default(),
             fetched_fragments: PlanCache::default(),
+            prefetched: Default::default(),
             standbys: Standbys::default(),
             recent_scans: Default::default(),
             is_stopping: AtomicBool::new(false),

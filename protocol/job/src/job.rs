@@ -8,6 +8,7 @@ mod failures;
 mod guests;
 mod idle_tasks;
 mod offload;
+mod prefetch;
 mod queues;
 mod races;
 mod shared_pins;
@@ -26,6 +27,7 @@ use shoal_types::{
 pub use self::answer_stream::AnswerRun;
 pub use self::cache_affinity::ScanHomes;
 pub use self::failures::FailureTolerance;
+pub use self::prefetch::PrefetchOrder;
 pub use self::sites::{Location, SiteId};
 pub use self::stage_limits::StageLimit;
 use self::task_placement::{EligiblePeers, spread};
@@ -168,6 +170,7 @@ pub struct Job {
     sites: sites::JobSites,
     offloads: offload::Offloads,
     answer: answer_stream::AnswerStream,
+    prefetches: prefetch::Prefetches,
 }
 
 impl Job {
@@ -202,6 +205,7 @@ impl Job {
             sites: Default::default(),
             offloads: Default::default(),
             answer: Default::default(),
+            prefetches: Default::default(),
         })
     }
 
@@ -332,7 +336,7 @@ impl Job {
             return self.give_up(error, actions);
         }
         self.measure_line(place, winner, &report);
-        let took = self.now().saturating_sub(winner.since);
+        let (took, bytes) = (self.now().saturating_sub(winner.since), sum(&report.bytes));
         for loser in self.accept(place, output, peer, report, took, actions).attempts().filter(|it| *it != winner) {
             // A site whose peers lost to far ones would lose the job, and its data would follow.
             if self.is_at_site_of(place, winner.peer) {
@@ -340,6 +344,7 @@ impl Job {
             }
             actions.push(self.abort(place, loser));
         }
+        self.offer_for_prefetch(InputPin { output, holder: peer }, bytes);
     }
 
     /// Makes an output that of its task. Returns the task's state before.
@@ -352,8 +357,7 @@ impl Job {
         took: Duration,
         actions: &mut Vec<Action>,
     ) -> TaskState {
-        // Peers report these numbers: an overflow is no reason to fail.
-        let rows = report.rows.iter().fold(0u64, |sum, rows| sum.saturating_add(*rows));
+        let rows = sum(&report.rows);
         actions.push(Action::Happened(JobEvent::Finished { output, peer, rows, elapsed_ms: report.elapsed_ms }));
         let is_offloaded = !self.is_at_site_of((at, partition), peer);
         self.count_answer((at, partition), &report);
@@ -456,6 +460,11 @@ impl Job {
         };
         self.stages[at].tasks.iter().map(|task| &task.state).enumerate().filter_map(pin).collect()
     }
+}
+
+/// Peers report these numbers: an overflow is no reason to fail.
+fn sum(counts: &[u64]) -> u64 {
+    counts.iter().fold(0, |sum, count| sum.saturating_add(*count))
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ mod task_costs;
 pub use graph::GraphError;
 pub use job::{
     Action, AnswerRun, Event, FailureTolerance, IMPURE_TASK_HINT, Job, JobConfig, Location, PinnedInputs,
-    SCATTERED_TASKS_MAX, ScanHomes, SiteId, StageLimit, in_runs,
+    PrefetchOrder, SCATTERED_TASKS_MAX, ScanHomes, SiteId, StageLimit, in_runs,
 };
 pub use relay::Relay;
 

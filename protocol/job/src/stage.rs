@@ -152,6 +152,11 @@ impl Stage {
         }
     }
 
+    /// Whether none of its tasks runs or has finished, and any peer may take each.
+    pub(crate) fn is_untouched(&self) -> bool {
+        self.pending.len() == self.planned && self.accepted == 0 && self.limit.is_none()
+    }
+
     pub(crate) fn is_done(&self) -> bool {
         self.done == self.tasks.len()
     }

@@ -9,10 +9,12 @@
 //! A reader skips the fields that it does not know, so a later field needs only `#[serde(default)]`. A kind that it
 //! does not know is `Unknown`.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, OutputId, PeerId, Response, Result, wire};
+use shoal_types::{Error, InputPin, OutputId, PeerId, Response, Result, wire};
 
 use crate::{Capabilities, PromiseHistory, PromiseMark};
 
@@ -31,6 +33,8 @@ pub enum Call {
     Echo { padding: String },
     /// Frees parts of an answer that the client has read.
     DropOutputs { outputs: Vec<OutputId> },
+    /// Has the receiver fetch buckets of outputs before its tasks ask for them. Each has about `bucket_bytes`.
+    Prefetch { outputs: Vec<InputPin>, buckets: Range<u32>, bucket_bytes: u64 },
     /// A call of a later release.
     #[serde(other)]
     Unknown,
@@ -52,6 +56,7 @@ pub enum Reply {
         padding: String,
     },
     DropOutputs,
+    Prefetch,
     /// The receiver does not know the call, or the caller does not know the reply.
     #[serde(other)]
     Unknown,

@@ -8,12 +8,14 @@
 mod call;
 mod capabilities;
 mod orders;
+mod output_parts;
 mod parts;
 mod promise_history;
 
 pub use call::{Call, Reply};
 pub use capabilities::{Capabilities, Capability, release_of};
 pub use orders::{OrdersHeader, TaskOrder};
+pub use output_parts::OutputPartsHeader;
 pub use parts::{decode_parts, encode_parts, parts_length};
 pub use promise_history::{PromiseHistory, PromiseMark};
 

@@ -134,6 +134,9 @@ impl SimCompute {
     }
 }
 
+/// As in the real engine.
+const PREFETCHED_BUCKET_BYTES_MIN: u64 = 2 << 20;
+
 fn version() -> String {
     format!("shoal {} simulated engine", env!("CARGO_PKG_VERSION"))
 }
@@ -176,6 +179,7 @@ impl Compute for SimCompute {
         traits.is_verifiable = matches!(part, Ok(Part::Map { .. } | Part::Reduce | Part::Gather { .. }));
         traits.is_streamable = matches!(part, Ok(Part::Gather { ordered: true }));
         traits.is_reusable = traits.is_verifiable;
+        traits.prefetch_bytes_min = u64::from(stage.partitions) * PREFETCHED_BUCKET_BYTES_MIN;
         Ok(traits)
     }
 
@@ -203,6 +207,10 @@ impl Compute for SimCompute {
 
     fn drop_output(&self, output: OutputId) {
         self.workshop.outputs.remove(output);
+    }
+
+    fn reserve_prefetch(&self, _: u64) -> Option<Box<dyn Send + Sync>> {
+        Some(Box::new(()))
     }
 
     fn forget(&self, job: JobId) {

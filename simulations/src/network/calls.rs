@@ -42,6 +42,9 @@ pub(crate) struct Asked {
     pub(crate) slots: usize,
     /// Flows on which tasks are ordered.
     pub(crate) orders: usize,
+    /// Buckets of outputs that were asked for by a prefetch or its rest, and by a task alone.
+    pub(crate) prefetched: usize,
+    pub(crate) fetched: usize,
 }
 
 #[cfg(test)]
@@ -61,6 +64,9 @@ impl Asked {
         self.brought += usize::from(matches!(header, FlowHeader::ChunkRepair { .. }));
         self.put += usize::from(matches!(header, FlowHeader::ChunkPut { .. }));
         self.slots += usize::from(matches!(header, FlowHeader::RegisterSlot { .. }));
+        if let FlowHeader::OutputsGet { outputs, .. } = header {
+            self.fetched += outputs.len();
+        }
     }
 }
 

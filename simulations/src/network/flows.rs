@@ -203,16 +203,19 @@ impl World {
         #[cfg(test)]
         if let Some(asked) = &mut self.state().network.calls.asked {
             asked.orders += usize::from(shoal_messages::OrdersHeader::is_in(&header));
+            asked.prefetched += shoal_messages::OutputPartsHeader::decode(&header).map_or(0, |it| it.parts.len());
         }
-        let scaled = matches!(
-            decoded,
-            Ok(FlowHeader::ChunkPut { .. }
-                | FlowHeader::ChunkRepair { .. }
-                | FlowHeader::ChunkGet { .. }
-                | FlowHeader::ChunkSlice { .. }
-                | FlowHeader::OutputGet { .. }
-                | FlowHeader::OutputsGet { .. })
-        );
+        let is_for_parts = shoal_messages::OutputPartsHeader::is_in(relayed.as_ref().unwrap_or(&header));
+        let scaled = is_for_parts
+            || matches!(
+                decoded,
+                Ok(FlowHeader::ChunkPut { .. }
+                    | FlowHeader::ChunkRepair { .. }
+                    | FlowHeader::ChunkGet { .. }
+                    | FlowHeader::ChunkSlice { .. }
+                    | FlowHeader::OutputGet { .. }
+                    | FlowHeader::OutputsGet { .. })
+            );
         let flow = {
             let mut state = self.state();
             let pipes = &mut state.network.pipes;

@@ -82,6 +82,10 @@ impl Compute for WitnessedCompute {
         self.compute.drop_output(output);
     }
 
+    fn reserve_prefetch(&self, bytes: u64) -> Option<Box<dyn Send + Sync>> {
+        self.compute.reserve_prefetch(bytes)
+    }
+
     fn release(&self, job: JobId) {
         self.compute.release(job);
     }

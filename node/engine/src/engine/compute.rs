@@ -222,6 +222,10 @@ impl Compute for Engine {
         self.worker.outputs.remove(output);
     }
 
+    fn reserve_prefetch(&self, bytes: u64) -> Option<Box<dyn Send + Sync>> {
+        Some(Box::new(self.worker.outputs.reserve_prefetch(bytes)?))
+    }
+
     fn forget(&self, job: JobId) {
         self.worker.outputs.forget(job);
         self.worker.forget_stages(job);

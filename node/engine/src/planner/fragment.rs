@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::task::balance::own_buckets_bytes_min;
 use bytes::Bytes;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
@@ -169,6 +170,9 @@ pub(super) fn stage_plan(
     let mut traits = stage_traits::of_stage(draft.plan.as_ref());
     // Several readers may read one input.
     traits.task_bytes_min = draft.balancing.as_ref().map_or(0, |it| it.task_bytes_min / it.inputs.len().max(1) as u64);
+    let task_bytes_min = draft.balancing.as_ref().map_or(0, |it| it.task_bytes_min);
+    // A coordinator has only an estimate of the input, and so asks for half as much again.
+    traits.prefetch_bytes_min = own_buckets_bytes_min(root_partitions(draft), task_bytes_min).saturating_mul(3) / 2;
     traits.is_reusable = may_be_reused
         && codec.is_repeatable()
         && codec.is_timeless()

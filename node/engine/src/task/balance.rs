@@ -7,8 +7,11 @@
 //! bucket    0    1    2    3          task    0          1          2          3
 //! size      5   70   10   15          reads   half of 1  half of 1  2 and 3    0
 //! ```
+//!
+//! In a large stage a portion goes to the task of its first bucket, whose peer has prefetched that.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::common::Result as DfResult;
@@ -16,6 +19,9 @@ use futures::future::try_join_all;
 use shoal_exec::exchange::{BUCKETS_AT_ONCE_MAX, InputPortion, ProducerSlice, TaskInputs, bucket_sizes};
 
 use crate::planner::{BalancedInput, Balancing};
+
+/// With fewer bytes for each bucket, no prefetch pays.
+const PREFETCHED_BUCKET_BYTES_MIN: u64 = 128 << 10;
 
 /// The sizes of one input.
 pub struct InputSizes {
@@ -32,10 +38,47 @@ pub(super) async fn portions(
     tasks: usize,
 ) -> DfResult<Vec<InputPortion>> {
     let sizes = balancing.inputs.iter().map(|input| sizes_of(*input, inputs, tasks));
-    let portions = divide(&try_join_all(sizes).await?, tasks, balancing.task_bytes_min);
+    let sizes = try_join_all(sizes).await?;
+    let portions = divide(&sizes, tasks, balancing.task_bytes_min);
     let slices = portions.iter().filter(|portion| portion.slice.is_some()).count();
     tracing::debug!(planned = tasks, needed = portions.len(), slices, "the tasks of a stage are balanced");
-    Ok(portions)
+    Ok(place(portions, &sizes, tasks, balancing.task_bytes_min))
+}
+
+/// The input from which the tasks of a stage read about their own buckets. A coordinator then leaves out none.
+pub(crate) fn own_buckets_bytes_min(tasks: usize, task_bytes_min: u64) -> u64 {
+    task_bytes_min.div_ceil(3).max(PREFETCHED_BUCKET_BYTES_MIN).saturating_mul(tasks as u64)
+}
+
+/// Gives the portions of a large input to the tasks of their buckets, or to later ones. Hot ones still start first.
+pub fn place(portions: Vec<InputPortion>, sizes: &[InputSizes], tasks: usize, bytes_min: u64) -> Vec<InputPortion> {
+    let total = sum(sizes.iter().flat_map(|input| &input.buckets).copied());
+    if total <= bytes_min || total < own_buckets_bytes_min(tasks, bytes_min) {
+        return portions;
+    }
+    let bytes_of = |portion: &InputPortion| {
+        let buckets = portion.buckets.start as usize..portion.buckets.end as usize;
+        let bytes = sum(sizes.iter().flat_map(|input| &input.buckets[buckets.clone()]).copied());
+        bytes / portion.slice.map_or(1, |slice| slice.count as u64)
+    };
+    let usual = portions.get(portions.len() / 2).map_or(0, bytes_of);
+    let is_hot = |it: &&InputPortion| it.buckets.len() == 1 && it.slice.is_none() && bytes_of(it) / 5 > usual / 4;
+    let hot = portions.iter().take_while(is_hot).count();
+    let (mut placed, mut free) = (vec![InputPortion::default(); tasks], BTreeSet::from_iter(0..tasks));
+    let mut displaced = Vec::new();
+    for (rank, portion) in portions.into_iter().enumerate() {
+        match free.take(&if rank < hot { rank } else { portion.buckets.start as usize }) {
+            Some(task) => placed[task] = portion,
+            None => displaced.push(portion),
+        }
+    }
+    for portion in displaced {
+        if let Some(task) = free.range(portion.buckets.start as usize..).next().or(free.last()).copied() {
+            free.remove(&task);
+            placed[task] = portion;
+        }
+    }
+    placed
 }
 
 async fn sizes_of(balanced: BalancedInput, inputs: &Arc<TaskInputs>, tasks: usize) -> DfResult<InputSizes> {

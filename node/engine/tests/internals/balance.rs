@@ -1,7 +1,7 @@
 //! How the buckets of a stage are divided among its tasks.
 
 use proptest::prelude::*;
-use shoal_engine::internals::{InputSizes, divide};
+use shoal_engine::internals::{InputSizes, divide, place};
 use shoal_exec::exchange::{InputPortion, ProducerSlice};
 
 fn join(build: &[u64], probe: &[u64], producers: usize) -> [InputSizes; 2] {
@@ -32,7 +32,39 @@ fn even_buckets_keep_their_tasks_and_tiny_ones_share_one() {
     assert_eq!(shape(&divide(&join(&[0; 4096], &[0; 4096], 8), 4096, 0)), [(0, 2048, 1), (2048, 2048, 1)]);
 }
 
+/// Divides and places sizes that are given in MiB.
+fn placed(build: &[u64], probe: &[u64], producers: usize, task_mib_min: u64) -> Vec<InputPortion> {
+    let [build, probe] = [build, probe].map(|sizes| Vec::from_iter(sizes.iter().map(|mib| mib << 20)));
+    let (sizes, tasks) = (join(&build, &probe, producers), build.len());
+    place(divide(&sizes, tasks, task_mib_min << 20), &sizes, tasks, task_mib_min << 20)
+}
+
+#[test]
+fn the_tasks_of_a_large_stage_read_their_own_buckets_but_a_hot_one_comes_first() {
+    assert_eq!(shape(&placed(&[10; 4], &[100, 103, 98, 101], 8, 0)), [(0, 1, 1), (1, 1, 1), (2, 1, 1), (3, 1, 1)]);
+    assert_eq!(shape(&placed(&[1; 4], &[4, 69, 9, 14], 8, 0)), [(0, 1, 1), (1, 1, 2), (2, 2, 1), (1, 1, 2)]);
+    let unsplittable = placed(&[0; 6], &[9, 9, 9, 9, 90, 9], 1, 0);
+    assert_eq!(shape(&unsplittable)[0], (4, 1, 1));
+}
+
 proptest! {
+    #[test]
+    fn placing_keeps_all_portions_among_the_tasks_that_a_coordinator_starts(
+        sizes in prop::collection::vec((0..3u64, prop_oneof![9 => 0..3u64, 1 => 0..900u64]), 2..200),
+        producers in 1..400usize,
+        task_mib_min in 0..200u64,
+    ) {
+        let (build, probe): (Vec<_>, Vec<_>) = sizes.into_iter().unzip();
+        let mut traits = shoal_types::StageTraits::default();
+        traits.task_bytes_min = task_mib_min << 20;
+        let started = traits.tasks_with_input(build.len(), build.iter().chain(&probe).sum::<u64>() << 20);
+        let portions = placed(&build, &probe, producers, task_mib_min);
+        for bucket in 0..build.len() as u32 {
+            let readers = Vec::from_iter(portions.iter().take(started).filter(|it| it.buckets.contains(&bucket)));
+            prop_assert_eq!(readers.len(), readers.first().and_then(|it| it.slice).map_or(1, |slice| slice.count));
+        }
+    }
+
     #[test]
     fn no_task_that_a_coordinator_leaves_out_has_a_portion(
         sizes in prop::collection::vec((0..3u64, prop_oneof![9 => 0..3u64, 1 => 0..900u64]), 16..200),

@@ -379,6 +379,9 @@ impl CoordinatorState {
                 Action::Failed(error) => return self.fail(error),
             }
         }
+        for order in self.job.iter_mut().flat_map(Job::take_prefetch_orders) {
+            self.jobs.order_prefetch(order);
+        }
     }
 
     fn tick(&mut self) -> Vec<Action> {

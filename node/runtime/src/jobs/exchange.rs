@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use shoal_cluster::common::rpc::{first_frame, send_error};
+use shoal_messages::OutputPartsHeader;
 use shoal_ports::{Flow, FlowReader, FlowWriter, FrameStream};
 use shoal_types::{Error, FlowHeader, InputPin, OutputId, PeerId, Result, wire};
 
@@ -31,8 +32,18 @@ impl Jobs {
         outputs: Vec<OutputId>,
         bucket: u32,
     ) -> Result<FrameStream> {
-        let Some(&first) = outputs.first() else { return Ok(stream::empty().boxed()) };
         let header = wire::encode(&FlowHeader::OutputsGet { outputs: outputs.clone(), bucket })?;
+        self.fetch_by(holder, header, outputs).await
+    }
+
+    /// The same for other buckets of each output.
+    pub(super) async fn fetch_parts(&self, holder: PeerId, parts: Vec<(OutputId, u32)>) -> Result<FrameStream> {
+        let outputs = parts.iter().map(|(output, _)| *output).collect();
+        self.fetch_by(holder, OutputPartsHeader { parts }.encode()?, outputs).await
+    }
+
+    async fn fetch_by(&self, holder: PeerId, header: Bytes, outputs: Vec<OutputId>) -> Result<FrameStream> {
+        let Some(&first) = outputs.first() else { return Ok(stream::empty().boxed()) };
         let opened = async {
             loop {
                 match self.open_outputs(holder, header.clone()).await {
@@ -48,7 +59,7 @@ impl Jobs {
         Ok(receive(reader, holder, first, outputs.into_iter().skip(1)))
     }
 
-    async fn open_outputs(&self, holder: PeerId, header: Bytes) -> Result<Box<dyn FlowReader>> {
+    pub(super) async fn open_outputs(&self, holder: PeerId, header: Bytes) -> Result<Box<dyn FlowReader>> {
         let Flow { writer, mut reader } = self.ports.transport.open(holder, header).await?;
         writer.finish().await?;
         first_frame::<()>(&mut reader, holder).await?;
@@ -77,7 +88,7 @@ pub(super) async fn send(
 }
 
 /// The frames after the first. An error names the output that did not come whole.
-fn receive(
+pub(super) fn receive(
     reader: Box<dyn FlowReader>,
     holder: PeerId,
     first: OutputId,
@@ -97,7 +108,7 @@ fn receive(
 }
 
 fn lost(output: OutputId, holder: PeerId, error: &Error) -> Error {
-    tracing::info!(%error, %output, holder = %holder.short(), "a task output was lost");
+    tracing::info!(%error, %output, holder = %holder.short(), "a task output could not be fetched");
     Error::OutputLost { output, holder }
 }
 

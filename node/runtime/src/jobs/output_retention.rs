@@ -92,6 +92,10 @@ impl RetainedOutputs {
         self.jobs.remove(&id);
     }
 
+    pub(super) fn has(&self, id: JobId) -> bool {
+        self.jobs.contains_key(&id)
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.jobs.is_empty()
     }

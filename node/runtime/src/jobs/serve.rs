@@ -27,16 +27,15 @@ impl Jobs {
         }
     }
 
-    /// Sends a peer one bucket of each of these outputs, as far as they are kept here.
+    /// Sends a peer these buckets of these outputs, as far as they are kept here.
     pub(crate) async fn serve_outputs(
         &self,
         to: PeerId,
-        outputs: &[OutputId],
-        bucket: u32,
+        parts: impl Iterator<Item = (OutputId, u32)>,
         writer: Box<dyn FlowWriter>,
     ) -> Result<()> {
         let is_nearby = self.members.look(|members| members.machine(to)) == Some(self.config.info.machine);
-        exchange::send(outputs.iter().map(|output| self.output_frames(*output, bucket, is_nearby)), writer).await
+        exchange::send(parts.map(|(output, bucket)| self.output_frames(output, bucket, is_nearby)), writer).await
     }
 
     /// One bucket of an output that is kept here. The reader of an answer names its encoding, wherever it is.

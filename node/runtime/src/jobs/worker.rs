@@ -16,6 +16,7 @@ use futures::future::{Either, select};
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
 use serde::{Deserialize, Serialize};
 use shoal_cluster::common::fault_injection::InjectedBug;
+use shoal_job::PrefetchOrder;
 use shoal_types::{
     Error, JobId, JobStanding, JobTerms, OutputId, PeerId, ProgramReport, Request, Response, Result, Salvage,
     TaskReport, TaskSpec, TaskTerms,
@@ -71,6 +72,8 @@ pub(crate) enum WorkerMsg {
     Heard(JobId, CoordinatorReply),
     /// The client has read these parts of an answer.
     DropOutputs(Vec<OutputId>),
+    /// Later tasks will read these buckets.
+    Prefetch(PrefetchOrder),
     /// A job is over: its tasks and outputs are dropped.
     Release(JobId),
 }
@@ -156,6 +159,7 @@ impl Actor for Worker {
             }
             WorkerMsg::Heard(job, reply) => state.heard(job, reply),
             WorkerMsg::DropOutputs(outputs) => state.drop_outputs(&outputs),
+            WorkerMsg::Prefetch(order) => state.prefetch(&order),
             WorkerMsg::Release(job) => state.release(job),
         }
         state.look_later(&myself);
@@ -269,6 +273,13 @@ impl WorkerState {
         }
     }
 
+    /// Nobody would drop the bytes of a job that this worker does not know.
+    fn prefetch(&self, order: &PrefetchOrder) {
+        if let Some(job) = order.outputs.first().map(|pin| pin.output.task.job).filter(|job| self.kept.has(*job)) {
+            self.jobs.prefetch(job, order);
+        }
+    }
+
     fn release(&mut self, job: JobId) {
         // The end of a task's flow would stop it too, but arrives behind all bytes that
         // are on their way here.
@@ -291,6 +302,7 @@ impl WorkerState {
             (task.cancel, task.report) = (None, None);
         }
         self.histories.remove(&job);
+        self.jobs.prefetched.forget(job);
         self.kept.released(job);
     }
 
@@ -327,6 +339,10 @@ impl WorkerState {
 impl Jobs {
     pub(crate) fn drop_outputs_here(&self, outputs: Vec<OutputId>) {
         self.actor.cast(WorkerMsg::DropOutputs(outputs));
+    }
+
+    pub(crate) fn prefetch_here(&self, order: PrefetchOrder) {
+        self.actor.cast(WorkerMsg::Prefetch(order));
     }
 
     async fn run_task(

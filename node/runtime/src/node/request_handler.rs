@@ -7,7 +7,8 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_cluster::common::rpc::{RequestHandler, read_end, send_error};
-use shoal_messages::{Call, OrdersHeader, Reply};
+use shoal_job::PrefetchOrder;
+use shoal_messages::{Call, OrdersHeader, OutputPartsHeader, Reply};
 use shoal_ports::Flow;
 use shoal_types::{
     FlowHeader, JobStanding, PeerId, RegisterKey, RegisterOp, Request, Response, Result, TaskTerms, wire,
@@ -161,6 +162,10 @@ impl Services {
                 self.jobs.drop_outputs_here(outputs);
                 Reply::DropOutputs
             }
+            Call::Prefetch { outputs, buckets, bucket_bytes } => {
+                self.jobs.prefetch_here(PrefetchOrder { peer: self.me, outputs, buckets, bucket_bytes });
+                Reply::Prefetch
+            }
             Call::Unknown => Reply::Unknown,
         }
     }
@@ -181,6 +186,10 @@ impl Services {
         if OrdersHeader::is_in(header) {
             self.await_links_as_guest().await;
             return self.jobs.serve_orders(from, OrdersHeader::decode(header)?, flow).boxed().await;
+        }
+        if OutputPartsHeader::is_in(header) {
+            let parts = OutputPartsHeader::decode(header)?.parts;
+            return self.jobs.serve_outputs(from, parts.into_iter(), read_end(flow).await?).boxed().await;
         }
         if header == crate::jobs::named_actors::FLOW_HEADER {
             return self.jobs.serve_named_actor(flow).boxed().await;
@@ -218,10 +227,11 @@ impl Services {
                 self.jobs.serve_task(from, spec, terms, Arc::default(), flow).await
             }
             FlowHeader::OutputGet { output, bucket } => {
-                self.jobs.serve_outputs(from, &[output], bucket, read_end(flow).await?).await
+                self.jobs.serve_outputs(from, [(output, bucket)].into_iter(), read_end(flow).await?).await
             }
             FlowHeader::OutputsGet { outputs, bucket } => {
-                self.jobs.serve_outputs(from, &outputs, bucket, read_end(flow).await?).await
+                let parts = outputs.into_iter().map(move |output| (output, bucket));
+                self.jobs.serve_outputs(from, parts, read_end(flow).await?).await
             }
             FlowHeader::Scrub { bytes_per_second } => {
                 self.repair.serve_scrub(bytes_per_second, read_end(flow).await?).await

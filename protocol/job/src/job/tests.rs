@@ -3,6 +3,7 @@ mod cache_affinity;
 mod guests;
 mod idle_tasks;
 mod over_time;
+mod prefetch;
 mod queues;
 mod sites;
 mod stage_limits;

@@ -5,7 +5,7 @@ use futures::TryStreamExt;
 use shoal_runtime::{Peer, PutCondition, Update};
 use shoal_types::{Error, JobId, JobOptions, JobWork, Query, Result};
 
-use super::asking::{GRACE, Mesh, SECOND, mesh, mesh_of};
+use super::asking::{GRACE, Mesh, SECOND, mesh, mesh_of, mesh_with};
 use super::*;
 use crate::compute::{JobSpec, Row, decode_answer, expected};
 use crate::host::Death;
@@ -95,4 +95,46 @@ fn a_peer_gets_all_its_tasks_of_a_stage_on_one_flow() {
         // Three other peers, and two stages of more than one task.
         assert!((3..=6).contains(&flows), "{flows}");
     });
+}
+
+/// Runs a shuffle of 64 slow tasks with 2 GB for eight consumers, on four peers.
+fn large_shuffle(meanwhile: impl AsyncFnOnce(&Mesh)) -> (usize, usize) {
+    const SHUFFLE: &str = "input = 'b/text'\ngroups = 1000\nmap = { seconds_per_gb = 200 }\nreduce = { tasks = 8 }";
+    let mut counts = (0, 0);
+    let result = &mut counts;
+    mesh_with(
+        4,
+        |config| config.bytes_scale = 2_048,
+        1,
+        |mesh| async move {
+            let mut random = Random::from_seed(1);
+            let text: Bytes = (0..64 * 4_096).map(|_| random.next_u64() as u8).collect();
+            mesh.put_bytes(0, "b/text", text.clone(), PutCondition::Always).await.unwrap();
+            mesh.world.state().network.calls.asked = Some(Default::default());
+            let job = mesh.detach(0, SHUFFLE, None).await;
+            meanwhile(&mesh).await;
+            assert_eq!(mesh.result(0, job).await, Ok(expected(&JobSpec::parse(SHUFFLE).unwrap(), [text.as_ref()])));
+            let asked = mesh.world.state().network.calls.asked.take().unwrap();
+            *result = (asked.prefetched, asked.fetched);
+        },
+    );
+    counts
+}
+
+#[test]
+fn a_large_shuffle_moves_once_and_mostly_before_its_consumers_start() {
+    let (prefetched, fetched) = large_shuffle(async |_| {});
+    // Six of an output's eight buckets go to other peers, and the last stage reads eight outputs.
+    assert!(prefetched >= 64 * 6 * 4 / 5 && prefetched + fetched <= 64 * 6 + 8, "{prefetched} and {fetched}");
+}
+
+#[test]
+fn a_peer_that_dies_during_a_prefetch_changes_nothing_in_the_answer() {
+    for seconds in [4, 12] {
+        let (prefetched, _) = large_shuffle(async |mesh| {
+            mesh.pass(seconds * SECOND).await;
+            mesh.world.crash(HostId(2), Death::Kill);
+        });
+        assert!(prefetched > 0);
+    }
 }

@@ -14,14 +14,13 @@ use futures::future::lazy;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::batches::BatchStream;
 use shoal_arrow::error::external;
-use shoal_ports::FrameStream;
+use shoal_ports::{FrameStream, OutputSelection};
 use shoal_types::{Error, InputPin};
 
 use super::fetch::{Fetcher, OpeningFlows, ReadOrder};
 use super::frames::spilled_frames;
 use super::outputs::TaskOutput;
 use super::parts::{decode_parts, whole_batches};
-use super::selection::OutputSelection;
 
 /// A merge of at most this many producers has a flow for each, and so needs no spool.
 const MERGE_FLOWS_MAX: usize = 32;

@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use arrow::datatypes::SchemaRef;
+use shoal_ports::OutputSelection;
 use shoal_types::{Error, JobId, OutputId, Result};
 
 use super::parts::KeptPart;
-use super::selection::OutputSelection;
 use super::sizes::{sizes_of, sizes_output};
 use super::spill::{FrameSpan, SpillFile};
 use super::spill_index::SpillIndex;
@@ -147,6 +147,12 @@ impl TaskOutputs {
 
     pub(crate) fn memory(&self) -> &Arc<MemoryUse> {
         &self.memory
+    }
+
+    /// Reserves memory for prefetched bytes. They leave half of it to new outputs, which would otherwise spill.
+    pub fn reserve_prefetch(&self, bytes: u64) -> Option<impl Send + Sync + use<>> {
+        let share = self.memory.add(bytes);
+        (self.memory.used.load(Ordering::Relaxed) <= self.memory.limit / 2).then_some(share)
     }
 
     pub fn put(&self, id: OutputId, output: TaskOutput) {

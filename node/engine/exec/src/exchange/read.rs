@@ -17,11 +17,11 @@ use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Par
 use futures::stream::{self, StreamExt};
 use shoal_arrow::batches::BatchStream;
 use shoal_arrow::leaf_plan_methods;
+use shoal_ports::OutputSelection;
 use shoal_types::{InputPin, StageId};
 
 use super::gatherer::gather_batches;
 use super::inputs::{InputPortion, TaskInputs};
-use super::selection::OutputSelection;
 
 /// Rows that come from more buckets than this are gathered into batches of a good size.
 const GATHERED_BUCKETS_MIN: usize = 16;

@@ -6,11 +6,11 @@ use arrow::array::{AsArray, RecordBatch, UInt64Array};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt64Type};
 use datafusion::common::Result as DfResult;
 use futures::TryStreamExt;
+use shoal_ports::OutputSelection;
 
 use super::inputs::TaskInputs;
 use super::outputs::{Bucket, TaskOutput};
 use super::parts::{BatchPart, KeptPart};
-use super::selection::OutputSelection;
 
 /// A narrower row counts as this many bytes: each row costs time.
 const ROW_BYTES_MIN: u64 = 16;

@@ -301,6 +301,12 @@ impl CoordinatorState {
             plan.stages.iter().map(|it| (FragmentId::of(&it.fragment), it.fragment.clone(), it.buckets)).collect();
         if !self.runs_programs() && !self.record.terms.verifies {
             job.allow_queues();
+            // On one machine, moving bytes is work for the same cores.
+            let here = jobs.config.info.machine;
+            if jobs.members.look(|it| executors.keys().any(|peer| it.machine(*peer).is_some_and(|it| it != here))) {
+                let stages = self.stage_traits.iter().zip(0..);
+                stages.for_each(|(traits, at)| job.allow_prefetch(StageId(at), traits.prefetch_bytes_min));
+            }
         }
         if self.may_stream_answer() {
             job.allow_answer_stream();

@@ -73,6 +73,9 @@ impl TaskIo for WorkerIo {
     }
 
     fn fetch(&self, pin: InputPin, bucket: u32) -> BoxFuture<'static, Result<FrameStream>> {
+        if !self.is_local(&pin) {
+            return self.fetch_several(pin.holder, vec![pin.output], bucket);
+        }
         let jobs = self.jobs.clone();
         async move { jobs.fetch_output(pin, bucket).await }.boxed()
     }
@@ -84,7 +87,7 @@ impl TaskIo for WorkerIo {
         bucket: u32,
     ) -> BoxFuture<'static, Result<FrameStream>> {
         let jobs = self.jobs.clone();
-        async move { jobs.fetch_outputs(holder, outputs, bucket).await }.boxed()
+        async move { jobs.fetch_input(holder, outputs, bucket).await }.boxed()
     }
 
     fn is_local(&self, pin: &InputPin) -> bool {
