@@ -14,6 +14,9 @@ use shoal_types::{ChunkId, FragmentId, JobPlan, StagePlan};
 /// The cache holds at most this many bytes of plans.
 const BYTES_MAX: u64 = 32 << 20;
 
+/// What a stage takes beside its fragment and chunks: its allocations, and its share of the entry.
+const STAGE_BYTES: usize = 1 << 10;
+
 /// Maps a query and its table snapshots to the job that was planned for them.
 pub(crate) struct PlanCache(Option<Cache<FragmentId, JobPlan, PlanWeighter>>);
 
@@ -24,9 +27,9 @@ impl Weighter<FragmentId, JobPlan> for PlanWeighter {
     fn weight(&self, _: &FragmentId, job: &JobPlan) -> u64 {
         let bytes = |stage: &StagePlan| {
             let chunks: usize = stage.chunks.iter().map(Vec::len).sum();
-            stage.fragment.len() + size_of::<ChunkId>() * chunks
+            STAGE_BYTES + stage.fragment.len() + size_of::<ChunkId>() * chunks
         };
-        job.stages.iter().map(bytes).sum::<usize>().max(1) as u64
+        (job.title.len() + job.stages.iter().map(bytes).sum::<usize>()).max(1) as u64
     }
 }
 
