@@ -7,7 +7,7 @@ import queue
 import sys
 from collections.abc import Hashable, Mapping
 from concurrent.futures import Future
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING, Any
 
 from ._caller import caller_named
@@ -98,7 +98,7 @@ class _Computation:
                 if self._ready and len(self._running) < running_max and self._ended.empty():
                     self._start(heapq.heappop(self._ready)[-1])
                 else:
-                    self._finish(self._ended.get())
+                    self._finish(self._await_end())
             return {key: self._done[key].result() for key in self._wanted}
         finally:
             for future in self._running.values():
@@ -106,6 +106,12 @@ class _Computation:
             # A traceback may keep this object for long.
             self._running.clear()
             self._done.clear()
+
+    def _await_end(self) -> Hashable:
+        """Waits in steps: once Polars has installed its signal handler, Ctrl-C ends no wait without a timeout."""
+        while True:
+            with suppress(queue.Empty):
+                return self._ended.get(timeout=1)
 
     def _make_ready(self, key: Hashable) -> None:
         heapq.heappush(self._ready, (self._priority[key], self._position[key], key))
