@@ -12,7 +12,7 @@ impl Scenario {
                 before.map_or_else(String::new, |before| format!("line {}: ", before.matches('\n').count() + 1));
             Error::invalid(
                 format!("this is not a scenario: {place}{}", error.message().trim()),
-                "simulations/README.md has all fields; `shoal sim scenarios quiet` prints one to start from",
+                "docs/reference/simulator.md has all fields; `shoal sim scenarios quiet` prints one to start from",
             )
         })?;
         scenario.check()?;
