@@ -470,7 +470,7 @@ impl Links {
             .map(|dial| dial.why.clone())
     }
 
-    /// Has each link send its last gossip; nothing is taken in any more.
+    /// Tells each control link to send its queued gossip and end. New links are refused from now on.
     pub(crate) fn end_gossip(&mut self) {
         self.stopped = true;
         self.peers.values().flat_map(|peer| &peer.control).for_each(|link| link.stopping.cancel());
