@@ -29,7 +29,7 @@ const TABLES: [(&str, &str); 19] = [
     ("read_iceberg(table, …)", "Reads an Iceberg table."),
     ("read_json(files, …)", "Reads JSON."),
     ("read_parquet(files, …)", "Reads Parquet."),
-    ("read_text(files)", "A row for each file."),
+    ("read_text(files)", "A row for each line."),
     ("read_xlsx(files, …)", "Reads a sheet of a workbook."),
     ("session(table, time, gap)", "Adds windows that a pause ends."),
     ("tumble(table, time, size)", "Adds windows of time."),

@@ -92,7 +92,7 @@ fn built_in_rows() -> Vec<[String; 4]> {
         if !is_listed && !name.starts_with("__") && !INTERNAL.contains(&name) {
             let first_line = |text: &str| text.trim().lines().next().unwrap_or_default().to_owned();
             let own = manual.map(|it| (first_line(&it.syntax_example), first_line(&it.description)));
-            let (usage, description) = own.or_else(|| describe(name)).unwrap_or_default();
+            let (usage, description) = describe(name).or(own).unwrap_or_default();
             rows.push([name.into(), kind.into(), usage, description]);
         }
     };

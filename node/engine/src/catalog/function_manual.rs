@@ -1,4 +1,4 @@
-//! Describes the built-in functions that bring no description of their own.
+//! Describes the built-in functions whose own description is missing, or wrong for Shoal.
 
 /// The names of a function, its arguments, and what it returns.
 const MANUAL: &[(&str, &str, &str)] = &[
@@ -60,6 +60,7 @@ const MANUAL: &[(&str, &str, &str)] = &[
     ("strptime", "text, '%d.%m.%Y'", "The timestamp that a text of that format spells."),
     ("sum", "x", "The sum."),
     ("time_bucket", "INTERVAL '6 hours', time", "The start of the interval of that width in which the time lies."),
+    ("to_char", "x, format", "A time or a number as a text, by a format of strftime or of PostgreSQL."),
     ("to_json row_to_json", "x", "The value as JSON."),
     ("try_strptime", "text, '%d.%m.%Y'", "Like strptime, but NULL for a text that does not fit."),
     ("typeof", "x", "The name of the value's type."),
