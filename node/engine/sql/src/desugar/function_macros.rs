@@ -7,7 +7,7 @@
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, OnceLock};
 
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
@@ -136,22 +136,43 @@ struct FunctionMacro {
     has_window: bool,
 }
 
-/// Parsed macros, keyed by name and number of arguments.
-type Macros = HashMap<(String, usize), FunctionMacro>;
+/// The rules of one name. They are parsed at its first call, since parsing all takes a new process some milliseconds.
+#[derive(Default)]
+struct Overloads {
+    rules: Vec<(&'static str, &'static str)>,
+    has_window: bool,
+    parsed: OnceLock<Vec<FunctionMacro>>,
+}
 
-static BY_NAME: LazyLock<Macros> = LazyLock::new(|| parse_macros(&[RULES, YIELDING_RULES].concat(), false));
-static WINDOWS_BY_NAME: LazyLock<Macros> = LazyLock::new(|| parse_macros(window_macros::RULES, true));
+type Macros = HashMap<&'static str, Overloads>;
 
-fn parse_macros(rules: &[(&str, &str)], has_window: bool) -> Macros {
-    let parsed =
-        |sql: &str| Parser::new(&ShoalDialect).try_with_sql(sql).and_then(|mut parser| parser.parse_expr()).ok();
-    let rule = |(call, meaning): &(&str, &str)| {
-        let Some(Expr::Function(call)) = parsed(call) else { return None };
-        let parameters: Vec<String> = arguments(&call)?.iter().map(ToString::to_string).collect();
-        let name = call.name.to_string();
-        Some(((name, parameters.len()), FunctionMacro { parameters, meaning: parsed(meaning)?, has_window }))
-    };
-    rules.iter().filter_map(rule).collect()
+static BY_NAME: LazyLock<Macros> = LazyLock::new(|| by_name(&[RULES, YIELDING_RULES].concat(), false));
+static WINDOWS_BY_NAME: LazyLock<Macros> = LazyLock::new(|| by_name(window_macros::RULES, true));
+
+fn by_name(rules: &[(&'static str, &'static str)], has_window: bool) -> Macros {
+    let mut macros = Macros::new();
+    for &(call, meaning) in rules {
+        let name = call.split('(').next().unwrap_or(call);
+        macros
+            .entry(name)
+            .or_insert_with(|| Overloads { has_window, ..Overloads::default() })
+            .rules
+            .push((call, meaning));
+    }
+    macros
+}
+
+impl Overloads {
+    fn macros(&self) -> &[FunctionMacro] {
+        let parsed =
+            |sql: &str| Parser::new(&ShoalDialect).try_with_sql(sql).and_then(|mut parser| parser.parse_expr()).ok();
+        let rule = |(call, meaning): &(&str, &str)| {
+            let Some(Expr::Function(call)) = parsed(call) else { return None };
+            let parameters: Vec<String> = arguments(&call)?.iter().map(ToString::to_string).collect();
+            Some(FunctionMacro { parameters, meaning: parsed(meaning)?, has_window: self.has_window })
+        };
+        self.parsed.get_or_init(|| self.rules.iter().filter_map(rule).collect())
+    }
 }
 
 /// Expands every macro call. An output column keeps the name of the original call.
@@ -225,10 +246,11 @@ impl VisitorMut for MacroExpander {
 fn rule(expr: &Expr) -> Option<&'static FunctionMacro> {
     let Expr::Function(call) = expr else { return None };
     let [name] = &call.name.0[..] else { return None };
-    let key = (name.as_ident()?.value.to_lowercase(), arguments(call)?.len());
+    let (name, count) = (name.as_ident()?.value.to_lowercase(), arguments(call)?.len());
+    let find = |all: &'static Macros| all.get(name.as_str())?.macros().iter().find(|it| it.parameters.len() == count);
     let FunctionArguments::List(list) = &call.args else { return None };
     let is_plain = list.duplicate_treatment.is_none() && list.clauses.is_empty();
-    WINDOWS_BY_NAME.get(&key).filter(|_| call.over.is_some() && is_plain).or_else(|| BY_NAME.get(&key))
+    (call.over.is_some() && is_plain).then(|| find(&WINDOWS_BY_NAME)).flatten().or_else(|| find(&BY_NAME))
 }
 
 /// Returns the arguments of a call, if all are unnamed expressions.
@@ -383,6 +405,8 @@ fn with_clauses(call: &Function, meant: &mut Expr) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use datafusion::sql::parser::DFParser;
 
     use super::*;
@@ -395,8 +419,12 @@ mod tests {
 
     #[test]
     fn every_rule_can_be_read() {
-        assert_eq!(BY_NAME.len(), RULES.len() + YIELDING_RULES.len());
-        assert_eq!(WINDOWS_BY_NAME.len(), window_macros::RULES.len());
+        let distinct = |all: &Macros| -> usize {
+            let counts = |it: &Overloads| BTreeSet::from_iter(it.macros().iter().map(|it| it.parameters.len())).len();
+            all.values().map(counts).sum()
+        };
+        assert_eq!(distinct(&BY_NAME), RULES.len() + YIELDING_RULES.len());
+        assert_eq!(distinct(&WINDOWS_BY_NAME), window_macros::RULES.len());
     }
 
     #[test]
