@@ -16,7 +16,7 @@ use shoal_cluster::common::lock;
 use shoal_job::PrefetchOrder;
 use shoal_messages::{Call, OutputPartsHeader};
 use shoal_ports::{FrameStream, OutputSelection};
-use shoal_types::{Error, JobId, OutputId, PeerId, Result, StageId, TaskId};
+use shoal_types::{Error, JobId, OutputId, PeerId, Result, StageId};
 
 use self::stitch::{OutputStart, stitch};
 use crate::jobs::{Jobs, exchange};
@@ -95,8 +95,11 @@ impl Prefetched {
         lock(&self.0).entry(job).and_modify(|job| job.wanted.retain(|(other, _)| *other != holder));
     }
 
-    fn skip(&self, producer: TaskId, bucket: u32) {
-        lock(&self.0).entry(producer.job).and_modify(|job| _ = job.skipped.insert((producer.stage, bucket)));
+    /// Skips the other parts of a bucket if this one shows it to be hot.
+    fn note_size(&self, (bucket, OutputId { task, .. }): Part, bytes: u64, expected_bytes: u64) {
+        if bytes.saturating_sub(OVERHEAD_BYTES) / HOT_FACTOR > expected_bytes {
+            lock(&self.0).entry(task.job).and_modify(|job| _ = job.skipped.insert((task.stage, bucket)));
+        }
     }
 
     /// Hands a task the first of these buckets of each output, as far as they are here or on their way.
@@ -170,9 +173,7 @@ impl Jobs {
                 part.push((frame, memory));
             }
             let bytes: u64 = part.iter().map(|(frame, _)| frame.len() as u64).sum();
-            if bytes.saturating_sub(OVERHEAD_BYTES) / HOT_FACTOR > expected_bytes {
-                self.prefetched.skip(output.task, bucket);
-            }
+            self.prefetched.note_size((bucket, output), bytes, expected_bytes);
             // The job may be over.
             let _ = place.send(part);
         }
@@ -201,5 +202,29 @@ impl Jobs {
             missing.extend((!rest.is_empty()).then(|| (output, OutputSelection::Buckets(rest).number())));
         }
         Ok(stitch(starts, self.fetch_parts(holder, missing).await?))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use shoal_types::TaskId;
+
+    use super::*;
+
+    #[test]
+    fn no_more_is_fetched_of_a_bucket_that_proves_hot() {
+        let (job, prefetched) = (JobId::from_bytes([1; 10]), Prefetched::default());
+        let output = |partition| OutputId { task: TaskId { job, stage: StageId(0), partition }, attempt: 0 };
+        let parts = (0..2).flat_map(|bucket| (0..3).map(move |partition| ((bucket, output(partition)), FLOW_BYTES)));
+        let wanted = VecDeque::from([(PeerId::from_bytes([2; 32]), parts.collect())]);
+        lock(&prefetched.0).insert(job, JobPrefetch { wanted, ..JobPrefetch::default() });
+        let mut buckets = Vec::new();
+        while let Some((_, batch)) = prefetched.next_batch(job) {
+            for (part @ (bucket, _), expected_bytes, _) in batch {
+                prefetched.note_size(part, expected_bytes * if bucket == 0 { 5 } else { 2 }, expected_bytes);
+                buckets.push(bucket);
+            }
+        }
+        assert_eq!(buckets, [0, 1, 1, 1]);
     }
 }
