@@ -47,17 +47,26 @@ fn the_tasks_of_a_large_stage_read_their_own_buckets_but_a_hot_one_comes_first()
     assert_eq!(shape(&unsplittable)[0], (4, 1, 1));
 }
 
+/// The sizes of the buckets of a join's two sides, of which few are large.
+fn skewed_sizes(buckets_min: usize) -> impl Strategy<Value = (Vec<u64>, Vec<u64>)> {
+    let bucket = (0..3u64, prop_oneof![9 => 0..3u64, 1 => 0..900u64]);
+    prop::collection::vec(bucket, buckets_min..200).prop_map(|sizes| sizes.into_iter().unzip())
+}
+
+fn started_tasks(buckets: usize, bytes: u64, task_bytes_min: u64) -> usize {
+    let mut traits = shoal_types::StageTraits::default();
+    traits.task_bytes_min = task_bytes_min;
+    traits.tasks_with_input(buckets, bytes)
+}
+
 proptest! {
     #[test]
     fn placing_keeps_all_portions_among_the_tasks_that_a_coordinator_starts(
-        sizes in prop::collection::vec((0..3u64, prop_oneof![9 => 0..3u64, 1 => 0..900u64]), 2..200),
+        (build, probe) in skewed_sizes(2),
         producers in 1..400usize,
         task_mib_min in 0..200u64,
     ) {
-        let (build, probe): (Vec<_>, Vec<_>) = sizes.into_iter().unzip();
-        let mut traits = shoal_types::StageTraits::default();
-        traits.task_bytes_min = task_mib_min << 20;
-        let started = traits.tasks_with_input(build.len(), build.iter().chain(&probe).sum::<u64>() << 20);
+        let started = started_tasks(build.len(), build.iter().chain(&probe).sum::<u64>() << 20, task_mib_min << 20);
         let portions = placed(&build, &probe, producers, task_mib_min);
         for bucket in 0..build.len() as u32 {
             let readers = Vec::from_iter(portions.iter().take(started).filter(|it| it.buckets.contains(&bucket)));
@@ -67,14 +76,11 @@ proptest! {
 
     #[test]
     fn no_task_that_a_coordinator_leaves_out_has_a_portion(
-        sizes in prop::collection::vec((0..3u64, prop_oneof![9 => 0..3u64, 1 => 0..900u64]), 16..200),
+        (build, probe) in skewed_sizes(16),
         producers in 1..400usize,
         task_bytes_min in 1..600u64,
     ) {
-        let (build, probe): (Vec<_>, Vec<_>) = sizes.into_iter().unzip();
-        let mut traits = shoal_types::StageTraits::default();
-        traits.task_bytes_min = task_bytes_min;
-        let most = traits.tasks_with_input(build.len(), build.iter().chain(&probe).sum());
+        let most = started_tasks(build.len(), build.iter().chain(&probe).sum(), task_bytes_min);
         prop_assert!(divide(&join(&build, &probe, producers), build.len(), task_bytes_min).len() <= most);
     }
 
