@@ -44,10 +44,9 @@ pub fn output_frames(
 pub fn is_quick_to_serve(output: &TaskOutput, buckets: Range<u32>, compresses: bool) -> bool {
     let buckets = output.buckets.get(buckets.start as usize..buckets.end as usize).unwrap_or_default();
     let is_packed = |bucket: &Bucket| bucket.parts.iter().all(|part| matches!(part, KeptPart::Packed(_)));
-    !output.is_answer
-        && buckets.iter().all(|bucket| bucket.spans.is_empty())
+    buckets.iter().all(|bucket| bucket.spans.is_empty())
         && (buckets.iter().map(|bucket| bucket.bytes).sum::<u64>() <= SMALL_BYTES as u64
-            || !compresses && buckets.iter().all(is_packed))
+            || !output.is_answer && !compresses && buckets.iter().all(is_packed))
 }
 
 fn join_small(frames: impl Iterator<Item = Result<Bytes>>) -> impl Iterator<Item = Result<Bytes>> {
