@@ -63,6 +63,27 @@ fn each_format_prints_the_same_rows() {
 }
 
 #[test]
+fn the_arrow_stream_of_a_query_that_fails_after_rows_does_not_read_as_whole() {
+    let dir = place();
+    // The last task starts only when the reader has taken the first outputs.
+    let rows = "SELECT repeat('x', 60000) || value AS line FROM range(300) UNION ALL ";
+    let tasks = std::thread::available_parallelism().unwrap().get() + 3;
+    let sql = rows.repeat(tasks) + "SELECT ('x' || value)::INT::TEXT FROM range(1)";
+    let failed = alone(dir.path(), &["sql", &sql, "--format", "arrow"], None);
+    assert!(!failed.status.success() && failed.stdout.len() > 1 << 20, "{} bytes", failed.stdout.len());
+    let read = alone(dir.path(), &["sql", "SELECT count(*) FROM stdin"], Some(&failed.stdout));
+    assert!(!read.status.success() && String::from_utf8_lossy(&read.stderr).contains("ends within a batch"));
+}
+
+#[test]
+fn the_arrow_stream_of_one_query_is_a_table_of_the_next() {
+    let dir = place();
+    let stream = alone(dir.path(), &["sql", "FROM 'trips/*.csv'", "--format", "arrow"], None).stdout;
+    let args = ["sql", "SELECT sum(km) AS km FROM stdin", "--format", "csv"];
+    assert_eq!(said(&args, alone(dir.path(), &args, Some(&stream))), "km\n8.0\n");
+}
+
+#[test]
 fn a_query_comes_from_an_argument_a_file_or_standard_input() {
     let dir = place();
     std::fs::write(dir.path().join("q.sql"), "SELECT 1 AS x").unwrap();

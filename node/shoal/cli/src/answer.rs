@@ -2,6 +2,7 @@
 //!
 //! A file appears only once it is complete.
 
+mod arrow_stream;
 mod column_widths;
 mod markdown;
 mod output;

@@ -12,6 +12,7 @@ use parquet::file::properties::WriterProperties;
 use shoal_formats::spelling::SPELLINGS_KEY;
 use shoal_formats::write::{CsvStyle, TypeSet, conform, json_lines, plain_schema, unique_names};
 
+use super::arrow_stream::ArrowStream;
 use super::output::Output;
 use super::table::Table;
 use super::xlsx::XlsxWriter;
@@ -32,7 +33,7 @@ enum FormatWriter {
     Markdown(Output),
     Csv { style: CsvStyle, is_shown: bool, out: Output },
     Json { has_non_finite: bool, out: Output },
-    ArrowStream(Box<arrow::ipc::writer::StreamWriter<Output>>),
+    ArrowStream(Box<ArrowStream>),
     ArrowFile(Box<arrow::ipc::writer::FileWriter<Output>>),
     Parquet(Box<ArrowWriter<Output>>),
     Xlsx(Box<XlsxWriter>, Output),
@@ -81,9 +82,7 @@ impl Writer {
             RowFormat::Arrow if is_file => {
                 FormatWriter::ArrowFile(Box::new(arrow::ipc::writer::FileWriter::try_new(out, &schema)?))
             }
-            RowFormat::Arrow => {
-                FormatWriter::ArrowStream(Box::new(arrow::ipc::writer::StreamWriter::try_new(out, &schema)?))
-            }
+            RowFormat::Arrow => FormatWriter::ArrowStream(Box::new(ArrowStream::begin(out, &schema)?)),
             RowFormat::Parquet => {
                 let codec = options.parquet_codec().map_err(|error| ArrowError::ExternalError(error.into()))?;
                 let codec = codec.unwrap_or("zstd(1)").parse().map_err(from_parquet)?;
@@ -128,10 +127,7 @@ impl Writer {
             }
             FormatWriter::Markdown(out) | FormatWriter::Csv { out, .. } => (out, None),
             FormatWriter::Json { has_non_finite, out } => (out, has_non_finite.then(|| NOT_FINITE.into())),
-            FormatWriter::ArrowStream(mut writer) => {
-                writer.finish()?;
-                (writer.into_inner()?, None)
-            }
+            FormatWriter::ArrowStream(writer) => (writer.finish()?, None),
             FormatWriter::ArrowFile(mut writer) => {
                 writer.finish()?;
                 (writer.into_inner()?, None)

@@ -174,6 +174,8 @@ fn guess_extension(head: &[u8], declared: Option<PipeFormat>) -> String {
         Some(Format::Parquet) => PipeFormat::Parquet,
         Some(Format::Avro) => PipeFormat::Avro,
         Some(Format::Arrow) => PipeFormat::Arrow,
+        // A stream has no signature, but no text begins as its messages do.
+        _ if head.starts_with(&[0xff; 4]) => PipeFormat::Arrow,
         // Text may begin with these letters too.
         _ if head.starts_with(b"ORC") && head.contains(&0) => PipeFormat::Orc,
         // The command line cannot decompress bzip2, so assume CSV, the most common format.
