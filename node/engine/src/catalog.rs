@@ -17,6 +17,7 @@ mod joint_reads;
 mod macros;
 mod narrowed_query;
 mod pg_catalog;
+mod plain_folders;
 mod private_changes;
 pub(crate) mod scratch;
 mod session_view;
@@ -24,7 +25,7 @@ mod view;
 mod view_binding;
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_delta::{DeltaLog, Snapshot, walk_folder};
@@ -52,6 +53,7 @@ pub(crate) struct Catalog<'a> {
     store: Option<Arc<dyn TableStore>>,
     seen: Mutex<HashMap<String, Option<CatalogEntry>>>,
     seen_live: Mutex<HashMap<String, Option<Arc<Live>>>>,
+    plain_folders: plain_folders::PlainFolders,
     read_tables: joint_reads::ReadTables,
     /// The views whose columns were found to mean what they did.
     checked_views: Mutex<HashSet<String>>,
@@ -98,13 +100,14 @@ impl CatalogEntry {
 
 impl<'a> Catalog<'a> {
     pub(crate) fn new(planner: &'a Planner, planning: &'a Arc<dyn Planning>) -> Self {
-        let (seen, seen_live, read_tables, checked_views, planned_entries) = Default::default();
+        let (seen, seen_live, plain_folders, read_tables, checked_views, planned_entries) = Default::default();
         Self {
             planner,
             planning,
             store: planning.table_store(),
             seen,
             seen_live,
+            plain_folders,
             read_tables,
             checked_views,
             session: None,
@@ -150,9 +153,10 @@ impl<'a> Catalog<'a> {
         if let Some(live) = self.live(folder).await? {
             return Ok(Some(CatalogEntry::Live(live)));
         }
-        let Some(store) = &self.store else { return Ok(None) };
-        let seen = || self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(entry) = seen().get(folder) {
+        if self.store.is_none() {
+            return Ok(None);
+        }
+        if let Some(entry) = self.seen().get(folder) {
             return Ok(entry.clone());
         }
         let log = self.stored_log(folder)?;
@@ -160,17 +164,25 @@ impl<'a> Catalog<'a> {
             Some(snapshot) => Some(CatalogEntry::Table(CatalogTable { log, snapshot })),
             // Views are not read from other stores: their writers must not decide what a query here reads.
             None if is_remote_url(folder) => None,
-            None => ViewDefinition::read(store, folder)
-                .await?
-                .map(|(view, file)| CatalogEntry::View(view.into(), file.into())),
+            None => self.view_entry(folder).await?,
         };
-        Ok(seen().entry(folder.to_owned()).or_insert(entry).clone())
+        Ok(self.seen().entry(folder.to_owned()).or_insert(entry).clone())
+    }
+
+    async fn view_entry(&self, folder: &str) -> Result<Option<CatalogEntry>> {
+        let found = ViewDefinition::read(self.store()?, folder).await?;
+        Ok(found.map(|(view, file)| CatalogEntry::View(view.into(), file.into())))
+    }
+
+    fn seen(&self) -> MutexGuard<'_, HashMap<String, Option<CatalogEntry>>> {
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Makes the next look-up of a folder see what the statement itself has done to it.
     pub(crate) fn forget(&self, folder: &str) {
         let home = self.find_home(folder);
-        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        self.plain_folders.lock().remove(folder);
+        let mut seen = self.seen();
         seen.remove(folder);
         if let Some(mut read) = self.read_tables.try_lock() {
             read.retain(|name, _| name != folder && Some(name) != home.as_ref());

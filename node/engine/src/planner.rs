@@ -35,6 +35,7 @@ mod logical_plan;
 mod long_chains;
 mod optional_table;
 mod oversized_broadcasts;
+mod parse_cache;
 pub(crate) mod partition_counts;
 mod physical_rules;
 mod pipe;

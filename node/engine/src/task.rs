@@ -15,6 +15,7 @@ pub(crate) use budget::MemoryBudget;
 pub(crate) use build_sides::BuildSides;
 pub(crate) use memory::TaskMemory;
 pub(crate) use per_stage::PerStage;
+pub(crate) use template::Templates;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -69,7 +70,7 @@ pub(crate) struct WorkerContext {
     pub blooms: PerStage<Option<Arc<BloomFilter>>>,
     /// The portions of the tasks of balanced stages.
     pub portions: PerStage<Vec<InputPortion>>,
-    pub templates: PerStage<PlanTemplate>,
+    pub templates: Templates,
     pub decoded_plans: AtomicU64,
     /// The threads that send and receive outputs.
     pub transfers: tokio::runtime::Handle,
@@ -111,6 +112,7 @@ impl WorkerContext {
 pub(crate) struct TaskRunner {
     pub worker: Arc<WorkerContext>,
     pub task: TaskSpec,
+    pub fragment_bytes: usize,
     pub io: Arc<dyn TaskIo>,
     pub cancellation: Cancellation,
     /// What the schema of its output says beside the columns.
@@ -224,6 +226,7 @@ impl TaskRunner {
             let unbound = Self {
                 worker: Arc::clone(&self.worker),
                 task: TaskSpec { inputs: Vec::new(), ..self.task },
+                fragment_bytes: self.fragment_bytes,
                 io,
                 cancellation: Cancellation::default(),
                 answer_metadata: BTreeMap::new(),
@@ -231,7 +234,7 @@ impl TaskRunner {
             let (plan, _) = unbound.decode(stage, &store, &unbound.inputs(), &unbound.context(&store)?.0)?;
             Ok(PlanTemplate { plan, store })
         };
-        self.worker.templates.get_or_make(&self.task, None, decode).await
+        self.worker.templates.get_or_decode(&self.task, self.fragment_bytes, decode).await
     }
 
     async fn bind_stage(&self, stage: &StageFragment) -> Result<BoundPlan> {

@@ -26,6 +26,7 @@ mod seeds;
 mod several;
 mod shapes;
 mod slt;
+mod small_queries;
 mod sorts;
 mod spellings;
 mod stopping;

@@ -134,6 +134,10 @@ impl Mesh {
         self.objects.failing_call.swap(0, Ordering::SeqCst) <= self.objects.calls.load(Ordering::SeqCst)
     }
 
+    pub(super) fn store_calls(&self) -> usize {
+        self.objects.calls.load(Ordering::SeqCst)
+    }
+
     pub(super) fn names(&self) -> Vec<String> {
         self.objects.names()
     }

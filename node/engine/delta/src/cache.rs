@@ -34,6 +34,13 @@ impl Default for SnapshotCache {
     }
 }
 
+impl SnapshotCache {
+    /// Whether the folder had a table when it was last looked up.
+    pub fn has_latest(&self, folder: &str) -> bool {
+        self.0.contains_key(&(folder.to_owned(), None))
+    }
+}
+
 impl Weighter<(String, Option<u64>), Arc<Snapshot>> for SnapshotBytes {
     fn weight(&self, _: &(String, Option<u64>), snapshot: &Arc<Snapshot>) -> u64 {
         let texts = |file: &DataFile| 4 * file.path.len() + file.statistics.as_deref().map_or(0, str::len);

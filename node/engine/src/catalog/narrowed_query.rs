@@ -24,7 +24,7 @@ use shoal_tables::table::{MeshTable, OpenTable, TableSnapshot, open_table};
 use shoal_types::{QuerySource, Result};
 
 use super::{Catalog, CatalogEntry, CatalogTable};
-use crate::front_end::{ParsedQuery, QueryDerivation, SqlQuery, TableRequest};
+use crate::front_end::{ParsedQuery, QueryDerivation, TableRequest};
 use crate::planner::delta_table::{LOGGED_FILES_MAX, delta_table_snapshot, logged_table};
 use crate::planner::{FileSelection, PreparedQuery, several_at_once};
 
@@ -49,11 +49,8 @@ impl Catalog<'_> {
     /// Prepares an SQL statement that writes nothing. A query of Delta tables alone gets only the files that it may
     /// read.
     pub(crate) async fn prepare_narrowed(&self, source: &QuerySource) -> Result<(PreparedQuery, StatementKind)> {
-        let derivation = QueryDerivation::default();
-        let mut macros = derivation.macros();
-        let derived = SqlQuery::derive_with(source, &derivation, &mut macros).ok();
-        let is_complete = macros.missing.is_empty();
-        let Some((parsed, kind)) = derived.filter(|(parsed, _)| is_complete && parsed.catalog_needs.is_none()) else {
+        let parsed = self.planner.parsed_queries.parse(source);
+        let Some((parsed, kind)) = parsed.filter(|(parsed, _)| parsed.catalog_needs.is_none()) else {
             return self.prepare_sql(source, QueryDerivation::default(), None).await;
         };
         let lookups: Vec<_> = parsed.tables().iter().map(|request| self.named_input(request)).collect();
@@ -74,11 +71,15 @@ impl Catalog<'_> {
     }
 
     async fn named_input(&self, request: &TableRequest) -> Result<NamedInput> {
-        let Some(folder) = self.folder_of(request).filter(|_| request.may_be_view()) else {
-            return Ok(NamedInput::Other);
-        };
-        if folder.split_once('/').is_some_and(|(schema, _)| schema == INFORMATION_SCHEMA) {
+        let Some(folder) = self.folder_of(request) else { return Ok(NamedInput::Other) };
+        if request.may_be_view() && folder.split_once('/').is_some_and(|(schema, _)| schema == INFORMATION_SCHEMA) {
             return Ok(NamedInput::View);
+        }
+        if !request.is_delta && request.iceberg.is_none() {
+            Box::pin(self.list_unknown_folder(&folder)).await?;
+        }
+        if !request.may_be_view() {
+            return Ok(NamedInput::Other);
         }
         Ok(match self.entry(&folder).await? {
             Some(CatalogEntry::Table(table)) if request.version.is_none() => NamedInput::Table(table),

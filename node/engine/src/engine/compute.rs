@@ -194,6 +194,7 @@ impl Compute for Engine {
     }
 
     fn run(&self, task: TaskSpec, fragment: Bytes, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Result<TaskReport>> {
+        let fragment_bytes = fragment.len();
         let fragment = match self.fragment(task.fragment, &fragment) {
             Ok(fragment) => fragment,
             Err(error) => return futures::future::ready(Err(error)).boxed(),
@@ -201,7 +202,8 @@ impl Compute for Engine {
         let cancellation = Cancellation::default();
         let dropped = cancellation.cancel_on_drop();
         let answer_metadata = fragment.answer_metadata.clone();
-        let runner = TaskRunner { worker: Arc::clone(&self.worker), task, io, cancellation, answer_metadata };
+        let runner =
+            TaskRunner { worker: Arc::clone(&self.worker), task, fragment_bytes, io, cancellation, answer_metadata };
         let running = self.spawn(async move { runner.run(&fragment.part).await });
         async move {
             let _dropped = dropped;

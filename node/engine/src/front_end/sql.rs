@@ -91,9 +91,10 @@ impl QueryDerivation {
 }
 
 /// A desugared SQL query.
+#[derive(Clone)]
 pub(crate) struct SqlQuery {
     text: String,
-    statement: Statement,
+    statement: Arc<Statement>,
     tables: Vec<TableRequest>,
     system_tables: Vec<&'static SystemRelation>,
     pub(crate) catalog_needs: Option<CatalogNeeds>,
@@ -185,7 +186,7 @@ impl SqlQuery {
         Ok((
             Box::new(Self {
                 text,
-                statement,
+                statement: Arc::new(statement),
                 tables,
                 system_tables,
                 catalog_needs,
@@ -229,7 +230,7 @@ impl SqlQuery {
 
     async fn build_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
         let mut columns = self.columns_by_table(session).await?;
-        let mut statement = self.statement.clone();
+        let mut statement = Statement::clone(&self.statement);
         if let Some(catalog) = &self.catalog {
             catalog.bind(&self.system_tables, session, &mut statement, &mut columns)?;
         }

@@ -181,7 +181,7 @@ pub(super) fn stage_plan(
     let (partitions, buckets) = (narrow(root_partitions(draft))?, narrow(draft.buckets)?);
     let part = FragmentBody::Stage(StageFragment {
         plan,
-        is_shared: partitions > 1 && codec.is_repeatable(),
+        is_shared: codec.is_repeatable(),
         is_partitioned: draft.partitioning.is_some(),
         join_keys: draft.join_keys,
         balancing: draft.balancing.clone(),

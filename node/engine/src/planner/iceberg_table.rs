@@ -21,7 +21,9 @@ impl Catalog<'_> {
     pub(super) async fn iceberg_table(&self, request: &TableRequest) -> Result<Option<TableSnapshot>> {
         let (table, version) = match (&request.iceberg, self.folder_of(request), self.store()) {
             (Some(options), ..) => (Some(self.require_iceberg(request, options).await?), options.version),
-            (None, Some(folder), Ok(store)) => (IcebergTable::in_folder(store, &folder).await?, request.version),
+            (None, Some(folder), Ok(store)) if !self.is_plain_folder(&folder) => {
+                (IcebergTable::in_folder(store, &folder).await?, request.version)
+            }
             (None, ..) => (None, request.version),
         };
         if table.is_none() && version.is_some() {

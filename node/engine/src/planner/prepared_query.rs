@@ -10,7 +10,7 @@ use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use shoal_arrow::answer_reader::read_frames;
 use shoal_arrow::error::refuse_unknown_schemes;
 use shoal_delta::AsOf;
-use shoal_ports::{Planning, TableFile};
+use shoal_ports::TableFile;
 use shoal_sql::{
     Session, StatementKind, TARGET_TABLE, TableName, TableVersion, ViewBody, is_database_url, table_folder, tables_of,
 };
@@ -218,7 +218,7 @@ impl Catalog<'_> {
             }
             None => match Box::pin(self.iceberg_table(request)).await? {
                 Some(table) => Ok(table),
-                None => snapshot_files(request, self.planning, corrections).await,
+                None => snapshot_files(request, self, corrections).await,
             },
         }
     }
@@ -282,22 +282,28 @@ impl Catalog<'_> {
 
 /// Awaits a step for each table, several at a time, since each may wait for another store. The first error in their
 /// order wins.
-pub(crate) async fn several_at_once<T>(steps: Vec<impl Future<Output = Result<T>>>) -> Result<Vec<T>> {
+pub(crate) async fn several_at_once<T>(mut steps: Vec<impl Future<Output = Result<T>>>) -> Result<Vec<T>> {
+    // A buffer yields at each wait, and so wakes another thread.
+    if steps.len() == 1
+        && let Some(step) = steps.pop()
+    {
+        return Ok(vec![Box::pin(step).await?]);
+    }
     stream::iter(steps).buffered(TABLES_AT_ONCE).try_collect().await
 }
 
 async fn snapshot_files(
     request: &TableRequest,
-    planning: &Arc<dyn Planning>,
+    catalog: &Catalog<'_>,
     corrections: &[SchemaCorrection],
 ) -> Result<TableSnapshot> {
-    let mut reference = request.reference.clone();
+    let (planning, mut reference) = (catalog.planning, request.reference.clone());
     // For each pattern, `members` has the number of its files and the names that it wants of zips.
     let (mut files, mut members) = (Vec::new(), Vec::new());
     for pattern in &mut reference.patterns {
-        let (mut found, mut wanted) = (files_named(pattern, planning).await, String::new());
+        let (mut found, mut wanted) = (files_named(pattern, catalog).await, String::new());
         if let (Err(_), Some((archives, within))) = (&found, split_archive_path(pattern))
-            && let Ok(archives) = files_named(archives, planning).await
+            && let Ok(archives) = files_named(archives, catalog).await
         {
             (found, wanted) = (Ok(archives), within.to_owned());
         }
@@ -305,7 +311,7 @@ async fn snapshot_files(
         let in_schema = request.folder.as_ref().filter(|_| request.reference.path.len() > 1);
         for fallback in request.fallback.iter().chain(in_schema) {
             if matches!(found, Err(Error::NotFound { .. }))
-                && let Ok(others) = files_named(fallback, planning).await
+                && let Ok(others) = files_named(fallback, catalog).await
             {
                 pattern.clone_from(fallback);
                 found = Ok(others);
@@ -322,7 +328,9 @@ async fn snapshot_files(
         }
         let found = found?;
         // A name that stands for a file means no folder of that name.
-        if planning.alias_target(pattern).is_none_or(|target| Format::of_name(&target) == Format::Bytes) {
+        if !catalog.is_plain_folder(pattern)
+            && planning.alias_target(pattern).is_none_or(|target| Format::of_name(&target) == Format::Bytes)
+        {
             refuse_lake_folder(pattern, &found, planning).await?;
         }
         members.push((found.len(), wanted));
@@ -355,8 +363,8 @@ pub(super) fn check_file_count(reference: &PathReference, count: usize) -> Resul
     Ok(())
 }
 
-async fn files_named(pattern: &str, planning: &Arc<dyn Planning>) -> Result<Vec<TableFile>> {
-    let found = planning.resolve(pattern.to_owned()).await?;
+async fn files_named(pattern: &str, catalog: &Catalog<'_>) -> Result<Vec<TableFile>> {
+    let found = catalog.resolve_files(pattern).await?;
     if found.is_empty() {
         return Err(Error::not_found(
             ErrorCode::UndefinedFile.message(&[&pattern]),

@@ -21,6 +21,7 @@ pub(crate) struct Planner {
     /// The corrections that scans have made to inferred schemas.
     pub corrections: SchemaCorrections,
     pub oversized_broadcasts: OversizedBroadcasts,
+    pub parsed_queries: super::parse_cache::ParseCache,
     pub plans: PlanCache,
     pub answers: AnswerCache,
     pub delta_snapshots: shoal_delta::SnapshotCache,

@@ -8,6 +8,7 @@ use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::ExecutionPlan;
 use futures::future::{self, BoxFuture, FutureExt};
+use quick_cache::sync::Cache;
 use shoal_arrow::walk::Walk;
 use shoal_exec::exchange::{ExchangeReadExec, TaskInputs};
 use shoal_ports::{FrameStream, TaskIo};
@@ -15,9 +16,48 @@ use shoal_tables::delta_scan::DeltaScanExec;
 use shoal_tables::scan::RecordScanExec;
 use shoal_tables::snapshot::SnapshotStore;
 use shoal_tables::table::with_sanitized_statistics;
-use shoal_types::{ChunkId, Error, InputPin, Result};
+use shoal_types::{ChunkId, Error, FragmentId, InputPin, JobId, Result, TaskSpec};
 
+use super::PerStage;
 use crate::planner::StageFragment;
+
+/// So many templates outlast their jobs, of fragments with at most so many bytes.
+const RECENT_MAX: usize = 64;
+const RECENT_FRAGMENT_BYTES_MAX: usize = 32 << 10;
+
+/// The templates of running jobs, and small ones for queries that are repeated.
+pub(crate) struct Templates {
+    of_jobs: PerStage<PlanTemplate>,
+    recent: Cache<FragmentId, Arc<PlanTemplate>>,
+}
+
+impl Default for Templates {
+    fn default() -> Self {
+        Self { of_jobs: PerStage::default(), recent: Cache::new(RECENT_MAX) }
+    }
+}
+
+impl Templates {
+    pub(super) async fn get_or_decode(
+        &self,
+        task: &TaskSpec,
+        fragment_bytes: usize,
+        decode: impl Future<Output = DfResult<PlanTemplate>>,
+    ) -> DfResult<Arc<PlanTemplate>> {
+        if let Some(template) = self.recent.get(&task.fragment) {
+            return Ok(template);
+        }
+        let template = self.of_jobs.get_or_make(task, None, decode).await?;
+        if fragment_bytes <= RECENT_FRAGMENT_BYTES_MAX {
+            self.recent.insert(task.fragment, Arc::clone(&template));
+        }
+        Ok(template)
+    }
+
+    pub(super) fn release(&self, job: JobId) {
+        self.of_jobs.release(job);
+    }
+}
 
 /// A decoded plan that never runs, and the files that it names.
 pub(crate) struct PlanTemplate {
