@@ -141,7 +141,8 @@ impl Script {
             let frame = self.plain.table(format!("\"{table}\"")).await.map_err(told)?;
             let schema: SchemaRef = Arc::new(frame.schema().as_arrow().clone());
             let bytes = parquet(&schema, &frame.collect().await.map_err(told)?)?;
-            self.meshes.iter().for_each(|mesh| mesh.put(&format!("t/{table}.parquet"), bytes.clone()));
+            // No script has a table of the bucket's name, which would stand for all its files.
+            self.meshes.iter().for_each(|mesh| mesh.put(&format!("script-tables/{table}.parquet"), bytes.clone()));
             self.known.insert(table);
         }
         Ok(())
