@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use shoal_ports::{Flow, Inbound, Transport};
 use shoal_types::{PeerId, PeerInfo};
-use tokio::sync::{Mutex, mpsc};
+use tokio::sync::{Mutex, mpsc, watch};
 use tokio::time::timeout;
 
 use crate::{Limits, NetConfig, Secret, start};
@@ -38,6 +38,8 @@ struct Peer {
     heard: mpsc::UnboundedReceiver<Heard>,
     /// While it is held, nothing is taken from the queue but one event.
     gate: Arc<Mutex<()>>,
+    /// Changes whenever an event is taken from the queue.
+    taken: watch::Receiver<()>,
 }
 
 static SEEDS: AtomicU64 = AtomicU64::new(1);
@@ -85,8 +87,10 @@ async fn peer_of(config: NetConfig) -> Peer {
     let (tell, heard) = mpsc::unbounded_channel();
     let gate = Arc::new(Mutex::new(()));
     let open = gate.clone();
+    let (tell_taken, taken) = watch::channel(());
     tokio::spawn(async move {
         while let Some(event) = inbound.recv().await {
+            tell_taken.send_replace(());
             let _open = open.lock().await;
             let _ = match event {
                 Inbound::Up { peer, info } => tell.send(Heard::Up(peer, info.incarnation)),
@@ -105,7 +109,7 @@ async fn peer_of(config: NetConfig) -> Peer {
             };
         }
     });
-    Peer { id: transport.local(), transport, heard, gate }
+    Peer { id: transport.local(), transport, heard, gate, taken }
 }
 
 /// Echoes; `slow...` after a while, `never...` not at all.

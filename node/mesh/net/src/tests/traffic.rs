@@ -99,9 +99,9 @@ async fn a_runtime_that_lags_makes_its_callers_see_that_it_is_busy() {
     let (first, second) = (open().await.err(), open().await.err());
     assert!(matches!(first, None | Some(Error::Busy { .. })), "{first:?}");
     assert!(matches!(second, Some(Error::Busy { .. })), "{second:?}");
+    b.taken.mark_unchanged();
     drop(lagging);
-    // The lock is fair, so the runtime has gone on once it is free again.
-    drop(b.gate.lock().await);
+    b.taken.changed().await.unwrap();
     a.call(&b, "again").await.unwrap();
 }
 
