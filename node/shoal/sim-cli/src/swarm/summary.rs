@@ -12,6 +12,10 @@ use super::super::shrinking::ShrinkReport;
 
 pub(super) fn print(report: &SwarmReport) -> Result<(), Failure> {
     match &report.found {
+        None if report.runs == 0 => stdout::line(format!(
+            "nothing was checked: no run of '{}' came to its end. Give it more --minutes, or a number of --seeds",
+            report.scenario
+        ))?,
         None => stdout::line(format!("no violation in {} runs of '{}'", count(report.runs), report.scenario))?,
         Some(found) => {
             stdout::line(format!(
