@@ -204,7 +204,7 @@ impl Helps {
     /// What is wrong with a call, if anything.
     fn complaint(&mut self, call: &[String]) -> Option<String> {
         let (mut command, mut help) = (Vec::new(), self.of(&[])?);
-        for word in call.iter().take_while(|word| word.chars().all(|c| c.is_ascii_lowercase() || c == '-')) {
+        for word in call.iter().take_while(|word| word.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-'))) {
             let is_listed = |help: &str| {
                 let commands = help.split_once("\nCommands").map_or("", |(_, rest)| rest);
                 let commands = commands.split_once("\nOptions:").map_or(commands, |(commands, _)| commands);
