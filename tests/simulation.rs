@@ -105,6 +105,12 @@ fn a_swarm_runs_seed_after_seed() {
 }
 
 #[test]
+fn a_swarm_without_time_for_a_run_says_that_it_has_checked_nothing() {
+    let told = ok(dir().path(), &["sim", "swarm", "--scenario", "tiny.toml", "--minutes", "0"]);
+    assert!(told.contains("nothing was checked") && !told.contains("no violation"), "{told}");
+}
+
+#[test]
 fn a_scenario_of_ones_own_begins_as_a_shipped_one() {
     let dir = dir();
     let listed = ok(dir.path(), &["sim", "scenarios"]);
