@@ -153,11 +153,19 @@ def test_a_writer_that_is_overtaken_commits_next_or_names_the_conflict(
         deltalake.DeltaTable(url, storage_options=options(s3)).delete("n = 1")
         return forward(request)
 
+    def update_first(request: Request, forward: Forward) -> Response:
+        deltalake.DeltaTable(url, storage_options=options(s3)).update({"n": "n + 1"})
+        return forward(request)
+
     proxy.inject(append_first, is_commit, times=1)
     mesh.sql(f"INSERT INTO '{url}' VALUES (4)")
     proxy.inject(delete_first, is_commit, times=1)
-    assert "conflict" in mesh.error(f"UPDATE '{url}' SET n = n * 10").lower()
-    assert read_by_deltalake(s3, url, "SELECT n FROM t ORDER BY n") == [(2,), (3,), (4,)]
+    mesh.sql(f"UPDATE '{url}' SET n = n * 10")
+    assert read_by_deltalake(s3, url, "SELECT n FROM t ORDER BY n") == [(20,), (30,), (40,)]
+
+    rivals = proxy.inject(update_first, is_commit)
+    assert "conflict" in mesh.error(f"UPDATE '{url}' SET n = 0").lower()
+    assert read_by_deltalake(s3, url, "SELECT n FROM t ORDER BY n") == [(n + rivals.applied,) for n in (20, 30, 40)]
 
 
 @pytest.mark.slow
