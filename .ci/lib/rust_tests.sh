@@ -37,10 +37,12 @@ install_test_tools() {
   DEBIAN_FRONTEND=noninteractive apt-get install -qqy --no-install-recommends "${packages[@]}" >/dev/null
 }
 
-# Runs the workspace's tests, with those whose needs this machine meets.
+# run_rust_tests [PROFILE [CARGO_OPTION...]]: runs the workspace's tests, with those whose needs this machine meets.
+# The profile `slow` adds the slow ones.
 run_rust_tests() {
-  local name reason provided=() filter='all()'
+  local profile=${1:-ci} options=("${@:2}") name reason provided=() filter='all()'
   while read -r name reason; do
+    [[ $profile == slow && $reason == slow:* ]] && provided+=("$name") && continue
     if [[ $reason == "needs "* ]]; then
       has "${reason#needs }" && provided+=("$name") && continue
       skip "$name, which $reason"
@@ -48,10 +50,10 @@ run_rust_tests() {
     filter+=" - test(/(^|::)$name\$/)"
   done < <(ignored_tests)
   if has cargo-nextest; then
-    cargo nextest run --workspace --profile ci --run-ignored all --filterset "$filter"
+    cargo nextest run --workspace --profile "$profile" "${options[@]}" --run-ignored all --filterset "$filter"
   else
-    cargo test --workspace
-    [ ${#provided[@]} = 0 ] || cargo test --workspace -- --ignored "${provided[@]}"
+    cargo test --workspace "${options[@]}"
+    [ ${#provided[@]} = 0 ] || cargo test --workspace "${options[@]}" -- --ignored "${provided[@]}"
   fi
 }
 
