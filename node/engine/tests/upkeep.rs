@@ -56,6 +56,8 @@ async fn levels_off(life: Life) {
             mesh.append("b/s", format!("{{\"day\": {day}}}")).await;
             deliver(&mesh, &planner).await;
         }
+        // As the source's keeper would, or its log would be full after three weeks.
+        mesh.join_segments("b/s", day..day + appends_a_day).await;
         value(&mesh, &format!("INSERT INTO b.t VALUES ({day})")).await;
         value(&mesh, &format!("DELETE FROM b.t WHERE day + {rows_kept} <= {day}")).await;
         let kept_days = (day + 1).saturating_sub(rows_kept)..=day;
