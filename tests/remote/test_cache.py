@@ -6,9 +6,12 @@ import csv
 import io
 import json
 import random
+import threading
+import time
 
+import pyarrow as pa
 import pytest
-from faulty_proxy import FaultyProxy
+from faulty_proxy import FaultyProxy, Forward, Request, Response
 from harness import Peer, Shoal, peers
 from servers import Minio
 from trips import TOTALS, encode, totals, trips
@@ -38,6 +41,31 @@ def test_a_second_run_asks_for_no_data_but_sees_a_change(
         s3.put(f"{folder}/{ending}/5.{ending}", encode(trips(500, 650), ending))
         assert first.rows(query) == totals(trips(0, 650))
     assert sum(cache_of(it)["bytes"] for it in three_peers) > 0
+
+
+def test_each_of_two_slots_asks_for_a_second_scan_while_the_first_waits(
+    shoal: Shoal, s3: Minio, proxy: FaultyProxy, folder: str
+) -> None:
+    noise = random.Random(1)
+    for part in range(6):
+        photos = pa.table({"photo": [noise.randbytes(10_000) for _ in range(200)]})
+        s3.put(f"{folder}/{part}.parquet", encode(photos, "parquet"))
+    all_came, waiting, counts = threading.Event(), set[str](), list[int]()
+
+    def answer_late(request: Request, forward: Forward) -> Response:
+        waiting.add(request.path)
+        counts.append(len(waiting))
+        if len(waiting) == 4:
+            all_came.set()
+        all_came.wait(timeout=10)
+        time.sleep(0.2)
+        waiting.remove(request.path)
+        return forward(request)
+
+    proxy.inject(answer_late, lambda request: request.headers.get("range", "").startswith("bytes=4-"))
+    with peers(shoal, 1, "--allow-remote") as (peer,):
+        assert peer.shoal.rows(f"SELECT count(DISTINCT photo) FROM '{s3.url(folder)}/'") == [(1_200,)]
+    assert (len(counts), max(counts)) == (6, 4)
 
 
 @pytest.mark.slow

@@ -52,7 +52,7 @@ pub(crate) mod worker;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Deref;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
@@ -151,6 +151,7 @@ pub(crate) struct Jobs {
     user_actors: user_actors::UserActors,
     named_actors: named_actors::NamedActors,
     waiters: waiters::Waiters,
+    tasks_awaiting_reads: AtomicUsize,
     pub(crate) remote_cache: remote::RangeCache,
     block_owners: remote::BlockOwners,
     /// Hears of each job that has ended here.
@@ -201,6 +202,7 @@ impl Jobs {
             program_peers: ProgramPeers::default(),
             user_actors: Default::default(),
             waiters: Default::default(),
+            tasks_awaiting_reads: AtomicUsize::new(0),
             named_actors: named_actors::NamedActors::new(metadata.node.config.info.slots),
             remote_cache: Default::default(),
             block_owners: Default::default(),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_types::{PeerId, StageInput, StagePlan, StageProgress, StageTraits};
+use shoal_types::{ChunkId, PeerId, StageInput, StagePlan, StageProgress, StageTraits};
 
 use crate::job::{PinnedInputs, SiteId, StageLimit};
 use crate::task::{Task, TaskState};
@@ -32,6 +32,7 @@ pub(crate) struct Stage {
     pub(crate) sites: Vec<SiteId>,
     /// Per partition, the number of chunks that it scans; empty if none does.
     chunks: Vec<u32>,
+    pub(crate) scans_remote_files: bool,
     pub(crate) pending: Partitions,
     pub(crate) pending_by_site: BTreeMap<SiteId, Partitions>,
     /// Pending tasks by their first choice, and by each of their preferred peers.
@@ -70,6 +71,7 @@ impl Stage {
             named: None,
             sites: Vec::new(),
             chunks: plan.chunks.iter().map(|chunks| chunks.len() as u32).collect(),
+            scans_remote_files: plan.chunks.iter().flatten().any(ChunkId::is_remote_block),
             pending: Partitions::new(),
             pending_by_site: BTreeMap::new(),
             pending_by_first: BTreeMap::new(),
@@ -142,6 +144,11 @@ impl Stage {
 
     pub(crate) fn chunks_of(&self, partition: usize) -> u32 {
         self.chunks.get(partition).copied().unwrap_or(0)
+    }
+
+    /// Whether its scans find their columns decoded, as far as is known.
+    pub(crate) fn is_cached(&self) -> bool {
+        self.costs.are_cached().unwrap_or(self.has_homes)
     }
 
     /// Reserves the next attempt of a task for members, if the task is pending.

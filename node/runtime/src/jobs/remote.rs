@@ -8,6 +8,7 @@ mod resolve;
 mod table_store;
 #[cfg(test)]
 mod tests;
+mod waiting_reads;
 
 use std::sync::{Arc, Mutex};
 
@@ -19,6 +20,7 @@ pub(super) use self::block_owners::BlockOwners;
 pub(crate) use self::cache::RangeCache;
 pub use self::cache::RemoteCacheUsage;
 pub(crate) use self::output::StagedFile;
+pub(crate) use self::waiting_reads::WaitingReads;
 use crate::jobs::Jobs;
 
 /// Reaches remote files for one task or one planner, and counts its requests.

@@ -45,7 +45,9 @@ impl Jobs {
 
     /// For each lent slot, the least priority that may use it.
     pub(super) fn lent_slots(&self) -> Vec<i32> {
-        lock(&self.waiters.0).values().filter_map(|priorities| priorities.iter().min().copied()).collect()
+        let mut lent = vec![i32::MIN; self.slots_awaiting_reads()];
+        lent.extend(lock(&self.waiters.0).values().filter_map(|priorities| priorities.iter().min()));
+        lent
     }
 }
 

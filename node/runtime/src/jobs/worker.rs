@@ -64,7 +64,7 @@ pub(crate) enum WorkerMsg {
     Waiting(JobId, RpcReplyPort<Vec<OutputId>>),
     /// A slot has been kept for a job for long enough.
     EndReservation(JobId, u64),
-    /// A task has begun or ended to wait for jobs of its own.
+    /// A task has begun or ended to wait for jobs of its own, or for a remote file.
     LoansChanged,
     /// Time to ask the coordinators of idle jobs.
     Look,
@@ -219,7 +219,10 @@ impl WorkerState {
         let since = jobs.ports.clock.now();
         self.running.insert(output, RunningTask { terms, since, cancel: Some(cancel), report: Some(report) });
         self.jobs.spawn("task", async move {
-            let result = match select(std::pin::pin!(jobs.run_task(spec, job_terms, fragment)), cancelled).await {
+            let io = WorkerIo::new(jobs.clone()).with_terms(job_terms);
+            // Processes never get more than the peer's slots.
+            let io = if terms.runs_programs { io } else { io.lending_its_slot() };
+            let result = match select(std::pin::pin!(jobs.run_task(spec, Arc::new(io), fragment)), cancelled).await {
                 Either::Left((result, _)) => Some(result),
                 Either::Right(_) => None,
             };
@@ -348,7 +351,7 @@ impl Jobs {
     async fn run_task(
         self: &Arc<Self>,
         mut spec: TaskSpec,
-        terms: Arc<JobTerms>,
+        io: Arc<WorkerIo>,
         fragment: Option<Bytes>,
     ) -> Result<TaskResult> {
         if shared_pins::is_referring(&spec) {
@@ -361,7 +364,6 @@ impl Jobs {
         };
         let output = spec.output;
         tracing::debug!(%output, job = %output.task.job, "runs a task");
-        let io = Arc::new(WorkerIo::new(self.clone()).with_terms(terms));
         let result = self.ports.compute.run(spec, fragment, io.clone()).await;
         if let Err(error) = &result {
             tracing::info!(%output, job = %output.task.job, %error, "a task failed");

@@ -60,8 +60,7 @@ impl Job {
     pub(super) fn waits_for_caches(&self, at: usize) -> bool {
         let stage = &self.stages[at];
         let is_scan = stage.pending.first().is_some_and(|partition| stage.chunks_of(*partition) > 0);
-        let is_cached = stage.costs.are_cached().unwrap_or(stage.has_homes);
-        let Some(now) = self.time.filter(|_| is_scan && is_cached) else { return false };
+        let Some(now) = self.time.filter(|_| is_scan && stage.is_cached()) else { return false };
         let seconds = stage.costs.duration().unwrap_or(0.0);
         let is_prompt = |worker: &Worker, tasks: usize| {
             worker.is_usable()

@@ -1,6 +1,7 @@
 //! Gives peers short tasks ahead of their slots, so that no slot waits for a round trip.
 //!
-//! A queue holds a few milliseconds of work. So a queued attempt counts as running, for races and for deaths.
+//! A queue holds a few milliseconds of work, or scans that begin while others wait for a remote file. So a queued
+//! attempt counts as running, for races and for deaths.
 
 use shoal_types::PeerId;
 
@@ -22,15 +23,21 @@ impl Job {
         self.queues = true;
     }
 
-    /// Queues tasks of a stage that has proved short. The last ones go to the slots that become free first.
+    /// Queues tasks of a stage that waits for a store or has proved short.
     pub(super) fn fill_queues(&mut self, at: usize, actions: &mut Vec<Action>) {
-        let Some(seconds) = self.stages[at].costs.duration().filter(|_| self.queues && !self.has_sites()) else {
+        if !self.queues || self.has_sites() {
             return;
+        }
+        let stage = &self.stages[at];
+        let depth = stage.costs.duration().map_or(0, |seconds| (QUEUED_SECONDS / seconds.max(TASK_SECONDS_MIN)) as u32);
+        let (depth, unqueued) = if stage.scans_remote_files && !stage.is_cached() {
+            (depth.max(1), 0)
+        } else {
+            // The last ones go to the slots that become free first.
+            (depth, self.workers.values().map(|worker| worker.slots as usize).sum())
         };
-        let depth = (QUEUED_SECONDS / seconds.max(TASK_SECONDS_MIN)) as u32;
-        let slots: usize = self.workers.values().map(|worker| worker.slots as usize).sum();
         while depth > 0
-            && self.stages[at].pending.len() > slots
+            && self.stages[at].pending.len() > unqueued
             && let Some((partition, peer)) = self.next_queued(at, depth)
         {
             let attempt = self.start((at, partition), peer, actions);

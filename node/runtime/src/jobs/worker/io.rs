@@ -15,12 +15,13 @@ use shoal_types::{
 };
 
 use crate::jobs::Jobs;
-use crate::jobs::remote::RemoteFiles;
+use crate::jobs::remote::{RemoteFiles, WaitingReads};
 
 /// Reads chunks and outputs of other tasks for a running task.
 pub(crate) struct WorkerIo {
     jobs: Arc<Jobs>,
     remote: RemoteFiles,
+    waiting_reads: Option<Arc<WaitingReads>>,
     terms: Arc<JobTerms>,
     /// What the task's programs have reported, by their role.
     reports: Mutex<BTreeMap<&'static str, ProgramReport>>,
@@ -31,7 +32,7 @@ pub(crate) struct WorkerIo {
 impl WorkerIo {
     pub(crate) fn new(jobs: Arc<Jobs>) -> Self {
         let (terms, reports, surplus_bytes) = Default::default();
-        Self { remote: RemoteFiles::new(&jobs), jobs, terms, reports, surplus_bytes }
+        Self { remote: RemoteFiles::new(&jobs), waiting_reads: None, jobs, terms, reports, surplus_bytes }
     }
 
     pub(crate) fn surplus_bytes(&self) -> u64 {
@@ -40,6 +41,11 @@ impl WorkerIo {
 
     pub(crate) fn with_terms(self, terms: Arc<JobTerms>) -> Self {
         Self { terms, ..self }
+    }
+
+    /// Lets another task run while this one waits for a remote file.
+    pub(crate) fn lending_its_slot(self) -> Self {
+        Self { waiting_reads: Some(Arc::new(WaitingReads::new(&self.jobs))), ..self }
     }
 
     /// What the task's programs have reported, and its requests to other stores, unless that is nothing.
@@ -64,7 +70,11 @@ impl TaskIo for WorkerIo {
 
     fn read_remote(&self, file: &RemoteFile, range: Range<u64>) -> BoxFuture<'static, Result<(Bytes, bool)>> {
         let (remote, file) = (self.remote.clone(), file.clone());
-        async move { remote.read(&file, range).await }.boxed()
+        let read = async move { remote.read(&file, range).await };
+        match self.waiting_reads.clone() {
+            Some(reads) => async move { reads.wait_for(read).await }.boxed(),
+            None => read.boxed(),
+        }
     }
 
     fn upload(&self, url: String, body: ByteStream) -> BoxFuture<'static, Result<Manifest>> {

@@ -19,7 +19,7 @@ pub(crate) const fn express_slots(slots: usize) -> usize {
 pub(super) struct Slots<T> {
     slots: usize,
     taken: usize,
-    /// For each taken slot whose task waits for other jobs, the least priority that may use it meanwhile.
+    /// For each taken slot whose task waits for jobs or a store, the least priority that may use it meanwhile.
     lent: Vec<i32>,
     waiting: usize,
     turns: u64,

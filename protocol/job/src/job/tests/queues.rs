@@ -1,3 +1,5 @@
+use shoal_types::RemoteFile;
+
 use super::*;
 
 /// Returns a stage of so many tasks on two peers with one slot each, after the first has taken so long.
@@ -32,4 +34,20 @@ fn the_queue_of_a_lost_peer_runs_elsewhere() {
         actions = finish(&mut job, &mut running, 0);
     }
     assert!(answered(&actions));
+}
+
+#[test]
+fn each_slot_has_a_second_scan_of_remote_files_until_they_prove_cached() {
+    for (scanned_local_bytes, expected) in [(1_000, 4), (0, 3)] {
+        let (mut plan, mut running) = (JobPlan { stages: vec![stage(5, 1, vec![])], ..plan() }, vec![]);
+        plan.stages[0].chunks = vec![vec![RemoteFile::unversioned("s3://b/a", 9).block_id(0)]; 5];
+        let mut job = Job::new(JobId::from_bytes([1; 10]), &plan, JobConfig::default(), |_, _| vec![peer(1)]).unwrap();
+        job.allow_queues();
+        apply(&mut running, job.handle(up(&[(1, 2)])));
+        assert_eq!(running.len(), 4);
+        let (output, peer, _) = running.remove(0);
+        let report = TaskReport { elapsed_ms: 50, scanned_local_bytes, ..TaskReport::default() };
+        apply(&mut running, job.handle(Event::Finished { output, peer, report }));
+        assert_eq!(running.len(), expected);
+    }
 }
