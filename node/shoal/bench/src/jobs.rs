@@ -69,7 +69,8 @@ const LARGE_TASKS_PER_PEER: u64 = 32;
 const TRIAL_ROWS: u64 = 10_000;
 
 /// About how long the job would take that a guest joins. It is cancelled once the guest has finished a task.
-const GUEST_JOB_SECONDS: f64 = 20.0;
+/// On a busy machine it may end before that, and the next length is tried.
+const GUEST_JOB_SECONDS: [f64; 3] = [20.0, 80.0, 320.0];
 
 /// Runs of the small query on the idle mesh.
 const ALONE_RUNS: usize = 100;
@@ -112,7 +113,7 @@ impl JobsArgs {
         let killed_coordinator_seconds =
             self.on_new_mesh(async |mesh| large.cost_of_death(mesh, COORDINATOR).await).await?;
         eprintln!("a guest joins");
-        let guest_first_task_seconds = self.on_new_mesh(async |mesh| large.first_task_of_guest(mesh).await).await?;
+        let guest_first_task_seconds = self.guest_first_task_seconds(&large).await?;
         eprintln!("a shuffle over a relay");
         let relay = relay::measure(self.peers, Duration::from_secs(self.seconds.into()) / 20).await?;
         let report = Report {
@@ -138,6 +139,16 @@ impl JobsArgs {
         let outcome = measure(&mut mesh).await;
         mesh.stop().await;
         outcome
+    }
+
+    async fn guest_first_task_seconds(&self, large: &LargeJob) -> Result<f64, Failure> {
+        for job_seconds in GUEST_JOB_SECONDS {
+            let first_task = self.on_new_mesh(async |mesh| large.first_task_of_guest(mesh, job_seconds).await);
+            if let Some(seconds) = first_task.await? {
+                return Ok(seconds);
+            }
+        }
+        Err(Failure::mesh("the job has ended before the guest ran a task", "report this, please"))
     }
 
     /// Each branch of a union is a task. Planning is not counted: the first event follows it.
@@ -190,11 +201,11 @@ impl LargeJob {
         Ok(started.elapsed().as_secs_f64() - self.time.as_secs_f64())
     }
 
-    /// The seconds from a guest's start until it begins a task of a job that was running before.
-    async fn first_task_of_guest(&self, mesh: &mut LocalMesh) -> Result<f64, Failure> {
+    /// The seconds from a guest's start until it begins a task of a job that was running before, if it does.
+    async fn first_task_of_guest(&self, mesh: &mut LocalMesh, job_seconds: f64) -> Result<Option<f64>, Failure> {
         let client = mesh.client(COORDINATOR)?;
         let members = client.status().await?.members;
-        let rows_per_task = self.rows_per_task as f64 * GUEST_JOB_SECONDS / self.time.as_secs_f64();
+        let rows_per_task = self.rows_per_task as f64 * job_seconds / self.time.as_secs_f64();
         let mut rows = client.sql(&Query::new(sum_of_series(self.tasks, rows_per_task as u64))).await?;
         // Its first event says that it is planned.
         rows.next().await?;
@@ -205,10 +216,10 @@ impl LargeJob {
                 if let SqlUpdate::Event(TimedEvent { event: EventView::Finished { peer, elapsed_ms, .. }, .. }) = update
                     && members.iter().all(|member| member.id != peer)
                 {
-                    return Ok(started.elapsed().saturating_sub(Duration::from_millis(elapsed_ms)).as_secs_f64());
+                    return Ok(Some(started.elapsed().saturating_sub(Duration::from_millis(elapsed_ms)).as_secs_f64()));
                 }
             }
-            Err(Failure::mesh("the job has ended before the guest ran a task", "report this, please"))
+            Ok(None)
         };
         Ok(futures::try_join!(mesh.start_guest(), first_task)?.1)
     }
