@@ -1,12 +1,16 @@
 //! PostgreSQL's functions about names, types and the catalogue. Each takes texts and gives a text.
+//!
+//! `pg_uuid` is also the cast to `UUID`, which leaves 16 bytes as they are and marks them.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use arrow::array::{Array, AsArray, StringBuilder};
-use arrow::datatypes::DataType;
+use arrow::datatypes::{DataType, Field, FieldRef};
 use datafusion::common::{Result as DfResult, exec_datafusion_err, exec_err};
-use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
+use datafusion::logical_expr::{
+    ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+};
 use shoal_arrow::error::external;
 use shoal_sql::postgres::{ColumnType, Lookup, array_elements, parse_ident, quote_ident, respelled_time};
 use shoal_sql::{CATALOG, quoted_text};
@@ -29,6 +33,8 @@ const NAMES: [&str; 12] = [
     "pg_uuid",
     "quote_ident",
 ];
+
+const UUID_BYTES: DataType = DataType::FixedSizeBinary(16);
 
 /// The most bytes that a function makes for one batch.
 const BATCH_BYTES_MAX: usize = 64 << 20;
@@ -57,14 +63,29 @@ impl ScalarUDFImpl for TextFunction {
     }
 
     fn coerce_types(&self, types: &[DataType]) -> DfResult<Vec<DataType>> {
-        Ok(vec![DataType::Utf8; types.len()])
+        use DataType::{Binary, BinaryView, FixedSizeBinary, LargeBinary};
+        Ok(match (self.name, types) {
+            ("pg_uuid", [Binary | BinaryView | FixedSizeBinary(_) | LargeBinary]) => vec![Binary],
+            _ => vec![DataType::Utf8; types.len()],
+        })
     }
 
     fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
         Ok(DataType::Utf8)
     }
 
+    fn return_field_from_args(&self, call: ReturnFieldArgs) -> DfResult<FieldRef> {
+        Ok(Arc::new(match call.arg_fields {
+            [value] if *value.data_type() == DataType::Binary => Field::new(self.name, UUID_BYTES, true)
+                .with_metadata(HashMap::from([("ARROW:extension:name".to_owned(), "arrow.uuid".to_owned())])),
+            _ => Field::new(self.name, DataType::Utf8, true),
+        }))
+    }
+
     fn invoke_with_args(&self, call: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
+        if let ([bytes], &UUID_BYTES) = (&call.args[..], call.return_type()) {
+            return bytes.cast_to(&UUID_BYTES, None);
+        }
         let (mut results, mut answers) = (StringBuilder::new(), None);
         for row in 0..call.number_rows {
             let texts: Vec<_> = call.args.iter().map(|values| text_at(values, row)).collect();

@@ -9,7 +9,7 @@ use super::{Report, Script};
 use crate::mesh::Mesh;
 
 /// Scripts that every run of the tests goes through.
-const FEW: [&str; 2] = ["subquery.slt", "union.slt"];
+const FEW: [&str; 3] = ["cast_extension_type_metadata.slt", "subquery.slt", "union.slt"];
 
 #[tokio::test]
 async fn some_scripts_of_datafusion_are_answered_as_it_answers_them() {

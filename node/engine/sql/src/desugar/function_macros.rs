@@ -204,12 +204,11 @@ impl VisitorMut for MacroExpander {
             *expr = tree::call(name, [left.as_ref().clone(), right.as_ref().clone()]);
             return ControlFlow::Continue(());
         }
-        if let Expr::Cast { data_type, kind, .. } = expr {
+        if let Expr::Cast { data_type, kind, expr: value, .. } = expr {
             let is_uuid = *data_type == DataType::Uuid && !matches!(kind, CastKind::TryCast | CastKind::SafeCast);
             plain_type(data_type);
             if is_uuid {
-                *data_type = DataType::Varchar(None);
-                *expr = tree::call("pg_uuid", [tree::take(expr)]);
+                *expr = tree::call("pg_uuid", [tree::take(value)]);
             }
         }
         if let Expr::Function(call) = expr {
