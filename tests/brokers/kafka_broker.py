@@ -125,7 +125,9 @@ class Kafka:
         return {it.topic: sum(part.leader == 1 for part in it.partitions.values()) for it in topics}
 
     def create(self, topic: str, partitions: int = 1, settings: dict[str, str] | None = None) -> None:
-        self.admin.create_topics([NewTopic(topic, partitions, 1, config=settings or {})])[topic].result()
+        # Once it has restarted, Kafka gives a topic the settings of deleted ones with its name.
+        config = {"cleanup.policy": "delete", "max.message.bytes": "1048588"} | (settings or {})
+        self.admin.create_topics([NewTopic(topic, partitions, 1, config=config)])[topic].result()
         eventually(lambda: self.topics().get(topic), partitions)
 
     def delete(self, *topics: str) -> None:
