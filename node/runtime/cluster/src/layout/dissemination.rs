@@ -18,10 +18,19 @@ const SPREADS: usize = 32;
 
 impl LayoutState {
     pub(super) fn hint(&self, to: PeerId) {
+        self.hint_version(to, |known| known.version);
+    }
+
+    /// Has a peer of this mesh send a hint: it answers one that is behind its own version.
+    pub(super) fn ask_for_hint(&self, of: PeerId) {
+        self.hint_version(of, |_| 0);
+    }
+
+    fn hint_version(&self, to: PeerId, version: impl FnOnce(&Layout) -> u64) {
         let known = self.layout.as_ref();
         let hint = known.map_or(Gossip::NotInCluster, |known| Gossip::Layout {
             mesh: known.mesh,
-            version: known.version,
+            version: version(known),
             replicas: known.replicas,
         });
         if let Ok(frame) = wire::encode(&hint) {

@@ -138,6 +138,8 @@ impl LayoutState {
             self.layouts.set_foreign_cluster(None);
             return Ok(());
         };
+        // A member may have joined after it said that it is of another mesh.
+        self.foreign.keys().filter(|peer| ours.involves(**peer)).for_each(|peer| self.ask_for_hint(*peer));
         self.foreign_ticks += 1;
         let stay_apart = self.foreign_ticks > APART_TICKS;
         self.layouts.set_foreign_cluster(Some(ForeignCluster { theirs: smallest, stay_apart }));
