@@ -65,8 +65,8 @@ fn rewrite(mut expr: Expr, inputs: &DFSchema) -> DfResult<Transformed<Expr>> {
         Expr::BinaryExpr(BinaryExpr { left, op, right }) if op.is_numerical_operators() => {
             is_changed |= compute(left, right, inputs);
         }
-        // A constant time would be folded as its count of microseconds.
-        Expr::Negative(value) => {
+        // A constant time would be folded as its count of microseconds. That is right only for `-1::TIMESTAMP`.
+        Expr::Negative(value) if !is_cast_number(value) => {
             let of = Operand::new(value, inputs).of;
             if matches!(Family::of(&of), Family::Date | Family::Timestamp | Family::Time) {
                 let what = format!("a {} cannot be negated", sql_type_name(&of));
@@ -320,5 +320,14 @@ fn constant(expr: &Expr) -> Option<ScalarValue> {
     match expr {
         Expr::Cast(given) => constant(&given.expr)?.cast_to(given.field.data_type()).ok(),
         other => other.as_literal().cloned(),
+    }
+}
+
+fn is_cast_number(expr: &Expr) -> bool {
+    match expr {
+        Expr::Cast(given) => is_cast_number(&given.expr),
+        Expr::ScalarFunction(call) if call.name() == "timestamp_cast" => call.args.first().is_some_and(is_cast_number),
+        Expr::Literal(value, _) => value.data_type().is_numeric(),
+        _ => false,
     }
 }
