@@ -13,6 +13,7 @@ _CONTROL = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 _EARLIER = [
     ("unknown_outcome", r"(?s).*whether the change was made is unknown"),
     ("unknown_parameter", r"POST /v1/\S* takes no parameter '"),
+    ("unknown_route", r"there is nothing at /v1/"),
 ]
 
 
@@ -64,6 +65,9 @@ def error_of(view: Mapping[str, Any], query: str | None = None) -> Error:
     """The error that a peer tells as JSON."""
     error = Error(str(view.get("message", "")), str(view.get("hint", "")), str(view.get("kind", "bug")), query)
     error.code = view.get("code") or next((code for code, words in _EARLIER if re.match(words, error.message)), None)
+    # This package asks only for routes that its own release has.
+    if error.code == "unknown_route":
+        error.hint = "that peer may run an earlier release, as shoal status shows: upgrade it"
     return error
 
 
