@@ -134,6 +134,7 @@ pub fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
     rules.insert(after_join_selection, Arc::new(DemoteBroadcast));
     rules.insert(0, Arc::new(shoal_exec::operators::ClearEquivalences));
     rules.insert(0, Arc::new(shoal_optimizer::RenumberLambdaVariables));
+    shoal_exec::operators::HideBuildOrder::insert(&mut rules);
     shoal_optimizer::PushFilters::replace(&mut rules);
     shoal_optimizer::SortUnions::insert(&mut rules);
     let mut logical_rules = Optimizer::new().rules;

@@ -193,6 +193,7 @@ enum EncodedNode {
     OrderedCoalesce { fetch: Option<usize> },
     FixedPartitions,
     Segment(Bytes),
+    ClearOrderings,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -226,8 +227,8 @@ impl PhysicalExtensionCodec for ShoalCodec {
             EncodedNode::OrderedCoalesce { fetch: coalesce.fetch }
         } else if let Some(read) = node.downcast_ref::<ExchangeReadExec>() {
             EncodedNode::Read(self.encode_read(read, proto)?)
-        } else if node.downcast_ref::<ClearEquivalencesExec>().is_some() {
-            EncodedNode::ClearEquivalences
+        } else if let Some(clear) = node.downcast_ref::<ClearEquivalencesExec>() {
+            if clear.clears_only_orderings() { EncodedNode::ClearOrderings } else { EncodedNode::ClearEquivalences }
         } else if node.is::<ArrangeExec>() {
             EncodedNode::FixedPartitions
         } else if node.downcast_ref::<RollupExec>().is_some() {
@@ -277,6 +278,10 @@ impl PhysicalExtensionCodec for ShoalCodec {
             EncodedNode::Read(read) => self.decode_read(&read, context, proto),
             EncodedNode::ClearEquivalences => match inputs {
                 [input] => Ok(Arc::new(ClearEquivalencesExec::new(Arc::clone(input)))),
+                _ => internal_err!("ClearEquivalencesExec has one input"),
+            },
+            EncodedNode::ClearOrderings => match inputs {
+                [input] => Ok(Arc::new(ClearEquivalencesExec::of_orderings(Arc::clone(input)))),
                 _ => internal_err!("ClearEquivalencesExec has one input"),
             },
             EncodedNode::OrderedCoalesce { fetch } => match inputs {

@@ -23,7 +23,8 @@ use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::{
-    DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, Partitioning, PlanProperties,
+    ChildStats, DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, Partitioning, PlanProperties,
+    Statistics, StatisticsArgs,
 };
 use shoal_arrow::single_input_plan_methods;
 use shoal_arrow::walk::Walk;
@@ -60,6 +61,7 @@ impl PhysicalOptimizerRule for ClearEquivalences {
 pub struct ClearEquivalencesExec {
     input: Arc<dyn ExecutionPlan>,
     properties: Arc<PlanProperties>,
+    only_orderings: bool,
 }
 
 impl ClearEquivalencesExec {
@@ -70,13 +72,30 @@ impl ClearEquivalencesExec {
             input.pipeline_behavior(),
             input.boundedness(),
         ));
-        Self { input, properties }
+        Self { input, properties, only_orderings: false }
+    }
+
+    /// Clears the orderings alone.
+    pub fn of_orderings(input: Arc<dyn ExecutionPlan>) -> Self {
+        let mut equivalences = input.equivalence_properties().clone();
+        equivalences.clear_orderings();
+        let properties = Arc::new(PlanProperties::new(
+            equivalences,
+            input.output_partitioning().clone(),
+            input.pipeline_behavior(),
+            input.boundedness(),
+        ));
+        Self { input, properties, only_orderings: true }
+    }
+
+    pub fn clears_only_orderings(&self) -> bool {
+        self.only_orderings
     }
 }
 
 impl DisplayAs for ClearEquivalencesExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("ClearEquivalencesExec")
+        f.write_str(if self.only_orderings { "ClearEquivalencesExec: orderings" } else { "ClearEquivalencesExec" })
     }
 }
 
@@ -89,7 +108,23 @@ impl ExecutionPlan for ClearEquivalencesExec {
         &self.properties
     }
 
-    single_input_plan_methods!(input, |_, input| Ok(Arc::new(Self::new(input))));
+    single_input_plan_methods!(input, |this, input| Ok(Arc::new(match this.only_orderings {
+        true => Self::of_orderings(input),
+        false => Self::new(input),
+    })));
+
+    fn benefits_from_input_partitioning(&self) -> Vec<bool> {
+        vec![!self.only_orderings]
+    }
+
+    fn child_stats_requests(&self, partition: Option<usize>) -> Vec<ChildStats> {
+        vec![ChildStats::At(partition)]
+    }
+
+    fn statistics_from_inputs(&self, inputs: &[Arc<Statistics>], _: &StatisticsArgs) -> DfResult<Arc<Statistics>> {
+        let kept = inputs.first().filter(|_| self.only_orderings).cloned();
+        Ok(kept.unwrap_or_else(|| Arc::new(Statistics::new_unknown(&self.schema()))))
+    }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         self.input.execute(partition, context)
