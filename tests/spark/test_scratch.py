@@ -6,6 +6,7 @@ import json
 
 import pytest
 from harness import wait
+from pyspark.errors import PySparkException
 from server import Server, session
 from test_cache import digest, drawn
 
@@ -59,8 +60,17 @@ def test_caches_count_against_a_quota(mesh: Server, rights: tuple[str, ...]) -> 
         # One peer writes the second: several at once can pass a quota.
         first, second = drawn(spark).cache(), drawn(spark).coalesce(1).cache()
         count = first.count()
-        with pytest.raises(Exception, match=f"shoal bucket set {payer} --quota"):
-            second.count()
+
+        def refusal() -> str | None:
+            try:
+                second.count()
+            except PySparkException as error:
+                return str(error)
+            # For a second, that peer may not know what the others have written.
+            second.unpersist().cache()
+            return None
+
+        assert f"shoal bucket set {payer} --quota" in wait("the refusal", refusal)
         first.unpersist()
         wait("room", lambda: not names(mesh, folder))
         assert second.count() == count

@@ -52,6 +52,12 @@ def test_folders_and_tables_in_s3_are_written_and_read(mesh: Server, tmp_path: P
             stored = spark.read.format(kind).load(url)
             assert rows(stored) == [(1, "a"), (1, "a"), (2, "b c")]
             stored.filter("day = 'b c'").write.format(kind).partitionBy("day").save(url, mode="overwrite")
-            assert rows(stored) == [(2, "b c")]
+            assert rows(spark.read.format(kind).load(url)) == [(2, "b c")]
+            # A DataFrame follows a table, and keeps the files of a folder.
+            if kind == "delta":
+                assert rows(stored) == [(2, "b c")]
+            else:
+                with pytest.raises(PySparkException, match="FILE_NOT_EXIST"):
+                    rows(stored)
         with pytest.raises(PySparkException, match="PATH_NOT_FOUND"):
             spark.read.parquet("s3://store/other").collect()
