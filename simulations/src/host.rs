@@ -187,9 +187,10 @@ impl ClockConditions {
         EPOCH_MS.saturating_add(passed).saturating_add_signed(self.skew_ms)
     }
 
-    /// How much virtual time passes while `local` passes on its monotonic clock.
+    /// How much virtual time passes while `local` passes on its monotonic clock. Some does, or a peer with a fast
+    /// clock would wait for the last nanosecond before a deadline for ever.
     pub(crate) fn world(self, local: Duration) -> Duration {
-        scale(local, 1_000_000, 1_000_000 + self.drift_ppm)
+        scale(local, 1_000_000, 1_000_000 + self.drift_ppm).max(local.min(Duration::from_nanos(1)))
     }
 }
 
@@ -283,5 +284,17 @@ impl Host {
     /// Whether this life of it is the present one.
     pub(crate) fn lives(&self, incarnation: u64) -> bool {
         self.running.as_ref().is_some_and(|running| running.incarnation.number == incarnation)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_shortest_sleep_moves_a_fast_clock() {
+        let fast = ClockConditions { drift_ppm: 1_000, ..ClockConditions::default() };
+        assert!(fast.local(fast.world(Duration::from_nanos(1))) > Duration::ZERO);
+        assert_eq!(fast.world(Duration::ZERO), Duration::ZERO);
     }
 }
