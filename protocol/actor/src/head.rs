@@ -16,6 +16,9 @@ const REMEMBERED_MS_MIN: u64 = 60_000;
 const CALLERS_FEW: usize = 256;
 const REPLY_BYTES_FEW: usize = 1 << 20;
 
+/// The time between two writes counts for at most so long, since a clock may have jumped, or be another host's.
+const PAUSE_MS_MAX: u64 = REMEMBERED_MS_MIN;
+
 /// The senders that are remembered without asking whether they still need it.
 const SENDERS_FEW: usize = 64;
 
@@ -37,6 +40,8 @@ pub struct Head {
     pub owner: Caller,
     pub state: Bytes,
     pub(crate) callers: BTreeMap<CallerId, CallerRecord>,
+    /// When the ages of the callers were counted, by the clock of that turn's host.
+    pub(crate) aged_at_ms: u64,
     /// The highest version at which a caller was recorded that is forgotten now.
     pub(crate) forgotten: u64,
     /// For each sender, the number of its last letter that has come.
@@ -54,7 +59,7 @@ pub(crate) struct CallerRecord {
     pub(crate) number: u64,
     pub(crate) replies: Replies,
     pub(crate) version: u64,
-    pub(crate) at_ms: u64,
+    pub(crate) age_ms: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,6 +93,7 @@ impl Head {
             owner,
             state: Bytes::new(),
             callers: BTreeMap::new(),
+            aged_at_ms: now_ms,
             forgotten: version,
             senders: BTreeMap::new(),
             outbox: VecDeque::new(),
@@ -152,8 +158,11 @@ impl Head {
     pub(crate) fn forget_callers(&mut self, now_ms: u64) {
         let is_crowded = self.callers.len() > CALLERS_FEW || self.reply_bytes() > REPLY_BYTES_FEW;
         let (kept_ms, forgotten) = (if is_crowded { REMEMBERED_MS_MIN } else { REMEMBERED_MS }, &mut self.forgotten);
+        let passed_ms = now_ms.saturating_sub(self.aged_at_ms).min(PAUSE_MS_MAX);
+        self.aged_at_ms = now_ms;
         self.callers.retain(|_, record| {
-            let is_kept = now_ms < record.at_ms.saturating_add(kept_ms);
+            record.age_ms = record.age_ms.saturating_add(passed_ms);
+            let is_kept = record.age_ms < kept_ms;
             *forgotten = (*forgotten).max(if is_kept { 0 } else { record.version });
             is_kept
         });

@@ -187,7 +187,7 @@ impl Turn {
             BatchSource::Run { caller, number, calls } => {
                 let (replies, version) = (replies.get(calls).unwrap_or_default().to_vec(), self.next.version);
                 if self.next.callers.get(&caller).is_none_or(|record| record.number < number) {
-                    let record = CallerRecord { number, replies: replies.clone(), version, at_ms: self.now_ms };
+                    let record = CallerRecord { number, replies: replies.clone(), version, age_ms: 0 };
                     self.next.callers.insert(caller, record);
                 }
                 replies

@@ -53,11 +53,33 @@ fn a_copy_that_comes_after_its_caller_is_forgotten_is_refused() {
     let mut head = Head::new(1, class(), Caller::Owner, 1);
     let first = batch(&head, 1, 1, "a");
     send(&mut head, 1, &[&first]);
-    let later = batch(&head, 2, 1, "b");
-    send(&mut head, 11 * MINUTE_MS, &[&later]);
+    for minute in 1..=11 {
+        let later = Batch { is_resent: true, ..batch(&head, 2, minute, if minute == 11 { "b" } else { "" }) };
+        send(&mut head, minute * MINUTE_MS, &[&later]);
+    }
     let again = batch(&head, 1, 2, "c");
     assert_eq!(head.callers.len(), 1);
     assert_eq!(send(&mut head, 0, &[&first, &again]).1, [Err(TurnRefusal::Forgotten), reply("abc")]);
+}
+
+#[test]
+fn a_clock_that_jumps_forgets_no_caller() {
+    let mut head = Head::new(1, class(), Caller::Owner, 1);
+    let (first, unknown) = (batch(&head, 1, 1, "a"), batch(&head, 2, 1, "b"));
+    send(&mut head, 1, &[&first]);
+    assert_eq!(send(&mut head, 60 * MINUTE_MS, &[&first, &unknown]).1, [reply("a"), reply("ab")]);
+}
+
+#[test]
+fn a_crowd_of_callers_is_forgotten_after_a_minute_also_if_a_clock_was_ahead() {
+    let mut head = Head::new(1, class(), Caller::Owner, 1);
+    let crowd = (0..300_u128).map(|id| Batch { caller: id.to_be_bytes(), ..batch(&head, 0, 1, "a") });
+    let (crowd, first, second) = (Vec::from_iter(crowd), batch(&head, 1, 1, "b"), batch(&head, 1, 2, "c"));
+    send(&mut head, 60 * MINUTE_MS, &Vec::from_iter(&crowd));
+    send(&mut head, 0, &[&first]);
+    assert_eq!(head.callers.len(), 301);
+    send(&mut head, MINUTE_MS, &[&Batch { since: u64::MAX, ..second }]);
+    assert_eq!(head.callers.len(), 1);
 }
 
 #[test]
