@@ -44,7 +44,8 @@ impl SimulatedMesh {
     /// Starts a new mesh, on which clients call actors while links, clocks, disks and peers fail.
     ///
     /// Each client makes its calls one after the other, each by the name of an actor. The `last` ones are made once
-    /// all has been calm for long. The results are in the order of the clients, and end with those of `last`.
+    /// all has been calm for long, and all clocks have passed the latest time that a wrong one has shown: an alarm that
+    /// it has set rings no earlier. The results are in the order of the clients, and end with those of `last`.
     pub fn call_actors<A: Actor>(
         &self,
         clients: Vec<Vec<(String, A::Message)>>,
@@ -52,10 +53,15 @@ impl SimulatedMesh {
     ) -> Result<SimulatedRun<SimulatedCall<A::Reply>>> {
         self.run_client(|world, faults| async move {
             world.until_formed().await;
-            let calm = faults.schedule_chaos(&world);
+            let (calm, clock_lead) = faults.schedule_chaos(&world);
             let clients = clients.into_iter().zip(1..).map(|(calls, number)| run_client::<A>(&world, number, calls));
             let mut calls: Vec<_> = try_join_all(clients.collect::<Vec<_>>()).await?.into_iter().flatten().collect();
             world.sleep(calm.saturating_sub(world.now()) + AFTERMATH).await;
+            if !clock_lead.is_zero() {
+                // To wait for those hours would take as long as many runs.
+                world.hosts().into_iter().for_each(|host| world.set_clock(host, clock_lead.as_millis() as i64, 0));
+                world.sleep(AFTERMATH).await;
+            }
             calls.extend(run_client::<A>(&world, 0, last).await?);
             Ok(calls)
         })

@@ -50,12 +50,17 @@ impl FaultSchedule {
     }
 
     /// Like [`Self::schedule`], with faults of a few kinds that the seed draws from all: of links, clocks and disks.
-    pub(super) fn schedule_chaos(&self, world: &World) -> Duration {
+    /// Also returns by how much a clock will be ahead at most.
+    pub(super) fn schedule_chaos(&self, world: &World) -> (Duration, Duration) {
         let (chaos, seed) = (Chaos::default(), world.random(&[703]).next_u64());
         let duration = chaos.every.0 * self.count;
         let peers = world.hosts().len() as u32;
         let scenario = Scenario { peers, duration: Span(duration), chaos: Some(chaos), ..Scenario::default() };
+        let mut clock_lead = Duration::ZERO;
         for strike in faults::plan(&scenario, seed).into_iter().take(self.count as usize) {
+            if let FaultKind::Clock(clock) = &strike.kind {
+                clock_lead = clock_lead.max(clock.ahead.0);
+            }
             let counter = match strike.kind {
                 FaultKind::Partition(_) => Some(self.partitions.clone()),
                 FaultKind::Crash(_) | FaultKind::Reclaim(_) | FaultKind::DiskLost(_) => Some(self.deaths.clone()),
@@ -64,7 +69,7 @@ impl FaultSchedule {
             world.after(strike.at, "fault counts", move |_| _ = counter.map(|it| it.fetch_add(1, Relaxed)));
             strike.schedule(world);
         }
-        world.now() + duration
+        (world.now() + duration, clock_lead)
     }
 
     /// The deaths and the partitions so far.

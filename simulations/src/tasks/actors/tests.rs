@@ -116,6 +116,14 @@ fn a_bank_keeps_its_sum_and_each_account_one_history() {
 }
 
 #[test]
+fn a_bank_bears_clocks_that_are_ahead() {
+    // In the first, a host would forget its callers. In the second, one sets an alarm by such a clock.
+    for seed in [23, 88] {
+        assert_eq!(broken_promise(seed, None), None, "seed {seed}");
+    }
+}
+
+#[test]
 #[ignore = "planted bugs: .ci/planted --all searches for it"]
 fn a_host_that_overwrites_another_is_found() {
     let found = (1..=60).find(|seed| broken_promise(*seed, Some(InjectedMemberBug::OverwritesActors)).is_some());
