@@ -60,7 +60,7 @@ spec:
               app.kubernetes.io/name: shoal
       containers:
         - name: shoal
-          image: shoal:0.5.0
+          image: shoal:0.6.0
           command:
             - tini
             - --
