@@ -100,6 +100,16 @@ impl SimDisk {
         self.state().faults.syncs_fail = failing;
     }
 
+    /// Every change fails with `EROFS`, as after a remount. Reads still work.
+    pub fn set_read_only(&self, is_read_only: bool) {
+        self.state().faults.is_read_only = is_read_only;
+    }
+
+    /// The same for the folders of chunks alone, as if they were on a second disk.
+    pub fn set_chunks_read_only(&self, are_read_only: bool) {
+        self.state().faults.are_chunks_read_only = are_read_only;
+    }
+
     /// Reads fail with `EIO`.
     pub fn fail_reads(&self, failing: bool) {
         self.state().faults.reads_fail = failing;

@@ -1,5 +1,6 @@
 //! The machines of a world, and the peers that run on them.
 
+mod hanging_disk;
 mod known;
 mod life;
 mod renewal;
@@ -20,6 +21,7 @@ use tokio::task::AbortHandle;
 use crate::compute::{SimCompute, Slowness};
 use crate::disk::SimDisk;
 use crate::slots::Slots;
+use crate::world::Event;
 pub(crate) use known::KnownHosts;
 pub use life::Death;
 use life::EPOCH_MS;
@@ -266,6 +268,8 @@ pub(crate) struct Host {
     pub(crate) slowness: Slowness,
     /// When the disk is done with what was asked of it.
     pub(crate) disk_ready: Duration,
+    /// The work that waits for its disk, while that hangs.
+    pub(crate) hung_work: Option<Vec<Event>>,
     /// When its line is done with the bulk that was sent, up and down.
     pub(crate) up_ready: Duration,
     pub(crate) down_ready: Duration,

@@ -154,6 +154,7 @@ impl World {
     /// go first.
     pub(crate) fn clear(&self) {
         self.end_all();
+        self.hosts().into_iter().for_each(|host| self.resume_disk(host));
         let left = std::mem::take(&mut self.state().heap);
         drop(left);
     }

@@ -35,6 +35,7 @@ impl Mount {
     ) -> io::Result<T> {
         let mut state = self.state()?;
         state.note(what, path, 0, bytes);
+        state.require_writable(path)?;
         state.change(change)
     }
 }
@@ -45,6 +46,7 @@ impl Disk for Mount {
         let file = match state.names.file(path) {
             Err(error) if create && error.kind() == io::ErrorKind::NotFound => {
                 state.note("create", path, 0, &[]);
+                state.require_writable(path)?;
                 let file = File::new(state.used.clone());
                 state.change(|state, _| state.names.create(path, file.clone()))?;
                 file
@@ -102,6 +104,7 @@ impl DiskFile for MountedFile {
     fn write_at(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let mut state = self.mount.state()?;
         state.note("write", &self.path, offset, bytes);
+        state.require_writable(&self.path)?;
         let scale = state.scale(&self.path);
         state.change(|state, cut| state.write(&self.file, scale, offset, bytes, cut))
     }

@@ -35,10 +35,15 @@ pub(super) struct Faults {
     pub(super) syncs_fail: bool,
     pub(super) reads_fail: bool,
     pub(super) syncs_lie: bool,
+    pub(super) is_read_only: bool,
+    pub(super) are_chunks_read_only: bool,
 }
 
 /// `EIO`: what a medium that cannot be read or written says.
 const EIO: i32 = 5;
+
+/// `EROFS`: the file system is mounted read-only.
+const EROFS: i32 = 30;
 
 const POWER: &str = "the power of this disk is off";
 
@@ -55,6 +60,8 @@ impl State {
                 syncs_fail: false,
                 reads_fail: false,
                 syncs_lie: false,
+                is_read_only: false,
+                are_chunks_read_only: false,
             },
             mounts: 0,
             ended: Some("this disk is not mounted"),
@@ -84,6 +91,15 @@ impl State {
             None if mount != self.mounts => Err(io::Error::other("this disk was mounted anew")),
             None => Ok(()),
         }
+    }
+
+    /// Fails if this path is read-only.
+    pub(super) fn require_writable(&self, path: &str) -> io::Result<()> {
+        let is_chunk = || matches!(path.split('/').next(), Some("chunks" | "tmp"));
+        if self.faults.is_read_only || self.faults.are_chunks_read_only && is_chunk() {
+            return Err(io::Error::from_raw_os_error(EROFS));
+        }
+        Ok(())
     }
 
     pub(super) fn end(&mut self, outage: Outage) {

@@ -58,6 +58,7 @@ impl World {
                 lag: Duration::ZERO,
                 slowness: Slowness::default(),
                 disk_ready: Duration::ZERO,
+                hung_work: None,
                 up_ready: Duration::ZERO,
                 down_ready: Duration::ZERO,
                 known: KnownHosts::default(),

@@ -79,6 +79,10 @@ impl State {
                 if stale {
                     continue;
                 }
+                if let (Event::Disk { .. }, Some(waiting)) = (&event, &mut host.hung_work) {
+                    waiting.push(event);
+                    continue;
+                }
             }
             let kind = match &event {
                 Event::Awake { .. } => 1,
