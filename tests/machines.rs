@@ -125,3 +125,21 @@ fn writes_and_joins_hold_on_a_line_with_delay_and_loss() {
     }
     wait("all replicas", || lan.machines[4].shoal(&["health"]).status.success().then_some(()));
 }
+
+#[test]
+#[ignore = "needs root"]
+fn a_machine_on_a_point_to_point_link_announces_its_own_end() {
+    let mut lan = Lan::of(1).expect("network namespaces");
+    let peer_file = lan.dir.path().join("host-1/peer.json");
+    let announces_only = |address: &str| {
+        let told: serde_json::Value = serde_json::from_slice(&std::fs::read(&peer_file).ok()?).ok()?;
+        let listen = told["listen"].as_array()?.iter().filter_map(|it| it.as_str());
+        listen.filter(|it| it.starts_with("10.")).eq([address]).then_some(())
+    };
+    let machine = &mut lan.machines[0];
+    machine.move_to("10.8.0.10 peer 10.9.0.1");
+    machine.up_with(&["--no-mdns"]);
+    wait("its own address", || announces_only("10.8.0.10:7400"));
+    machine.move_to("10.8.0.11 peer 10.9.0.1");
+    wait("its next address", || announces_only("10.8.0.11:7400"));
+}

@@ -11,7 +11,11 @@ const NOWHERE: [IpAddr; 2] =
     [IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1))];
 
 #[derive(Default)]
-pub(crate) struct OwnAddresses(Vec<OwnAddress>);
+pub(crate) struct OwnAddresses {
+    /// What the listeners have reported. For a point-to-point interface that is the address of the far end.
+    reported: Vec<SocketAddr>,
+    own: Vec<OwnAddress>,
+}
 
 /// The order of the fields is that of the ranking.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,20 +44,29 @@ impl OwnAddress {
 
 impl OwnAddresses {
     pub(crate) fn add(&mut self, address: SocketAddr) {
+        self.reported.push(address);
         if address.ip().is_loopback() {
-            return self.0.push(OwnAddress::new(address, "", false));
+            return self.own.push(OwnAddress::new(address, "", false));
         }
-        let interface = if_addrs::get_if_addrs().unwrap_or_default().into_iter().find(|it| it.ip() == address.ip());
-        let has_default_route = NOWHERE.into_iter().any(|far| source_towards(far) == Some(address.ip()));
-        self.0.push(OwnAddress::new(address, interface.as_ref().map_or("", |it| &it.name), has_default_route));
+        let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
+        let default_sources = NOWHERE.map(source_towards);
+        for own in local_addresses(address, &interfaces) {
+            if !self.contains(own) {
+                let name = interfaces.iter().find(|it| it.ip() == own.ip()).map_or("", |it| &it.name);
+                self.own.push(OwnAddress::new(own, name, default_sources.contains(&Some(own.ip()))));
+            }
+        }
     }
 
     pub(crate) fn remove(&mut self, address: SocketAddr) {
-        self.0.retain(|own| own.address != address);
+        self.reported.retain(|reported| *reported != address);
+        let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
+        let left: Vec<_> = self.reported.iter().flat_map(|reported| local_addresses(*reported, &interfaces)).collect();
+        self.own.retain(|own| left.contains(&own.address));
     }
 
     pub(crate) fn contains(&self, address: SocketAddr) -> bool {
-        self.0.iter().any(|own| own.address == address)
+        self.own.iter().any(|own| own.address == address)
     }
 
     /// Notes an admitted link. One to this very machine proves nothing.
@@ -61,13 +74,13 @@ impl OwnAddresses {
         if !remote.is_loopback()
             && let Some(source) = source_towards(remote).filter(|source| *source != remote)
         {
-            self.0.iter_mut().filter(|own| own.address.ip() == source).for_each(|own| own.is_unproven = false);
+            self.own.iter_mut().filter(|own| own.address.ip() == source).for_each(|own| own.is_unproven = false);
         }
     }
 
     /// Link-local addresses need a zone that others cannot know, and are left out. One of loopback is enough.
     pub(crate) fn ranked(&self) -> Vec<SocketAddr> {
-        let mut all = self.0.clone();
+        let mut all = self.own.clone();
         all.retain(|own| match own.address.ip() {
             IpAddr::V4(ip) => !ip.is_link_local() && !ip.is_unspecified(),
             IpAddr::V6(ip) => !ip.is_unicast_link_local() && !ip.is_unspecified(),
@@ -78,6 +91,16 @@ impl OwnAddresses {
         });
         all.into_iter().map(|own| own.address).collect()
     }
+}
+
+/// The addresses of this machine that a reported one stands for. Only a listener on all interfaces reports a far end,
+/// so every local address of that family reaches it.
+fn local_addresses(reported: SocketAddr, interfaces: &[if_addrs::Interface]) -> Vec<SocketAddr> {
+    if interfaces.iter().any(|it| it.ip() == reported.ip()) || UdpSocket::bind((reported.ip(), 0)).is_ok() {
+        return vec![reported];
+    }
+    let of_family = interfaces.iter().filter(|it| !it.is_loopback() && it.ip().is_ipv4() == reported.is_ipv4());
+    of_family.map(|it| SocketAddr::new(it.ip(), reported.port())).collect()
 }
 
 /// Asks the routing table from which address a packet would leave. Nothing is sent.
@@ -97,7 +120,8 @@ mod tests {
             is_unproven: *address != proven,
             ..OwnAddress::new(address.parse().unwrap(), interface, *is_default)
         };
-        OwnAddresses(all.iter().map(own).collect()).ranked().iter().map(ToString::to_string).collect()
+        let addresses = OwnAddresses { own: all.iter().map(own).collect(), ..OwnAddresses::default() };
+        addresses.ranked().iter().map(ToString::to_string).collect()
     }
 
     #[test]
