@@ -8,20 +8,21 @@ import os
 import socket
 import ssl
 import sys
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
 from ._error import Error
 from ._folder import Folder
-from ._http import CONNECT_SECONDS_MAX, Gateway
+from ._http import CONNECT_SECONDS_MAX, Gateway, PeerLost
 from ._login import CERTIFICATE_BYTES_MAX, Login, checked_key, stored_login, trusting_issuers, trusting_mesh
 from ._mesh import Mesh
 from ._packages import Packages
 
 
 def connect(
-    address: str | None = None,
+    address: str | Sequence[str] | None = None,
     *,
     key: str | None = None,
     pin: str | None = None,
@@ -32,6 +33,9 @@ def connect(
     packages: Packages | None = None,
 ) -> Mesh | Folder:
     """The mesh of the peer at ``https://HOST:PORT``, or at ``HOST:PORT`` on this machine.
+
+    Several peers of one mesh are given as a list, or with commas between them.
+    If the first is down or hangs, another is asked.
 
     By default it is the peer that the variable ``SHOAL_PEER`` names, the one
     whose data is in ``SHOAL_DIR``, the mesh of ``shoal login``, or the peer in
@@ -72,12 +76,13 @@ def connect(
         return folder
     first = Gateway(login.peers[0])
     if pin:
-        login = replace(login, trust=_pinned(first.address, pin))
+        login = _pinned_at_any(login, pin)
+        first = Gateway(login.peers[0])
     elif first.is_tls and (issuers := ca_file or (not login.trust and os.environ.get("SHOAL_CA_FILE"))):
         login = replace(login, trust=_issuers(issuers))
     key = key or os.environ.get("SHOAL_KEY", "").strip() or login.key
     mesh = Mesh(first.address, python, memory, threads, login=replace(login, key=checked_key(key) if key else None))
-    # One that is named is meant, and must be there.
+    # One of those that are named must be there.
     mesh.status()
     mesh._use_packages(packages)
     return mesh
@@ -94,14 +99,31 @@ def _is_run_by_peer() -> bool:
     return "SHOAL_JOB" in os.environ or ("SHOAL_CACHE" in os.environ and home == os.environ.get("TMPDIR", ""))
 
 
-def _find(address: str | None) -> Login | None:
-    named = address or os.environ.get("SHOAL_PEER", "").strip()
+def _named_peers(address: str | Sequence[str] | None) -> tuple[str, ...]:
+    """The addresses that the argument names, or else ``SHOAL_PEER``."""
+    if address is None or isinstance(address, str):
+        text = address or os.environ.get("SHOAL_PEER", "").strip()
+        if not text:
+            return ()
+        address = text.split(",")
+    if not all(isinstance(its, str) for its in address):
+        raise Error("the address of a peer is a string", 'for example: shoal.connect("127.0.0.1:7480")')
+    gateways = [Gateway(its.strip()) for its in address if its.strip()]
+    if not gateways:
+        raise Error("the list of peers is empty", "name at least one as HOST:PORT or https://HOST:PORT")
+    if len({its.is_tls for its in gateways}) > 1:
+        raise Error("only some of the peers have https://", "give it to all of them, or to none")
+    return tuple(its.address for its in gateways)
+
+
+def _find(address: str | Sequence[str] | None) -> Login | None:
+    named = _named_peers(address)
     if named:
         # The key of a login goes only to the peers that are stored with it, or prove to be of their mesh.
-        named, stored = Gateway(named).address, stored_login()
-        if stored and named in stored.peers:
-            return replace(stored, peers=(named,), standbys=stored.peers)
-        return _local_login(named)
+        stored = stored_login()
+        if stored and named[0] in stored.peers:
+            return replace(stored, peers=named, standbys=stored.peers)
+        return replace(_local_login(named[0]), peers=named)
     running, home = _running(), _home()
     # A peer that is down is still meant: the login may be to another mesh.
     has_peer = running or (home and (home / "identity").exists())
@@ -118,6 +140,17 @@ def _local_login(address: str) -> Login:
             return Login((address,), standbys=tuple(listed["gateways"]), mesh=listed["mesh"])
     of_dev = tuple(os.environ.get("SHOAL_DEV_PEERS", "").split(","))
     return Login((address,), standbys=of_dev if address in of_dev else ())
+
+
+def _pinned_at_any(login: Login, pin: str) -> Login:
+    """Takes the mesh's authority from the first peer that answers, and moves that peer to the front."""
+    losses = []
+    for at, address in enumerate(login.peers):
+        try:
+            return replace(login, trust=_pinned(address, pin), peers=login.peers[at:] + login.peers[:at])
+        except PeerLost as lost:
+            losses.append(lost)
+    raise losses[0]
 
 
 def _pinned(address: str, pin: str) -> ssl.SSLContext:

@@ -37,9 +37,13 @@ class Liveness:
     """The signs of life of one peer, shared by all requests to it.
 
     ``probe`` asks the peer for its status. ``is_dead`` asks another member, and gives ``None`` if none answers.
+    A peer that ``is_one_of_several`` and has never answered is given up as soon as another answers.
     """
 
-    def __init__(self, probe: Callable[[], None], is_dead: Callable[[], bool | None]) -> None:
+    def __init__(
+        self, probe: Callable[[], None], is_dead: Callable[[], bool | None], *, is_one_of_several: bool = False
+    ) -> None:
+        self._is_one_of_several = is_one_of_several
         #: How often it was heard.
         self.signs = 0
         #: Whether it was given up since it was last heard.
@@ -60,8 +64,11 @@ class Liveness:
 
     def bear_silence(self, seconds: float) -> None:
         """Raises ``TimeoutError`` if so long a silence is too long."""
+        is_replaceable = self._is_one_of_several and self.signs == 0
         if self._is_dead is None:
             seconds_max = ALONE_SECONDS
+        elif is_replaceable:
+            seconds_max = QUIET_SECONDS
         elif self.is_silent:
             seconds_max = 2 * QUIET_SECONDS
         else:
@@ -69,9 +76,9 @@ class Liveness:
         if seconds >= seconds_max:
             self.is_silent = True
             raise TimeoutError("it takes connections but does not answer")
-        if seconds >= QUIET_SECONDS:
+        if seconds >= QUIET_SECONDS or is_replaceable:
             self.probe.start()
-        if seconds >= DOUBT_SECONDS:
+        if seconds >= (QUIET_SECONDS if is_replaceable else DOUBT_SECONDS):
             self._inquiry.start()
 
 

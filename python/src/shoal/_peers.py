@@ -47,7 +47,7 @@ class Peers:
         self._ids: dict[str, str | None] = {}
         self._refresh_at = 0.0
         self._has_no_authority = False
-        self.current, self._liveness = self._watch(address)
+        self.current, self._liveness = self._watch(address, is_one_of_several=len(login.peers) > 1)
 
     @property
     def mesh_id(self) -> str | None:
@@ -82,7 +82,7 @@ class Peers:
             self._learn(self.current, status)
             return self.current
 
-    def _watch(self, address: str) -> tuple[Gateway, Liveness]:
+    def _watch(self, address: str, *, is_one_of_several: bool = False) -> tuple[Gateway, Liveness]:
         """A gateway whose requests end if its peer hangs."""
         unwatched = Gateway(address, login=self._login)
 
@@ -96,7 +96,7 @@ class Peers:
             liveness.hear()
             self._learn(unwatched, status)
 
-        liveness = Liveness(probe, lambda: self._is_dead(unwatched.address))
+        liveness = Liveness(probe, lambda: self._is_dead(unwatched.address), is_one_of_several=is_one_of_several)
         return Gateway(address, login=self._login, liveness=liveness), liveness
 
     def _learn(self, peer: Gateway, status: StatusView) -> None:

@@ -63,13 +63,15 @@ impl Client {
             let now = signs_of_life();
             rounds = if now == before { rounds + 1 } else { 0 };
             before = now;
-            if self.known.contact(address, |contact| give_up_if_due(contact, rounds)) {
+            // A client with several peers has no reason to wait for one that has never answered.
+            let is_replaceable = self.has_several() && now == (0, None);
+            if self.known.contact(address, |contact| give_up_if_due(contact, rounds, is_replaceable)) {
                 return Err(address.silent());
             }
-            if rounds >= QUIET_ROUNDS {
+            if rounds >= QUIET_ROUNDS || is_replaceable {
                 self.probe(address);
             }
-            if rounds >= DOUBT_ROUNDS {
+            if rounds >= if is_replaceable { QUIET_ROUNDS } else { DOUBT_ROUNDS } {
                 self.inquire(address);
             }
         }
@@ -117,8 +119,9 @@ fn is_silence(error: &reqwest::Error) -> bool {
     error.is_timeout() || kinds.any(|kind| matches!(kind, ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable))
 }
 
-fn give_up_if_due(contact: &mut Contact, silent_rounds: u32) -> bool {
+fn give_up_if_due(contact: &mut Contact, silent_rounds: u32, is_replaceable: bool) -> bool {
     let rounds_max = match contact.opinion {
+        Some(_) if is_replaceable => QUIET_ROUNDS,
         Some(_) if contact.is_silent => 2 * QUIET_ROUNDS,
         Some(Opinion::Dead) => DOUBT_ROUNDS,
         Some(Opinion::MayLive) => UNREACHED_ROUNDS,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use reqwest::{Certificate, ClientBuilder, Method};
 use serde::{Deserialize, Serialize};
-use shoal_types::{KeyToken, SecretText};
+use shoal_types::{Error, KeyToken, SecretText};
 
 use super::address::Address;
 use super::route::Route;
@@ -49,6 +49,23 @@ impl Login {
     /// For one peer, without a key.
     pub fn at(address: &str) -> Self {
         Self { peers: vec![address.to_owned()], ..Self::default() }
+    }
+
+    /// For one or more peers of a mesh, with commas between them as in `SHOAL_PEER`, without a key.
+    ///
+    /// # Errors
+    /// If only some of them have `https://`.
+    pub fn at_any(addresses: &str) -> Result<Self> {
+        let peers: Vec<String> =
+            addresses.split(',').map(str::trim).filter(|it| !it.is_empty()).map(Into::into).collect();
+        let with_tls = peers.iter().filter(|peer| peer.starts_with("https://")).count();
+        if with_tls != 0 && with_tls != peers.len() {
+            return Err(
+                Error::invalid("only some of the peers have https://", "give it to all of them, or to none").into()
+            );
+        }
+        // An empty list is refused later, as an empty address is.
+        Ok(if peers.is_empty() { Self::at("") } else { Self { peers, ..Self::default() } })
     }
 
     pub(super) fn http_client(&self, first: &Address) -> Result<reqwest::Client> {

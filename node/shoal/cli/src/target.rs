@@ -16,7 +16,7 @@ use crate::interrupt::say;
 use crate::login_file::LoginFile;
 use crate::neighbours::Neighbours;
 
-/// The environment variable that names the peer's gateway.
+/// The environment variable that names the peer's gateway, or several with commas between them.
 const PEER_VAR: &str = "SHOAL_PEER";
 
 /// The environment variable in which `shoal dev` lists its gateways.
@@ -32,8 +32,8 @@ const CA_FILE_VAR: &str = "SHOAL_CA_FILE";
 /// values from there in every usage message.
 #[derive(Debug, Clone, Default, Args)]
 pub struct Target {
-    /// The peer to ask, on another machine as https://HOST:PORT; by default the mesh of 'shoal login', or the peer
-    /// that runs here. [env: SHOAL_PEER]
+    /// The peer to ask, on another machine as https://HOST:PORT, or several of one mesh with commas between them;
+    /// by default the mesh of 'shoal login', or the peer that runs here. [env: SHOAL_PEER]
     #[arg(long, value_name = "HOST:PORT", help_heading = "Peer")]
     pub peer: Option<String>,
 
@@ -112,7 +112,7 @@ impl Target {
     }
 }
 
-/// Pins a client, unless it is that of a login.
+/// Pins a client, unless it has several peers, as that of a login has.
 pub(crate) fn stay_at_peer(client: Client) -> Client {
     if client.addresses().len() > 1 { client } else { client.pinned() }
 }
@@ -123,14 +123,16 @@ fn local_client(home: &Home, gateway: &str) -> Result<Client, Failure> {
 }
 
 /// The key of a login goes only to the peers that are stored with it, and to those that prove to be of their mesh.
-fn named_client(peer: String) -> Result<Client, Failure> {
+fn named_client(named: String) -> Result<Client, Failure> {
+    let peers = Login::at_any(&named).map_err(|error| Failure::usage(&error, error.hint()))?.peers;
+    let peer = peers.first().unwrap_or(&named);
     let stored = LoginFile::locate().and_then(|file| file.read().ok()?);
-    let login = match stored.filter(|login| Client::check_address(&peer).is_ok_and(|it| login.peers.contains(&it))) {
+    let login = match stored.filter(|login| Client::check_address(peer).is_ok_and(|it| login.peers.contains(&it))) {
         Some(login) => login,
         None if peer.starts_with("https://") => Login { trust: named_trust(None)?, ..Login::default() },
         None => Login::default(),
     };
-    let client = open(Login { peers: vec![peer], ..login.clone() })?;
+    let client = open(Login { peers, ..login.clone() })?;
     let of_dev = variable(DEV_PEERS_VAR).unwrap_or_default().split(',').map(str::to_owned).collect();
     let lists = [
         Neighbours { mesh: None, gateways: login.peers },

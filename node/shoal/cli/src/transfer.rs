@@ -1,6 +1,7 @@
 //! Shared parts of uploads and downloads: sources, retries, concurrency and progress bars.
 
 mod concurrency;
+mod replay;
 mod source;
 
 use std::io::IsTerminal;
@@ -17,6 +18,7 @@ use tokio::io::AsyncReadExt;
 
 use crate::failure::Failure;
 pub(crate) use concurrency::TransferLimit;
+pub(crate) use replay::Replay;
 pub use source::{Source, Upload};
 
 /// The largest value of `--jobs`.
@@ -62,13 +64,24 @@ const PAUSE: Duration = Duration::from_millis(500);
 
 /// Resends a write until its outcome is known. The write must carry a request id, by which the peer
 /// recognises it.
-pub async fn retry_until_known<T>(mut send: impl AsyncFnMut() -> Result<T, ClientError>) -> Result<T, ClientError> {
+pub async fn retry_until_known<T>(send: impl AsyncFnMut() -> Result<T, ClientError>) -> Result<T, ClientError> {
+    retry_while(|| true, send).await
+}
+
+/// Like [`retry_until_known`], as long as `rewind` can take the write's content back to its start.
+pub(crate) async fn retry_while<T>(
+    rewind: impl Fn() -> bool,
+    mut send: impl AsyncFnMut() -> Result<T, ClientError>,
+) -> Result<T, ClientError> {
     let may_be_told = |error: &ClientError| error.is_in_doubt() && error.may_be_asked_again();
     let mut doubt = match send().await {
         Err(error) if may_be_told(&error) => error,
         known => return known,
     };
     for tries in 1..TRIES {
+        if !rewind() {
+            break;
+        }
         tokio::time::sleep(PAUSE * tries).await;
         match send().await {
             Err(error) if may_be_told(&error) => doubt = error,

@@ -16,7 +16,7 @@ use crate::guarded::{has_content_of, mesh_guard};
 use crate::interrupt::{interruptible, say};
 use crate::random;
 use crate::target::Target;
-use crate::transfer::{self, Source, TransferLimit, Upload};
+use crate::transfer::{self, Replay, Source, TransferLimit, Upload};
 
 /// Store files in the mesh. An object appears whole, once enough peers have it on disk.
 #[derive(Debug, Args)]
@@ -192,14 +192,18 @@ impl Uploader {
         };
         let conditional = self.condition.clone().asked_as(id);
         let reading = Upload::new(put.source.clone());
+        let pipe = match put.source.can_be_read_again() {
+            true => None,
+            false => Some(Replay::new(reading.open(self.progress.clone()).await.map_err(ClientError::from)?)),
+        };
         let send = async || {
-            let body = reading.open(self.progress.clone()).await?;
+            let body = match &pipe {
+                Some(pipe) => pipe.body(),
+                None => reading.open(self.progress.clone()).await?,
+            };
             self.client.put_read_as(&put.name, self.options, self.read.as_deref(), conditional.clone(), body).await
         };
-        let stored = match put.source.can_be_read_again() {
-            true => transfer::retry_until_known(send).await,
-            false => send().await,
-        };
+        let stored = transfer::retry_while(|| pipe.as_ref().is_none_or(Replay::rewind), send).await;
         let unknown = format!("whether '{}' was stored is unknown", put.name);
         let stored = stored.map_err(|error| match error.is_in_doubt() {
             true if !self.is_alone => Failure::mesh(format!("{error}; {unknown}"), ""),
