@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use shoal_chunker::SpoolDir;
 use shoal_net::Secret;
 use shoal_ports::Rng;
-use shoal_runtime::{Peer, ready_layout, remembered_name, remembered_secrets};
+use shoal_runtime::{Peer, ready_layout, remembered_layout, remembered_name, remembered_secrets};
 use shoal_tasks::{ActorClient, TaskCompute, TaskComputeConfig, Tasks};
 use shoal_types::{Error, Layout, PeerInfo, Result, RoleChange, SecretText};
 use tokio::runtime::Handle;
@@ -145,9 +145,9 @@ impl MeshBuilder {
                 (own, knows_mesh) = Invitation { invite, own_ports, patience: Patience::Bounded }.accept(own).await?;
             }
             let (opened_dir, given) = (dir.clone(), invite.clone());
-            let OpenedPeer { parts, system, compute, link } =
+            let OpenedPeer { parts, system, compute, link, founds_mesh } =
                 blocking(move || self.open(&opened_dir, own, listen, memory_bytes, given.as_ref())).await?;
-            let (spawner, secret) = (system.spawner(), host::secrets_of(&parts.network).current);
+            let secret = host::secrets_of(&parts.network).current;
             let (clock, mut random) = (system.clock(), [0; 16]);
             OsRng::new()?.fill(&mut random);
             let started = StartedPeer::start(parts, system).await?;
@@ -161,8 +161,11 @@ impl MeshBuilder {
                 started.stop().await;
                 return Err(error);
             }
-            spawner.spawn("secret file", Box::pin(keep_secrets(started.peer.clone(), dir)));
-            Ok(Mesh::new(started, compute, shared, temporary))
+            if founds_mesh && !is_temporary {
+                tracing::warn!(dir = %dir.display(), "founded a new mesh; to join one instead, give MeshBuilder::invite");
+            }
+            started.peer.spawn_supervised("secret file", dir, keep_secrets);
+            Ok(Mesh::new(started, compute, shared, temporary, founds_mesh))
         })
     }
 
@@ -230,6 +233,7 @@ impl MeshBuilder {
         let name = self.name.or(remembered_name(&*store)?).unwrap_or_else(host::host_name);
         let info = PeerInfo { name, slots, replicas: self.replicas, ..host::this_machine(peer) };
         let mdns = !listen.iter().all(|address| address.ip().is_loopback());
+        let founds_mesh = invite.is_none() && !self.is_guest && remembered_layout(&*store)?.is_none();
         let parts = PeerParts {
             network: Network::Mesh { identity, secrets, listen, advertise: self.advertise, mdns },
             store,
@@ -242,7 +246,7 @@ impl MeshBuilder {
             join: invite.map(|invite| invite.addresses.clone()).unwrap_or_default(),
             form: invite.is_none(),
         };
-        Ok(OpenedPeer { parts, system, compute, link })
+        Ok(OpenedPeer { parts, system, compute, link, founds_mesh })
     }
 }
 
@@ -251,6 +255,7 @@ struct OpenedPeer {
     system: SystemPorts,
     compute: TaskCompute,
     link: MeshLink,
+    founds_mesh: bool,
 }
 
 /// Opens the identity and the store in a directory. It blocks.

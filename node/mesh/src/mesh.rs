@@ -30,6 +30,7 @@ pub struct Mesh {
     pub(crate) parts: Arc<MeshParts>,
     /// With its directory, if that is temporary. `None` once it is stopping.
     running: Option<(StartedPeer, Option<TempDir>)>,
+    is_new: bool,
 }
 
 /// A live peer of the mesh.
@@ -55,8 +56,9 @@ impl Mesh {
         compute: TaskCompute,
         parts: Arc<MeshParts>,
         temporary: Option<TempDir>,
+        is_new: bool,
     ) -> Self {
-        Self { peer: started.peer.clone(), compute, parts, running: Some((started, temporary)) }
+        Self { peer: started.peer.clone(), compute, parts, running: Some((started, temporary)), is_new }
     }
 
     /// Runs a task over its input, and returns all results. Dropping the future cancels the job.
@@ -97,6 +99,11 @@ impl Mesh {
     /// Cancels a job, wherever it runs. Nothing happens if it is over. See [`is_cancelled`](crate::is_cancelled).
     pub async fn cancel(&self, job: JobId) -> Result<()> {
         self.peer.cancel(job).await
+    }
+
+    /// Whether this start has founded a new mesh, because it had no invite and its directory remembered none.
+    pub fn is_new(&self) -> bool {
+        self.is_new
     }
 
     /// The id of this peer.

@@ -6,12 +6,14 @@ use crate::{SQUARE, mesh_of, peer, tasks};
 async fn a_peer_comes_back_with_its_identity_and_its_data() {
     let dir = tempfile::tempdir().unwrap();
     let mesh = peer(tasks()).dir(dir.path()).start().await.unwrap();
+    assert!(mesh.is_new());
     let second = peer(tasks()).dir(dir.path()).start().await.unwrap_err();
     assert!(second.to_string().contains("is in use"), "{second}");
     mesh.put_bytes("b/kept", vec![7; 100_000]).await.unwrap();
     let (id, job) = (mesh.id(), mesh.submit(SQUARE, [5]).detached().await.unwrap().id());
     mesh.stop().await;
     let mesh = peer(tasks()).dir(dir.path()).start().await.unwrap();
+    assert!(!mesh.is_new());
     assert_eq!((mesh.id(), mesh.get("b/kept").await), (id, Ok(vec![7; 100_000])));
     assert_eq!(mesh.follow(SQUARE, job).await, Ok(vec![25]));
 }
@@ -19,6 +21,7 @@ async fn a_peer_comes_back_with_its_identity_and_its_data() {
 #[tokio::test]
 async fn a_member_that_leaves_hands_its_data_over() {
     let [stays, leaves] = mesh_of([(); 2].map(|()| peer(tasks()).replicas(1))).await;
+    assert!(!leaves.is_new());
     for n in 0..8 {
         leaves.put_bytes(&format!("b/{n}"), vec![n; 10_000]).await.unwrap();
     }

@@ -61,6 +61,9 @@ pub struct PeerFile {
     /// The URLs at which it serves clients beside its gateway, by protocol.
     #[serde(default)]
     pub faces: Faces,
+    /// Whether its directory remembered no mesh at this start.
+    #[serde(default)]
+    pub started_without_mesh: bool,
 }
 
 impl Home {
@@ -356,6 +359,7 @@ mod tests {
         assert!(home.running_peer().is_none());
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let peer = PeerFile {
+            started_without_mesh: false,
             pid: std::process::id(),
             id: "x".into(),
             name: "n".into(),

@@ -3,6 +3,7 @@ mod args;
 mod certificates;
 mod detach;
 mod faces;
+mod founding;
 mod given_invite;
 mod greeting;
 mod kept_options;
@@ -28,7 +29,7 @@ use shoal_host::{
 };
 use shoal_mesh::host::{PeerStore, listening_addresses, wait_until_joined};
 use shoal_remote::{Allowed, RemoteConfig};
-use shoal_runtime::{Peer, StopReason, ready_layout, remembered_name, remembered_secrets};
+use shoal_runtime::{Peer, StopReason, ready_layout, remembered_layout, remembered_name, remembered_secrets};
 use shoal_types::{Layout, PeerInfo, RoleChange, SecretText};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -112,6 +113,7 @@ impl UpArgs {
             };
         }
         let PeerStore { identity, peer, store, .. } = if self.guest { own.into_guest()? } else { own };
+        let started_without_mesh = remembered_layout(&*store)?.is_none();
         let gateway = self.gateway.unwrap_or_else(|| ports::first_free(Ipv4Addr::LOCALHOST.into(), GATEWAY_PORT));
         let gateway = Gateway::bind(gateway).await?;
         let faces = self.faces.bind().await?;
@@ -194,16 +196,20 @@ impl UpArgs {
             gateway: serving.address().to_string(),
             listen: running.addresses.clone(),
             faces: faces.publish(&running.peer, &running.addresses),
+            started_without_mesh,
         };
         home.write_peer_file(&announced)?;
         // Logs are stored and shared, so the invite is shown only on a terminal.
         let invite = if std::io::stderr().is_terminal() { home.invite(&announced)? } else { None };
         say(greeting(&announced, &home, self.parent.is_some() || self.detached, invite).trim_end());
 
-        tokio::spawn(keep_secrets(running.peer.clone(), home.clone()));
-        tokio::spawn(shoal_cli::neighbours::keep_neighbours(running.peer.clone(), home.clone()));
+        if started_without_mesh && self.parent.is_none() {
+            tokio::spawn(founding::announce(running.peer.clone(), home.clone()));
+        }
+        running.peer.spawn_supervised("secret file", home.clone(), keep_secrets);
+        running.peer.spawn_supervised("neighbours", home.clone(), shoal_cli::neighbours::keep_neighbours);
         if let Some(watch) = spot_watch {
-            tokio::spawn(watch.leave_on_notice(running.peer.clone()));
+            running.peer.spawn_essential("spot notice", watch.leave_on_notice(running.peer.clone()));
         }
         let stopped = running.peer.clone();
         let reason = tokio::select! {

@@ -17,7 +17,7 @@ use shoal_gateway::view::StatusView;
 
 use super::given_invite::{INVITE_VAR, read_invite, without_invite};
 use super::greeting::describe_peer;
-use super::{KeptOptions, UpArgs};
+use super::{KeptOptions, UpArgs, founding};
 
 /// The interval between checks of the peer.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -67,11 +67,15 @@ pub(super) async fn run(args: &UpArgs, options: &KeptOptions) -> Result<(), Fail
     let joined = interruptible(await_membership(&client), goes_on).await?;
 
     eprint!("{}  log      {}\nstop it with: shoal down{dir}\n", describe_peer(&peer, &home), log.display());
-    if let Err(why) = joined {
-        return Err(Failure::mesh(
+    let status = joined.map_err(|why| {
+        Failure::mesh(
             format!("the peer runs, and is in no mesh yet: {why}"),
             format!("it goes on looking; see: shoal status{dir}; stop it with: shoal down{dir}"),
-        ));
+        )
+    })?;
+    let is_alone = status.layout.is_some_and(|layout| layout.members.iter().all(|member| member.id == peer.id));
+    if peer.started_without_mesh && is_alone {
+        say(founding::notice(&home));
     }
     match home.invite(&peer)? {
         Some(invite) => {
@@ -137,12 +141,12 @@ fn start_failure(log: &mut File, begins: u64, path: &Path, status: ExitStatus) -
 }
 
 /// Waits until the peer is a member of a mesh. After [`MESH_TIME_MAX`], returns the reason why it is not.
-async fn await_membership(client: &Client) -> Result<Result<(), String>, Failure> {
+async fn await_membership(client: &Client) -> Result<Result<StatusView, String>, Failure> {
     let deadline = tokio::time::Instant::now() + MESH_TIME_MAX;
     loop {
         let status = client.status().await?;
         if is_member(&status) {
-            return Ok(Ok(()));
+            return Ok(Ok(status));
         }
         if tokio::time::Instant::now() >= deadline {
             return Ok(Err(match &status.notices[..] {

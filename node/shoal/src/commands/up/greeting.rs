@@ -54,6 +54,7 @@ mod tests {
             gateway: "127.0.0.1:7480".into(),
             listen: vec!["192.168.1.5:7400".into()],
             faces: Default::default(),
+            started_without_mesh: false,
         };
         let invite = home.invite(&peer).unwrap().unwrap();
         let text = greeting(&peer, &home, false, None);
