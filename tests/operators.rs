@@ -102,3 +102,82 @@ fn a_start_with_an_invite_ends_in_that_mesh_or_changes_nothing() {
     assert_eq!(stored(), before);
     assert_eq!(other.peers[0].status().unwrap()["layout"]["members"].as_array().unwrap().len(), 1);
 }
+
+/// Starts the directories `PREFIX-1` to `PREFIX-3`, and stores an object for long enough that their marks are exchanged.
+fn run_history(mesh: &mut Mesh, prefix: &str) {
+    mesh.peers.clear();
+    for n in 1..=3 {
+        let first = mesh.peers.first().map(|first| first.address.clone());
+        let join: Vec<&str> = first.iter().flat_map(|first| ["--join", first]).collect();
+        mesh.peers.push(Peer::start(mesh.dir.path(), &format!("{prefix}-{n}"), SECRET, &join));
+    }
+    mesh.settle();
+    for _ in 0..4 {
+        mesh.peers[0].ok(&["put", &mesh.file("content", prefix.as_bytes()), &format!("b/{prefix}")]);
+        std::thread::sleep(std::time::Duration::from_millis(700));
+    }
+}
+
+/// Starts a directory beside the running peers until it is refused with these words.
+fn await_refusal(mesh: &Mesh, peer: &Detached<'_>, words: &str) {
+    wait("a refusal", || {
+        peer.up(&["--join", &mesh.peers[1].address], "");
+        std::fs::read_to_string(peer.0.join("log")).ok().filter(|log| log.contains(words))
+    });
+    peer.shoal(&["down"], "");
+}
+
+#[test]
+fn the_originals_go_on_after_they_have_met_a_cold_copy() {
+    let mut mesh = Mesh::of(3);
+    mesh.peers.clear();
+    let root = mesh.dir.path().to_owned();
+    (1..=3).for_each(|n| copy(&root.join(format!("peer-{n}")), &root.join(format!("spare-{n}"))));
+    let dir = root.join("peer-1");
+    let original = Detached(&dir);
+    let keep = |more: &[&str]| original.shoal(&[&["recover", "--keep-history"], more].concat(), "");
+
+    // Only the copy has run, so the original looks like a rollback.
+    run_history(&mut mesh, "spare");
+    mesh.peers[0].kill();
+    await_refusal(&mesh, &original, "shoal recover --keep-history");
+    mesh.peers.clear();
+    assert!(said(&["recover"], keep(&["--dry-run"])).contains("the history of spare-"));
+    assert!(complained(2, &["recover"], keep(&[])).contains("lost:"));
+    assert!(!original.up(&[], "").status.success());
+    for is_first in [true, false] {
+        let report: serde_json::Value = serde_json::from_str(&said(&["recover"], keep(&["--yes", "--json"]))).unwrap();
+        assert_eq!(report["changed"], is_first);
+    }
+    run_history(&mut mesh, "peer");
+
+    // Now both have run, and a meeting leaves no verdict.
+    run_history(&mut mesh, "spare");
+    mesh.peers[0].kill();
+    await_refusal(&mesh, &original, "two copies of this mesh have run separately");
+    run_history(&mut mesh, "peer");
+    let names = mesh.peers[0].ok(&["ls", "b/"]);
+    assert!(names.contains("peer") && !names.contains("spare"), "{names}");
+}
+
+#[test]
+fn a_damaged_member_returns_by_its_hints_and_only_a_founder_says_that_its_mesh_is_new() {
+    let mut mesh = Mesh::of(3);
+    mesh.peers[0].ok(&["put", &mesh.file("content", b"kept"), "b/kept"]);
+    let has_founded = |log: &str| std::fs::read_to_string(mesh.path(log)).unwrap().contains("founded a new mesh");
+    assert!(has_founded("peer-1.log") && !has_founded("peer-2.log"));
+    mesh.peers[2].terminate();
+    let member = Detached(&mesh.peers[2].dir);
+    let start = |more: &[&str], input: &str| {
+        member.shoal(&["down"], "");
+        String::from_utf8(member.up(&[&["--name", "peer-3"], more].concat(), input).stderr).unwrap()
+    };
+    std::fs::write(member.0.join("registers.redb"), "").unwrap();
+    assert!(start(&[], "").contains("shoal up --invite"));
+    std::fs::rename(member.0, mesh.path("damaged")).unwrap();
+    assert!(start(&[], "").contains("founded a new mesh"));
+    assert!(!start(&[], "").contains("new mesh"));
+    let invite = mesh.peers[0].ok(&["invite", "--dir", &mesh.path("peer-1")]);
+    assert!(!start(&["--invite", "-"], &invite).contains("new mesh"));
+    assert_eq!(said(&["cat"], member.shoal(&["cat", "b/kept"], "")), "kept");
+}

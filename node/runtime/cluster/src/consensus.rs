@@ -9,7 +9,7 @@ pub mod proposer;
 pub mod register_scan;
 pub(crate) mod rejoin;
 pub(crate) mod restore;
-pub(crate) mod witness_note;
+pub mod witness_note;
 mod witnesses;
 
 use std::ops::Deref;

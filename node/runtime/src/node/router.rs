@@ -41,7 +41,7 @@ impl Actor for Router {
     ) -> Result<RouterState, ActorProcessingErr> {
         if let Some((mut inbound, mut links)) = state.inbound.take().zip(state.services.relays.take_link_events()) {
             let services = state.services.clone();
-            state.services.spawn("router", async move {
+            state.services.node.spawn_essential("router", async move {
                 loop {
                     match select(links.next(), pin!(inbound.recv())).await {
                         Either::Left((Some(event), _)) => services.route(event),
@@ -93,11 +93,15 @@ impl Services {
                 }
             }
             Inbound::Up { peer, info } => {
+                self.consensus.note_link(peer, &info);
                 self.layouts.send_record(peer);
                 self.membership.push_to_new_peer(peer);
                 members.cast(MembersMsg::Up { peer, info });
             }
-            Inbound::Down { peer } => members.cast(MembersMsg::Down { peer }),
+            Inbound::Down { peer } => {
+                self.consensus.forget_link(peer);
+                members.cast(MembersMsg::Down { peer });
+            }
             Inbound::Refused { address, why } => members.cast(MembersMsg::Refused { address, why }),
             Inbound::Found { address } => members.cast(MembersMsg::Found { address }),
             Inbound::Gossip { from, frame } => match wire::decode::<Gossip>(&frame) {

@@ -1,20 +1,21 @@
 //! Keeps a peer that has forgotten its promises from voting: see `docs/design/witnesses.md`.
 
+mod comparison;
+mod links;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use futures::future::{FutureExt, join_all, select, select_ok};
-use shoal_messages::{Call, PromiseHistory, PromiseMark, Reply};
-use shoal_types::{Layout, PeerId, Result};
+use shoal_types::{Error, Layout, PeerId, Result};
 use tokio::sync::{Mutex as AsyncMutex, Notify};
 
 use super::Consensus;
-use super::witness_note::{WitnessNote, refusal};
-use crate::common::fault_injection::InjectedMemberBug;
-use crate::common::shutdown::StopReason;
+use super::witness_note::WitnessNote;
+use crate::common::background::record_round;
 use crate::common::{ServiceFuture, lock};
 
 /// The witnesses of a member: so many that follow it in the order of ids.
@@ -35,14 +36,14 @@ const JOIN_TIME_MAX: Duration = Duration::from_secs(1);
 /// Marks leave the last room of a disk to layouts.
 const FREE_BYTES_MIN: u64 = 16 << 10;
 
-/// The most peers whose marks are kept.
-const SEEN_MAX: usize = 256;
-
 /// This peer as a witness of others, and before its own witnesses.
 #[derive(Default)]
 pub(super) struct Witnesses {
     /// Its history is never ahead of the disk.
     note: Mutex<WitnessNote>,
+    links: Mutex<BTreeMap<PeerId, Arc<links::Link>>>,
+    /// Why this run may not vote any more.
+    refusal: OnceLock<Error>,
     /// Whether witnesses have found no fault with this run.
     is_confirmed: AtomicBool,
     /// Held while they are asked. It has the version of the member table at which none answered.
@@ -55,6 +56,11 @@ pub(super) struct Witnesses {
 }
 
 impl Witnesses {
+    /// Ends this run's votes. Returns whether this is the first reason for that.
+    fn stop_voting(&self, why: &Error) -> bool {
+        self.refusal.set(why.clone()).is_ok()
+    }
+
     /// Notes that a promise is on disk, which the next mark covers.
     pub(super) fn note_promise(&self) {
         self.has_promised.store(true, Relaxed);
@@ -69,22 +75,24 @@ impl Consensus {
     /// Those of the store, and a refusal if this directory was found to have forgotten.
     pub async fn load_witnesses(&self) -> Result<()> {
         let (store, me) = (self.ports.store.clone(), self.me);
-        *lock(&self.witnesses.note) = self.blocking(move || WitnessNote::read(&*store, me)).await?;
+        *lock(&self.witnesses.note) = self.blocking(move || WitnessNote::load(&*store, me)).await?;
         Ok(())
     }
 
-    /// Whether this peer stops because it has forgotten. Another process may run under its identity.
+    /// Whether this peer stops because it has forgotten or diverged. Another process may run under its identity.
     pub fn has_forgotten(&self) -> bool {
-        lock(&self.witnesses.note).refused == Some(self.me)
+        self.witnesses.refusal.get().is_some()
     }
 
     /// Returns once this peer may answer `from` out of its registers. Only the first calls of a run wait.
     ///
     /// # Errors
-    /// [`Error::NotReady`](shoal_types::Error::NotReady) if it has forgotten, or cannot ask.
+    /// [`Error::NotReady`](shoal_types::Error::NotReady) if either has forgotten, or it cannot ask.
     pub async fn await_confirmation(&self, from: PeerId) -> Result<()> {
         let is_lone = || from == self.me && self.own_witnesses().is_empty();
-        if self.witnesses.is_confirmed.load(Relaxed) || is_lone() { Ok(()) } else { self.confirm(from).await }
+        self.await_common_history(from).await?;
+        let may_vote = !self.has_forgotten() && (self.witnesses.is_confirmed.load(Relaxed) || is_lone());
+        if may_vote { Ok(()) } else { self.confirm(from).await }
     }
 
     /// Waits until the witnesses within reach have answered a peer that starts.
@@ -101,43 +109,18 @@ impl Consensus {
             select(pin!(self.members.after(seen)), self.ports.clock.sleep(JOIN_TIME_MAX)).await;
             let _ = self.await_confirmation(self.me).await;
         }
-        if self.has_forgotten() { Err(refusal(self.me)) } else { Ok(()) }
-    }
-
-    /// Answers [`Call::Witness`]. The caller judges, since its report may have been overtaken by a later one.
-    pub fn witness(&self, from: PeerId, history: &PromiseHistory, mut alive: Vec<PeerId>) -> Reply {
-        alive.truncate(WITNESSES);
-        self.members.look(|table| alive.retain(|peer| table.entries.get(peer).is_some_and(|entry| !entry.is_gone())));
-        // A former member may remember what a restore of all others has undone.
-        let Some(layout) = self.layout().filter(|layout| layout.involves(self.me)) else {
-            return Reply::Witness { seen: None, alive };
-        };
-        let seen = &mut lock(&self.witnesses.note).seen;
-        let before = seen.get(&from).copied();
-        if let Some(last) = history.last()
-            && before.is_none_or(|before| before != last && history.contains(before))
-        {
-            if before.is_none() {
-                seen.retain(|peer, _| layout.involves(*peer));
-            }
-            if before.is_some() || seen.len() < SEEN_MAX {
-                seen.insert(from, last);
-                self.witnesses.has_seen.store(true, Relaxed);
-                self.witnesses.changed.notify_one();
-            }
-        }
-        Reply::Witness { seen: seen.get(&from).copied(), alive }
+        self.witnesses.refusal.get().cloned().map_or(Ok(()), Err)
     }
 
     /// Stores marks, and reports them to the witnesses. It sets no timer while nothing changes.
     pub async fn run_witnesses(self: Arc<Self>) {
-        let (run, mut reported) = (self.random(), BTreeMap::<PeerId, PromiseMark>::new());
+        let run = self.random();
         while !self.is_guest() && !self.has_forgotten() {
             let (members, layout) = (self.members.version(), self.layout.version());
             let witnesses = self.own_witnesses();
             let has_worked = !witnesses.is_empty()
                 && self.await_confirmation(self.me).await.is_ok()
-                && (self.store_marks(run).await | self.report_mark(&witnesses, &mut reported).await);
+                && (self.store_marks(run).await | self.report_mark(&witnesses).await);
             if has_worked {
                 self.ports.clock.sleep(MARK_PAUSE).await;
                 continue;
@@ -168,7 +151,7 @@ impl Consensus {
             true => Ok(None),
             false => note.write(&*store).map(|()| Some(note.history)),
         };
-        match self.blocking(write).await {
+        match record_round(self.blocking(write).await) {
             Ok(Some(history)) => lock(&state.note).history = history,
             Ok(None) => tracing::debug!("the disk has no room for the marks of promises"),
             Err(error) => tracing::debug!(%error, "could not store the marks of promises"),
@@ -176,14 +159,11 @@ impl Consensus {
         true
     }
 
-    /// Returns whether a live witness lacked the latest mark.
-    async fn report_mark(&self, witnesses: &[PeerId], reported: &mut BTreeMap<PeerId, PromiseMark>) -> bool {
+    /// Returns whether a live member lacked a mark.
+    async fn report_mark(&self, witnesses: &[PeerId]) -> bool {
         let Some(last) = lock(&self.witnesses.note).history.last() else { return false };
-        reported.retain(|peer, mark| *mark == last && witnesses.contains(peer) && self.is_live(*peer));
-        let behind = witnesses.iter().copied().filter(|peer| self.is_live(*peer) && !reported.contains_key(peer));
-        let answers = join_all(behind.map(|peer| async move { (peer, self.ask_witness(peer, &[]).await) })).await;
-        reported.extend(answers.iter().filter(|(_, answer)| answer.is_ok()).map(|(peer, _)| (*peer, last)));
-        !answers.is_empty()
+        let behind = self.witnesses.peers_without(last, witnesses).into_iter().filter(|peer| self.is_live(*peer));
+        !join_all(behind.map(|peer| self.ask_witness(peer, &[]))).await.is_empty()
     }
 
     fn confirm(&self, from: PeerId) -> ServiceFuture<'_, Result<()>> {
@@ -241,37 +221,6 @@ impl Consensus {
         // A witness that is frozen, or has just died, keeps nobody from voting.
         let _ = self.timeout("asking the witnesses", ASK_TIME_MAX, round).await;
         has_answer.load(Relaxed)
-    }
-
-    /// Reports the history, and stops this peer if a later mark was seen. Returns those of `witnesses` that live.
-    async fn ask_witness(&self, peer: PeerId, witnesses: &[PeerId]) -> Result<Vec<PeerId>> {
-        self.require_not_given_up(peer)?;
-        let history = lock(&self.witnesses.note).history.clone();
-        let call = Call::Witness { history, witnesses: witnesses.to_vec() }.encode()?;
-        let reply = Reply::decode(&self.ports.transport.call(peer, call, self.config.timing.call).await?)?;
-        // An earlier release is no witness.
-        let Reply::Witness { seen, alive } = reply else { return Ok(Vec::new()) };
-        let lacks = |mark| !lock(&self.witnesses.note).history.contains(mark);
-        if seen.is_some_and(lacks) && !self.has_member_bug(InjectedMemberBug::IgnoresWitnesses) {
-            self.stop_as_forgetful();
-        }
-        Ok(alive)
-    }
-
-    fn stop_as_forgetful(&self) {
-        self.witnesses.is_confirmed.store(false, Relaxed);
-        let note = &mut *lock(&self.witnesses.note);
-        if note.refused.replace(self.me) == Some(self.me) {
-            return;
-        }
-        let (note, node) = (note.clone(), self.node.clone());
-        self.ports.spawner.blocking(Box::new(move || {
-            // At its next start no witness may be there.
-            if let Err(error) = note.write(&*node.ports.store) {
-                tracing::warn!(%error, "could not store that this peer has forgotten its promises");
-            }
-            node.shutdown.notify(StopReason::Refused(refusal(node.me)));
-        }));
     }
 
     fn own_witnesses(&self) -> Vec<PeerId> {

@@ -1,3 +1,5 @@
+mod keep_history;
+
 use std::io::IsTerminal;
 
 use clap::Args;
@@ -26,12 +28,18 @@ const SHOWN_MAX: usize = 10;
 Examples:
   shoal recover --dry-run                     what would be lost
   shoal recover                               asks, then gives up all members that are gone
-  shoal recover --lost peer-2 peer-3 --yes    only if exactly these are gone"
+  shoal recover --lost peer-2 peer-3 --yes    only if exactly these are gone
+  shoal recover --keep-history --dir DIR      this directory was refused as a copy, and is the original"
 )]
 pub struct RecoverArgs {
     /// The lost members, by name or by the beginning of an id; by default all that are gone.
     #[arg(long, value_name = "MEMBER", num_args = 1..)]
     lost: Vec<String>,
+
+    /// Let a stopped peer start again that was refused as a copy or a rollback. This picks the history in its data
+    /// directory, and gives up what the other history has written. No member is given up.
+    #[arg(long, conflicts_with_all = ["lost", "peer"])]
+    keep_history: bool,
 
     /// Say what may be lost, and change nothing.
     #[arg(long)]
@@ -51,6 +59,9 @@ pub struct RecoverArgs {
 
 impl RecoverArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
+        if self.keep_history {
+            return keep_history::run(&self);
+        }
         let client = self.target.client_of_peer()?;
         let preview = watch(&client, &self.lost, false).await?;
         match (self.json, self.dry_run) {
@@ -59,7 +70,7 @@ impl RecoverArgs {
             (_, false) => say(printable(&costs(&preview))),
         }
         if !self.yes {
-            confirm()?;
+            confirm("This cannot be undone. Type 'yes' to give them up: ")?;
         }
         // By id, so that nobody is given up who has gone since the question.
         let lost: Vec<String> = preview.lost.into_iter().map(|member| member.id).collect();
@@ -84,11 +95,11 @@ async fn watch(client: &Client, lost: &[String], confirm: bool) -> Result<Recove
     Ok(report?)
 }
 
-fn confirm() -> Result<(), Failure> {
+fn confirm(question: &str) -> Result<(), Failure> {
     if !std::io::stdin().is_terminal() {
         return Err(Failure::usage("nothing was changed: there is no terminal to ask at", "confirm with --yes"));
     }
-    eprint!("This cannot be undone. Type 'yes' to give them up: ");
+    eprint!("{question}");
     let mut answer = String::new();
     match std::io::stdin().read_line(&mut answer) {
         Ok(_) if answer.trim().eq_ignore_ascii_case("yes") => Ok(()),

@@ -1,0 +1,105 @@
+//! Remembers over which links histories were compared. Each new link may lead to another copy of a member.
+
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+
+use shoal_messages::PromiseMark;
+use shoal_types::{PeerId, PeerInfo, Result};
+use tokio::sync::Mutex as AsyncMutex;
+
+use super::Witnesses;
+use crate::common::{ServiceFuture, lock};
+use crate::consensus::Consensus;
+
+/// What is known of the process at the other end of one link.
+pub(super) struct Link {
+    pub(super) info: Arc<PeerInfo>,
+    /// Whether its history was found to agree with this peer's.
+    pub(super) agrees: AtomicBool,
+    /// The last mark of this peer that it has received.
+    pub(super) reported: Mutex<Option<PromiseMark>>,
+    /// Whether it has made a request that depends on a common history.
+    has_asked: AtomicBool,
+    /// Held during a comparison, so that concurrent requests share one.
+    comparing: AsyncMutex<()>,
+}
+
+impl Witnesses {
+    pub(super) fn link(&self, peer: PeerId) -> Option<Arc<Link>> {
+        lock(&self.links).get(&peer).cloned()
+    }
+
+    /// The peers to report to: witnesses get each mark, and other members that ask this peer get one of each run.
+    pub(super) fn peers_without(&self, last: PromiseMark, witnesses: &[PeerId]) -> Vec<PeerId> {
+        let is_due = |peer: &PeerId, link: &Link| {
+            let reported = *lock(&link.reported);
+            match witnesses.contains(peer) {
+                true => reported != Some(last),
+                false => link.has_asked.load(Relaxed) && reported.is_none_or(|mark| mark.run != last.run),
+            }
+        };
+        lock(&self.links).iter().filter(|(peer, link)| is_due(peer, link)).map(|(peer, _)| *peer).collect()
+    }
+}
+
+impl Consensus {
+    /// Notes a new link. It must be called before any request that arrives over that link is served.
+    pub fn note_link(&self, peer: PeerId, info: &Arc<PeerInfo>) {
+        let mut links = lock(&self.witnesses.links);
+        // A direct link that replaces a route leads to the same process.
+        if links.get(&peer).is_none_or(|link| link.info != *info) {
+            let link = Link {
+                info: info.clone(),
+                agrees: AtomicBool::new(false),
+                reported: Mutex::default(),
+                has_asked: AtomicBool::new(false),
+                comparing: AsyncMutex::default(),
+            };
+            links.insert(peer, Arc::new(link));
+        }
+    }
+
+    /// Notes that a link has closed.
+    pub fn forget_link(&self, peer: PeerId) {
+        lock(&self.witnesses.links).remove(&peer);
+    }
+
+    /// Returns once `from` is known not to be of another history. Only the first requests over a link wait.
+    ///
+    /// # Errors
+    /// [`Error::NotReady`](shoal_types::Error::NotReady) if the histories differ, or cannot be compared.
+    pub async fn await_common_history(&self, from: PeerId) -> Result<()> {
+        if from == self.me || !self.is_member(from) {
+            return Ok(());
+        }
+        let link = self.witnesses.link(from);
+        if let Some(link) = &link {
+            if !link.has_asked.swap(true, Relaxed) {
+                self.witnesses.changed.notify_one();
+            }
+            if link.agrees.load(Relaxed) {
+                return Ok(());
+            }
+        }
+        // Members that have never exchanged marks have nothing to compare yet.
+        if self.mark_of(from).is_none() { Ok(()) } else { self.compare_over(from, link).await }
+    }
+
+    fn compare_over(&self, from: PeerId, link: Option<Arc<Link>>) -> ServiceFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let comparison = async {
+                // The request has outlived its link, so its sender cannot be asked.
+                let Some(link) = link else { return Ok(false) };
+                let _comparing = link.comparing.lock().await;
+                if !link.agrees.load(Relaxed) {
+                    self.ask_witness(from, &[]).await?;
+                }
+                Ok(link.agrees.load(Relaxed))
+            };
+            match self.timeout("comparing histories", self.config.timing.call, comparison).await {
+                Ok(true) => Ok(()),
+                Ok(false) | Err(_) => Err(self.not_ready("it could not confirm that the caller shares its history")),
+            }
+        })
+    }
+}
