@@ -21,6 +21,8 @@ mod bad_input;
 mod bench;
 mod buckets;
 mod changing;
+#[cfg(target_os = "linux")]
+mod clocks;
 mod deletion;
 mod demo;
 mod detection;
@@ -70,4 +72,6 @@ mod tasks;
 mod traces;
 mod transactions;
 mod versions;
+mod without_listings;
 mod workspace;
+mod zones;

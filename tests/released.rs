@@ -18,6 +18,9 @@ const MESH_WITH_TABLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests
 /// Version 0.4.0: peers that did not stop cleanly, with a keyed stream, macros, a function and versions.
 const MESH_WITH_LOGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/mesh-0.4.0.tar.gz");
 
+/// Version 0.5.0: a named actor, witnesses and a commit to two tables, with a backup beside the peers.
+const MESH_WITH_ACTORS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/mesh-0.5.0.tar.gz");
+
 /// The secret of the archived meshes, and of no other test's.
 const SECRET: &str = "a secret that only the tests know";
 
@@ -132,4 +135,19 @@ fn keyed_streams_macros_and_versions_in_the_log_of_an_earlier_release_go_on() {
     let etags = versions.as_array().unwrap().iter().map(|version| version["etag"].as_str().unwrap());
     let texts: Vec<String> = etags.map(|etag| third.ok(&["cat", "kept/note.txt", "--version", etag])).collect();
     assert_eq!(texts, ["one\n", "two\n", "one\n"]);
+}
+
+#[test]
+fn actors_transactions_and_backups_of_an_earlier_release_open_under_its_placement_rule() {
+    let mesh = open(MESH_WITH_ACTORS);
+    let peer = &mesh.peers[1];
+    let csv = |query: &str| peer.ok(&["sql", "--format", "csv", query]);
+
+    assert_eq!(peer.json(&["placement", "--json"])["rule"], "legacy");
+    assert_eq!(csv("SELECT stock.n AS kept, sold.n AS gone FROM shop.stock, shop.sold"), "kept,gone\n7,3\n");
+    assert!(peer.ok(&["actor", "ls"]).contains("shop/counter"));
+
+    csv("UPDATE shop.stock SET n = 0");
+    peer.ok(&["restore", &mesh.path("backup"), "--only", "shop/stock", "--as", "shop/saved"]);
+    assert_eq!(csv("FROM shop.saved"), "n\n7\n");
 }

@@ -63,7 +63,8 @@ def peers(owner: Shoal, count: int, *options: str) -> Iterator[list[Peer]]:
 def peer(owner: Shoal, name: str, *options: str) -> Iterator[Peer]:
     folder, gateway = owner.home / name, f"127.0.0.1:{free_port()}"
     folder.mkdir(exist_ok=True)
-    command = [owner.binary, "up", "--dir", str(folder / "data"), "--name", name, "--zone", name, "--no-mdns"]
+    command = [owner.binary, "up", "--dir", str(folder / "data"), "--name", name, "--no-mdns"]
+    command += [] if "--zone" in options else ["--zone", name]
     command += ["--gateway", gateway, "--slots", "2", "--memory", "2GiB", *options]
     variables = owner.given(SHOAL_SECRET="the secret of a mesh under test").variables
     with (folder / "output").open("w") as out:

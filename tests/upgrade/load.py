@@ -61,7 +61,11 @@ class Load:
 
     def pass_every_peer(self) -> None:
         """Waits until each kind has gone through each client of each peer, and the sink has caught up with that."""
-        goal = {kind.__name__: self.done[kind.__name__] + len(self.mesh.clients()) + 1 for kind in self._kinds}
+        self.advance(len(self.mesh.clients()) + 1)
+
+    def advance(self, steps: int) -> None:
+        """Waits until each kind has been done so many more times, and the sink has caught up with that."""
+        goal = {kind.__name__: self.done[kind.__name__] + steps for kind in self._kinds}
 
         def is_reached() -> bool:
             for thread in filter(Future.done, self._threads):

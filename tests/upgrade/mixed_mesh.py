@@ -42,6 +42,8 @@ class MixedMesh:
         self.peers: dict[int, Peer] = {}
         #: What all peers are started with.
         self.options = ["--allow-exec"]
+        #: The zone of each peer that does not have one of its own.
+        self.zones: dict[int, str] = {}
         self._addresses: dict[int, str] = {}
         self._stack = stack
 
@@ -63,6 +65,7 @@ class MixedMesh:
             options += ("--join", self._addresses[0]) if number else ("--new",)
             self._addresses[number] = f"127.0.0.1:{free_port()}"
         options += ("--listen", self._addresses[number], *self.options)
+        options += ("--zone", self.zones[number]) if number in self.zones else ()
         started = peer(replace(self.owner, binary=binary), f"peer-{number}", *options)
         self.peers[number] = self._stack.enter_context(started)
 

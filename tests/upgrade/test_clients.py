@@ -65,6 +65,7 @@ def test_what_needs_the_new_release_is_refused_until_all_run_it(mesh: MixedMesh)
         (["gc"], (0, 4, 0)),
         (["settings", "--repair-delay", "1h"], (0, 4, 0)),
         (["bucket", "set", "files", "--quota", "1GiB"], (0, 4, 0)),
+        (["placement", "balanced"], (0, 6, 0)),
         (["sql", "CREATE SOURCE live.events (n BIGINT)"], release_of(NEW)),
     ]
     for command, needed in commands:

@@ -1,4 +1,4 @@
-"""What only the new release makes outlasts a time under the old one."""
+"""What the new release makes outlasts a time under the old one."""
 
 from __future__ import annotations
 
@@ -42,16 +42,15 @@ def test_a_named_actor_outlasts_the_old_release(mesh: MixedMesh) -> None:
     assert count(mesh[0]).stdout == b"1\n"
     mesh.restart(0, OLD)
     assert count(mesh[1]).stdout == b"2\n"
-    refused = count(mesh[0])
-    assert refused.returncode == 1 and b"upgrade" in refused.stderr, refused
+    assert count(mesh[0]).stdout == b"3\n"
     for number in (1, 2):
         mesh.restart(number, OLD)
     mesh[0].run("gc")
     mesh.restart(0, NEW)
-    assert count(mesh[0]).stdout == b"3\n"
+    assert count(mesh[0]).stdout == b"4\n"
 
 
-def test_tables_and_sources_of_the_new_release_are_read_or_refused(mesh: MixedMesh) -> None:
+def test_tables_and_sources_of_the_new_release_are_read_by_the_old_one(mesh: MixedMesh) -> None:
     mesh.form(NEW, NEW)
     mesh[1].sql("""
         CREATE TABLE shop.hours AS SELECT TIME '10:00' AS opens;
@@ -63,9 +62,9 @@ def test_tables_and_sources_of_the_new_release_are_read_or_refused(mesh: MixedMe
     mesh.restart(0, OLD)
     mesh[0].sql("INSERT INTO shop.hours VALUES ('11:00'); UPDATE shop.stock SET n = n + 1")
     joined = "SELECT opens::VARCHAR, n FROM shop.hours, shop.stock ORDER BY 1"
-    assert mesh[0].rows(joined) == [("09:00:00", 3), ("11:00", 3)]
+    assert mesh[0].rows(joined) == [("09:00:00", 3), ("11:00:00", 3)]
     assert mesh[1].rows(joined) == [("09:00:00", 3), ("11:00:00", 3)]
-    assert "needs Shoal 0.5.0" in mesh[0].error("FROM live.events")
+    assert mesh[0].rows("SELECT b FROM live.events") == [(1,)]
     assert mesh[1].rows("SELECT b FROM live.events") == [(1,)]
 
 
@@ -73,8 +72,7 @@ def test_a_new_peer_saves_a_mixed_mesh(mesh: MixedMesh) -> None:
     mesh.form(OLD, NEW)
     mesh[0].sql("CREATE TABLE shop.orders AS FROM range(100000)")
     backup = str(mesh.owner.home / "backup")
-    refused = replace(mesh[0], binary=NEW).attempt("backup", backup)
-    assert refused.returncode == 1 and b"upgrade" in refused.stderr, refused
+    replace(mesh[0], binary=NEW).run("backup", backup)
     mesh[1].run("backup", backup)
     mesh[1].run("restore", backup, "--only", "shop/orders", "--as", "shop/then")
     assert mesh[0].rows('SELECT sum(value) FROM shop."then"') == [(sum(range(100000)),)]

@@ -18,6 +18,7 @@ mod metrics;
 mod named_actors;
 mod objects;
 mod page;
+mod placement;
 mod proof;
 mod read;
 mod recover;
@@ -92,6 +93,7 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/members/{who}/links", get(usage::links))
         .route("/v1/authority", get(authority::authority))
         .route("/v1/proof", get(proof::prove).with_state(peer.clone()))
+        .route("/v1/loops", get(health::loops))
         .route("/v1/health", get(health::health))
         .route("/v1/scrub", post(scrub::scrub).layer(DefaultBodyLimit::max(SCRUB_BYTES_MAX)))
         .route("/v1/gc", get(garbage::waiting).post(garbage::collect).layer(DefaultBodyLimit::max(SCRUB_BYTES_MAX)))
@@ -100,6 +102,10 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/examinations", get(status::examinations))
         .route("/v1/secret/rotate", post(status::rotate_secret))
         .route("/v1/settings", get(settings::show).patch(settings::change).layer(DefaultBodyLimit::max(ROLE_BYTES_MAX)))
+        .route(
+            "/v1/placement",
+            get(placement::show).put(placement::change).layer(DefaultBodyLimit::max(ROLE_BYTES_MAX)),
+        )
         .route("/v1/members/{who}", delete(members::remove_lost))
         .route("/v1/members/{who}/role", post(members::change_role).layer(DefaultBodyLimit::max(ROLE_BYTES_MAX)))
         .route("/v1/objects", get(objects::list))
@@ -107,6 +113,7 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
             "/v1/objects/{*name}",
             get(read::get).head(read::head).put(objects::put).post(objects::append).delete(objects::remove),
         )
+        .route("/v1/survey", get(objects::survey))
         .route("/v1/manifests/{*name}", get(objects::manifest))
         .route("/v1/chunks/{hash}", get(chunks::get))
         .route("/v1/versions", get(versions::list))

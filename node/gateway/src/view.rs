@@ -1,6 +1,7 @@
 //! The JSON shapes of the gateway and of `--json`: ids as text, states as
 //! words, so that people and `jq` can read them.
 
+mod background;
 mod error;
 mod examination;
 mod garbage;
@@ -24,6 +25,7 @@ mod stream;
 mod transfer;
 mod usage;
 
+pub use background::LoopView;
 pub use error::{ErrorView, kind};
 pub use examination::ExaminationView;
 pub use garbage::{GcView, MemberGcView};
@@ -43,6 +45,7 @@ pub use run_options::RunOptions;
 pub use run_report::RunReport;
 pub use scrub::{MemberScrubView, ScrubView};
 pub use settings::SettingsView;
+pub use shoal_runtime::PlacementReport;
 pub use status::{LayoutMemberView, LayoutView, MemberView, RemoteCacheView, StatusView};
 pub use stream::{OwnedStreamView, StreamView};
 pub use transfer::{TransferProgressView, TransferView};

@@ -54,6 +54,11 @@ pub trait Transport: Send + Sync {
         None
     }
 
+    /// Refuses new links with releases before 0.6.0, or admits them again. Existing links stay.
+    ///
+    /// This only tells those peers why they cannot take part. They cannot decode the layout in any case.
+    fn refuse_legacy_peers(&self, _refuses: bool) {}
+
     /// Forgets a peer's addresses and closes its links.
     fn forget(&self, peer: PeerId);
 

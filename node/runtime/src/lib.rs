@@ -51,6 +51,9 @@ pub use jobs::waiters::WAITERS_PER_SLOT;
 pub use keys::scratch::scratch_folder;
 pub use node::peer::Peer;
 pub use node::peer::jobs::JobListOptions;
+pub use shoal_cluster::common::background::LoopStatus;
+#[doc(hidden)]
+pub use shoal_cluster::common::background::record_round;
 pub use shoal_cluster::common::config::{Bounds, PeerConfig, Timing};
 #[doc(hidden)]
 pub use shoal_cluster::common::fault_injection::InjectedMemberBug;
@@ -58,7 +61,10 @@ pub use shoal_cluster::common::fault_injection::{InjectedBug, UnknownBug};
 pub use shoal_cluster::common::gauge::Gauge;
 pub use shoal_cluster::common::meters::{Counter, Durations, Meters};
 pub use shoal_cluster::common::shutdown::StopReason;
+#[doc(hidden)]
+pub use shoal_cluster::consensus::witness_note::HistoryVerdict;
 pub use shoal_cluster::layout::persistence::{ready_guest, ready_invited, ready_layout, remembered_layout};
+pub use shoal_cluster::layout::placement_report::PlacementReport;
 pub use shoal_cluster::membership::incarnation::{has_started, next_incarnation};
 pub use shoal_cluster::membership::role::{remembered_name, remembered_role};
 pub use shoal_cluster::membership::secrets::{is_remembered_secret, remembered_secrets};

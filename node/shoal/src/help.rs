@@ -61,6 +61,7 @@ const GROUPS: [(&str, &[(&str, &str)]); 7] = [
             ("settings", "Show and change the mesh's settings"),
             ("weight", "Change a member's share of the data"),
             ("zone", "Say which members may fail together"),
+            ("placement", "Show which failures the mesh tolerates"),
             ("leave", "Take a peer out of the mesh"),
             ("scrub", "Read all copies, and mend rotten ones"),
             ("gc", "Free the space of removed objects now"),

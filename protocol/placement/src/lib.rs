@@ -6,6 +6,9 @@
 //! straw2). The best straws own the key, in distinct zones while there are enough. When a
 //! member joins or leaves, only the keys that it wins or held move.
 //!
+//! [`Placement`] finds the owners of chunks. [`NamePlacement`] finds the acceptors of names, which
+//! must also keep a majority when a zone fails. [`FaultTolerance`] says which failures they survive.
+//!
 //! Of 1,000 peers with 3,000 copies each in ten zones the fullest holds 1.05 times the mean; on
 //! a hash ring with 256 virtual nodes each it would be 1.16. A prepared [`Group`] takes 44 KB,
 //! about 2 µs for a look-up, and 0.1 ms to prepare. A ring is looked up in 0.2 µs, but takes 1
@@ -14,12 +17,17 @@
 //! All arithmetic uses integers: a floating-point logarithm may differ in its last bit between
 //! two machines, and then so would the owners.
 
+mod acceptors;
+mod fault_tolerance;
 mod group;
 mod max_owners;
 mod rank;
 mod spread;
 mod straw;
+mod zone_quotas;
 
+pub use acceptors::{AcceptorGroup, NamePlacement};
+pub use fault_tolerance::{FaultTolerance, Outage, needs_balancing};
 pub use group::{Group, Placement};
 pub use max_owners::max_owners_within;
 use rank::RankedMembers;

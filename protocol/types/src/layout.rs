@@ -1,11 +1,18 @@
 //! The layout: the members of the mesh, and the share of each.
 
 mod former;
+mod placement_rule;
 
+pub use placement_rule::PlacementRule;
 use serde::de::Error as _;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::ser::SerializeStruct;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::{MeshId, PeerId};
+
+/// Added to the encoded number of replicas if a group is balanced. Releases before 0.6.0 would choose other
+/// acceptors, and refuse the layout because that number is out of range.
+const BALANCED_FLAG: u32 = 0x40;
 
 /// One member of a layout.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,7 +25,8 @@ pub struct Member {
     pub zone: String,
     /// Its share of the data relative to the others'. 0 holds none.
     pub weight: u32,
-    /// The revision of the member's attributes from which this was made.
+    /// The revision of the member's attributes from which this was made. Its high bits record the
+    /// group's [`PlacementRule`]; [`Member::role_revision`] leaves them out.
     pub revision: u64,
     /// The layout version in which it joined. A member that left and returns has a later one:
     /// the register state that it had before is discarded.
@@ -30,7 +38,7 @@ pub struct Member {
 /// Linearizable: version `v + 1` is decided by a majority of the members of version `v`, or of
 /// those being replaced while it is joint. The owners of a key are a pure function of this
 /// value. So two peers with the same version agree on them without asking.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct Layout {
     pub mesh: MeshId,
     /// Never `u64::MAX`, so that there is a next one.
@@ -148,6 +156,20 @@ impl Layout {
     }
 }
 
+impl Serialize for Layout {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let is_flagged = self.has_balanced_group() && !serializer.is_human_readable();
+        let replicas = if is_flagged { self.replicas | BALANCED_FLAG } else { self.replicas };
+        let mut fields = serializer.serialize_struct("Layout", 5)?;
+        fields.serialize_field("mesh", &self.mesh)?;
+        fields.serialize_field("version", &self.version)?;
+        fields.serialize_field("members", &self.members)?;
+        fields.serialize_field("previous", &self.previous)?;
+        fields.serialize_field("replicas", &replicas)?;
+        fields.end()
+    }
+}
+
 /// A member of a group, which is sorted by id.
 fn find(group: &[Member], id: PeerId) -> Option<&Member> {
     group.binary_search_by_key(&id, |member| member.id).ok().map(|at| &group[at])
@@ -161,7 +183,7 @@ fn version<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> 
 }
 
 fn replicas<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error> {
-    let replicas = u32::deserialize(deserializer)?;
+    let replicas = u32::deserialize(deserializer)? & !BALANCED_FLAG;
     let is_sane = (1..=Layout::REPLICAS_MAX).contains(&replicas);
     if is_sane { Ok(replicas) } else { Err(D::Error::custom("a number of copies out of range")) }
 }

@@ -62,7 +62,7 @@ pub use job::{
     StageProgress, StageTraits, StandbyNote, Suspect, TaskReport, TaskSpec, TaskTerms,
 };
 pub use key::{Caller, Key, KeyLabel, KeyName, KeyToken, Reach, Rights};
-pub use layout::{Layout, LayoutId, Member};
+pub use layout::{Layout, LayoutId, Member, PlacementRule};
 pub use listing::{ListEntry, ListPage, ListQuery, ObjectSummary};
 pub use merkle_tree::MerkleTree;
 pub use object::{ChunkRef, Etag, Format, Manifest, NameValue, ObjectEntry, ObjectName};

@@ -1,11 +1,13 @@
 mod absence;
 mod answers;
 mod asking;
+mod clocks;
 mod collecting;
 mod collecting_now;
 mod copies;
 mod crowd;
 mod disaster;
+mod diverged;
 mod guests;
 mod history;
 mod jobs;
@@ -25,8 +27,10 @@ mod replicas;
 mod requests;
 mod scrubbing;
 mod sites;
+mod surveys;
 mod verification;
 mod weightless;
+mod zones;
 
 use std::time::Duration;
 

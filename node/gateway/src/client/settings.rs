@@ -1,10 +1,11 @@
 //! The settings of a mesh, and its absent members.
 
 use reqwest::Method;
+use shoal_types::PlacementRule;
 
 use super::{ANSWER_TIME_MAX, Client, Result};
 use crate::routes::SettingsRequest;
-use crate::view::SettingsView;
+use crate::view::{PlacementReport, SettingsView};
 
 impl Client {
     /// The settings of the mesh.
@@ -29,6 +30,17 @@ impl Client {
 
     async fn change_setting(&self, change: SettingsRequest) -> Result<SettingsView> {
         let request = self.request(Method::PATCH, self.url(&["settings"])).json(&change);
+        self.parse(self.send(request).await?).await
+    }
+
+    /// Reports the placement rule, and how many members and zones may fail.
+    pub async fn placement(&self) -> Result<PlacementReport> {
+        self.fetch(Method::GET, self.url(&["placement"])).await
+    }
+
+    /// Chooses the placement rule. Names move in the background, until [`PlacementReport::in_force`] is true.
+    pub async fn set_placement_rule(&self, rule: PlacementRule) -> Result<PlacementReport> {
+        let request = self.request(Method::PUT, self.url(&["placement"])).json(&serde_json::json!({ "rule": rule }));
         self.parse(self.send(request).await?).await
     }
 

@@ -25,6 +25,8 @@ use crate::{Limits, Secret};
 pub(crate) struct NetState {
     pub(crate) local: PeerId,
     pub(crate) protocol: u16,
+    /// Whether releases before 0.6.0 are refused.
+    pub(crate) refuses_legacy_peers: AtomicBool,
     pub(crate) limits: Limits,
     pub(crate) counters: Arc<Counters>,
     /// Events for the runtime.
@@ -62,6 +64,7 @@ impl NetState {
         Self {
             local,
             protocol,
+            refuses_legacy_peers: AtomicBool::new(false),
             counters: Arc::default(),
             inbound,
             flow_room: Arc::new(Semaphore::new(limits.flows)),

@@ -180,6 +180,10 @@ impl Transport for Net {
         self.shared.links().refusal_by(peer)
     }
 
+    fn refuse_legacy_peers(&self, refuses: bool) {
+        self.shared.refuses_legacy_peers.store(refuses, Relaxed);
+    }
+
     fn forget(&self, peer: PeerId) {
         self.shared.forget(peer);
     }

@@ -8,6 +8,8 @@ pub(crate) mod lost_members;
 pub mod manager;
 pub mod merge;
 pub mod persistence;
+pub mod placement_report;
+mod placement_rule;
 pub(crate) mod planner;
 pub(crate) mod rebalance_status;
 pub mod recovery_plan;
@@ -17,6 +19,7 @@ pub(crate) mod settings;
 pub mod stability;
 pub mod tolerance;
 pub mod unavailable;
+mod unstored;
 
 use std::ops::Deref;
 use std::sync::{Arc, Mutex};

@@ -2,6 +2,7 @@
 
 mod actors;
 mod admin;
+mod background;
 mod backups;
 mod buckets;
 mod calls;
@@ -13,11 +14,13 @@ mod keys;
 mod limits;
 mod named_actors;
 mod objects;
+mod placement;
 mod readiness;
 mod remote;
 mod rights;
 mod stored_objects;
 mod streams;
+mod time;
 mod uploads;
 mod usage;
 mod versions;
@@ -35,7 +38,7 @@ use shoal_types::{Caller, ChunkId, JobTerms, Layout, PeerId, Result, Secrets};
 use tokio::sync::{mpsc, watch};
 
 use crate::node::credentials::MeshCredentials;
-use crate::node::supervisor::{Stop, Supervisor, SupervisorArgs};
+use crate::node::supervisor::{Supervisor, SupervisorArgs, SupervisorMsg};
 use crate::services::Services;
 
 /// A handle on a running peer, for one [`Caller`]. Cheap to clone.
@@ -50,7 +53,7 @@ pub struct Peer {
     terms: Arc<JobTerms>,
     /// Whether a check of this handle or its clones has logged a refusal.
     has_refused: Arc<AtomicBool>,
-    supervisor: ActorRef<Stop>,
+    supervisor: ActorRef<SupervisorMsg>,
     stopped: watch::Receiver<Option<StopReason>>,
 }
 
@@ -118,7 +121,7 @@ impl Peer {
             // One that does not answer has stopped already.
             let _ = call!(members, MembersMsg::Leave);
         }
-        let _ = self.supervisor.cast(Stop(StopReason::Asked));
+        let _ = self.supervisor.cast(SupervisorMsg::Stop(StopReason::Asked));
         self.stopped().await;
     }
 

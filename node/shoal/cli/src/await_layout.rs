@@ -19,13 +19,21 @@ const POLL_INTERVAL: Duration = Duration::from_millis(300);
 ///
 /// An interrupt ends only the wait, not the change.
 pub(crate) async fn until(client: &Client, is_applied: impl Fn(&StatusView) -> bool) -> Result<StatusView, Failure> {
+    until_confirmed(client, |status| std::future::ready(Ok(is_applied(status)))).await
+}
+
+/// Like [`until`], with a condition that needs a request of its own.
+pub(crate) async fn until_confirmed<F: Future<Output = Result<bool, ClientError>>>(
+    client: &Client,
+    is_applied: impl Fn(&StatusView) -> F,
+) -> Result<StatusView, Failure> {
     let waiting = async {
         let (mut moving, mut told) = (None, BTreeSet::new());
         let patience = tokio::time::Instant::now() + EXPLAIN_AFTER;
         loop {
             let status = client.status().await?;
             let layout = status.layout.as_ref();
-            if is_applied(&status) && layout.is_some_and(|layout| !layout.joint) {
+            if layout.is_some_and(|layout| !layout.joint) && is_applied(&status).await? {
                 return Ok(status);
             }
             if let Some(layout) = layout.filter(|layout| layout.joint && moving != Some(layout.version)) {

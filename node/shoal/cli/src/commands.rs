@@ -22,6 +22,7 @@ mod leave;
 mod login;
 mod ls;
 mod mv;
+mod placement;
 mod put;
 mod recover;
 mod restore;
@@ -61,6 +62,7 @@ pub enum MeshCommand {
     Leave(leave::LeaveArgs),
     Weight(weight::WeightArgs),
     Zone(zone::ZoneArgs),
+    Placement(placement::PlacementArgs),
     Settings(settings::SettingsArgs),
     Recover(recover::RecoverArgs),
     Backup(backup::BackupArgs),
@@ -79,6 +81,7 @@ impl MeshCommand {
             Self::Leave(args) => Box::pin(args.run()),
             Self::Weight(args) => Box::pin(args.run()),
             Self::Zone(args) => Box::pin(args.run()),
+            Self::Placement(args) => Box::pin(args.run()),
             Self::Settings(args) => Box::pin(args.run()),
             Self::Recover(args) => Box::pin(args.run()),
             Self::Backup(args) => Box::pin(args.run()),

@@ -30,6 +30,7 @@ mod download;
 pub mod failover;
 #[doc(hidden)]
 pub mod failure;
+mod fault_tolerance;
 mod folder_sizes;
 mod glob;
 mod guarded;

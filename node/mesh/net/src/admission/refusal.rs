@@ -53,6 +53,8 @@ pub(crate) enum RefusalReport {
         theirs: u16,
         ours: u16,
     },
+    /// The other end's release does not know this mesh's placement rule.
+    LegacyRelease,
     /// The other end's key is not of the kind that peers have.
     NoPeer,
     /// It did not speak, or stopped speaking.
@@ -68,7 +70,7 @@ impl RefusalReport {
             Self::Here(refusal) | Self::There(refusal) => {
                 !matches!(refusal, Refusal::Duplicate | Refusal::NoControl | Refusal::Stopping)
             }
-            Self::OtherVersion { .. } | Self::NoPeer | Self::Silent | Self::Lost(_) => true,
+            Self::OtherVersion { .. } | Self::LegacyRelease | Self::NoPeer | Self::Silent | Self::Lost(_) => true,
         }
     }
 }
@@ -98,6 +100,9 @@ impl fmt::Display for RefusalReport {
             Self::Here(Refusal::Stopping) => f.write_str("this peer is stopping"),
             Self::There(Refusal::Stopping) => f.write_str("it is stopping"),
             Self::OtherVersion { theirs, ours } => write!(f, "it speaks protocol {theirs}, this peer {ours}"),
+            Self::LegacyRelease => {
+                f.write_str("it runs a release before 0.6.0, and this mesh uses balanced placement: upgrade that peer")
+            }
             Self::NoPeer => f.write_str("its key is not an ed25519 key, so it is no peer"),
             Self::Silent => f.write_str("it did not answer in time"),
             Self::Lost(why) => write!(f, "the connection broke during admission: {why}"),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
 
-use shoal_placement::{Owners, Placement, PlacementKey};
+use shoal_placement::{FaultTolerance, NamePlacement, Owners, Placement, PlacementKey};
 use shoal_types::{ChunkId, Layout, PeerId, ReplicationFactor};
 
 /// Keys that are sampled to estimate shares, to about one percent.
@@ -15,12 +15,14 @@ const SAMPLED_KEYS: u64 = 4_096;
 pub struct ClusterMap {
     layout: Arc<Layout>,
     placement: OnceLock<Placement>,
+    names: OnceLock<NamePlacement>,
+    tolerances: OnceLock<Vec<FaultTolerance>>,
 }
 
 impl ClusterMap {
     /// Owners are looked up on first use.
     pub fn new(layout: Arc<Layout>) -> Self {
-        Self { layout, placement: OnceLock::new() }
+        Self { layout, placement: OnceLock::new(), names: OnceLock::new(), tolerances: OnceLock::new() }
     }
 
     /// The layout itself.
@@ -61,12 +63,18 @@ impl ClusterMap {
 
     /// The acceptors of a name's register.
     pub fn acceptors(&self, name: &str) -> Owners {
-        self.placement().owners(PlacementKey::of_name(name), self.layout.register_owners())
+        self.names().acceptors(PlacementKey::of_name(name))
     }
 
     /// Whether a peer is a present acceptor of a name.
     pub fn is_acceptor(&self, peer: PeerId, name: &str) -> bool {
-        self.placement().current.owners(PlacementKey::of_name(name), self.layout.register_owners()).contains(&peer)
+        self.names().current.acceptors(PlacementKey::of_name(name)).contains(&peer)
+    }
+
+    /// Returns the failures that each group tolerates, in the order of [`Layout::groups`].
+    pub fn tolerances(&self) -> &[FaultTolerance] {
+        let analyze = |group| FaultTolerance::new(group, self.register_owners());
+        self.tolerances.get_or_init(|| self.groups().map(analyze).collect())
     }
 
     /// The share of all copies that each present member has, in millionths. The same on
@@ -82,6 +90,10 @@ impl ClusterMap {
         }
         let all: u64 = copies.values().sum::<u64>().max(1);
         copies.into_iter().map(|(peer, copies)| (peer, (copies * 1_000_000 / all) as u32)).collect()
+    }
+
+    fn names(&self) -> &NamePlacement {
+        self.names.get_or_init(|| NamePlacement::of(&self.layout))
     }
 
     fn placement(&self) -> &Placement {

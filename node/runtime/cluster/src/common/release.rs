@@ -8,6 +8,7 @@ pub struct Release(u32, u32);
 
 impl Release {
     pub const ATTRIBUTES: Self = Self(0, 3);
+    pub const BALANCED_PLACEMENT: Self = Self(0, 6);
     pub const BUCKET_LIMITS: Self = Self(0, 4);
     /// Earlier releases take a delete marker for an empty version.
     pub const DELETE_MARKERS: Self = Self(0, 4);

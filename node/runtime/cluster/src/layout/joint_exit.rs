@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use shoal_placement::max_owners_within;
+use shoal_placement::FaultTolerance;
 use shoal_types::{Error, Layout, LayoutId, PeerId, Request, Response, Result};
 
 use crate::common::fault_injection::InjectedBug;
@@ -30,13 +30,14 @@ impl Layouts {
         }
         let mut away = self.unavailable_members(layout).peers;
         away.extend(elsewhere);
+        away.extend(self.sick_members_away(layout).await);
         for group in layout.groups() {
             let acceptors = match self.has_injected(InjectedBug::CountsWeightless) {
                 true => layout.register_owners().min(group.len()),
                 false => layout.register_owners_among(group),
             };
             let tolerated = acceptors.saturating_sub(1) / 2;
-            let missing = max_owners_within(group, acceptors, |member| away.contains(&member.id));
+            let missing = FaultTolerance::new(group, acceptors).outage(|peer| away.contains(&peer)).missing_acceptors();
             if missing > tolerated {
                 return Err(Error::NoQuorum {
                     what: format!("some names, before letting go of layout {}", layout.version),

@@ -1,6 +1,6 @@
 //! Removes a member that an operator has declared lost, also if the mesh then bears fewer failures.
 
-use shoal_placement::max_owners_within;
+use shoal_placement::FaultTolerance;
 use shoal_types::{Error, PeerId, Result};
 
 use crate::layout::Layouts;
@@ -31,7 +31,8 @@ impl Layouts {
         let voters = layout.voters();
         let acceptors = layout.register_owners_among(voters);
         let away = voters.iter().filter(|voter| absent.peers.contains(&voter.id)).count();
-        let missing = max_owners_within(voters, acceptors, |voter| absent.peers.contains(&voter.id));
+        let missing =
+            FaultTolerance::new(voters, acceptors).outage(|it| absent.peers.contains(&it)).missing_acceptors();
         let quorums = [
             (voters.len(), away, voters.len().saturating_sub(1) / 2),
             (acceptors, missing, tolerance::failures_borne(&layout, acceptors)),

@@ -15,6 +15,7 @@ use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort, call};
 use shoal_register::Decision;
 use shoal_types::{Error, Layout, LayoutId, MeshId, PeerId, RecoveryRecord, RegisterEntry, RegisterKey, Result, wire};
 
+use crate::common::disks::DiskCall;
 use crate::common::fault_injection::InjectedBug;
 use crate::common::lock;
 use crate::consensus::acceptor::AcceptorMsg;
@@ -143,6 +144,10 @@ impl Actor for LayoutManager {
                 let _ = reply.send(started);
             }
             LayoutMsg::Linked { peer, theirs } => {
+                // Its handshake may have begun before the layout was in force.
+                if state.layout.as_ref().is_some_and(|layout| layout.has_balanced_group()) {
+                    state.layouts.unlink_if_legacy(peer);
+                }
                 state.belongs(peer, theirs);
                 if state.layouts.is_guest() && state.layout.is_none() && theirs.is_some() {
                     state.fetch(&myself, peer);
@@ -242,7 +247,7 @@ impl LayoutState {
         self.layouts.ports.rng.fill(&mut mesh);
         let info = self.layouts.info();
         let layout =
-            Layout::first(MeshId::from_bytes(mesh), member_of(&info), info.replicas.unwrap_or(Layout::REPLICAS));
+            Layout::first(MeshId::for_new_mesh(mesh), member_of(&info), info.replicas.unwrap_or(Layout::REPLICAS));
         tracing::info!(mesh = %layout.mesh.short(), "formed a mesh");
         self.adopt(Arc::new(layout), true).await
     }
@@ -250,10 +255,15 @@ impl LayoutState {
     /// Puts a committed version into force: first on disk, then at the acceptors, which
     /// refuse older versions from then on, then for all services. If the peer has
     /// rejoined, its outdated registers are deleted in between.
-    async fn adopt(&mut self, layout: Arc<Layout>, keep: bool) -> Result<()> {
+    pub(super) async fn adopt(&mut self, layout: Arc<Layout>, keep: bool) -> Result<()> {
         if keep && !self.layouts.has_injected(InjectedBug::LayoutNotKept) {
             let (store, layout) = (self.layouts.ports.store.clone(), layout.clone());
-            self.layouts.blocking(move || persistence::write(&*store, &layout)).await?;
+            let write = move || persistence::write(&*store, &layout);
+            match self.layout {
+                Some(_) => self.layouts.on_disk(DiskCall::RegisterWrite, write).await?,
+                // Without a layout there is nothing to do but wait for the disk.
+                None => self.layouts.blocking(write).await?,
+            }
         }
         self.layouts.ports.store.chunk_copies_usual(layout.replicas);
         if self.layouts.consensus.has_rejoined(&layout, keep).await? {
@@ -264,6 +274,8 @@ impl LayoutState {
         self.open_fence(layout.id()).await?;
         tracing::info!(version = layout.version, members = layout.members.len(), joint = layout.is_joint(), "layout");
         self.layouts.publish_layout(Some(layout.clone()));
+        self.layouts.admit_releases_for(&layout);
+        self.layouts.disks.set_layout_unstored(false);
         self.involved = layout.involves(self.layouts.me);
         if self.layout.replace(layout).is_none() {
             self.find_foreign_clusters();
@@ -309,7 +321,7 @@ impl LayoutState {
             }
             Some(ours) if ours.mesh == layout.mesh => {
                 if layout.version > ours.version {
-                    self.adopt(layout, true).await?;
+                    self.adopt_or_follow(layout).await?;
                 }
             }
             // Two meshes do not mix; see `merge_with_foreign_cluster`.
@@ -433,8 +445,9 @@ impl LayoutState {
         let (config, foreign, started) = (&self.layouts.config, &self.foreign, self.started);
         let (me, lost) = (&*self.layouts.info(), &self.lost);
         let repair_delay = self.layouts.settings_of(layout.mesh).repair_delay();
+        let chosen_rule = self.layouts.chosen_rule(layout);
         self.layouts.members.look(|members| {
-            look(&PlannerInput { layout, me, members, foreign, lost, config, repair_delay, now, started })
+            look(&PlannerInput { layout, me, members, foreign, lost, config, repair_delay, chosen_rule, now, started })
         })
     }
 
@@ -457,6 +470,7 @@ impl LayoutState {
         self.layouts.spawn("layout propose", async move {
             let result = async {
                 if !current.is_joint() {
+                    layouts.confirm_rule_change(&current, &next).await?;
                     return layouts.decide(&current, next).await;
                 }
                 match (layouts.can_leave_joint(&current, &elsewhere, unready).await, instead) {

@@ -212,6 +212,7 @@ impl LayoutState {
         self.started = self.layouts.ports.clock.now();
         self.layouts.set_foreign_cluster(None);
         self.layouts.publish_layout(None);
+        self.layouts.ports.transport.refuse_legacy_peers(false);
         self.foreign.clear();
         let linked = |members: &MemberTable| {
             let linked = members.entries.iter().filter(|(_, entry)| entry.linked);

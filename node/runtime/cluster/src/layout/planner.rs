@@ -2,16 +2,18 @@
 
 mod absences;
 mod exceptions;
+mod rule;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use shoal_types::{Health, Layout, Member, PeerId, PeerInfo};
+use shoal_types::{Health, Layout, Member, PeerId, PeerInfo, PlacementRule};
 
 use self::exceptions::Exceptions;
 use crate::common::config::PeerConfig;
 use crate::common::member_table::{MemberEntry, MemberTable};
 use crate::layout::merge::ClusterInfo;
+use crate::layout::placement_rule::is_legacy_peer;
 use crate::membership::role::{is_outdated, member_of};
 
 /// How long a newcomer must be there before it is added: many that come at once need
@@ -32,6 +34,7 @@ pub(super) struct PlannerInput<'a> {
     pub(super) config: &'a PeerConfig,
     /// The mesh's setting.
     pub(super) repair_delay: Duration,
+    pub(super) chosen_rule: PlacementRule,
     pub(super) now: Duration,
     /// When this peer started.
     pub(super) started: Duration,
@@ -84,6 +87,7 @@ impl<'a> PlannerInput<'a> {
             let fate = self.fate(member, self.members.entries.get(&member.id));
             fate.leaves || fate.says.is_some_and(|info| is_outdated(member, info))
         });
+        let changes = changes || self.is_rule_outdated(exceptions);
         let additions = self.newcomers(exceptions).map(|(_, moment)| moment);
         let moments = self.removals(true, exceptions).into_values().chain(additions);
         moments.chain(changes.then_some(Duration::ZERO)).min()
@@ -119,6 +123,7 @@ impl<'a> PlannerInput<'a> {
         let newcomers = self.newcomers(exceptions).filter(|(_, moment)| *moment <= self.now);
         wanted.extend(newcomers.map(|(info, _)| member_of(info)));
         wanted.sort_by_key(|member| member.id);
+        self.apply_rule(&mut wanted);
         wanted
     }
 
@@ -158,6 +163,16 @@ impl<'a> PlannerInput<'a> {
 
     /// Peers to be added, each with the time from which it is.
     fn newcomers(&self, exceptions: &Exceptions) -> impl Iterator<Item = (&'a PeerInfo, Duration)> {
+        let mut applicants: Vec<_> = self.applicants(exceptions).collect();
+        let infos = applicants.iter().map(|(info, _)| *info);
+        if infos.clone().any(is_legacy_peer) && self.refuses_legacy_peers(infos) {
+            applicants.retain(|(info, _)| !is_legacy_peer(info));
+        }
+        applicants.into_iter()
+    }
+
+    /// The same, whatever their release.
+    fn applicants(&self, exceptions: &Exceptions) -> impl Iterator<Item = (&'a PeerInfo, Duration)> {
         exceptions.peers().filter(|peer| self.layout.member(*peer).is_none()).filter_map(|peer| {
             let entry = self.members.entries.get(&peer)?;
             let is_there = entry.is_live() && entry.health == Health::Alive;
@@ -236,6 +251,7 @@ mod tests {
             foreign: &BTreeMap::new(),
             lost: &BTreeSet::new(),
             repair_delay: Duration::ZERO,
+            chosen_rule: PlacementRule::Balanced,
             me: &info(1),
             config: &PeerConfig::new(info(1)),
             now: Duration::from_secs(now_s),
@@ -341,6 +357,7 @@ mod tests {
                 foreign: &foreign,
                 lost: &BTreeSet::new(),
                 repair_delay: Duration::ZERO,
+                chosen_rule: PlacementRule::Balanced,
                 config: &config,
                 now,
                 started,
@@ -386,6 +403,7 @@ mod tests {
                 foreign: &foreign,
                 lost: &lost,
                 repair_delay: Duration::ZERO,
+                chosen_rule: PlacementRule::Balanced,
                 config: &config,
                 now,
                 started: Duration::ZERO,
@@ -397,6 +415,60 @@ mod tests {
             followed = Some(next);
         }
         assert!(moments.len() > 10);
+    }
+
+    /// Plans for the live peers 1 to `peers` in three zones, of which `size` are members under the rule `present`.
+    /// Returns the size and the rule of the next layout.
+    fn plan_zones(
+        (size, present): (u8, PlacementRule),
+        peers: u8,
+        legacy_peer: Option<u8>,
+        chosen_rule: PlacementRule,
+    ) -> Option<(usize, PlacementRule)> {
+        let zoned = |n: u8| {
+            let version = if Some(n) == legacy_peer { "0.5.0" } else { "0.6.0" };
+            PeerInfo { zone: (n % 3).to_string(), version: version.into(), ..info(n) }
+        };
+        let mut layout = Layout { members: (1..=size).map(|n| member_of(&zoned(n))).collect(), ..layout(0, 3) };
+        present.apply_to(&mut layout.members);
+        let live = |n| MemberEntry { info: Some(zoned(n).into()), ..entry(n, Health::Alive, Duration::ZERO) };
+        let entries = (2..=peers).map(|n| (info(n).id, live(n))).collect();
+        let view = PlannerInput {
+            layout: &layout,
+            me: &zoned(1),
+            members: &MemberTable { entries, ..MemberTable::default() },
+            foreign: &BTreeMap::new(),
+            lost: &BTreeSet::new(),
+            config: &PeerConfig::new(info(1)),
+            repair_delay: Duration::ZERO,
+            chosen_rule,
+            now: Duration::from_secs(1),
+            started: Duration::ZERO,
+        };
+        let next = view.next();
+        assert_eq!(NextChange::after(None, &view).is_due(view.now), next.is_some());
+        next.map(|next| (next.members.len(), PlacementRule::of(&next.members)))
+    }
+
+    #[test]
+    fn the_chosen_rule_takes_effect_where_it_makes_a_difference() {
+        use PlacementRule::{Balanced, Legacy};
+        assert_eq!(plan_zones((6, Legacy), 6, None, Balanced), None);
+        assert_eq!(plan_zones((6, Legacy), 7, None, Balanced), Some((7, Balanced)));
+        assert_eq!(plan_zones((6, Legacy), 7, None, Legacy), Some((7, Legacy)));
+        assert_eq!(plan_zones((9, Legacy), 9, None, Balanced), Some((9, Balanced)));
+        assert_eq!(plan_zones((9, Balanced), 9, None, Balanced), None);
+        assert_eq!(plan_zones((9, Balanced), 9, None, Legacy), Some((9, Legacy)));
+    }
+
+    #[test]
+    fn an_earlier_release_never_shares_a_layout_with_the_balanced_rule() {
+        use PlacementRule::{Balanced, Legacy};
+        assert_eq!(plan_zones((5, Legacy), 6, Some(6), Balanced), Some((6, Legacy)));
+        assert_eq!(plan_zones((6, Legacy), 7, Some(7), Balanced), None);
+        assert_eq!(plan_zones((6, Legacy), 7, Some(2), Balanced), Some((7, Legacy)));
+        assert_eq!(plan_zones((9, Legacy), 9, Some(2), Balanced), None);
+        assert_eq!(plan_zones((9, Balanced), 10, Some(10), Balanced), None);
     }
 
     #[test]

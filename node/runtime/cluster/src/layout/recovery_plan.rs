@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shoal_placement::{Group, PlacementKey, max_owners_within};
+use shoal_placement::{AcceptorGroup, FaultTolerance, PlacementKey};
 use shoal_types::{Error, Layout, Member, PeerId, RecoveryRecord, Result, Survivor};
 
 /// A recovered layout has a multiple of this as its version. The lost members may have gone on by themselves, but not
@@ -85,10 +85,12 @@ impl RecoveryPlan {
     /// Estimates from the placement alone. In a joint layout the old acceptors count, since the new ones may not have
     /// a name yet. Takes some 50 ms.
     pub fn names_at_risk(&self) -> NamesAtRisk {
-        let (group, mut lost, mut outdated) = (Group::new(self.base.voters()), 0, 0);
+        let group = AcceptorGroup::new(self.base.voters(), self.base.register_owners());
+        let mut lost = 0;
+        let mut outdated = 0;
         for sample in 0..SAMPLED_NAMES {
             let key = PlacementKey::from_u64(sample.wrapping_mul(0x9e37_79b9_7f4a_7c15));
-            let acceptors = group.owners(key, self.base.register_owners());
+            let acceptors = group.acceptors(key);
             match acceptors.iter().filter(|peer| self.record.given_up.contains(peer)).count() {
                 gone if gone == acceptors.len() => lost += 1,
                 gone if gone > acceptors.len() / 2 => outdated += 1,
@@ -105,8 +107,7 @@ fn has_quorum(layout: &Layout, is_lost: impl Fn(PeerId) -> bool) -> bool {
     let voters = layout.voters();
     let acceptors = layout.register_owners_among(voters);
     let alive = voters.iter().filter(|member| !is_lost(member.id)).count();
-    let missing = max_owners_within(voters, acceptors, |member| is_lost(member.id));
-    alive > voters.len() / 2 && missing <= acceptors.saturating_sub(1) / 2
+    alive > voters.len() / 2 && FaultTolerance::new(voters, acceptors).outage(is_lost).is_tolerated()
 }
 
 fn require_gone(member: &Member, survivors: &[&Survivor]) -> Result<()> {

@@ -144,7 +144,7 @@ impl Layouts {
         })
     }
 
-    async fn exchange_with_majority(&self, layout: &Layout) -> Result<()> {
+    pub(super) async fn exchange_with_majority(&self, layout: &Layout) -> Result<()> {
         let knowing = self.exchange_settings(layout.mesh, self.peers_with_settings()).await;
         let voters = layout.voters();
         let answered = voters.iter().filter(|voter| voter.id == self.me || knowing.contains(&voter.id)).count();

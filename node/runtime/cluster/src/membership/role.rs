@@ -140,7 +140,7 @@ impl Membership {
 
 /// Whether a peer has changed since the layout was made.
 pub(crate) fn is_outdated(member: &Member, info: &PeerInfo) -> bool {
-    info.revision > member.revision
+    info.revision > member.role_revision()
         && (member.weight != info.weight || member.name != info.name || member.zone != info.zone)
 }
 

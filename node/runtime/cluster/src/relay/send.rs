@@ -97,6 +97,10 @@ impl Transport for Relays {
         self.direct.refusal_by(peer)
     }
 
+    fn refuse_legacy_peers(&self, refuses: bool) {
+        self.direct.refuse_legacy_peers(refuses);
+    }
+
     fn stats(&self) -> TransportStats {
         self.direct.stats()
     }

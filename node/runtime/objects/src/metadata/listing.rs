@@ -1,5 +1,7 @@
 //! Lists registers by asking all members.
 
+mod coverage;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -8,12 +10,14 @@ use futures::future::{Either, select};
 use futures::{StreamExt, stream};
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::cluster_map::ClusterMap;
+use shoal_cluster::common::fault_injection::InjectedMemberBug;
 use shoal_placement::Owners;
 use shoal_types::{
-    Ballot, BucketName, Error, Layout, LayoutId, ObjectEntry, PeerId, RegisterEntry, RegisterKey, RegisterKind,
-    RegisterPlace, RegisterSpan, Request, Response, Result, StoredObject,
+    Ballot, BucketName, Error, LayoutId, ObjectEntry, PeerId, RegisterEntry, RegisterKey, RegisterKind, RegisterPlace,
+    RegisterSpan, Request, Response, Result, StoredObject,
 };
 
+use self::coverage::Coverage;
 use crate::metadata::Metadata;
 use crate::metadata::names::NameRecord;
 
@@ -23,9 +27,6 @@ const SETTLED_AT_ONCE: usize = 32;
 /// Once a listing is complete, the other members get as long again as it took, and so long at least. Their answers
 /// only spare quorum reads.
 const GRACE_MIN: Duration = Duration::from_millis(25);
-
-/// No listing is complete without more members than this, so it is not checked before.
-const SPARED_MAX: usize = 32;
 
 /// A page of registers.
 pub(crate) struct RegisterPage {
@@ -101,17 +102,15 @@ impl Metadata {
                 true => Request::ListNames { layout: layout.id(), span, after, limit },
                 false => Request::RegisterScan { layout: layout.id(), span, after, limit },
             };
-            async move { (peer, self.call(peer, request).await) }
+            async move { (peer, self.call_for_page(peer, request).await) }
         }));
+        let mut coverage = Coverage::new(layout);
         let mut silent = calls.len();
         let mut asked = stream::iter(calls).buffer_unordered(usize::MAX);
         let mut pages: BTreeMap<PeerId, (Vec<RegisterEntry>, bool)> = BTreeMap::new();
         let (began, mut behind, mut grace) = (self.ports.clock.now(), None, None);
         loop {
-            if grace.is_none()
-                && (1..=SPARED_MAX).contains(&silent)
-                && is_covered(layout, |peer| pages.contains_key(&peer))
-            {
+            if grace.is_none() && silent > 0 && coverage.is_complete() {
                 let took = self.ports.clock.now().saturating_sub(began);
                 grace = Some(self.ports.clock.sleep(took.max(GRACE_MIN)));
             }
@@ -126,6 +125,7 @@ impl Metadata {
             silent -= 1;
             match answer {
                 Ok(Response::Entries { entries, more }) => {
+                    coverage.add(peer);
                     pages.insert(peer, (entries, more));
                 }
                 Ok(_) => return Err(self.unexpected("a scan")),
@@ -138,7 +138,10 @@ impl Metadata {
             }
         }
         drop(asked);
-        let whole = require_coverage(layout, |peer| pages.contains_key(&peer), &span.prefix);
+        if self.has_member_bug(InjectedMemberBug::ListsWithTwoSilent) && pages.len() + 2 < layout.members.len() {
+            return Err(self.not_ready("more than two members are silent"));
+        }
+        let whole = coverage.require(&span.prefix);
         whole.map_err(|error| behind.unwrap_or(error))?;
         let (newest, end) = merge_pages(span, pages);
         let (mut entries, mut unsettled) = (Vec::with_capacity(newest.len()), Vec::new());
@@ -291,28 +294,6 @@ impl NewestValue {
         let holding = deciders.iter().filter(|owner| self.holders.contains(owner)).count();
         holding > deciders.len() / 2
     }
-}
-
-fn is_covered(layout: &Layout, answered: impl Fn(PeerId) -> bool) -> bool {
-    require_coverage(layout, answered, "").is_ok()
-}
-
-/// Checks that a listing is complete: a majority of the acceptors knows every name, so
-/// fewer than that may be missing.
-fn require_coverage(layout: &Layout, answered: impl Fn(PeerId) -> bool, prefix: &str) -> Result<()> {
-    for group in layout.groups() {
-        let tolerated = layout.register_owners_among(group).saturating_sub(1) / 2;
-        let (there, missing): (Vec<_>, Vec<_>) =
-            group.iter().filter(|member| member.weight > 0).partition(|member| answered(member.id));
-        if missing.len() > tolerated {
-            return Err(Error::NoQuorum {
-                what: format!("the names under '{prefix}'"),
-                answered: there.len() as u32,
-                needed: (there.len() + missing.len() - tolerated) as u32,
-            });
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -30,6 +30,12 @@ impl Services {
             Some(format!("{} runs, and refuses this peer: {why}; mend that, and give no member up", member.info.name))
         }));
         notices.extend(of_members(members, &ImpairedMembers { unlinked, unresponsive }, &outlook));
+        notices.extend(layout.as_ref().and_then(|layout| self.layouts.legacy_peer_notice(layout)));
+        let sick = self.disks.sick();
+        notices.extend(members.iter().filter(|member| !member.is_self).filter_map(|member| {
+            let why = &sick.get(&member.id)?.why;
+            Some(format!("the disk of {} failed ({why}): other members take its replicas and tasks", member.info.name))
+        }));
         notices.extend(layout.and_then(|layout| self.earlier_release_notice(&layout, &outlook)));
         notices.extend(self.layout_notice(members));
         if self.membership.secrets.look(|secrets| secrets.previous.is_some()) {
@@ -134,7 +140,7 @@ fn of_disk(disk: &DiskState) -> Option<String> {
              only removals; make room on it (shoal rm, then shoal gc)"
         )),
         DiskState::Failed { why } => Some(format!(
-            "the disk of this peer failed ({why}): nothing is written to it any more; replace it, then restart this peer"
+            "the disk of this peer failed ({why}): fix or replace it; after a failed sync, restart this peer"
         )),
         DiskState::Gone { why } => Some(format!("the data directory of this peer is gone ({why}): the peer stops")),
     }

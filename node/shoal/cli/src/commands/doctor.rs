@@ -2,8 +2,11 @@
 
 mod disk;
 mod findings;
+mod loops;
+mod member_disks;
 mod old_versions;
 mod relays;
+mod zones;
 
 use clap::Args;
 use shoal_gateway::view::{ExaminationView, StatusView};
@@ -44,7 +47,7 @@ impl DoctorArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let home = Home::locate(self.target.dir.as_deref())?;
         let mut findings = vec![open_files_finding()];
-        findings.extend(disk::check(home.dir()));
+        findings.extend(disk::check_in_time(home.dir()));
         match self.target.client_if_any()?.map(crate::target::stay_at_peer) {
             Some(client) => {
                 let asked = async {
@@ -58,7 +61,10 @@ impl DoctorArgs {
                 match asked.await {
                     Ok((status, examinations)) => {
                         findings.extend(mesh_findings(&status, &examinations));
+                        findings.extend(zones::check(&client).await);
                         findings.extend(relays::check(&client, &status).await);
+                        findings.extend(member_disks::check(&client).await);
+                        findings.extend(loops::check(&client).await);
                         findings.extend(old_versions::check(&client, &status).await);
                     }
                     Err::<_, ClientError>(error) => {

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use shoal_placement::needs_balancing;
 use shoal_types::{Member, PeerId, PeerInfo};
 
 use super::PlannerInput;
@@ -24,6 +25,8 @@ pub(super) struct Exceptions {
     pub(super) holders: usize,
     pub(super) voting_holders: usize,
     pub(super) holders_min: usize,
+    /// Whether the placement rule makes a difference for the members.
+    pub(super) needs_balancing: bool,
 }
 
 impl Exceptions {
@@ -38,6 +41,7 @@ impl Exceptions {
             holders: holders(&layout.members),
             voting_holders: holders(layout.voters()),
             holders_min: holders_min(layout),
+            needs_balancing: needs_balancing(&layout.members, layout.register_owners()),
         }
     }
 

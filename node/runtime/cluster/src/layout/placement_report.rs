@@ -1,0 +1,94 @@
+//! Tells an operator which failures the mesh tolerates under its placement rule.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use shoal_placement::{FaultTolerance, needs_balancing};
+use shoal_types::{Layout, Member, PlacementRule, Result};
+
+use crate::layout::Layouts;
+use crate::layout::tolerance::holders;
+use crate::membership::role::member_of;
+
+/// The placement rule of a mesh, and the failures that it tolerates. Members that are away now count as failures.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PlacementReport {
+    /// The rule that the mesh was founded with, or that an operator has chosen.
+    pub rule: PlacementRule,
+    /// Whether names are placed by that rule. It is false until a switch has ended.
+    pub in_force: bool,
+    /// The number of members that hold data.
+    pub members: usize,
+    /// The number of their zones.
+    pub zones: usize,
+    /// The number of members that keep each name.
+    pub acceptors: usize,
+    /// How many members may fail at once, whichever they are.
+    pub member_failures: usize,
+    /// How many whole zones may fail at once, whichever they are.
+    pub zone_failures: usize,
+    /// The same under the balanced rule.
+    pub zone_failures_if_balanced: usize,
+    /// The zones whose loss would leave some names without a quorum.
+    pub critical_zones: Vec<String>,
+    /// A zone with at least half of all members. While it is away, no member can be added or removed.
+    pub majority_zone: Option<String>,
+    /// The names of the peers whose release knows only the legacy rule.
+    pub legacy_peers: Vec<String>,
+}
+
+impl Layouts {
+    /// Reports on the layout in force here. A joint layout tolerates only what both of its groups do.
+    ///
+    /// # Errors
+    /// `NotReady` without a layout.
+    pub fn placement_report(&self) -> Result<PlacementReport> {
+        let layout = self.require_layout()?;
+        let rule = self.chosen_rule(&layout);
+        let acceptors = layout.register_owners();
+        let groups = layout.tolerances();
+        let balanced = |group| FaultTolerance::under(PlacementRule::Balanced, group, acceptors).zone_failures();
+        let critical_zones: BTreeSet<&str> = groups.iter().flat_map(FaultTolerance::critical_zones).collect();
+        Ok(PlacementReport {
+            rule,
+            in_force: layout.groups().all(|it| PlacementRule::of(it) == rule || !needs_balancing(it, acceptors)),
+            members: holders(&layout.members),
+            zones: groups.first().map_or(0, FaultTolerance::zones),
+            acceptors: layout.register_owners_among(&layout.members),
+            member_failures: groups.iter().map(FaultTolerance::member_failures).min().unwrap_or(0),
+            zone_failures: groups.iter().map(FaultTolerance::zone_failures).min().unwrap_or(0),
+            zone_failures_if_balanced: layout.groups().map(balanced).min().unwrap_or(0),
+            critical_zones: critical_zones.into_iter().map(str::to_owned).collect(),
+            majority_zone: majority_zone(&layout.members),
+            legacy_peers: self.legacy_peers(&layout).iter().map(|peer| peer.name.clone()).collect(),
+        })
+    }
+
+    /// Returns a notice if a peer's release keeps the balanced rule from taking effect, or keeps that peer out.
+    pub fn legacy_peer_notice(&self, layout: &Layout) -> Option<String> {
+        let mut peers = self.legacy_peers(layout);
+        peers.retain(|peer| !peer.is_guest());
+        let peer = peers.first().filter(|_| self.chosen_rule(layout) == PlacementRule::Balanced)?;
+        let newcomers = peers.iter().filter(|peer| layout.member(peer.id).is_none()).map(|peer| member_of(peer));
+        let members: Vec<Member> = layout.members.iter().cloned().chain(newcomers).collect();
+        let consequence = match layout.involves(peer.id) && !layout.has_balanced_group() {
+            true => "the mesh does not tolerate the loss of a zone",
+            false => "it cannot take part",
+        };
+        needs_balancing(&members, layout.register_owners()).then(|| {
+            format!(
+                "{} runs release {}, which does not know balanced placement: {consequence} until it is upgraded",
+                peer.name, peer.version
+            )
+        })
+    }
+}
+
+fn majority_zone(voters: &[Member]) -> Option<String> {
+    let mut sizes: BTreeMap<&str, usize> = BTreeMap::new();
+    for voter in voters {
+        *sizes.entry(&voter.zone).or_default() += 1;
+    }
+    sizes.into_iter().find(|(_, size)| 2 * size >= voters.len()).map(|(zone, _)| zone.to_owned())
+}
