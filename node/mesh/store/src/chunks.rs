@@ -4,6 +4,7 @@ mod cache;
 mod index;
 mod leaves;
 mod path;
+mod probe;
 mod quarantine;
 
 use std::collections::BTreeMap;
@@ -60,6 +61,8 @@ pub(crate) struct Chunks {
     /// How many copies there were to be of chunks whose copy was set aside: as
     /// many as of the one that takes its place.
     wanted: Mutex<BTreeMap<ChunkId, ReplicationFactor>>,
+    /// The last chunk that the disk failed to write or remove, until a probe succeeds.
+    refused: Mutex<Option<ChunkId>>,
     next_tmp: AtomicU64,
     /// Copies that were set aside.
     bad_copies: AtomicU64,
@@ -105,6 +108,7 @@ impl Chunks {
             loading: (0..SHARDS).map(|_| Mutex::default()).collect(),
             quarantine,
             wanted: Mutex::default(),
+            refused: Mutex::default(),
             next_tmp: AtomicU64::new(0),
             bad_copies: AtomicU64::new(0),
             usual: AtomicU32::new(Layout::REPLICAS),
@@ -135,6 +139,9 @@ impl Chunks {
         let _room = self.health.room_for_chunk(bytes.len() as u64)?;
         let tmp = format!("{TMP}/{}", self.next_tmp.fetch_add(1, Ordering::Relaxed));
         let kept = self.write_tmp(&tmp, bytes).and_then(|()| self.adopt(&tmp, id, bytes.len() as u32, copies));
+        if let Err(Error::DiskFailed { .. }) = kept {
+            *lock(&self.refused) = Some(id);
+        }
         if kept.is_err() {
             // Best effort: what stays is removed at the next open.
             let _ = self.disk.remove(&tmp);
@@ -192,7 +199,12 @@ impl Chunks {
     }
 
     fn rename(&self, from: &str, to: &str) -> Result<()> {
-        self.disk.rename(from, to).map_err(|error| self.health.error("cannot give a chunk its name", &error))
+        self.disk.rename(from, to).map_err(|error| match error.kind() {
+            ErrorKind::CrossesDevices => {
+                self.health.error("the folders tmp and chunks must be on one file system", &error)
+            }
+            _ => self.health.error("cannot give a chunk its name", &error),
+        })
     }
 
     /// Has at least so many copies wanted of a chunk; whether it is here. The
@@ -372,6 +384,9 @@ impl Chunks {
         self.leaves.remove(id, entry.bytes as usize);
         match self.disk.remove(&path::file(id, entry.copies)) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
+                // The file is still there, and a later round removes it.
+                self.index().insert(id, entry);
+                *lock(&self.refused) = Some(id);
                 return Err(self.health.error("cannot remove a chunk", &error));
             }
             Ok(()) | Err(_) => {}

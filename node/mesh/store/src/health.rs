@@ -1,5 +1,5 @@
 use std::io::{self, ErrorKind};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use shoal_ports::{Disk, WritePriority};
@@ -21,6 +21,8 @@ pub(crate) struct Health {
     /// needed; [`Health::UNTOLD`] where the disk had said that there is room.
     /// 0 since others were written.
     refused_names_bytes: AtomicU64,
+    /// Whether the last write of registers failed for another reason than room.
+    has_failed_registers: AtomicBool,
     /// Of chunks that are being written.
     coming_bytes: AtomicU64,
 }
@@ -60,6 +62,7 @@ impl Health {
             failed: OnceLock::new(),
             refused_bytes: AtomicU64::new(0),
             refused_names_bytes: AtomicU64::new(0),
+            has_failed_registers: AtomicBool::new(false),
             coming_bytes: AtomicU64::new(0),
         }
     }
@@ -123,8 +126,13 @@ impl Health {
         self.reserve_bytes / Self::REGISTER_RESERVE_SHARE
     }
 
+    pub(crate) fn has_failed_registers(&self) -> bool {
+        self.has_failed_registers.load(Ordering::Relaxed)
+    }
+
     /// Registers were written, or not.
     pub(crate) fn note_registers(&self, written: &Result<()>) {
+        self.has_failed_registers.store(matches!(written, Err(Error::DiskFailed { .. })), Ordering::Relaxed);
         let refused_bytes = match written {
             Ok(()) => 0,
             Err(Error::DiskFull { free_bytes, .. }) if *free_bytes < self.register_reserve_bytes() => 0,
@@ -208,9 +216,6 @@ impl Health {
     pub(crate) fn error(&self, what: &str, error: &io::Error) -> Error {
         if is_full(error) {
             return self.full();
-        }
-        if error.kind() == ErrorKind::ReadOnlyFilesystem {
-            return self.fail(what, error);
         }
         self.failure(format!("{what}: {error}"))
     }

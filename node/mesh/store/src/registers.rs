@@ -180,6 +180,15 @@ impl Registers {
         self.commits.commit(BTreeMap::from([row]))
     }
 
+    /// After a write has failed, tries whether the disk takes one again. Costs nothing otherwise.
+    pub(crate) fn probe(&self) -> Result<()> {
+        if !self.health.has_failed_registers() {
+            return Ok(());
+        }
+        // It removes a note that never exists.
+        self.commits.commit(BTreeMap::from([((Table::Notes, b"probe".to_vec()), None)]))
+    }
+
     fn decode<T: DeserializeOwned>(&self, key: impl Display, value: &[u8]) -> Result<T> {
         wire::decode(value)
             .map_err(|error| self.health.failure(format!("the register of {key} does not decode: {error}")))

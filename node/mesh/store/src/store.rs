@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use bytes::Bytes;
 use shoal_ports::{Disk, RegisterPut, Store, StoreUsage};
 use shoal_types::{
-    Ballot, ChunkId, DiskState, HashedChunk, RegisterEntry, RegisterKey, RegisterPlace, RegisterSpan,
+    Ballot, ChunkId, DiskState, Error, HashedChunk, RegisterEntry, RegisterKey, RegisterPlace, RegisterSpan,
     ReplicationFactor, Result, SliceProof,
 };
 
@@ -150,8 +150,16 @@ impl Store for LocalStore {
         self.health.room_for_chunk(bytes).map(drop)
     }
 
+    /// After a write has failed, each call probes the disk until it works again.
     fn disk(&self) -> DiskState {
-        self.health.state()
+        let state = self.health.state();
+        if matches!(state, DiskState::Failed { .. } | DiskState::Gone { .. }) {
+            return state;
+        }
+        match self.registers.probe().and_then(|()| self.chunks.probe()) {
+            Err(Error::DiskFailed { why, .. }) => DiskState::Failed { why },
+            Ok(()) | Err(_) => state,
+        }
     }
 
     fn is_filling(&self) -> bool {

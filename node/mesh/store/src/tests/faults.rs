@@ -225,6 +225,36 @@ fn a_file_system_that_has_become_read_only_is_read_and_is_failed() {
     assert!(store.chunk_get(chunk(1).0, None).unwrap().is_some());
 }
 
+#[test]
+fn a_disk_that_refuses_chunks_is_failed_until_it_works_again() {
+    let Bench { store, switches, dir } = bench();
+    for (n, switch) in (2..).zip([&switches.read_only, &switches.renames_fail, &switches.writes_fail]) {
+        let (id, bytes) = chunk(n);
+        switch.store(true, Ordering::Relaxed);
+        store.chunk_put(id, &bytes).unwrap_err();
+        assert!(matches!(store.disk(), DiskState::Failed { .. }), "{n}");
+        switch.store(false, Ordering::Relaxed);
+        assert_eq!(store.disk(), DiskState::Fine);
+        store.chunk_put(id, &bytes).unwrap();
+    }
+    assert_eq!(std::fs::read_dir(dir.path().join("tmp")).unwrap().count(), 0);
+}
+
+#[test]
+fn a_disk_that_refuses_registers_is_failed_until_it_works_again_and_loses_nothing() {
+    let Bench { store, switches, dir } = bench();
+    switches.writes_fail.store(true, Ordering::Relaxed);
+    store.register_put(&[entry("b/x", 2).into()]).unwrap_err();
+    assert!(matches!(store.disk(), DiskState::Failed { .. }));
+    assert_eq!(store.register_get(&key()).unwrap(), Some(entry("b/x", 1)));
+    switches.writes_fail.store(false, Ordering::Relaxed);
+    assert_eq!(store.disk(), DiskState::Fine);
+    store.register_put(&[entry("b/x", 3).into()]).unwrap();
+    drop(store);
+    let store = LocalStore::open(Arc::new(LocalDisk::open(dir.path()).unwrap()), config()).unwrap();
+    assert_eq!(store.register_get(&key()).unwrap(), Some(entry("b/x", 3)));
+}
+
 /// Each found room for itself, and together they took what registers need.
 #[test]
 fn chunks_that_come_at_the_same_time_leave_the_reserve_to_registers() {

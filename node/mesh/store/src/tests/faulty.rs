@@ -14,6 +14,9 @@ pub(super) struct Faulty {
 pub(super) struct Switches {
     /// Writes find no room, whatever `free_bytes` said.
     pub(super) no_room: AtomicBool,
+    pub(super) writes_fail: AtomicBool,
+    /// As between two file systems.
+    pub(super) renames_fail: AtomicBool,
     pub(super) syncs_fail: AtomicBool,
     pub(super) dir_syncs_fail: AtomicBool,
     pub(super) reads_fail: AtomicBool,
@@ -48,6 +51,9 @@ impl Disk for Faulty {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        if on(&self.switches.renames_fail) {
+            return Err(ErrorKind::CrossesDevices.into());
+        }
         self.inner.rename(from, to)
     }
 
@@ -95,6 +101,9 @@ impl DiskFile for FaultyFile {
     }
 
     fn write_at(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        if on(&self.switches.writes_fail) {
+            return Err(io::Error::other("planned"));
+        }
         if on(&self.switches.no_room) {
             return Err(ErrorKind::StorageFull.into());
         }
