@@ -1,5 +1,8 @@
 //! What goes wrong with disks, and what a user sees of it.
 
+#[cfg(target_os = "linux")]
+mod sick;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -219,7 +222,14 @@ fn a_full_disk_is_told_by_put_status_and_health_and_what_is_there_is_still_read(
     fill(&mesh, 1);
     let large: Vec<u8> = (1..=16).flat_map(content).collect();
     let file = mesh.file("large.bin", &large);
+    // Two replicas are enough, as beside a dead member. One is not.
+    mesh.peers[0].ok(&["put", &file, "b/twice.bin"]);
+    assert_eq!(health(&mesh.peers[1]).0, Some(COPIES));
+    mesh.peers[0].ok(&["rm", "b/twice.bin"]);
+    mesh.peers[1].kill();
     let complaint = mesh.peers[0].fails(3, &["put", &file, "b/large.bin"]);
+    mesh.restart(1);
+    mesh.settle();
     assert!(complaint.contains("the disk of peer") && complaint.contains("is full"), "{complaint}");
     assert!(complaint.contains("hint: ") && complaint.contains("add a peer"), "{complaint}");
     assert!(mesh.peers[1].fails(1, &["stat", "b/large.bin"]).contains("there is no object"), "nothing was stored");

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use shoal_connectors::Connectors;
+use shoal_engine::wall_clock::{self, MeshReading};
 use shoal_engine::{Engine, EngineConfig, FrontEnd};
 use shoal_mesh::host::{MemoryShares, Network, PeerParts, StartedPeer, SystemPorts};
 use shoal_messages::Capabilities;
-use shoal_ports::{LocalFiles, Programs, Store};
+use shoal_ports::{Clock, LocalFiles, Programs, Store};
 use shoal_programs::{LocalPrograms, ProgramOffer};
 use shoal_remote::{Allowed, Remote, RemoteConfig};
 use shoal_runtime::Peer;
@@ -121,16 +122,29 @@ async fn start(parts: Parts, remote: RemoteConfig, system: SystemPorts) -> Resul
     let databases = GuardedDatabases::new(remote.dialer(), shoal_mesh::host::secrets_of(&network));
     let connector = Arc::new(Connectors::new(remote.dialer(), databases.connector()));
     compute.reach_databases(databases.clone());
-    let (spawner, capabilities) = (system.spawner(), Capabilities::stock());
+    let capabilities = Capabilities::stock();
+    let is_in_mesh = files.is_none();
     let parts = PeerParts { network, store, compute, capabilities, memory_bytes, files, info, role, join, form };
     let started = StartedPeer::start(parts, system).await?;
     let (peer, shares) = (started.peer.clone(), MemoryShares::of(memory_bytes));
-    spawner.spawn("database secrets", Box::pin(databases.follow_secrets(peer.clone())));
+    peer.spawn_supervised("database secrets", databases, |peer, databases| databases.follow_secrets(peer));
+    if is_in_mesh {
+        follow_mesh_time(&peer);
+    }
     peer.use_connector(connector.clone());
     peer.limit_remote_cache(shares.remote_files);
     peer.limit_answer_cache(shares.answers);
     peer.host_named_actors(None);
     Ok(RunningPeer { peer, addresses: started.first_addresses.clone(), started, connector, programs })
+}
+
+/// Has the engine stamp and expire data by the peer's time.
+fn follow_mesh_time(peer: &Peer) {
+    let clock = peer.mesh_clock();
+    wall_clock::follow(move || {
+        let clock = clock.upgrade()?;
+        Some(MeshReading { expiry_ms: clock.expiry_ms(), now_ms: clock.wall_ms() })
+    });
 }
 
 /// The languages that the engine has beside SQL.

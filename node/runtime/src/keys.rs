@@ -14,6 +14,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use shoal_cluster::common::ServiceFuture;
+use shoal_cluster::common::background;
 use shoal_cluster::common::lock;
 use shoal_cluster::common::node::Node;
 use shoal_objects::metadata::Metadata;
@@ -182,7 +183,7 @@ impl Keys {
         let read = self.read_unless(table).await;
         let known = &mut *lock(&self.known);
         (known.reads_ended, known.read_at) = (known.reads_begun, read_at);
-        match read {
+        match background::record_round(read) {
             Ok(table) => (known.table, known.failure) = (table, None),
             Err(error) => known.failure = Some(error),
         }

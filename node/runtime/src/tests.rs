@@ -4,6 +4,7 @@
 
 mod release;
 mod stopping;
+mod supervision;
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;

@@ -350,14 +350,23 @@ pub const WAIT: &str = "wait";
 #[derive(Default)]
 pub struct Compute {
     running: Arc<AtomicUsize>,
+    begun: AtomicUsize,
 }
 
 impl Compute {
+    /// All tasks that it was given.
+    pub fn begun(&self) -> usize {
+        self.begun.load(Ordering::Relaxed)
+    }
+
     /// Tasks that it ponders.
     pub fn running(&self) -> usize {
         self.running.load(Ordering::Relaxed)
     }
 }
+
+/// The query, and the fragment, at which [`Compute`] panics.
+pub const PANIC: &str = "a planned panic";
 
 /// Counts a task as running for as long as it lives.
 struct Pondered(Arc<AtomicUsize>);
@@ -376,11 +385,14 @@ impl shoal_ports::Compute for Compute {
     fn plan(&self, query: Query, _: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
         match query.sql.as_str() {
             WAIT => std::future::pending().boxed(),
+            PANIC => std::panic::resume_unwind(Box::new(PANIC)),
             _ => std::future::ready(Err(Error::bug("no engine"))).boxed(),
         }
     }
 
     fn run(&self, _: TaskSpec, fragment: Bytes, _: Arc<dyn TaskIo>) -> BoxFuture<'static, Result<TaskReport>> {
+        self.begun.fetch_add(1, Ordering::Relaxed);
+        assert!(fragment != PANIC, "{PANIC}");
         if fragment != WAIT {
             return std::future::ready(Err(Error::bug("no engine"))).boxed();
         }

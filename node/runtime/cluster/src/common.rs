@@ -4,9 +4,12 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub mod actor_handle;
+pub mod background;
 pub mod client_load;
 pub mod cluster_map;
 pub mod config;
+mod disk_watchdog;
+pub mod disks;
 mod distances;
 pub mod durability;
 pub mod fault_injection;
@@ -14,6 +17,7 @@ pub mod gauge;
 pub mod given_up;
 pub mod member_table;
 pub mod merkle;
+pub mod mesh_time;
 pub mod meters;
 pub mod node;
 pub mod release;

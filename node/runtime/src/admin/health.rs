@@ -122,17 +122,15 @@ impl Checkup {
 impl Services {
     /// The condition of this peer's disk and its copies.
     pub(crate) async fn condition(&self) -> Result<PeerCondition> {
-        let store = self.ports.store.clone();
-        let (usage, disk) = self.blocking(move || Ok((store.usage(), store.disk()))).await?;
-        // The state of a disk tells if it cannot be read.
-        let usage = usage.unwrap_or_default();
+        let (usage, disk) = self.disk_status().await;
+        let last_scrub = if self.disks.has_hang() { None } else { self.repair.last_scrub().await.unwrap_or_default() };
         Ok(PeerCondition {
             disk,
             chunks: usage.chunks,
             chunk_bytes: usage.chunk_bytes,
             free_bytes: usage.free_bytes,
             bad_copies: usage.bad_copies,
-            last_scrub: self.repair.last_scrub().await.unwrap_or_default(),
+            last_scrub,
             moving: self.repair.recovery(),
         })
     }

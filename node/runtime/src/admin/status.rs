@@ -69,9 +69,7 @@ impl Services {
                 members.push(member(from_layout(known), Health::Dead, since_ms(self.started)));
             }
             members.sort_by(|a, b| a.info.name.cmp(&b.info.name).then(a.id.cmp(&b.id)));
-            let store = self.ports.store.clone();
-            let (usage, disk) = self.blocking(move || Ok((store.usage(), store.disk()))).await?;
-            let usage = usage.unwrap_or_default();
+            let (usage, disk) = self.disk_status().await;
             Ok(Status {
                 mesh: layout.as_ref().map(|layout| layout.mesh),
                 notices: self.notices(caller, &members, &unlinked, refusals, &disk),

@@ -33,6 +33,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
+use shoal_cluster::common::background;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_job::{Action, Event, Job, PinnedInputs};
 use shoal_objects::gc::holds::Hold;
@@ -426,7 +427,11 @@ impl CoordinatorState {
         self.abort_step();
         let myself = self.myself.clone();
         self.step = Some(self.jobs.spawn(name, async move {
-            let _ = myself.cast(step.await);
+            match background::catch_panic(step).await {
+                Ok(message) => _ = myself.cast(message),
+                // The supervisor ends the job, as after a panic of the actor itself.
+                Err(error) => myself.stop(Some(error.to_string())),
+            }
         }));
     }
 

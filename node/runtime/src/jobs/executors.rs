@@ -14,6 +14,7 @@ pub(crate) struct Executor {
     /// The most tasks that it gets at once.
     pub(super) slots: u32,
     pub(super) incarnation: u64,
+    /// Whether it leaves the mesh or has a sick disk. It then gets work only if no other peer can.
     pub(super) leaves: bool,
     pub(crate) is_guest: bool,
 }
@@ -48,7 +49,9 @@ impl Jobs {
         self.members.look(|table| {
             let infos = table.live().filter_map(|(peer, entry)| entry.info.as_ref().map(|info| (peer, info)));
             let capable = infos.chain([(ours.id, &ours)]).filter(|(_, info)| versions.contains(&info.version.as_str()));
-            capable.map(|(peer, info)| (peer, Executor::of(info))).collect()
+            let executor =
+                |info: &PeerInfo| Executor { leaves: info.leaves || self.disks.is_sick(info.id), ..Executor::of(info) };
+            capable.map(|(peer, info)| (peer, executor(info))).collect()
         })
     }
 }

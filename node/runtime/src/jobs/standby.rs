@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures::future::{join_all, select};
 use futures::{StreamExt, stream};
+use shoal_cluster::common::background;
 use shoal_cluster::common::lock;
 use shoal_types::{JobId, JobStanding, PeerId, Request, Result, StandbyNote};
 
@@ -127,6 +128,7 @@ impl Jobs {
                 });
                 self.spawn("takeover", checks);
             }
+            background::record_success();
             let pause = if lock(&self.standbys.0).is_empty() { ASK_EVERY } else { LOOK };
             select(pin!(self.members.after(seen)), self.ports.clock.sleep(pause)).await;
         }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use futures::future::select;
 use futures::{StreamExt, stream};
+use shoal_cluster::common::background;
 use shoal_messages::Capability;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_types::{Error, JobStanding, ObjectEntry, Result};
@@ -50,7 +51,7 @@ impl Jobs {
             let (seen, now) = (self.members.version(), self.ports.clock.now());
             due = self.is_sweeper().then(|| due.unwrap_or(now + SETTLE));
             if due.is_some_and(|due| due <= now) {
-                let pause = match self.sweep(&mut orphans).await {
+                let pause = match background::record_round(self.sweep(&mut orphans).await) {
                     Ok(()) if orphans.is_empty() => SWEEP_EVERY,
                     Ok(()) => CLIENT_GRACE,
                     Err(error) => {
@@ -110,7 +111,7 @@ impl Jobs {
         self.require_layout()?;
         // An answer is stored after its record, so it is listed before.
         let answers = self.list_system(ANSWERS).await?;
-        let now_ms = self.ports.clock.wall_ms();
+        let now_ms = self.time.expiry_ms();
         let is_expired = |entry: &ObjectEntry| listed_expiry(&entry.manifest).is_some_and(|until| until <= now_ms);
         let (mut expired, mut kept): (Vec<_>, Vec<_>) =
             self.list_system(RECORDS).await?.into_iter().partition(is_expired);

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use futures::{StreamExt, TryStreamExt, stream};
+use shoal_cluster::common::background;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::objects::request::ContentOptions;
 use shoal_ports::TableCompute;
@@ -37,7 +38,7 @@ impl Jobs {
         loop {
             self.ports.clock.sleep(self.config.timing.repair_interval).await;
             if self.is_sweeper()
-                && let Err(error) = self.purge_due_tables(engine).await
+                && let Err(error) = background::record_round(self.purge_due_tables(engine).await)
             {
                 tracing::debug!(%error, "the reminders of dropped tables could not be swept");
             }
@@ -47,7 +48,7 @@ impl Jobs {
     async fn purge_due_tables(self: &Arc<Self>, engine: &dyn TableCompute) -> Result<()> {
         self.require_layout()?;
         for reminder in self.list_system(REMINDERS).await? {
-            let now_ms = self.ports.clock.wall_ms();
+            let now_ms = self.time.expiry_ms();
             let Some(late_ms) = due_ms(&reminder).and_then(|due_ms| now_ms.checked_sub(due_ms)) else { continue };
             let table: BytesMut = self.objects.read(&reminder.manifest, None).try_collect().await?;
             let table = String::from_utf8_lossy(&table).into_owned();

@@ -15,6 +15,7 @@ use futures::channel::oneshot;
 use futures::future::{Either, select};
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
 use serde::{Deserialize, Serialize};
+use shoal_cluster::common::background;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_job::PrefetchOrder;
 use shoal_types::{
@@ -222,8 +223,9 @@ impl WorkerState {
             let io = WorkerIo::new(jobs.clone()).with_terms(job_terms);
             // Processes never get more than the peer's slots.
             let io = if terms.runs_programs { io } else { io.lending_its_slot() };
-            let result = match select(std::pin::pin!(jobs.run_task(spec, Arc::new(io), fragment)), cancelled).await {
-                Either::Left((result, _)) => Some(result),
+            let run = std::pin::pin!(jobs.run_task(spec, Arc::new(io), fragment));
+            let result = match select(background::catch_panic(run), cancelled).await {
+                Either::Left((result, _)) => Some(result.flatten()),
                 Either::Right(_) => None,
             };
             let _ = myself.cast(WorkerMsg::Ended(output, result));

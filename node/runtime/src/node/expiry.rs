@@ -43,7 +43,13 @@ impl Services {
         let mut due = BTreeMap::<ObjectName, (Ballot, Duration)>::new();
         loop {
             self.ports.clock.sleep(LOOK_EVERY).await;
-            let Ok(records) = self.own_limits().await else { continue };
+            let records = match self.own_limits().await {
+                Ok(records) => records,
+                Err(error) => {
+                    stability::log(Err(error), "", "the rules of expiry could not be read");
+                    continue;
+                }
+            };
             due.retain(|record, (seen, _)| records.get(record) == Some(&*seen));
             for (record, accepted) in records {
                 let began = self.ports.clock.now();
@@ -72,8 +78,7 @@ impl Services {
             let count = self.expire(&bucket, &limits.expiry).await;
             stability::log(count, "deleted what has expired", "not all rules of expiry could be applied");
         }
-        let layout = self.require_layout()?;
-        let count = async { self.metadata.expire_histories(self.metadata.median_clock(&layout).await?).await };
+        let count = async { self.metadata.expire_histories(self.checked_expiry_ms().await?).await };
         stability::log(count.await, "deleted expired versions", "not all versions could be checked for expiry");
         Ok(())
     }
@@ -107,8 +112,7 @@ impl Services {
             if rules.is_empty() {
                 return Ok(0);
             }
-            let layout = self.require_layout()?;
-            let (now_ms, mut counts) = (self.metadata.median_clock(&layout).await?, Vec::new());
+            let (now_ms, mut counts) = (self.checked_expiry_ms().await?, Vec::new());
             let until_ms = |age_s: u64| now_ms.saturating_sub(age_s.saturating_mul(1_000));
             for rule in rules {
                 if rule.disabled {

@@ -1,9 +1,11 @@
 //! The root of a peer's actors: they run together or not at all.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use ractor::{Actor, ActorCell, ActorProcessingErr, ActorRef, ActorRuntime, SupervisionEvent, call};
 use shoal_cluster::common::ServiceFuture;
+use shoal_cluster::common::background::LoopEvent;
 use shoal_cluster::common::shutdown::StopReason;
 use shoal_cluster::consensus::acceptor::{self, AcceptorActor};
 use shoal_cluster::layout::manager::{self, LayoutManager, LayoutMsg};
@@ -18,12 +20,20 @@ use crate::jobs::worker::{self, Worker};
 use crate::node::router::{self, Router};
 use crate::services::Services;
 
-/// Stops the peer for this reason.
-pub(crate) struct Stop(pub(crate) StopReason);
+/// The pause before a loop that has panicked restarts. It doubles with each panic in a row, up to the maximum.
+const RESTART_PAUSE: Duration = Duration::from_secs(1);
+const RESTART_PAUSE_MAX: Duration = Duration::from_secs(60);
+
+pub(crate) enum SupervisorMsg {
+    /// Stops the peer for this reason.
+    Stop(StopReason),
+    Loop(LoopEvent),
+}
 
 /// Starts the core actors in the order in which they need each other, and stops them in
 /// the opposite one. If one of them fails, the peer stops and says why: there is no
-/// half-dead peer. A job's coordinator that fails ends that job only.
+/// half-dead peer. A job's coordinator that fails ends that job only, and a background
+/// loop that panics is restarted with backoff.
 pub(crate) struct Supervisor;
 
 pub(crate) struct SupervisorArgs {
@@ -44,7 +54,7 @@ pub(crate) struct SupervisorState {
 
 impl Supervisor {
     /// Starts the supervisor, and with it the other actors.
-    pub(crate) fn start(start: SupervisorArgs) -> ServiceFuture<'static, Result<ActorRef<Stop>, Error>> {
+    pub(crate) fn start(start: SupervisorArgs) -> ServiceFuture<'static, Result<ActorRef<SupervisorMsg>, Error>> {
         Box::pin(async move {
             let services = start.services.clone();
             match Actor::spawn(None, Supervisor, start).await {
@@ -56,20 +66,22 @@ impl Supervisor {
 }
 
 impl Actor for Supervisor {
-    type Msg = Stop;
+    type Msg = SupervisorMsg;
     type State = SupervisorState;
     type Arguments = SupervisorArgs;
 
     async fn pre_start(
         &self,
-        myself: ActorRef<Stop>,
+        myself: ActorRef<SupervisorMsg>,
         start: SupervisorArgs,
     ) -> Result<SupervisorState, ActorProcessingErr> {
         let SupervisorArgs { services, inbound, stopped } = start;
         let supervisor = myself.get_cell();
         let link = || supervisor.clone();
         services.jobs.set_supervisor(supervisor.clone());
-        services.node.shutdown.connect(move |reason| _ = myself.cast(Stop(reason)));
+        let mailbox = myself.clone();
+        services.node.loops.events.connect(move |event| _ = mailbox.cast(SupervisorMsg::Loop(event)));
+        services.node.shutdown.connect(move |reason| _ = myself.cast(SupervisorMsg::Stop(reason)));
         connect_membership(&services);
         services.consensus.load_witnesses().await?;
         let members = members::MembersState::load(&services.membership, &services.relays).await?;
@@ -97,35 +109,23 @@ impl Actor for Supervisor {
             ("layouts", layouts.get_cell()),
             ("router", router.get_cell()),
         ];
-        let background = vec![
-            services.spawn("replicate", services.repair.clone().run_rounds()),
-            services.spawn("surplus", services.repair.clone().run_surplus_removal()),
-            services.spawn("collect", services.gc.clone().run()),
-            services.spawn("history", services.metadata.clone().run_lifecycle()),
-            services.spawn("forget", services.metadata.clone().run_tombstone_gc()),
-            services.spawn("compare", services.metadata.clone().run_anti_entropy()),
-            services.spawn("scrub", services.repair.clone().run_scrub()),
-            services.spawn("disk", services.clone().watch_disk()),
-            services.spawn("keys", services.keys.clone().run_refresh()),
-            services.spawn("standby", services.jobs.clone().watch_coordinators()),
-            services.spawn("sweep", services.jobs.clone().run_sweeps()),
-            services.spawn("trash", services.jobs.clone().run_table_purges()),
-            services.spawn("uploads", services.objects.clone().run_upload_expiry()),
-            services.spawn("expiry", services.clone().run_expiry()),
-            services.spawn("keepers", services.streams.clone().run_keepers()),
-            services.spawn("witnesses", services.consensus.clone().run_witnesses()),
-            services.spawn("probes", services.node.clone().run_probes()),
-            services.spawn("secrets", services.membership.clone().run_secret_rotation()),
-        ];
-        Ok(SupervisorState { services, stopped, children, background, reason: StopReason::Asked })
+        start_loops(&services);
+        Ok(SupervisorState { services, stopped, children, background: Vec::new(), reason: StopReason::Asked })
     }
 
     async fn handle(
         &self,
-        myself: ActorRef<Stop>,
-        Stop(reason): Stop,
+        myself: ActorRef<SupervisorMsg>,
+        message: SupervisorMsg,
         state: &mut SupervisorState,
     ) -> Result<(), ActorProcessingErr> {
+        let reason = match message {
+            SupervisorMsg::Stop(reason) => reason,
+            SupervisorMsg::Loop(event) => {
+                state.supervise(event);
+                return Ok(());
+            }
+        };
         match &reason {
             StopReason::Asked | StopReason::Left => {}
             StopReason::Refused(why) => tracing::error!(%why, "this peer cannot join the mesh, stopping"),
@@ -147,7 +147,7 @@ impl Actor for Supervisor {
 
     async fn handle_supervisor_evt(
         &self,
-        myself: ActorRef<Stop>,
+        myself: ActorRef<SupervisorMsg>,
         event: SupervisionEvent,
         state: &mut SupervisorState,
     ) -> Result<(), ActorProcessingErr> {
@@ -171,7 +171,11 @@ impl Actor for Supervisor {
         Ok(())
     }
 
-    async fn post_stop(&self, _: ActorRef<Stop>, state: &mut SupervisorState) -> Result<(), ActorProcessingErr> {
+    async fn post_stop(
+        &self,
+        _: ActorRef<SupervisorMsg>,
+        state: &mut SupervisorState,
+    ) -> Result<(), ActorProcessingErr> {
         state.services.jobs.begin_to_stop();
         state.background.iter().for_each(TaskHandle::abort);
         // Ractor would stop them too, but in a random order.
@@ -185,6 +189,47 @@ impl Actor for Supervisor {
         state.stopped.send_replace(Some(state.reason.clone()));
         Ok(())
     }
+}
+
+impl SupervisorState {
+    /// A loop is restarted however often it panics. The cause may be a replicated record, which would otherwise stop
+    /// every peer that reads it.
+    fn supervise(&mut self, event: LoopEvent) {
+        match event {
+            LoopEvent::Started(task) => self.background.push(task),
+            LoopEvent::Panicked { name, error, in_a_row, restart } => {
+                let pause = RESTART_PAUSE.saturating_mul(2u32.saturating_pow(in_a_row - 1)).min(RESTART_PAUSE_MAX);
+                tracing::error!(name, %error, ?pause, "a background loop panicked, and restarts after a pause");
+                // Its owner may have aborted it meanwhile.
+                let _ = restart.send(pause);
+            }
+        }
+    }
+}
+
+/// Starts the loops that every peer has.
+fn start_loops(services: &Arc<Services>) {
+    let node = &services.node;
+    node.spawn_supervised("replicate", &services.repair, |repair| repair.run_rounds());
+    node.spawn_supervised("surplus", &services.repair, |repair| repair.run_surplus_removal());
+    node.spawn_supervised("collect", &services.gc, |gc| gc.run());
+    node.spawn_supervised("history", &services.metadata, |metadata| metadata.run_lifecycle());
+    node.spawn_supervised("forget", &services.metadata, |metadata| metadata.run_tombstone_gc());
+    node.spawn_supervised("compare", &services.metadata, |metadata| metadata.run_anti_entropy());
+    node.spawn_supervised("scrub", &services.repair, |repair| repair.run_scrub());
+    node.spawn_supervised("disk", services, |services| services.watch_disk());
+    node.spawn_supervised("keys", &services.keys, |keys| keys.run_refresh());
+    node.spawn_supervised("standby", &services.jobs, |jobs| jobs.watch_coordinators());
+    node.spawn_supervised("sweep", &services.jobs, |jobs| jobs.run_sweeps());
+    node.spawn_supervised("trash", &services.jobs, |jobs| jobs.run_table_purges());
+    node.spawn_supervised("uploads", &services.objects, |objects| objects.run_upload_expiry());
+    node.spawn_supervised("expiry", services, |services| services.run_expiry());
+    node.spawn_supervised("keepers", &services.streams, |streams| streams.run_keepers());
+    // A second run would look like a second start of this directory.
+    node.spawn_essential("witnesses", services.consensus.clone().run_witnesses());
+    node.spawn_supervised("probes", &services.node, |node| node.run_probes());
+    node.spawn_supervised("clocks", node, |node| node.run_clock_sampling());
+    node.spawn_supervised("secrets", &services.membership, |membership| membership.run_secret_rotation());
 }
 
 /// Connects the events of `membership` to `layout` and `jobs`.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 
 use futures::channel::oneshot;
+use shoal_cluster::common::background;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::lock;
 use shoal_objects::metadata::streams::{LiveChangeOutcome, Occupant};
@@ -58,7 +59,10 @@ impl Streams {
             let streams = self.clone();
             self.spawn("append", async move {
                 while let Some(group) = streams.queues.next_group(&key) {
-                    streams.commit_group(&key.0, key.1, group).await;
+                    // Later appends wait in this queue, so it must outlive a panic.
+                    if let Err(error) = background::catch_panic(streams.commit_group(&key.0, key.1, group)).await {
+                        tracing::error!(%error, source = %key.0, "a group of appends failed");
+                    }
                 }
             });
         }

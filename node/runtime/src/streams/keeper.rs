@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::select;
+use shoal_cluster::common::background;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::lock;
 use shoal_objects::metadata::conditional_write::PutCondition;
@@ -80,7 +81,7 @@ impl Keeper {
         let (streams, kept) = (self.streams.clone(), self.kept.clone());
         while let Some(rank) = streams.rank(&self.name) {
             let (hints, members) = (kept.version.version(), streams.members.version());
-            let next = self.look(rank, hints).await;
+            let next = background::record_round(self.look(rank, hints).await);
             self.failures = if next.is_ok() { 0 } else { self.failures.saturating_add(1) };
             match next {
                 Ok(NextCheck::Now) => {}

@@ -38,7 +38,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
-use futures::future::{Either, select};
+use futures::future::{BoxFuture, Either, select};
 use shoal_objects::objects::streams::UnlistedBlock;
 use shoal_ports::{Connector, Intake};
 use shoal_stream::{Append, FeedState};
@@ -69,11 +69,24 @@ const REFRESH_EVERY: Duration = Duration::from_secs(2);
 /// Starts the pipe of a name that has a connector.
 pub(super) fn start(streams: &Arc<Streams>, name: &ObjectName, live: &Arc<Live>) -> Option<TaskGuard> {
     live.definition.connector()?;
-    let pipe = Pipe::new(streams, name, live);
-    Some(TaskGuard(match slot_members::slot_of(&live.definition) {
-        Some(slot) => streams.spawn("pipe", pipe.share_slot(slot.to_owned())),
-        None => streams.spawn("pipe", pipe.run()),
+    Some(spawn(streams, name, live, |pipe| match slot_members::slot_of(&pipe.live.definition).map(str::to_owned) {
+        Some(slot) => pipe.share_slot(slot).boxed(),
+        None => pipe.run().boxed(),
     }))
+}
+
+/// Runs a pipe under the supervisor. After a panic, a new one continues from the position in the register.
+fn spawn(
+    streams: &Arc<Streams>,
+    name: &ObjectName,
+    live: &Arc<Live>,
+    run: fn(Pipe) -> BoxFuture<'static, ()>,
+) -> TaskGuard {
+    let owner = streams.clone();
+    let name = name.clone();
+    let live = live.clone();
+    let start = Box::new(move || run(Pipe::new(&owner, &name, &live)));
+    TaskGuard(streams.spawn("pipe", streams.node.supervised("pipe", start)))
 }
 
 struct Pipe {

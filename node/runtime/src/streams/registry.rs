@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::select;
-use futures::{StreamExt, stream};
+use futures::{FutureExt, StreamExt, stream};
+use shoal_cluster::common::background;
 use shoal_cluster::common::lock;
 use shoal_cluster::common::watch::Watch;
 use shoal_messages::Capability;
@@ -100,7 +101,7 @@ impl Streams {
             let is_mixed = self.has_members_without_engine();
             let marked = if is_mixed { self.marked().await } else { self.marked_here().await };
             let pause = if is_mixed { LIST_EVERY } else { SCAN_EVERY };
-            match marked {
+            match background::record_round(marked) {
                 Ok(names) => names.iter().for_each(|name| _ = self.keep(name)),
                 Err(error) => tracing::debug!(%error, "the markers of live names could not be read"),
             }
@@ -118,7 +119,12 @@ impl Streams {
             let kept = Arc::new(KeeperHandle { version: Watch::new(0), failing: Mutex::default() });
             let (streams, name, shared) = (self.clone(), name.clone(), kept.clone());
             let task = self.spawn("keeper", async move {
-                Keeper::new(streams.clone(), name.clone(), shared).run().await;
+                let parts = (streams.clone(), name.clone(), shared);
+                let start = move || {
+                    let (streams, name, shared) = parts.clone();
+                    async move { Keeper::new(streams, name, shared).run().await }.boxed()
+                };
+                streams.node.supervised("keeper", Box::new(start)).await;
                 let ended = lock(&streams.registry.0).as_mut().and_then(|entries| entries.remove(&name));
                 drop(ended);
             });
@@ -168,6 +174,8 @@ impl Streams {
             let substitutes = self.substitutes(name, &keepers);
             keepers.extend(substitutes.into_iter().take(vacancies));
         }
+        // A peer with a sick disk may lack the marker.
+        keepers.sort_by_cached_key(|peer| self.disks.is_sick(*peer));
         keepers
     }
 

@@ -33,7 +33,7 @@ impl Assignments {
     /// Chooses the least busy peer that stays and has this version. If all have `failed`, it is this one.
     pub(super) fn choose(&self, node: &Node, failed: &BTreeSet<PeerId>) -> Assignment<'_> {
         let (ours, now) = (node.info(), node.ports.clock.now());
-        let is_fit = |info: &PeerInfo| !info.leaves && info.version == ours.version;
+        let is_fit = |info: &PeerInfo| !info.leaves && !node.disks.is_sick(info.id) && info.version == ours.version;
         let mut peers: BTreeSet<PeerId> = node.members.look(|table| {
             table.live().filter(|(_, entry)| entry.info.as_deref().is_some_and(is_fit)).map(|(peer, _)| peer).collect()
         });

@@ -57,14 +57,19 @@ pub async fn keep_neighbours(peer: Peer, home: Home) {
         {
             let neighbours = Neighbours::of(StatusView::of(&status, None));
             // Without the file, a command only gives a peer that hangs up for no other.
-            if neighbours != stored
-                && serde_json::to_vec(&neighbours).is_ok_and(|text| write_private(&file(&home), &text).is_ok())
-            {
+            if neighbours != stored && store(&neighbours, file(&home)).await {
                 stored = neighbours;
             }
         }
         tokio::time::sleep(LOOK_EVERY).await;
     }
+}
+
+/// Returns whether the file was written. A disk that hangs must not block a thread of the reactor.
+async fn store(neighbours: &Neighbours, path: PathBuf) -> bool {
+    let Ok(text) = serde_json::to_vec(neighbours) else { return false };
+    let is_stored = tokio::task::spawn_blocking(move || write_private(&path, &text).is_ok()).await.unwrap_or(false);
+    shoal_runtime::record_round(is_stored.then_some(()).ok_or("cannot write to the data directory")).is_ok()
 }
 
 fn file(home: &Home) -> PathBuf {

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use crate::failure::Failure;
 
-/// The most blocking threads. More would only queue at the disk.
-const BLOCKING_THREADS_MAX: usize = 64;
+/// The most blocking threads. Calls to a disk that hangs may hold some 200 of them, and the rest do other work.
+const BLOCKING_THREADS_MAX: usize = 256;
 
 /// How long an idle blocking thread is kept.
 const BLOCKING_IDLE: Duration = Duration::from_secs(10);

@@ -1,3 +1,5 @@
+mod sick;
+
 use std::collections::BTreeMap;
 
 use futures::StreamExt;
@@ -164,7 +166,7 @@ fn a_member_whose_disk_is_full_keeps_no_other_from_being_repaired() {
         let after = checkup(&trial, 0).await;
         let disk = disk_of(&after, trial.id(1));
         assert!(held > 0 && matches!(disk, DiskState::Full { .. } | DiskState::FullForNames { .. }), "{after:?}");
-        assert!(after.copies_missing > 0 && !after.is_full(), "{after:?}");
+        assert!(after.copies == 3 * after.chunks && after.is_full(), "others stand in for it: {after:?}");
         for member in after.members.iter().filter(|member| member.id != trial.id(1)) {
             assert_eq!(member.copies_missing, 0, "{}: {after:?}", member.name);
         }
@@ -246,11 +248,11 @@ fn a_member_whose_disk_hangs_holds_up_one_put_for_seconds_and_then_none() {
 
 /// There nobody can stand in for it.
 #[test]
-fn of_three_members_two_keep_what_is_put_once_the_disk_of_the_third_has_hung_for_a_minute() {
+fn of_three_members_two_keep_what_is_put_once_the_disk_of_the_third_is_known_to_hang() {
     trial_of(Scenario { peers: 3, ..scenario() }, |trial| async move {
         trial.strike(DiskSlow { times: 1_000_000.0 }, &[1], None);
         let took = put_some(&trial, 20_000..20_006).await;
-        assert!(took[0] > ms(30_000) && took[0] < ms(70_000), "{took:?}");
+        assert!(took[0] > ms(10_000) && took[0] < ms(20_000), "{took:?}");
         assert!(took[1..].iter().all(|took| *took < ms(1_000)), "{took:?}");
         assert!(copies_of_each(&trial).iter().all(|copies| *copies >= 2));
     });

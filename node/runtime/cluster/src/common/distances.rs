@@ -14,6 +14,7 @@ use shoal_types::{PeerId, Request, Response, Result, wire};
 use tokio::sync::Notify;
 
 use self::round_trip::{Distance, RoundTrip};
+use crate::common::background;
 use crate::common::lock;
 use crate::common::node::Node;
 use crate::common::sites::Sites;
@@ -189,7 +190,9 @@ impl Node {
     /// Probes peers for as long as this one runs. It sends nothing and sets no timer while all are near.
     pub async fn run_probes(self: Arc<Self>) {
         let queued = stream::repeat(()).then(|()| self.next_queued());
-        let probes = queued.for_each_concurrent(PROBED_AT_ONCE, |peer| self.measure(peer)).boxed();
+        let probes = queued
+            .for_each_concurrent(PROBED_AT_ONCE, |peer| self.measure(peer).map(|()| background::record_success()))
+            .boxed();
         join(probes, self.run_rechecks()).await;
     }
 

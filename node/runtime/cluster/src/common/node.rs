@@ -9,12 +9,15 @@ use futures::future::{Either, FutureExt, select};
 use shoal_ports::{Ports, TaskHandle};
 use shoal_types::{Error, Layout, MeshSettings, PeerId, PeerInfo, RecoveryRecord, Request, Response, Result, wire};
 
+use crate::common::background::{BackgroundLoops, catch_blocking_panic};
 use crate::common::client_load::ClientLoad;
 use crate::common::cluster_map::ClusterMap;
 use crate::common::config::PeerConfig;
+use crate::common::disks::Disks;
 use crate::common::distances::Distances;
 use crate::common::lock;
 use crate::common::member_table::MemberTable;
+use crate::common::mesh_time::MeshClock;
 use crate::common::meters::Meters;
 use crate::common::rpc::RequestHandler;
 use crate::common::shutdown::StopReason;
@@ -35,6 +38,8 @@ pub struct Node {
     pub started: Duration,
     /// Its network, disk, engine, clock, randomness and tasks.
     pub ports: Ports,
+    /// The clock in `ports`, whose wall time is the members' median.
+    pub time: Arc<MeshClock>,
     /// Every other peer, as last seen. Written by `membership`.
     pub members: Watch<MemberTable>,
     /// The layout in force here, if any. Written by `layout`.
@@ -49,6 +54,10 @@ pub struct Node {
     pub meters: Meters,
     /// Services report here why the peer must stop.
     pub shutdown: Subscriber<StopReason>,
+    /// Whose disks fail or hang.
+    pub disks: Disks,
+    /// The background loops, and how their rounds have ended.
+    pub loops: BackgroundLoops,
     pub(super) distances: Distances,
     pub(crate) unreachable: Mutex<UnreachableMembers>,
     info: Mutex<Arc<PeerInfo>>,
@@ -57,11 +66,14 @@ pub struct Node {
 
 impl Node {
     /// A node without members or a layout.
-    pub fn new(config: PeerConfig, ports: Ports) -> Self {
+    pub fn new(config: PeerConfig, mut ports: Ports) -> Self {
+        let time = Arc::new(MeshClock::new(ports.clock));
+        ports.clock = time.clone();
         Self {
             me: config.info.id,
             started: ports.clock.now(),
             ports,
+            time,
             members: Watch::new(MemberTable::default()),
             layout: Watch::new(None),
             recovery_record: Watch::new(None),
@@ -69,6 +81,8 @@ impl Node {
             client_load: ClientLoad::default(),
             meters: Meters::default(),
             shutdown: Subscriber::default(),
+            disks: Disks::default(),
+            loops: BackgroundLoops::default(),
             distances: Distances::default(),
             unreachable: Mutex::default(),
             info: Mutex::new(Arc::new(config.info.clone())),
@@ -119,6 +133,7 @@ impl Node {
     /// Puts a layout in force here, or none.
     pub fn publish_layout(&self, layout: Option<Arc<Layout>>) {
         let layout = layout.map(|layout| Arc::new(ClusterMap::new(layout)));
+        self.time.note_layout(self.me, layout.as_ref().map(|map| map.layout().as_ref()));
         if !self.is_guest() {
             self.change_info(|info| {
                 info.mesh = layout.as_ref().map(|layout| layout.mesh);
@@ -149,9 +164,9 @@ impl Node {
         self.ports.spawner.spawn(name, task.boxed())
     }
 
-    /// Runs `work`, which may block on the disk, on a thread for that.
+    /// Runs `work`, which may block on the disk, on a thread for that. A panic becomes [`Error::Bug`].
     pub async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
-        match self.ports.spawner.run_blocking(work).await {
+        match self.ports.spawner.run_blocking(move || catch_blocking_panic(work)?).await {
             Some(result) => result,
             None => Err(self.not_ready("it is stopping")),
         }

@@ -9,8 +9,11 @@ use shoal_ports::{RegisterPut, Store, WritePriority};
 use shoal_register::{Acceptor, Change};
 use shoal_types::{Ballot, BucketName, Error, LayoutId, RegisterKey, RegisterOp, RegisterReply, Result};
 
+use crate::common::background::catch_blocking_panic;
+use crate::common::disks::DiskCall;
 use crate::common::fault_injection::InjectedBug;
 use crate::common::lock;
+use crate::common::shutdown::StopReason;
 use crate::consensus::Consensus;
 use crate::consensus::fence::Fence;
 
@@ -137,15 +140,23 @@ impl AcceptorState {
             return self.answer_too_early(myself.clone(), batch);
         }
         let (consensus, myself) = (self.consensus.clone(), myself.clone());
+        let pending = consensus.disks.begin(DiskCall::RegisterWrite);
         self.consensus.ports.spawner.blocking(Box::new(move || {
-            let store = consensus.ports.store.clone();
-            let (changes, answers) = decide(&*store, batch);
-            match keep(&*store, &changes) {
-                Err(Error::DiskFull { .. }) => keep_by_priority(&*store, &changes, answers),
-                synced => answer(answers, &synced),
-            }
-            if !changes.puts.is_empty() {
-                consensus.witnesses.note_promise();
+            let written = catch_blocking_panic(|| {
+                let store = consensus.ports.store.clone();
+                let (changes, answers) = decide(&*store, batch);
+                match keep(&*store, &changes) {
+                    Err(Error::DiskFull { .. }) => keep_by_priority(&*store, &changes, answers),
+                    synced => answer(answers, &synced),
+                }
+                if !changes.puts.is_empty() {
+                    consensus.witnesses.note_promise();
+                }
+            });
+            drop(pending);
+            if let Err(error) = written {
+                // What the store holds of this batch is unknown.
+                return consensus.shutdown.notify(StopReason::Failed(format!("its registers actor failed: {error}")));
             }
             // The actor may have stopped; then nothing follows.
             let _ = myself.cast(AcceptorMsg::Synced);
@@ -160,7 +171,7 @@ impl AcceptorState {
         self.checkpointing = true;
         let (store, myself) = (self.consensus.ports.store.clone(), myself.clone());
         self.consensus.ports.spawner.blocking(Box::new(move || {
-            if let Err(error) = store.register_checkpoint() {
+            if let Err(error) = catch_blocking_panic(|| store.register_checkpoint()).flatten() {
                 tracing::warn!(%error, "could not checkpoint the register log");
             }
             let _ = myself.cast(AcceptorMsg::Checkpointed);
@@ -289,6 +300,7 @@ impl Consensus {
         if op == RegisterOp::Read {
             return self.read_accepted(layout, key, &op).await;
         }
+        self.require_no_hang(DiskCall::RegisterWrite)?;
         let registers = self.actor.require(self)?.clone();
         call!(registers, |reply| AcceptorMsg::Operate { layout, key, op, reply })
             .map_err(|_| self.not_ready("its registers have stopped"))?
@@ -296,6 +308,7 @@ impl Consensus {
 
     /// Waits until the store shows all operations that have reached the acceptor.
     pub async fn flush(&self, layout: LayoutId) -> Result<()> {
+        self.require_no_hang(DiskCall::RegisterWrite)?;
         let (key, op) = (RegisterKey::Bucket(BucketName::new(BucketName::SYSTEM)?), RegisterOp::Read);
         let registers = self.actor.require(self)?.clone();
         call!(registers, |reply| AcceptorMsg::Operate { layout, key, op, reply })
@@ -314,7 +327,7 @@ impl Consensus {
         is_in_force()?;
         let store = self.ports.store.clone();
         let asked = key.clone();
-        let state = self.blocking(move || store.register_get(&asked)).await?;
+        let state = self.on_disk(DiskCall::RegisterRead, move || store.register_get(&asked)).await?;
         is_in_force()?;
         // The horizon does not matter to a read.
         Ok(Acceptor::handle(state.as_ref(), Ballot::ZERO, &key, op).0)

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use shoal_ports::Store;
 use shoal_types::{RegisterEntry, RegisterKind, RegisterPlace, RegisterSpan, Result};
 
+use crate::common::disks::DiskCall;
 use crate::consensus::Consensus;
 
 /// Registers looked at in one step.
@@ -63,7 +64,8 @@ impl RegisterCursor {
 impl Consensus {
     /// A page of the registers here.
     pub async fn scan_registers(&self, from: ScanPosition) -> Result<(Vec<RegisterEntry>, Option<ScanPosition>)> {
+        self.require_stored_layout()?;
         let store = self.ports.store.clone();
-        self.blocking(move || page(&*store, from)).await
+        self.on_disk(DiskCall::RegisterRead, move || page(&*store, from)).await
     }
 }

@@ -47,7 +47,8 @@ impl Layouts {
                 return Ok(());
             }
             // In its first round it may have had no links.
-            let is_handed_over = |missed: Vec<PeerId>| missed.iter().all(|peer| !self.is_live(*peer));
+            let is_handed_over =
+                |missed: Vec<PeerId>| missed.iter().all(|peer| !self.is_live(*peer) || self.disks.is_sick(*peer));
             let has_handed_over = self.rebalance_status.missed(layout.id()).is_some_and(is_handed_over);
             let is_hasty =
                 self.has_injected(InjectedBug::GoesUntold) || self.has_injected(InjectedBug::GoesWithoutLook);

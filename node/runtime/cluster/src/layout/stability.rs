@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use shoal_types::Result;
 
+use crate::common::background;
 use crate::common::cluster_map::ClusterMap;
 use crate::common::fault_injection::InjectedBug;
 use crate::layout::Layouts;
@@ -16,7 +17,7 @@ pub const ROUNDS: u32 = 4;
 impl Layouts {
     /// The layout, if the cluster is stable.
     pub fn stable_layout(&self) -> Option<Arc<ClusterMap>> {
-        let layout = self.layout().filter(|layout| layout.involves(self.me))?;
+        let layout = self.layout().filter(|layout| layout.involves(self.me) && !self.disks.is_layout_unstored())?;
         if self.has_injected(InjectedBug::ShedsUnasked) {
             return Some(layout);
         }
@@ -35,9 +36,9 @@ impl Layouts {
     }
 }
 
-/// Logs the number of items that a round has `done`, or its error.
+/// Logs the number of items that a round has `done`, or its error, and records the round for its loop.
 pub fn log(round: Result<usize>, done: impl Display, not_done: impl Display) {
-    match round {
+    match background::record_round(round) {
         Ok(0) => {}
         Ok(count) => tracing::info!(count, "{done}"),
         Err(error) => tracing::info!(%error, "{not_done}"),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use shoal_types::{Layout, PeerId};
+use shoal_types::{Layout, PeerId, Request, Response};
 
 use crate::common::lock;
 use crate::common::node::Node;
@@ -29,6 +29,35 @@ impl UnavailableMembers {
 }
 
 impl Node {
+    /// Like [`Node::unavailable_members`], but other owners whose disks fail or hang count as gone.
+    pub fn unwritable_members(&self, layout: &Layout) -> UnavailableMembers {
+        let mut absent = self.unavailable_members(layout);
+        let is_settled = !layout.is_joint() && layout.involves(self.me);
+        for (peer, disk) in self.disks.sick() {
+            if peer != self.me && has_weight(layout, peer) && absent.gone.insert(peer) {
+                absent.peers.insert(peer);
+                let waited = self.ports.clock.now().saturating_sub(disk.since);
+                if is_settled && waited < self.settings_of(layout.mesh).repair_delay() {
+                    absent.awaited.insert(peer);
+                }
+            }
+        }
+        absent
+    }
+
+    /// The members with sick disks that a joint layout treats as dead. One that gets no data under the new layout
+    /// and has handed over all of its own is not among them.
+    pub async fn sick_members_away(&self, layout: &Layout) -> BTreeSet<PeerId> {
+        let mut away = BTreeSet::new();
+        for peer in self.disks.sick().into_keys().filter(|peer| layout.involves(*peer)) {
+            let status = self.call(peer, Request::RebalanceStatus(layout.id()));
+            if has_weight(layout, peer) || !matches!(status.await, Ok(Response::RebalanceStatus(Some(_)))) {
+                away.insert(peer);
+            }
+        }
+        away
+    }
+
     /// The members of a layout that cannot be sent anything now.
     pub fn unavailable_members(&self, layout: &Layout) -> UnavailableMembers {
         // Data that moves anyway gets all of its replicas before the old owners are released.
@@ -52,4 +81,8 @@ impl Node {
             UnavailableMembers { peers, gone, awaited }
         })
     }
+}
+
+fn has_weight(layout: &Layout, peer: PeerId) -> bool {
+    layout.member(peer).is_some_and(|member| member.weight > 0)
 }

@@ -14,6 +14,7 @@ use shoal_ports::Store;
 use shoal_types::{Error, PeerId, Request, Response, Result, SecretText, Secrets, wire};
 
 use crate::common::ServiceFuture;
+use crate::common::background;
 use crate::membership::Membership;
 
 /// The note with the secrets, once they were changed.
@@ -215,7 +216,7 @@ impl Membership {
             if is_same && !layout.is_joint() && layout.everyone().iter().all(is_known) && self.secrets.version() == seen
             {
                 let over = self.update_secrets(|ours| ours.previous.is_some().then(|| retired(ours))).await;
-                match over {
+                match background::record_round(over) {
                     Ok(true) => tracing::info!("all members know the new secret; the old one is retired"),
                     Ok(false) => {}
                     Err(error) => tracing::warn!(%error, "could not retire the old secret"),

@@ -9,6 +9,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use shoal_cluster::common::background::catch_blocking_panic;
+use shoal_cluster::common::disks::DiskCall;
 use shoal_cluster::common::lock;
 use shoal_ports::Store;
 use shoal_types::{ChunkId, Error, HashedChunk, ReplicationFactor, Result};
@@ -206,7 +208,7 @@ impl Chunks {
         copies: ReplicationFactor,
         slot: Option<OwnedSemaphorePermit>,
     ) -> Result<()> {
-        self.while_guarded(chunk, move |store| {
+        self.while_guarded(chunk, DiskCall::ChunkWrite, move |store| {
             // Held until it is written, even if the caller has gone.
             let _slot = slot;
             let hashed = HashedChunk::of(bytes);
@@ -231,7 +233,7 @@ impl Chunks {
             let _turn = turn;
             store.chunk_put_verified(&chunk, copies)
         };
-        self.while_guarded(id, keep).await
+        self.while_guarded(id, DiskCall::ChunkWrite, keep).await
     }
 
     /// Whether a put can use the copy that is here instead of sending one. Reads and
@@ -240,7 +242,8 @@ impl Chunks {
     /// A put asks before any manifest lists the chunk. So the question counts as a
     /// write for garbage collection.
     pub(crate) async fn reuse_local(self: &Arc<Self>, chunk: ChunkId, copies: ReplicationFactor) -> Result<bool> {
-        self.while_guarded(chunk, move |store| {
+        self.require_no_hang(DiskCall::ChunkRead)?;
+        self.while_guarded(chunk, DiskCall::ChunkRead, move |store| {
             Ok(store.chunk_get(chunk, None)?.is_some() && store.chunk_raise_replication(chunk, copies)?)
         })
         .await
@@ -251,14 +254,17 @@ impl Chunks {
     async fn while_guarded<T: Send + 'static>(
         self: &Arc<Self>,
         chunk: ChunkId,
+        call: DiskCall,
         work: impl FnOnce(&dyn Store) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         while !self.guard.begin(chunk) {
             self.ports.clock.sleep(self.config.timing.tick).await;
         }
         let (store, ending) = (self.ports.store.clone(), self.clone());
+        let pending = self.disks.begin(call);
         self.blocking(move || {
-            let done = work(&*store);
+            let done = catch_blocking_panic(|| work(&*store)).flatten();
+            drop(pending);
             ending.guard.end(chunk);
             done
         })
@@ -269,7 +275,7 @@ impl Chunks {
     pub(crate) async fn delete(self: &Arc<Self>, going: Vec<ChunkId>) -> Result<()> {
         let (store, ending) = (self.ports.store.clone(), self.clone());
         let delete = move || {
-            let deleted = going.iter().try_for_each(|chunk| store.chunk_delete(*chunk));
+            let deleted = going.iter().try_for_each(|chunk| catch_blocking_panic(|| store.chunk_delete(*chunk))?);
             ending.guard.finish_deletion(&going);
             deleted
         };

@@ -2,8 +2,9 @@
 
 use bytes::Bytes;
 use shoal_cluster::common::ServiceFuture;
+use shoal_cluster::common::disks::DiskCall;
 use shoal_cluster::common::fault_injection::InjectedBug;
-use shoal_types::{ChunkId, HashedChunk, ReplicationFactor, Result};
+use shoal_types::{ChunkId, Error, HashedChunk, ReplicationFactor, Result};
 
 use crate::chunks::Chunks;
 use crate::chunks::hedged_read::FetchedChunk;
@@ -54,11 +55,39 @@ impl Chunks {
         asked: Option<(u32, u32)>,
         fetches_range: &(dyn Fn() -> bool + Sync),
     ) -> Result<ChunkRead> {
+        let until = self.ports.clock.now() + self.config.timing.chunk;
+        loop {
+            let mut hang = None;
+            let read = self.read_anywhere(chunk, range, asked, fetches_range, &mut hang).await;
+            let (Err(_), Some(hang)) = (&read, hang) else { return read };
+            // The only replica may be on the hanging disk here, so the chunk is not lost.
+            if self.ports.clock.now() >= until {
+                return Err(hang);
+            }
+            self.ports.clock.sleep(self.config.timing.call).await;
+        }
+    }
+
+    /// Reads a chunk here, or else from another holder. Sets `hang` if the disk here hangs.
+    async fn read_anywhere(
+        &self,
+        chunk: ChunkId,
+        range: Option<(u32, u32)>,
+        asked: Option<(u32, u32)>,
+        fetches_range: &(dyn Fn() -> bool + Sync),
+        hang: &mut Option<Error>,
+    ) -> Result<ChunkRead> {
         let store = self.ports.store.clone();
-        let here = self.blocking(move || Ok((store.chunk_copies(chunk)?, store.chunk_get(chunk, asked)?))).await;
+        let here = self
+            .on_disk(DiskCall::ChunkRead, move || Ok((store.chunk_copies(chunk)?, store.chunk_get(chunk, asked)?)))
+            .await;
         let lost = match here {
             Ok((_, Some(bytes))) => return Ok(ChunkRead { bytes, is_local: true, moved_bytes: 0 }),
             Ok((lost, None)) => lost.filter(|copies| self.owns(chunk, *copies)),
+            Err(error) if self.disks.hangs(DiskCall::ChunkRead) => {
+                *hang = Some(error);
+                None
+            }
             Err(error) => {
                 tracing::warn!(%error, chunk = %chunk.short(), "could not read a chunk here");
                 None
@@ -105,6 +134,9 @@ impl Chunks {
 
     /// Writes a verified chunk here again.
     fn heal_in_background(&self, whole: HashedChunk, copies: ReplicationFactor) {
+        if self.disks.is_sick(self.me) {
+            return;
+        }
         let (store, chunk) = (self.ports.store.clone(), whole.id());
         self.ports.spawner.blocking(Box::new(move || match store.chunk_put_verified(&whole, copies) {
             Ok(()) => tracing::info!(chunk = %chunk.short(), "replaced a broken copy"),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::{Either, select};
 use shoal_cluster::common::client_load::ClientRequest;
+use shoal_cluster::common::disks::DiskCall;
 use shoal_cluster::common::rpc::read_exactly;
 use shoal_ports::{Flow, FlowReader};
 use shoal_types::{ChunkId, Error, PeerId, ReplicationFactor, Result, wire};
@@ -71,7 +72,8 @@ impl Chunks {
             Some(_) => Ok(()),
             None => store.chunk_room(u64::from(length)),
         };
-        self.blocking(look).await
+        self.require_no_hang(DiskCall::ChunkWrite)?;
+        self.on_disk(DiskCall::Status, look).await
     }
 
     /// Reads a chunk once it has a lane and a slot. It waits behind slow lines, but not behind a hanging disk.

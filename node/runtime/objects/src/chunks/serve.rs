@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use shoal_cluster::common::client_load::ClientRequest;
+use shoal_cluster::common::disks::DiskCall;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::rpc::{HAS_MAX, send_error, send_frames, send_with_length};
 use shoal_ports::FlowWriter;
@@ -34,7 +35,7 @@ impl Chunks {
                 Ok(is_here)
             }
         };
-        self.blocking(move || chunks.into_iter().map(has).collect()).await
+        self.on_disk(DiskCall::ChunkRead, move || chunks.into_iter().map(has).collect()).await
     }
 
     /// Keeps chunks for an upload that is about to list them. Returns which are here.
@@ -44,14 +45,14 @@ impl Chunks {
         }
         let (claimed, store) = (self.clone(), self.ports.store.clone());
         let claim = move |chunk| Ok(claimed.guard.claim(chunk) && store.chunk_raise_replication(chunk, copies)?);
-        self.blocking(move || chunks.into_iter().map(claim).collect()).await
+        self.on_disk(DiskCall::ChunkRead, move || chunks.into_iter().map(claim).collect()).await
     }
 
     /// Sends a chunk, or a range of it, from the disk here.
     pub async fn serve(&self, chunk: ChunkId, range: Option<(u32, u32)>, writer: Box<dyn FlowWriter>) -> Result<()> {
         let _request = ClientRequest::begin(&self.node);
         let store = self.ports.store.clone();
-        match self.blocking(move || store.chunk_get(chunk, range)).await {
+        match self.on_disk(DiskCall::ChunkRead, move || store.chunk_get(chunk, range)).await {
             Ok(Some(bytes)) => send_with_length(writer, bytes).await,
             Ok(None) => send_error(writer, Error::ChunkLost { chunk }).await,
             Err(error) => send_error(writer, error).await,
@@ -64,7 +65,7 @@ impl Chunks {
         let _request = ClientRequest::begin(&self.node);
         let store = self.ports.store.clone();
         let prove = move || store.chunk_slice(chunk, range)?.ok_or(Error::ChunkLost { chunk });
-        match self.blocking(prove).await {
+        match self.on_disk(DiskCall::ChunkRead, prove).await {
             Ok((proof, slice)) => {
                 writer.send(wire::encode(&Ok::<_, Error>(proof))?).await?;
                 send_frames(&mut writer, slice).await?;

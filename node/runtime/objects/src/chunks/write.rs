@@ -54,9 +54,9 @@ impl Chunks {
     /// ([`CircuitBreaker`](super::CircuitBreaker)). Copies that nobody waits for share
     /// the memory of [`Bounds::lagging_bytes`](shoal_cluster::common::config::Bounds).
     ///
-    /// Fails with the first cause if an owner refuses its copy (a full disk) and no
-    /// other peer can take it, or if fewer than two copies could be made (one, where
-    /// one is wanted).
+    /// Fails with the cause if fewer than two copies could be made (one, where
+    /// one is wanted), or if an owner stays busy and no other peer can take its copy.
+    /// An owner whose disk is full, fails or hangs counts as dead.
     pub(crate) async fn put(self: &Arc<Self>, bytes: Bytes, durability: Durability) -> Result<WriteResult> {
         let hashed = self.blocking(move || Ok(HashedChunk::of(bytes))).await?;
         self.put_hashed(hashed, durability).await
@@ -136,7 +136,8 @@ impl Chunks {
         let owning = layout.members.iter().filter(|member| member.weight > 0).map(|member| member.id);
         let unreachable =
             self.members.look(|table| owning.filter(|peer| *peer != self.me && !table.is_live(*peer)).collect());
-        let unresponsive = self.circuit_breaker.unresponsive(self.ports.clock.now());
+        let mut unresponsive = self.circuit_breaker.unresponsive(self.ports.clock.now());
+        unresponsive.extend(self.disks.sick().into_keys());
         let mut targets = WriteTargets::new(&layout, chunk, replicas, unreachable, unresponsive);
         let length = hashed.bytes().len();
         let begin = |to: PeerId| self.begin_replica(to, hashed.clone(), copies);
@@ -173,7 +174,10 @@ impl Chunks {
                 Some((owner, Err(error))) => {
                     tracing::warn!(%error, chunk = %chunk.short(), owner = %owner.short(), "a peer did not take a copy");
                     targets.refused(owner, &error);
-                    cause.get_or_insert(error);
+                    // The error of a disk says more than that of a peer which is away.
+                    if cause.is_none() || matches!(error, Error::DiskFull { .. } | Error::DiskFailed { .. }) {
+                        cause = Some(error);
+                    }
                 }
                 None => {
                     // A far copy is compared only with those that have crossed the same line.
@@ -190,7 +194,12 @@ impl Chunks {
                     }
                 }
             }
+            let is_sick = |copy: &ReplicaWrite| self.disks.is_sick(copy.to);
+            running.iter().filter(|copy| is_sick(copy)).for_each(|copy| targets.late(copy.to));
             running.extend(targets.next().into_iter().map(begin));
+            if running.iter().all(is_sick) && targets.have.len() >= targets.needed() {
+                break;
+            }
         }
         running.into_iter().for_each(|copy| self.probe(copy, length));
         let (have, needed) = (targets.have.len(), targets.needed());

@@ -18,7 +18,7 @@ pub(super) struct WriteTargets<'a> {
     unreachable: BTreeSet<PeerId>,
     /// Do not acknowledge copies in time: asked only if there are too few others.
     unresponsive: BTreeSet<PeerId>,
-    /// Reachable, and refused their copy.
+    /// Refused their copy for another reason than their disk.
     refused: BTreeSet<PeerId>,
     asked: BTreeSet<PeerId>,
     /// How often each peer did not acknowledge its copy in time.
@@ -77,10 +77,11 @@ impl<'a> WriteTargets<'a> {
         again
     }
 
-    /// A peer refused its copy.
+    /// A peer refused its copy. One whose disk cannot take it counts as dead.
     pub(super) fn refused(&mut self, peer: PeerId, error: &Error) {
         match error {
             Error::Unreachable { .. } | Error::Timeout { .. } | Error::NotReady { .. } => self.unreachable.insert(peer),
+            Error::DiskFull { .. } | Error::DiskFailed { .. } => self.unreachable.insert(peer),
             _ => self.refused.insert(peer),
         };
     }
@@ -191,13 +192,27 @@ mod tests {
     fn who_refuses_is_stood_in_for_and_counts_as_there() {
         let mesh = mesh(4);
         let mut targets = targets(&mesh, &[]);
+        let busy = |peer| Error::Busy { peer, retry_after_ms: 1 };
+        assert_eq!(targets.next().len(), 3);
+        targets.refused(mesh.2[0], &busy(mesh.2[0]));
+        assert_eq!(targets.next(), [mesh.2[3]]);
+        targets.refused(mesh.2[3], &busy(mesh.2[3]));
+        targets.have.extend([mesh.2[1], mesh.2[2]]);
+        assert_eq!((targets.next(), targets.needed(), targets.unanswering()), (vec![], 3, None));
+    }
+
+    #[test]
+    fn a_disk_that_refuses_counts_as_dead_and_two_copies_are_still_needed() {
+        let mesh = mesh(4);
+        let mut targets = targets(&mesh, &[]);
         let full = |peer| Error::DiskFull { peer, free_bytes: 1, needed_bytes: 2 };
         assert_eq!(targets.next().len(), 3);
         targets.refused(mesh.2[0], &full(mesh.2[0]));
-        assert_eq!(targets.next(), [mesh.2[3]]);
-        targets.refused(mesh.2[3], &full(mesh.2[3]));
-        targets.have.extend([mesh.2[1], mesh.2[2]]);
-        assert_eq!((targets.next(), targets.needed(), targets.unanswering()), (vec![], 3, None));
+        assert_eq!((targets.next(), targets.needed()), (vec![mesh.2[3]], 3));
+        targets.refused(mesh.2[1], &Error::DiskFailed { peer: mesh.2[1], why: String::new() });
+        assert_eq!(targets.needed(), 2);
+        targets.refused(mesh.2[2], &full(mesh.2[2]));
+        assert_eq!(targets.needed(), 2);
     }
 
     /// The put was refused, though an unresponsive peer would have taken its copy.
@@ -206,7 +221,7 @@ mod tests {
         let mesh = mesh(4);
         let mut targets = targets(&mesh, &[0]);
         assert_eq!(targets.next(), mesh.2[1..]);
-        targets.refused(mesh.2[1], &Error::DiskFailed { peer: mesh.2[1], why: String::new() });
+        targets.refused(mesh.2[1], &Error::Busy { peer: mesh.2[1], retry_after_ms: 1 });
         assert_eq!(targets.next(), [mesh.2[0]]);
         targets.have.extend([mesh.2[0], mesh.2[2], mesh.2[3]]);
         assert!(targets.is_done() && targets.have.len() >= targets.needed());

@@ -181,7 +181,14 @@ impl Gc {
             self.add_to_lease(&lease, chunks.to_vec());
             let layout = self.require_layout()?;
             let replicas = layout.number(durability.copies);
-            let owners = |chunk| layout.owners_where(chunk, replicas, |peer| self.is_live(peer));
+            let owners = |chunk| {
+                let healthy =
+                    layout.owners_where(chunk, replicas, |peer| self.is_live(peer) && !self.disks.is_sick(peer));
+                match healthy.len() >= replicas.min(2) {
+                    true => healthy,
+                    false => layout.owners_where(chunk, replicas, |peer| self.is_live(peer)),
+                }
+            };
             let by_owner = |chunk: &ChunkId| (*chunk, owners(*chunk));
             let mut missing = self.unclaimed(chunks.iter().map(by_owner), durability.copies).await?;
             let unresponsive = self.chunks.circuit_breaker.unresponsive(self.ports.clock.now());

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_cluster::common::cluster_map::ClusterMap;
+use shoal_cluster::common::disks::DiskCall;
 use shoal_cluster::common::rpc;
 use shoal_cluster::layout::stability;
 use shoal_ports::Store;
@@ -98,6 +99,8 @@ impl Gc {
             }
             ReferencesFrom::Registers(kind, after) => (kind, after),
         };
+        self.require_stored_layout()?;
+        self.require_no_hang(DiskCall::RegisterRead)?;
         let store = self.ports.store.clone();
         let Some(after) = place_in_table(&from) else {
             return self.blocking(move || scan_for(&asked, &*store, &from)).await;

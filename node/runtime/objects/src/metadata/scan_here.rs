@@ -1,6 +1,7 @@
 //! Answers a member that lists registers.
 
 use bytes::Bytes;
+use shoal_cluster::common::disks::DiskCall;
 use shoal_types::{
     Error, LayoutId, NameValue, PeerId, RegisterEntry, RegisterPlace, RegisterSpan, Response, Result, wire,
 };
@@ -63,6 +64,7 @@ impl Metadata {
             self.layouts.fetch_if_newer(from, layout)?;
             return Err(Error::StaleLayout { theirs: layout.version, ours: ours.version });
         }
+        self.require_stored_layout()?;
         let store = self.ports.store.clone();
         let limit = limit.clamp(1, ENTRIES_MAX) as usize;
         let scan = move || {
@@ -72,7 +74,7 @@ impl Metadata {
             }
             Ok(entries)
         };
-        let mut entries = self.blocking(scan).await?;
+        let mut entries = self.on_disk(DiskCall::RegisterRead, scan).await?;
         let mut more = entries.len() == limit;
         let mut bytes = 0;
         let fits = entries

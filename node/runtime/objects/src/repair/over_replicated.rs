@@ -25,10 +25,13 @@ const PAGE: usize = 1_000;
 impl Repair {
     /// Looks for surplus replicas for as long as the peer lives.
     pub async fn run_surplus_removal(self: Arc<Self>) {
+        // A round that has panicked may have left its marks.
+        self.chunks.guard.unmark_all();
         let mut before = None;
         loop {
             self.ports.clock.sleep(self.config.timing.repair_interval).await;
-            let layout = self.layouts.stable_layout();
+            // A replica that stands in for a sick disk is no surplus.
+            let layout = self.layouts.stable_layout().filter(|layout| self.unwritable_members(layout).is_empty());
             let now = layout.as_ref().map(|layout| layout.id());
             // After a change repair comes first; and members that were unreachable may
             // be so again.

@@ -68,6 +68,8 @@ struct MissingReplica {
     chunk: ChunkId,
     copies: ReplicationFactor,
     bytes: u64,
+    /// Whether `owner` only takes the place of one whose disk is full.
+    is_stand_in: bool,
 }
 
 impl ReplicationScan<'_> {
@@ -120,7 +122,7 @@ impl ReplicationScan<'_> {
         let repair = self.repair;
         let is_another = repair.layout().is_none_or(|layout| layout.id() != self.layout.id());
         let is_owning = |peer: &PeerId| self.layout.member(*peer).is_some_and(|member| member.weight > 0);
-        let has_gone = || repair.unavailable_members(self.layout).gone.difference(&self.absent.gone).any(is_owning);
+        let has_gone = || repair.unwritable_members(self.layout).gone.difference(&self.absent.gone).any(is_owning);
         match is_another || self.may_end && has_gone() {
             true => Err(repair.not_ready("members or layout have changed, it looks again")),
             false => Ok(()),
@@ -205,7 +207,8 @@ impl ReplicationScan<'_> {
         }
         let store = self.repair.ports.store.clone();
         let sized = move |(owner, chunk, copies)| {
-            Ok(MissingReplica { owner, chunk, copies, bytes: u64::from(store.chunk_len(chunk)?.unwrap_or(0)) })
+            let bytes = u64::from(store.chunk_len(chunk)?.unwrap_or(0));
+            Ok(MissingReplica { owner, chunk, copies, bytes, is_stand_in: false })
         };
         self.repair.blocking(move || missing.into_iter().map(sized).collect()).await
     }
@@ -249,7 +252,37 @@ impl ReplicationScan<'_> {
         self.bring(left).await
     }
 
+    /// Sends copies to their owners, and to the next members in rank where an owner's disk is full.
     async fn bring(&self, mut missing: Vec<MissingReplica>) -> Result<()> {
+        // Each further pass follows the refusal of one more member.
+        while !missing.is_empty() {
+            self.send_all(missing.clone()).await?;
+            missing.retain(|missing| self.skipped.is_full(missing.owner, missing.bytes));
+            missing = self.missing(self.stand_ins(&missing)).await?;
+            missing.iter_mut().for_each(|missing| missing.is_stand_in = true);
+        }
+        Ok(())
+    }
+
+    /// The members that take temporary replicas in the place of full owners.
+    fn stand_ins(&self, refused: &[MissingReplica]) -> BTreeMap<PeerId, Vec<(ChunkId, ReplicationFactor)>> {
+        let by_chunk: BTreeMap<ChunkId, MissingReplica> = refused.iter().map(|it| (it.chunk, *it)).collect();
+        let mut wanted: BTreeMap<PeerId, Vec<_>> = BTreeMap::new();
+        for MissingReplica { chunk, copies, bytes, .. } in by_chunk.into_values() {
+            let owners = self.owners(chunk, copies, self.absent);
+            let has_room = |peer| !self.absent.peers.contains(&peer) && !self.skipped.is_full(peer, bytes);
+            let holders = self.layout.owners_where(chunk, owners.len(), has_room);
+            if holders.len() < owners.len() {
+                self.skipped.note_no_stand_in();
+            }
+            for holder in holders.into_iter().filter(|peer| *peer != self.repair.me && !owners.contains(peer)) {
+                wanted.entry(holder).or_default().push((chunk, copies));
+            }
+        }
+        wanted
+    }
+
+    async fn send_all(&self, mut missing: Vec<MissingReplica>) -> Result<()> {
         missing.sort_by_cached_key(|missing| self.repair.is_far(missing.owner));
         self.repair.progress.note(|moving| {
             moving.copies_missing += missing.len() as u64;
@@ -261,7 +294,7 @@ impl ReplicationScan<'_> {
 
     /// Waits until a copy may go to its owner's site. Returns false if another peer has sent it meanwhile.
     async fn await_quota(&self, missing: &MissingReplica) -> Result<bool> {
-        let (repair, MissingReplica { owner, chunk, copies, bytes }) = (self.repair, *missing);
+        let (repair, MissingReplica { owner, chunk, copies, bytes, .. }) = (self.repair, *missing);
         if repair.site_rate().is_none() || repair.is_near(owner) {
             return Ok(true);
         }
@@ -279,15 +312,21 @@ impl ReplicationScan<'_> {
     }
 
     async fn bring_one(&self, missing: MissingReplica) -> Result<()> {
-        let (repair, MissingReplica { owner, chunk, copies, bytes: length }) = (self.repair, missing);
+        let (repair, MissingReplica { owner, chunk, copies, bytes: length, is_stand_in }) = (self.repair, missing);
         // The member may have come back: a peer that has just started learns of the
         // others one by one.
         let owners = repair.members.look(|table| {
             let is_gone = |peer| peer != repair.me && table.entries.get(&peer).is_none_or(MemberEntry::is_gone);
             let is_away = |peer| peer != repair.me && !table.is_live(peer);
-            self.within_reach(chunk, copies, is_gone, is_away)
+            let is_sick = |peer| self.absent.gone.contains(&peer) && repair.disks.is_sick(peer);
+            self.within_reach(
+                chunk,
+                copies,
+                |peer| is_gone(peer) || is_sick(peer),
+                |peer| is_away(peer) || is_sick(peer),
+            )
         });
-        if repair.is_live(owner) && !owners.contains(&owner) {
+        if !is_stand_in && repair.is_live(owner) && !owners.contains(&owner) {
             return Err(repair.not_ready("members came back, it looks again"));
         }
         if !self.skipped.takes(owner, length) {

@@ -44,6 +44,7 @@ impl Repair {
         is_new: bool,
         may_end: bool,
     ) -> Result<()> {
+        self.require_stored_layout()?;
         let is_at_rest = absent.is_empty() && !layout.is_joint();
         if !is_at_rest {
             self.clear_trees();
@@ -77,9 +78,11 @@ impl Repair {
             // The next round of each peer needs a tree to compare with.
             self.publish_trees(layout).await?;
         }
-        // While a dead member is in the layout no garbage is collected, so waiting for room would never end. Every
-        // copy stays where it is until its owners have theirs.
-        if releases_only_the_dead(layout, absent) && skipped.lacks_only_room() {
+        // A full disk holds up a change of members only if a live member would take replicas away that nobody has
+        // room for. Every copy stays where it is until its owners have theirs.
+        let is_handover = layout.is_joint() || !layout.involves(self.me);
+        let loses_nothing = skipped.has_all_stand_ins() || releases_only_the_dead(layout, absent);
+        if is_handover && loses_nothing && skipped.lacks_only_room() {
             return Ok(());
         }
         skipped.into_result()
@@ -111,8 +114,9 @@ impl Repair {
     }
 }
 
-/// Whether members leave with this layout, all of which are gone.
+/// Whether the layout is joint, and all members that give up their whole share with it are gone.
 fn releases_only_the_dead(layout: &ClusterMap, absent: &UnavailableMembers) -> bool {
-    let leaving: Vec<PeerId> = layout.everyone().into_iter().filter(|peer| layout.member(*peer).is_none()).collect();
-    !leaving.is_empty() && leaving.iter().all(|peer| absent.gone.contains(peer))
+    let keeps_a_share = |peer| layout.member(peer).is_some_and(|member| member.weight > 0);
+    let mut holders = layout.groups().flatten().filter(|member| member.weight > 0);
+    layout.is_joint() && holders.all(|member| keeps_a_share(member.id) || absent.gone.contains(&member.id))
 }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::select;
+use shoal_cluster::common::background;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::layout::unavailable::UnavailableMembers;
 use shoal_types::{Error, Layout, LayoutId, PeerId};
@@ -51,7 +52,7 @@ impl Repair {
             // when it was released.
             let concerns = |layout: &Layout| layout.involves(self.me) || self.info().leaves;
             if let Some(layout) = self.layout().filter(|layout| concerns(layout)) {
-                let absent = &self.unavailable_members(&layout);
+                let absent = &self.unwritable_members(&layout);
                 let is_new = |done: &CompletedRound| done.layout != layout.id() || done.absent.gone != absent.gone;
                 let (is_new, may_end) = (done.as_ref().is_none_or(is_new), clock.now() >= ends_from);
                 if failures.0 != Some(layout.id()) {
@@ -59,7 +60,9 @@ impl Repair {
                 }
                 if let Some(scope) = scope(done.as_ref(), &layout, self.me, absent, clock.now() >= due) {
                     let skips = done.is_some() && self.has_injected(InjectedBug::SkipsRepair);
-                    match if skips { Ok(()) } else { self.run_round(&layout, absent, scope, is_new, may_end).await } {
+                    let round =
+                        if skips { Ok(()) } else { self.run_round(&layout, absent, scope, is_new, may_end).await };
+                    match background::record_round(round) {
                         Ok(()) => {
                             failures.1 = 0;
                             self.layouts.rebalance_status.set_disk_error(None);

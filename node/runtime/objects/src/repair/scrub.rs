@@ -11,6 +11,8 @@ pub mod on_demand;
 use std::sync::Arc;
 use std::time::Duration;
 
+use shoal_cluster::common::background;
+use shoal_cluster::common::disks::DiskCall;
 use shoal_ports::Store;
 use shoal_types::{ChunkId, DiskState, Error, LastScrub, ReplicationFactor, Result, wire};
 
@@ -53,7 +55,7 @@ impl Repair {
         loop {
             self.next_scrub_due(within).await;
             within = Duration::MAX;
-            match self.scrub_next(after, &mut pass).await {
+            match background::record_round(self.scrub_next(after, &mut pass).await) {
                 Ok(None) => {
                     self.note_scrub(pass).await;
                     (after, pass) = (None, LastScrub::default());
@@ -91,7 +93,7 @@ impl Repair {
     /// The result of the last scrub that read all copies here.
     pub async fn last_scrub(&self) -> Result<Option<LastScrub>> {
         let store = self.ports.store.clone();
-        let note = self.blocking(move || store.note_get(NOTE)).await?;
+        let note = self.on_disk(DiskCall::RegisterRead, move || store.note_get(NOTE)).await?;
         note.map(|note| wire::decode(&note)).transpose()
     }
 

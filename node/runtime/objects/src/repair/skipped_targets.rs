@@ -22,6 +22,8 @@ struct SkipState {
     other: Option<Error>,
     /// Whether there was an error other than a full disk.
     lacks_more_than_room: bool,
+    /// Whether no other member could take a replica for which an owner had no room.
+    lacks_stand_in: bool,
 }
 
 /// Why an owner is skipped, the mildest reason first.
@@ -78,6 +80,21 @@ impl SkippedTargets {
             Some(SkipReason::Full { bytes: refused }) => bytes < *refused,
             Some(SkipReason::Failed | SkipReason::Silent) => false,
         }
+    }
+
+    /// Whether an owner has no room for a chunk of so many bytes.
+    pub(super) fn is_full(&self, owner: PeerId, bytes: u64) -> bool {
+        matches!(lock(&self.0).owners.get(&owner), Some(SkipReason::Full { bytes: refused }) if bytes >= *refused)
+    }
+
+    /// Notes that no other member can take a replica in the place of a full owner.
+    pub(super) fn note_no_stand_in(&self) {
+        lock(&self.0).lacks_stand_in = true;
+    }
+
+    /// Whether there was another member for each replica that found no room at its owner.
+    pub(super) fn has_all_stand_ins(&self) -> bool {
+        !lock(&self.0).lacks_stand_in
     }
 
     /// Whether all was sent for which the owners have room.

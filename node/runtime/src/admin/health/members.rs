@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
-use shoal_types::{ClusterRecoveryStats, Health, PeerCondition, PeerId, Request, Response, Result, wire};
+use shoal_types::{ClusterRecoveryStats, DiskState, Health, PeerCondition, PeerId, Request, Response, Result, wire};
 
 use crate::admin::fsck::ReplicationReport;
 use crate::admin::health::{Checkup, MemberCheck};
@@ -56,8 +56,9 @@ impl Services {
                 };
                 let (copies_missing, bytes_missing) = counts.missing_at.get(&id).copied().unwrap_or_default();
                 let name = named.get(&id).cloned().unwrap_or_else(|| id.short());
-                // Its chunks are unknown, as for an unreachable member.
-                let condition = conditions.remove(&id).filter(|_| !counts.silent.contains(&id));
+                // The chunks of a silent member are unknown, so it counts as away, unless its disk explains that.
+                let has_failed = |condition: &PeerCondition| matches!(condition.disk, DiskState::Failed { .. });
+                let condition = conditions.remove(&id).filter(|it| has_failed(it) || !counts.silent.contains(&id));
                 MemberCheck { id, name, health, condition, copies_missing, bytes_missing }
             })
             .collect();

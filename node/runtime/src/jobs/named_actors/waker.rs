@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures::future::select;
 use futures::{StreamExt, stream};
+use shoal_cluster::common::background;
 use shoal_types::{Caller, ObjectEntry, PeerId, Result};
 
 use super::records::{MARKERS, read_marker};
@@ -30,7 +31,7 @@ impl Jobs {
     /// Begins to host named actors. Only the first call counts.
     pub(crate) fn host_named_actors(self: &Arc<Self>, runner: Option<Arc<dyn ActorRunner>>) {
         if self.named_actors.runner.set(runner).is_ok() && self.keeps_records() {
-            self.spawn("actor waker", self.clone().run_waker());
+            self.node.spawn_supervised("actor waker", self, Self::run_waker);
         }
     }
 
@@ -45,7 +46,8 @@ impl Jobs {
                 select(pin!(self.members.after(seen)), self.ports.clock.sleep(due - now)).await;
                 continue;
             }
-            let is_done = !self.is_sweeper() || self.wake_due().await.is_ok_and(|are_awake| are_awake);
+            let is_done =
+                !self.is_sweeper() || background::record_round(self.wake_due().await).is_ok_and(|are_awake| are_awake);
             due = self.ports.clock.now() + if is_done { SCAN_EVERY } else { pause };
             pause = if is_done { SETTLE } else { SCAN_EVERY.min(2 * pause) };
         }
@@ -78,7 +80,7 @@ impl Jobs {
 
     async fn wake(self: Arc<Self>, entry: ObjectEntry) -> bool {
         let Some((marker, request)) = read_marker(&entry) else { return true };
-        if self.ports.clock.wall_ms().saturating_sub(entry.manifest.modified_ms) > ORPHAN_AGE_MS
+        if self.time.expiry_ms().saturating_sub(entry.manifest.modified_ms) > ORPHAN_AGE_MS
             && let Ok(stored) = self.read_head(&request.name).await
             && stored.is_none_or(|stored| stored.head.marker != Some(marker))
         {

@@ -109,7 +109,7 @@ impl Streams {
         self.connector()?.keep_log_for(&Vec::from_iter(sources.values().filter_map(position)));
         pipes.retain(|id, _| sources.values().any(|live| live.id == *id));
         for (name, live) in &sources {
-            let start = || TaskGuard(self.spawn("pipe", Pipe::new(self, name, live).run_as_member()));
+            let start = || super::spawn(self, name, live, |pipe| Box::pin(pipe.run_as_member()));
             pipes.entry(live.id).or_insert_with(start);
         }
         Ok(())

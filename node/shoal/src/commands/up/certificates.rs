@@ -45,7 +45,7 @@ impl CertificateFiles {
             let [chain, key] = &self.paths;
             let now = [tokio::fs::read(chain).await, tokio::fs::read(key).await].map(Result::unwrap_or_default);
             if now != self.seen {
-                match Identity::from_pem(&now[0], &now[1]) {
+                match shoal_runtime::record_round(Identity::from_pem(&now[0], &now[1])) {
                     Ok(identity) => tls.present(identity),
                     Err(error) => tracing::warn!(%error, "the new certificate is not used; the old one stays"),
                 }
@@ -87,7 +87,7 @@ pub(super) async fn issue_from_mesh(tls: Tls, peer: Peer, home: Home, mut hosts:
                 continue;
             }
         }
-        match read_authority(&peer, is_needed).await {
+        match shoal_runtime::record_round(read_authority(&peer, is_needed).await) {
             Ok(authority) => known = authority.or(known),
             Err(error) => tracing::debug!(%error, "cannot read the mesh's certificate authority"),
         }

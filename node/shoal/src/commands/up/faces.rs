@@ -198,9 +198,10 @@ impl BoundFaces {
         }
         let (certified, hosts) = watch::channel(urls_and_hosts(&endpoints, &self.public_hosts, &running.addresses).1);
         match (self.tls, self.files) {
-            (Some(tls), Some(files)) => drop(tokio::spawn(files.follow(tls))),
+            (Some(tls), Some(files)) => running.peer.spawn_essential("certificates", files.follow(tls)),
             (Some(tls), None) => {
-                tokio::spawn(certificates::issue_from_mesh(tls, running.peer.clone(), home.clone(), hosts));
+                let issue = certificates::issue_from_mesh(tls, running.peer.clone(), home.clone(), hosts);
+                running.peer.spawn_essential("certificates", issue);
             }
             (None, _) => {}
         }

@@ -122,7 +122,7 @@ pub(super) fn notices(health: &HealthView) -> Vec<String> {
                 "the disk of {name} is too full even for names ({why}): it takes only removals; make room on it"
             )),
             Some(DiskView::Failed) => notices.push(format!(
-                "the disk of {name} failed ({why}): nothing is written to it; replace it, then restart that peer"
+                "the disk of {name} failed ({why}): fix or replace it; after a failed sync, restart that peer"
             )),
             Some(DiskView::Gone) => {
                 notices.push(format!("the data directory of {name} is gone ({why}): that peer stops"));
