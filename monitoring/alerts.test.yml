@@ -51,6 +51,29 @@ tests:
           - exp_labels: { severity: critical, instance: b }
             exp_annotations: { summary: "10% of the requests to b fail." }
 
+  - name: a loop that panics or keeps failing alerts
+    interval: 1m
+    input_series:
+      - series: shoal_loop_panics_total{instance="a", loop="collect"}
+        values: 0x5 1x90
+      - series: shoal_loop_consecutive_failures{instance="a", loop="collect"}
+        values: 0+1x90
+      - series: shoal_loop_last_error_timestamp_seconds{instance="a", loop="collect"}
+        values: 0+60x90
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: ShoalLoopPanicked
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, loop: collect }
+            exp_annotations: { summary: "The background loop collect of a panicked within the last hour." }
+      - eval_time: 30m
+        alertname: ShoalLoopFails
+      - eval_time: 80m
+        alertname: ShoalLoopFails
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, loop: collect }
+            exp_annotations: { summary: "The background loop collect of a has been failing for an hour." }
+
   - name: a stream alerts once, although every peer reports it
     interval: 1m
     input_series:

@@ -50,6 +50,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not verified its replicas for a month."
 
+      - alert: ShoalLoopPanicked
+        expr: increase(shoal_loop_panics_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The background loop {{ $labels.loop }} of {{ $labels.instance }} panicked within the last hour."
+
+      # The second condition ends the alert when another peer has taken over the loop's work.
+      - alert: ShoalLoopFails
+        expr: shoal_loop_consecutive_failures >= 3 and time() - shoal_loop_last_error_timestamp_seconds < 2 * 3600
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "The background loop {{ $labels.loop }} of {{ $labels.instance }} has been failing for an hour."
+
       - alert: ShoalLayoutStuck
         expr: max(shoal_layout_joint) == 1
         for: 2h

@@ -68,9 +68,9 @@ pub struct Client {
 
 impl Client {
     /// For the gateway at `address`, without a key: `HOST:PORT`, with or without `http://`.
-    /// Nothing is sent yet.
+    /// Several of one mesh have commas between them. Nothing is sent yet.
     pub fn new(address: &str) -> Result<Self> {
-        Self::open(&Login::at(address))
+        Self::open(&Login::at_any(address)?)
     }
 
     /// For the peers of `login`, with its key. Nothing is sent yet.
@@ -114,6 +114,11 @@ impl Client {
     /// What every live member says of the peer that is asked.
     pub async fn examinations(&self) -> Result<Vec<ExaminationView>> {
         self.fetch(Method::GET, self.url(&["examinations"])).await
+    }
+
+    /// The background loops of the peer, with their last successes and errors. It needs an admin's rights.
+    pub async fn background_loops(&self) -> Result<Vec<crate::view::LoopView>> {
+        self.fetch(Method::GET, self.url(&["loops"])).await
     }
 
     /// What each peer uses of its machine, and how many links it has.

@@ -1,3 +1,4 @@
+use axum::Json;
 use axum::response::Response;
 use futures::StreamExt;
 use serde::Deserialize;
@@ -6,9 +7,9 @@ use shoal_types::Result;
 
 use crate::caller::AsCaller;
 use crate::lines::{self, Line};
-use crate::query::{QueryString, RouteParameters};
+use crate::query::{NoParameters, QueryString, RouteParameters};
 use crate::reply::ErrorReply;
-use crate::view::{ErrorView, HealthProgressView, HealthView};
+use crate::view::{ErrorView, HealthProgressView, HealthView, LoopView};
 
 /// The query of a look at the mesh.
 #[derive(Debug, Deserialize)]
@@ -19,6 +20,15 @@ pub(crate) struct HealthQuery {
 
 impl RouteParameters for HealthQuery {
     const USAGE: &'static [&'static str] = &["quick=true"];
+}
+
+/// `GET /v1/loops`: the background loops of this peer.
+pub(crate) async fn loops(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+) -> Result<Json<Vec<LoopView>>, ErrorReply> {
+    peer.caller().check_admin("see the background loops")?;
+    Ok(Json(peer.background_loops().into_iter().map(LoopView::from).collect()))
 }
 
 /// `GET /v1/health?quick=`: [lines], the last a [`HealthView`]. A whole look

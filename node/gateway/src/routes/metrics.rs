@@ -1,6 +1,7 @@
 //! `GET /metrics`: this peer for Prometheus. Names and labels stay as they are:
 //! dashboards and alert rules are built on them.
 
+mod background;
 mod streams;
 
 use std::sync::Arc;
@@ -26,6 +27,7 @@ pub(crate) async fn metrics(
     mesh(&mut out, &peer.status().await?);
     storage(&mut out, &peer.condition().await?, peer.meters());
     work(&mut out, &peer);
+    background::loops(&mut out, &peer.background_loops());
     streams::streams(&mut out, &peer).await;
     http(&mut out, &requests);
     process(&mut out, &peer.process_usage());

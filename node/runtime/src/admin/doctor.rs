@@ -49,7 +49,7 @@ impl Services {
                 let began = clock.now();
                 let outcome = match services.call(peer, Request::Examine { addresses }).await {
                     Ok(Response::Examined(examined)) => {
-                        let ahead = i128::from(examined.wall_ms) - i128::from(clock.wall_ms());
+                        let ahead = i128::from(examined.wall_ms) - i128::from(services.time.machine_ms());
                         let (took, ahead) =
                             (clock.now().saturating_sub(began), i64::try_from(ahead).unwrap_or(i64::MAX));
                         services.try_long_packets(peer).await.map(|()| (examined, took, ahead))
@@ -91,6 +91,6 @@ impl Services {
             outcome.err().map(|why| (address, why.to_string()))
         }));
         let unreachable = knocked.await.into_iter().flatten().collect();
-        Ok(ExamineReply { wall_ms: self.ports.clock.wall_ms(), unreachable })
+        Ok(ExamineReply { wall_ms: self.time.machine_ms(), unreachable })
     }
 }

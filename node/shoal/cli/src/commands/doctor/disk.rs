@@ -23,6 +23,22 @@ const WRITE_TEST_BYTES: usize = 64 << 20;
 /// A disk with fewer bytes per second is slower than a common network.
 const WRITE_SLOW: f64 = 100e6;
 
+/// A disk that has not finished the checks by then is reported as hanging.
+const CHECK_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// Checks the disk on a thread of its own, which is left behind if the disk hangs.
+pub(super) fn check_in_time(dir: &Path) -> Vec<Finding> {
+    let (done, findings) = std::sync::mpsc::channel();
+    let checked = dir.to_owned();
+    if std::thread::Builder::new().spawn(move || done.send(check(&checked))).is_err() {
+        return check(dir);
+    }
+    findings.recv_timeout(CHECK_TIME_MAX).unwrap_or_else(|_| {
+        let what = format!("a test write to '{}' did not finish in {CHECK_TIME_MAX:?}", dir.display());
+        vec![Finding::new("disk", Grade::Odd, what, "the disk hangs or is overloaded: see the kernel's log (dmesg)")]
+    })
+}
+
 pub(super) fn check(dir: &Path) -> Vec<Finding> {
     if !dir.exists() {
         return vec![Finding::new(

@@ -1,0 +1,63 @@
+//! Reports the last success and the last error of each background loop.
+
+use shoal_gateway::Client;
+use shoal_gateway::view::LoopView;
+
+use super::findings::{Finding, Grade};
+use crate::{terminal, units};
+
+/// Fewer failures in a row are normal while members come and go.
+const FAILURES_MIN: u64 = 3;
+
+/// Finds nothing for a key that is not an admin's, or at a peer before 0.6.0.
+pub(super) async fn check(client: &Client) -> Vec<Finding> {
+    let loops = client.background_loops().await.unwrap_or_default();
+    let is_idle = |status: &&LoopView| status.last_success_ms.is_none() && status.last_error_ms.is_none();
+    let mut findings: Vec<Finding> = loops.iter().filter(|status| !is_idle(status)).map(judge).collect();
+    let idle: Vec<&str> = loops.iter().filter(is_idle).map(|status| status.name.as_str()).collect();
+    if !idle.is_empty() {
+        findings.push(Finding::fine("loop", format!("no round to report yet: {}", idle.join(", "))));
+    }
+    findings
+}
+
+fn judge(status: &LoopView) -> Finding {
+    let mut what = match status.last_success_ms {
+        Some(ms) => format!("{}: last success at {} UTC", status.name, units::time(ms)),
+        None => format!("{}: no success yet", status.name),
+    };
+    if status.panics > 0 {
+        what += &format!("; restarted after {}", units::counted(status.panics, "panic", "panics"));
+    }
+    if let Some((ms, error)) = status.last_error_ms.zip(status.last_error.as_ref()) {
+        what += &format!("; last error at {} UTC: {}", units::time(ms), terminal::printable(error));
+    }
+    let is_failing = status.failures_in_a_row >= FAILURES_MIN;
+    let report = "a panic is a bug in Shoal: report it with the peer's log, and restart the peer if it recurs";
+    match (status.panics, is_failing) {
+        (0, false) => Finding::fine("loop", what),
+        (0, true) => Finding::new("loop", Grade::Odd, what, "it retries by itself; for the cause, see: shoal health"),
+        (FAILURES_MIN.., true) => Finding::new("loop", Grade::Wrong, what, report),
+        (1.., _) => Finding::new("loop", Grade::Odd, what, report),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_loop_that_keeps_panicking_is_wrong() {
+        for (panics, failures, grade) in
+            [(0, 1, Grade::Fine), (0, 3, Grade::Odd), (3, 0, Grade::Odd), (3, 3, Grade::Wrong)]
+        {
+            let mut status = LoopView::default();
+            status.panics = panics;
+            status.failures_in_a_row = failures;
+            status.last_error_ms = Some(0);
+            status.last_error = Some("the cause".into());
+            let finding = judge(&status);
+            assert!(finding.grade == grade && finding.what.ends_with("the cause"), "{finding:?}");
+        }
+    }
+}
