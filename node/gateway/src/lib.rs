@@ -5,6 +5,7 @@
 //!   GET    /v1/authority                the certificate of the mesh's authority; needs no key
 //!   GET    /v1/proof?key=&nonce=        shows that this peer holds a key; needs none
 //!   GET    /v1/objects?prefix=&after=&limit=
+//!   GET    /v1/survey?folder=&after=    the names that the reachable members know; may be incomplete
 //!   GET    /v1/objects/BUCKET/KEY       ?version=; bytes (Range, If-Range, If-None-Match)
 //!   HEAD   /v1/objects/BUCKET/KEY       ?version=
 //!   PUT    /v1/objects/BUCKET/KEY       (If-None-Match: *, If-Match, x-shoal-format, x-shoal-request-id)
@@ -32,6 +33,7 @@
 //!   GET    /v1/jobs/ID/report           their counters, failed items and dropped files
 //!   DELETE /v1/jobs/ID                  cancels
 //!   DELETE /v1/jobs/ID/record           removes a job that has ended, with its stored answer
+//!   GET    /v1/loops                    the last success and error of each background loop
 //!   GET    /v1/health?quick=            whether everything is at full replication -> lines
 //!   POST   /v1/recover                  {lost?, confirm?} -> lines
 //!   POST   /v1/scrub                    {who, bytes_per_second?} -> lines

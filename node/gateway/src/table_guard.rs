@@ -31,5 +31,6 @@ async fn may_be_table(peer: &Peer, name: &ObjectName) -> bool {
     let files = TABLE_FILES.iter().filter_map(|file| ObjectName::new(format!("{name}/{file}")).ok());
     let reads: Vec<_> =
         files.filter(|file| peer.caller().check_read(file.as_str()).is_ok()).map(|file| peer.stat(file)).collect();
-    join_all(reads).await.iter().any(Result::is_ok)
+    // A file without a quorum may exist.
+    join_all(reads).await.iter().any(|read| matches!(read, Ok(_) | Err(Error::NoQuorum { .. })))
 }

@@ -29,6 +29,16 @@ pub trait TableStore: Send + Sync {
         Box::pin(futures::future::ok(None))
     }
 
+    /// A page of the names below `folder` that the reachable part of the store knows, sorted and greater than `after`.
+    /// An empty page is the last. By default a store makes no surveys, and gives `None` without a request.
+    ///
+    /// It serves a caller whose listing has failed with [`Error::NoQuorum`]. It has every file that
+    /// [`TableStore::find`] can find, unless that is being removed. It may lack other files, and may name files that
+    /// are gone. So it only tells which names are worth reading.
+    fn survey(&self, _folder: &str, _after: Option<&str>) -> BoxFuture<'static, Result<Option<Vec<String>>>> {
+        Box::pin(futures::future::ok(None))
+    }
+
     /// The last parts of the names of the folders directly in `folder`, sorted. The empty
     /// name stands for the top: the mesh's buckets, or the working directory.
     fn folders(&self, folder: &str) -> BoxFuture<'static, Result<Vec<String>>>;

@@ -278,7 +278,12 @@ class Mesh(Session):
         if self._has_removed_stale:
             return
         self._has_removed_stale = True
-        for found in self.ls(self._frames_folder()):
+        try:
+            frames = self.ls(self._frames_folder())
+        except Error:
+            # A listing needs more members than the frame that is about to be stored. A later connection cleans up.
+            return
+        for found in frames:
             if time.time() - found.modified.timestamp() > FRAME_SECONDS_MAX:
                 self._remove_quietly(found.name)
 

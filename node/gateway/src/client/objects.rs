@@ -257,6 +257,13 @@ impl Client {
         self.send(request.timeout(super::ANSWER_TIME_MAX)).await.map(drop)
     }
 
+    /// Returns a page of a [survey](shoal_runtime::Peer::survey) of `folder`. Unlike a listing, it may be incomplete.
+    pub async fn survey(&self, folder: &str, after: Option<&str>) -> Result<Vec<String>> {
+        let mut url = self.url(&["survey"]);
+        url.query_pairs_mut().append_pair("folder", folder).extend_pairs(after.map(|after| ("after", after)));
+        self.fetch(Method::GET, url).await
+    }
+
     /// A page of the names that begin with `prefix`, after `after`.
     pub async fn list(&self, prefix: &str, after: Option<&str>) -> Result<ListPage> {
         let mut url = self.url(&["objects"]);

@@ -58,6 +58,28 @@ pub(crate) async fn list(
     Ok(Json(ObjectPage { objects: entries.iter().map(ObjectView::from).collect(), more }))
 }
 
+/// The query of a survey.
+#[derive(Debug, Deserialize)]
+pub(crate) struct SurveyQuery {
+    folder: String,
+    after: Option<String>,
+}
+
+impl RouteParameters for SurveyQuery {
+    const USAGE: &'static [&'static str] = &["folder=NAME", "after=NAME"];
+}
+
+/// `GET /v1/survey?folder=&after=`.
+pub(crate) async fn survey(
+    AsCaller(peer): AsCaller,
+    QueryString(asked): QueryString<SurveyQuery>,
+) -> Result<Json<Vec<String>>, ErrorReply> {
+    if asked.folder.trim_end_matches('/').is_empty() {
+        return Err(Error::invalid("a survey needs a bucket or a folder", "name one: ?folder=trips/2026").into());
+    }
+    Ok(Json(peer.survey(&asked.folder, asked.after.as_deref()).await?))
+}
+
 /// The query of a look at an object.
 #[derive(Debug, Deserialize)]
 pub(crate) struct ManifestQuery {

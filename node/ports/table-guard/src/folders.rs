@@ -33,6 +33,11 @@ pub trait Folders: Sync {
         future::ok(true).boxed()
     }
 
+    /// A page of a [survey](TableStore::survey), for a folder whose listing has failed. `None` if none can be made.
+    fn survey<'a>(&'a self, _folder: &'a str, _after: Option<&'a str>) -> BoxFuture<'a, Option<Vec<String>>> {
+        future::ready(None).boxed()
+    }
+
     /// Whether an error says that the caller cannot look there. Rights to a folder give none to those above it.
     fn is_out_of_reach(error: &Self::Error) -> bool;
 }
@@ -72,6 +77,10 @@ impl<S: TableStore + ?Sized> Folders for Arc<S> {
 
     fn find<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Option<ListedFile>, Error>> {
         TableStore::find(&**self, name).map_ok(|file| file.map(Into::into)).boxed()
+    }
+
+    fn survey<'a>(&'a self, folder: &'a str, after: Option<&'a str>) -> BoxFuture<'a, Option<Vec<String>>> {
+        TableStore::survey(&**self, folder, after).map(|names| names.ok().flatten()).boxed()
     }
 
     fn is_out_of_reach(error: &Error) -> bool {

@@ -6,6 +6,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use shoal_ports::TRASH_FOLDER;
 use shoal_types::{Error, Format, LiveKind, is_remote_url};
 
+use crate::lookup::LogLookup;
 use crate::table::{
     VIEW_FILE, defined_by, folders_above, is_data, is_in_trash, is_table_subfolder, last_part, newest_entry,
 };
@@ -161,10 +162,11 @@ impl<F: Folders> TableGuard<F> {
 
     /// Returns the format of the table or view in a folder.
     pub async fn table_at(&self, folder: &str) -> Result<Option<TableFormat>, F::Error> {
-        if self.is_empty(folder).await? {
+        let lookup = LogLookup::new(self);
+        if lookup.is_empty(folder).await? {
             return Ok(None);
         }
-        if let Some(format) = self.log_at(folder, true).await? {
+        if let Some(format) = lookup.log_at(folder, true).await? {
             return Ok(Some(format));
         }
         // No view is kept at a URL.
@@ -257,38 +259,27 @@ impl<F: Folders> TableGuard<F> {
         }
         let has_many = levels.iter().map(BTreeMap::len).sum::<usize>() > FEW_FOLDERS;
         let (mut tables, mut empty) = (Tables::default(), BTreeSet::new());
+        let lookup = LogLookup::new(self);
         for mut level in levels {
             level.retain(|folder, _| !folders_above(folder).any(|above| empty.contains(above)));
             if has_many {
-                let answers = all(level.keys().map(|folder| self.is_empty(folder)).collect()).await?;
+                let answers = all(level.keys().map(|folder| lookup.is_empty(folder)).collect()).await?;
                 empty.extend(level.keys().zip(answers).filter_map(|(folder, is_empty)| is_empty.then_some(*folder)));
                 level.retain(|folder, _| !empty.contains(folder));
             }
-            let formats = all(level.iter().map(|(folder, is_near)| self.log_at(folder, *is_near)).collect()).await?;
+            let formats = all(level.iter().map(|(folder, is_near)| lookup.log_at(folder, *is_near)).collect()).await?;
             tables.0.extend(level.keys().zip(formats).filter_map(|(folder, it)| Some(((*folder).to_owned(), it?))));
+        }
+        if lookup.has_surveyed() {
+            let outside = names.iter().filter(|name| tables.owner_of(name).is_none());
+            let lookups = outside.map(|name| lookup.hidden_owner(name)).collect();
+            tables.0.extend(all(lookups).await?.into_iter().flatten());
         }
         Ok(tables)
     }
 
-    async fn is_empty(&self, folder: &str) -> Result<bool, F::Error> {
-        Self::if_reachable(self.0.may_have_files(folder).await.map(|may_have_files| !may_have_files))
-    }
-
-    async fn log_at(&self, folder: &str, may_be_iceberg: bool) -> Result<Option<TableFormat>, F::Error> {
-        let formats = [TableFormat::Delta, TableFormat::Hudi].into_iter();
-        let formats = formats.chain(may_be_iceberg.then_some(TableFormat::Iceberg));
-        let found = all(formats.map(|format| self.log_of(folder, format)).collect()).await?;
-        Ok(found.into_iter().flatten().next())
-    }
-
-    async fn log_of(&self, folder: &str, format: TableFormat) -> Result<Option<TableFormat>, F::Error> {
-        let log = format!("{folder}/{}", format.log_folder().unwrap_or_default());
-        let is_in_log = |file: &ListedFile| defined_by(&file.name) == Some((folder, format));
-        Ok(Self::if_reachable(self.first_file(&log, &is_in_log).await)?.map(|_| format))
-    }
-
     /// Lists a folder only as far as the first file that is wanted: a log may have a million.
-    async fn first_file(
+    pub(crate) async fn first_file(
         &self,
         folder: &str,
         is_wanted: &(dyn Fn(&ListedFile) -> bool + Sync),
@@ -304,7 +295,7 @@ impl<F: Folders> TableGuard<F> {
         }
     }
 
-    fn if_reachable<T: Default>(answer: Result<T, F::Error>) -> Result<T, F::Error> {
+    pub(crate) fn if_reachable<T: Default>(answer: Result<T, F::Error>) -> Result<T, F::Error> {
         answer.or_else(|error| if F::is_out_of_reach(&error) { Ok(T::default()) } else { Err(error) })
     }
 }
@@ -337,6 +328,6 @@ fn refuse<T, E: From<Error>>(what: String, hint: &str) -> Result<T, E> {
     Err(Error::invalid(what, hint).into())
 }
 
-async fn all<T, E>(lookups: Vec<impl Future<Output = Result<T, E>>>) -> Result<Vec<T>, E> {
+pub(crate) async fn all<T, E>(lookups: Vec<impl Future<Output = Result<T, E>>>) -> Result<Vec<T>, E> {
     stream::iter(lookups).buffered(LOOKUPS_AT_ONCE).try_collect().await
 }

@@ -7,6 +7,7 @@
 
 mod folders;
 mod guard;
+mod lookup;
 mod table;
 #[cfg(test)]
 mod tests;

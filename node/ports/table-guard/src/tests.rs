@@ -1,3 +1,5 @@
+mod outage;
+
 use futures::{FutureExt, future};
 use shoal_ports::BoxFuture;
 use shoal_types::{Error, LiveKind, Result};

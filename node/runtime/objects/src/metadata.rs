@@ -18,6 +18,7 @@ pub(crate) mod removal;
 pub mod salvage;
 pub(crate) mod scan_here;
 pub mod streams;
+mod survey;
 pub(crate) mod tombstone_gc;
 pub mod version_id;
 pub(crate) mod versioned_write;

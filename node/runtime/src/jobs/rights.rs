@@ -107,6 +107,10 @@ impl TableStore for GuardedStore {
         when(self.job.check_read(folder), || self.store.list_page(folder, after, limit))
     }
 
+    fn survey(&self, folder: &str, after: Option<&str>) -> BoxFuture<'static, Result<Option<Vec<String>>>> {
+        when(self.job.check_read(folder), || self.store.survey(folder, after))
+    }
+
     fn folders(&self, folder: &str) -> BoxFuture<'static, Result<Vec<String>>> {
         if !folder.is_empty() {
             return when(self.job.check_read(folder), || self.store.folders(folder));

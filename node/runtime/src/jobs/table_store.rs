@@ -64,6 +64,17 @@ impl TableStore for MeshTableStore {
         .boxed()
     }
 
+    fn survey(&self, folder: &str, after: Option<&str>) -> BoxFuture<'static, Result<Option<Vec<String>>>> {
+        let jobs = self.0.clone();
+        let folder = folder.to_owned();
+        let after = after.map(str::to_owned);
+        async move {
+            let names = jobs.metadata.survey_names(&folder, after.as_deref()).await?;
+            Ok(Some(names.iter().map(ObjectName::to_string).collect()))
+        }
+        .boxed()
+    }
+
     fn folders(&self, folder: &str) -> BoxFuture<'static, Result<Vec<String>>> {
         let (jobs, prefix) = (self.0.clone(), prefix_of(folder));
         async move {

@@ -300,7 +300,11 @@ impl Jobs {
         lock(known).holds.push(hold);
         for file in files {
             if let TableSource::Object(name, manifest) = &file.source {
-                let copies = self.metadata.bucket_settings(&name.bucket_name()).await?.copies();
+                let copies = match self.metadata.bucket_settings(&name.bucket_name()).await {
+                    // The number of copies only helps to place tasks near their chunks.
+                    Err(Error::NoQuorum { .. }) => break,
+                    settings => settings?.copies(),
+                };
                 if copies != ReplicationFactor::DEFAULT {
                     lock(known).kept.extend(manifest.chunks.iter().map(|chunk| (chunk.id, copies)));
                 }

@@ -37,6 +37,8 @@ pub(crate) async fn mesh_guard<'a>(client: &'a Client, names: &[&str]) -> Result
         match files.try_collect::<Vec<_>>().await {
             Ok(files) => listed = (files.len() < files_max).then(|| (prefix.to_owned(), files)),
             Err(failure) if MeshFolders::is_out_of_reach(&failure) => {}
+            // The guard then looks into each folder by a survey.
+            Err(_) if client.survey(prefix, None).await.is_ok() => {}
             Err(failure) => return Err(failure),
         }
     }
@@ -146,6 +148,10 @@ impl Folders for MeshFolders<'_> {
             let page = self.client.list(&prefix, None).await?;
             Ok(page.more || !page.objects.is_empty())
         })
+    }
+
+    fn survey<'a>(&'a self, folder: &'a str, after: Option<&'a str>) -> BoxFuture<'a, Option<Vec<String>>> {
+        self.client.survey(folder, after).map(Result::ok).boxed()
     }
 
     fn is_out_of_reach(failure: &Failure) -> bool {

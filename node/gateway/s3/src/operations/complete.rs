@@ -29,8 +29,11 @@ pub(super) async fn complete_multipart_upload(
         return Ok(answer(peer, &object).await);
     }
     let upload = upload.ok_or_else(multipart::no_such_upload)?;
-    let (stored, _) = peer.parts(&upload, 0, Part::NUMBER_MAX).await.or_s3()?;
     let listed = input.multipart_upload.as_ref().and_then(|it| it.parts.as_deref()).unwrap_or_default();
+    let stored = match peer.parts(&upload, 0, Part::NUMBER_MAX).await {
+        Err(Error::NoQuorum { .. }) => peer.find_parts(&upload, numbers_of(listed)).await.or_s3()?,
+        all => all.or_s3()?.0,
+    };
     let parts = select_parts(listed, stored)?;
     check_sizes(&parts, input.mpu_object_size)?;
     let checksum = checksum_of(&upload, &parts, &input)?;
@@ -50,6 +53,10 @@ pub(super) async fn complete_multipart_upload(
     // Once s3s sends spaces the status is 200, and an error can only stand in the body.
     let early = tokio::time::timeout(SILENCE_MAX, &mut completion).await;
     early.unwrap_or_else(|_| Ok(CompleteMultipartUploadOutput { future: Some(completion), ..Default::default() }))
+}
+
+fn numbers_of(listed: &[CompletedPart]) -> Vec<u32> {
+    listed.iter().filter_map(|part| part.part_number?.try_into().ok()).take(Part::NUMBER_MAX as usize).collect()
 }
 
 /// The stored parts that the client lists.

@@ -91,7 +91,7 @@ impl Metadata {
         if let Some(known) = self.buckets.find(bucket, since) {
             return Ok(known);
         }
-        let value = self.quorum_read(&RegisterKey::Bucket(bucket.clone())).await?;
+        let value = self.read_settings(bucket).await?;
         let believed = CachedSettings { settings: decoded(value.as_ref())?, since };
         self.buckets.remember(bucket, believed);
         Ok(believed)

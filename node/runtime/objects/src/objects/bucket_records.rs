@@ -24,6 +24,9 @@ const FRESH: Duration = Duration::from_secs(5);
 /// Buckets that are remembered so.
 const KNOWN_MAX: usize = 4_096;
 
+/// How many objects are read to prove that their bucket exists.
+const PROBED_OBJECTS_MAX: usize = 16;
+
 /// The buckets that were found lately, and when.
 #[derive(Default)]
 pub(super) struct KnownBuckets(Mutex<BTreeMap<BucketName, Duration>>);
@@ -47,6 +50,24 @@ impl Objects {
     /// A bucket that has only objects gets its record here. Otherwise it would vanish under a
     /// client that removes the last of them.
     pub async fn find_bucket(self: &Arc<Self>, bucket: &BucketName) -> Result<Option<u64>> {
+        match self.find_or_record_bucket(bucket).await {
+            Err(cause @ Error::NoQuorum { .. }) => self.time_of_any_object(bucket).await.map(Some).ok_or(cause),
+            found => found,
+        }
+    }
+
+    /// One readable object proves that its bucket exists, without the bucket's record or a listing.
+    async fn time_of_any_object(&self, bucket: &BucketName) -> Option<u64> {
+        let names = self.metadata.survey_names(bucket.as_str(), None).await.ok()?;
+        for name in names.iter().take(PROBED_OBJECTS_MAX) {
+            if let Ok(Some(manifest)) = self.metadata.read(name).await {
+                return Some(manifest.modified_ms);
+            }
+        }
+        None
+    }
+
+    async fn find_or_record_bucket(self: &Arc<Self>, bucket: &BucketName) -> Result<Option<u64>> {
         if let Some(record) = self.metadata.read(&record_of(bucket)?).await? {
             return Ok(Some(record.modified_ms));
         }

@@ -3,6 +3,8 @@
 //! There is no shared counter. A peer that writes to the bucket measures it by a listing, and adds the bytes that it
 //! has taken in since. It measures again when that is old, and before it refuses a write. So writes through several
 //! peers at once can pass the quota by what the others have taken in since the last measurement.
+//!
+//! If no listing can be proved complete, the peer counts what the reachable acceptors of each name know.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,7 +15,7 @@ use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use shoal_cluster::common::{ServiceFuture, lock};
-use shoal_types::{BucketLimits, BucketName, Error, ObjectName, Result, units};
+use shoal_types::{BucketLimits, BucketName, Error, ObjectName, Result, StoredObject, units};
 use tokio::sync::Mutex as AsyncMutex;
 
 use crate::objects::Objects;
@@ -162,9 +164,8 @@ impl Objects {
         Box::pin(async move {
             // In the order in which bytes move, so that none is missed.
             let mut bytes = self.bytes_of_uploads(bucket).await?;
-            let (root, answers) = (format!("{bucket}/"), format!("{}/{ANSWERS}", BucketName::SYSTEM));
-            let [actors, code] = [ACTORS, ACTOR_CODE].map(|folder| format!("{}/{folder}{root}", BucketName::SYSTEM));
-            for prefix in [&root, &answers, &format!("{SCRATCH_BUCKET}/{root}"), &actors, &code] {
+            let root = format!("{bucket}/");
+            for prefix in &charged_prefixes(bucket) {
                 let (mut after, mut more) = (None::<String>, true);
                 while more {
                     let (objects, has_more) = self.metadata.list_stored(prefix, after.as_deref(), PAGE).await?;
@@ -183,6 +184,22 @@ impl Objects {
                     return Ok(bytes);
                 }
             }
+        })
+    }
+
+    /// Like [`Objects::used_bytes`], from the members that are reachable. Names without a quorum count too.
+    fn surveyed_bytes<'a>(&'a self, bucket: &'a BucketName) -> ServiceFuture<'a, Result<u64>> {
+        Box::pin(async move {
+            let mut bytes = self.surveyed_bytes_of_uploads(bucket).await?;
+            for prefix in &charged_prefixes(bucket) {
+                let add = |object: StoredObject| {
+                    if payer_of(&object.name).as_ref() == Some(bucket) {
+                        bytes += object.manifest.bytes;
+                    }
+                };
+                self.metadata.survey_objects(prefix, add).await?;
+            }
+            Ok(bytes + self.metadata.survey_version_bytes(&format!("{bucket}/")).await?)
         })
     }
 
@@ -211,8 +228,16 @@ impl Objects {
 
     /// The caller holds [`Account::measuring`].
     async fn measure(&self, account: &Account, bucket: &BucketName) -> Result<()> {
-        let (began, ended) = (self.ports.clock.now(), lock(&account.tally).ended);
-        let bytes = self.used_bytes(bucket).await?;
+        let mut began = self.ports.clock.now();
+        let ended = lock(&account.tally).ended;
+        let bytes = match self.used_bytes(bucket).await {
+            Err(Error::NoQuorum { .. }) => {
+                // The wait for silent members must not extend the time for which the measurement is used.
+                began = self.ports.clock.now();
+                self.surveyed_bytes(bucket).await?
+            }
+            listed => listed?,
+        };
         let took = self.ports.clock.now().saturating_sub(began);
         lock(&account.tally).last = Some(Measurement { bytes, ended, began, took });
         Ok(())
@@ -303,6 +328,18 @@ impl Measurement {
     fn age_max(&self) -> Duration {
         (self.took * AGE_FACTOR).max(AGE_MIN)
     }
+}
+
+/// The prefixes of the objects that may count against a bucket's quota.
+fn charged_prefixes(bucket: &BucketName) -> [String; 5] {
+    let system = BucketName::SYSTEM;
+    [
+        format!("{bucket}/"),
+        format!("{system}/{ANSWERS}"),
+        format!("{SCRATCH_BUCKET}/{bucket}/"),
+        format!("{system}/{ACTORS}{bucket}/"),
+        format!("{system}/{ACTOR_CODE}{bucket}/"),
+    ]
 }
 
 /// The bucket whose quota a name counts against.

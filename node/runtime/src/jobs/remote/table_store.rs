@@ -42,6 +42,10 @@ impl TableStore for RoutingTableStore {
         }
     }
 
+    fn survey(&self, folder: &str, after: Option<&str>) -> BoxFuture<'static, Result<Option<Vec<String>>>> {
+        if is_remote_url(folder) { futures::future::ok(None).boxed() } else { self.home.survey(folder, after) }
+    }
+
     fn folders(&self, folder: &str) -> BoxFuture<'static, Result<Vec<String>>> {
         if !is_remote_url(folder) {
             return self.home.folders(folder);

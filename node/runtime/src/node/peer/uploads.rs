@@ -51,6 +51,12 @@ impl Peer {
         self.services.objects.parts(upload.id, after, limit).await
     }
 
+    /// Reads those of these parts that exist, in the given order. Unlike [`Peer::parts`], it needs no listing.
+    pub async fn find_parts(&self, upload: &Upload, numbers: Vec<u32>) -> Result<Vec<Part>> {
+        self.check_read(upload.name.as_str())?;
+        self.services.objects.find_parts(upload.id, numbers).await
+    }
+
     /// The uploads of a bucket whose keys begin with `prefix`, by key and then by time; and
     /// whether more follow. They begin after an upload, or without its id after all of its key.
     pub async fn uploads(

@@ -12,7 +12,7 @@ use shoal_types::{
 use crate::gc::lease::Lease;
 use crate::metadata::conditional_write::PutCondition;
 use crate::objects::Objects;
-use crate::objects::multipart::{PAGE, Upload};
+use crate::objects::multipart::{PAGE, UPLOADS, Upload};
 use crate::objects::request::{ContentMd5, ContentOptions};
 
 /// The folder of the parts, in the mesh's own bucket.
@@ -20,6 +20,9 @@ pub(super) const PARTS: &str = "parts/";
 
 /// Parts that are removed at the same time.
 const REMOVED_AT_ONCE: usize = 16;
+
+/// Parts that are read by name at the same time.
+const READ_AT_ONCE: usize = 16;
 
 /// A stored part.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -118,6 +121,27 @@ impl Objects {
                 return Ok((parts, false));
             }
         }
+    }
+
+    /// Reads those of these parts that exist, each by its name. It needs no listing.
+    pub async fn find_parts(&self, upload: UploadId, numbers: Vec<u32>) -> Result<Vec<Part>> {
+        let find = |number| async move { self.metadata.find_object(&name_of(upload, number)?).await };
+        let found: Vec<_> = stream::iter(numbers).map(find).buffered(READ_AT_ONCE).try_collect().await?;
+        found.into_iter().flatten().map(Part::of).collect()
+    }
+
+    /// Adds up the bytes of all parts of a bucket's uploads, as the reachable members know them.
+    pub(crate) async fn surveyed_bytes_of_uploads(&self, bucket: &BucketName) -> Result<u64> {
+        let records = format!("{}/{UPLOADS}{bucket}/", BucketName::SYSTEM);
+        let mut ids = Vec::new();
+        let note = |record: StoredObject| ids.extend(record.name.as_str().strip_prefix(&records).map(str::to_owned));
+        self.metadata.survey_objects(&records, note).await?;
+        let mut bytes = 0;
+        for id in ids {
+            let parts = format!("{}/{PARTS}{id}/", BucketName::SYSTEM);
+            self.metadata.survey_objects(&parts, |part| bytes += part.manifest.bytes).await?;
+        }
+        Ok(bytes)
     }
 
     pub(super) async fn remove_parts(&self, upload: UploadId) -> Result<()> {

@@ -15,9 +15,14 @@ pub(super) async fn refuse(client: &Client, name: &ObjectName) -> Result<(), Fai
     if Format::of_name(name.as_str()) != Format::Bytes {
         return Ok(());
     }
-    match client.list(&format!("{folder}/{TRASH_FOLDER}/"), None).await.map_err(Failure::from) {
+    let trash = format!("{folder}/{TRASH_FOLDER}/");
+    match client.list(&trash, None).await.map_err(Failure::from) {
         Ok(page) if page.more || !page.objects.is_empty() => {}
-        Err(failure) if failure.is_mesh_error() => return Err(failure),
+        Err(failure) if failure.is_mesh_error() => {
+            if client.survey(&trash, None).await.map_err(|_| failure)?.is_empty() {
+                return Ok(());
+            }
+        }
         // A key may have rights to the name, and none to its folder.
         _ => return Ok(()),
     }
