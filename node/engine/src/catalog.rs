@@ -46,6 +46,9 @@ pub(crate) const SCHEMA_FILE: &str = "_shoal_schema";
 /// The folders that are looked into at the same time.
 const LOOKUPS_AT_ONCE: usize = 16;
 
+/// How many files are read to prove that their schema exists.
+const PROBED_FILES_MAX: usize = 16;
+
 /// The catalogue as one statement sees it: each name is looked up once, so a table has one version in it.
 pub(crate) struct Catalog<'a> {
     pub planner: &'a Planner,
@@ -267,6 +270,22 @@ impl<'a> Catalog<'a> {
         names.sort();
         names.dedup();
         Ok(names)
+    }
+
+    /// Whether a schema exists. If the schemas cannot be listed, one readable file in it proves that.
+    pub(crate) async fn has_schema(&self, schema: &str) -> Result<bool> {
+        let cause = match self.folders("").await {
+            Err(cause @ Error::NoQuorum { .. }) if !schema.contains('/') && !TableFile::is_hidden(schema) => cause,
+            schemas => return Ok(schemas?.iter().any(|name| name == schema)),
+        };
+        let store = self.store()?;
+        let names = store.survey(schema, None).await?.unwrap_or_default();
+        for name in names.iter().take(PROBED_FILES_MAX) {
+            if matches!(store.find(name).await, Ok(Some(_))) {
+                return Ok(true);
+            }
+        }
+        Err(cause)
     }
 
     fn is_temporary_schema(&self, folder: &str) -> bool {

@@ -141,7 +141,7 @@ impl DeltaLog {
                 Err(error) => error,
             };
             // A listing may have gaps while others commit, and its files vanish during a drop.
-            let again = self.list().await?;
+            let again = self.or_by_names(self.list().await, None).await?;
             if again == listing || tries == REPLAY_TRIES {
                 return Err(error);
             }

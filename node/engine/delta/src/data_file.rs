@@ -132,13 +132,20 @@ impl DeltaLog {
     async fn find_all(&self, snapshot: &Snapshot, paths: &[&str]) -> Result<Vec<StoredFile>> {
         let is_cheaper = paths.len() <= LOOKUPS_MAX && paths.len() as u64 * NAMES_PER_LOOKUP <= snapshot.version;
         if paths.len() <= CONCURRENT_CALLS || is_cheaper {
-            let finds: Vec<_> = paths.iter().map(|path| self.store.find(&self.name_of(path))).collect();
-            let found: Vec<_> = stream::iter(finds).buffered(CONCURRENT_CALLS).boxed().try_collect().await?;
-            return Ok(found.into_iter().flatten().collect());
+            return self.find_each(paths).await;
         }
         let (wanted, mut found): (HashSet<&str>, _) = (paths.iter().copied().collect(), Vec::new());
-        self.walk_data(paths, &mut |file| found.extend(wanted.contains(self.path_of(&file)).then_some(file))).await?;
-        Ok(found)
+        let mut keep = |file| found.extend(wanted.contains(self.path_of(&file)).then_some(file));
+        match self.walk_data(paths, &mut keep).await {
+            Err(Error::NoQuorum { .. }) => self.find_each(paths).await,
+            walked => walked.map(|()| found),
+        }
+    }
+
+    async fn find_each(&self, paths: &[&str]) -> Result<Vec<StoredFile>> {
+        let finds: Vec<_> = paths.iter().map(|path| self.store.find(&self.name_of(path))).collect();
+        let found: Vec<_> = stream::iter(finds).buffered(CONCURRENT_CALLS).boxed().try_collect().await?;
+        Ok(found.into_iter().flatten().collect())
     }
 
     /// The error for a file that a snapshot needs and the store lacks.

@@ -50,6 +50,8 @@ impl DeltaLog {
 
     /// Makes the commit of a tombstone. Without a retention the table is not kept in the trash.
     pub async fn prepare_drop(&self, snapshot: &Snapshot, id: &str, retain_ms: Option<u64>) -> Result<PreparedCommit> {
+        // A drop cannot be finished without listings, so it does not begin while they fail.
+        self.store.list_page(self.folder(), None, 1).await?;
         let mut transaction = Transaction::new(id.to_owned(), "DROP TABLE", Some(snapshot), Isolation::Replaces);
         transaction.drops_table = true;
         if let Some(retain_ms) = retain_ms {

@@ -56,6 +56,7 @@ mod joint_commit;
 mod kernel;
 mod log;
 mod log_cleanup;
+mod log_survey;
 mod log_tail;
 mod metadata;
 mod origin;

@@ -37,14 +37,19 @@ impl Snapshot {
 impl DeltaLog {
     /// Like [`DeltaLog::list_tail`], for a folder that may have no log. A short log or none costs the mesh one call.
     pub(crate) async fn list_short_or_tail(&self) -> Result<LogListing> {
-        match self.store.list_page(&self.name_of(LOG_FOLDER), None, PAGE_FILES).await? {
-            Some((files, false)) => Ok(self.listing_of(files)),
-            Some((_, true)) | None => self.list_tail().await,
+        match self.store.list_page(&self.name_of(LOG_FOLDER), None, PAGE_FILES).await {
+            Ok(Some((files, false))) => Ok(self.listing_of(files)),
+            Ok(Some((_, true)) | None) => self.list_tail().await,
+            Err(error) => self.or_by_names(Err(error), None).await,
         }
     }
 
     /// Lists the log from its last checkpoint on, or all of it if no hint leads to one.
     pub(crate) async fn list_tail(&self) -> Result<LogListing> {
+        self.or_by_names(self.list_from_hint().await, None).await
+    }
+
+    async fn list_from_hint(&self) -> Result<LogListing> {
         let Some(CheckpointHint { version, is_local }) = self.checkpoint_hint().await? else {
             return self.list().await;
         };
@@ -63,7 +68,11 @@ impl DeltaLog {
 
     /// Lists at least the files from which `version` is replayed, if the log has them.
     pub(crate) async fn list_for(&self, version: u64) -> Result<LogListing> {
-        let tail = self.list_tail().await?;
+        self.or_by_names(self.list_back_to(version).await, Some(version)).await
+    }
+
+    async fn list_back_to(&self, version: u64) -> Result<LogListing> {
+        let tail = self.list_from_hint().await?;
         if tail.entries().take(1).chain(tail.checkpoints().take(1)).any(|(at, _)| at <= version) {
             return Ok(tail);
         }

@@ -4,6 +4,7 @@ mod commits;
 mod files;
 mod joint;
 mod memory_store;
+mod outage;
 mod outcomes;
 mod reading;
 mod rename;

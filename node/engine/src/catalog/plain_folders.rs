@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use shoal_ports::{StoredFile, TableFile};
-use shoal_types::{ErrorClass, Result, is_remote_url};
+use shoal_types::{Error, ErrorClass, Result, is_remote_url};
 
 use super::{Catalog, ViewDefinition};
 use crate::planner::is_written_for_table;
@@ -37,6 +37,8 @@ impl Catalog<'_> {
         }
         let listed = match store.list_page(folder, None, FILES_MAX).await {
             Ok(Some((listed, false))) => listed,
+            // A table or a view is found without a listing. Plain files are listed again, and fail then.
+            Err(Error::NoQuorum { .. }) => return Ok(()),
             Err(error) if error.class() == ErrorClass::Retry => return Err(error),
             // The look-up of its log tells what is wrong.
             Ok(_) | Err(_) => return Ok(()),

@@ -22,7 +22,10 @@ impl Catalog<'_> {
         let (table, version) = match (&request.iceberg, self.folder_of(request), self.store()) {
             (Some(options), ..) => (Some(self.require_iceberg(request, options).await?), options.version),
             (None, Some(folder), Ok(store)) if !self.is_plain_folder(&folder) => {
-                (IcebergTable::in_folder(store, &folder).await?, request.version)
+                match IcebergTable::in_folder(store, &folder).await {
+                    Err(Error::NoQuorum { .. }) if self.is_single_file(&folder).await? => (None, request.version),
+                    table => (table?, request.version),
+                }
             }
             (None, ..) => (None, request.version),
         };
@@ -51,6 +54,14 @@ impl Catalog<'_> {
             corrections: Vec::new(),
             delta: Some(as_delta_table(&scan)?),
         }))
+    }
+
+    /// Whether a file has this name, and no reachable member knows of Iceberg metadata below it. The table guard
+    /// keeps files from taking the names of tables.
+    async fn is_single_file(&self, name: &str) -> Result<bool> {
+        let store = self.store()?;
+        Ok(store.find(name).await?.is_some()
+            && store.survey(&format!("{name}/metadata"), None).await?.is_some_and(|names| names.is_empty()))
     }
 
     /// Opens the table in a call of `iceberg_scan`.

@@ -310,11 +310,17 @@ async fn snapshot_files(
         // `schema.table` also stands for the plain files in that folder.
         let in_schema = request.folder.as_ref().filter(|_| request.reference.path.len() > 1);
         for fallback in request.fallback.iter().chain(in_schema) {
-            if matches!(found, Err(Error::NotFound { .. }))
-                && let Ok(others) = files_named(fallback, catalog).await
-            {
-                pattern.clone_from(fallback);
-                found = Ok(others);
+            if !matches!(found, Err(Error::NotFound { .. })) {
+                break;
+            }
+            match files_named(fallback, catalog).await {
+                Ok(others) => {
+                    pattern.clone_from(fallback);
+                    found = Ok(others);
+                }
+                // The files may exist.
+                Err(error @ Error::NoQuorum { .. }) => return Err(error),
+                Err(_) => {}
             }
         }
         if matches!(found, Err(Error::NotFound { .. }))

@@ -30,6 +30,8 @@ pub(super) struct MemoryStore {
     pub failure: Mutex<Option<Error>>,
     /// Becomes the content of the store just before the next `create`.
     pub before_create: Mutex<Option<Files>>,
+    /// While this is set, listings fail. These names then have no quorum, and surveys miss them.
+    pub outage: Mutex<Option<BTreeSet<String>>>,
 }
 
 impl MemoryStore {
@@ -43,6 +45,14 @@ impl MemoryStore {
 
     pub(super) fn fail_after(&self, calls: usize) {
         self.failing_call.store(self.calls.load(SeqCst) + calls + 1, SeqCst);
+    }
+
+    fn require_listing(&self) -> Result<()> {
+        self.outage.lock().unwrap().as_ref().map_or(Ok(()), |_| Err(no_quorum("a listing")))
+    }
+
+    fn has_quorum(&self, name: &str) -> bool {
+        self.outage.lock().unwrap().as_ref().is_none_or(|lost| !lost.contains(name))
     }
 
     fn inline(&self, content: Bytes) -> Manifest {
@@ -74,6 +84,10 @@ impl MemoryStore {
     }
 }
 
+fn no_quorum(what: &str) -> Error {
+    Error::NoQuorum { what: what.into(), answered: 2, needed: 3 }
+}
+
 fn stored((name, manifest): (&String, &Manifest)) -> StoredFile {
     let source = TableSource::Object(ObjectName::new(name.as_str()).unwrap(), manifest.clone());
     let file = TableFile { name: name.clone(), source };
@@ -89,6 +103,7 @@ fn files_below<'a>(files: &'a Files, folder: &str, after: Option<&str>) -> impl 
 impl TableStore for MemoryStore {
     fn list(&self, folder: &str, after: Option<&str>) -> BoxFuture<'static, Result<Vec<StoredFile>>> {
         self.call(|files| {
+            self.require_listing()?;
             let all: Vec<_> = files_below(files, folder, after).collect();
             self.listed.fetch_add(all.len(), SeqCst);
             Ok(all)
@@ -97,10 +112,18 @@ impl TableStore for MemoryStore {
 
     fn list_page(&self, folder: &str, after: Option<&str>, limit: u32) -> BoxFuture<'static, Result<Option<FilePage>>> {
         self.call(|files| {
+            self.require_listing()?;
             let page: Vec<_> = files_below(files, folder, after).take(limit as usize).collect();
             self.listed.fetch_add(page.len(), SeqCst);
             let has_more = page.len() == limit as usize;
             Ok(Some((page, has_more)))
+        })
+    }
+
+    fn survey(&self, folder: &str, after: Option<&str>) -> BoxFuture<'static, Result<Option<Vec<String>>>> {
+        self.call(|files| {
+            let names = files_below(files, folder, after).map(|stored| stored.file.name);
+            Ok(Some(names.filter(|name| self.has_quorum(name)).take(100).collect()))
         })
     }
 
@@ -111,7 +134,10 @@ impl TableStore for MemoryStore {
     }
 
     fn find(&self, name: &str) -> BoxFuture<'static, Result<Option<StoredFile>>> {
-        self.call(|files| Ok(files.get_key_value(name).map(stored)))
+        self.call(|files| match self.has_quorum(name) {
+            true => Ok(files.get_key_value(name).map(stored)),
+            false => Err(no_quorum(name)),
+        })
     }
 
     fn read(&self, file: &StoredFile) -> BoxFuture<'static, Result<Bytes>> {

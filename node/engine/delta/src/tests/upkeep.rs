@@ -10,7 +10,7 @@ use crate::settings::DAY_MS;
 
 impl Table {
     /// A table with the file `a` and so many versions, one a millisecond. Each 100th has a checkpoint.
-    async fn with_versions(count: u64) -> (Self, i64) {
+    pub(super) async fn with_versions(count: u64) -> (Self, i64) {
         let table = Self::with_files(&["a"]).await;
         let first = table.latest().await;
         table.log.write_checkpoint(0, &first.anchor).await.unwrap();
@@ -30,7 +30,7 @@ impl Table {
         self.store.put(&self.log.entry_name(version), entry.to_string());
     }
 
-    async fn clean(&self, since_ms: i64) {
+    pub(super) async fn clean(&self, since_ms: i64) {
         while !self.log.clean_log(&*self.latest().await, since_ms).await.unwrap() {}
     }
 
@@ -41,12 +41,12 @@ impl Table {
         (first, listing.checkpoints().map(|(version, _)| version).collect())
     }
 
-    async fn files_at(&self, version: u64) -> Result<usize> {
+    pub(super) async fn files_at(&self, version: u64) -> Result<usize> {
         Ok(self.log.as_of(&SnapshotCache::default(), AsOf::Version(version)).await?.unwrap().files.len())
     }
 }
 
-fn checkpoint_name(version: u64) -> String {
+pub(super) fn checkpoint_name(version: u64) -> String {
     format!("b/t/_delta_log/{version:020}.checkpoint.parquet")
 }
 

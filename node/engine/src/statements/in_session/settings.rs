@@ -13,7 +13,7 @@ pub(super) async fn run(catalog: &Catalog<'_>, source: &QuerySource, task_memory
     let (text, parameters) = Parameters::decode(source)?;
     let statement = parse_setting_statement(&text, &parameters)?;
     if let SettingStatement::Use(schema) = &statement
-        && !catalog.folders("").await?.contains(schema)
+        && !catalog.has_schema(schema).await?
     {
         return Err(Error::not_found(ErrorCode::UndefinedSchema.message(&[&schema]), "make it with CREATE SCHEMA"));
     }
