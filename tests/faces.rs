@@ -17,7 +17,7 @@ pub(crate) fn url_of(peer: &Peer, face: &str) -> String {
     own["faces"][face].as_str().unwrap_or_else(|| panic!("no {face} in {own}")).to_owned()
 }
 
-fn s3_client(peer: &Peer, access_key_id: &str, secret: &str) -> AmazonS3 {
+pub(crate) fn s3_client(peer: &Peer, access_key_id: &str, secret: &str) -> AmazonS3 {
     let at_peer = AmazonS3Builder::new().with_endpoint(url_of(peer, "s3")).with_allow_http(true);
     let with_key = at_peer.with_access_key_id(access_key_id).with_secret_access_key(secret);
     with_key.with_region("us-east-1").with_bucket_name("trips").build().unwrap()
