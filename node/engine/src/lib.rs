@@ -84,6 +84,8 @@ pub use planner::{lines_above_rows, pipe_through};
 pub use session::{PlainSession, plain_query, plain_session};
 pub use shoal_arrow::answer_reader::{AnswerReader, read_frames};
 pub use shoal_arrow::fingerprint::fingerprint;
+#[doc(hidden)]
+pub use shoal_arrow::wall_clock;
 pub use shoal_database::{
     DatabaseAccess, DatabaseRoute, DatabaseUrl, DatabaseWrite, IfTableExists, PostgresSources, seal_password,
 };

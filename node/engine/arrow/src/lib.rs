@@ -17,6 +17,7 @@
 //! | [`packing`], [`dictionary`] | pack batches into few bytes, and number short texts |
 //! | [`plan_methods`] | writes the methods that most operators have in common |
 //! | [`walk`] | walks over plans and expressions |
+//! | [`wall_clock`] | reads the mesh time |
 //! | [`schema_codec`] | encodes schemas for plans |
 //! | [`function_names`], [`table_kind`], [`type_names`] | name functions, readers and types |
 //!
@@ -58,3 +59,5 @@ pub mod type_names;
 pub mod value_size;
 #[doc(hidden)]
 pub mod walk;
+#[doc(hidden)]
+pub mod wall_clock;

@@ -4,8 +4,8 @@
 
 use std::collections::HashSet;
 use std::ops::RangeInclusive;
-use std::time::{SystemTime, UNIX_EPOCH};
 
+pub(crate) use shoal_arrow::wall_clock::now_ms;
 use shoal_types::{Error, Result};
 
 use crate::log::{LogListing, VersionEntry};
@@ -218,8 +218,4 @@ impl DeltaLog {
         let found = format!("conflict with a concurrent write that {what}{winner}; this statement changed nothing");
         Error::Conflict { name: self.folder().to_owned(), found }
     }
-}
-
-pub(crate) fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64
 }

@@ -326,7 +326,7 @@ impl TrashEntry {
     }
 
     fn is_expired(&self) -> bool {
-        self.expires_ms() <= now_ms().unsigned_abs()
+        self.expires_ms() <= shoal_arrow::wall_clock::expiry_ms()
     }
 
     fn name_of(&self, file: &str) -> String {

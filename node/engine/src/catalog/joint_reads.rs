@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use chrono::Utc;
+use shoal_arrow::wall_clock;
 use shoal_delta::{AsOf, DeltaLog, JointVersion};
 use shoal_types::{Error, Result, is_remote_url};
 
@@ -24,7 +24,7 @@ impl Catalog<'_> {
         if let Some(known) = read.get(home) {
             return Ok(known.clone());
         }
-        let since_ms = Utc::now().timestamp_millis() - RECENT_MS;
+        let since_ms = wall_clock::now_ms() - RECENT_MS;
         let others =
             read.values().filter(|other| other.snapshot.timestamp_ms.max(table.snapshot.timestamp_ms) > since_ms);
         let mut others: Vec<_> = others.map(|other| (other.log.clone(), version_of(other))).collect();

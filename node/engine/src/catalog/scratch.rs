@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use chrono::Utc;
 use futures::{StreamExt, TryStreamExt, stream};
+use shoal_arrow::wall_clock;
 use shoal_ports::TableStore;
 use shoal_sql::scratch::{SCRATCH_FOLDER, scratch_id};
 pub(crate) use shoal_sql::scratch::{SCRATCH_LIFETIME_MS, temporary_root};
@@ -63,7 +63,7 @@ pub(crate) async fn delete_scratch(store: &Arc<dyn TableStore>, folder: &str) ->
 /// Deletes the folders in a [`scratch_root`] that have expired.
 pub(crate) async fn delete_expired_scratch(store: &Arc<dyn TableStore>, root: &str) -> Result<()> {
     for id in store.folders(root).await? {
-        if expires_ms(&id).is_some_and(|ms| ms <= now_ms()) {
+        if expires_ms(&id).is_some_and(|ms| ms <= wall_clock::expiry_ms()) {
             delete_scratch(store, &format!("{root}/{id}")).await?;
         }
     }
@@ -75,5 +75,5 @@ fn expires_ms(id: &str) -> Option<u64> {
 }
 
 fn now_ms() -> u64 {
-    Utc::now().timestamp_millis().unsigned_abs()
+    wall_clock::now_ms().unsigned_abs()
 }

@@ -10,8 +10,8 @@ use arrow::error::ArrowError;
 use arrow::ipc::MetadataVersion;
 use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::{IpcWriteOptions, StreamWriter};
-use chrono::Utc;
 use shoal_arrow::batches::BATCH_ROWS;
+use shoal_arrow::wall_clock;
 use shoal_exec::operators::{plain_batches, plain_schema};
 use shoal_ports::{Envelope, Intake, Record, Records, Rows};
 use shoal_sql::APPEND_COLUMN;
@@ -110,7 +110,7 @@ pub(super) fn take_in(
     let (schema, facts) = (plain_schema(&logged_columns(source)?, true), LiveFacts::of(source)?);
     let horizon = source.watermark.as_ref().zip(facts.max_ahead_us).map(|(rule, ahead_us)| Horizon {
         column: rule.column.clone(),
-        time_us: Utc::now().timestamp_micros().saturating_add(ahead_us),
+        time_us: wall_clock::now_us().saturating_add(ahead_us),
     });
     let (mut writer, mut latest_us) = (RowsWriter::new(&schema)?, None);
     let key = source.primary_key().unwrap_or_default().iter().map(|place| place + 1).collect();

@@ -5,7 +5,7 @@ mod settings;
 use std::sync::Arc;
 
 use arrow::array::StringArray;
-use chrono::Utc;
+use shoal_arrow::wall_clock;
 use shoal_ports::Planning;
 use shoal_sql::{Parameters, Session, TransactionControl, parse_transaction_control, setting_statement_tag};
 use shoal_types::{JobPlan, QuerySource, Result};
@@ -21,7 +21,7 @@ pub(super) async fn plan(
     task_memory_bytes: u64,
     planning: &Arc<dyn Planning>,
 ) -> Result<JobPlan> {
-    let (began_ms, before) = (Utc::now().timestamp_millis(), Session::of_source(source)?.unwrap_or_default());
+    let (began_ms, before) = (wall_clock::now_ms(), Session::of_source(source)?.unwrap_or_default());
     let (catalog, source) = &Catalog::of_source(planner, planning, source).await?;
     let text = Parameters::text_of(source).unwrap_or_default();
     let job = if let Some(mut control) = parse_transaction_control(&text)? {

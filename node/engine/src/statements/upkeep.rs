@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use chrono::Utc;
+use shoal_arrow::wall_clock;
 use shoal_delta::{DeltaLog, Snapshot, Upkeep};
 use shoal_sql::TableName;
 use shoal_types::{QuerySource, Result};
@@ -78,7 +78,7 @@ pub(super) async fn keep_table(
     if upkeep == Upkeep::default() || table.snapshot.check_writable(false).is_err() {
         return Ok(());
     }
-    let (times, now_ms) = (&catalog.planner.upkeep_times, Utc::now().timestamp_millis().unsigned_abs());
+    let (times, now_ms) = (&catalog.planner.upkeep_times, wall_clock::now_ms().unsigned_abs());
     let has_failed = |at_ms: u64| now_ms.abs_diff(at_ms) < COMPACTION_PAUSE_MS;
     if upkeep.compacts
         && !times.get(&table.snapshot, Task::Compaction).is_some_and(has_failed)
@@ -93,7 +93,7 @@ pub(super) async fn keep_table(
     };
     let Some(store) = catalog.planning.cleanup_store() else { return Ok(()) };
     let log = DeltaLog::new(store, &name.folder);
-    let now_ms = Utc::now().timestamp_millis().unsigned_abs();
+    let now_ms = wall_clock::expiry_ms();
     // The vacuum comes first, since old entries tell it when files were removed.
     for (task, retain_ms, every_ms) in [
         (Task::Vacuum, upkeep.file_retention_ms, VACUUM_EVERY_MS.min(upkeep.vacuum_pause_ms_max())),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arrow::array::{Int64Array, StringArray};
-use chrono::Utc;
+use shoal_arrow::wall_clock;
 use shoal_types::{Error, ErrorCode, JobPlan, Result};
 
 use super::request::{StatementRequest, batch};
@@ -37,7 +37,7 @@ pub(super) async fn plan(
             }
         },
     };
-    let now_ms = Utc::now().timestamp_millis().unsigned_abs();
+    let now_ms = wall_clock::expiry_ms();
     let mut files = table.log.unreferenced_files(&table.snapshot, retain_ms, now_ms).await?;
     if !is_dry_run {
         files = table.log.vacuum(&table.snapshot, &files).await?;

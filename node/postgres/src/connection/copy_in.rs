@@ -1,9 +1,9 @@
 //! `COPY … FROM STDIN`: stores the rows as one hidden object while they come, and then inserts that.
 
 use bytes::Bytes;
-use chrono::Utc;
 use futures::channel::mpsc::{Sender, channel};
 use futures::{SinkExt, StreamExt};
+use shoal_arrow::wall_clock;
 use shoal_runtime::PutCondition;
 use shoal_sql::quoted_text;
 use shoal_sql::scratch::{scratch_id, temporary_root};
@@ -22,7 +22,7 @@ impl Connection {
     /// Returns the number of rows.
     pub(super) async fn copy_in(&mut self, copy: &CopyIn) -> Result<u64> {
         let (columns, peer) = (self.columns_of(&copy.query, &Vec::new()).await?, self.peer.clone());
-        let id = scratch_id(Utc::now().timestamp_millis().unsigned_abs(), rand::random());
+        let id = scratch_id(wall_clock::now_ms().unsigned_abs(), rand::random());
         let name = ObjectName::new(format!("{}/{id}/copy.arrows", temporary_root(peer.caller())))?;
         let (mut sender, pieces) = channel(1);
         let stored =

@@ -124,7 +124,7 @@ impl Jobs {
 
     /// Returns the date of the newest result that had to make room.
     pub(super) async fn sweep_results(&self) -> Result<Option<u64>> {
-        let (now_ms, budget, mut usage) = (self.ports.clock.wall_ms(), self.result_budget().await?, Usage::default());
+        let (now_ms, budget, mut usage) = (self.time.expiry_ms(), self.result_budget().await?, Usage::default());
         // One that can never fit must not displace all older ones.
         self.remove_results(RESULTS, |entry| {
             entry.manifest.bytes > budget || !usage.admit(entry.manifest.modified_ms, entry.manifest.bytes, now_ms)

@@ -95,7 +95,7 @@ impl Jobs {
         let key_in = |entry: &ObjectEntry| entry.name.key().split('/').nth(1).unwrap_or_default().to_owned();
         // A part is stored after its head, so it is listed before.
         let parts = self.list_system(PARTS).await?;
-        let (mut kept, now_ms) = (BTreeSet::new(), self.ports.clock.wall_ms());
+        let (mut kept, now_ms) = (BTreeSet::new(), self.time.expiry_ms());
         for head in self.list_system(HEADS).await? {
             if listed_expiry(&head.manifest).is_some_and(|until| until <= now_ms) {
                 self.remove_listed(&head).await?;

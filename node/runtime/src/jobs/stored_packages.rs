@@ -56,7 +56,7 @@ impl Jobs {
     /// Removes expired packages. What fails waits for the next sweep.
     pub(super) async fn sweep_packages(self: &Arc<Self>) {
         let Some(store) = self.table_store() else { return };
-        if let Err(error) = sweep_folders(store.as_ref(), self.ports.clock.wall_ms()).await {
+        if let Err(error) = sweep_folders(store.as_ref(), self.time.expiry_ms()).await {
             tracing::debug!(%error, "packages could not be swept");
         }
     }

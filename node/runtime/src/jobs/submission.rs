@@ -61,6 +61,7 @@ impl Jobs {
                 options.request_id = None;
             }
             self.check_caller(&caller)?;
+            self.check_clock().await;
             let mut record = self.new_record(caller, work, options, terms)?;
             audit::job(&record.caller, "submit a job", record.job);
             if !record.is_durable

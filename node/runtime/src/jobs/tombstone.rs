@@ -101,7 +101,7 @@ impl Jobs {
 
     /// Deletes the tombstones that have expired. It holds one page of them at a time.
     pub(super) async fn sweep_tombstones(&self) -> Result<()> {
-        let (mut after, now_ms) = (None::<String>, self.ports.clock.wall_ms());
+        let (mut after, now_ms) = (None::<String>, self.time.expiry_ms());
         loop {
             let (page, has_more) = self.metadata.list_system(TOMBSTONES, after.as_deref(), PAGE).await?;
             for entry in &page {

@@ -119,7 +119,7 @@ impl Streams {
 
     /// `None` for a lost block that no client still retries a request of: it must not stop the source for ever.
     async fn load_requests(&self, block: &Block) -> Result<Option<Bytes>> {
-        let age_ms = self.ports.clock.wall_ms().saturating_sub(block.content.modified_ms);
+        let age_ms = self.time.expiry_ms().saturating_sub(block.content.modified_ms);
         match self.load(&block.content).await {
             Err(Error::ChunkLost { .. }) if age_ms > REMEMBERED_MS => Ok(None),
             loaded => loaded.map(Some),

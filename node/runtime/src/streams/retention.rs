@@ -50,7 +50,8 @@ impl Retention {
     ) -> Result<()> {
         let now = streams.ports.clock.now();
         self.aged.observe(live.log.end.append, now);
-        let now_us = streams.wall_us().saturating_sub(delay.as_micros() as i64);
+        let expiry_us = i64::try_from(streams.time.expiry_ms()).unwrap_or(i64::MAX).saturating_mul(1_000);
+        let now_us = expiry_us.saturating_sub(delay.as_micros() as i64);
         if !shoal_stream::has_expired(live, now_us) || self.looked_at.is_some_and(|at| now < at + POLL) {
             return Ok(());
         }

@@ -1,7 +1,6 @@
 //! What a streaming query runs its jobs and its requests to the store with.
 
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use arrow::array::AsArray;
 use arrow::datatypes::Int64Type;
@@ -117,5 +116,5 @@ impl StreamContext {
 }
 
 pub(super) fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64
+    shoal_arrow::wall_clock::now_ms()
 }

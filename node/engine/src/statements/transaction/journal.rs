@@ -5,8 +5,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chrono::Utc;
 use serde::{Deserialize, Serialize};
+use shoal_arrow::wall_clock;
 use shoal_ports::{Planning, StoredFile, TableStore};
 use shoal_sql::{OpenTransaction, Session};
 use shoal_types::{Error, Result};
@@ -39,7 +39,7 @@ pub(super) async fn open(catalog: &Catalog<'_>, transaction: &OpenTransaction, s
     if all.filter(|step| !is_in_scratch(&step.folder)).count() < 2 || !is_below_working_directory(transaction) {
         return Ok(());
     }
-    let entry = JournalEntry { began_ms: Utc::now().timestamp_millis(), transaction: transaction.clone() };
+    let entry = JournalEntry { began_ms: wall_clock::now_ms(), transaction: transaction.clone() };
     let content = serde_json::to_vec(&entry).map_err(|error| Error::bug(format!("writing a transaction: {error}")))?;
     if let Err(error) = store.create(&file_name(transaction), content.into()).await {
         tracing::warn!(%error, "this commit cannot be finished if its process dies");
@@ -82,7 +82,7 @@ async fn finish(
     if !is_below_working_directory(&transaction) {
         return store.remove(file).await;
     }
-    for _ in 0..=GRACE_MS.saturating_sub(Utc::now().timestamp_millis().abs_diff(began_ms)) / POLL_MS {
+    for _ in 0..=GRACE_MS.saturating_sub(wall_clock::now_ms().abs_diff(began_ms)) / POLL_MS {
         tokio::time::sleep(Duration::from_millis(POLL_MS)).await;
         if store.find(&file.file.name).await?.is_none() {
             return Ok(());

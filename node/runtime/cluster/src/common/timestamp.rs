@@ -8,15 +8,14 @@ use crate::common::node::Node;
 pub struct Timestamp {
     /// By the monotonic clock.
     pub at: Duration,
-    /// By the wall clock, since 1970.
+    /// By the machine's wall clock, since 1970. The mesh time would hide a sleep until it is sampled again.
     pub wall_ms: u64,
 }
 
 impl Timestamp {
     /// Reads both clocks.
     pub fn now(node: &Node) -> Self {
-        let clock = &node.ports.clock;
-        Self { at: clock.now(), wall_ms: clock.wall_ms() }
+        Self { at: node.ports.clock.now(), wall_ms: node.time.machine_ms() }
     }
 
     /// The time since then, by the clock that shows more.

@@ -84,6 +84,10 @@ impl Consensus {
         ProposalOptions { begin, is_built_on }: ProposalOptions,
         change: impl FnMut(Option<&Bytes>) -> Decision + Send,
     ) -> Result<Outcome> {
+        // Every stored timestamp passes through here. Layouts contain none.
+        if !matches!(key, RegisterKey::Layout(..)) && self.check_clock().await && begin != ProposalStart::Reading {
+            return Err(self.not_ready("it has just corrected its clock to the members' time"));
+        }
         let what = format!("'{key}'");
         let Acceptors { groups, layout } = acceptors;
         let above = self.highest_ballot.above(layout);

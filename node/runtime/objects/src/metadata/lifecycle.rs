@@ -1,25 +1,19 @@
 //! Deletes old versions when their bucket's time is over.
 //!
-//! The first acceptor of a name does it, while all members are reachable. It uses the
-//! median of some members' wall clocks. More than half of them must answer: one clock
-//! that is years ahead must not delete a history.
+//! The first acceptor of a name does it, while all members are reachable. It uses the mesh time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use futures::future::join_all;
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::layout::stability;
-use shoal_types::{BucketName, PeerId, RegisterKind, RegisterPlace, RegisterSpan, Request, Response, Result};
+use shoal_types::{BucketName, RegisterKind, RegisterPlace, RegisterSpan, Result};
 
 use crate::metadata::Metadata;
 use crate::metadata::versions::NoncurrentVersion;
 
 /// Versions looked at in one step.
 const PAGE: usize = 500;
-
-/// Members whose clocks are asked.
-const CLOCKS: usize = 9;
 
 impl Metadata {
     /// Deletes expired versions for as long as the peer lives.
@@ -60,7 +54,7 @@ impl Metadata {
                 };
                 let now_ms = match now_ms {
                     Some(now_ms) => now_ms,
-                    None => *now_ms.insert(self.median_clock(layout).await?),
+                    None => *now_ms.insert(self.checked_expiry_ms().await?),
                 };
                 let bucket = version.name.bucket_name();
                 let settings = match self.bucket_settings(&bucket).await {
@@ -81,45 +75,5 @@ impl Metadata {
                 }
             }
         }
-    }
-
-    /// The median of some members' wall clocks, including this peer's.
-    pub async fn median_clock(&self, layout: &ClusterMap) -> Result<u64> {
-        let mut others: Vec<PeerId> = layout.everyone().into_iter().filter(|peer| *peer != self.me).collect();
-        while others.len() >= CLOCKS {
-            let one = (self.random() % others.len() as u64) as usize;
-            others.swap_remove(one);
-        }
-        let asked = others.iter().map(|peer| self.call(*peer, Request::Examine { addresses: Vec::new() }));
-        let mut clocks = vec![self.ports.clock.wall_ms()];
-        for answer in join_all(asked).await {
-            match answer {
-                Ok(Response::Examined(examined)) => clocks.push(examined.wall_ms),
-                Ok(_) => return Err(self.unexpected("what time it is")),
-                Err(error) => tracing::debug!(%error, "a member's clock is unknown"),
-            }
-        }
-        median(clocks, others.len() + 1).ok_or_else(|| self.not_ready("too few members say what time it is"))
-    }
-}
-
-/// The lower median, if more than a half of those `asked` have answered.
-fn median(mut clocks: Vec<u64>, asked: usize) -> Option<u64> {
-    clocks.sort_unstable();
-    let middle = clocks.len().checked_sub(1)? / 2;
-    (clocks.len() * 2 > asked).then(|| clocks[middle])
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_clock_that_is_years_ahead_does_not_say_what_time_it_is() {
-        assert_eq!(median(vec![u64::MAX, 10, 12], 3), Some(12));
-        assert_eq!(median(vec![u64::MAX, 10], 3), Some(10));
-        assert_eq!(median(vec![u64::MAX], 3), None);
-        assert_eq!(median(vec![7], 1), Some(7));
-        assert_eq!(median(vec![5, 6], 4), None, "no more than a half");
     }
 }

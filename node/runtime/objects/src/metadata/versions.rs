@@ -94,6 +94,8 @@ impl Metadata {
         let Some(manifest) = manifest.filter(|it| !attributes.is_folder && it.live_kind().is_none()) else {
             return Ok(());
         };
+        // After a sleep of the machine, the mesh time is behind until it is sampled again.
+        self.check_clock().await;
         let replaced_ms = self.ports.clock.wall_ms().max(manifest.modified_ms);
         let kept =
             wire::encode(&NameValue::described(manifest, attributes, AppliedRequests::default(), Some(replaced_ms)))?;

@@ -81,7 +81,7 @@ impl RemoteFiles {
         let (folder, marker) = (below(&output.folder, ""), below(&output.folder, UNFINISHED));
         let files: BTreeMap<_, _> = files.into_iter().map(|(name, file)| (below(&folder, &name), file)).collect();
         let staging = below(&folder, &format!("{STAGING_FOLDER}/"));
-        let (ours, now_ms) = (format!("{staging}{job}-"), self.jobs.ports.clock.wall_ms());
+        let (ours, now_ms) = (format!("{staging}{job}-"), self.jobs.time.expiry_ms());
         let (mut others, mut stale, mut has_marker, mut has_staged) = (Vec::new(), Vec::new(), false, false);
         for file in self.list(folder.clone()).await? {
             if file.url == marker {

@@ -24,7 +24,7 @@ impl Objects {
             self.ports.clock.sleep(PAUSE).await;
             let layout = self.metadata.layouts.next_stable_round().await;
             if layout.acceptors(UPLOADS).current.first() == Some(&self.me) {
-                let expired = async { self.expire_uploads(self.metadata.median_clock(&layout).await?).await };
+                let expired = async { self.expire_uploads(self.checked_expiry_ms().await?).await };
                 stability::log(
                     expired.await,
                     "removed forgotten uploads",
