@@ -250,6 +250,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "shoal-fuzz",
         &[
+            "shoal-actor",
             "shoal-messages",
             "shoal-types",
             "shoal-relay",

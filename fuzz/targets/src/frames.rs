@@ -12,9 +12,8 @@ use shoal_messages::{Call, Capabilities, Reply};
 use shoal_placement::{PlacementKey, layout_owners};
 use shoal_relay::Envelope;
 use shoal_types::{
-    AppliedRequests, BucketSettings, ChunkId, Error, FlowHeader, Gossip, JobState, LastScrub, Layout, Manifest,
-    NameValue, ObjectName, PeerId, RegisterEntry, Request, RequestId, Response, ScrubProgress, SliceProof, TaskReport,
-    wire,
+    AppliedRequests, BucketSettings, ChunkId, Error, Gossip, JobState, LastScrub, Layout, Manifest, NameValue,
+    ObjectName, PeerId, RegisterEntry, Request, RequestId, Response, ScrubProgress, SliceProof, TaskReport, wire,
 };
 
 use crate::memory;
@@ -26,7 +25,7 @@ pub(crate) use seeds::{
 const REPLICAS: usize = 3;
 
 /// The value in a frame, having been told from every other.
-fn decoded<T: Serialize + DeserializeOwned + PartialEq + Debug>(frame: &[u8]) -> Option<T> {
+pub(crate) fn decoded<T: Serialize + DeserializeOwned + PartialEq + Debug>(frame: &[u8]) -> Option<T> {
     match memory::in_bounds(frame.len(), || wire::decode::<T>(frame)) {
         Ok(value) => {
             let again = wire::encode(&value).expect("what was decoded encodes");
@@ -74,7 +73,8 @@ pub(crate) fn call(bytes: &[u8]) {
 
 pub(crate) fn calls() -> Vec<Vec<u8>> {
     let reply = Reply::Capabilities { capabilities: Capabilities::stock() };
-    [Call::Capabilities.encode(), reply.encode()].into_iter().flatten().map(Vec::from).collect()
+    let time = Reply::Time { machine_ms: 1, agreed_ms: Some(u64::MAX) };
+    [Call::Capabilities.encode(), reply.encode(), time.encode()].into_iter().flatten().map(Vec::from).collect()
 }
 
 /// The answer to a call.
@@ -91,10 +91,6 @@ pub(crate) fn answer(bytes: &[u8]) {
         Some(Ok(_)) | None => {}
         Some(Err(error)) => complains(&error),
     }
-}
-
-pub(crate) fn flow_header(bytes: &[u8]) {
-    decoded::<FlowHeader>(bytes);
 }
 
 /// The first frame that comes back on a flow.

@@ -14,6 +14,8 @@
 //!
 //! A new decoder of foreign bytes gets a target, or becomes part of one.
 
+mod actor_head;
+mod flows;
 mod frames;
 mod job;
 mod log;
@@ -52,8 +54,10 @@ pub const TARGETS: &[Target] = &[
     target("request", frames::request, frames::requests),
     target("call", frames::call, frames::calls),
     target("answer", frames::answer, frames::answers),
-    target("flow_header", frames::flow_header, frames::flow_headers),
+    target("flow_header", flows::header, flows::headers),
     target("flow_answer", frames::flow_answer, frames::flow_answers),
+    target("flow_message", flows::message, flows::messages),
+    target("actor_head", actor_head::run, actor_head::seeds),
     target("kept", frames::kept, frames::all_kept),
     target("swim", swim::run, swim::seeds),
     target("register", register::run, register::seeds),

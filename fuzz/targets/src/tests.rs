@@ -49,7 +49,7 @@ macro_rules! short_runs {
 
 short_runs! {
     mux admission gossip_frames flow_frames call_heads envelope gossip request call answer flow_header flow_answer
-    kept swim register job log text
+    flow_message actor_head kept swim register job log text
 }
 
 #[test]

@@ -7,17 +7,21 @@
 
 mod call;
 mod capabilities;
+mod flow_kind;
 mod orders;
 mod output_parts;
 mod parts;
 mod promise_history;
+mod value_request;
 
 pub use call::{Call, Reply};
 pub use capabilities::{Capabilities, Capability, release_of};
+pub use flow_kind::{FlowClass, FlowKind};
 pub use orders::{OrdersHeader, TaskOrder};
 pub use output_parts::OutputPartsHeader;
 pub use parts::{decode_parts, encode_parts, parts_length};
 pub use promise_history::{PromiseHistory, PromiseMark};
+pub use value_request::ValueRequest;
 
 /// The first frame of the answer of a Rust task begins with this. That of a query begins as Arrow's IPC does.
 pub const TASK_ANSWER_MARK: &[u8] = b"shoal-values-1 ";

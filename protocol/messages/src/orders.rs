@@ -28,8 +28,8 @@ pub enum TaskOrder {
 }
 
 impl OrdersHeader {
-    /// Whether a flow's header is one.
-    pub fn is_in(header: &[u8]) -> bool {
+    /// Whether a flow's header begins with this type's marker.
+    pub(crate) fn is_in(header: &[u8]) -> bool {
         header.first() == Some(&MARKER)
     }
 
@@ -37,7 +37,7 @@ impl OrdersHeader {
         Ok([&[MARKER], &wire::encode(self)?[..]].concat().into())
     }
 
-    pub fn decode(header: &[u8]) -> Result<Self> {
+    pub(crate) fn decode(header: &[u8]) -> Result<Self> {
         wire::decode(header.strip_prefix(&[MARKER]).unwrap_or_default())
     }
 }

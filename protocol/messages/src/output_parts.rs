@@ -14,8 +14,8 @@ pub struct OutputPartsHeader {
 }
 
 impl OutputPartsHeader {
-    /// Whether a flow's header is one.
-    pub fn is_in(header: &[u8]) -> bool {
+    /// Whether a flow's header begins with this type's marker.
+    pub(crate) fn is_in(header: &[u8]) -> bool {
         header.first() == Some(&MARKER)
     }
 
@@ -23,7 +23,7 @@ impl OutputPartsHeader {
         Ok([&[MARKER], &wire::encode(self)?[..]].concat().into())
     }
 
-    pub fn decode(header: &[u8]) -> Result<Self> {
+    pub(crate) fn decode(header: &[u8]) -> Result<Self> {
         wire::decode(header.strip_prefix(&[MARKER]).unwrap_or_default())
     }
 }

@@ -32,9 +32,6 @@ use tokio::sync::Semaphore;
 
 pub use self::listing::{NamedActorPage, NamedActorSummary};
 
-/// Opens a flow with one [`ActorRequest`] and its answer. Only peers of one release host actors for each other.
-pub(crate) const FLOW_HEADER: &[u8] = b"A";
-
 /// The bytes of all requests that wait at one peer.
 const WAITING_BYTES_MAX: usize = 128 << 20;
 

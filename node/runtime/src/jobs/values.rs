@@ -3,25 +3,14 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use futures::future::{join_all, select};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
-use serde::{Deserialize, Serialize};
 use shoal_cluster::common::rpc;
-use shoal_messages::Capability;
+use shoal_messages::{Capability, FlowKind, ValueRequest};
 use shoal_ports::{ByteStream, Flow, FlowReader};
 use shoal_types::{Error, PeerId, RequestId, Result, wire};
 
 use crate::jobs::{Jobs, messages};
-
-/// Opens a flow with one [`ValueRequest`]. Its answer is a result, and then the bytes of a value.
-pub(crate) const FLOW_HEADER: &[u8] = b"V";
-
-#[derive(Clone, Serialize, Deserialize)]
-enum ValueRequest {
-    Read { owner: RequestId, value: RequestId },
-    Release { owner: RequestId, released: Option<Vec<RequestId>> },
-}
 
 impl Jobs {
     /// The stream may end early without an error, so the reader must know the length.
@@ -57,7 +46,7 @@ impl Jobs {
             return Err(Error::Unreachable { peer, why: "it is not alive".into() });
         }
         let ask = pin!(async {
-            let open = self.ports.transport.open(peer, Bytes::from_static(FLOW_HEADER));
+            let open = self.ports.transport.open(peer, FlowKind::Value.encode()?);
             let Flow { mut writer, mut reader } =
                 self.timeout("reaching a value", self.config.timing.call, open).await?;
             messages::send(&mut writer, &request).await?;

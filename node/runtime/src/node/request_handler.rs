@@ -8,10 +8,10 @@ use futures::future::BoxFuture;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_cluster::common::rpc::{RequestHandler, read_end, send_error};
 use shoal_job::PrefetchOrder;
-use shoal_messages::{Call, OrdersHeader, OutputPartsHeader, Reply};
+use shoal_messages::{Call, FlowKind, Reply};
 use shoal_ports::Flow;
 use shoal_types::{
-    FlowHeader, JobStanding, PeerId, RegisterKey, RegisterOp, Request, Response, Result, TaskTerms, wire,
+    FlowHeader, JobStanding, PeerId, RegisterKey, RegisterOp, Request, Response, Result, TaskTerms,
 };
 
 use crate::jobs::worker::WorkerMsg;
@@ -27,6 +27,8 @@ impl Services {
     pub(super) async fn answer(&self, from: PeerId, request: Request) -> Result<Response> {
         if reads_registers(&request) {
             self.consensus.await_confirmation(from).await?;
+        } else if spreads_decisions(&request) {
+            self.consensus.await_common_history(from).await?;
         }
         match request {
             Request::LayoutGet => Ok(Response::Layout(self.layout().map(|layout| layout.layout().as_ref().clone()))),
@@ -156,7 +158,9 @@ impl Services {
     pub(super) fn reply_to(&self, from: PeerId, call: Call) -> Reply {
         match call {
             Call::Capabilities => Reply::Capabilities { capabilities: (*self.jobs.capabilities.own).clone() },
-            Call::Witness { history, witnesses } => self.consensus.witness(from, &history, witnesses),
+            Call::Witness { history, witnesses, seen, uptime_ms } => {
+                self.consensus.witness(from, &history, witnesses, seen, uptime_ms)
+            }
             Call::Echo { padding } => Reply::Echo { padding },
             Call::DropOutputs { outputs } => {
                 self.jobs.drop_outputs_here(outputs);
@@ -165,6 +169,11 @@ impl Services {
             Call::Prefetch { outputs, buckets, bucket_bytes } => {
                 self.jobs.prefetch_here(PrefetchOrder { peer: self.me, outputs, buckets, bucket_bytes });
                 Reply::Prefetch
+            }
+            Call::Time => Reply::Time { machine_ms: self.time.machine_ms(), agreed_ms: self.time.agreed_ms() },
+            Call::Disk { failure } => {
+                self.note_disk_report(from, failure.as_deref());
+                Reply::Disk
             }
             Call::Unknown => Reply::Unknown,
         }
@@ -178,34 +187,32 @@ impl Services {
     }
 
     async fn serve(&self, from: PeerId, header: &Bytes, flow: Flow) -> Result<()> {
-        if Call::is_in(header) {
-            let mut writer = read_end(flow).await?;
-            writer.send(self.reply_to(from, Call::decode(header)?).encode()?).await?;
-            return writer.finish().await;
-        }
-        if OrdersHeader::is_in(header) {
-            self.await_links_as_guest().await;
-            return self.jobs.serve_orders(from, OrdersHeader::decode(header)?, flow).boxed().await;
-        }
-        if OutputPartsHeader::is_in(header) {
-            let parts = OutputPartsHeader::decode(header)?.parts;
-            return self.jobs.serve_outputs(from, parts.into_iter(), read_end(flow).await?).boxed().await;
-        }
-        if header == crate::jobs::named_actors::FLOW_HEADER {
-            return self.jobs.serve_named_actor(flow).boxed().await;
-        }
-        if header == crate::jobs::values::FLOW_HEADER {
-            return self.jobs.serve_value(flow).boxed().await;
-        }
-        let header = match wire::decode::<FlowHeader>(header) {
-            Ok(header) => header,
+        match FlowKind::decode(header) {
+            Ok(FlowKind::Header(header)) => self.serve_header(from, *header, flow).await,
+            Ok(FlowKind::Call(call)) => {
+                let mut writer = read_end(flow).await?;
+                writer.send(self.reply_to(from, call).encode()?).await?;
+                writer.finish().await
+            }
+            Ok(FlowKind::Orders(orders)) => {
+                self.await_links_as_guest().await;
+                self.jobs.serve_orders(from, *orders, flow).boxed().await
+            }
+            Ok(FlowKind::OutputParts(wanted)) => {
+                self.jobs.serve_outputs(from, wanted.parts.into_iter(), read_end(flow).await?).boxed().await
+            }
+            Ok(FlowKind::NamedActor) => self.jobs.serve_named_actor(flow).boxed().await,
+            Ok(FlowKind::Value) => self.jobs.serve_value(flow).boxed().await,
             Err(error) => {
                 let Flow { writer, reader } = flow;
                 let told = send_error(writer, error).await;
                 self.drain(reader).await;
-                return told;
+                told
             }
-        };
+        }
+    }
+
+    async fn serve_header(&self, from: PeerId, header: FlowHeader, flow: Flow) -> Result<()> {
         match header {
             FlowHeader::ChunkPut { chunk, bytes, copies } => {
                 self.gc.note_writer(from);
@@ -268,5 +275,13 @@ fn reads_registers(request: &Request) -> bool {
             | Request::ListNames { .. }
             | Request::RegisterBallots { .. }
             | Request::ListReferencedChunks { .. }
+    )
+}
+
+/// Whether a request passes on what the mesh has decided, which must not cross into another history.
+fn spreads_decisions(request: &Request) -> bool {
+    matches!(
+        request,
+        Request::LayoutGet | Request::LayoutLearn(_) | Request::SecretsLearn(_) | Request::SettingsLearn(_)
     )
 }

@@ -4,10 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use shoal_messages::OrdersHeader;
 use shoal_mocks::{Compute, Frames, Network, WAIT, ports};
 use shoal_ports::{Inbound, Ports, Reply};
 use shoal_types::{
-    FlowHeader, FragmentId, JobId, OutputId, PeerId, Request, Response, Result, StageId, TaskId, TaskSpec, wire,
+    FragmentId, JobId, JobTerms, OutputId, PeerId, Request, Response, Result, StageId, TaskId, TaskSpec, TaskTerms,
+    wire,
 };
 use tokio::sync::{mpsc, oneshot};
 
@@ -45,7 +47,9 @@ impl Worker {
             inputs: vec![],
             memory_bytes: 1,
         };
-        let header = wire::encode(&FlowHeader::TaskRun(spec)).unwrap();
+        let terms = TaskTerms { runs_programs: true, ..TaskTerms::default() };
+        let orders = OrdersHeader { terms, job_terms: JobTerms::default(), first: spec };
+        let header = orders.encode().unwrap();
         self.network.comes(Inbound::Open { from: COORDINATOR, header, flow: Frames::flow([]) }).await;
     }
 

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::{FutureExt, join, select};
-use shoal_messages::OrdersHeader;
+use shoal_messages::{FlowClass, FlowKind};
 use shoal_ports::{Flow, FlowReader, FlowWriter, Reply};
 use shoal_relay::Envelope;
-use shoal_types::{Error, FlowHeader, PeerId, Result, wire};
+use shoal_types::{Error, PeerId, Result, wire};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::Relays;
@@ -44,22 +44,10 @@ impl Forwarding {
     }
 
     fn admit(&self, to: PeerId, header: &[u8]) -> Result<OwnedSemaphorePermit> {
-        let room = match wire::decode(header) {
-            Ok(
-                FlowHeader::TaskStart { .. }
-                | FlowHeader::TaskStartWith { .. }
-                | FlowHeader::ActorRun
-                | FlowHeader::KeptAnswer(_)
-                | FlowHeader::TaskAwait { .. }
-                | FlowHeader::JobFollow { .. }
-                | FlowHeader::JobAdopt { .. }
-                | FlowHeader::RegisterSlot { .. }
-                | FlowHeader::Transfer(_)
-                | FlowHeader::Scrub { .. }
-                | FlowHeader::CollectGarbage { .. },
-            ) => &self.task_flows,
-            Err(_) if OrdersHeader::is_in(header) => &self.task_flows,
-            Ok(_) | Err(_) => &self.data_flows,
+        let room = match FlowKind::decode(header).map(|kind| kind.class()) {
+            Ok(FlowClass::LongRequest) => &self.task_flows,
+            // The two ends may run a later release than their relay.
+            Ok(FlowClass::Data) | Err(_) => &self.data_flows,
         };
         room.clone().try_acquire_owned().map_err(|_| Error::Busy { peer: to, retry_after_ms: RETRY_AFTER_MS })
     }
@@ -150,4 +138,23 @@ async fn pump(mut reader: Box<dyn FlowReader>, mut writer: Box<dyn FlowWriter>) 
         writer.send(frame).await?;
     }
     writer.finish().await
+}
+
+#[cfg(test)]
+mod tests {
+    use shoal_types::{ChunkId, FlowHeader};
+
+    use super::*;
+
+    #[test]
+    fn calls_of_named_actors_leave_room_for_the_chunks_that_they_wait_for() {
+        let forwarding = Forwarding::new(&Bounds::default());
+        let to = PeerId::from_bytes([1; 32]);
+        let call = FlowKind::NamedActor.encode().unwrap();
+        let admitted: Vec<_> = std::iter::from_fn(|| forwarding.admit(to, &call).ok()).collect();
+        assert_eq!(admitted.len(), FLOWS_MAX);
+        let read = wire::encode(&FlowHeader::ChunkGet { chunk: ChunkId::of(b"state"), range: None }).unwrap();
+        assert!(forwarding.admit(to, &read).is_ok());
+        assert!(forwarding.admit(to, b"a later kind").is_ok());
+    }
 }

@@ -7,15 +7,15 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::{BoxFuture, select};
 use shoal_cluster::common::lock;
+use shoal_messages::FlowKind;
 use shoal_ports::Flow;
 use shoal_types::{Caller, Error, ErrorClass, ErrorCode, PeerId, Result};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::{ActorAnswer, ActorRequest, Asked, FLOW_HEADER, HostAnswer, Refusal};
+use super::{ActorAnswer, ActorRequest, Asked, HostAnswer, Refusal};
 use crate::jobs::{Jobs, messages};
 
 /// How long a peer goes on asking after failures, and its pause between two rounds.
@@ -123,7 +123,7 @@ impl Jobs {
             return self.host_request(asked.clone()).await;
         }
         let ask = pin!(async {
-            let open = self.ports.transport.open(host, Bytes::from_static(FLOW_HEADER));
+            let open = self.ports.transport.open(host, FlowKind::NamedActor.encode()?);
             let Flow { mut writer, mut reader } =
                 self.timeout("reaching an actor", self.config.timing.call, open).await?;
             messages::send(&mut writer, asked).await?;
