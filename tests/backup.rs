@@ -231,7 +231,6 @@ impl Drop for Background<'_> {
 #[test]
 #[ignore = "slow: a whole mesh is copied and started again"]
 fn a_cold_copy_brings_everything_back_at_other_addresses() {
-    let [backup, restore] = &commands_below("A cold copy")[..] else { panic!("two blocks") };
     let mut mesh = Mesh::of(2);
     let token = fill(&mesh);
     let kept = |gateway: &str| {
@@ -239,6 +238,34 @@ fn a_cold_copy_brings_everything_back_at_other_addresses() {
         (contents(gateway), said(&versions, run(gateway, &versions, None)))
     };
     let before = kept(&mesh.peers[0].gateway);
+    let (gateway, _running) = restore_cold_copy(&mut mesh);
+    let ok = |args: &[&str]| said(args, run(&gateway, args, None));
+
+    assert_eq!(kept(&gateway), before);
+    let mut with_key = isolated(SHOAL);
+    with_key.args(["ls", "--peer", &gateway]).env("SHOAL_KEY", token);
+    said(&["ls"], with_key.output().unwrap());
+    ok(&["sql", "--request-id", "fill", STATEMENTS]);
+    ok(&["sql", "INSERT INTO live.bids VALUES (3, NULL)"]);
+    let count = ["sql", "SELECT count(*) AS n, count(DISTINCT price) AS d FROM shop.prices", "--format", "csv"];
+    wait("the sink to go on", || (run(&gateway, &count, None).stdout == b"n,d\n3,3\n").then_some(()));
+}
+
+#[test]
+fn a_cold_copy_brings_objects_back_and_takes_new_ones() {
+    let mut mesh = Mesh::of(2);
+    let content = "fish\n".repeat(2_000);
+    let file = mesh.file("fish", content.as_bytes());
+    mesh.peers[0].ok(&["put", &file, "raw/before"]);
+    let (gateway, _running) = restore_cold_copy(&mut mesh);
+    let ok = |args: &[&str]| said(args, run(&gateway, args, None));
+    assert_eq!(ok(&["cat", "raw/before"]), content);
+    ok(&["put", &file, "raw/after"]);
+}
+
+/// Copies a mesh of two peers, deletes it, and starts the copy. Returns a gateway and the running peers.
+fn restore_cold_copy(mesh: &mut Mesh) -> (String, [Background<'_>; 2]) {
+    let [backup, restore] = &commands_below("A cold copy")[..] else { panic!("two blocks") };
     let machines = [mesh.dir.path().join("first"), mesh.dir.path().join("second")];
     for (peer, machine) in mesh.peers.iter_mut().zip(&machines) {
         std::fs::create_dir(machine).unwrap();
@@ -255,15 +282,6 @@ fn a_cold_copy_brings_everything_back_at_other_addresses() {
     let address = first.announced()["listen"][0].as_str().unwrap().to_owned();
     shell(&format!("{} --join {address}", restore.trim()), &machines[1], second.0).unwrap();
     let gateway = second.announced()["gateway"].as_str().unwrap().to_owned();
-    let ok = |args: &[&str]| said(args, run(&gateway, args, None));
     wait("the mesh to be whole", || run(&gateway, &["health"], None).status.success().then_some(()));
-
-    assert_eq!(kept(&gateway), before);
-    let mut with_key = isolated(SHOAL);
-    with_key.args(["ls", "--peer", &gateway]).env("SHOAL_KEY", token);
-    said(&["ls"], with_key.output().unwrap());
-    ok(&["sql", "--request-id", "fill", STATEMENTS]);
-    ok(&["sql", "INSERT INTO live.bids VALUES (3, NULL)"]);
-    let count = ["sql", "SELECT count(*) AS n, count(DISTINCT price) AS d FROM shop.prices", "--format", "csv"];
-    wait("the sink to go on", || (run(&gateway, &count, None).stdout == b"n,d\n3,3\n").then_some(()));
+    (gateway, [first, second])
 }

@@ -113,10 +113,19 @@ fn every_acknowledged_insert_is_there_once_though_peers_are_killed() {
 #[test]
 #[ignore = "slow: many conflicts"]
 fn each_update_of_one_counter_counts_or_is_told_of_the_conflict() {
+    check_concurrent_updates(6, 4);
+}
+
+#[test]
+fn a_few_concurrent_updates_lose_no_increment() {
+    check_concurrent_updates(3, 2);
+}
+
+fn check_concurrent_updates(writers: usize, updates: usize) {
     let mesh = Mesh::of(3);
     rows(&mesh.peers[0], "CREATE TABLE shop.counter AS SELECT 0 AS n");
     let count = |peer: &Peer| {
-        let outputs = (0..4).map(|_| peer.shoal(&["sql", "UPDATE shop.counter SET n = n + 1"]));
+        let outputs = (0..updates).map(|_| peer.shoal(&["sql", "UPDATE shop.counter SET n = n + 1"]));
         let (counted, refused): (Vec<_>, Vec<_>) = outputs.partition(|output| output.status.success());
         for error in refused.iter().map(stderr) {
             assert!(error.contains("conflict"), "{error}");
@@ -124,20 +133,33 @@ fn each_update_of_one_counter_counts_or_is_told_of_the_conflict() {
         counted.len()
     };
     let counted: usize = thread::scope(|scope| {
-        let running: Vec<_> = mesh.peers.iter().cycle().take(6).map(|peer| scope.spawn(move || count(peer))).collect();
+        let running: Vec<_> =
+            mesh.peers.iter().cycle().take(writers).map(|peer| scope.spawn(move || count(peer))).collect();
         running.into_iter().map(|writer| writer.join().unwrap()).sum()
     });
-    assert!(counted >= 4, "an update is refused only for another that succeeded");
+    assert!(counted >= updates, "an update is refused only for another that succeeded");
     assert_eq!(rows(&mesh.peers[1], "SELECT n FROM shop.counter"), [counted.to_string()]);
 }
 
 #[test]
 #[ignore = "slow: a long write"]
 fn a_worker_that_is_killed_while_it_writes_changes_nothing_in_the_table() {
-    const LINES: u64 = 1_200_000;
+    let jobs = kill_a_worker_during_a_write(1_200_000);
+    let mut stages = jobs.as_array().unwrap().iter().flat_map(|job| job["stages"].as_array().unwrap());
+    assert!(stages.any(|stage| stage["reruns"].as_u64() > Some(0)), "no task ran again: {jobs}");
+}
+
+/// The worker may have finished its task by the time that it dies, so no rerun is required.
+#[test]
+fn a_short_write_survives_a_killed_worker() {
+    kill_a_worker_during_a_write(120_000);
+}
+
+/// Checks the table that is written, and returns the list of jobs.
+fn kill_a_worker_during_a_write(count: u64) -> Value {
     let mut mesh = Mesh::of(4);
     for part in 0..12 {
-        let lines: String = (part..LINES).step_by(12).map(|n| format!("{n},fish {n}\n")).collect();
+        let lines: String = (part..count).step_by(12).map(|n| format!("{n},fish {n}\n")).collect();
         let file = mesh.file("part.csv", format!("n,name\n{lines}").as_bytes());
         mesh.peers[0].ok(&["put", &file, &format!("raw/{part}.csv")]);
     }
@@ -148,8 +170,11 @@ fn a_worker_that_is_killed_while_it_writes_changes_nothing_in_the_table() {
     };
     let ids: Vec<String> = mesh.peers.iter().map(id_of).collect();
     let create = "CREATE TABLE shop.fish AS SELECT n, md5(name) AS tag FROM 'raw/*.csv'";
-    let writer = begin(&mesh.peers[0], &["sql", create, "--format", "csv"]);
+    let mut writer = begin(&mesh.peers[0], &["sql", create, "--format", "csv"]);
     let victim = wait("a task to run elsewhere", || {
+        if writer.try_wait().unwrap().is_some() {
+            return Some(1);
+        }
         let jobs = mesh.peers[0].json(&["job", "ls", "--json"]);
         let show = |job: &Value| mesh.peers[0].json(&["job", "show", job["id"].as_str().unwrap(), "--json"]);
         let mut running = jobs.as_array()?.iter().filter(|job| job["state"] == "running");
@@ -158,12 +183,11 @@ fn a_worker_that_is_killed_while_it_writes_changes_nothing_in_the_table() {
     });
     mesh.peers[victim].kill();
     let answer = said(&[create], writer.wait_with_output().unwrap());
-    assert_eq!(answer, format!("table,version,inserted,updated,deleted\nshop.fish,0,{LINES},0,0\n"));
+    assert_eq!(answer, format!("table,version,inserted,updated,deleted\nshop.fish,0,{count},0,0\n"));
     let jobs = mesh.peers[0].json(&["job", "ls", "--json"]);
-    let mut stages = jobs.as_array().unwrap().iter().flat_map(|job| job["stages"].as_array().unwrap());
-    assert!(stages.any(|stage| stage["reruns"].as_u64() > Some(0)), "no task ran again: {jobs}");
-    let sum = LINES * (LINES - 1) / 2;
-    assert_eq!(rows(&mesh.peers[0], "SELECT count(*), sum(n) FROM shop.fish"), [format!("{LINES},{sum}")]);
+    let sum = count * (count - 1) / 2;
+    assert_eq!(rows(&mesh.peers[0], "SELECT count(*), sum(n) FROM shop.fish"), [format!("{count},{sum}")]);
+    jobs
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Each fault bites: what a mesh shows of it.
 
 mod disks;
+mod full_log;
 mod network;
 mod peers;
 mod planned;

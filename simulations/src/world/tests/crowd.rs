@@ -37,8 +37,12 @@ enum Change {
 impl Mesh {
     /// A peer changes a name again and again, for [`BUSY`].
     fn keep_busy(&self, host: u32, name: &'static str, change: Change) -> Arc<Mutex<Busy>> {
+        self.keep_busy_for(BUSY, host, name, change)
+    }
+
+    fn keep_busy_for(&self, time: Duration, host: u32, name: &'static str, change: Change) -> Arc<Mutex<Busy>> {
         let (busy, peer, world) = (Arc::new(Mutex::new(Busy::default())), self.peer(host), self.world.clone());
-        let (shown, until, clock) = (busy.clone(), world.now() + BUSY, world.clone());
+        let (shown, until, clock) = (busy.clone(), world.now() + time, world.clone());
         tokio::spawn(async move {
             let mut since = world.now();
             for nth in (0_u32..).take_while(|_| clock.now() < until) {
@@ -113,6 +117,23 @@ fn peers_that_change_one_name_take_turns() {
             }
         });
     }
+}
+
+/// A small version of the two slow tests of contended names.
+#[test]
+fn contending_writers_take_turns_and_go_on_when_one_dies() {
+    mesh(31, |mesh| async move {
+        let busy = [0, 1, 2, 3].map(|host| mesh.keep_busy_for(3 * SECOND, host, "b/put", Change::Put));
+        let counts = || busy.each_ref().map(|busy| busy.lock().unwrap().made);
+        mesh.pass(SECOND).await;
+        let before = counts();
+        let least = before.into_iter().min().unwrap();
+        assert!(least > 8 && before.iter().all(|made| *made < 2 * least), "{before:?}");
+        mesh.world.crash(HostId(0), Death::Power);
+        mesh.pass(3 * SECOND).await;
+        let after = counts();
+        assert!((1..4).all(|host| after[host] > before[host] + 8), "{before:?}, then {after:?}");
+    });
 }
 
 /// With four peers 54 of 1,300 were told that this is unknown, after half a
