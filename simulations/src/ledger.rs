@@ -4,9 +4,11 @@
 mod appends;
 mod broker;
 mod copies;
+mod failures;
 mod history;
 mod jobs;
 mod layouts;
+mod probes;
 mod registers;
 pub(crate) mod streams;
 
@@ -34,6 +36,8 @@ pub(crate) struct Ledger {
     pub(crate) layouts: Layouts,
     pub(crate) registers: Registers,
     pub(crate) streams: streams::Streams,
+    pub(crate) probes: probes::Probes,
+    pub(crate) failures: failures::Failures,
     pub(crate) looks: Looks,
     /// Of peers that were up, and are not judged yet.
     pub(crate) deaths: Vec<DeclaredDeath>,

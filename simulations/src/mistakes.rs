@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use shoal_runtime::ready_invited;
-use shoal_types::{Error, MeshId, Result};
+use shoal_types::MeshId;
 
 use crate::faults::Victims;
 use crate::host::{Death, HostId};
@@ -53,19 +53,6 @@ fn usual_age() -> Span {
 
 fn one() -> Victims {
     Victims::Count(1)
-}
-
-/// Reads the file of a scenario, which may have mistakes.
-pub(crate) fn parse_with_mistakes(file: &str, text: &str) -> Result<(Scenario, Vec<Mistake>)> {
-    let mut table: toml::Table = text.parse().unwrap_or_default();
-    let Some(mistakes) = table.remove("mistake") else { return Ok((Scenario::parse_file(file, text)?, Vec::new())) };
-    let mistakes = mistakes.try_into().map_err(|error: toml::de::Error| {
-        Error::invalid(
-            format!("{file}: this is no mistake: {}", error.message().trim()),
-            "it has kind, at, age and peers",
-        )
-    })?;
-    Ok((Scenario::parse_file(file, &table.to_string())?, mistakes))
 }
 
 impl Mistake {
@@ -119,7 +106,7 @@ impl MistakeKind {
     }
 }
 
-type RegisterFiles = BTreeMap<&'static str, Vec<u8>>;
+pub(crate) type RegisterFiles = BTreeMap<&'static str, Vec<u8>>;
 
 fn while_stopped<T>(world: &World, host: HostId, work: impl FnOnce() -> T) -> T {
     world.hold(host);
@@ -129,13 +116,13 @@ fn while_stopped<T>(world: &World, host: HostId, work: impl FnOnce() -> T) -> T 
     result
 }
 
-fn read_registers(world: &World, host: HostId) -> RegisterFiles {
+pub(crate) fn read_registers(world: &World, host: HostId) -> RegisterFiles {
     let disk = world.state().hosts[host.index()].disk.clone();
     REGISTER_FILES.into_iter().filter_map(|name| Some((name, disk.read_durable(name)?))).collect()
 }
 
 /// Restarts a peer with other registers. Returns those that it had.
-fn replace_registers(world: &World, host: HostId, files: &RegisterFiles) -> RegisterFiles {
+pub(crate) fn replace_registers(world: &World, host: HostId, files: &RegisterFiles) -> RegisterFiles {
     while_stopped(world, host, || {
         let before = read_registers(world, host);
         let disk = world.state().hosts[host.index()].disk.mount();

@@ -19,6 +19,9 @@ const TAKEOVER: &str = include_str!("../scenarios/takeover.toml");
 /// A view with wrong sums shows them in what it keeps, or in what it emits.
 const WRONG_VIEW: &[&str] = &["views-are-right", "windows-once"];
 
+const LIVENESS_BUGS: [InjectedMemberBug; 3] =
+    [InjectedMemberBug::CrowdsOneZone, InjectedMemberBug::ListsWithTwoSilent, InjectedMemberBug::TrustsOwnClock];
+
 /// A bug that can be planted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Bug {
@@ -49,7 +52,8 @@ macro_rules! scenario {
 
 impl Bug {
     fn all() -> Vec<Self> {
-        let members = [InjectedMemberBug::IgnoresWitnesses, InjectedMemberBug::BelievesDeaths].map(Self::Member);
+        let members = [InjectedMemberBug::IgnoresWitnesses, InjectedMemberBug::BelievesDeaths];
+        let members = members.into_iter().chain(LIVENESS_BUGS).map(Self::Member);
         InjectedBug::ALL.iter().copied().map(Self::Runtime).chain(members).chain([Self::MixesAttempts]).collect()
     }
 
@@ -57,6 +61,9 @@ impl Bug {
         match self {
             Self::Runtime(planted) => planted.as_str(),
             Self::Member(InjectedMemberBug::IgnoresWitnesses) => "ignores-witnesses",
+            Self::Member(InjectedMemberBug::CrowdsOneZone) => "crowds-one-zone",
+            Self::Member(InjectedMemberBug::ListsWithTwoSilent) => "lists-with-two-silent",
+            Self::Member(InjectedMemberBug::TrustsOwnClock) => "trusts-own-clock",
             Self::Member(_) => "believes-deaths",
             Self::MixesAttempts => "mixes-attempts",
         }
@@ -68,6 +75,12 @@ impl Bug {
             Self::Runtime(planted) => planted,
             Self::Member(InjectedMemberBug::IgnoresWitnesses) => {
                 return case(scenario!("operators"), &["synced-stays", "linearizable"], 1, 12);
+            }
+            Self::Member(InjectedMemberBug::CrowdsOneZone | InjectedMemberBug::ListsWithTwoSilent) => {
+                return case(scenario!("lost-zone"), &["available"], 1, 12);
+            }
+            Self::Member(InjectedMemberBug::TrustsOwnClock) => {
+                return case(scenario!("wrong-clocks"), &["nothing-expires-early"], 1, 12);
             }
             Self::Member(_) => return case(scenario!("laptops"), &["no-false-deaths"], 1, 12),
             Self::MixesAttempts => return case(scenario!("broken-links"), &["jobs-end-right"], 1001, 24),
@@ -211,6 +224,14 @@ fn a_swarm_finds_every_planted_bug_and_nothing_where_there_is_none() {
     assert_eq!(judged.len(), chosen_bugs().len());
     let missed: Vec<&String> = judged.iter().filter_map(|(_, judged)| judged.as_ref().err()).collect();
     assert!(missed.is_empty(), "{missed:#?}");
+}
+
+#[test]
+#[ignore = "planted bugs: .ci/planted runs it"]
+fn the_liveness_check_finds_its_planted_bugs() {
+    for bug in LIVENESS_BUGS {
+        crate::on_own_stack(|| Bug::Member(bug).judge()).unwrap().unwrap();
+    }
 }
 
 #[test]

@@ -244,6 +244,16 @@ pub struct OperationStats {
     pub p99: Option<Duration>,
 }
 
+/// The errors of one type that one kind of operation has returned. See [`crate::Watch::operation_failures`].
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct OperationFailure {
+    pub operation: String,
+    pub count: u64,
+    /// The message of the first of them.
+    pub error: String,
+}
+
 /// An invariant that did not hold.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Violation {

@@ -2,6 +2,7 @@
 
 mod change;
 mod check;
+mod file;
 mod job;
 mod parse;
 mod shipped;
@@ -14,9 +15,11 @@ mod vary;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use shoal_types::Manifest;
 
 use crate::faults::{Chaos, FaultEntry};
 use crate::host::HostId;
+pub(crate) use file::ScenarioFile;
 pub use job::JobEntry;
 pub use site::Site;
 pub use units::{Bytes, Share, Span};
@@ -264,6 +267,18 @@ impl Scenario {
 impl Workload {
     /// How many bytes each real one stands for.
     pub(crate) fn bytes_scale(&self) -> u64 {
-        (self.chunk.0 / self.chunk_real.0.max(1)).max(1)
+        (self.chunk.0 / self.real_chunk_bytes()).max(1)
+    }
+
+    /// The real bytes of a chunk. That is more than `chunk_real` where objects would otherwise shrink so far that
+    /// they fit into their manifests, and have no chunks.
+    pub(crate) fn real_chunk_bytes(&self) -> u64 {
+        let inline_max = Manifest::INLINE_BYTES_MAX as u64;
+        let object = self.object.0.min(self.data.0);
+        let mut real = self.chunk_real.0.max(1);
+        while object > inline_max && object / (self.chunk.0 / real).max(1) <= inline_max {
+            real *= 2;
+        }
+        real
     }
 }

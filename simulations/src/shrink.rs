@@ -14,7 +14,7 @@ use std::fmt;
 use std::time::Duration;
 
 use serde::Serialize;
-use shoal_types::Result;
+use shoal_types::{Error, Result};
 
 use crate::replay::Origin;
 use crate::report::{Report, Violation};
@@ -198,7 +198,11 @@ impl<T: FnMut(ShrinkStep)> Search<T> {
             return Ok(None);
         }
         let watch = self.watch.another();
-        let report = candidate.run_watched(&watch)?;
+        let report = match candidate.run_watched(&watch) {
+            // The smaller mesh lacks the members of the scenario's outage.
+            Err(Error::Invalid { .. }) => return Ok(Some(false)),
+            outcome => outcome?,
+        };
         self.runs += 1;
         if watch.was_cut() {
             return Ok(None);

@@ -20,6 +20,7 @@ use crate::disk::DiskConfig;
 use crate::executor::{self, Idle};
 use crate::faults::{self, Strike};
 use crate::invariants::{self, Invariant, Moment};
+use crate::liveness;
 use crate::network::{LinkQuality, NetworkConfig, SiteLines};
 use crate::panics;
 use crate::replay::{Origin, Replay, Source};
@@ -78,7 +79,7 @@ impl Simulation {
     }
 
     fn of(source: Source, scenario: Scenario, seed: u64) -> Self {
-        let scenario = scenario.for_seed(seed);
+        let scenario = source.for_seed(scenario, seed);
         Self {
             scenario,
             seed,
@@ -150,6 +151,11 @@ impl Simulation {
         let life = self.live_through(&world, idle, &samples, note_formed, &mut invariants, &mut checks);
         // A panic of the world itself: what it was is noted.
         let healed_after = AssertUnwindSafe(life).catch_unwind().await.unwrap_or_default();
+        let mut validity = Ok(());
+        if healed_after.is_some() {
+            let check = self.check_liveness(&world, idle, &mut invariants, &mut checks);
+            validity = AssertUnwindSafe(check).catch_unwind().await.unwrap_or(Ok(()));
+        }
         world.look_for_panics();
         if healed_after.is_some() {
             samples.take_last(&world);
@@ -157,10 +163,11 @@ impl Simulation {
         let mut report = account::report(self, &world, &samples, checks, healed_after);
         (report.formed, report.formed_wall) = formed.get();
         watch.set_site_traffic(world.state().network.sites.take_traffic());
+        watch.set_operation_failures(world.state().ledger.failures.summary());
         world.clear();
         // What was aborted is dropped when it is polled next.
         idle.reached().await;
-        Ok(report)
+        validity.map(|()| report)
     }
 
     pub(crate) fn world(&self) -> Result<World> {
@@ -173,7 +180,7 @@ impl Simulation {
             scrub: scenario.timing.scrub.0,
             ..Timing::default()
         };
-        let chunk_bytes = scenario.workload.chunk_real.0 as usize;
+        let chunk_bytes = scenario.workload.real_chunk_bytes() as usize;
         let config = WorldConfig {
             replicas: scenario.replicas,
             timing,
@@ -215,7 +222,12 @@ impl Simulation {
             disk,
             is_late: scenario.is_late(crate::host::HostId(n)),
         });
-        let world = World::build(self.seed, config, network, specs.collect());
+        let mut specs: Vec<HostSpec> = specs.collect();
+        if let Some(liveness) = &self.source.liveness {
+            liveness.arrange(&mut specs[..scenario.members() as usize], self.seed);
+        }
+        let world = World::build(self.seed, config, network, specs);
+        world.state().actors = self.source.liveness.is_some().then(workload::probe_actors);
         world.state().trace.aloud = self.aloud;
         world.state().planted_member_bug = self.planted_member_bug;
         world.state().network.sites = SiteLines::new(&scenario.sites);
@@ -274,6 +286,24 @@ impl Simulation {
         }
         world.tell(None, "nothing goes wrong any more");
         self.heal(world, idle, end, invariants, checks).await
+    }
+
+    /// Runs the liveness check, if the scenario asks for it. The invariants are checked meanwhile.
+    async fn check_liveness(
+        &self,
+        world: &World,
+        idle: &Idle,
+        invariants: &mut [Box<dyn Invariant>],
+        checks: &mut BTreeMap<String, u64>,
+    ) -> Result<()> {
+        let Some(liveness) = self.source.liveness.clone() else { return Ok(()) };
+        world.state().ledger.jobs.are_deaths_lone = false;
+        world.state().watch.begin_liveness_check();
+        let check = tokio::spawn(liveness::run_check(world.clone(), liveness, self.scenario.heal.0));
+        while !check.is_finished() && self.step(world, idle, Moment::Tick, invariants, checks).await {}
+        check.abort();
+        // A check that was aborted or has panicked has left its violation in the world.
+        check.now_or_never().and_then(Result::ok).unwrap_or(Ok(()))
     }
 
     /// One second, and a look at everything. Whether to go on.
@@ -406,7 +436,7 @@ impl Simulation {
     pub(crate) fn changed(&self, change: impl FnOnce(&mut Origin)) -> Result<Self> {
         let mut source = self.source.clone();
         change(&mut source.origin);
-        Ok(Self { scenario: source.scenario()?.for_seed(self.seed), source, ..self.clone() })
+        Ok(Self { scenario: source.for_seed(source.scenario()?, self.seed), source, ..self.clone() })
     }
 
     /// The command that runs it again, to the same event.

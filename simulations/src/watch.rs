@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use crate::host::HostId;
-use crate::report::SiteTraffic;
+use crate::report::{OperationFailure, SiteTraffic};
 
 /// Events between two looks at the real clock.
 const LOOK_EVERY: u64 = 256;
@@ -26,7 +26,9 @@ struct Seen {
     events: AtomicU64,
     /// Nanoseconds; `u64::MAX` before.
     begun: AtomicU64,
+    checks_liveness: AtomicBool,
     sites: Mutex<Vec<SiteTraffic>>,
+    failures: Mutex<Vec<OperationFailure>>,
 }
 
 impl Default for Seen {
@@ -36,7 +38,9 @@ impl Default for Seen {
             host: AtomicU32::new(u32::MAX),
             events: AtomicU64::new(0),
             begun: AtomicU64::new(u64::MAX),
+            checks_liveness: AtomicBool::new(false),
             sites: Mutex::default(),
+            failures: Mutex::default(),
         }
     }
 }
@@ -80,13 +84,31 @@ impl Watch {
         Some(self.seen.begun.load(Relaxed)).filter(|nanos| *nanos != u64::MAX).map(Duration::from_nanos)
     }
 
+    /// Whether the run has reached its liveness check.
+    pub fn is_checking_liveness(&self) -> bool {
+        self.seen.checks_liveness.load(Relaxed)
+    }
+
     /// What the lines of the scenario's sites have carried, once the run has ended.
     pub fn site_traffic(&self) -> Vec<SiteTraffic> {
         self.seen.sites.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// Why the operations of clients failed, once the run has ended. The most frequent cause comes first.
+    pub fn operation_failures(&self) -> Vec<OperationFailure> {
+        self.seen.failures.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn set_operation_failures(&self, failures: Vec<OperationFailure>) {
+        *self.seen.failures.lock().unwrap_or_else(PoisonError::into_inner) = failures;
+    }
+
     pub(crate) fn set_site_traffic(&self, traffic: Vec<SiteTraffic>) {
         *self.seen.sites.lock().unwrap_or_else(PoisonError::into_inner) = traffic;
+    }
+
+    pub(crate) fn begin_liveness_check(&self) {
+        self.seen.checks_liveness.store(true, Relaxed);
     }
 
     pub(crate) fn begin(&self, at: Duration) {

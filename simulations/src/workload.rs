@@ -8,6 +8,7 @@ mod former;
 mod job_client;
 mod jobs;
 mod names;
+mod probes;
 mod scratch;
 mod streams;
 mod tables;
@@ -24,6 +25,7 @@ use crate::world::World;
 pub(crate) use data::objects as data_objects;
 pub(crate) use job_client::blames_a_task;
 pub(crate) use jobs::schedule as schedule_jobs;
+pub(crate) use probes::{Probe, ProbeOutcome, Prober, actors as probe_actors};
 pub(crate) use scratch::{BUCKET as SCRATCH, copies_of};
 
 impl World {

@@ -2,7 +2,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::time::Duration;
 
-use shoal_placement::{PlacementKey, layout_owners};
+use shoal_placement::{NamePlacement, PlacementKey};
 use shoal_register::linearizability::{Checker, Kind, Op, Verdict, contradiction};
 use shoal_types::{Layout, PeerId};
 
@@ -100,7 +100,7 @@ impl Linearizable {
                 break;
             };
             for (name, followed) in &mut self.names {
-                if is_acceptor(layout, name, *host, 2 * replicas - 1) {
+                if is_acceptor(layout, name, *host) {
                     followed.losses.push(*at);
                     let together = followed.losses.iter().filter(|other| **other + repair >= *at).count();
                     followed.unjudged |= together >= replicas;
@@ -113,9 +113,9 @@ impl Linearizable {
 }
 
 /// Whether the peer that was on a host keeps a name.
-fn is_acceptor(layout: &Layout, name: &str, host: HostId, acceptors: usize) -> bool {
+fn is_acceptor(layout: &Layout, name: &str, host: HostId) -> bool {
     let owners: BTreeSet<PeerId> =
-        layout_owners(PlacementKey::of_name(name), layout, acceptors).all().into_iter().collect();
+        NamePlacement::of(layout).acceptors(PlacementKey::of_name(name)).all().into_iter().collect();
     layout.groups().flatten().any(|member| owners.contains(&member.id) && member.name == host.name())
 }
 

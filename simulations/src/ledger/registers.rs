@@ -88,6 +88,16 @@ impl Registers {
         self.newest.get(name).is_none_or(|(_, listed)| listed.contains(&chunk))
     }
 
+    /// The chunks of a name's newest value.
+    pub(crate) fn chunks(&self, name: &ObjectName) -> impl Iterator<Item = ChunkId> {
+        self.newest.get(name).into_iter().flat_map(|(_, chunks)| chunks).copied()
+    }
+
+    /// The hosts that have stored a promise or a value for a register.
+    pub(crate) fn holders(&self, key: RegisterKey) -> impl Iterator<Item = HostId> {
+        self.kept.iter().filter(move |(_, kept)| kept.contains_key(&key)).map(|((host, _), _)| *host)
+    }
+
     /// Whether any acceptor has heard of a name.
     pub(crate) fn knows(&self, name: &ObjectName) -> bool {
         self.newest.contains_key(name)

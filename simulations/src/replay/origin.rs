@@ -2,8 +2,12 @@ use std::path::Path;
 
 use shoal_types::{Error, Result};
 
-use crate::mistakes::{Mistake, parse_with_mistakes};
-use crate::scenario::{Bytes, JobEntry, Scenario, Share, Span};
+use crate::liveness::Liveness;
+use crate::mistakes::Mistake;
+use crate::scenario::{Bytes, JobEntry, Scenario, ScenarioFile, Share, Span};
+
+/// The shipped scenario that has a `[liveness]` table, which a [`Scenario`] cannot hold.
+const LIVENESS: &str = "liveness";
 
 /// Where a scenario comes from, and what is changed in it, in the order of the
 /// fields.
@@ -28,17 +32,28 @@ impl Origin {
         Self { scenario: scenario.into(), ..Self::default() }
     }
 
+    /// The names and titles of all shipped scenarios: those of [`Scenario::names`], and `liveness`.
+    pub fn shipped() -> Vec<(&'static str, String)> {
+        let liveness = Self::shipped_text(LIVENESS).and_then(|text| ScenarioFile::parse(LIVENESS, text).ok());
+        Scenario::names().into_iter().chain(liveness.map(|file| (LIVENESS, file.scenario.title))).collect()
+    }
+
+    /// The TOML text of a shipped scenario.
+    pub fn shipped_text(name: &str) -> Option<&'static str> {
+        if name == LIVENESS { Some(include_str!("../../scenarios/liveness.toml")) } else { Scenario::text(name) }
+    }
+
     /// Reads what it is made of. `read` gives the text of a file.
     ///
     /// # Errors
     ///
     /// There is no such scenario, or a file cannot be read or is wrong.
     pub(crate) fn source(&self, read: impl Fn(&str) -> Result<String>) -> Result<Source> {
-        let (base, mistakes) = match Scenario::named(&self.scenario) {
-            Some(scenario) => (scenario, Vec::new()),
-            None if is_path(&self.scenario) => parse_with_mistakes(&self.scenario, &read(&self.scenario)?)?,
+        let ScenarioFile { scenario: base, mistakes, liveness } = match Self::shipped_text(&self.scenario) {
+            Some(text) => ScenarioFile::parse(&self.scenario, text)?,
+            None if is_path(&self.scenario) => ScenarioFile::parse(&self.scenario, &read(&self.scenario)?)?,
             None => {
-                let names: Vec<&str> = Scenario::names().into_iter().map(|(name, _)| name).collect();
+                let names: Vec<&str> = Self::shipped().into_iter().map(|(name, _)| name).collect();
                 return Err(Error::invalid(
                     format!("there is no scenario '{}'", self.scenario),
                     format!("shipped are {}; a file's name ends with .toml", names.join(", ")),
@@ -46,7 +61,7 @@ impl Origin {
             }
         };
         let job = self.job.as_ref().map(|path| job(path, &read(path)?)).transpose()?;
-        Ok(Source { origin: self.clone(), base, job, mistakes })
+        Ok(Source { origin: self.clone(), base, job, mistakes, liveness })
     }
 }
 
@@ -57,6 +72,7 @@ pub(crate) struct Source {
     base: Scenario,
     job: Option<JobEntry>,
     pub(crate) mistakes: Vec<Mistake>,
+    pub(crate) liveness: Option<Liveness>,
 }
 
 impl Source {
@@ -65,7 +81,7 @@ impl Source {
     pub(crate) fn of(scenario: &Scenario) -> Self {
         let shipped = Scenario::names().into_iter().find(|(name, _)| Scenario::named(name).as_ref() == Some(scenario));
         let name = shipped.map_or_else(|| scenario.title.clone(), |(name, _)| name.to_owned());
-        Self { origin: Origin::named(name), base: scenario.clone(), job: None, mistakes: Vec::new() }
+        Self { origin: Origin::named(name), base: scenario.clone(), job: None, mistakes: Vec::new(), liveness: None }
     }
 
     /// The scenario as it is run.
@@ -93,7 +109,16 @@ impl Source {
         workload.clients = clients.unwrap_or(workload.clients);
         workload.data = data.unwrap_or(workload.data);
         scenario.check()?;
+        self.liveness.iter().try_for_each(|liveness| liveness.validate(&scenario))?;
         Ok(scenario)
+    }
+
+    /// Draws all that varies from seed to seed.
+    pub(crate) fn for_seed(&self, scenario: Scenario, seed: u64) -> Scenario {
+        match self.liveness.as_ref().and_then(|liveness| liveness.draw_peers(seed)) {
+            Some(peers) if self.origin.peers.is_none() => scenario.with_peers(peers).for_seed(seed),
+            Some(_) | None => scenario.for_seed(seed),
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::figures::Spread;
 use super::grid::{Grid, Lean};
 use super::units::{bytes, count, counted, shortened, time};
-use super::{PeerLoad, Report, SiteTraffic, Violation};
+use super::{OperationFailure, PeerLoad, Report, SiteTraffic, Violation};
 
 /// No line is wider, but for the commands that one copies.
 const WIDTH: usize = 100;
@@ -20,6 +20,8 @@ const PEERS_MAX: usize = 12;
 const JOBS_MAX: usize = 20;
 /// Busiest peers with a row of their own.
 const BUSIEST_MAX: usize = 5;
+/// Causes of failed operations that are shown; the others are in the JSON.
+const FAILURES_MAX: usize = 12;
 /// Moments in the timeline.
 const MOMENTS_MAX: usize = 40;
 
@@ -38,6 +40,11 @@ impl Report {
 
     /// The same, with the bytes between sites.
     pub fn to_table_with_sites(&self, sites: &[SiteTraffic]) -> String {
+        self.to_table_with_failures(sites, &[])
+    }
+
+    /// The same, with the reasons why operations failed.
+    pub fn to_table_with_failures(&self, sites: &[SiteTraffic], failures: &[OperationFailure]) -> String {
         let mut page = Page::default();
         self.verdict_part(&mut page);
         self.jobs_part(&mut page);
@@ -47,6 +54,7 @@ impl Report {
             page.figure("between sites", &format!("{received} to and {sent} from {}", site.zones.join(", ")));
         }
         self.operations_part(&mut page);
+        page.failures(failures);
         self.loads_part(&mut page);
         self.timeline_part(&mut page);
         self.run_part(&mut page);
@@ -262,6 +270,22 @@ impl Page {
     fn grid(&mut self, grid: &Grid) {
         for line in grid.lines(2, WIDTH) {
             self.line(&line);
+        }
+    }
+
+    fn failures(&mut self, failures: &[OperationFailure]) {
+        if failures.is_empty() {
+            return;
+        }
+        self.head("why operations failed");
+        for failure in failures.iter().take(FAILURES_MAX) {
+            self.line(&format!("  {} × {}", count(failure.count), failure.operation));
+            for line in wrapped(&failure.error, WIDTH - 4) {
+                self.line(&format!("    {line}"));
+            }
+        }
+        if let more @ 1.. = failures.len().saturating_sub(FAILURES_MAX) {
+            self.line(&format!("  and {}, in the JSON", counted(more, "more cause")));
         }
     }
 

@@ -114,10 +114,11 @@ impl Scenario {
                 real >> 20,
                 Self::MEMORY_MAX >> 20
             );
-            return Err(wrong(
-                what,
-                "let a real byte stand for more: raise workload.chunk or lower workload.chunk_real",
-            ));
+            let hint = match workload.real_chunk_bytes() > chunk_real.0 {
+                true => "each object needs 3 to 6 KiB for its chunk: raise workload.object or lower workload.data",
+                false => "let a real byte stand for more: raise workload.chunk or lower workload.chunk_real",
+            };
+            return Err(wrong(what, hint));
         }
         Ok(())
     }

@@ -125,3 +125,12 @@ fn a_seed_draws_what_varies_and_nothing_else() {
     let fixed = scenario.with_peers(4).for_seed(7);
     assert_eq!((fixed.peers, fixed.replicas), (4, drawn[7].replicas));
 }
+
+#[test]
+fn objects_that_would_have_chunks_in_a_real_mesh_have_them_in_the_simulator() {
+    for (object, data, chunks) in [("4 KiB", "8 KiB", 2), ("8 MiB", "16 MiB", 2), ("256 MiB", "12 MiB", 1)] {
+        let text = format!("peers = 1\nduration = '1s'\n[workload]\nclients = 0\nobject = '{object}'\ndata = '{data}'");
+        let report = crate::Simulation::new(Scenario::parse(&text).unwrap(), 1).run().unwrap();
+        assert_eq!(report.loads[0].chunks, chunks, "{object}");
+    }
+}

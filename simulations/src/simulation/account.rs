@@ -58,9 +58,14 @@ pub(super) fn report(
         unfinished: state.unfinished.clone(),
         interrupted: false,
         checks,
-        healed_after,
+        // The outage of a liveness check never ends.
+        healed_after: healed_after.filter(|_| state.ledger.probes.outage.is_empty()),
     };
     drop(collected);
+    report.faults.extend_from_slice(&state.ledger.probes.outage);
+    for (invariant, count) in &state.ledger.probes.checks {
+        *report.checks.entry((*invariant).into()).or_default() += count;
+    }
     report.hosts = samples.spans(now);
     report
 }
@@ -134,7 +139,7 @@ fn job_line(jobs: &Jobs, n: usize, job: &JobRecord) -> JobLine {
 }
 
 fn operations(state: &State) -> BTreeMap<String, OperationStats> {
-    let mut all: BTreeMap<String, (OperationStats, Vec<Duration>)> = BTreeMap::new();
+    let mut all = state.ledger.probes.operations.clone();
     for operation in state.ledger.history.all() {
         let (stats, times) = all.entry(operation.kind.as_str().into()).or_default();
         match &operation.outcome {

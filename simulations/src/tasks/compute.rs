@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt};
 use shoal_chunker::CutLimits;
-use shoal_messages::Capabilities;
+use shoal_messages::{Capabilities, Capability};
 use shoal_ports::{Clock, Ports};
 use shoal_runtime::ActorRunner;
 use shoal_tasks::{TaskCompute, TaskComputeConfig, TaskThreads};
@@ -40,14 +40,16 @@ impl TaskThreads for VirtualThreads {
 
 impl World {
     /// Replaces the engine of a peer that starts, if this world has a user's tasks. Returns its capabilities then,
-    /// and what runs its actors.
+    /// and what runs its actors. If the world only has classes of actors, the engine stays.
     pub(crate) fn install_tasks(
         &self,
         host: HostId,
         incarnation: u64,
         ports: &mut Ports,
     ) -> Option<(Capabilities, Arc<dyn ActorRunner>)> {
-        let tasks = self.state().tasks.clone()?;
+        let actors = self.state().actors.clone();
+        let keeps_engine = actors.is_some();
+        let tasks = actors.or_else(|| self.state().tasks.clone())?;
         let capabilities = tasks.capabilities().ok()?;
         let random = Mutex::new(self.random(&[700, u64::from(host.0), incarnation]));
         let target_bytes = self.config().chunk_bytes;
@@ -61,6 +63,10 @@ impl World {
             spill_dir: None,
             small_chunks: Some(CutLimits { target_bytes, min_bytes: target_bytes / 4, ..CutLimits::default() }),
         }));
+        if keeps_engine {
+            let actors = capabilities.iter().filter(|capability| **capability != Capability::tasks());
+            return Some((actors.cloned().chain([Capability::engine()]).collect(), compute.actor_runner()));
+        }
         ports.compute = compute.clone();
         Some((capabilities, compute.actor_runner()))
     }

@@ -85,7 +85,10 @@ impl World {
                 self.ask_at(host, PATIENCE, async move { peer.append(name_there, None, id, None, pieces).await });
             match asked.await {
                 Some(Ok(manifest)) => return self.is_appended(host, log, &name, number, &manifest),
-                Some(Err(error)) => self.note(host, format!("append to '{log}' failed: {error}")),
+                Some(Err(error)) => {
+                    self.note_failure("append", &error);
+                    self.note(host, format!("append to '{log}' failed: {error}"));
+                }
                 None => {}
             }
             self.sleep(random.time_below(Duration::from_secs(1))).await;

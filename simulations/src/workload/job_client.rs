@@ -85,6 +85,7 @@ impl JobClient {
                 Ok(answer) => return self.judge(answer, table).await,
                 Err(Setback::Refused(error)) => return JobEnd::Failed(error.to_string()),
                 Err(Setback::JobFailed(error)) => {
+                    self.world.note_failure("job", &error);
                     self.world.tell(None, format!("job '{}' has failed, and starts anew: {error}", self.spec.title));
                     let jobs = &mut self.world.state().ledger.jobs;
                     jobs.records[self.number].failure.get_or_insert(error.to_string());

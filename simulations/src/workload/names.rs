@@ -114,32 +114,37 @@ impl World {
         let Ok(name) = ObjectName::new(name) else {
             return Outcome::Failed("no name".into());
         };
-        match kind {
+        let outcome = match kind {
             OperationKind::Put { content } => self.put(peer, name, content, size, PutCondition::Always).await,
             OperationKind::PutIfAbsent { content } => self.put(peer, name, content, size, PutCondition::IfAbsent).await,
             OperationKind::PutIfMatch { content, expected } => {
                 let etag = self.state().ledger.history.etag(expected);
                 match etag {
                     Some(etag) => self.put(peer, name, content, size, PutCondition::IfMatch(Etag(etag))).await,
-                    None => Outcome::Failed("its ETag is not known".into()),
+                    None => Ok(Outcome::Failed("its ETag is not known".into())),
                 }
             }
-            OperationKind::Get => match self.get(peer, name).await {
-                Ok(saw) => Outcome::Saw(saw),
-                Err(error) => Outcome::Failed(error.to_string()),
-            },
-            OperationKind::List => match self.look_for(peer, &name).await {
-                Ok(saw) => Outcome::Saw(saw),
-                Err(error) => Outcome::Failed(error.to_string()),
-            },
-            OperationKind::Remove => match peer.remove(name, PutCondition::Always).await {
-                Ok(was_there) => Outcome::Done { was_there },
-                Err(error) => after_write(error),
-            },
-        }
+            OperationKind::Get => self.get(peer, name).await.map(Outcome::Saw),
+            OperationKind::List => self.look_for(peer, &name).await.map(Outcome::Saw),
+            OperationKind::Remove => {
+                peer.remove(name, PutCondition::Always).await.map(|was_there| Outcome::Done { was_there })
+            }
+        };
+        outcome.unwrap_or_else(|error| {
+            self.note_failure(kind.as_str(), &error);
+            let is_read = matches!(kind, OperationKind::Get | OperationKind::List);
+            if is_read { Outcome::Failed(error.to_string()) } else { after_write(error) }
+        })
     }
 
-    async fn put(&self, peer: &Peer, name: ObjectName, number: u64, size: Size, condition: PutCondition) -> Outcome {
+    async fn put(
+        &self,
+        peer: &Peer,
+        name: ObjectName,
+        number: u64,
+        size: Size,
+        condition: PutCondition,
+    ) -> Result<Outcome> {
         let bytes = content(number, size.bytes);
         let etag = blake3::hash(&bytes).to_hex().to_string();
         self.state().ledger.history.knows(number, etag);
@@ -150,12 +155,12 @@ impl World {
         match peer.put(name.clone(), Format::Bytes, condition.clone(), body).await {
             Ok(stored) => {
                 self.promised(&name, &stored.manifest);
-                Outcome::Done { was_there: true }
+                Ok(Outcome::Done { was_there: true })
             }
             Err(Error::Conflict { found, .. }) if condition != PutCondition::Always && !is_unsure(&found) => {
-                Outcome::Refused
+                Ok(Outcome::Refused)
             }
-            Err(error) => after_write(error),
+            Err(error) => Err(error),
         }
     }
 

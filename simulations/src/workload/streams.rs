@@ -177,7 +177,10 @@ impl World {
             if let Some((host, peer)) = self.any_peer(random) {
                 match self.ask_at(host, PATIENCE, request(peer)).await {
                     Some(Ok(answer)) => return Some((host, answer)),
-                    Some(Err(error)) => self.tell(Some(host), format!("{what} failed: {error}")),
+                    Some(Err(error)) => {
+                        self.note_failure(what, &error);
+                        self.tell(Some(host), format!("{what} failed: {error}"));
+                    }
                     None => {}
                 }
             }

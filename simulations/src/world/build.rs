@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_store::{LocalStore, StoreConfig};
-use shoal_types::{Layout, Member, MeshId, PeerId, Result, wire};
+use shoal_types::{Layout, Member, MeshId, PeerId, PlacementRule, Result, wire};
 
 use super::{World, WorldConfig};
 use crate::compute::Slowness;
@@ -94,13 +94,16 @@ impl World {
             members.sort_by_key(|member| member.id);
             let mut mesh = [0; 16];
             mesh[..8].copy_from_slice(&self.random(&[300]).next_u64().to_le_bytes());
-            let layout = Layout {
-                mesh: MeshId::from_bytes(mesh),
+            let mut layout = Layout {
+                mesh: MeshId::for_new_mesh(mesh),
                 version: 1,
                 members,
                 previous: None,
                 replicas: self.config().replicas,
             };
+            if shoal_placement::needs_balancing(&layout.members, layout.register_owners()) {
+                PlacementRule::Balanced.apply_to(&mut layout.members);
+            }
             let present = (0u32..).zip(&state.hosts).filter(|(_, host)| host.held == 0 && !host.is_guest);
             let addresses: Vec<(PeerId, Vec<String>)> =
                 present.map(|(n, host)| (host.id, vec![HostId(n).address()])).collect();

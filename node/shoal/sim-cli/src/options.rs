@@ -86,3 +86,8 @@ fn read(path: &str) -> shoal_types::Result<String> {
 pub(super) fn usage(error: Error) -> Failure {
     Failure::usage(&error, error.hint())
 }
+
+/// A run may find that its scenario does not fit the mesh. That is a usage error too, and not a violation.
+pub(super) fn failure_of_run(error: Error) -> Failure {
+    if matches!(error, Error::Invalid { .. }) { usage(error) } else { error.into() }
+}

@@ -7,7 +7,9 @@ use indicatif::{ProgressBar, ProgressStyle};
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::Interrupts;
 use shoal_cli::units::{self, count};
-use shoal_sim::{Report, ShrinkStep, Simulation, SiteTraffic, SwarmProgress, Watch, on_own_stack};
+use shoal_sim::{OperationFailure, Report, ShrinkStep, Simulation, SiteTraffic, SwarmProgress, Watch, on_own_stack};
+
+use super::options::failure_of_run;
 
 const TICK: Duration = Duration::from_millis(250);
 
@@ -72,6 +74,7 @@ impl Drop for Progress {
 pub(super) struct RunOutcome {
     pub(super) report: Report,
     pub(super) sites: Vec<SiteTraffic>,
+    pub(super) failures: Vec<OperationFailure>,
     /// The signal that ended it early.
     pub(super) signal: Option<i32>,
 }
@@ -92,7 +95,11 @@ pub(super) async fn run(simulation: &Simulation) -> Result<RunOutcome, Failure> 
             }
         };
         tokio::select! {
-            report = &mut report => return Ok(RunOutcome { report: report??, sites: seen.site_traffic(), signal }),
+            report = &mut report => {
+                let report = report?.map_err(failure_of_run)?;
+                let failures = seen.operation_failures();
+                return Ok(RunOutcome { report, sites: seen.site_traffic(), failures, signal });
+            }
             number = interrupted => {
                 signal = Some(number);
                 seen.stop();
@@ -119,6 +126,7 @@ pub fn describe_progress(seen: &Watch, wall: Duration, duration: Duration, heal:
     let (now, events) = (seen.simulated(), seen.events());
     let doing = match seen.begun().map(|begun| now.saturating_sub(begun)) {
         None => "the mesh forms and takes its data in".into(),
+        Some(_) if seen.is_checking_liveness() => "checking liveness".into(),
         Some(at) if at < duration => format!("at work, {} of {}", time(at), time(duration)),
         Some(at) => format!("healing, {} of {} at most", time(at - duration), time(heal)),
     };

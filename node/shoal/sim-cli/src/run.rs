@@ -36,19 +36,22 @@ impl RunArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
         let mut simulation = self.world.simulation()?;
         simulation.aloud = self.verbose;
-        let RunOutcome { report, sites, signal } = progress::run(&simulation).await?;
+        let RunOutcome { report, sites, failures, signal } = progress::run(&simulation).await?;
         if let Some(path) = &self.plot {
             verdict::plot(&report, path)?;
         }
         if !self.json {
-            stdout::line(report.to_table_with_sites(&sites).trim_end())?;
+            stdout::line(report.to_table_with_failures(&sites, &failures).trim_end())?;
         }
         let shrunk = match signal {
             Some(_) => None,
             None => interruptible(self.shrink.shrink(&simulation, &report), async || {}).await?,
         };
         if self.json {
-            verdict::lines(&report, json!({ "sites": sites, "shrunk": shrunk.as_ref().map(|shrunk| shrunk.json()) }))?;
+            verdict::lines(
+                &report,
+                json!({ "sites": sites, "failures": failures, "shrunk": shrunk.as_ref().map(|shrunk| shrunk.json()) }),
+            )?;
         } else if let Some(shrunk) = &shrunk {
             shrunk.print()?;
         }

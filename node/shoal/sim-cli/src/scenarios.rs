@@ -2,7 +2,7 @@ use clap::Args;
 use serde_json::json;
 use shoal_cli::failure::Failure;
 use shoal_cli::stdout;
-use shoal_sim::Scenario;
+use shoal_sim::Origin;
 
 /// List the shipped scenarios, or print one as a template for your own.
 #[derive(Debug, Args)]
@@ -19,9 +19,9 @@ pub(super) struct ScenariosArgs {
 
 impl ScenariosArgs {
     pub(super) fn run(self) -> Result<(), Failure> {
-        let shipped = Scenario::names();
+        let shipped = Origin::shipped();
         if let Some(name) = &self.name {
-            return match Scenario::text(name) {
+            return match Origin::shipped_text(name) {
                 Some(text) => stdout::line(text.trim_end()),
                 None => {
                     let names: Vec<&str> = shipped.iter().map(|(name, _)| *name).collect();

@@ -7,7 +7,7 @@ use shoal_cli::failure::Failure;
 use shoal_cli::threads::cores;
 use shoal_sim::{Found, Swarm};
 
-use super::options::ScenarioArgs;
+use super::options::{ScenarioArgs, failure_of_run};
 use super::progress::{Progress, on_thread};
 use super::shrinking::ShrinkArgs;
 use super::verdict;
@@ -19,6 +19,7 @@ const SEEDS: u64 = 1000;
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal sim swarm --seeds 1000 --minutes 5
+  shoal sim swarm --scenario liveness --seeds 500
   shoal sim swarm --scenario mine.toml --seed 1 --seeds 100
 
 It ends with the seeds or with the minutes, whatever comes first. A violation is shrunk, and comes with \
@@ -63,7 +64,7 @@ impl SwarmArgs {
             let progress = Progress::new();
             swarm.run(|so_far| progress.swarm(so_far))
         });
-        let report = report.await??;
+        let report = report.await?.map_err(failure_of_run)?;
         if !self.json {
             summary::print(&report)?;
         }

@@ -142,6 +142,12 @@ pub enum InjectedMemberBug {
     BelievesDeaths,
     /// The host of an actor writes its state whatever another host has written meanwhile.
     OverwritesActors,
+    /// One zone may hold the majority of a name's acceptors, although other zones have room.
+    CrowdsOneZone,
+    /// A listing fails if more than two members are silent, even when it is provably complete.
+    ListsWithTwoSilent,
+    /// A peer expires data by its own wall clock instead of the members' median time.
+    TrustsOwnClock,
 }
 
 impl fmt::Display for InjectedBug {
