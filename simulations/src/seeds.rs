@@ -14,3 +14,17 @@ pub(crate) fn sample_of<T>(count: usize, seeds: impl IntoIterator<Item = T>) -> 
     };
     seeds.into_iter().take(count)
 }
+
+/// The same for seeds that are interchangeable: `SHOAL_SEED_CHOICE` chooses the first. CI derives that from the commit.
+#[allow(
+    dead_code,
+    clippy::print_stderr,
+    reason = "only the simulator has such seeds, and a failed test must show them"
+)]
+pub(crate) fn any(seeds: std::ops::Range<u64>) -> impl Iterator<Item = u64> {
+    let choice = std::env::var("SHOAL_SEED_CHOICE").map_or(Ok(0), |text| text.parse::<u64>());
+    let choice = choice.expect("SHOAL_SEED_CHOICE is not an integer");
+    let first = seeds.start + choice % (seeds.end - seeds.start);
+    eprintln!("SHOAL_SEED_CHOICE={choice} chooses seed {first}");
+    sample((first..seeds.end).chain(seeds.start..first))
+}

@@ -66,7 +66,7 @@ fn a_death_is_suspected_within_three_seconds_and_known_to_all_within_ten() {
 
 #[test]
 fn those_who_die_together_are_found_out_together() {
-    for seed in seeds::sample(0..5) {
+    for seed in seeds::any(0..5) {
         let mut world = settled(20, seed);
         (0..8).for_each(|n| world.kill(n));
         run_for(&mut world, 16 * SECOND);
@@ -79,7 +79,7 @@ fn those_who_die_together_are_found_out_together() {
 #[test]
 fn one_that_answers_late_is_not_declared_dead_and_hardly_suspected() {
     for (count, late, seeds) in [(5, 1, 2), (5, 2, 2), (30, 1, 1)] {
-        for seed in seeds::sample(0..seeds) {
+        for seed in seeds::any(0..seeds) {
             let mut world = settled(count, seed);
             (1..=late).for_each(|n| world.delay(n, 300 * MS..800 * MS));
             let mut suspected = 0;
@@ -102,7 +102,7 @@ fn one_that_answers_late_is_not_declared_dead_and_hardly_suspected() {
 /// It is suspected again and again, and objects each time.
 #[test]
 fn one_that_answers_later_than_anybody_waits_is_not_declared_dead() {
-    for seed in seeds::sample(0..3) {
+    for seed in seeds::any(0..3) {
         let mut world = settled(5, seed);
         world.delay(1, 1200 * MS..1600 * MS);
         run_for(&mut world, 300 * SECOND);
@@ -116,7 +116,7 @@ fn one_that_answers_later_than_anybody_waits_is_not_declared_dead() {
 #[test]
 fn one_that_stood_still_comes_back_as_a_later_incarnation_and_blames_nobody() {
     for (count, seeds) in [(2, 5), (5, 10), (30, 2)] {
-        for seed in seeds::sample(0..seeds) {
+        for seed in seeds::any(0..seeds) {
             let mut world = settled(count, seed);
             world.pause(1);
             run_for(&mut world, 30 * SECOND);
@@ -149,7 +149,7 @@ fn one_that_stood_still_for_a_moment_stays_the_same() {
 
 #[test]
 fn five_packets_in_a_hundred_lost_kill_nobody() {
-    for seed in seeds::sample(0..3) {
+    for seed in seeds::any(0..3) {
         let network = NetworkConditions { lost_per_mille: 50, ..Default::default() };
         let mut world = SwimWorld::new(20, network, seed);
         world.run_until(120 * SECOND);
