@@ -28,13 +28,26 @@ pub enum Call {
     /// What the receiver can do.
     Capabilities,
     /// Tells a witness how far the caller's disk has come. `witnesses` are all of the caller's.
-    Witness { history: PromiseHistory, witnesses: Vec<PeerId> },
+    Witness {
+        history: PromiseHistory,
+        witnesses: Vec<PeerId>,
+        /// The latest mark that the caller has seen of the receiver.
+        #[serde(default)]
+        seen: Option<PromiseMark>,
+        /// For how long the caller has run. Release 0.5.0 sends neither this nor `seen`.
+        #[serde(default)]
+        uptime_ms: Option<u64>,
+    },
     /// As the header of a flow, it tries whether long packets pass.
     Echo { padding: String },
     /// Frees parts of an answer that the client has read.
     DropOutputs { outputs: Vec<OutputId> },
     /// Has the receiver fetch buckets of outputs before its tasks ask for them. Each has about `bucket_bytes`.
     Prefetch { outputs: Vec<InputPin>, buckets: Range<u32>, bucket_bytes: u64 },
+    /// Asks for the receiver's wall clock.
+    Time,
+    /// Reports why the caller's disk fails or hangs, or that it works again.
+    Disk { failure: Option<String> },
     /// A call of a later release.
     #[serde(other)]
     Unknown,
@@ -51,12 +64,23 @@ pub enum Reply {
     Witness {
         seen: Option<PromiseMark>,
         alive: Vec<PeerId>,
+        /// The receiver's own history and uptime. Release 0.5.0 sends neither.
+        #[serde(default)]
+        history: Option<PromiseHistory>,
+        #[serde(default)]
+        uptime_ms: Option<u64>,
     },
     Echo {
         padding: String,
     },
     DropOutputs,
     Prefetch,
+    Disk,
+    /// The machine's own clock, and the mesh time if the receiver knows it, in ms since the epoch.
+    Time {
+        machine_ms: u64,
+        agreed_ms: Option<u64>,
+    },
     /// The receiver does not know the call, or the caller does not know the reply.
     #[serde(other)]
     Unknown,

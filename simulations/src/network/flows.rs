@@ -7,9 +7,10 @@ use std::task::{Poll, Waker};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use shoal_messages::FlowKind;
 use shoal_ports::{Flow, FlowReader, FlowWriter};
 use shoal_relay::Envelope;
-use shoal_types::{Error, FlowHeader, PeerId, Result, wire};
+use shoal_types::{Error, FlowHeader, PeerId, Result};
 
 use super::links::Epoch;
 use super::path::Kind;
@@ -195,27 +196,29 @@ impl World {
         };
         let epoch = self.link(from, to).await.map_err(|why| Error::Unreachable { peer, why })?;
         let relayed = Envelope::open(&header).map(|(_, header)| header);
-        let decoded = wire::decode::<FlowHeader>(relayed.as_ref().unwrap_or(&header));
+        let kind = FlowKind::decode(relayed.as_ref().unwrap_or(&header));
         #[cfg(test)]
-        if let (Some(asked), Ok(header)) = (&mut self.state().network.calls.asked, &decoded) {
-            asked.note_flow(header);
+        if let (Some(asked), Ok(kind)) = (&mut self.state().network.calls.asked, &kind) {
+            match kind {
+                FlowKind::Header(header) => asked.note_flow(header),
+                FlowKind::Orders(_) => asked.orders += usize::from(relayed.is_none()),
+                FlowKind::OutputParts(wanted) if relayed.is_none() => asked.prefetched += wanted.parts.len(),
+                FlowKind::OutputParts(_) | FlowKind::Call(_) | FlowKind::NamedActor | FlowKind::Value => {}
+            }
         }
-        #[cfg(test)]
-        if let Some(asked) = &mut self.state().network.calls.asked {
-            asked.orders += usize::from(shoal_messages::OrdersHeader::is_in(&header));
-            asked.prefetched += shoal_messages::OutputPartsHeader::decode(&header).map_or(0, |it| it.parts.len());
-        }
-        let is_for_parts = shoal_messages::OutputPartsHeader::is_in(relayed.as_ref().unwrap_or(&header));
-        let scaled = is_for_parts
-            || matches!(
-                decoded,
-                Ok(FlowHeader::ChunkPut { .. }
+        let scaled = match kind {
+            Ok(FlowKind::Header(header)) => matches!(
+                *header,
+                FlowHeader::ChunkPut { .. }
                     | FlowHeader::ChunkRepair { .. }
                     | FlowHeader::ChunkGet { .. }
                     | FlowHeader::ChunkSlice { .. }
                     | FlowHeader::OutputGet { .. }
-                    | FlowHeader::OutputsGet { .. })
-            );
+                    | FlowHeader::OutputsGet { .. }
+            ),
+            Ok(FlowKind::OutputParts(_)) => true,
+            Ok(FlowKind::Call(_) | FlowKind::Orders(_) | FlowKind::NamedActor | FlowKind::Value) | Err(_) => false,
+        };
         let flow = {
             let mut state = self.state();
             let pipes = &mut state.network.pipes;

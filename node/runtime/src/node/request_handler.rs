@@ -10,9 +10,7 @@ use shoal_cluster::common::rpc::{RequestHandler, read_end, send_error};
 use shoal_job::PrefetchOrder;
 use shoal_messages::{Call, FlowKind, Reply};
 use shoal_ports::Flow;
-use shoal_types::{
-    FlowHeader, JobStanding, PeerId, RegisterKey, RegisterOp, Request, Response, Result, TaskTerms,
-};
+use shoal_types::{FlowHeader, JobStanding, PeerId, RegisterKey, RegisterOp, Request, Response, Result, TaskTerms};
 
 use crate::jobs::worker::WorkerMsg;
 use crate::services::Services;
