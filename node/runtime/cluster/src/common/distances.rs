@@ -132,6 +132,17 @@ impl Node {
         peer == self.me || self.distance_table().distance(peer) == Distance::Near
     }
 
+    /// Whether a newly linked peer may still turn out to be at the site of some far peer.
+    pub fn is_site_pending(&self, peer: PeerId) -> bool {
+        let table = self.distance_table();
+        let is_pending = |link: &Link| match table.far.get(&peer) {
+            // It may not have met its neighbours yet, and is asked again shortly.
+            Some(neighbours) => neighbours.is_empty() && link.measurements < 2,
+            None => link.is_queued && link.measurements == 0,
+        };
+        table.far.keys().any(|far| *far != peer) && table.links.get(&peer).is_some_and(is_pending)
+    }
+
     /// How long a transfer of so many bytes to or from a peer may show no progress.
     pub fn transfer_limit(&self, peer: PeerId, bytes: u64) -> Duration {
         match self.is_far(peer) {

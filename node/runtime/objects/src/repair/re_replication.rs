@@ -34,6 +34,9 @@ const OTHERS_WAIT_TICKS: [u32; 3] = [5, 10, 20];
 /// The same if only far owners lack copies. Those take longer, and a needless one costs more.
 const FAR_OTHERS_WAIT_TICKS: [u32; 8] = [5, 10, 20, 25, 40, 50, 50, 100];
 
+/// The longest wait for the site of a new owner, in ticks.
+const SITE_WAIT_TICKS: u32 = 25;
+
 /// The smallest copy for which an owner is asked again before it is sent. For a shorter
 /// one, the question costs as much as the copy.
 const ASKED_BYTES_MIN: u64 = 64 << 10;
@@ -98,12 +101,23 @@ impl ReplicationScan<'_> {
                 moving.chunks_looked_at += page.len() as u64;
                 moving.chunks_held = held.max(moving.chunks_looked_at);
             });
+            self.await_sites(&missing).await;
             let (ours, others): (Vec<_>, Vec<_>) = missing.into_iter().partition(|missing| self.is_source(missing));
             self.bring(ours).await?;
             of_others.extend(others);
             if of_others.len() >= LEFT_TO_OTHERS_MAX {
                 self.bring_left(std::mem::take(&mut of_others)).await?;
             }
+        }
+    }
+
+    /// Waits briefly until the sites of new owners are known, so that their copies come from a near source.
+    async fn await_sites(&self, missing: &[MissingReplica]) {
+        for _ in 0..SITE_WAIT_TICKS {
+            if !missing.iter().any(|missing| self.repair.is_site_pending(missing.owner)) {
+                return;
+            }
+            self.repair.ports.clock.sleep(self.repair.config.timing.tick).await;
         }
     }
 
