@@ -83,9 +83,9 @@ impl Actor for Supervisor {
         services.node.loops.events.connect(move |event| _ = mailbox.cast(SupervisorMsg::Loop(event)));
         services.node.shutdown.connect(move |reason| _ = myself.cast(SupervisorMsg::Stop(reason)));
         connect_membership(&services);
-        services.consensus.load_witnesses().await?;
-        let members = members::MembersState::load(&services.membership, &services.relays).await?;
         let layouts = manager::LayoutState::load(&services.layouts).await?;
+        services.consensus.load_witnesses(layouts.is_member()).await?;
+        let members = members::MembersState::load(&services.membership, &services.relays).await?;
         let registers = acceptor::AcceptorState::new(&services.consensus);
         let worker = worker::WorkerState::new(&services.jobs);
         let (registers, _) = Actor::spawn_linked(None, AcceptorActor, registers, link()).await?;

@@ -7,8 +7,6 @@ use shoal_messages::{PromiseHistory, PromiseMark};
 use shoal_ports::Store;
 use shoal_types::{Error, ErrorCode, PeerId, Result, wire};
 
-use crate::layout::persistence::remembered_layout;
-
 const NOTE: &str = "witnesses";
 
 /// The details of a verdict have a note of their own, so that 0.5.0 still reads the other.
@@ -62,9 +60,9 @@ impl WitnessNote {
     }
 
     /// Reads the note for a run. A peer that is to join drops the marks of others: they may be of another history.
-    pub(super) fn load(store: &dyn Store, me: PeerId) -> Result<Self> {
+    pub(super) fn load(store: &dyn Store, me: PeerId, is_member: bool) -> Result<Self> {
         let mut note = Self::read(store, me)?;
-        if !note.seen.is_empty() && !remembered_layout(store)?.is_some_and(|layout| layout.involves(me)) {
+        if !note.seen.is_empty() && !is_member {
             note.seen.clear();
             if let Err(error) = note.write(store) {
                 tracing::debug!(%error, "could not store the marks of promises");
@@ -126,6 +124,6 @@ mod tests {
         assert!(freed.seen.is_empty() && freed.history == refused.history);
 
         refused.write(&store).unwrap();
-        assert!(WitnessNote::load(&store, info(3).id).unwrap().seen.is_empty());
+        assert!(WitnessNote::load(&store, info(3).id, false).unwrap().seen.is_empty());
     }
 }

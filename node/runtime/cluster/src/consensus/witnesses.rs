@@ -69,13 +69,13 @@ impl Witnesses {
 }
 
 impl Consensus {
-    /// Reads the marks of earlier runs.
+    /// Reads the marks of earlier runs. `is_member` says whether the stored layout includes this peer.
     ///
     /// # Errors
     /// Those of the store, and a refusal if this directory was found to have forgotten.
-    pub async fn load_witnesses(&self) -> Result<()> {
+    pub async fn load_witnesses(&self, is_member: bool) -> Result<()> {
         let (store, me) = (self.ports.store.clone(), self.me);
-        *lock(&self.witnesses.note) = self.blocking(move || WitnessNote::load(&*store, me)).await?;
+        *lock(&self.witnesses.note) = self.blocking(move || WitnessNote::load(&*store, me, is_member)).await?;
         Ok(())
     }
 

@@ -241,6 +241,11 @@ impl LayoutState {
         })
     }
 
+    /// Whether the layout includes this peer.
+    pub fn is_member(&self) -> bool {
+        self.layout.as_ref().is_some_and(|layout| layout.involves(self.layouts.me))
+    }
+
     /// Forms a new mesh.
     async fn form(&mut self) -> Result<()> {
         let mut mesh = [0; 16];
