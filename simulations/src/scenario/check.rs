@@ -106,7 +106,9 @@ impl Scenario {
             let least = super::Bytes(8 * workload.bytes_scale());
             return Err(wrong(format!("workload.object is {object}, less than {least}"), "make the objects larger"));
         }
-        let real = (data.0 / workload.bytes_scale()).saturating_mul(u64::from(self.replicas));
+        // The few KiB that give each small object a chunk do not count, so that no valid scenario is refused for them.
+        let scale = (workload.chunk.0 / chunk_real.0.max(1)).max(1);
+        let real = (data.0 / scale).saturating_mul(u64::from(self.replicas));
         if real > Self::MEMORY_MAX {
             let what = format!(
                 "workload.data is {data}: with {} copies that takes {} MiB of memory, {} are allowed",
@@ -114,11 +116,10 @@ impl Scenario {
                 real >> 20,
                 Self::MEMORY_MAX >> 20
             );
-            let hint = match workload.real_chunk_bytes() > chunk_real.0 {
-                true => "each object needs 3 to 6 KiB for its chunk: raise workload.object or lower workload.data",
-                false => "let a real byte stand for more: raise workload.chunk or lower workload.chunk_real",
-            };
-            return Err(wrong(what, hint));
+            return Err(wrong(
+                what,
+                "let a real byte stand for more: raise workload.chunk or lower workload.chunk_real",
+            ));
         }
         Ok(())
     }
