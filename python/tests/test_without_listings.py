@@ -41,7 +41,9 @@ def test_objects_frames_and_named_actors_work_while_listings_fail(tmp_path: Path
         mesh = shoal.connect(peers[0].gateway, python=sys.executable)
         frame = pa.table({"n": range(300_000)})
         mesh.put(frame, "shop/numbers.parquet")
-        joined = mesh.sql("SELECT count(*) AS n FROM 'shop/numbers.parquet' JOIN mine USING (n)", tables={"mine": frame})
+        joined = mesh.sql(
+            "SELECT count(*) AS n FROM 'shop/numbers.parquet' JOIN mine USING (n)", tables={"mine": frame}
+        )
         assert joined.arrow().to_pylist() == [{"n": 300_000}]
         mesh.rm("shop/numbers.parquet")
         assert result(mesh.named_actor(Cart, "shop/cart", args=["tea"]).add("milk")) == 2

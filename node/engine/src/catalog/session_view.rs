@@ -74,7 +74,7 @@ impl<'a> Catalog<'a> {
 
     /// The value of `now()`, in µs since the epoch.
     pub(crate) fn now_us(&self) -> i64 {
-        self.with_transaction(|transaction| transaction.began_us).unwrap_or_else(|| wall_clock::now_us())
+        self.with_transaction(|transaction| transaction.began_us).unwrap_or_else(wall_clock::now_us)
     }
 
     /// Returns the bare name if a folder stands for a temporary table or view.
