@@ -121,8 +121,8 @@ fn a_full_disk_refuses_new_data_clearly_and_still_serves_the_old() {
     peer.ok(&["rm", "b/small"]);
 }
 
-/// A put that went on with the copies that others took would promise what two
-/// deaths could break.
+/// A full disk counts like a dead member, so a put needs two replicas elsewhere. One that went on with a single replica
+/// would promise what one death could break.
 #[test]
 #[ignore = "needs root"]
 fn a_put_is_refused_when_one_live_owner_has_no_room_and_nobody_can_stand_in() {
@@ -130,8 +130,7 @@ fn a_put_is_refused_when_one_live_owner_has_no_room_and_nobody_can_stand_in() {
     let disk = SmallDisk::mount(dir.path().join("peer-2"), "160m");
     let first = Peer::start(dir.path(), "peer-1", SECRET, &["--new"]);
     let second = Peer::start(dir.path(), "peer-2", SECRET, &["--join", &first.address]);
-    let third = Peer::start(dir.path(), "peer-3", SECRET, &["--join", &first.address]);
-    let mesh = Mesh { peers: vec![first, second, third], dir };
+    let mesh = Mesh { peers: vec![first, second], dir };
     mesh.settle();
     let mut large = vec![7u8; 96 << 20];
     for (n, piece) in large.chunks_mut(4096).enumerate() {
@@ -140,7 +139,7 @@ fn a_put_is_refused_when_one_live_owner_has_no_room_and_nobody_can_stand_in() {
     let file = mesh.file("large", &large);
     let said = mesh.peers[0].fails(3, &["put", &file, "b/large"]);
     assert!(said.contains("full") && said.contains("hint"), "{said}");
-    mesh.peers[2].fails(1, &["stat", "b/large"]);
+    mesh.peers[1].fails(1, &["stat", "b/large"]);
     // Before the mesh removes its folder.
     drop(disk);
 }

@@ -39,6 +39,7 @@ def test_objects_frames_and_named_actors_work_while_listings_fail(tmp_path: Path
             peer.kill()
 
         mesh = shoal.connect(peers[0].gateway, python=sys.executable)
+        assert isinstance(mesh, shoal.Mesh)
         frame = pa.table({"n": range(300_000)})
         mesh.put(frame, "shop/numbers.parquet")
         joined = mesh.sql(
