@@ -65,6 +65,7 @@ ROWS = [
     Row("GET /metrics", ANY_KEY),
     Row("GET /v1/status", ANY_KEY),
     Row("GET /v1/time", ANY_KEY),
+    Row("GET /v1/platforms", ANY_KEY),
     Row("GET /v1/key", ANY_KEY),
     # Objects
     Row("GET /v1/objects", READERS, "/v1/objects?prefix=b/"),

@@ -34,6 +34,7 @@
 //!   DELETE /v1/jobs/ID                  cancels
 //!   DELETE /v1/jobs/ID/record           removes a job that has ended, with its stored answer
 //!   GET    /v1/time                     the median of the members' clocks
+//!   GET    /v1/platforms                the platform of each peer that runs programs
 //!   GET    /v1/loops                    the last success and error of each background loop
 //!   GET    /v1/health?quick=            whether everything is at full replication -> lines
 //!   POST   /v1/recover                  {lost?, confirm?} -> lines

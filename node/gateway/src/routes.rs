@@ -19,6 +19,7 @@ mod named_actors;
 mod objects;
 mod page;
 mod placement;
+mod platforms;
 mod proof;
 mod read;
 mod recover;
@@ -91,6 +92,7 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/metrics", get(metrics::metrics))
         .route("/v1/status", get(status::status))
         .route("/v1/time", get(time::show))
+        .route("/v1/platforms", get(platforms::list))
         .route("/v1/usage", get(usage::usage))
         .route("/v1/members/{who}/links", get(usage::links))
         .route("/v1/authority", get(authority::authority))

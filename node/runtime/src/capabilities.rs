@@ -2,6 +2,7 @@
 
 pub(crate) mod executors;
 pub(crate) mod fitness;
+pub(crate) mod platforms;
 pub(crate) mod program_peers;
 pub(crate) mod task_builds;
 

@@ -16,7 +16,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, InputPin, JobId, JobOptions, OutputId, PeerId, Response, Result, wire};
 
-use crate::{Capabilities, PromiseHistory, PromiseMark};
+use crate::{Capabilities, HostPlatform, PromiseHistory, PromiseMark};
 
 /// The first byte. Released frames begin with their version, and those of relays with another letter.
 const MARKER: u8 = b'M';
@@ -52,6 +52,8 @@ pub enum Call {
     Disk { failure: Option<String> },
     /// Has a peer with the engine start the statement that stores the rows of a query for the Rust job `owner`.
     QuerySource { owner: JobId, sql: String, options: JobOptions },
+    /// Asks for the receiver's operating system, processor and C library.
+    Platform,
     /// A call of a later release.
     #[serde(other)]
     Unknown,
@@ -91,6 +93,9 @@ pub enum Reply {
     /// The job of the statement.
     QuerySource {
         job: JobId,
+    },
+    Platform {
+        platform: HostPlatform,
     },
     /// The receiver does not know the call, or the caller does not know the reply.
     #[serde(other)]

@@ -40,6 +40,12 @@ impl Client {
         Ok(reply.now_ms)
     }
 
+    /// Returns the answer of `GET /v1/platforms`. The peer must run 0.6.0 or later.
+    #[doc(hidden)]
+    pub async fn program_platforms(&self) -> Result<serde_json::Value> {
+        self.fetch(Method::GET, self.url(&["platforms"])).await
+    }
+
     /// Reports the placement rule, and how many members and zones may fail.
     pub async fn placement(&self) -> Result<PlacementReport> {
         self.fetch(Method::GET, self.url(&["placement"])).await

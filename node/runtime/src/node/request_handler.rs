@@ -12,6 +12,7 @@ use shoal_messages::{Call, FlowKind, Reply};
 use shoal_ports::Flow;
 use shoal_types::{FlowHeader, JobStanding, PeerId, RegisterKey, RegisterOp, Request, Response, Result, TaskTerms};
 
+use crate::capabilities::platforms::own_platform;
 use crate::jobs::worker::WorkerMsg;
 use crate::services::Services;
 
@@ -173,6 +174,7 @@ impl Services {
                 Reply::Prefetch
             }
             Call::Time => Reply::Time { machine_ms: self.time.machine_ms(), agreed_ms: self.time.agreed_ms() },
+            Call::Platform => Reply::Platform { platform: own_platform() },
             Call::Disk { failure } => {
                 self.note_disk_report(from, failure.as_deref());
                 Reply::Disk

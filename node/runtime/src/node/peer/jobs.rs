@@ -1,10 +1,12 @@
 //! Queries and programs. A key sees only its own jobs, unless it is an admin.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::join_all;
 use futures::stream::BoxStream;
+use shoal_messages::HostPlatform;
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{ComputeRequest, DescriptionDetail, SourceDescription};
 use shoal_types::{
@@ -152,6 +154,12 @@ impl Peer {
     /// at most.
     pub async fn program_peers(&self) -> Vec<PeerId> {
         self.services.capabilities.program_peers().await
+    }
+
+    /// Returns the platforms that those peers report.
+    #[doc(hidden)]
+    pub async fn program_platforms(&self) -> BTreeMap<PeerId, HostPlatform> {
+        self.services.capabilities.program_platforms().await
     }
 
     /// What programs of a job have written to their standard error, by peer. Each keeps
